@@ -2,7 +2,7 @@
  * Benchmarks access control: permission checks on many objects, login excluding the password hash, and API
  * token requests with the node pinned to one core.
  */
-import { heldOn } from '@ryokan/server/access/permissions.ts';
+import { privilegesOnPath } from '@ryokan/server/access/permissions.ts';
 import { parseUserConfig } from '@ryokan/server/access/user-config.ts';
 import { run } from '@ryokan/server/host/process/exec.ts';
 import type { ApiSession } from '../test/support/node/api-session.ts';
@@ -17,20 +17,20 @@ import type { LoadRequest, LoadResult } from './load.ts';
 const resources = 10_000;
 const entries = 200;
 /** Target for checking permissions on all resources once, in ms. */
-const wantedCheck = 20;
+const targetCheckMs = 20;
 const checkRounds = 15;
 /** Target for a login, in ms. */
-const wantedLogin = 10;
+const targetLoginMs = 10;
 const logins = 200;
 /** Target rate of API token requests per second, and the maximum p99 latency at that rate in ms. */
-const wantedRate = 500;
-const wantedLatency = 50;
+const targetRate = 500;
+const targetP99Ms = 50;
 const connections = 8;
 /**
  * Warm-up time before the first measurement, in ms. V8 optimizes hot code only after a few thousand calls.
  */
-const warmUpTime = 3000;
-const loadTime = 8000;
+const warmUpMs = 3000;
+const loadDurationMs = 8000;
 
 export async function access(context: BenchContext): Promise<Measured[]> {
   context.note(`rights on ${resources} objects`);
@@ -79,12 +79,12 @@ function checkFigures(): Measured[] {
   for (let round = 0; round < checkRounds + 3; round++) {
     const config = parseUserConfig(text);
     const check = () => {
-      const begun = performance.now();
+      const startedAt = performance.now();
       let seen = 0;
       for (let i = 0; i < resources; i++) {
-        if (heldOn(config, 'ann@pve', `/vms/${firstVmid + i}`).set.has('VM.Audit')) seen++;
+        if (privilegesOnPath(config, 'ann@pve', `/vms/${firstVmid + i}`).set.has('VM.Audit')) seen++;
       }
-      const took = performance.now() - begun;
+      const took = performance.now() - startedAt;
       if (seen < resources / 2 || seen === resources) throw new Error(`${seen} of ${resources} seen`);
       return took;
     };
@@ -96,7 +96,7 @@ function checkFigures(): Measured[] {
   }
   const name = `rights on ${resources.toLocaleString('en')} guests, user with ${entries} rules`;
   const { median } = spread(first);
-  const target = { text: `at most ${wantedCheck} ms`, met: median <= wantedCheck };
+  const target = { text: `at most ${targetCheckMs} ms`, met: median <= targetCheckMs };
   return [
     { name: `${name}, just after a change`, unit: 'ms', ours: spread(first), target },
     { name: '  again', unit: 'ms', ours: spread(again) },
@@ -114,24 +114,24 @@ async function loginFigure(node: TestNode, admin: ApiSession): Promise<Measured>
     password: await node.adminPassword(),
   });
   const timed = async (call: () => Promise<unknown>) => {
-    const begun = performance.now();
+    const startedAt = performance.now();
     await call();
-    return performance.now() - begun;
+    return performance.now() - startedAt;
   };
   const login: number[] = [];
-  const nothing: number[] = [];
+  const noOp: number[] = [];
   for (let i = 0; i < logins; i++) {
     login.push(await timed(() => admin.call('POST', '/access/ticket', { username, password: ticket })));
-    nothing.push(await timed(() => admin.get('/access/ticket')));
+    noOp.push(await timed(() => admin.get('/access/ticket')));
   }
-  const [ours, raw] = [spread(login), spread(nothing)];
+  const [ours, raw] = [spread(login), spread(noOp)];
   return {
     name: 'login, without the hash of the password',
     unit: 'ms',
     ours,
     raw,
     comparison: asDifference(ours.median - raw.median, 'ms'),
-    target: { text: `at most ${wantedLogin} ms`, met: ours.median <= wantedLogin },
+    target: { text: `at most ${targetLoginMs} ms`, met: ours.median <= targetLoginMs },
   };
 }
 
@@ -152,24 +152,28 @@ async function tokenFigures(node: TestNode, admin: ApiSession, load: Helper): Pr
   const path = `/api2/json${node.path}/qemu/${firstVmid}/config`;
   const common = { port: node.port, path, headers, connections };
   const ask = (request: Partial<LoadRequest>) =>
-    load.ask<LoadResult>({ ...common, duration: loadTime, ...request } satisfies LoadRequest);
-  await ask({ duration: warmUpTime });
-  const steady = await ask({ rate: wantedRate });
-  const most = await ask({});
+    load.ask<LoadResult>({ ...common, duration: loadDurationMs, ...request } satisfies LoadRequest);
+  await ask({ duration: warmUpMs });
+  const steady = await ask({ rate: targetRate });
+  const saturated = await ask({});
   const rate = (steady.latencies.length / steady.elapsed) * 1000;
   const p99 = quantile(
     [...steady.latencies].sort((a, b) => a - b),
     0.99,
   );
-  const met = rate >= wantedRate * 0.99 && p99 <= wantedLatency;
+  const met = rate >= targetRate * 0.99 && p99 <= targetP99Ms;
   return [
     {
-      name: `p99 of ${wantedRate}/s with an API token, node on one core`,
+      name: `p99 of ${targetRate}/s with an API token, node on one core`,
       unit: 'ms',
       ours: single(p99),
-      target: { text: `at most ${wantedLatency} ms`, met },
+      target: { text: `at most ${targetP99Ms} ms`, met },
     },
     { name: '  rate reached', unit: '1/s', ours: single(rate) },
-    { name: '  most it can', unit: '1/s', ours: single((most.latencies.length / most.elapsed) * 1000) },
+    {
+      name: '  most it can',
+      unit: '1/s',
+      ours: single((saturated.latencies.length / saturated.elapsed) * 1000),
+    },
   ];
 }

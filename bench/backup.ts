@@ -12,7 +12,7 @@ import { sleep, waitFor } from '../test/support/node/wait.ts';
 import { qmp } from '../test/support/vm/qmp.ts';
 import { installRecordGuest } from '../test/support/vm/record-guest.ts';
 import { asRatio, type BenchContext, type Measured, pairwise, single, spread } from './lib/figure.ts';
-import { highestMemory } from './lib/processes.ts';
+import { trackPeakMemory } from './lib/processes.ts';
 import { TaskEnds } from './lib/task-ends.ts';
 
 const vmid = 100;
@@ -51,7 +51,7 @@ export async function backup({ note }: BenchContext): Promise<Measured[]> {
   }
 }
 
-interface Parts {
+interface BackupBench {
   readonly node: TestNode;
   readonly admin: ApiSession;
   readonly ends: TaskEnds;
@@ -75,20 +75,20 @@ async function timed(work: () => Promise<unknown>): Promise<number> {
   return performance.now() - begin;
 }
 
-const backUp = ({ node, ends }: Parts, storage: string): Promise<number> =>
+const backUp = ({ node, ends }: BackupBench, storage: string): Promise<number> =>
   timed(() =>
     ends.run('POST', `${node.path}/vzdump`, { vmid, storage, remove: 1, 'prune-backups': 'keep-last=1' }),
   );
 
-async function archives(parts: Parts): Promise<Measured> {
+async function archives(parts: BackupBench): Promise<Measured> {
   const [ours, raw]: [number[], number[]] = [[], []];
   const out = join(parts.folder, 'by-hand.zst');
   for (let round = 1; round <= rounds; round++) {
     parts.note(`archive ${round} of ${rounds}`);
     ours.push(await backUp(parts, 'local'));
     // Baseline: compress the same data with zstd directly, without a guest.
-    const byHand = ['-1', '-T2', '--quiet', '--force', '-o', out, parts.disk];
-    raw.push(await timed(() => run('zstd', byHand, { timeout: 300_000 })));
+    const zstdArgs = ['-1', '-T2', '--quiet', '--force', '-o', out, parts.disk];
+    raw.push(await timed(() => run('zstd', zstdArgs, { timeout: 300_000 })));
   }
   const speed = pairwise(ours, raw, (a, b) => b / a);
   return {
@@ -101,20 +101,20 @@ async function archives(parts: Parts): Promise<Measured> {
   };
 }
 
-const others = ['restic', 'borg'] as const;
+const otherTools = ['restic', 'borg'] as const;
 
 /**
  * Benchmarks deduplicated backups. Each round uses new storages and repositories, so every tool has to store
  * all the data.
  */
-async function stores(parts: Parts): Promise<Measured[]> {
+async function stores(parts: BackupBench): Promise<Measured[]> {
   const { node, folder, note } = parts;
-  const present: (typeof others)[number][] = [];
-  for (const name of others) if (await has(name)) present.push(name);
+  const present: (typeof otherTools)[number][] = [];
+  for (const name of otherTools) if (await isInstalled(name)) present.push(name);
   const full: number[] = [];
   const next: number[] = [];
   const raw = new Map(present.map((name) => [name, [] as number[]]));
-  const memory = highestMemory(await node.daemonPid(), 'ryokan-worker');
+  const memory = trackPeakMemory(await node.daemonPid(), 'ryokan-worker');
   for (let round = 1; round <= rounds; round++) {
     const storage = `store${round}`;
     note(`deduplicated ${round} of ${rounds}`);
@@ -160,8 +160,8 @@ async function stores(parts: Parts): Promise<Measured[]> {
 }
 
 async function otherProgram(
-  { disk, folder }: Parts,
-  name: (typeof others)[number],
+  { disk, folder }: BackupBench,
+  name: (typeof otherTools)[number],
   round: number,
 ): Promise<number> {
   const repository = join(folder, `${name}${round}`);
@@ -186,9 +186,9 @@ async function otherProgram(
   return time;
 }
 
-async function restores({ node, ends, disk, folder, note }: Parts): Promise<Measured> {
+async function restores({ node, ends, disk, folder, note }: BackupBench): Promise<Measured> {
   const store = join(folder, `store${rounds}/dump/vm`, String(vmid));
-  const [name = ''] = (await readdir(store)).filter((one) => one !== 'owner').slice(-1);
+  const [name = ''] = (await readdir(store)).filter((entry) => entry !== 'owner').slice(-1);
   const [ours, raw]: [number[], number[]] = [[], []];
   for (let round = 1; round <= rounds; round++) {
     note(`restore ${round} of ${rounds}`);
@@ -213,11 +213,11 @@ async function restores({ node, ends, disk, folder, note }: Parts): Promise<Meas
 }
 
 /** Duration of each write latency measurement (with and without a backup), in seconds. */
-const watched = 10;
+const measureSeconds = 10;
 /** Bandwidth limit for the slow backup, in KiB/s. */
-const slowly = 20 * 1024;
+const slowLimitKiBps = 20 * 1024;
 
-async function latency({ node, admin, folder, note }: Parts): Promise<Measured> {
+async function latency({ node, admin, folder, note }: BackupBench): Promise<Measured> {
   note('a slow backup');
   await node.addStorage({
     storage: 'slow',
@@ -230,12 +230,12 @@ async function latency({ node, admin, folder, note }: Parts): Promise<Measured> 
   const writes = async () => (await statsOf(node))?.stats.wr_operations ?? 0;
   await waitFor(async () => (await writes()) > 100, { timeout: 60, what: 'the guest to write' });
   const alone = await writeLatency(node);
-  const params = { vmid, storage: 'slow', bwlimit: slowly };
+  const params = { vmid, storage: 'slow', bwlimit: slowLimitKiBps };
   const upid = await admin.call<string>('POST', `${node.path}/vzdump`, params);
   await sleep(3000);
   const during = await writeLatency(node);
   await admin.call('DELETE', `${node.path}/tasks/${encodeURIComponent(upid)}`);
-  await admin.taskEnd(upid);
+  await admin.waitForTask(upid);
   return {
     name: 'slowest 1 % of the guest’s writes during a backup at 20 MB/s / without',
     unit: 'ms',
@@ -247,7 +247,7 @@ async function latency({ node, admin, folder, note }: Parts): Promise<Measured> 
 }
 
 /** Histogram bucket boundaries in ns, starting at 10 µs and growing by 10% each. */
-const steps = Array.from({ length: 160 }, (_, step) => Math.round(10_000 * 1.1 ** step));
+const bucketBoundariesNs = Array.from({ length: 160 }, (_, step) => Math.round(10_000 * 1.1 ** step));
 
 interface DiskStats {
   readonly qdev?: string;
@@ -266,8 +266,11 @@ async function statsOf(node: TestNode): Promise<DiskStats | undefined> {
 /** Returns the p99 write latency in ms, taken from QEMU's latency histogram. */
 async function writeLatency(node: TestNode): Promise<number> {
   const id = (await statsOf(node))?.qdev;
-  await qmp(node.guestSocket(vmid, 'qmp'), 'block-latency-histogram-set', { id, 'boundaries-write': steps });
-  await sleep(watched * 1000);
+  await qmp(node.guestSocket(vmid, 'qmp'), 'block-latency-histogram-set', {
+    id,
+    'boundaries-write': bucketBoundariesNs,
+  });
+  await sleep(measureSeconds * 1000);
   const bins = (await statsOf(node))?.stats.wr_latency_histogram?.bins ?? [];
   const all = bins.reduce((sum, count) => sum + count, 0);
   let seen = 0;
@@ -276,10 +279,10 @@ async function writeLatency(node: TestNode): Promise<number> {
     return seen >= all * 0.99;
   });
   if (all < 50) throw new Error(`the guest wrote only ${all} times`);
-  return (steps[Math.min(last, steps.length - 1)] ?? 0) / 1e6;
+  return (bucketBoundariesNs[Math.min(last, bucketBoundariesNs.length - 1)] ?? 0) / 1e6;
 }
 
-const has = (program: string): Promise<boolean> =>
+const isInstalled = (program: string): Promise<boolean> =>
   access(`/usr/bin/${program}`).then(
     () => true,
     () => false,

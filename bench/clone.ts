@@ -10,21 +10,21 @@ import type { ApiSession } from '../test/support/node/api-session.ts';
 import { startNode, type TestNode } from '../test/support/node/node.ts';
 import { sleep } from '../test/support/node/wait.ts';
 import { asDifference, asRatio, type BenchContext, type Measured, pairwise, spread } from './lib/figure.ts';
-import { learnCommandLine, type RawGuest } from './lib/raw-guest.ts';
+import { captureGuestCommand, type RawGuest } from './lib/raw-guest.ts';
 import { TaskEnds } from './lib/task-ends.ts';
 
 const template = 900;
 const cloneRounds = 15;
-const crowdRounds = 3;
-const crowd = 20;
+const batchRounds = 3;
+const batchSize = 20;
 /** Maximum overhead over the raw clone, in ms. */
-const allowance = 100;
+const maxOverheadMs = 100;
 /** Maximum ratio of the batch time through the API to the time of the shell script. */
-const factor = 1.2;
+const maxRatio = 1.2;
 /**
  * Pause before each clone, in ms. It lets the spare worker become ready again, as it would be in real use.
  */
-const settle = 700;
+const settleMs = 700;
 
 interface Bench {
   readonly node: TestNode;
@@ -61,61 +61,61 @@ export async function clone({ note }: BenchContext): Promise<Measured[]> {
 
 async function oneClone({ node, admin, ends, base }: Bench, note: BenchContext['note']): Promise<Measured> {
   const [ours, raw]: [number[], number[]] = [[], []];
-  const byHand = join(node.dataDir, 'by-hand.qcow2');
+  const rawImage = join(node.dataDir, 'by-hand.qcow2');
   for (let round = 0; round < cloneRounds; round++) {
     note(`linked clone ${round + 1} of ${cloneRounds}`);
-    await sleep(settle);
-    const begun = performance.now();
-    ours.push((await ends.run('POST', `${node.path}/qemu/${template}/clone`, { newid: 901 })) - begun);
+    await sleep(settleMs);
+    const startedAt = performance.now();
+    ours.push((await ends.run('POST', `${node.path}/qemu/${template}/clone`, { newid: 901 })) - startedAt);
     await admin.run('DELETE', `${node.path}/qemu/901`);
-    await sleep(settle);
-    const begunByHand = performance.now();
-    await run('qemu-img', ['create', '-q', '-f', 'qcow2', '-b', base, '-F', 'qcow2', byHand]);
-    raw.push(performance.now() - begunByHand);
-    await rm(byHand);
+    await sleep(settleMs);
+    const rawStartedAt = performance.now();
+    await run('qemu-img', ['create', '-q', '-f', 'qcow2', '-b', base, '-F', 'qcow2', rawImage]);
+    raw.push(performance.now() - rawStartedAt);
+    await rm(rawImage);
   }
-  const onTop = pairwise(ours, raw, (a, b) => a - b);
+  const overheadMs = pairwise(ours, raw, (a, b) => a - b);
   return {
     name: 'linked clone, 8 GiB: call to end of task / qemu-img create -b',
     unit: 'ms',
     ours: spread(ours),
     raw: spread(raw),
-    comparison: asDifference(onTop, 'ms'),
-    target: { text: `at most ${allowance} ms on top`, met: onTop <= allowance },
+    comparison: asDifference(overheadMs, 'ms'),
+    target: { text: `at most ${maxOverheadMs} ms on top`, met: overheadMs <= maxOverheadMs },
   };
 }
 
 async function manyAtOnce(bench: Bench, note: BenchContext['note']): Promise<Measured> {
   const [ours, raw]: [number[], number[]] = [[], []];
-  for (let round = 0; round < crowdRounds; round++) {
-    note(`${crowd} clones and starts at once, round ${round + 1} of ${crowdRounds}`);
-    const vmids = Array.from({ length: crowd }, (_, i) => 7300 + i);
+  for (let round = 0; round < batchRounds; round++) {
+    note(`${batchSize} clones and starts at once, round ${round + 1} of ${batchRounds}`);
+    const vmids = Array.from({ length: batchSize }, (_, i) => 7300 + i);
     await sleep(2000);
-    ours.push(await crowdByApi(bench, vmids));
-    const learnt = await learnCommandLine(bench.node, 7300);
+    ours.push(await batchByApi(bench, vmids));
+    const rawGuest = await captureGuestCommand(bench.node, 7300);
     await removeAll(bench, vmids);
     await sleep(2000);
-    raw.push(await crowdByHand(bench, learnt));
+    raw.push(await batchByScript(bench, rawGuest));
   }
   const ratio = pairwise(ours, raw, (a, b) => a / b);
   return {
-    name: `${crowd} linked clones made and started at once / by a shell script`,
+    name: `${batchSize} linked clones made and started at once / by a shell script`,
     unit: 'ms',
     ours: spread(ours),
     raw: spread(raw),
     comparison: asRatio(ratio),
-    target: { text: `at most ×${factor}`, met: ratio <= factor },
+    target: { text: `at most ×${maxRatio}`, met: ratio <= maxRatio },
   };
 }
 
 /** Clones and starts all guests through the API. Returns the time in ms until the last guest is running. */
-async function crowdByApi({ node, ends }: Bench, vmids: readonly number[]): Promise<number> {
-  const begun = performance.now();
+async function batchByApi({ node, ends }: Bench, vmids: readonly number[]): Promise<number> {
+  const startedAt = performance.now();
   const started = vmids.map(async (newid) => {
     await ends.run('POST', `${node.path}/qemu/${template}/clone`, { newid });
     return ends.run('POST', `${node.path}/qemu/${newid}/status/start`);
   });
-  return Math.max(...(await Promise.all(started))) - begun;
+  return Math.max(...(await Promise.all(started))) - startedAt;
 }
 
 async function removeAll({ node, admin }: Bench, vmids: readonly number[]): Promise<void> {
@@ -129,7 +129,7 @@ async function removeAll({ node, admin }: Bench, vmids: readonly number[]): Prom
  * Baseline: runs a script that creates each image and starts each QEMU, which daemonizes once its guest is
  * running. Returns the time in ms.
  */
-async function crowdByHand({ node, base }: Bench, { program, args }: RawGuest): Promise<number> {
+async function batchByScript({ node, base }: Bench, { program, args }: RawGuest): Promise<number> {
   const folder = join(node.dataDir, 'by-hand');
   await mkdir(folder);
   // Drop -S, because Ryokan resumes the guest itself whereas here it must start immediately. Drop -sandbox,
@@ -140,18 +140,18 @@ async function crowdByHand({ node, base }: Bench, { program, args }: RawGuest): 
   const script = join(folder, 'crowd.sh');
   await writeFile(
     script,
-    `#!/bin/sh\nset -e\nfor vmid in $(seq 1 ${crowd}); do
+    `#!/bin/sh\nset -e\nfor vmid in $(seq 1 ${batchSize}); do
   qemu-img create -q -f qcow2 -b ${base} -F qcow2 ${folder}/$vmid.qcow2
   ${program} ${words.join(' ')} -daemonize -pidfile ${folder}/$vmid.pid
 done\n`,
   );
   await chmod(script, 0o755);
   try {
-    const begun = performance.now();
+    const startedAt = performance.now();
     await run(script, []);
-    return performance.now() - begun;
+    return performance.now() - startedAt;
   } finally {
-    for (let vmid = 1; vmid <= crowd; vmid++) {
+    for (let vmid = 1; vmid <= batchSize; vmid++) {
       const pid = Number(await readFile(join(folder, `${vmid}.pid`), 'utf8').catch(() => '0'));
       if (pid > 0) process.kill(pid, 'SIGKILL');
     }

@@ -37,20 +37,20 @@ import type { LoadRequest, LoadResult } from './load.ts';
 const guests = 3000;
 const calls = 200;
 /** Maximum duration of a config change, as a multiple of a plain etcd put. */
-const wantedChange = 3;
+const maxChangeRatio = 3;
 /** Maximum time from the API response until every node sees the change, in ms. */
-const wantedVisible = 50;
+const maxPropagationMs = 50;
 /** Maximum extra latency of a forwarded request, in ms. */
-const wantedForwarding = 5;
+const maxForwardingOverheadMs = 5;
 /**
  * Tolerance for comparing CPU time and memory with a standalone node. Two identical runs can differ by this
  * factor.
  */
-const same = 0.9;
+const tolerance = 0.9;
 const rounds = 5;
 /** Number of rounds to discard while V8 optimizes the request path. */
-const warmUp = 3;
-const quiet = 15;
+const warmUpRounds = 3;
+const idleSeconds = 15;
 
 export async function cluster(context: BenchContext): Promise<Measured[]> {
   const nodes = clusterNodes(3);
@@ -62,16 +62,16 @@ export async function cluster(context: BenchContext): Promise<Measured[]> {
     for (const node of nodes.slice(1)) await joinCluster(node, first);
     await waitFor(async () => (await voters(first)) === nodes.length, { timeout: 60, what: 'three votes' });
     const password = readTextIfPresent(dataPaths(first.data).initialPassword)?.trim() ?? '';
-    const [here, there] = (await Promise.all(
+    const [localSession, remoteSession] = (await Promise.all(
       [first, second].map(({ address }) => logIn(`https://${address}:8006`, 'admin@pve', password)),
     )) as [ApiSession, ApiSession];
     context.note('changes');
-    const figures = await changes(here, nodes);
+    const figures = await changes(localSession, nodes);
     context.note(`${guests} guests`);
     await defineClusterGuests({ dataDir: first.data, nodes: nodes.map(({ name }) => name), count: guests });
-    figures.push(await forwarding(here, there, second));
-    figures.push(await resources(here, first));
-    for (const session of [here, there]) session.close();
+    figures.push(await forwarding(localSession, remoteSession, second));
+    figures.push(await resources(localSession, first));
+    for (const session of [localSession, remoteSession]) session.close();
     await Promise.all(nodes.map((node) => node.stop()));
     return [...figures, ...(await singleNode(context))];
   } finally {
@@ -85,9 +85,9 @@ async function voters(node: ClusterNode): Promise<number> {
 }
 
 async function timed(work: () => Promise<unknown>): Promise<number> {
-  const begun = performance.now();
+  const startedAt = performance.now();
   await work();
-  return performance.now() - begun;
+  return performance.now() - startedAt;
 }
 
 async function changes(session: ApiSession, nodes: readonly ClusterNode[]): Promise<Measured[]> {
@@ -109,16 +109,20 @@ async function changes(session: ApiSession, nodes: readonly ClusterNode[]): Prom
       const value = Buffer.from(`value ${call}`).toString('base64');
       const key = Buffer.from('/bench').toString('base64');
       raw.push(await timed(() => etcd.request('/v3/kv/put', { key, value }, Date.now() + 5000)));
-      const begun = performance.now();
+      const startedAt = performance.now();
       await session.call('PUT', '/cluster/options', { description: `change ${call}` });
-      const answered = performance.now();
-      ours.push(answered - begun);
-      await waitFor(() => seen.every((time) => time > begun), { timeout: 5, every: 1, what: 'the change' });
-      visible.push(Math.max(0, Math.max(...seen) - answered));
+      const respondedAt = performance.now();
+      ours.push(respondedAt - startedAt);
+      await waitFor(() => seen.every((time) => time > startedAt), {
+        timeout: 5,
+        every: 1,
+        what: 'the change',
+      });
+      visible.push(Math.max(0, Math.max(...seen) - respondedAt));
     }
     const ratio = pairwise(ours, raw, (a, b) => a / b);
     const latest = spread(visible);
-    const most = quantile(
+    const p99 = quantile(
       [...visible].sort((a, b) => a - b),
       0.99,
     );
@@ -129,13 +133,13 @@ async function changes(session: ApiSession, nodes: readonly ClusterNode[]): Prom
         ours: spread(ours),
         raw: spread(raw),
         comparison: asRatio(ratio),
-        target: { text: `at most ${wantedChange} times a put into etcd`, met: ratio <= wantedChange },
+        target: { text: `at most ${maxChangeRatio} times a put into etcd`, met: ratio <= maxChangeRatio },
       },
       {
         name: '  from its answer until all nodes show it',
         unit: 'ms',
         ours: latest,
-        target: { text: `99 of 100 within ${wantedVisible} ms`, met: most <= wantedVisible },
+        target: { text: `99 of 100 within ${maxPropagationMs} ms`, met: p99 <= maxPropagationMs },
       },
     ];
   } finally {
@@ -144,24 +148,31 @@ async function changes(session: ApiSession, nodes: readonly ClusterNode[]): Prom
   }
 }
 
-async function forwarding(here: ApiSession, there: ApiSession, target: ClusterNode): Promise<Measured> {
+async function forwarding(
+  localSession: ApiSession,
+  remoteSession: ApiSession,
+  target: ClusterNode,
+): Promise<Measured> {
   // Guests are assigned to nodes round-robin, so the second guest is on the second node.
   const path = `/nodes/${target.name}/qemu/${firstVmid + 1}/config`;
-  await waitFor(() => there.get(path).catch(() => undefined), { timeout: 10, what: path });
+  await waitFor(() => remoteSession.get(path).catch(() => undefined), { timeout: 10, what: path });
   const ours: number[] = [];
   const raw: number[] = [];
   for (let call = 0; call < calls; call++) {
-    ours.push(await timed(() => here.get(path)));
-    raw.push(await timed(() => there.get(path)));
+    ours.push(await timed(() => localSession.get(path)));
+    raw.push(await timed(() => remoteSession.get(path)));
   }
-  const longer = spread(ours).median - spread(raw).median;
+  const overheadMs = spread(ours).median - spread(raw).median;
   return {
     name: 'GET that another node answers',
     unit: 'ms',
     ours: spread(ours),
     raw: spread(raw),
-    comparison: asDifference(longer, 'ms'),
-    target: { text: `at most ${wantedForwarding} ms longer`, met: longer <= wantedForwarding },
+    comparison: asDifference(overheadMs, 'ms'),
+    target: {
+      text: `at most ${maxForwardingOverheadMs} ms longer`,
+      met: overheadMs <= maxForwardingOverheadMs,
+    },
   };
 }
 
@@ -169,7 +180,7 @@ async function forwarding(here: ApiSession, there: ApiSession, target: ClusterNo
  * Returns the CPU time per request in ms, minus the node's idle CPU usage. Request rates would be meaningless
  * because several nodes share one machine.
  */
-async function costOfCall(
+async function cpuMsPerRequest(
   load: Helper,
   daemon: number,
   request: Omit<LoadRequest, 'connections' | 'duration'>,
@@ -178,33 +189,33 @@ async function costOfCall(
   const start = cpuSeconds(pids);
   await sleep(1000);
   const idle = cpuSeconds(pids) - start;
-  const asked = { ...request, connections: 8, duration: 1000 } satisfies LoadRequest;
-  const { latencies, elapsed } = await load.ask<LoadResult>(asked);
+  const loadRequest = { ...request, connections: 8, duration: 1000 } satisfies LoadRequest;
+  const { latencies, elapsed } = await load.ask<LoadResult>(loadRequest);
   const used = cpuSeconds(pids) - start - idle * (1 + elapsed / 1000);
   return (used * 1000) / latencies.length;
 }
 
 async function resources(session: ApiSession, node: ClusterNode): Promise<Measured> {
   const load = new Helper('load');
-  const alone = await nodeWithGuests(guests);
+  const standalone = await nodeWithGuests(guests);
   try {
     const path = '/api2/json/cluster/resources';
-    const admin = await alone.admin();
+    const admin = await standalone.admin();
     const daemons = [
       readPidFile(join(node.data, 'run/daemon.pid'))?.pid ?? 0,
-      await alone.daemonPid(),
+      await standalone.daemonPid(),
     ] as const;
     const ours: number[] = [];
     const raw: number[] = [];
-    for (let round = -warmUp; round < rounds; round++) {
+    for (let round = -warmUpRounds; round < rounds; round++) {
       const both = [
-        await costOfCall(load, daemons[0], {
+        await cpuMsPerRequest(load, daemons[0], {
           path,
           host: node.address,
           port: 8006,
           headers: session.headers,
         }),
-        await costOfCall(load, daemons[1], { path, port: alone.port, headers: admin.headers }),
+        await cpuMsPerRequest(load, daemons[1], { path, port: standalone.port, headers: admin.headers }),
       ] as const;
       if (round < 0) continue;
       ours.push(both[0]);
@@ -217,11 +228,11 @@ async function resources(session: ApiSession, node: ClusterNode): Promise<Measur
       ours: spread(ours),
       raw: spread(raw),
       comparison: asRatio(ratio),
-      target: { text: 'as fast as on a single node', met: ratio * same <= 1 },
+      target: { text: 'as fast as on a single node', met: ratio * tolerance <= 1 },
     };
   } finally {
     await load.stop();
-    await alone.stop();
+    await standalone.stop();
   }
 }
 
@@ -242,16 +253,16 @@ async function singleNode({ note }: BenchContext): Promise<Measured[]> {
   try {
     const sessions = await Promise.all(nodes.map((node) => node.admin()));
     for (const session of sessions) await session.get('/cluster/resources');
-    await sleep(quiet * 1000);
+    await sleep(idleSeconds * 1000);
     const memory = await Promise.all(
       nodes.map(async (node) => memoryOf(nodeProcesses(await node.daemonPid())).proportional / 1e6),
     );
     const costs: number[][] = [[], []];
-    for (let round = -warmUp; round < rounds; round++)
+    for (let round = -warmUpRounds; round < rounds; round++)
       for (const [index, node] of nodes.entries()) {
         const { headers } = sessions[index] as ApiSession;
         const request = { port: node.port, headers, path: '/api2/json/version' };
-        const cost = await costOfCall(load, await node.daemonPid(), request);
+        const cost = await cpuMsPerRequest(load, await node.daemonPid(), request);
         if (round >= 0) costs[index]?.push(cost);
       }
     const [ours = [], raw = []] = costs;
@@ -264,7 +275,7 @@ async function singleNode({ note }: BenchContext): Promise<Measured[]> {
         ours: spread(ours),
         raw: spread(raw),
         comparison: asRatio(ratio),
-        target: { text: 'as fast as before there were clusters', met: ratio * same <= 1 },
+        target: { text: 'as fast as before there were clusters', met: ratio * tolerance <= 1 },
       },
       {
         name: 'single node: memory',
@@ -272,7 +283,7 @@ async function singleNode({ note }: BenchContext): Promise<Measured[]> {
         ours: single(now),
         raw: single(before),
         comparison: asDifference(now - before, 'MB'),
-        target: { text: 'as much as before there were clusters', met: now * same <= before },
+        target: { text: 'as much as before there were clusters', met: now * tolerance <= before },
       },
     ];
   } finally {

@@ -21,7 +21,7 @@ import { nodeWithGuests } from './lib/guests.ts';
 const rounds = 5;
 const guests = 1000;
 /** Maximum gzip-compressed size of the Web UI files in an initial load, in bytes. */
-const sizeLimit = 400_000;
+const maxGzipBytes = 400_000;
 const browserPath = '/usr/bin/chromium';
 const browserFlags = [
   ...['--headless', '--no-sandbox', '--disable-gpu', '--disable-quic', '--no-first-run'],
@@ -85,7 +85,7 @@ export async function firstPaint({ note }: BenchContext): Promise<Measured[]> {
 async function gzipSize(node: TestNode, loads: readonly Load[]): Promise<number> {
   const client = new HttpClient(node.url);
   try {
-    const urls = new Set(loads.flatMap((one) => one.urls));
+    const urls = new Set(loads.flatMap((pageLoad) => pageLoad.urls));
     let bytes = 0;
     for (const url of urls) {
       const { pathname } = new URL(url);
@@ -101,8 +101,8 @@ function figures(
   { plain, login, frame }: Readonly<Record<'plain' | 'login' | 'frame', readonly Load[]>>,
   gzip: Readonly<Record<'login' | 'frame', number>>,
 ): Measured[] {
-  const raw = spread(plain.map((one) => one.painted));
-  const paint = (name: string, loads: readonly Load[], time: (one: Load) => number): Measured => {
+  const raw = spread(plain.map((pageLoad) => pageLoad.painted));
+  const paint = (name: string, loads: readonly Load[], time: (pageLoad: Load) => number): Measured => {
     const ours = spread(loads.map(time));
     return { name, unit: 'ms', ours, raw, comparison: asDifference(ours.median - raw.median, 'ms') };
   };
@@ -110,22 +110,26 @@ function figures(
     name: '  its files, with gzip',
     unit: 'kB',
     ours: single(bytes / 1000),
-    target: { text: `at most ${sizeLimit / 1000} kB`, met: bytes <= sizeLimit },
+    target: { text: `at most ${maxGzipBytes / 1000} kB`, met: bytes <= maxGzipBytes },
   });
   const received = (loads: readonly Load[]): Measured => {
-    const bytes = Math.max(...loads.map((one) => one.files));
+    const bytes = Math.max(...loads.map((pageLoad) => pageLoad.files));
     return { name: '  as Chromium received them', unit: 'kB', ours: single(bytes / 1000) };
   };
-  const answers = Math.max(...frame.map((one) => one.data));
+  const apiBytes = Math.max(...frame.map((pageLoad) => pageLoad.data));
   return [
-    paint('first paint of the login / of a plain text file', login, (one) => one.painted),
+    paint('first paint of the login / of a plain text file', login, (pageLoad) => pageLoad.painted),
     size(gzip.login),
     received(login),
-    paint(`first paint logged in, ${guests.toLocaleString('en')} guests`, frame, (one) => one.painted),
-    paint('  until the tree shows guests', frame, (one) => one.shown),
+    paint(
+      `first paint logged in, ${guests.toLocaleString('en')} guests`,
+      frame,
+      (pageLoad) => pageLoad.painted,
+    ),
+    paint('  until the tree shows guests', frame, (pageLoad) => pageLoad.shown),
     size(gzip.frame),
     received(frame),
-    { name: '  answers of the API for it', unit: 'kB', ours: single(answers / 1000) },
+    { name: '  answers of the API for it', unit: 'kB', ours: single(apiBytes / 1000) },
   ];
 }
 

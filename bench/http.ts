@@ -30,14 +30,14 @@ const connectionCounts = [8, 1];
  * it measures latency instead. That latency is about twice Fastify's, because a request passes through two
  * processes.
  */
-const fewestForTarget = 8;
+const minConnectionsForTarget = 8;
 /**
  * Warm-up time before the first round, in ms. V8 optimizes the hot code in the three processes only after a
  * few thousand requests.
  */
-const warmUpTime = 3000;
+const warmUpMs = 3000;
 /** Target request rate, as a fraction of Fastify's. */
-const wantedRate = 0.5;
+const minRateRatio = 0.5;
 
 interface Route {
   readonly name: string;
@@ -55,7 +55,7 @@ export async function http(context: BenchContext): Promise<Measured[]> {
   return [...first, ...(await withNode(10_000, [resources('10,000')], context))];
 }
 
-interface Rivals {
+interface ServersUnderTest {
   readonly node: TestNode;
   readonly headers: Readonly<Record<string, string>>;
   readonly processes: readonly number[];
@@ -87,12 +87,12 @@ async function withNode(
     );
     const fastifyPort = await helpers.fastify.ask<number>({ cert, key, routes: files });
     const processes = nodeProcesses(await node.daemonPid());
-    const rivals = { node, headers: admin.headers, processes, fastifyPort, ...helpers };
+    const servers = { node, headers: admin.headers, processes, fastifyPort, ...helpers };
     const figures: Measured[] = [];
     for (const route of routes) {
       for (const connections of connectionCounts) {
         context.note(`${route.name}, ${connections} connections`);
-        figures.push(...(await compare(rivals, route, connections)));
+        figures.push(...(await compare(servers, route, connections)));
       }
     }
     return figures;
@@ -111,8 +111,8 @@ interface Tally {
   readonly cpu: number[];
 }
 
-async function compare(rivals: Rivals, route: Route, connections: number): Promise<Measured[]> {
-  const { node, headers, processes, fastify, fastifyPort, load } = rivals;
+async function compare(servers: ServersUnderTest, route: Route, connections: number): Promise<Measured[]> {
+  const { node, headers, processes, fastify, fastifyPort, load } = servers;
   const common = { path: route.path, headers, connections };
   const ours: Tally = { rates: [], latencies: [], cpu: [] };
   const raw: Tally = { rates: [], latencies: [], cpu: [] };
@@ -129,19 +129,19 @@ async function compare(rivals: Rivals, route: Route, connections: number): Promi
     tally.cpu.push(((cpuSeconds(pids) - before) * 1000) / requests);
   };
   const warmUp: Tally = { rates: [], latencies: [], cpu: [] };
-  await measure(node.port, processes, warmUp, warmUpTime);
-  await measure(fastifyPort, [fastify.pid], warmUp, warmUpTime);
+  await measure(node.port, processes, warmUp, warmUpMs);
+  await measure(fastifyPort, [fastify.pid], warmUp, warmUpMs);
   for (let round = 0; round < rounds; round++) {
     await measure(node.port, processes, ours, duration);
     await measure(fastifyPort, [fastify.pid], raw, duration);
   }
   const name = `${route.name}, ${connections} connection${connections > 1 ? 's' : ''}`;
-  return figuresOf(name, ours, raw, connections >= fewestForTarget);
+  return figuresOf(name, ours, raw, connections >= minConnectionsForTarget);
 }
 
 function figuresOf(name: string, ours: Tally, raw: Tally, hasTarget: boolean): Measured[] {
   const ratio = pairwise(ours.rates, raw.rates, (a, b) => a / b);
-  const target = { text: `at least ${wantedRate} of Fastify`, met: ratio >= wantedRate };
+  const target = { text: `at least ${minRateRatio} of Fastify`, met: ratio >= minRateRatio };
   const latency = (q: number): Measured => {
     const [a, b] = [ours, raw].map(({ latencies }) =>
       quantile(

@@ -6,7 +6,7 @@ import { nodeWithGuests } from './lib/guests.ts';
 import { cpuSeconds, memoryOf, nodeProcesses } from './lib/processes.ts';
 
 /** Idle time before memory is measured, in seconds. */
-const quiet = 15;
+const idleSeconds = 15;
 const memoryLimits: Readonly<Record<number, number>> = { 0: 200, 1000: 260 };
 
 const runningGuests = 10;
@@ -14,10 +14,10 @@ const runningGuests = 10;
  * Time to wait before measuring CPU usage, in seconds. It lets the firmware finish and a new worker replace
  * those that ran the start tasks, which takes about 0.4 s of CPU time about 7 s after the last task.
  */
-const bootTime = 15;
-const cpuTime = 20;
+const settleSeconds = 15;
+const cpuSampleSeconds = 20;
 /** Maximum CPU usage, in percent of one core. */
-const cpuLimit = 2;
+const maxCpuPercent = 2;
 
 export async function idle(context: BenchContext): Promise<Measured[]> {
   const nodes = [await nodeWithGuests(0)];
@@ -32,9 +32,9 @@ export async function idle(context: BenchContext): Promise<Measured[]> {
 }
 
 async function measureMemory(nodes: readonly TestNode[], { note }: BenchContext): Promise<Measured[]> {
-  for (const node of nodes) await useOnce(node);
-  note(`memory: ${quiet} s of quiet`);
-  await sleep(quiet * 1000);
+  for (const node of nodes) await simulateUiVisit(node);
+  note(`memory: ${idleSeconds} s of quiet`);
+  await sleep(idleSeconds * 1000);
   const figures: Measured[] = [];
   for (const [index, guests] of [0, 1000].entries()) {
     const node = nodes[index];
@@ -59,7 +59,7 @@ async function measureMemory(nodes: readonly TestNode[], { note }: BenchContext)
 const megabytes = (bytes: number): number => bytes / 1e6;
 
 /** Sends the requests of a brief visit to the Web UI, then disconnects. */
-async function useOnce(node: TestNode): Promise<void> {
+async function simulateUiVisit(node: TestNode): Promise<void> {
   const admin = await node.admin();
   for (const path of ['/version', '/cluster/resources', '/cluster/tasks', `${node.path}/status`]) {
     await admin.get(path);
@@ -85,17 +85,17 @@ async function measureCpu({ note }: BenchContext): Promise<Measured> {
       what: 'running guests',
     });
     admin.close();
-    note(`CPU: ${bootTime + cpuTime} s with ${runningGuests} running guests`);
-    await sleep(bootTime * 1000);
+    note(`CPU: ${settleSeconds + cpuSampleSeconds} s with ${runningGuests} running guests`);
+    await sleep(settleSeconds * 1000);
     const pids = nodeProcesses(await node.daemonPid());
-    const [begun, before] = [performance.now(), cpuSeconds(pids)];
-    await sleep(cpuTime * 1000);
-    const share = ((cpuSeconds(pids) - before) / ((performance.now() - begun) / 1000)) * 100;
+    const [startedAt, before] = [performance.now(), cpuSeconds(pids)];
+    await sleep(cpuSampleSeconds * 1000);
+    const share = ((cpuSeconds(pids) - before) / ((performance.now() - startedAt) / 1000)) * 100;
     return {
       name: `CPU with ${runningGuests} running guests, of one core`,
       unit: '%',
       ours: single(share),
-      target: { text: `under ${cpuLimit} %`, met: share < cpuLimit },
+      target: { text: `under ${maxCpuPercent} %`, met: share < maxCpuPercent },
     };
   } finally {
     await node.stop();

@@ -46,12 +46,12 @@ async function generate(request: LoadRequest): Promise<LoadResult> {
     // Exclude the first request on each connection, because the server sets up its per-connection state then.
     await Promise.all(clients.map((client) => client.exchange()));
     const latencies: number[] = [];
-    const begun = performance.now();
+    const startedAt = performance.now();
     let next = 0;
     const paced = async (client: Client, rate: number) => {
       for (;;) {
-        const due = begun + (next++ * 1000) / rate;
-        if (due - begun >= request.duration) return;
+        const due = startedAt + (next++ * 1000) / rate;
+        if (due - startedAt >= request.duration) return;
         const early = due - performance.now();
         if (early > 0) await sleep(early);
         await client.exchange();
@@ -59,11 +59,11 @@ async function generate(request: LoadRequest): Promise<LoadResult> {
       }
     };
     const unpaced = async (client: Client) => {
-      while (performance.now() - begun < request.duration) latencies.push(await client.exchange());
+      while (performance.now() - startedAt < request.duration) latencies.push(await client.exchange());
     };
     const { rate } = request;
     await Promise.all(clients.map((client) => (rate ? paced(client, rate) : unpaced(client))));
-    const elapsed = performance.now() - begun;
+    const elapsed = performance.now() - startedAt;
     return { latencies, elapsed, bodySize: clients[0]?.bodySize ?? 0 };
   } finally {
     for (const socket of sockets) socket.destroy();

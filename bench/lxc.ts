@@ -29,22 +29,22 @@ import { TaskEnds } from './lib/task-ends.ts';
 
 const startRounds = 15;
 const createRounds = 5;
-const crowd = 10;
+const batchSize = 10;
 /**
  * Maximum overhead over the raw start, in ms. `maxRatio` is the maximum creation time relative to the manual
  * steps.
  */
-const allowance = 60;
-const factor = 1.15;
+const maxOverheadMs = 60;
+const maxRatio = 1.15;
 /** Maximum memory overhead of a running container in MB, excluding its own processes. */
-const memoryLimit = 4;
+const maxMemoryOverheadMb = 4;
 /**
  * Pause before each measurement, in ms. It lets the spare worker become ready again, as it would be in real
  * use.
  */
-const settle = 700;
+const settleMs = 700;
 /** Idle time before memory is measured, in seconds. */
-const quiet = 10;
+const idleSeconds = 10;
 const ids = [{ container: 0, host: 100_000, count: 65_536 }];
 
 interface Bench {
@@ -70,7 +70,7 @@ export async function lxc({ note }: BenchContext): Promise<Measured[]> {
         features: 'nesting=1',
       }),
       await creations(bench),
-      ...(await atOnce(bench)),
+      ...(await measureBatch(bench)),
     ];
   } finally {
     ends?.close();
@@ -109,22 +109,22 @@ async function starts(
   const [ours, raw]: [number[], number[]] = [[], []];
   for (let round = 0; round < startRounds; round++) {
     note(`${name}: start ${round + 1} of ${startRounds}`);
-    await sleep(settle);
-    const begun = performance.now();
-    ours.push((await ends.run('POST', path(bench, vmid, '/status/start'))) - begun);
-    const byHand = await learn(bench, vmid);
+    await sleep(settleMs);
+    const startedAt = performance.now();
+    ours.push((await ends.run('POST', path(bench, vmid, '/status/start'))) - startedAt);
+    const manual = await prepareManualStart(bench, vmid);
     await admin.run('POST', path(bench, vmid, '/status/stop'));
-    await sleep(settle);
-    raw.push(await byHand.start());
+    await sleep(settleMs);
+    raw.push(await manual.start());
   }
-  const onTop = pairwise(ours, raw, (a, b) => a - b);
+  const overheadMs = pairwise(ours, raw, (a, b) => a - b);
   return {
     name: `start of ${name}: call to end of task / mount and lxc-start`,
     unit: 'ms',
     ours: spread(ours),
     raw: spread(raw),
-    comparison: asDifference(onTop, 'ms'),
-    target: { text: `at most ${allowance} ms on top`, met: onTop <= allowance },
+    comparison: asDifference(overheadMs, 'ms'),
+    target: { text: `at most ${maxOverheadMs} ms on top`, met: overheadMs <= maxOverheadMs },
   };
 }
 
@@ -132,37 +132,40 @@ async function starts(
  * Copies the LXC config that Ryokan generated. The returned `start` runs mount and lxc-start directly and
  * returns the time in ms.
  */
-async function learn({ node }: Bench, vmid: number): Promise<{ start: () => Promise<number> }> {
+async function prepareManualStart({ node }: Bench, vmid: number): Promise<{ start: () => Promise<number> }> {
   const folder = join(node.dataDir, 'by-hand');
-  const own = join(folder, String(vmid));
-  await mkdir(own, { recursive: true });
-  const theirs = join(node.dataDir, 'run/lxc', String(vmid));
-  const config = await readFile(join(theirs, 'config'), 'utf8');
-  await copyFile(join(theirs, 'seccomp'), join(own, 'seccomp'));
-  await writeFile(join(own, 'config'), config.replaceAll(theirs, own));
+  const manualDir = join(folder, String(vmid));
+  await mkdir(manualDir, { recursive: true });
+  const nodeRunDir = join(node.dataDir, 'run/lxc', String(vmid));
+  const config = await readFile(join(nodeRunDir, 'config'), 'utf8');
+  await copyFile(join(nodeRunDir, 'seccomp'), join(manualDir, 'seccomp'));
+  await writeFile(join(manualDir, 'config'), config.replaceAll(nodeRunDir, manualDir));
   const name = ['--name', String(vmid), '--lxcpath', folder];
-  const command = ['lxc-start', ...name, '--rcfile', join(own, 'config'), '--daemon'];
+  const command = ['lxc-start', ...name, '--rcfile', join(manualDir, 'config'), '--daemon'];
   return {
     async start() {
       const namespace = await MountNamespace.open(command, folder);
       try {
         const image = join(node.dataDir, `storage/images/${vmid}/vm-${vmid}-disk-0.raw`);
-        const begun = performance.now();
+        const startedAt = performance.now();
         await namespace.mount(['-o', 'loop', image, namespace.folder('root')]);
-        const { code, words } = await namespace.become(AbortSignal.timeout(60_000));
-        const took = performance.now() - begun;
+        const { code, words } = await namespace.runCommand(AbortSignal.timeout(60_000));
+        const took = performance.now() - startedAt;
         if (code !== 0) throw new Error(`lxc-start by hand: ${words}`);
         return took;
       } finally {
         namespace.close();
         await run('lxc-stop', [...name, '--kill'], { okCodes: [0, 1, 2] });
-        await waitFor(async () => !(await isLooped(node, vmid)), { timeout: 30, what: 'the end by hand' });
+        await waitFor(async () => !(await hasLoopDevice(node, vmid)), {
+          timeout: 30,
+          what: 'the end by hand',
+        });
       }
     },
   };
 }
 
-async function isLooped(node: TestNode, vmid: number): Promise<boolean> {
+async function hasLoopDevice(node: TestNode, vmid: number): Promise<boolean> {
   const { stdout } = await run('losetup', ['--list', '--noheadings', '--output', 'BACK-FILE']);
   return stdout.includes(join(node.dataDir, `storage/images/${vmid}/`));
 }
@@ -173,13 +176,13 @@ async function creations(bench: Bench): Promise<Measured> {
   const [ours, raw]: [number[], number[]] = [[], []];
   for (let round = 0; round < createRounds; round++) {
     note(`creation ${round + 1} of ${createRounds}`);
-    await sleep(settle);
-    const begun = performance.now();
+    await sleep(settleMs);
+    const startedAt = performance.now();
     const end = await create(bench, 110, { ostemplate: 'local:vztmpl/debian.tar.zst', rootfs: 'local:1' });
-    ours.push(end - begun);
+    ours.push(end - startedAt);
     await admin.run('DELETE', path(bench, 110));
-    await sleep(settle);
-    raw.push(await createByHand(node, template));
+    await sleep(settleMs);
+    raw.push(await createManually(node, template));
   }
   const ratio = pairwise(ours, raw, (a, b) => a / b);
   return {
@@ -188,7 +191,7 @@ async function creations(bench: Bench): Promise<Measured> {
     ours: spread(ours),
     raw: spread(raw),
     comparison: asRatio(ratio),
-    target: { text: `at most ×${factor}`, met: ratio <= factor },
+    target: { text: `at most ×${maxRatio}`, met: ratio <= maxRatio },
   };
 }
 
@@ -196,10 +199,10 @@ async function creations(bench: Bench): Promise<Measured> {
  * Creates a root file system manually and returns the time in ms. Like Ryokan, it maps file owners for an
  * unprivileged container.
  */
-async function createByHand(node: TestNode, template: string): Promise<number> {
+async function createManually(node: TestNode, template: string): Promise<number> {
   const [image, root] = [join(node.dataDir, 'by-hand.raw'), join(node.dataDir, 'by-hand-root')];
   await mkdir(root, { recursive: true });
-  const begun = performance.now();
+  const startedAt = performance.now();
   await writeFile(image, '');
   await truncate(image, 1024 ** 3);
   await run('mkfs.ext4', ['-q', '-F', '-E', 'root_owner=100000:100000', image]);
@@ -214,41 +217,41 @@ async function createByHand(node: TestNode, template: string): Promise<number> {
   } finally {
     await run('umount', [root]);
   }
-  const took = performance.now() - begun;
+  const took = performance.now() - startedAt;
   await rm(image);
   return took;
 }
 
-async function atOnce(bench: Bench): Promise<Measured[]> {
+async function measureBatch(bench: Bench): Promise<Measured[]> {
   const { node, note } = bench;
-  const vmids = Array.from({ length: crowd }, (_, i) => 200 + i);
-  const before = await costs(bench);
-  note(`${crowd} at once`);
-  const begun = performance.now();
+  const vmids = Array.from({ length: batchSize }, (_, i) => 200 + i);
+  const before = await overheadBytes(bench);
+  note(`${batchSize} at once`);
+  const startedAt = performance.now();
   const ended = await Promise.all(
     vmids.map(async (vmid) => {
       await create(bench, vmid, { rootfs: 'local:0.1', memory: '64' });
       return bench.ends.run('POST', path(bench, vmid, '/status/start'));
     }),
   );
-  const took = Math.max(...ended) - begun;
-  const cost = ((await costs(bench)) - before) / crowd / 1e6;
+  const took = Math.max(...ended) - startedAt;
+  const cost = ((await overheadBytes(bench)) - before) / batchSize / 1e6;
   note(`${node.name}: each costs ${cost.toFixed(2)} MB`);
   return [
-    { name: `${crowd} busybox created and started at once`, unit: 'ms', ours: single(took) },
+    { name: `${batchSize} busybox created and started at once`, unit: 'ms', ours: single(took) },
     {
       name: 'memory of a running container beside its own processes, shared pages counted once',
       unit: 'MB',
       ours: single(cost),
-      target: { text: `less than ${memoryLimit} MB`, met: cost < memoryLimit },
+      target: { text: `less than ${maxMemoryOverheadMb} MB`, met: cost < maxMemoryOverheadMb },
     },
   ];
 }
 
 /** Returns the memory used by the node's processes and the LXC monitors, in bytes. */
-async function costs({ node, admin, note }: Bench): Promise<number> {
-  note(`memory: ${quiet} s of quiet`);
-  await sleep(quiet * 1000);
+async function overheadBytes({ node, admin, note }: Bench): Promise<number> {
+  note(`memory: ${idleSeconds} s of quiet`);
+  await sleep(idleSeconds * 1000);
   const rows = await admin.get<{ vmid: number; status: string }[]>(`${node.path}/lxc`);
   const running = rows.filter(({ status }) => status === 'running').map(({ vmid }) => vmid);
   const monitors = await Promise.all(

@@ -19,7 +19,7 @@ import { childFlag, type Role, serveRole } from './lib/children.ts';
 import { guestsRole } from './lib/cluster-guests.ts';
 import { type Bench, CannotMeasure, type Figure } from './lib/figure.ts';
 import { describeMachine, machineText } from './lib/machine.ts';
-import { type Absent, tableOf } from './lib/report.ts';
+import { type MissingResult, tableOf } from './lib/report.ts';
 import { loadRole } from './load.ts';
 import { lxc } from './lxc.ts';
 import { migration } from './migration.ts';
@@ -57,54 +57,54 @@ const roles: Readonly<Record<string, () => Role>> = {
   guests: guestsRole,
 };
 
-const say = (line: string) => process.stdout.write(`${line}\n`);
+const print = (line: string) => process.stdout.write(`${line}\n`);
 const note = (line: string) => process.stderr.write(`ryokan: bench: ${line}\n`);
 
 async function main(args: string[]): Promise<number> {
-  const names = chosen(args);
+  const names = selectedBenches(args);
   if (process.getuid?.() !== 0) throw new Error('the bench starts nodes and guests: it needs root');
   const machine = await describeMachine();
   const figures: Figure[] = [];
-  const absent: Absent[] = [];
-  const begun = performance.now();
+  const absent: MissingResult[] = [];
+  const startedAt = performance.now();
   for (const name of names) {
     note(name);
     try {
       const measured = await benches[name]?.({ note: (line) => note(`${name}: ${line}`) });
-      for (const one of measured ?? []) figures.push({ bench: name, ...one });
+      for (const figure of measured ?? []) figures.push({ bench: name, ...figure });
     } catch (error) {
       const failed = !(error instanceof CannotMeasure);
       absent.push({ bench: name, failed, reason: error instanceof Error ? error.message : String(error) });
       if (failed) note(`${name} failed: ${error instanceof Error ? error.stack : String(error)}`);
     }
   }
-  const seconds = (performance.now() - begun) / 1000;
-  say(`\n${machineText(machine)}\nmedian (lowest–highest); took ${seconds.toFixed(0)} s\n`);
-  for (const line of tableOf(figures)) say(line);
+  const seconds = (performance.now() - startedAt) / 1000;
+  print(`\n${machineText(machine)}\nmedian (lowest–highest); took ${seconds.toFixed(0)} s\n`);
+  for (const line of tableOf(figures)) print(line);
   for (const { bench, reason, failed } of absent)
-    say(`${bench}: ${failed ? 'failed' : 'not measured'}: ${reason}`);
+    print(`${bench}: ${failed ? 'failed' : 'not measured'}: ${reason}`);
   const folder = join(projectRoot, 'test-output');
   await mkdir(folder, { recursive: true });
   const result = { time: new Date().toISOString(), seconds, machine, figures, absent };
   await writeFile(join(folder, 'bench.json'), `${JSON.stringify(result, null, 2)}\n`);
-  return absent.some((one) => one.failed) ? 1 : 0;
+  return absent.some((entry) => entry.failed) ? 1 : 0;
 }
 
 /**
  * Returns the benchmarks selected with `./ryokan bench [NAME...]` or `--only NAME`. Defaults to all of them.
  */
-function chosen(args: string[]): string[] {
+function selectedBenches(args: string[]): string[] {
   const { values, positionals } = parseArgs({
     args,
     options: { only: { type: 'string', multiple: true } },
     allowPositionals: true,
   });
-  const wanted = [...positionals, ...(values.only ?? [])];
-  const unknown = wanted.find((name) => !Object.hasOwn(benches, name));
+  const requested = [...positionals, ...(values.only ?? [])];
+  const unknown = requested.find((name) => !Object.hasOwn(benches, name));
   if (unknown !== undefined) {
     throw new Error(`there is no bench '${unknown}'; there are: ${Object.keys(benches).join(', ')}`);
   }
-  return wanted.length > 0 ? wanted : Object.keys(benches);
+  return requested.length > 0 ? requested : Object.keys(benches);
 }
 
 const [flag, role = ''] = process.argv.slice(2);

@@ -28,30 +28,30 @@ import { type ApiSession, logIn } from '../test/support/node/api-session.ts';
 import { sleep, waitFor } from '../test/support/node/wait.ts';
 import { QmpConnection } from '../test/support/vm/qmp.ts';
 import { asDifference, asRatio, type BenchContext, type Measured, pairwise, spread } from './lib/figure.ts';
-import { whenQmpAnswers } from './lib/qmp-ready.ts';
-import { commandOf, type RawGuest } from './lib/raw-guest.ts';
+import { waitForQmpReady } from './lib/qmp-ready.ts';
+import { captureProcessCommand, type RawGuest } from './lib/raw-guest.ts';
 import { TaskEnds } from './lib/task-ends.ts';
 
 const vmid = 100;
 const rounds = 5;
-const patience = 30_000;
+const qmpTimeoutMs = 30_000;
 /**
  * Maximum overhead over QEMU's own migration, in ms. `maxDowntimeMs` is the maximum downtime of an idle
  * guest.
  */
-const allowance = 150;
-const longestPause = 50;
+const maxOverheadMs = 150;
+const maxDowntimeMs = 50;
 /**
  * Size of the fully written local disk, in GiB. `maxRatio` is the maximum migration time relative to the
  * manual baseline.
  */
 const gib = 1;
-const share = 1.15;
+const maxRatio = 1.15;
 /**
  * Pause before each migration, in ms. It lets the spare workers become ready again, as they would be in real
  * use.
  */
-const settle = 1000;
+const settleMs = 1000;
 
 export async function migration({ note }: BenchContext): Promise<Measured[]> {
   const nodes = clusterNodes(2);
@@ -100,14 +100,14 @@ interface Times {
 }
 
 function onShared(name: string, { ours, raw }: Times): Measured {
-  const onTop = pairwise(ours, raw, (a, b) => a - b);
+  const overheadMs = pairwise(ours, raw, (a, b) => a - b);
   return {
     name,
     unit: 'ms',
     ours: spread(ours),
     raw: spread(raw),
-    comparison: asDifference(onTop, 'ms'),
-    target: { text: `at most ${allowance} ms on top`, met: onTop <= allowance },
+    comparison: asDifference(overheadMs, 'ms'),
+    target: { text: `at most ${maxOverheadMs} ms on top`, met: overheadMs <= maxOverheadMs },
   };
 }
 
@@ -119,7 +119,7 @@ function pauseOf({ pauses }: Times): Measured {
       : 'its pause; without KVM it is paused while its memory is copied, which QEMU does not count',
     unit: 'ms',
     ours: pause,
-    target: { text: `at most ${longestPause} ms`, met: pause.median <= longestPause },
+    target: { text: `at most ${maxDowntimeMs} ms`, met: pause.median <= maxDowntimeMs },
   };
 }
 
@@ -131,7 +131,7 @@ function withDisk(name: string, { ours, raw }: Times): Measured {
     ours: spread(ours),
     raw: spread(raw),
     comparison: asRatio(ratio),
-    target: { text: `at most ×${share}`, met: ratio <= share },
+    target: { text: `at most ×${maxRatio}`, met: ratio <= maxRatio },
   };
 }
 
@@ -158,12 +158,12 @@ async function compare({ first, admin, ends, note }: Bench, disk: string, encryp
   const [ours, raw, pauses]: [number[], number[], number[]] = [[], [], []];
   for (let round = 0; round < rounds; round++) {
     note(`${isLocal ? 'local' : 'shared'} disk: round ${round + 1} of ${rounds}`);
-    await sleep(settle);
-    raw.push(await byHand(first, isLocal ? image : undefined, encrypts));
-    await sleep(settle);
+    await sleep(settleMs);
+    raw.push(await migrateManually(first, isLocal ? image : undefined, encrypts));
+    await sleep(settleMs);
     const online = { online: 1, ...(isLocal ? { 'with-local-disks': 1 } : {}) };
-    const begun = performance.now();
-    ours.push((await ends.run('POST', `${guest}/migrate`, { target: 'pve2', ...online })) - begun);
+    const startedAt = performance.now();
+    ours.push((await ends.run('POST', `${guest}/migrate`, { target: 'pve2', ...online })) - startedAt);
     pauses.push(await lastPause(admin));
     await admin.run('POST', `/nodes/pve2/qemu/${vmid}/migrate`, { target: 'pve1', ...online }, 300);
   }
@@ -190,34 +190,38 @@ async function fill(path: string): Promise<void> {
  * Migrates manually and returns the time in ms from starting the second QEMU until the guest could resume
  * there. The guest then continues in the first QEMU.
  */
-async function byHand(node: ClusterNode, image: string | undefined, encrypts: boolean): Promise<number> {
+async function migrateManually(
+  node: ClusterNode,
+  image: string | undefined,
+  encrypts: boolean,
+): Promise<number> {
   const runFolder = join(node.data, 'run/qemu');
   const pid = Number((readTextIfPresent(join(runFolder, `${vmid}.pid`)) ?? '').split(/\s/)[0]);
-  const raw = await commandOf(pid);
+  const raw = await captureProcessCommand(pid);
   const folder = mkdtempSync(join(tmpdir(), 'ryokan-by-hand-'));
   const paths = dataPaths(folder);
   mkdirSync(paths.qemuRun, { recursive: true });
-  for (const one of [folder, paths.run, paths.qemuRun]) await chown(one, raw.uid, raw.gid);
+  for (const directory of [folder, paths.run, paths.qemuRun]) await chown(directory, raw.uid, raw.gid);
   const copy = join(folder, 'copy.qcow2');
   const source = await QmpConnection.open(join(runFolder, `${vmid}.qmp`));
   let child: ChildProcess | undefined;
   try {
-    const begun = performance.now();
+    const startedAt = performance.now();
     if (image !== undefined) {
       await run('qemu-img', ['create', '-q', '-f', 'qcow2', copy, `${gib}G`]);
       await chown(copy, raw.uid, raw.gid);
     }
-    const args = raw.args.map((one) => {
-      const own = one.replaceAll(runFolder, paths.qemuRun);
+    const args = raw.args.map((arg) => {
+      const own = arg.replaceAll(runFolder, paths.qemuRun);
       return image === undefined ? own : own.replaceAll(image, copy);
     });
     child = startQemu({ ...raw, args: [...args, '-incoming', 'defer'] });
-    await whenQmpAnswers(join(paths.qemuRun, `${vmid}.qmp`), patience);
+    await waitForQmpReady(join(paths.qemuRun, `${vmid}.qmp`), qmpTimeoutMs);
     const target = await QmpConnection.open(join(paths.qemuRun, `${vmid}.qmp`));
     if (encrypts) await shareKey(source, target, paths);
     const port = await freePort(node.address);
     await target.execute('migrate-incoming', { uri: `tcp:${node.address}:${port}` });
-    if (image !== undefined) await mirrorByHand(source, target, node.address, encrypts);
+    if (image !== undefined) await mirrorManually(source, target, node.address, encrypts);
     // Without KVM, pause the guest first, as Ryokan does.
     if (!existsSync('/dev/kvm')) await source.execute('stop');
     const limits = { 'max-bandwidth': 2 ** 40, 'tls-creds': encrypts ? credentials : '' };
@@ -226,16 +230,16 @@ async function byHand(node: ClusterNode, image: string | undefined, encrypts: bo
     const state = async () => ((await source.execute('query-migrate')) as { status: string }).status;
     const wait = { timeout: 300, every: 2, what: 'the migration' };
     await waitFor(async () => (await state()) === 'completed', wait);
-    const moved = performance.now() - begun;
+    const moved = performance.now() - startedAt;
     target.close();
-    await end(child);
-    const left = performance.now();
+    await killQemu(child);
+    const cleanupStartedAt = performance.now();
     // Include the time to remove the source disk. Remove the copy instead, which has the same size and is no
     // longer needed.
     rmSync(copy, { force: true });
-    return moved + performance.now() - left;
+    return moved + performance.now() - cleanupStartedAt;
   } finally {
-    if (child) await end(child);
+    if (child) await killQemu(child);
     if (encrypts) for (const id of Object.values(keyIds)) await source.execute('object-del', { id });
     await source.execute('cont').catch(() => {});
     source.close();
@@ -247,7 +251,7 @@ function startQemu({ program, args, uid, gid }: RawGuest): ChildProcess {
   return spawn(program, args, { uid, gid, cwd: '/', stdio: 'ignore' });
 }
 
-async function end(child: ChildProcess): Promise<void> {
+async function killQemu(child: ChildProcess): Promise<void> {
   if (child.exitCode !== null || child.signalCode !== null) return;
   const exit = once(child, 'exit');
   child.kill('SIGKILL');
@@ -267,7 +271,7 @@ async function shareKey(source: QmpConnection, target: QmpConnection, paths: Dat
   await add(source, 'disks');
 }
 
-async function mirrorByHand(
+async function mirrorManually(
   source: QmpConnection,
   target: QmpConnection,
   host: string,

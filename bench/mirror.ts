@@ -10,7 +10,7 @@ import { startNode, type TestNode } from '../test/support/node/node.ts';
 import { sleep, waitFor } from '../test/support/node/wait.ts';
 import { QmpConnection } from '../test/support/vm/qmp.ts';
 import { asRatio, type BenchContext, type Measured, pairwise, spread } from './lib/figure.ts';
-import { learnCommandLine, type RawGuest } from './lib/raw-guest.ts';
+import { captureGuestCommand, type RawGuest } from './lib/raw-guest.ts';
 import { TaskEnds } from './lib/task-ends.ts';
 
 const vmid = 100;
@@ -18,7 +18,7 @@ const rounds = 5;
 /** Size of the fully written disk, in GiB. */
 const gib = 2;
 /** Minimum throughput relative to the manual baseline. */
-const share = 0.9;
+const minRatio = 0.9;
 
 export async function mirror({ note }: BenchContext): Promise<Measured[]> {
   const node = await startNode({ name: 'bench' });
@@ -35,12 +35,12 @@ export async function mirror({ note }: BenchContext): Promise<Measured[]> {
     });
     await fill(imagePath(node, await diskOf(node, admin)));
     await admin.run('POST', `${node.path}/qemu/${vmid}/status/start`);
-    const account = await learnCommandLine(node, vmid);
+    const account = await captureGuestCommand(node, vmid);
     const [ours, raw]: [number[], number[]] = [[], []];
     for (let round = 0; round < rounds; round++) {
       note(`round ${round + 1} of ${rounds}`);
       ours.push(rate(await timedMove(node, admin, ends)));
-      raw.push(rate(await timedByHand(node, account)));
+      raw.push(rate(await timedManualMirror(node, account)));
     }
     const ratio = pairwise(ours, raw, (a, b) => a / b);
     return [
@@ -50,7 +50,7 @@ export async function mirror({ note }: BenchContext): Promise<Measured[]> {
         ours: spread(ours),
         raw: spread(raw),
         comparison: asRatio(ratio),
-        target: { text: `at least ×${share}`, met: ratio >= share },
+        target: { text: `at least ×${minRatio}`, met: ratio >= minRatio },
       },
     ];
   } finally {
@@ -81,20 +81,20 @@ async function fill(path: string): Promise<void> {
  * Cleanup of the previous round is not timed.
  */
 async function timedMove(node: TestNode, admin: ApiSession, ends: TaskEnds): Promise<number> {
-  await back(node, admin);
+  await resetDisk(node, admin);
   await run('sync', []);
   await sleep(700);
-  const begun = performance.now();
+  const startedAt = performance.now();
   const end = await ends.run('POST', `${node.path}/qemu/${vmid}/move_disk`, {
     disk: 'scsi0',
     storage: 'local',
     format: 'raw',
   });
-  return end - begun;
+  return end - startedAt;
 }
 
 /** Undoes the previous move: deletes the unused disk and converts the disk back to qcow2. */
-async function back(node: TestNode, admin: ApiSession): Promise<void> {
+async function resetDisk(node: TestNode, admin: ApiSession): Promise<void> {
   const path = `${node.path}/qemu/${vmid}`;
   const params = { disk: 'scsi0', storage: 'local', format: 'qcow2', delete: 1 };
   const { unused0 } = await admin.get<{ unused0?: string }>(`${path}/config`);
@@ -107,13 +107,13 @@ async function back(node: TestNode, admin: ApiSession): Promise<void> {
  * Mirrors the disk (raw at this point) to a new raw image. Returns the time in ms from creating the target
  * until the job has ended.
  */
-async function timedByHand(node: TestNode, { uid, gid }: RawGuest): Promise<number> {
+async function timedManualMirror(node: TestNode, { uid, gid }: RawGuest): Promise<number> {
   const target = join(node.dataDir, 'storage/images', String(vmid), 'by-hand.raw');
   await run('sync', []);
   await sleep(700);
   const qmp = await QmpConnection.open(node.guestSocket(vmid, 'qmp'));
   try {
-    const begun = performance.now();
+    const startedAt = performance.now();
     await run('qemu-img', ['create', '-q', '-f', 'raw', target, `${gib}G`]);
     await chown(target, uid, gid);
     const file = { driver: 'file', filename: target, aio: 'io_uring', discard: 'unmap' };
@@ -135,7 +135,7 @@ async function timedByHand(node: TestNode, { uid, gid }: RawGuest): Promise<numb
     await waitFor(async () => (await jobs()).some((job) => job.ready), wait);
     await qmp.execute('block-job-cancel', { device: 'by-hand' });
     await waitFor(async () => (await jobs()).length === 0, wait);
-    const took = performance.now() - begun;
+    const took = performance.now() - startedAt;
     await qmp.execute('blockdev-del', { 'node-name': 'by-hand' });
     return took;
   } finally {

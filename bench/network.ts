@@ -17,11 +17,11 @@ import { asRatio, type BenchContext, type Measured, pairwise, spread } from './l
 
 const rounds = 40;
 /** Duration of one turn, in ms. */
-const duration = 250;
+const turnMs = 250;
 const port = 7000;
 const [fewRules, manyRules] = [10, 1000];
-const least = 0.9;
-const most = 1.05;
+const minRatio = 0.9;
+const maxRuleCostRatio = 1.05;
 
 const kinds = {
   bytes: { name: 'throughput', unit: 'MB/s', scale: 1e-6 },
@@ -64,7 +64,7 @@ const client = async () => {
     const next = (more) => {
       count += more;
       const passed = performance.now() - begun;
-      if (passed < ${duration}) step(next);
+      if (passed < ${turnMs}) step(next);
       else resolve(count / passed * 1000);
     };
     next(0);
@@ -129,8 +129,8 @@ export async function network({ note }: BenchContext): Promise<Measured[]> {
     const few = await containers(node, admin, [100, 101], fewRules);
     const many = await containers(node, admin, [102, 103], manyRules);
     const namespaces = [await createNamespace(), await createNamespace()] as const;
-    ends.push(...namespaces.map((one) => () => one.remove()));
-    const raw = await byHand(node.namespace, namespaces);
+    ends.push(...namespaces.map((namespace) => () => namespace.remove()));
+    const raw = await createManualBridge(node.namespace, namespaces);
     const clients: ReturnType<typeof start>[] = [];
     for (const pair of [raw, few, many]) {
       for (const [place, ...args] of [
@@ -171,14 +171,14 @@ function figures(kind: Kind, [raw = [], few = [], many = []]: readonly (readonly
       ours: spread(few),
       raw: spread(raw),
       comparison: asRatio(ratio),
-      target: { text: `at least ×${least}`, met: ratio >= least },
+      target: { text: `at least ×${minRatio}`, met: ratio >= minRatio },
     },
     {
       name: `${name}: ${fewRules} rules / ${manyRules} rules`,
       unit,
       ours: spread(many),
       comparison: asRatio(cost),
-      target: { text: `at most ×${most}`, met: cost <= most },
+      target: { text: `at most ×${maxRuleCostRatio}`, met: cost <= maxRuleCostRatio },
     },
   ];
 }
@@ -192,7 +192,7 @@ async function containers(
   const { cidr } = await admin.get<{ cidr: string }>(`${node.path}/network/nat-bridge`);
   const [base = '', prefix] = cidr.split('/');
   const addressOf = (vmid: number) => `${base.replace(/\.\d+$/, '')}.${vmid - 90}`;
-  const group = await makeGroup(admin, rules);
+  const group = await createSecurityGroup(admin, rules);
   const places: string[][] = [];
   for (const vmid of vmids) {
     const net0 = 'name=eth0,bridge=vmbr0,firewall=1';
@@ -210,8 +210,8 @@ async function containers(
     const { pid } = await admin.get<{ pid: number }>(`${node.path}/lxc/${vmid}/status/current`);
     const place = ['--target', String(pid), '--net'];
     // The BusyBox template does not configure its own network.
-    for (const words of [`address add ${addressOf(vmid)}/${prefix} dev eth0`, 'link set eth0 up'])
-      await run('nsenter', [...place, 'ip', ...words.split(' ')]);
+    for (const command of [`address add ${addressOf(vmid)}/${prefix} dev eth0`, 'link set eth0 up'])
+      await run('nsenter', [...place, 'ip', ...command.split(' ')]);
     places.push(['nsenter', ...place]);
   }
   const [from = [], to = []] = places;
@@ -222,7 +222,7 @@ async function containers(
  * Creates a security group with `count` rules, of which only the last accepts the traffic. That rule is added
  * first because new rules are inserted at the top.
  */
-async function makeGroup(admin: ApiSession, count: number): Promise<string> {
+async function createSecurityGroup(admin: ApiSession, count: number): Promise<string> {
   const path = '/cluster/firewall/groups';
   const group = `bench${count}`;
   await admin.call('POST', path, { group });
@@ -233,7 +233,7 @@ async function makeGroup(admin: ApiSession, count: number): Promise<string> {
   return group;
 }
 
-async function byHand(
+async function createManualBridge(
   node: NetworkNamespace,
   ends: readonly [NetworkNamespace, NetworkNamespace],
 ): Promise<Pair> {

@@ -19,9 +19,9 @@ import { cpuSeconds, memoryOf } from './lib/processes.ts';
 const count = 15;
 const guests = 3000;
 /** Maximum age of a row in the resource list, in seconds. */
-const wantedAge = 3;
+const maxAgeSeconds = 3;
 /** Duration of the age and traffic measurement, in seconds. */
-const time = 30;
+const measureSeconds = 30;
 
 interface Row {
   readonly type: string;
@@ -32,8 +32,8 @@ interface Row {
 
 export async function scale({ note }: BenchContext): Promise<Measured[]> {
   const folder = join(tmpdir(), `rys-${process.pid}`);
-  const lab = (...words: string[]) =>
-    run(join(projectRoot, 'ryokan'), ['lab', ...words, '--data', folder], { timeout: 1_200_000 });
+  const lab = (...args: string[]) =>
+    run(join(projectRoot, 'ryokan'), ['lab', ...args, '--data', folder], { timeout: 1_200_000 });
   note(`a lab of ${count} nodes`);
   await lab('up', '--nodes', String(count));
   try {
@@ -48,21 +48,21 @@ export async function scale({ note }: BenchContext): Promise<Measured[]> {
     const sessions = await Promise.all(
       cluster.nodes.map(({ url }) => logIn(url ?? '', 'admin@pve', cluster.password ?? '')),
     );
-    const begun = performance.now();
+    const startedAt = performance.now();
     for (const session of sessions)
       await waitFor(async () => isComplete(await session.get<Row[]>('/cluster/resources')), {
         timeout: 60,
         what: 'a complete list of resources',
       });
-    note(`complete on all nodes after ${((performance.now() - begun) / 1000).toFixed(1)} s`);
+    note(`complete on all nodes after ${((performance.now() - startedAt) / 1000).toFixed(1)} s`);
     const machines = names.map((name) => new Machine(name, folder));
     const processes = machines.map((machine) => processesOf(machine));
-    const [sentBefore, cpuBefore] = [await sent(folder), cpuSeconds(processes.flat())];
+    const [sentBefore, cpuBefore] = [await sentBytesByNode(folder), cpuSeconds(processes.flat())];
     const ages = await oldestRows(sessions);
-    const sentAfter = await sent(folder);
-    const cpu = ((cpuSeconds(processes.flat()) - cpuBefore) / time / count) * 100;
+    const sentAfter = await sentBytesByNode(folder);
+    const cpu = ((cpuSeconds(processes.flat()) - cpuBefore) / measureSeconds / count) * 100;
     const traffic = names.map(
-      (name) => ((sentAfter.get(name) ?? 0) - (sentBefore.get(name) ?? 0)) / time / 1000,
+      (name) => ((sentAfter.get(name) ?? 0) - (sentBefore.get(name) ?? 0)) / measureSeconds / 1000,
     );
     for (const session of sessions) session.close();
     const age = spread(ages);
@@ -71,7 +71,7 @@ export async function scale({ note }: BenchContext): Promise<Measured[]> {
         name: `oldest row of /cluster/resources, ${count} nodes, ${guests} guests`,
         unit: 's',
         ours: age,
-        target: { text: `at most ${wantedAge} s`, met: age.max <= wantedAge },
+        target: { text: `at most ${maxAgeSeconds} s`, met: age.max <= maxAgeSeconds },
       },
       {
         name: '  memory of a node with etcd',
@@ -96,7 +96,7 @@ const isComplete = (rows: readonly Row[]): boolean =>
  */
 async function oldestRows(sessions: readonly ApiSession[]): Promise<number[]> {
   const ages: number[] = [];
-  for (const end = performance.now() + time * 1000; performance.now() < end; await sleep(250)) {
+  for (const end = performance.now() + measureSeconds * 1000; performance.now() < end; await sleep(250)) {
     const session = sessions[ages.length % sessions.length] as ApiSession;
     const rows = await session.get<Row[]>('/cluster/resources', { type: 'node' });
     const now = uptime();
@@ -107,7 +107,7 @@ async function oldestRows(sessions: readonly ApiSession[]): Promise<number[]> {
 }
 
 /** Returns the number of bytes that each node has sent, as counted by the lab's switch. */
-async function sent(folder: string): Promise<Map<string, number>> {
+async function sentBytesByNode(folder: string): Promise<Map<string, number>> {
   const links = JSON.parse(await new Machine('switch', folder).ip('-json', '-statistics', 'link')) as {
     readonly ifname: string;
     readonly stats64: { readonly rx: { readonly bytes: number } };

@@ -15,9 +15,9 @@ import { TaskEnds } from './lib/task-ends.ts';
 const vmid = 100;
 const rounds = 7;
 /** Amount of data written to the disk, in GiB. More data means larger tables for the snapshot to write. */
-const written = 2;
+const dataGiB = 2;
 /** Maximum allowed stall, in ms. */
-const longest = 100;
+const maxStallMs = 100;
 
 export async function snapshot({ note }: BenchContext): Promise<Measured[]> {
   const node = await startNode({ name: 'bench' });
@@ -40,8 +40,8 @@ export async function snapshot({ note }: BenchContext): Promise<Measured[]> {
       note(`round ${round + 1} of ${rounds}`);
       const take = { snapname: `by-api-${round}` };
       const path = `${node.path}/qemu/${vmid}/snapshot`;
-      ours.push(await standstill(node, admin, () => ends?.run('POST', path, take)));
-      raw.push(await standstill(node, admin, () => byHand(node, `by-hand-${round}`)));
+      ours.push(await measureStall(node, admin, () => ends?.run('POST', path, take)));
+      raw.push(await measureStall(node, admin, () => snapshotManually(node, `by-hand-${round}`)));
     }
     const median = spread(ours);
     return [
@@ -51,7 +51,7 @@ export async function snapshot({ note }: BenchContext): Promise<Measured[]> {
         ours: median,
         raw: spread(raw),
         comparison: asRatio(pairwise(ours, raw, (a, b) => a / b)),
-        target: { text: `under ${longest} ms, each time`, met: Math.max(...ours) < longest },
+        target: { text: `under ${maxStallMs} ms, each time`, met: Math.max(...ours) < maxStallMs },
       },
     ];
   } finally {
@@ -61,7 +61,7 @@ export async function snapshot({ note }: BenchContext): Promise<Measured[]> {
 }
 
 async function fill(path: string): Promise<void> {
-  const commands = Array.from({ length: written * 4 }, (_, i) => [
+  const commands = Array.from({ length: dataGiB * 4 }, (_, i) => [
     '-c',
     `write -q -P ${i + 1} ${i * 256}M 256M`,
   ]);
@@ -72,23 +72,23 @@ async function fill(path: string): Promise<void> {
  * Polls QEMU through the daemon's connection while `work` runs. Returns the longest gap between two
  * responses, in ms.
  */
-async function standstill(node: TestNode, admin: ApiSession, work: () => unknown): Promise<number> {
-  let over = false;
+async function measureStall(node: TestNode, admin: ApiSession, work: () => unknown): Promise<number> {
+  let done = false;
   const working = Promise.resolve(work()).finally(() => {
-    over = true;
+    done = true;
   });
-  let longestGap = 0;
-  for (let last = performance.now(); !over; ) {
+  let maxGapMs = 0;
+  for (let last = performance.now(); !done; ) {
     await admin.call('POST', `${node.path}/qemu/${vmid}/monitor`, { command: 'info status' });
     const now = performance.now();
-    longestGap = Math.max(longestGap, now - last);
+    maxGapMs = Math.max(maxGapMs, now - last);
     last = now;
   }
   await working;
-  return longestGap;
+  return maxGapMs;
 }
 
-async function byHand(node: TestNode, name: string): Promise<void> {
+async function snapshotManually(node: TestNode, name: string): Promise<void> {
   const qmp = await QmpConnection.open(node.guestSocket(vmid, 'qmp'));
   try {
     await qmp.execute('blockdev-snapshot-internal-sync', { device: 'drive-scsi0', name });

@@ -22,7 +22,7 @@ export async function startUp({ note }: BenchContext): Promise<Measured[]> {
       }),
     );
     try {
-      for (let more = 0; more < share(warmRounds, firstRounds, round); more++) {
+      for (let restart = 0; restart < partSize(warmRounds, firstRounds, round); restart++) {
         await node?.down();
         again.push(await timed(() => node?.up()));
         bare.push(await timed(() => run(process.execPath, ['-e', '0'])));
@@ -45,11 +45,11 @@ export async function startUp({ note }: BenchContext): Promise<Measured[]> {
 }
 
 /** Splits `total` evenly into `parts` and returns the size of the given part (1-based). */
-const share = (total: number, parts: number, part: number): number =>
+const partSize = (total: number, parts: number, part: number): number =>
   Math.floor((total * part) / parts) - Math.floor((total * (part - 1)) / parts);
 
 async function timed(work: () => unknown): Promise<number> {
-  const begun = performance.now();
+  const startedAt = performance.now();
   await work();
-  return performance.now() - begun;
+  return performance.now() - startedAt;
 }

@@ -29,11 +29,11 @@ export async function storage({ note }: BenchContext): Promise<Measured[]> {
     ends = await TaskEnds.open(admin, node.url);
     await node.addStorage({ type: 'dir', storage: 'second', path: second, content: 'images' });
     note('copies');
-    const copies = await copied(node, admin, ends, second);
+    const copies = await measureCopy(node, admin, ends, second);
     note('lists');
-    const lists = await listed(node, admin);
+    const lists = await measureListing(node, admin);
     note('uploads');
-    return [copies, lists, ...(await uploaded(node, admin))];
+    return [copies, lists, ...(await measureUpload(node, admin))];
   } finally {
     ends?.close();
     await node.stop();
@@ -43,12 +43,17 @@ export async function storage({ note }: BenchContext): Promise<Measured[]> {
 
 async function timed(work: () => Promise<unknown>): Promise<number> {
   await run('sync', []);
-  const begun = performance.now();
+  const startedAt = performance.now();
   await work();
-  return performance.now() - begun;
+  return performance.now() - startedAt;
 }
 
-async function copied(node: TestNode, admin: ApiSession, ends: TaskEnds, second: string): Promise<Measured> {
+async function measureCopy(
+  node: TestNode,
+  admin: ApiSession,
+  ends: TaskEnds,
+  second: string,
+): Promise<Measured> {
   const content = `${node.path}/storage/local/content`;
   const volid = await admin.call<string>('POST', content, {
     vmid: 100,
@@ -63,16 +68,16 @@ async function copied(node: TestNode, admin: ApiSession, ends: TaskEnds, second:
   ]);
   await run('qemu-io', ['-f', 'qcow2', ...writes.flat(), source], { timeout: 120_000 });
   const copy = join(second, 'images/100/vm-100-disk-0.qcow2');
-  const byHand = join(second, 'by-hand.qcow2');
+  const manualCopy = join(second, 'by-hand.qcow2');
   const [ours, raw]: [number[], number[]] = [[], []];
   const path = `${content}/${encodeURIComponent(volid)}`;
   for (let round = 0; round < rounds; round++) {
     const target = 'second:100/vm-100-disk-0.qcow2';
     ours.push(diskMiB / ((await timed(() => ends.run('POST', path, { target }))) / 1000));
     await rm(copy);
-    const convert = ['convert', '-t', 'writeback', '-f', 'qcow2', '-O', 'qcow2', source, byHand];
+    const convert = ['convert', '-t', 'writeback', '-f', 'qcow2', '-O', 'qcow2', source, manualCopy];
     raw.push(diskMiB / ((await timed(() => run('qemu-img', convert))) / 1000));
-    await rm(byHand);
+    await rm(manualCopy);
   }
   const ratio = pairwise(ours, raw, (a, b) => a / b);
   return {
@@ -85,7 +90,7 @@ async function copied(node: TestNode, admin: ApiSession, ends: TaskEnds, second:
   };
 }
 
-async function listed(node: TestNode, admin: ApiSession): Promise<Measured> {
+async function measureListing(node: TestNode, admin: ApiSession): Promise<Measured> {
   const images = join(node.dataDir, 'storage/images');
   const model = join(node.dataDir, 'model.qcow2');
   await run('qemu-img', ['create', '-q', '-f', 'qcow2', model, '8G']);
@@ -96,9 +101,9 @@ async function listed(node: TestNode, admin: ApiSession): Promise<Measured> {
   }
   const times: number[] = [];
   for (let round = 0; round < 7; round++) {
-    const begun = performance.now();
+    const startedAt = performance.now();
     const found = await admin.get<unknown[]>(`${node.path}/storage/local/content`);
-    times.push(performance.now() - begun);
+    times.push(performance.now() - startedAt);
     if (found.length < volumes) throw new Error(`only ${found.length} volumes are listed`);
   }
   const ours = spread(times);
@@ -110,7 +115,7 @@ async function listed(node: TestNode, admin: ApiSession): Promise<Measured> {
   };
 }
 
-async function uploaded(node: TestNode, admin: ApiSession): Promise<Measured[]> {
+async function measureUpload(node: TestNode, admin: ApiSession): Promise<Measured[]> {
   const iso = join(node.dataDir, 'bench.iso');
   await writeFile(iso, '');
   await truncate(iso, isoMiB * mib);

@@ -10,18 +10,18 @@ import type { ApiSession } from '../test/support/node/api-session.ts';
 import { startNode, type TestNode } from '../test/support/node/node.ts';
 import { sleep, waitFor } from '../test/support/node/wait.ts';
 import { asDifference, type BenchContext, type Measured, pairwise, spread } from './lib/figure.ts';
-import { whenQmpAnswers } from './lib/qmp-ready.ts';
-import { learnCommandLine, type RawGuest } from './lib/raw-guest.ts';
+import { waitForQmpReady } from './lib/qmp-ready.ts';
+import { captureGuestCommand, type RawGuest } from './lib/raw-guest.ts';
 
 const rounds = 15;
 const vmid = 100;
-const patience = 30_000;
+const qmpTimeoutMs = 30_000;
 /** Maximum overhead over the raw start, in ms. */
-const allowance = 40;
+const maxOverheadMs = 40;
 /**
  * Pause before each start, in ms. It lets the spare worker become ready again, as it would be in real use.
  */
-const settle = 700;
+const settleMs = 700;
 
 /** Config of a typical guest, limited to devices that need no setup on the host. */
 const guest = {
@@ -53,35 +53,35 @@ export async function vmStart({ note }: BenchContext): Promise<Measured[]> {
   try {
     const admin = await node.admin();
     await admin.run('POST', `${node.path}/qemu`, guest);
-    const raw = await learn(node, admin);
+    const raw = await captureRawGuest(node, admin);
     const ours: Started[] = [];
-    const byHand: number[] = [];
+    const rawTimes: number[] = [];
     for (let round = 0; round < rounds; round++) {
       note(`round ${round + 1} of ${rounds}`);
       ours.push(await timedStart(node, admin));
       await stop(node, admin);
-      byHand.push(await timedRawStart(node, raw));
+      rawTimes.push(await timedRawStart(node, raw));
     }
-    return figures(ours, byHand);
+    return figures(ours, rawTimes);
   } finally {
     await node.stop();
   }
 }
 
-function figures(ours: readonly Started[], byHand: readonly number[]): Measured[] {
-  const ready = ours.map((one) => one.ready);
-  const onTop = pairwise(ready, byHand, (a, b) => a - b);
-  const listed = ours.map((one) => one.listed);
+function figures(ours: readonly Started[], rawTimes: readonly number[]): Measured[] {
+  const ready = ours.map((sample) => sample.ready);
+  const overheadMs = pairwise(ready, rawTimes, (a, b) => a - b);
+  const listed = ours.map((sample) => sample.listed);
   return [
     {
       name: 'call to QMP ready / exec to QMP ready',
       unit: 'ms',
       ours: spread(ready),
-      raw: spread(byHand),
-      comparison: asDifference(onTop, 'ms'),
-      target: { text: `at most ${allowance} ms on top`, met: onTop <= allowance },
+      raw: spread(rawTimes),
+      comparison: asDifference(overheadMs, 'ms'),
+      target: { text: `at most ${maxOverheadMs} ms on top`, met: overheadMs <= maxOverheadMs },
     },
-    { name: 'call to its answer, the UPID', unit: 'ms', ours: spread(ours.map((one) => one.answered)) },
+    { name: 'call to its answer, the UPID', unit: 'ms', ours: spread(ours.map((sample) => sample.answered)) },
     {
       name: 'call to task seen in the list',
       unit: 'ms',
@@ -94,24 +94,24 @@ function figures(ours: readonly Started[], byHand: readonly number[]): Measured[
 }
 
 /** Starts the guest once through the API and captures its command line and user for the raw start. */
-async function learn(node: TestNode, admin: ApiSession): Promise<RawGuest> {
+async function captureRawGuest(node: TestNode, admin: ApiSession): Promise<RawGuest> {
   await admin.run('POST', `${node.path}/qemu/${vmid}/status/start`);
-  const raw = await learnCommandLine(node, vmid);
+  const raw = await captureGuestCommand(node, vmid);
   await stop(node, admin);
   return raw;
 }
 
 async function timedStart(node: TestNode, admin: ApiSession): Promise<Started> {
-  await sleep(settle);
-  const qmp = whenQmpAnswers(node.guestSocket(vmid, 'qmp'), patience);
-  const begun = performance.now();
+  await sleep(settleMs);
+  const qmp = waitForQmpReady(node.guestSocket(vmid, 'qmp'), qmpTimeoutMs);
+  const startedAt = performance.now();
   const upid = await admin.call<string>('POST', `${node.path}/qemu/${vmid}/status/start`);
-  const answered = performance.now() - begun;
+  const answered = performance.now() - startedAt;
   const tasks = await admin.get<{ upid: string }[]>(`${node.path}/tasks`, { source: 'all', limit: 5 });
-  const listed = performance.now() - begun;
+  const listed = performance.now() - startedAt;
   if (!tasks.some((task) => task.upid === upid)) throw new Error(`task ${upid} is not in the list`);
-  const ready = (await qmp) - begun;
-  const end = await admin.taskEnd(upid);
+  const ready = (await qmp) - startedAt;
+  const end = await admin.waitForTask(upid);
   if (end.exitstatus !== 'OK') throw new Error(`start: ${end.exitstatus}\n${end.log.join('\n')}`);
   return { answered, listed, ready };
 }
@@ -125,12 +125,12 @@ async function stop(node: TestNode, admin: ApiSession): Promise<void> {
 }
 
 async function timedRawStart(node: TestNode, { program, args, uid, gid }: RawGuest): Promise<number> {
-  await sleep(settle);
-  const qmp = whenQmpAnswers(node.guestSocket(vmid, 'qmp'), patience);
-  const begun = performance.now();
+  await sleep(settleMs);
+  const qmp = waitForQmpReady(node.guestSocket(vmid, 'qmp'), qmpTimeoutMs);
+  const startedAt = performance.now();
   const child = spawn(program, args, { uid, gid, cwd: '/', stdio: 'ignore' });
   try {
-    return (await qmp) - begun;
+    return (await qmp) - startedAt;
   } finally {
     const exit = once(child, 'exit');
     child.kill('SIGKILL');

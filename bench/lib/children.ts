@@ -50,11 +50,11 @@ export class Helper {
     this.#child.once('exit', onExit);
     try {
       this.#child.send(message);
-      const [said] = (await once(this.#child, 'message', { signal: ended.signal })) as [
+      const [reply] = (await once(this.#child, 'message', { signal: ended.signal })) as [
         { answer?: T; error?: string },
       ];
-      if (said.error !== undefined) throw new Error(said.error);
-      return said.answer as T;
+      if (reply.error !== undefined) throw new Error(reply.error);
+      return reply.answer as T;
     } finally {
       this.#child.off('exit', onExit);
     }

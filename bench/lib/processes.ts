@@ -39,7 +39,7 @@ function kibibytes(file: string, field: string): number {
 export function cpuSeconds(pids: readonly number[]): number {
   const ticks = pids
     .map((pid) => processStat(pid))
-    .reduce((sum, one) => sum + (one ? one.utime + one.stime : 0), 0);
+    .reduce((sum, stat) => sum + (stat ? stat.utime + stat.stime : 0), 0);
   return ticks / ticksPerSecond;
 }
 
@@ -47,16 +47,16 @@ export function cpuSeconds(pids: readonly number[]): number {
  * Polls the child processes of `parent` that have the given name. `stop` returns the highest peak memory
  * usage among them, in bytes.
  */
-export function highestMemory(parent: number, name: string): { stop(): number } {
+export function trackPeakMemory(parent: number, name: string): { stop(): number } {
   let highest = 0;
-  const look = () => {
+  const sample = () => {
     for (const pid of nodeProcesses(parent)) {
       const text = statusOf(pid);
       if (!text.includes(`Name:\t${name.slice(0, 15)}`)) continue;
       highest = Math.max(highest, Number(/VmHWM:\s+(\d+)/.exec(text)?.[1] ?? 0) * 1024);
     }
   };
-  const timer = setInterval(look, 250);
+  const timer = setInterval(sample, 250);
   return {
     stop() {
       clearInterval(timer);

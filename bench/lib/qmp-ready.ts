@@ -4,14 +4,14 @@ import { createConnection } from 'node:net';
 import { basename, dirname } from 'node:path';
 
 /** Retry interval while the socket exists but does not respond, in ms. */
-const retry = 1;
+const retryIntervalMs = 1;
 
 /**
  * Waits for the socket at `path` and resolves with the `performance.now()` time at which QEMU responded to
  * the first command. A QMP socket serves one client at a time, so if Ryokan connects first, the time includes
  * Ryokan's own commands. Rejects after `timeout` ms.
  */
-export function whenQmpAnswers(path: string, timeout: number): Promise<number> {
+export function waitForQmpReady(path: string, timeout: number): Promise<number> {
   return new Promise((resolve, reject) => {
     let attempting = false;
     let watcher: FSWatcher | undefined;
@@ -26,7 +26,7 @@ export function whenQmpAnswers(path: string, timeout: number): Promise<number> {
     const attempt = () => {
       if (attempting) return;
       attempting = true;
-      firstAnswer(path).then(
+      firstResponseTime(path).then(
         (time) => {
           finish();
           resolve(time);
@@ -35,7 +35,7 @@ export function whenQmpAnswers(path: string, timeout: number): Promise<number> {
           attempting = false;
           // The socket is bound but not listening yet, so retry. If it does not exist yet, the directory
           // watcher triggers the next attempt.
-          if (error.code !== 'ENOENT') setTimeout(attempt, retry);
+          if (error.code !== 'ENOENT') setTimeout(attempt, retryIntervalMs);
         },
       );
     };
@@ -44,7 +44,7 @@ export function whenQmpAnswers(path: string, timeout: number): Promise<number> {
   });
 }
 
-function firstAnswer(path: string): Promise<number> {
+function firstResponseTime(path: string): Promise<number> {
   return new Promise((resolve, reject) => {
     const socket = createConnection(path);
     let text = '';

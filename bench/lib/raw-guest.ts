@@ -14,14 +14,14 @@ export interface RawGuest {
 }
 
 /** Returns the command line and user of a running guest. */
-export async function learnCommandLine(node: TestNode, vmid: number): Promise<RawGuest> {
+export async function captureGuestCommand(node: TestNode, vmid: number): Promise<RawGuest> {
   const pid = await node.guestPid(vmid);
   if (pid === undefined) throw new Error('the guest has no pid file');
-  return commandOf(pid);
+  return captureProcessCommand(pid);
 }
 
 /** Returns the command line and user of the QEMU process with this PID. */
-export async function commandOf(pid: number): Promise<RawGuest> {
+export async function captureProcessCommand(pid: number): Promise<RawGuest> {
   const [program = '', ...args] = commandLine(pid);
   const status = await readFile(`/proc/${pid}/status`, 'utf8');
   const id = (field: string) => Number(new RegExp(`^${field}:\\s+(\\d+)`, 'm').exec(status)?.[1]);

@@ -2,7 +2,7 @@
 import type { Figure, Spread } from './figure.ts';
 
 /** A benchmark that produced no figures, with the reason. */
-export interface Absent {
+export interface MissingResult {
   readonly bench: string;
   readonly reason: string;
   /** True if the benchmark failed, false if it cannot run on this machine. */
@@ -40,8 +40,8 @@ function rowOf({ name, unit, ours, raw, comparison, target }: Figure): string[] 
 
 /** Formats a spread as `31 (28–44) ms`. The range is omitted for a single measurement. */
 function spreadText({ median, min, max, count }: Spread, unit: string): string {
-  const ends = count > 1 ? ` (${numberText(min)}–${numberText(max)})` : '';
-  return `${numberText(median)}${ends} ${unit}`;
+  const range = count > 1 ? ` (${numberText(min)}–${numberText(max)})` : '';
+  return `${numberText(median)}${range} ${unit}`;
 }
 
 /** Formats a number with about three significant digits. */

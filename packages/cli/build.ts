@@ -32,9 +32,9 @@ export async function buildCli(request: CliBuild): Promise<void> {
   const { outdir } = request;
   const [programs, { manifest, help }] = await Promise.all([bundlePrograms(request), readRegistry(request)]);
   mkdirSync(outdir, { recursive: true });
-  writeWhole(join(outdir, 'cli-manifest.json'), JSON.stringify(manifest));
-  writeWhole(join(outdir, 'cli-help.json'), JSON.stringify(help));
-  for (const file of programs) writeWhole(file.path, file.contents, 0o755);
+  writeFileAtomically(join(outdir, 'cli-manifest.json'), JSON.stringify(manifest));
+  writeFileAtomically(join(outdir, 'cli-help.json'), JSON.stringify(help));
+  for (const file of programs) writeFileAtomically(file.path, file.contents, 0o755);
 }
 
 async function bundlePrograms({ folder, outdir }: CliBuild) {
@@ -81,7 +81,7 @@ const separateYaml: Plugin = {
 };
 
 /** Writes a file atomically, because a shell may run the CLI at any time during a build. */
-function writeWhole(path: string, content: string | Uint8Array, mode = 0o644): void {
+function writeFileAtomically(path: string, content: string | Uint8Array, mode = 0o644): void {
   const temporary = join(dirname(path), `.${basename(path)}.${process.pid}`);
   writeFileSync(temporary, content, { mode });
   renameSync(temporary, path);

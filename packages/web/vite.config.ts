@@ -39,7 +39,7 @@ interface Modules {
 const landingPage = /pages[\\/]datacenter[\\/](?:datacenter-page|summary)\.tsx$/;
 
 /** Returns true if the entry point or the landing page imports the module, directly or transitively. */
-function isAtStart(module: string, modules: Modules): boolean {
+function isNeededAtStartup(module: string, modules: Modules): boolean {
   const seen = new Set([module]);
   for (const id of seen) {
     const info = modules.getModuleInfo(id);
@@ -53,8 +53,8 @@ function isAtStart(module: string, modules: Modules): boolean {
  * Splits a group into a chunk needed at startup and a chunk shared by later pages, so that the first page
  * does not wait for the whole group.
  */
-const named = (group: string) => (id: string, modules: Modules) =>
-  isAtStart(id, modules) ? group : `${group}-later`;
+const splitChunkName = (group: string) => (id: string, modules: Modules) =>
+  isNeededAtStartup(id, modules) ? group : `${group}-later`;
 
 const api = process.env.RYOKAN_API ?? 'http://127.0.0.1:18006';
 
@@ -78,18 +78,23 @@ export default defineConfig({
               priority: 3,
             },
             {
-              name: named('patternfly'),
+              name: splitChunkName('patternfly'),
               test: /node_modules[\\/]@patternfly[\\/]/,
               minShareCount: 4,
               priority: 2,
             },
             {
-              name: named('api'),
+              name: splitChunkName('api'),
               test: /(?:packages[\\/]api[\\/]|@sinclair)/,
               minShareCount: 3,
               priority: 2,
             },
-            { name: named('common'), test: /packages[\\/]web[\\/]src[\\/]/, minShareCount: 4, priority: 1 },
+            {
+              name: splitChunkName('common'),
+              test: /packages[\\/]web[\\/]src[\\/]/,
+              minShareCount: 4,
+              priority: 1,
+            },
           ],
         },
       },
@@ -107,7 +112,7 @@ export default defineConfig({
         configure: (proxy) => {
           proxy.on('proxyRes', ({ headers }) => {
             const cookies = headers['set-cookie'];
-            if (cookies) headers['set-cookie'] = cookies.map((one) => one.replace(/; Secure/i, ''));
+            if (cookies) headers['set-cookie'] = cookies.map((cookie) => cookie.replace(/; Secure/i, ''));
           });
         },
       },

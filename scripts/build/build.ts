@@ -38,9 +38,9 @@ const programs = {
  * These programs are built with code splitting, so that lazily imported modules use no memory until they are
  * needed.
  */
-const partedPrograms = ['daemon', 'worker', 'network-storage', 'config-files'] as const;
+const splitPrograms = ['daemon', 'worker', 'network-storage', 'config-files'] as const;
 /** These programs are built as single files, because they cannot read the rest of dist/ at run time. */
-const wholePrograms = [
+const singleFilePrograms = [
   'gateway',
   'import-parser',
   'vnc-console',
@@ -49,7 +49,7 @@ const wholePrograms = [
   'heartbeat',
 ] as const;
 /** How long chunks from older builds are kept. */
-const partsHold = 86_400_000;
+const chunkRetentionMs = 86_400_000;
 
 /** Inputs that determine the content of each part of dist/. */
 const serverSources = ['packages/api/src', 'packages/server/src', 'package-lock.json'];
@@ -110,7 +110,7 @@ export async function build(request: BuildRequest = {}): Promise<string[]> {
 /** Hashes file names and contents, because modification times are meaningless after a checkout. */
 export function fingerprint(paths: readonly string[], root = projectRoot): string {
   const hash = createHash('sha256');
-  for (const path of paths.flatMap((one) => filesBelow(join(root, one))).sort()) {
+  for (const path of paths.flatMap((source) => filesBelow(join(root, source))).sort()) {
     hash
       .update(`${relative(root, path)}\0`)
       .update(readFileSync(path))
@@ -134,19 +134,19 @@ export function filesBelow(path: string, options: { tests?: boolean } = {}): str
 async function buildPrograms(): Promise<void> {
   const dist = inProject('dist');
   const entry = (name: keyof typeof programs) => ({ in: inProject(programs[name]), out: name });
-  await bundle(wholePrograms.map(entry), dist);
-  const parts = await bundle(partedPrograms.map(entry), dist, { splitting: true, chunkNames: 'part-[hash]' });
-  removeOldParts(dist, new Set(parts));
+  await bundle(singleFilePrograms.map(entry), dist);
+  const parts = await bundle(splitPrograms.map(entry), dist, { splitting: true, chunkNames: 'part-[hash]' });
+  removeOldChunks(dist, new Set(parts));
 }
 
 /**
  * Removes chunks of older builds after a day. A running node may still load chunks of the build that it
  * started from.
  */
-function removeOldParts(dist: string, present: ReadonlySet<string>): void {
+function removeOldChunks(dist: string, present: ReadonlySet<string>): void {
   for (const path of readdirSync(dist).map((name) => join(dist, name))) {
     if (!/^part-\w+\.js$/.test(basename(path)) || present.has(path)) continue;
-    if (Date.now() - statSync(path).mtimeMs > partsHold) rmSync(path, { force: true });
+    if (Date.now() - statSync(path).mtimeMs > chunkRetentionMs) rmSync(path, { force: true });
   }
 }
 

@@ -5,12 +5,12 @@ import { existsSync, readFileSync } from 'node:fs';
 import { relative } from 'node:path';
 import '@ryokan/api/methods/index.ts';
 import { readPackageList } from '@ryokan/admin/debian.ts';
-import { inProject, projectRoot, say } from '@ryokan/admin/terminal.ts';
+import { inProject, printLine, projectRoot } from '@ryokan/admin/terminal.ts';
 import { ExecError, run } from '@ryokan/server/host/process/exec.ts';
 import { unclassifiedOptions } from '../../test/support/access/foreign-values.ts';
 import { filesBelow } from '../build/build.ts';
 import { staleGenerated } from '../generate/generated-files.ts';
-import { strayTerms } from './glossary.ts';
+import { checkGlossaryTerms } from './glossary.ts';
 import { untranslated } from './messages.ts';
 import { missingProgramPackages, readProgramPackages, wrongRecords } from './programs.ts';
 import { structureProblems } from './structure.ts';
@@ -18,10 +18,10 @@ import { structureProblems } from './structure.ts';
 /**
  * A check returns a description of the problems, usually the output of its tool, or undefined if it passed.
  */
-type Check = () => Promise<string | undefined | NotRun>;
+type Check = () => Promise<string | undefined | SkippedCheck>;
 
 /** Result of a check that could not run. It is reported as skipped, neither failed nor passed. */
-class NotRun {
+class SkippedCheck {
   constructor(readonly reason: string) {}
 }
 
@@ -32,24 +32,24 @@ const checks: Readonly<Record<string, Check>> = {
   'lint and format': () => tool('biome', ['check', '--error-on-warnings', '--max-diagnostics=50']),
   structure: structureProblems,
   messages: untranslated,
-  'terms of the glossary': strayTerms,
+  'terms of the glossary': checkGlossaryTerms,
   'generated files': staleGenerated,
-  'values of others': foreignValues,
+  'values of others': checkOwnershipCoverage,
   'packages of programs': programPackages,
   'known flaws of dependencies': dependencyAudit,
 };
 
 export async function check(): Promise<number> {
   const outcomes = await Promise.all(
-    Object.entries(checks).map(async ([name, one]) => {
+    Object.entries(checks).map(async ([name, runCheck]) => {
       const begin = performance.now();
-      const problem = await one();
-      if (problem instanceof NotRun) {
-        say(`SKIP  ${name}: ${problem.reason}`);
+      const problem = await runCheck();
+      if (problem instanceof SkippedCheck) {
+        printLine(`SKIP  ${name}: ${problem.reason}`);
         return true;
       }
       const seconds = ((performance.now() - begin) / 1000).toFixed(1);
-      say(
+      printLine(
         `${problem === undefined ? 'ok  ' : 'FAIL'}  ${name} (${seconds} s)${problem ? `\n${problem}` : ''}`,
       );
       return problem === undefined;
@@ -86,14 +86,14 @@ async function tool(name: string, args: readonly string[]): Promise<string | und
  * Runs `npm audit` on the production dependencies and fails for high or critical vulnerabilities. Requires a
  * registry that supports audit requests.
  */
-async function dependencyAudit(): Promise<string | undefined | NotRun> {
+async function dependencyAudit(): Promise<string | undefined | SkippedCheck> {
   const args = ['audit', '--omit=dev', '--audit-level=high', '--json'];
   const { stdout } = await run('npm', args, { cwd: projectRoot, okCodes: [0, 1], timeout: 60_000 }).catch(
     () => ({ stdout: '' }),
   );
   const report = readAudit(stdout);
   if (!report?.metadata)
-    return new NotRun(`the registry did not answer (${report?.message ?? 'npm audit failed'})`);
+    return new SkippedCheck(`the registry did not answer (${report?.message ?? 'npm audit failed'})`);
   const { high = 0, critical = 0 } = report.metadata.vulnerabilities ?? {};
   return high + critical === 0
     ? undefined
@@ -145,7 +145,7 @@ async function programPackages(): Promise<string | undefined> {
  * Checks that each option of a mutating method is either tested with another user's resource or classified as
  * unable to refer to one.
  */
-async function foreignValues(): Promise<string | undefined> {
+async function checkOwnershipCoverage(): Promise<string | undefined> {
   const missing = unclassifiedOptions();
   return missing.length > 0 ? missing.join('\n') : undefined;
 }

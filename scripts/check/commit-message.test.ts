@@ -10,7 +10,7 @@ const folder = mkdtempSync(join(tmpdir(), 'commit-message-'));
 afterAll(() => rmSync(folder, { recursive: true }));
 
 /** Returns the hook's error output for a message, which is empty if the hook accepts it. */
-function refusal(message: string): string {
+function hookError(message: string): string {
   const file = join(folder, 'COMMIT_EDITMSG');
   writeFileSync(file, message);
   const { status, stderr } = spawnSync(inProject('scripts/git-hooks/commit-msg'), [file], {
@@ -20,21 +20,21 @@ function refusal(message: string): string {
   return stderr;
 }
 
-const longest = 'x'.repeat(72);
+const maxLengthSubject = 'x'.repeat(72);
 const body = 'The reason for it.';
 
 it.each([
-  `${longest}\n\n${body}\n`,
+  `${maxLengthSubject}\n\n${body}\n`,
   `${'é'.repeat(72)}\n\n${body}\n`,
-  `\n# A comment\n${longest}\n\n${body}\n# ${longest} and more\n`,
-  `fixup! ${longest}\n`,
+  `\n# A comment\n${maxLengthSubject}\n\n${body}\n# ${maxLengthSubject} and more\n`,
+  `fixup! ${maxLengthSubject}\n`,
   "Merge branch 'main'\n",
 ])('accepts %j', (message) => {
-  expect(refusal(message)).toBe('');
+  expect(hookError(message)).toBe('');
 });
 
 it.each([
-  [`${longest}x\n\n${body}\n`, 'the subject has 73 characters'],
+  [`${maxLengthSubject}x\n\n${body}\n`, 'the subject has 73 characters'],
   [`Rename it\n${body}\n`, 'the line after the subject must be empty'],
   ['Rename it\n', 'the body is missing'],
   ['Rename it\n\nSigned-off-by: A <a@example.org>\n', 'the body is missing'],
@@ -43,7 +43,7 @@ it.each([
     'the body is missing',
   ],
 ])('rejects %j', (message, reason) => {
-  expect(refusal(message)).toContain(reason);
+  expect(hookError(message)).toContain(reason);
 });
 
 it('is enabled by the command in docs/contributing.md', () => {
@@ -60,7 +60,7 @@ it('is enabled by the command in docs/contributing.md', () => {
     '--allow-empty',
     '--quiet',
   ];
-  expect(() => git(...commit, '-m', longest)).toThrow(/the body is missing/);
-  git(...commit, '-m', longest, '-m', body);
-  expect(git('log', '--format=%s')).toBe(`${longest}\n`);
+  expect(() => git(...commit, '-m', maxLengthSubject)).toThrow(/the body is missing/);
+  git(...commit, '-m', maxLengthSubject, '-m', body);
+  expect(git('log', '--format=%s')).toBe(`${maxLengthSubject}\n`);
 });

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { deviations, readGlossary } from './glossary.ts';
+import { glossaryViolations, readGlossary } from './glossary.ts';
 
 const glossary = readGlossary(`
 | English | Japanese | Avoid |
@@ -10,10 +10,10 @@ const glossary = readGlossary(`
 
 test('reports discouraged words with their location and matches whole words only', () => {
   const texts = [['a', 'Sender of the packet'] as const, ['b', 'A resender'] as const];
-  expect(deviations(glossary, 'en', texts)).toEqual(["a: avoid 'sender': Sender of the packet"]);
+  expect(glossaryViolations(glossary, 'en', texts)).toEqual(["a: avoid 'sender': Sender of the packet"]);
 });
 
 test('allows a glossary term that contains a discouraged word', () => {
   const texts = [['a', 'デフォルトゲートウェイ'] as const, ['b', 'デフォルトの値'] as const];
-  expect(deviations(glossary, 'ja', texts)).toHaveLength(1);
+  expect(glossaryViolations(glossary, 'ja', texts)).toHaveLength(1);
 });

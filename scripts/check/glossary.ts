@@ -16,7 +16,7 @@ export interface Glossary {
 }
 
 /** A text and its location. */
-export type Found = readonly [place: string, text: string];
+export type LocatedText = readonly [place: string, text: string];
 
 const isEnglish = (word: string) => /^[\x20-\x7e]+$/.test(word);
 const escaped = (word: string) => word.replaceAll(/[.*+?^${}()|[\]\\]/g, '\\$&');
@@ -37,48 +37,53 @@ export function readGlossary(markdown: string): Glossary {
   const ja = avoided.filter((word) => !isEnglish(word)).map((word) => new RegExp(escaped(word)));
   const terms = rows
     .flatMap((cells) => cells.slice(1, -2).flatMap((cell) => cell.split(', ')))
-    .filter((term) => [...en, ...ja].some((one) => one.test(term)));
+    .filter((term) => [...en, ...ja].some((pattern) => pattern.test(term)));
   return { en, ja, terms };
 }
 
-export function deviations(
+export function glossaryViolations(
   { en, ja, terms }: Glossary,
   language: 'en' | 'ja',
-  texts: readonly Found[],
+  texts: readonly LocatedText[],
 ): string[] {
   return texts.flatMap(([place, text]) => {
     const rest = terms.reduce((left, term) => left.replaceAll(term, ''), text);
     return { en, ja }[language]
-      .filter((one) => one.test(rest))
-      .map((one) => `${place}: avoid '${one.source.replaceAll('\\b', '')}': ${text.trim()}`);
+      .filter((pattern) => pattern.test(rest))
+      .map((pattern) => `${place}: avoid '${pattern.source.replaceAll('\\b', '')}': ${text.trim()}`);
   });
 }
 
 /** Returns a report of all glossary violations, or undefined if there are none. */
-export async function strayTerms(): Promise<string | undefined> {
+export async function checkGlossaryTerms(): Promise<string | undefined> {
   const glossary = readGlossary(readFileSync(inProject('docs/glossary.md'), 'utf8'));
   const found = [
-    ...deviations(glossary, 'en', [...dictionaries('en'), ...messages(), ...descriptions(), ...manual('en')]),
-    ...deviations(glossary, 'ja', [...dictionaries('ja'), ...manual('ja')]),
+    ...glossaryViolations(glossary, 'en', [
+      ...dictionaries('en'),
+      ...messages(),
+      ...descriptions(),
+      ...manual('en'),
+    ]),
+    ...glossaryViolations(glossary, 'ja', [...dictionaries('ja'), ...manual('ja')]),
   ];
   return found.length === 0 ? undefined : found.join('\n');
 }
 
-const messages = (): Found[] => messagesInSource().map(({ id, text }) => [id, text]);
+const messages = (): LocatedText[] => messagesInSource().map(({ id, text }) => [id, text]);
 
 /** Returns the descriptions of all API methods, their parameters and their results. */
-const descriptions = (): Found[] =>
+const descriptions = (): LocatedText[] =>
   allMethods().flatMap(({ id, description, params, returns }) => [
     [id, description],
-    ...described(id, params),
-    ...described(id, returns),
+    ...schemaDescriptions(id, params),
+    ...schemaDescriptions(id, returns),
   ]);
 
 /** Collects every `description` in a schema. */
-function described(place: string, schema: unknown): Found[] {
+function schemaDescriptions(place: string, schema: unknown): LocatedText[] {
   if (typeof schema !== 'object' || schema === null) return [];
-  return Object.entries(schema).flatMap(([key, value]): Found[] =>
-    key === 'description' && typeof value === 'string' ? [[place, value]] : described(place, value),
+  return Object.entries(schema).flatMap(([key, value]): LocatedText[] =>
+    key === 'description' && typeof value === 'string' ? [[place, value]] : schemaDescriptions(place, value),
   );
 }
 
@@ -86,7 +91,7 @@ function described(place: string, schema: unknown): Found[] {
  * Returns the lines of the Web UI's dictionaries without their keys. The Japanese dictionaries also contain
  * the server's messages.
  */
-const dictionaries = (language: 'en' | 'ja'): Found[] =>
+const dictionaries = (language: 'en' | 'ja'): LocatedText[] =>
   filesBelow(inProject('packages/web/src/i18n', language), { tests: false }).flatMap((path) =>
     linesOf(path, /^\s*'[\w.-]+':/gm),
   );
@@ -95,12 +100,12 @@ const dictionaries = (language: 'en' | 'ja'): Found[] =>
  * Returns the lines of the user guide without inline code, because commands use the terminology of their own
  * programs.
  */
-const manual = (language: 'en' | 'ja'): Found[] =>
+const manual = (language: 'en' | 'ja'): LocatedText[] =>
   filesBelow(inProject('docs/guide'), { tests: false })
     .filter((path) => path.endsWith('.md') && path.endsWith('.ja.md') === (language === 'ja'))
     .flatMap((path) => linesOf(path, /`[^`\n]*`/g));
 
-function linesOf(path: string, ignored: RegExp): Found[] {
+function linesOf(path: string, ignored: RegExp): LocatedText[] {
   const lines = readFileSync(path, 'utf8').replaceAll(ignored, '').split('\n');
   return lines.map((line, index) => [`${relative(projectRoot, path)}:${index + 1}`, line]);
 }

@@ -6,7 +6,7 @@ import { allMethods, type Method } from '@ryokan/api/method.ts';
 import '@ryokan/api/methods/index.ts';
 import { validate } from '@ryokan/api/validate.ts';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { FakeDaemon, type Received } from '../../packages/cli/src/daemon-testbed.ts';
+import { FakeDaemon, type ReceivedRequest } from '../../packages/cli/src/daemon-testbed.ts';
 import { buildCliManifest } from '../../packages/cli/src/manifest-build.ts';
 import { runTest } from '../../packages/cli/src/test-support.ts';
 import { manualCommands } from '../../test/support/node/manual-commands.ts';
@@ -14,11 +14,11 @@ import { manualCommands } from '../../test/support/node/manual-commands.ts';
 /** Matches the commands of the CLI. All other commands in the guide are system commands. */
 const client = /^(sudo \.\/ryokan )?(qm|qmrestore|pct|vzdump|pve[a-z]+) /;
 /** Skipped commands, which read the user's files or make more than one request. */
-const notHere = /import-config|pvesm upload|pvecm (add|token|qdevice|leave|status|nodes)|pct enter/;
+const skipped = /import-config|pvesm upload|pvecm (add|token|qdevice|leave|status|nodes)|pct enter/;
 
 const commands = [...manualCommands().values()]
   .flat()
-  .filter((one) => client.test(one) && !notHere.test(one));
+  .filter((command) => client.test(command) && !skipped.test(command));
 const built = buildCliManifest(allMethods(), '1.2.3');
 const daemon = new FakeDaemon();
 beforeAll(() => daemon.open());
@@ -27,7 +27,10 @@ afterAll(() => daemon.close());
 const words = (command: string): string[] =>
   [...command.matchAll(/(?:[^\s'"]|'[^']*'|"[^"]*")+/g)].map(([word]) => word.replaceAll(/['"]/g, ''));
 
-function methodOf({ verb, path }: Received): { method: Method; values: Record<string, string> } | undefined {
+function methodOf({
+  verb,
+  path,
+}: ReceivedRequest): { method: Method; values: Record<string, string> } | undefined {
   for (const method of allMethods()) {
     if (method.verb !== verb) continue;
     const names = [...method.path.matchAll(/\{([^}]+)\}/g)].map(([, name = '']) => name);
@@ -42,7 +45,7 @@ function methodOf({ verb, path }: Received): { method: Method; values: Record<st
 }
 
 /** Returns the validation error for a request, or undefined if the method would accept it. */
-function problemOf(request: Received): string | undefined {
+function problemOf(request: ReceivedRequest): string | undefined {
   const found = methodOf(request);
   if (!found) return `no method ${request.verb} ${request.path}`;
   const raw: Record<string, unknown> = { ...found.values };

@@ -9,7 +9,7 @@ import { messages as english } from '../../packages/web/src/i18n/en/messages.ts'
 import { messages as japanese } from '../../packages/web/src/i18n/ja/messages.ts';
 import { filesBelow } from '../build/build.ts';
 
-export interface Found {
+export interface SourceMessage {
   readonly id: string;
   /** English text, with `{0}`, `{1}`, … as placeholders for the values. */
   readonly text: string;
@@ -19,7 +19,7 @@ export interface Found {
 }
 
 /** Returns all messages in the product's source code. */
-export const messagesInSource = (): Found[] =>
+export const messagesInSource = (): SourceMessage[] =>
   filesBelow(inProject('packages'), { tests: false })
     .filter(
       (path) => /\.tsx?$/.test(path) && !path.includes('/node_modules/') && !path.endsWith('api/src/text.ts'),
@@ -36,15 +36,15 @@ export async function untranslated(): Promise<string | undefined> {
 }
 
 /** Returns the messages in a source file, in order. */
-export function messagesIn(source: string, path: string): Found[] {
-  const found: Found[] = [];
+export function messagesIn(source: string, path: string): SourceMessage[] {
+  const found: SourceMessage[] = [];
   for (const match of source.matchAll(/\bmsg\(\s*'([^']+)',?\s*\)`/g))
     found.push({ id: match[1] ?? '', ...templateAt(source, match.index + match[0].length), path });
   return found;
 }
 
 /** Parses the template literal whose content begins at `start`, just after the opening backtick. */
-function templateAt(source: string, start: number): Pick<Found, 'text' | 'values'> {
+function templateAt(source: string, start: number): Pick<SourceMessage, 'text' | 'values'> {
   let text = '';
   const values: string[] = [];
   for (let at = start; at < source.length && source[at] !== '`'; at++) {
@@ -66,14 +66,14 @@ function templateAt(source: string, start: number): Pick<Found, 'text' | 'values
 function endOfValue(source: string, start: number): number {
   let depth = 0;
   for (let at = start; at < source.length; at++) {
-    const one = source[at] as string;
-    if (one === "'" || one === '"' || one === '`') {
-      for (at++; at < source.length && source[at] !== one; at++) {
+    const char = source[at] as string;
+    if (char === "'" || char === '"' || char === '`') {
+      for (at++; at < source.length && source[at] !== char; at++) {
         if (source[at] === '\\') at++;
-        else if (one === '`' && source.startsWith('${', at)) at = endOfValue(source, at + 2);
+        else if (char === '`' && source.startsWith('${', at)) at = endOfValue(source, at + 2);
       }
-    } else if (one === '{') depth++;
-    else if (one === '}' && depth-- === 0) return at;
+    } else if (char === '{') depth++;
+    else if (char === '}' && depth-- === 0) return at;
   }
   return source.length;
 }
@@ -82,18 +82,24 @@ type Catalogue = Readonly<Record<string, string>>;
 
 const placeholders = (text: string) => new Set([...text.matchAll(/\{(\d+)\}/g)].map((match) => match[1]));
 
-export function problemsOf(found: readonly Found[], english: Catalogue, japanese: Catalogue): string[] {
+export function problemsOf(
+  found: readonly SourceMessage[],
+  english: Catalogue,
+  japanese: Catalogue,
+): string[] {
   const problems: string[] = [];
-  const known = new Map<string, Found>();
-  for (const one of found) {
-    if (one.values.some((value) => value.includes('messageOf(')))
-      problems.push(`${one.path}: '${one.id}' has an error's English words in it; use textOf()`);
-    const first = known.get(one.id);
-    if (!/^[a-z][A-Za-z0-9]*\.[a-z][A-Za-z0-9]*$/.test(one.id))
-      problems.push(`${one.path}: '${one.id}' is not of the form area.whatIsWrong`);
-    if (first && first.text !== one.text)
-      problems.push(`${one.path}: '${one.id}' has another text in ${first.path}; use one text or two IDs`);
-    known.set(one.id, first ?? one);
+  const known = new Map<string, SourceMessage>();
+  for (const message of found) {
+    if (message.values.some((value) => value.includes('messageOf(')))
+      problems.push(`${message.path}: '${message.id}' has an error's English words in it; use textOf()`);
+    const first = known.get(message.id);
+    if (!/^[a-z][A-Za-z0-9]*\.[a-z][A-Za-z0-9]*$/.test(message.id))
+      problems.push(`${message.path}: '${message.id}' is not of the form area.whatIsWrong`);
+    if (first && first.text !== message.text)
+      problems.push(
+        `${message.path}: '${message.id}' has another text in ${first.path}; use one text or two IDs`,
+      );
+    known.set(message.id, first ?? message);
   }
   for (const [id, { text, path }] of known) {
     const translated = japanese[id];
@@ -102,7 +108,7 @@ export function problemsOf(found: readonly Found[], english: Catalogue, japanese
   for (const [id, text] of [...Object.entries(japanese), ...Object.entries(english)]) {
     const original = known.get(id);
     if (!original) problems.push(`'${id}' is translated, but no message has this ID`);
-    else if (![...placeholders(text)].every((one) => placeholders(original.text).has(one)))
+    else if (![...placeholders(text)].every((placeholder) => placeholders(original.text).has(placeholder)))
       problems.push(`'${id}' has a value that the message lacks: ${text}`);
   }
   return problems;

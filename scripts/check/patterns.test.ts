@@ -16,10 +16,10 @@ import { filesBelow } from '../build/build.ts';
 /** Length of each test input. A real request can be up to 512 KiB. */
 const length = 20_000;
 /** Time limit for a single match. */
-const limit = 100;
+const timeLimitMs = 100;
 
 /** Patterns that are slow on long input but never receive any, with the reason. */
-const shortTexts: Readonly<Record<string, string>> = {
+const shortInputPatterns: Readonly<Record<string, string>> = {
   '\\{([^}]+)\\}': 'paths of method records and of configuration, written by us',
   '\\s*\\\\\\n\\s*': "the node's own /etc/network/interfaces, which only root writes",
   'Failed to get .* lock': "QEMU's words; its log is read to 64 KiB at most, by lines",
@@ -90,13 +90,13 @@ function inSchemas(): Found[] {
 }
 
 /** Returns the literal prefix of a pattern. */
-function beginning(pattern: string): string {
+function literalPrefix(pattern: string): string {
   const plain = /^\^?\(?(?:\?:)?([\w :;,"'=@/-]*)/.exec(pattern)?.[1] ?? '';
   // Drop the last character if a quantifier applies to it.
   return /^[*+?{]/.test(pattern.slice(pattern.indexOf(plain) + plain.length)) ? plain.slice(0, -1) : plain;
 }
 
-function slowest(pattern: string, flags: string): number {
+function worstMatchTimeMs(pattern: string, flags: string): number {
   const regex = new RegExp(pattern, flags);
   const time = (text: string): number => {
     regex.lastIndex = 0;
@@ -105,31 +105,33 @@ function slowest(pattern: string, flags: string): number {
     return performance.now() - begin;
   };
   let worst = 0;
-  for (const start of new Set(['', beginning(pattern)])) {
+  for (const start of new Set(['', literalPrefix(pattern)])) {
     for (const run of runs) {
       const text = `${start}${run.repeat(Math.ceil(length / run.length))}\u0001`;
       const first = time(text);
       // Repeat a slow measurement, in case the process was preempted.
-      worst = Math.max(worst, first > limit ? Math.min(first, time(text)) : first);
-      if (worst > limit) return worst;
+      worst = Math.max(worst, first > timeLimitMs ? Math.min(first, time(text)) : first);
+      if (worst > timeLimitMs) return worst;
     }
   }
   return worst;
 }
 
 test('no regular expression is slow on adversarial input', { timeout: 120_000 }, () => {
-  const all = new Map([...inSources(), ...inSchemas()].map((one) => [`${one.pattern}/${one.flags}`, one]));
+  const all = new Map(
+    [...inSources(), ...inSchemas()].map((entry) => [`${entry.pattern}/${entry.flags}`, entry]),
+  );
   expect(all.size).toBeGreaterThan(400);
   const slow: string[] = [];
   for (const { pattern, flags, where } of all.values()) {
-    if (Object.hasOwn(shortTexts, pattern)) continue;
-    const time = slowest(pattern, flags);
-    if (time > limit) slow.push(`${where}: /${pattern}/${flags} took ${Math.round(time)} ms`);
+    if (Object.hasOwn(shortInputPatterns, pattern)) continue;
+    const time = worstMatchTimeMs(pattern, flags);
+    if (time > timeLimitMs) slow.push(`${where}: /${pattern}/${flags} took ${Math.round(time)} ms`);
   }
   expect(slow).toEqual([]);
 });
 
 test('the timing check detects a quadratic pattern and passes a linear one', { timeout: 60_000 }, () => {
-  expect(slowest('\\s+$', '')).toBeGreaterThan(limit);
-  expect(slowest('^x: a*$', '')).toBeLessThan(limit);
+  expect(worstMatchTimeMs('\\s+$', '')).toBeGreaterThan(timeLimitMs);
+  expect(worstMatchTimeMs('^x: a*$', '')).toBeLessThan(timeLimitMs);
 });

@@ -23,14 +23,14 @@ export interface PackageLists {
 }
 
 /** Packages that every Debian system has, namely the Essential ones and apt. */
-const everywhere = new Set(
+const basePackages = new Set(
   '- apt base-files bash bsdutils coreutils dash debianutils diffutils dpkg findutils grep gzip hostname libc-bin perl-base sed tar util-linux'.split(
     ' ',
   ),
 );
 
 /** Shell keywords and builtins, and Ryokan's own commands. */
-const noPrograms = new Set(
+const ignoredCommands = new Set(
   'alias break case cd continue do done echo elif else esac eval exec exit export false fi for function if in kill local printf read readonly return set shift source test then times trap true type ulimit umask unset until wait while ryokan qm pct pvesh pvesm pveum pvenode pveam node'.split(
     ' ',
   ),
@@ -48,7 +48,8 @@ export function readProgramPackages(text: string): ProgramPackages {
   return new Map(rows);
 }
 
-const isProgramName = (name: string): boolean => /^[a-z][a-z0-9_.+-]*$/.test(name) && !noPrograms.has(name);
+const isProgramName = (name: string): boolean =>
+  /^[a-z][a-z0-9_.+-]*$/.test(name) && !ignoredCommands.has(name);
 
 /**
  * Returns the programs that a source file runs. Recognizes calls such as `run('qemu-img', …)`, shell scripts
@@ -115,7 +116,7 @@ export function missingProgramPackages(
       const owner = owners.get(program);
       const isListed =
         owner !== undefined &&
-        (everywhere.has(owner) || lists.node.has(owner) || (isTest && lists.tests.has(owner)));
+        (basePackages.has(owner) || lists.node.has(owner) || (isTest && lists.tests.has(owner)));
       if (isListed || problems.has(program)) continue;
       const list = isTest ? 'test/packages.txt' : 'packaging/debian-packages.txt';
       problems.set(

@@ -42,7 +42,10 @@ test('counts an operation that has a handler, regardless of its path parameter n
 test('finds handlers by calling their registration functions with stub services', () => {
   const modules = [
     {
-      versionHandlers: (table: { on: (one: Method) => void }, services: { settings: { node: string } }) => {
+      versionHandlers: (
+        table: { on: (definition: Method) => void },
+        services: { settings: { node: string } },
+      ) => {
         expect(services.settings.node).toBeDefined();
         table.on(version);
       },
@@ -50,7 +53,7 @@ test('finds handlers by calling their registration functions with stub services'
         throw new Error('not a registration');
       },
     },
-    { qemuHandlers: (table: { onTask: (one: Method) => void }) => table.onTask(start), limit: 5 },
+    { qemuHandlers: (table: { onTask: (definition: Method) => void }) => table.onTask(start), limit: 5 },
   ];
   expect([...handledMethods(modules)]).toEqual(['version', 'qemu.start']);
 });

@@ -20,7 +20,7 @@ export function apiCoverage(
   methods: readonly Method[],
   handled: ReadonlySet<string>,
 ): string {
-  const implemented = new Set(methods.filter((one) => handled.has(one.id)).map(operationShape));
+  const implemented = new Set(methods.filter((method) => handled.has(method.id)).map(operationShape));
   const areas = new Map<string, Row>();
   for (const operation of operations) {
     const area = areaOfPath(operation.split(' ')[1] ?? '');
@@ -31,7 +31,7 @@ export function apiCoverage(
     else row.missing.push(operation);
   }
   const known = new Set(operations.map(shape));
-  const extensions = methods.filter((one) => handled.has(one.id) && !known.has(operationShape(one)));
+  const extensions = methods.filter((method) => handled.has(method.id) && !known.has(operationShape(method)));
   return page(
     [...areas].sort(([a], [b]) => (a < b ? -1 : 1)),
     extensions,
@@ -71,7 +71,7 @@ function page(areas: ReadonlyArray<readonly [string, Row]>, extensions: readonly
   ];
   for (const [area, row] of areas) {
     if (row.missing.length > 0)
-      lines.push('', `### ${area}`, '', ...row.missing.map((one) => `- \`${one}\``));
+      lines.push('', `### ${area}`, '', ...row.missing.map((operation) => `- \`${operation}\``));
   }
   return `${lines.join('\n')}\n`;
 }
@@ -88,14 +88,14 @@ export function handledMethods(modules: ReadonlyArray<Readonly<Record<string, un
   };
   const table = { on: note, onTask: note, get: () => undefined, all: () => [] };
   for (const [name, register] of modules.flatMap((module) => Object.entries(module))) {
-    if (/^[a-z]\w*Handlers$/.test(name) && typeof register === 'function') register(table, anything);
+    if (/^[a-z]\w*Handlers$/.test(name) && typeof register === 'function') register(table, stub);
   }
   return ids;
 }
 
 /** A stub for any object. Every property access and call returns the stub itself. */
-const anything: unknown = new Proxy(() => {}, {
-  get: (_target, key) => (key === Symbol.toPrimitive ? () => '' : anything),
-  apply: () => anything,
-  construct: () => anything as object,
+const stub: unknown = new Proxy(() => {}, {
+  get: (_target, key) => (key === Symbol.toPrimitive ? () => '' : stub),
+  apply: () => stub,
+  construct: () => stub as object,
 });

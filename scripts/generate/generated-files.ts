@@ -4,7 +4,7 @@
  */
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { inProject, say } from '@ryokan/admin/terminal.ts';
+import { inProject, printLine } from '@ryokan/admin/terminal.ts';
 import { readTextIfPresent } from '@ryokan/server/host/files.ts';
 import type { Plugin } from 'esbuild';
 import { bundle } from '../build/build.ts';
@@ -19,7 +19,7 @@ export async function writeGenerated(): Promise<number> {
   for (const [name, text] of Object.entries(await generated())) {
     if (readTextIfPresent(join(target, name)) === text) continue;
     writeFileSync(join(target, name), text);
-    say(`wrote docs/generated/${name}`);
+    printLine(`wrote docs/generated/${name}`);
   }
   return 0;
 }

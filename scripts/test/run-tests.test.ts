@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { optionsOf, sumUp } from './run-tests.ts';
+import { optionsOf, printTestSummary } from './run-tests.ts';
 
 let output = '';
 beforeEach(() => {
@@ -14,7 +14,7 @@ afterEach(() => vi.restoreAllMocks());
 const lastLine = () => output.trimEnd().split('\n').at(-1);
 
 test('totals the suites and lists skipped tests with their reasons', () => {
-  const code = sumUp([
+  const code = printTestSummary([
     { passed: 3, failed: [], unsteady: [], skipped: [{ name: 'a > b', reason: 'no device-mapper' }] },
     { passed: 4, failed: [], unsteady: [], skipped: [] },
   ]);
@@ -24,19 +24,21 @@ test('totals the suites and lists skipped tests with their reasons', () => {
 });
 
 test('returns exit code 1 and lists the failed tests', () => {
-  expect(sumUp([{ passed: 3, failed: ['x > y'], unsteady: [], skipped: [] }])).toBe(1);
+  expect(printTestSummary([{ passed: 3, failed: ['x > y'], unsteady: [], skipped: [] }])).toBe(1);
   expect(lastLine()).toBe('3 passed, 1 failed, 0 skipped');
   expect(output).toContain('x > y');
 });
 
 test('lists tests that passed only on retry', () => {
-  expect(sumUp([{ passed: 3, failed: [], unsteady: ['x > y'], skipped: [] }])).toBe(0);
+  expect(printTestSummary([{ passed: 3, failed: [], unsteady: ['x > y'], skipped: [] }])).toBe(0);
   expect(output).toMatch(/second try.*:\n {2}x > y/);
 });
 
 test('fails a run in which no test ran or all were skipped', () => {
-  expect(sumUp([])).toBe(1);
-  expect(sumUp([{ passed: 0, failed: [], unsteady: [], skipped: [{ name: 'a', reason: 'b' }] }])).toBe(1);
+  expect(printTestSummary([])).toBe(1);
+  expect(
+    printTestSummary([{ passed: 0, failed: [], unsteady: [], skipped: [{ name: 'a', reason: 'b' }] }]),
+  ).toBe(1);
   expect(output).toContain('No test ran.');
 });
 

@@ -7,11 +7,11 @@ import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { ensurePackages, missingPackages, readPackageList } from '@ryokan/admin/debian.ts';
-import { inProject, note, Problem, projectRoot, say } from '@ryokan/admin/terminal.ts';
+import { inProject, note, Problem, printLine, projectRoot } from '@ryokan/admin/terminal.ts';
 import { readTextIfPresent } from '@ryokan/server/host/files.ts';
 import { build, bundle, filesBelow } from '../build/build.ts';
 import { type FileResult, resultFileVariable } from './test-reporter.ts';
-import { type SuiteResult, secondTry } from './test-results.ts';
+import { mergeRetryResults, type SuiteResult } from './test-results.ts';
 
 interface Suite {
   readonly name: string;
@@ -88,7 +88,7 @@ export async function runTests(args: string[]): Promise<number> {
   await preparePackages(running.some((suite) => suite.integration));
   const results: SuiteResult[] = [];
   for (const suite of running) results.push(await runSuite(suite, filters));
-  return sumUp(results);
+  return printTestSummary(results);
 }
 
 const isRoot = () => process.getuid?.() === 0;
@@ -110,15 +110,18 @@ async function runSuite(suite: Suite, filters: readonly string[]): Promise<Suite
     if (!isRoot()) return skippedSuite(suite, 'it needs root');
     await build();
   }
-  say(`--- ${suite.name} tests`);
+  printLine(`--- ${suite.name} tests`);
   const first = await runVitest(suite, filters);
   const broken = first.filter(({ failed }) => suite.integration && failed.length > 0);
-  const again = broken.flatMap(({ file }) => file ?? []);
-  if (again.length === 0) return secondTry(first, []);
+  const retryFiles = broken.flatMap(({ file }) => file ?? []);
+  if (retryFiles.length === 0) return mergeRetryResults(first, []);
   // Test files compete for the machine with their emulated guests. A serial rerun distinguishes a timeout
   // under load from a real failure.
-  say(`--- once more, one at a time: ${again.join(' ')}`);
-  return secondTry(first, await runVitest(suite, [...again, ...optionsOf(filters), '--maxWorkers=1']));
+  printLine(`--- once more, one at a time: ${retryFiles.join(' ')}`);
+  return mergeRetryResults(
+    first,
+    await runVitest(suite, [...retryFiles, ...optionsOf(filters), '--maxWorkers=1']),
+  );
 }
 
 /**
@@ -195,7 +198,7 @@ function readResult(suite: Suite, file: string, code: number): FileResult[] {
  * Prints skipped and failed tests and the totals, and returns the exit code. A run without any tests counts
  * as a failure.
  */
-export function sumUp(results: readonly SuiteResult[]): number {
+export function printTestSummary(results: readonly SuiteResult[]): number {
   const passed = results.reduce((sum, result) => sum + result.passed, 0);
   const failed = results.flatMap((result) => result.failed);
   const skipped = results.flatMap((result) => result.skipped);
@@ -208,15 +211,15 @@ export function sumUp(results: readonly SuiteResult[]): number {
     results.flatMap((result) => result.unsteady),
   );
   list('Failed', failed);
-  if (passed + failed.length === 0) say('\nNo test ran.');
-  say('');
-  say(`${passed} passed, ${failed.length} failed, ${skipped.length} skipped`);
+  if (passed + failed.length === 0) printLine('\nNo test ran.');
+  printLine('');
+  printLine(`${passed} passed, ${failed.length} failed, ${skipped.length} skipped`);
   return failed.length === 0 && passed > 0 ? 0 : 1;
 }
 
 function list(title: string, names: readonly string[]): void {
-  if (names.length > 0) say(`\n${title}:`);
-  for (const name of names) say(`  ${name}`);
+  if (names.length > 0) printLine(`\n${title}:`);
+  for (const name of names) printLine(`  ${name}`);
 }
 
 export async function runBench(args: string[]): Promise<number> {

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type FileResult, resultFileVariable } from './test-reporter.ts';
-import { type SuiteResult, secondTry } from './test-results.ts';
+import { mergeRetryResults, type SuiteResult } from './test-results.ts';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const files: Readonly<Record<string, string>> = {
@@ -54,7 +54,7 @@ beforeAll(async () => {
   await new Promise<void>((resolve) => {
     execFile(join(root, 'node_modules/.bin/vitest'), args, { env }, () => resolve());
   });
-  result = secondTry(JSON.parse(readFileSync(resultFile, 'utf8')) as FileResult[], []);
+  result = mergeRetryResults(JSON.parse(readFileSync(resultFile, 'utf8')) as FileResult[], []);
 }, 60_000);
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
@@ -69,8 +69,8 @@ test('reports skipped tests with their reason', () => {
 
 test('counts failed tests, failed hooks, broken imports and unhandled rejections as failures', () => {
   expect(result.failed).toContain('bad.test.ts > wrong');
-  expect(result.failed.find((one) => one.startsWith('broken.test.ts: '))).toContain('missing.ts');
-  expect(result.failed.find((one) => one.startsWith('hook.test.ts: '))).toContain('no set-up');
+  expect(result.failed.find((failure) => failure.startsWith('broken.test.ts: '))).toContain('missing.ts');
+  expect(result.failed.find((failure) => failure.startsWith('hook.test.ts: '))).toContain('no set-up');
   expect(result.failed).toContain('error outside of a test: nobody waits for this');
   expect(result.failed).toHaveLength(4);
 });

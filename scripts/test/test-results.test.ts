@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { secondTry } from './test-results.ts';
+import { mergeRetryResults } from './test-results.ts';
 
 const file = (name: string, passed: number, failed: string[] = []) => ({
   file: name,
@@ -9,7 +9,7 @@ const file = (name: string, passed: number, failed: string[] = []) => ({
 });
 
 test('totals the results of all files', () => {
-  expect(secondTry([file('a', 3), file('b', 1, ['b > x'])], [])).toMatchObject({
+  expect(mergeRetryResults([file('a', 3), file('b', 1, ['b > x'])], [])).toMatchObject({
     passed: 4,
     failed: ['b > x'],
     unsteady: [],
@@ -19,7 +19,7 @@ test('totals the results of all files', () => {
 
 test('counts a retried file once and reports tests that failed only at first as flaky', () => {
   const first = [file('a', 3), file('b', 1, ['b > x', 'b > y'])];
-  expect(secondTry(first, [file('b', 2, ['b > y'])])).toMatchObject({
+  expect(mergeRetryResults(first, [file('b', 2, ['b > y'])])).toMatchObject({
     passed: 5,
     failed: ['b > y'],
     unsteady: ['b > x'],
@@ -29,7 +29,7 @@ test('counts a retried file once and reports tests that failed only at first as 
 
 test('counts new failures in the retry and errors outside any file as failures', () => {
   const stray = { passed: 0, failed: ['error outside of a test: x'], skipped: [] };
-  const result = secondTry([file('a', 1, ['a > x']), stray], [file('a', 1, ['a > z'])]);
+  const result = mergeRetryResults([file('a', 1, ['a > x']), stray], [file('a', 1, ['a > z'])]);
   expect(result.failed).toEqual(['error outside of a test: x', 'a > z']);
   expect(result.unsteady).toEqual(['a > x']);
 });

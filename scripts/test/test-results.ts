@@ -11,9 +11,9 @@ export interface SuiteResult {
 }
 
 /** Totals a run. For a file that was retried, the result of the retry counts. */
-export function secondTry(first: readonly FileResult[], again: readonly FileResult[]): SuiteResult {
-  const later = new Set(again.map(({ file }) => file));
-  const last = [...first.filter(({ file }) => file === undefined || !later.has(file)), ...again];
+export function mergeRetryResults(first: readonly FileResult[], retried: readonly FileResult[]): SuiteResult {
+  const later = new Set(retried.map(({ file }) => file));
+  const last = [...first.filter(({ file }) => file === undefined || !later.has(file)), ...retried];
   const failed = last.flatMap((result) => result.failed);
   return {
     passed: last.reduce((sum, result) => sum + result.passed, 0),

@@ -36,7 +36,7 @@ async function open(path: string, options?: PageOptions) {
 }
 
 const heading = (page: Page) => page.getByRole('article').getByRole('heading', { level: 2 }).first();
-const scrollsSideways = (page: Page) =>
+const scrollsHorizontally = (page: Page) =>
   page.evaluate<boolean>('document.documentElement.scrollWidth > innerWidth');
 
 test('a link to an operation survives the login and shows its parameters and examples', async () => {
@@ -81,13 +81,13 @@ test('shows the list and an operation without overflow on a phone, in dark mode 
     colorScheme: 'dark',
     viewport: { width: 390, height: 844 },
   });
-  expect(await scrollsSideways(page)).toBe(false);
+  expect(await scrollsHorizontally(page)).toBe(false);
   expect(await accessibilityFindings(page)).toEqual([]);
   await page.getByRole('button', { name: /^nodes\/storage/ }).click();
   await page.getByRole('link', { name: /upload/ }).click();
   expect(await heading(page).textContent()).toContain('/upload');
   await page.getByText('必須').first().waitFor();
-  expect(await scrollsSideways(page)).toBe(false);
+  expect(await scrollsHorizontally(page)).toBe(false);
   expect(await accessibilityFindings(page)).toEqual([]);
   await screenshot(page, 'api-docs-phone-ja');
   await page.getByRole('link', { name: 'すべての操作' }).click();

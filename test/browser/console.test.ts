@@ -10,8 +10,8 @@ import { buildInstallerIso } from '../support/images/installer-iso.ts';
 import type { ApiSession } from '../support/node/api-session.ts';
 import { startNode, type TestNode } from '../support/node/node.ts';
 import { waitFor } from '../support/node/wait.ts';
-import { installerMenu } from '../support/vm/guest-checks.ts';
-import { likeness } from '../support/vm/png.ts';
+import { waitForInstallerMenu } from '../support/vm/guest-checks.ts';
+import { comparePictures } from '../support/vm/png.ts';
 
 let node: TestNode;
 let browser: Browser;
@@ -41,7 +41,7 @@ beforeAll(async () => {
   await logInByForm(page, node);
   await page.goto(`${node.url}/qemu/${vmid}/console`);
   canvas = await connectedScreen(page);
-  await installerMenu(node, vmid);
+  await waitForInstallerMenu(node, vmid);
 }, 600_000);
 
 afterAll(async () => {
@@ -52,10 +52,10 @@ afterAll(async () => {
 const isFull = () => page.evaluate<boolean>('document.fullscreenElement !== null');
 
 /** Runs `act`, waits until the canvas changes, then asserts that the canvas matches QEMU's screen. */
-async function changesScreen(act: () => Promise<unknown>): Promise<void> {
+async function expectScreenChange(act: () => Promise<unknown>): Promise<void> {
   const before = await canvasPicture(canvas);
   await act();
-  await waitFor(async () => likeness(before, await canvasPicture(canvas)).equal < 0.999, {
+  await waitFor(async () => comparePictures(before, await canvasPicture(canvas)).equal < 0.999, {
     timeout: 15,
     what: 'another picture',
   });
@@ -72,8 +72,8 @@ test('enters and exits full screen', async () => {
 test('types pasted text into the guest', async () => {
   await canvas.click();
   // Leave the boot menu for the boot loader prompt.
-  await changesScreen(() => page.keyboard.press('Escape'));
-  await changesScreen(async () => {
+  await expectScreenChange(() => page.keyboard.press('Escape'));
+  await expectScreenChange(async () => {
     await page.getByRole('button', { name: 'Paste text' }).click();
     await page.getByRole('textbox', { name: 'Send text to the guest' }).fill('Hello_World 123');
     await page.getByRole('button', { name: 'Type text' }).click();

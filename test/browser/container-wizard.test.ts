@@ -9,13 +9,13 @@ import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { accessibilityFindings, openBrowser, openPage, screenshot } from '../support/browser/browser.ts';
 import { logInByForm } from '../support/browser/web-ui.ts';
-import { type CatalogueServer, startCatalogue } from '../support/containers/catalogue-server.ts';
+import { type CatalogServer, startCatalogServer } from '../support/containers/catalogue-server.ts';
 import { ContainerLab } from '../support/containers/containers.ts';
 import { writeBusyboxTemplate } from '../support/images/busybox-template.ts';
 import { startNode } from '../support/node/node.ts';
 
 let lab: ContainerLab;
-let catalogue: CatalogueServer;
+let catalogue: CatalogServer;
 let browser: Browser;
 let page: Page;
 let problems: string[];
@@ -26,7 +26,7 @@ beforeAll(async () => {
   lab = new ContainerLab(node, await node.admin(), true);
   const folder = await mkdtemp(join(tmpdir(), 'ryokan-busybox-'));
   await writeBusyboxTemplate(join(folder, 'busybox_1.36.tar.gz'));
-  catalogue = await startCatalogue(node.namespace, join(folder, 'busybox_1.36.tar.gz'));
+  catalogue = await startCatalogServer(node.namespace, join(folder, 'busybox_1.36.tar.gz'));
   await rm(folder, { recursive: true });
   await lab.admin.run('POST', `${node.path}/qemu`, { vmid: 101, name: 'taken' });
   browser = await openBrowser();
@@ -47,9 +47,9 @@ const heading = (step: string, on = page) => on.getByRole('heading', { name: ste
 const field = (name: string, on = page) => on.getByRole('textbox', { name, exact: true });
 const number = (name: string, on = page) => on.getByRole('spinbutton', { name, exact: true });
 const next = (on = page) => on.getByRole('button', { name: 'Next', exact: true }).click();
-const told = (text: string | RegExp) => page.getByText(text).first().waitFor();
+const waitForText = (text: string | RegExp) => page.getByText(text).first().waitFor();
 /** Asserts that the summary of the new container is visible without horizontal scrolling. */
-async function seen(on: Page): Promise<void> {
+async function expectSummaryVisible(on: Page): Promise<void> {
   const box = await on.getByText('Unprivileged, nesting').boundingBox();
   const width = on.viewportSize()?.width ?? 0;
   expect((box?.x ?? width) + (box?.width ?? 0)).toBeLessThan(width);
@@ -60,10 +60,10 @@ test('shows validation errors at their fields and stays on the step', async () =
   await page.getByRole('menuitem', { name: /^Create container/ }).click();
   await heading('General');
   await number('VMID').fill('101');
-  await told('VMID 101 is already in use.');
+  await waitForText('VMID 101 is already in use.');
   await field('Host name').fill('not a name');
   await next();
-  await told(/^Enter a valid host name/);
+  await waitForText(/^Enter a valid host name/);
   await heading('General');
   await number('VMID').fill('200');
   await field('Host name').fill('web-1');
@@ -71,7 +71,7 @@ test('shows validation errors at their fields and stays on the step', async () =
 
   await heading('Template');
   await next();
-  await told('Enter a password or an SSH public key.');
+  await waitForText('Enter a password or an SSH public key.');
   await page.getByLabel('Password', { exact: true }).fill('first-secret');
   await page.getByLabel('Confirm password').fill('other-secret');
   await page.getByTestId('ssh-keys-file').setInputFiles({
@@ -79,14 +79,14 @@ test('shows validation errors at their fields and stays on the step', async () =
     mimeType: 'text/plain',
     buffer: Buffer.from('-----BEGIN OPENSSH PRIVATE KEY-----\n'),
   });
-  await told('The passwords do not match.');
-  await told(/One of the lines is not an SSH public key/);
+  await waitForText('The passwords do not match.');
+  await waitForText(/One of the lines is not an SSH public key/);
   await screenshot(page, 'e2e/container-1-wrong');
   expect(await accessibilityFindings(page)).toEqual([]);
   await page.getByLabel('Confirm password').fill('first-secret');
   await page.getByLabel('SSH public keys').fill(`ssh-ed25519 AAAA${'C3Nz'.repeat(16)} me@laptop`);
   await next();
-  await told('No templates available. Add one below.');
+  await waitForText('No templates available. Add one below.');
   expect(await page.locator('#ostemplate').getAttribute('aria-invalid')).toBe('true');
 });
 
@@ -131,7 +131,7 @@ test('completes the remaining steps with the keyboard and starts the container',
   await page.locator('#mp0-path').fill('srv');
   await page.locator('#mp0-size').fill('0.05');
   await next();
-  await told('The path must start with /.');
+  await waitForText('The path must start with /.');
   await page.locator('#mp0-path').fill('/srv');
   // Only root@pam may bind-mount host directories, so the source field is hidden.
   expect(await page.locator('#mp0-source').count()).toBe(0);
@@ -143,22 +143,24 @@ test('completes the remaining steps with the keyboard and starts the container',
   await page.locator('#net0-ip-mode').selectOption('static');
   await field('IPv4 address/prefix').fill('10.10.10.20');
   await next();
-  await told(/^Enter a valid IPv4 address with its prefix length/);
+  await waitForText(/^Enter a valid IPv4 address with its prefix length/);
   await field('IPv4 address/prefix').fill('10.10.10.20/24');
   await press('DNS');
   // The summary is shown next to every step.
   await page.getByRole('complementary', { name: 'Summary' }).getByText('10.10.10.20/24').waitFor();
   await press('Confirm');
-  await told('Configuration is valid.');
+  await waitForText('Configuration is valid.');
   await page.getByRole('button', { name: 'Command line and API' }).click();
-  await told(/pct create 200 local:vztmpl\/busybox_1\.36\.tar\.gz --hostname web-1/);
-  await seen(page);
+  await waitForText(/pct create 200 local:vztmpl\/busybox_1\.36\.tar\.gz --hostname web-1/);
+  await expectSummaryVisible(page);
   await screenshot(page, 'e2e/container-4-confirm');
   expect(await accessibilityFindings(page)).toEqual([]);
   expect(await page.content()).not.toContain('first-secret');
   expect(await page.evaluate('JSON.stringify(sessionStorage)')).not.toContain('first-secret');
 
-  const request = page.waitForRequest((one) => one.method() === 'POST' && /\/lxc$/.test(one.url()));
+  const request = page.waitForRequest(
+    (candidate) => candidate.method() === 'POST' && /\/lxc$/.test(candidate.url()),
+  );
   await page.getByRole('button', { name: 'Create', exact: true }).focus();
   await page.keyboard.press('Enter');
   await page.waitForURL('**/lxc/200/console', { timeout: 60_000 });
@@ -174,9 +176,9 @@ test('completes the remaining steps with the keyboard and starts the container',
   expect(await lab.inside(200, 'df /srv | tail -1')).toMatch(/ \/srv$/);
   // A plain BusyBox template gets no distribution-specific setup, so check the credentials in the request
   // instead of inside the container.
-  const asked = new URLSearchParams((await request).postData() ?? '');
-  expect(asked.get('password')).toBe('first-secret');
-  expect(asked.get('ssh-public-keys')).toMatch(/^ssh-ed25519 AAAA\S+ me@laptop$/);
+  const submitted = new URLSearchParams((await request).postData() ?? '');
+  expect(submitted.get('password')).toBe('first-secret');
+  expect(submitted.get('ssh-public-keys')).toMatch(/^ssh-ed25519 AAAA\S+ me@laptop$/);
   // The browser logs an expected error for the unreachable catalog URL.
   expect(
     problems.filter((text) => !/aplinfo\.dat failed: the server refuses connections/.test(text)),
@@ -201,7 +203,7 @@ test('creates a container on a phone, starting from a template in the storage vi
   await heading('Confirm', phone.page);
   await phone.page.getByLabel('Start after creation').uncheck();
   await phone.page.getByText('Configuration is valid.').waitFor();
-  await seen(phone.page);
+  await expectSummaryVisible(phone.page);
   await screenshot(phone.page, 'e2e/container-5-phone');
   await phone.page.getByRole('button', { name: 'Create', exact: true }).click();
   await phone.page.waitForURL('**/lxc/*/summary', { timeout: 60_000 });

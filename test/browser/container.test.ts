@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { openBrowser, openPage, screenshot } from '../support/browser/browser.ts';
-import { chooseInMenu, logInByForm, pressInDialog, terminalShows } from '../support/browser/web-ui.ts';
+import { chooseInMenu, logInByForm, pressInDialog, waitForTerminalText } from '../support/browser/web-ui.ts';
 import { type ContainerLab, mountBtrfs, openContainerLab } from '../support/containers/containers.ts';
 import { editStored } from '../support/node/edit-stored.ts';
 import { waitFor } from '../support/node/wait.ts';
@@ -18,7 +18,7 @@ let page: Page;
 let problems: string[];
 const vmid = 200;
 /** VMID of a container on a storage that supports snapshots. */
-const copied = 201;
+const snapshotVmid = 201;
 let pool: Awaited<ReturnType<typeof mountBtrfs>> | undefined;
 
 beforeAll(async () => {
@@ -27,7 +27,7 @@ beforeAll(async () => {
   browser = await openBrowser();
   const { path } = pool;
   await lab.node.addStorage({ storage: 'pool', type: 'btrfs', path, content: 'rootdir' });
-  await lab.create(copied, { rootfs: 'pool:0.1', start: 1 });
+  await lab.create(snapshotVmid, { rootfs: 'pool:0.1', start: 1 });
   await lab.create(vmid, {
     hostname: 'box',
     cmode: 'shell',
@@ -57,11 +57,11 @@ const choose = (menu: string, item: string) => chooseInMenu(page, menu, item);
 const edit = (device: string) => page.getByRole('button', { name: `Edit: ${device}`, exact: true }).click();
 const row = (text: string) => page.getByRole('row').filter({ hasText: text });
 
-const becomes = (status: string, id = vmid) =>
+const waitForStatus = (status: string, id = vmid) =>
   waitFor(async () => (await lab.status(id)).status === status, { timeout: 60, what: status });
 
 /** Waits for the most recent task of this type to finish and asserts that it succeeded. */
-async function finished(type: string): Promise<void> {
+async function waitForLastTask(type: string): Promise<void> {
   const params = { source: 'all', typefilter: type, limit: 1 };
   const status = await waitFor(
     async () => {
@@ -94,7 +94,7 @@ test('the console runs a typed command and shows its output', async () => {
   await open('console');
   await page.getByRole('status').filter({ hasText: 'Connected' }).waitFor();
   await page.keyboard.type('echo "$(hostname)-$((6*7))"\n');
-  await terminalShows(page, /^box-42$/m, 30);
+  await waitForTerminalText(page, /^box-42$/m, 30);
 });
 
 /** Returns a computed style property of the terminal span that contains `text`. */
@@ -118,7 +118,7 @@ test('the terminal renders colors and bold text without violating the Content Se
   // Split each word in two so that the shell's echo of the command line does not match it.
   const line = `printf '${csi}32mgr%s${csi}0m ${csi}38;2;1;2;3mtr%s${csi}0m ${csi}1mbo%s${csi}0m\\n' een ue ld`;
   await page.keyboard.type(`${line}\n`);
-  await terminalShows(page, /^green true bold$/m, 30);
+  await waitForTerminalText(page, /^green true bold$/m, 30);
   expect(await styleOf('green', 'color')).toBe('rgb(78, 154, 6)');
   expect(await styleOf('true', 'color')).toBe('rgb(1, 2, 3)');
   expect(await styleOf('bold', 'font-weight')).toBe('700');
@@ -139,10 +139,10 @@ test('a power action asks for confirmation and explains its effect', async () =>
   await page.getByRole('menuitem', { name: 'Stop' }).click();
   await dialog().getByText('All processes in the container are killed').waitFor();
   await dialog().getByRole('button', { name: 'Stop' }).click();
-  await becomes('stopped');
+  await waitForStatus('stopped');
   await page.getByText('The guest is not running').waitFor();
   await page.getByRole('button', { name: 'Start' }).last().click();
-  await becomes('running');
+  await waitForStatus('running');
   await page.getByRole('status').filter({ hasText: 'Connected' }).waitFor();
   // Ignore errors from requests that the page sent while the container was stopping.
   problems.splice(0, problems.length, ...problems.filter((text) => !/CT 200 not running/.test(text)));
@@ -251,21 +251,21 @@ test('explains why snapshots are unavailable on a storage that does not support 
 });
 
 test('takes a snapshot and rolls back to it', async () => {
-  await open('snapshots', copied);
+  await open('snapshots', snapshotVmid);
   await page.getByRole('button', { name: 'Take snapshot' }).click();
   await dialog().getByRole('textbox', { name: 'Name' }).fill('before');
   // Container memory cannot be saved, so the dialog has no checkbox for it.
   expect(await dialog().getByRole('checkbox').count()).toBe(0);
   await press('Take snapshot');
   await page.getByRole('button', { name: 'Roll back to before' }).waitFor();
-  await finished('vzsnapshot');
-  await lab.inside(copied, 'rm /bin/busybox');
+  await waitForLastTask('vzsnapshot');
+  await lab.inside(snapshotVmid, 'rm /bin/busybox');
   await page.getByRole('button', { name: 'Roll back to before' }).click();
-  await dialog().getByText(`pool:${copied}/`).waitFor();
+  await dialog().getByText(`pool:${snapshotVmid}/`).waitFor();
   await press('Roll back');
-  await finished('vzrollback');
-  await becomes('running', copied);
-  expect(await lab.inside(copied, 'echo back')).toBe('back');
+  await waitForLastTask('vzrollback');
+  await waitForStatus('running', snapshotVmid);
+  expect(await lab.inside(snapshotVmid, 'echo back')).toBe('back');
 });
 
 test('moves the root disk, clones the container and converts the clone to a template', async () => {
@@ -280,12 +280,12 @@ test('moves the root disk, clones the container and converts the clone to a temp
   await dialog().getByRole('checkbox', { name: 'Delete source' }).check();
   await press('Move');
   await row('Root disk').getByText(/pool:/).waitFor();
-  await finished('move_volume');
+  await waitForLastTask('move_volume');
   await choose('More actions', 'Clone');
   await dialog().getByRole('spinbutton', { name: 'VMID' }).fill('300');
   await dialog().getByRole('textbox', { name: 'Host name' }).fill('copy');
   await press('Clone');
-  await finished('vzclone');
+  await waitForLastTask('vzclone');
   await open('summary', 300);
   await choose('More actions', 'Convert to template');
   await press('Convert');
@@ -294,14 +294,14 @@ test('moves the root disk, clones the container and converts the clone to a temp
 });
 
 test("repairs a malformed config from the container's page", async () => {
-  await editStored(lab.node, `nodes/webct1/lxc/${copied}.conf`, (text) => `what is this\n${text}`);
-  await open('summary', copied);
+  await editStored(lab.node, `nodes/webct1/lxc/${snapshotVmid}.conf`, (text) => `what is this\n${text}`);
+  await open('summary', snapshotVmid);
   await page.getByRole('button', { name: 'Repair configuration' }).click();
   await dialog().getByText("Line 1: 'what is this' does not have the form 'key: value'").waitFor();
   const text = await dialog().getByRole('textbox').inputValue();
   await dialog().getByRole('textbox').fill(text.replace('what is this\n', ''));
   await press('Save');
-  expect(await lab.config(copied)).toMatchObject({ hostname: `box${copied}` });
+  expect(await lab.config(snapshotVmid)).toMatchObject({ hostname: `box${snapshotVmid}` });
   // The page may query the volume just as a rollback is replacing it.
   const expected = / is damaged: line 1|subvol-\d+-disk-0\.subvol' does not exist/;
   expect(problems.splice(0).filter((text) => !expected.test(text))).toEqual([]);
@@ -343,8 +343,8 @@ test('lists the volumes in the confirmation dialog and removes the container', a
   await dialog().getByRole('textbox').fill(String(vmid));
   await dialog().getByRole('button', { name: 'Remove' }).click();
   await page.waitForURL('**/node/webct1/**');
-  await finished('vzdestroy');
+  await waitForLastTask('vzdestroy');
   const left = await lab.admin.get<{ vmid: number }[]>(`${lab.node.path}/lxc`);
-  expect(left.map((one) => one.vmid)).not.toContain(vmid);
+  expect(left.map((container) => container.vmid)).not.toContain(vmid);
   expect(problems).toEqual([]);
 });

@@ -16,8 +16,8 @@ import { testCacheDir } from '../support/images/asset-cache.ts';
 import { buildInstallerIso } from '../support/images/installer-iso.ts';
 import { startNode, type TestNode } from '../support/node/node.ts';
 import { waitFor } from '../support/node/wait.ts';
-import { installerMenu } from '../support/vm/guest-checks.ts';
-import { likeness } from '../support/vm/png.ts';
+import { waitForInstallerMenu } from '../support/vm/guest-checks.ts';
+import { comparePictures } from '../support/vm/png.ts';
 
 let node: TestNode;
 let browser: Browser;
@@ -81,7 +81,7 @@ describe('a stranger', () => {
       ide2: expect.stringContaining('iso/debian-installer.iso'),
     });
     const canvas = await connectedScreen(page);
-    await installerMenu(node, vmid, 'e2e/4-qemu-screendump');
+    await waitForInstallerMenu(node, vmid, 'e2e/4-qemu-screendump');
     const likenessOfMenu = await expectSameScreen(canvas, node.guestSocket(vmid, 'qmp'));
     console.log(`console against QEMU's screendump: ${JSON.stringify(likenessOfMenu)}`);
     await screenshot(page, 'e2e/4-installer-menu');
@@ -90,7 +90,7 @@ describe('a stranger', () => {
     const menu = await canvasPicture(canvas);
     await canvas.click();
     await page.keyboard.press('ArrowDown');
-    await waitFor(async () => likeness(menu, await canvasPicture(canvas)).equal < 0.99, {
+    await waitFor(async () => comparePictures(menu, await canvasPicture(canvas)).equal < 0.99, {
       timeout: 15,
       what: 'the bar of the menu one line further down',
     });

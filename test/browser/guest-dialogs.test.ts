@@ -25,8 +25,8 @@ beforeAll(async () => {
   browser = await openBrowser();
   admin = await node.admin();
   const tiny = await buildTinyGuest(testCacheDir());
-  const answer = await admin.uploadFile(`${node.path}/storage/local/upload`, tiny.iso, { content: 'iso' });
-  await admin.taskEnd(jsonOf<string>(answer).data);
+  const response = await admin.uploadFile(`${node.path}/storage/local/upload`, tiny.iso, { content: 'iso' });
+  await admin.waitForTask(jsonOf<string>(response).data);
   await admin.run('POST', `${node.path}/qemu`, {
     vmid,
     name: 'tiny',
@@ -57,7 +57,7 @@ const dialog = () => page.getByRole('dialog');
  * Waits until the value of a config key matches `pattern`, or until the key is absent if `pattern` is
  * undefined.
  */
-function configured(key: string, pattern: RegExp | undefined, id = vmid): Promise<unknown> {
+function waitForConfig(key: string, pattern: RegExp | undefined, id = vmid): Promise<unknown> {
   return waitFor(
     async () => {
       const value = (await config(id))[key];
@@ -71,7 +71,7 @@ function configured(key: string, pattern: RegExp | undefined, id = vmid): Promis
  * Waits until only console tasks are active. A task may still hold the guest lock briefly after its change is
  * visible.
  */
-function idle(): Promise<unknown> {
+function waitForIdle(): Promise<unknown> {
   const path = `${node.path}/tasks`;
   return waitFor(
     async () => {
@@ -140,15 +140,15 @@ test('shows a pending change next to the current value and reverts it', async ()
 
 test('ejects and changes a CD-ROM medium while the guest is running', async () => {
   await choose('Actions for CD/DVD drive (ide2)', 'Eject');
-  await configured('ide2', /^none/);
+  await waitForConfig('ide2', /^none/);
   await page.getByRole('row').filter({ hasText: 'ide2' }).getByText('No medium').waitFor();
   await page.getByRole('button', { name: 'Edit: CD/DVD drive (ide2)' }).click();
   await dialog().getByRole('radio', { name: 'ISO image' }).check();
   await dialog().getByRole('combobox', { name: 'ISO image' }).selectOption({ index: 1 });
   await press('Change ISO image');
-  await configured('ide2', /tiny-guest\.iso/);
+  await waitForConfig('ide2', /tiny-guest\.iso/);
   const pending = await admin.get<{ key: string; pending?: string }[]>(`${node.path}/qemu/${vmid}/pending`);
-  expect(pending.find((one) => one.key === 'ide2')?.pending).toBeUndefined();
+  expect(pending.find((entry) => entry.key === 'ide2')?.pending).toBeUndefined();
 });
 
 test('adds a rate-limited disk, then resizes, moves, detaches and reassigns it', async () => {
@@ -162,28 +162,28 @@ test('adds a rate-limited disk, then resizes, moves, detaches and reassigns it',
   await dialog().getByRole('button', { name: 'Advanced' }).click();
   await dialog().getByRole('textbox', { name: 'Serial number' }).fill('DATA1');
   await press('Add');
-  await configured('scsi1', /qcow2.*mbps_wr=800.*serial=DATA1/);
+  await waitForConfig('scsi1', /qcow2.*mbps_wr=800.*serial=DATA1/);
 
   await choose('Actions for Hard disk (scsi1)', 'Resize');
   await dialog().getByRole('spinbutton', { name: 'Size increment' }).fill('1');
   await press('Resize');
-  await configured('scsi1', /size=2G/);
+  await waitForConfig('scsi1', /size=2G/);
 
   await choose('Actions for Hard disk (scsi1)', 'Move storage');
   await dialog().getByRole('combobox', { name: 'Format' }).selectOption('raw');
   await dialog().getByRole('checkbox', { name: 'Delete source' }).check();
   await press('Move');
-  await configured('scsi1', /\.raw/);
-  await idle();
+  await waitForConfig('scsi1', /\.raw/);
+  await waitForIdle();
 
   await choose('Actions for Hard disk (scsi1)', 'Detach');
   await press('Detach');
-  await configured('unused0', /\.raw/);
+  await waitForConfig('unused0', /\.raw/);
   await choose('Actions for Unused disk (unused0)', 'Reassign owner');
   await dialog().getByRole('combobox', { name: 'Target guest' }).selectOption({ label: '200 other' });
   await press('Reassign owner');
-  await configured('scsi0', /vm-200-disk.*raw/, 200);
-  await configured('unused0', undefined);
+  await waitForConfig('scsi0', /vm-200-disk.*raw/, 200);
+  await waitForConfig('unused0', undefined);
 });
 
 test('deletes the volume of an unused disk only after confirmation', async () => {
@@ -195,11 +195,11 @@ test('deletes the volume of an unused disk only after confirmation', async () =>
     await choose(menu, button === 'Detach' ? 'Detach' : 'Remove');
     await press(button);
   }
-  await configured('unused0', undefined, 200);
+  await waitForConfig('unused0', undefined, 200);
   const left = await admin.get<{ vmid?: number }[]>(`${node.path}/storage/local/content`, {
     content: 'images',
   });
-  expect(left.filter((one) => one.vmid === 200)).toEqual([]);
+  expect(left.filter((volume) => volume.vmid === 200)).toEqual([]);
 });
 
 test('adds and edits devices whose forms are generated from their schema', async () => {
@@ -210,16 +210,16 @@ test('adds and edits devices whose forms are generated from their schema', async
   ] as const) {
     await choose('Add', device);
     await press('Add');
-    await configured(key, pattern, 200);
+    await waitForConfig(key, pattern, 200);
   }
   await choose('Add', 'NUMA node');
   await dialog().getByRole('textbox', { name: 'vCPUs' }).fill('0');
   await press('Add');
-  await configured('numa0', /^cpus=0$/, 200);
+  await waitForConfig('numa0', /^cpus=0$/, 200);
   await page.getByRole('button', { name: 'Edit: Watchdog' }).click();
   await dialog().getByRole('combobox', { name: 'Action' }).selectOption('pause');
   await press('Save');
-  await configured('watchdog', /action=pause/, 200);
+  await waitForConfig('watchdog', /action=pause/, 200);
 });
 
 test('creates a directory mapping, uses it in a VM and removes it', async () => {
@@ -243,7 +243,7 @@ test('creates a directory mapping, uses it in a VM and removes it', async () => 
   await choose('Add', 'Shared directory');
   await dialog().getByRole('combobox', { name: 'Mapped device' }).selectOption('docs');
   await press('Add');
-  await configured('virtiofs0', /^(dirid=)?docs/, 200);
+  await waitForConfig('virtiofs0', /^(dirid=)?docs/, 200);
   await page.goto(`${node.url}/datacenter/mappings`);
   await choose('Actions for docs', 'Remove');
   await dialog().getByText('cannot start until you change').waitFor();
@@ -261,7 +261,7 @@ test('takes, clones and deletes a snapshot without memory', async () => {
   await choose('Actions for first', 'Clone');
   await dialog().getByRole('spinbutton', { name: 'VMID' }).fill('300');
   await press('Clone');
-  await configured('scsi0', /vm-300-disk/, 300);
+  await waitForConfig('scsi0', /vm-300-disk/, 300);
   await waitFor(async () => (await config(300)).lock === undefined, {
     timeout: 60,
     what: 'the end of the clone',
@@ -275,7 +275,7 @@ test('adds a cloud-init drive and a snippet written in the browser', async () =>
   await open('cloudinit', 200);
   await page.getByRole('button', { name: 'Add cloud-init drive' }).click();
   await press('Add');
-  await configured('ide0', /cloudinit/, 200);
+  await waitForConfig('ide0', /cloudinit/, 200);
   await page.getByRole('button', { name: 'Edit: Custom files' }).click();
   await dialog().getByRole('button', { name: 'New snippet: User data' }).click();
   await dialog().getByRole('textbox', { name: 'File name' }).fill('shop.yaml');
@@ -283,7 +283,7 @@ test('adds a cloud-init drive and a snippet written in the browser', async () =>
   await dialog().getByRole('button', { name: 'Save', exact: true }).click();
   await dialog().getByRole('button', { name: 'Edit: User data' }).waitFor();
   await press('Save');
-  await configured('cicustom', /user=local:snippets\/shop\.yaml/, 200);
+  await waitForConfig('cicustom', /user=local:snippets\/shop\.yaml/, 200);
   expect(await admin.get(`${node.path}/storage/local/snippets/shop.yaml`)).toMatchObject({
     content: '#cloud-config\npackages: [nginx]\n',
   });

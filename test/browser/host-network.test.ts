@@ -4,7 +4,7 @@ import { readFile, writeFile } from 'node:fs/promises';
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { uptime } from '../../packages/server/src/host/process/procfs.ts';
-import { openBrowserInside, openPage, screenshot } from '../support/browser/browser.ts';
+import { openBrowserInNamespace, openPage, screenshot } from '../support/browser/browser.ts';
 import { logInByForm, pressInDialog } from '../support/browser/web-ui.ts';
 import { NetworkMachine } from '../support/network/network-machine.ts';
 import { waitFor } from '../support/node/wait.ts';
@@ -31,7 +31,7 @@ beforeAll(async () => {
     interfaces: installed,
     ports: ['eno1', 'eno2'],
     // The browser is in both networks, as one that reaches the node by a router.
-    around: [
+    externalSetup: [
       'address add 198.51.100.1/24 dev out0',
       'address add 203.0.113.1/24 dev out0',
       'link set out1 down',
@@ -42,7 +42,7 @@ beforeAll(async () => {
   const admin = await machine.startNode();
   await admin.call('PUT', '/cluster/firewall/options', { enable: 1 });
   admin.close();
-  browser = await openBrowserInside(machine.outside);
+  browser = await openBrowserInNamespace(machine.outside);
   ({ page } = await openPage(browser));
   await logInByForm(page, { url: home, adminPassword: () => machine.adminPassword() });
 }, 120_000);

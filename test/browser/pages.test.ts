@@ -11,9 +11,9 @@ import { join } from 'node:path';
 import type { Browser, BrowserContext } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { containerPages } from '../../packages/web/test/container-pages.ts';
-import { type PageToSee, pages } from '../../packages/web/test/pages.ts';
+import { type PageScenario, pages } from '../../packages/web/test/pages.ts';
 import { openBrowser, openPage } from '../support/browser/browser.ts';
-import { allWays, fewWays, look, visit } from '../support/browser/page-problems.ts';
+import { allVariants, contrastingVariants, inspectPage, visit } from '../support/browser/page-problems.ts';
 import { logInByForm } from '../support/browser/web-ui.ts';
 import { testCacheDir } from '../support/images/asset-cache.ts';
 import { writeBusyboxTemplate } from '../support/images/busybox-template.ts';
@@ -30,7 +30,7 @@ let session: Awaited<ReturnType<BrowserContext['storageState']>>;
 beforeAll(async () => {
   node = await startNode({ name: 'pve1', natBridge: true });
   browser = await openBrowser();
-  await fill();
+  await createFixtures();
   const { page, context } = await openPage(browser);
   await logInByForm(page, node);
   session = await context.storageState();
@@ -46,11 +46,11 @@ afterAll(async () => {
  * Creates data for every page to show, such as a running guest with snapshots, stopped guests, a failed task,
  * an ISO image and a template.
  */
-async function fill(): Promise<void> {
+async function createFixtures(): Promise<void> {
   const admin = await node.admin();
   const tiny = await buildTinyGuest(testCacheDir());
-  const answer = await admin.uploadFile(`${node.path}/storage/local/upload`, tiny.iso, { content: 'iso' });
-  await admin.taskEnd(jsonOf<string>(answer).data);
+  const response = await admin.uploadFile(`${node.path}/storage/local/upload`, tiny.iso, { content: 'iso' });
+  await admin.waitForTask(jsonOf<string>(response).data);
   const templates = join(node.dataDir, 'storage/template/cache');
   await mkdir(templates, { recursive: true });
   await writeBusyboxTemplate(join(templates, 'busybox.tar.gz'));
@@ -129,7 +129,7 @@ async function fill(): Promise<void> {
     filename: 'gone.iso',
     url: 'http://127.0.0.1:9/gone.iso',
   });
-  await admin.taskEnd(failing);
+  await admin.waitForTask(failing);
 }
 
 /** Creates a stopped container and a running one that uses most features and has pending changes. */
@@ -154,7 +154,7 @@ async function addContainers(admin: ApiSession): Promise<void> {
   });
   await admin.call('PUT', `${lxc}/200/config`, { hostname: 'proxy-2', nameserver: '192.0.2.53' });
   // This hotplug fails, so the change stays pending and is shown with the reason.
-  await admin.answer('PUT', `${lxc}/200/config`, { net1: 'name=lan,bridge=vmbr0,ip6=auto,tag=5' });
+  await admin.request('PUT', `${lxc}/200/config`, { net1: 'name=lan,bridge=vmbr0,ip6=auto,tag=5' });
   await admin.run('POST', lxc, { ...busybox, vmid: 201, hostname: 'mail', unprivileged: 1 });
 }
 
@@ -162,7 +162,7 @@ async function addContainers(admin: ApiSession): Promise<void> {
 const secondStepPassword = 'second-step-1234';
 
 /** Pages to visit in addition to those that the mock server also supports. */
-const more: readonly PageToSee[] = [
+const extraPages: readonly PageScenario[] = [
   { name: 'node-tasks', path: '/node/pve1/tasks' },
   { name: 'guest-stopped-console', path: '/qemu/101/console' },
   { name: 'guest-firewall', path: '/qemu/100/firewall' },
@@ -222,22 +222,24 @@ const more: readonly PageToSee[] = [
 const pictureFolder = join(projectRoot, 'test-output/pages');
 
 /** Filter for page names. Set RYOKAN_PAGES to a regular expression to check only some pages. */
-const wanted = new RegExp(process.env.RYOKAN_PAGES ?? '');
+const pageFilter = new RegExp(process.env.RYOKAN_PAGES ?? '');
 
-const toSee = [...pages, ...more].filter((one) => !one.loggedOut && !one.mockOnly && wanted.test(one.name));
+const pagesToVisit = [...pages, ...extraPages].filter(
+  (entry) => !entry.loggedOut && !entry.mockOnly && pageFilter.test(entry.name),
+);
 
 /** Expected console error. The browser logs the 500 responses caused by the missing guest agent. */
-const byRight = /status of 500 \(QEMU guest agent is not running\)/;
+const expectedAgentError = /status of 500 \(QEMU guest agent is not running\)/;
 const expectedProblems: Readonly<Record<string, RegExp>> = { 'guest-gone': /status of 500/ };
 
-const everything = process.env.RYOKAN_VARIANTS === 'all';
+const checkAllVariants = process.env.RYOKAN_VARIANTS === 'all';
 /** Test timeout in ms, generous enough for a busy machine. */
-const timeLimit = everything ? 3_600_000 : 1_200_000;
+const timeoutMs = checkAllVariants ? 3_600_000 : 1_200_000;
 
 // Use two windows, so one can render or be checked while the other waits for the server. Checking all
 // variants takes about 15 minutes.
 describe.concurrent.each([0, 1] as const)('window %i', (window) => {
-  const as = everything ? allWays : fewWays[window];
+  const as = checkAllVariants ? allVariants : contrastingVariants[window];
 
   test(
     'finds no problems on its share of the pages',
@@ -246,20 +248,22 @@ describe.concurrent.each([0, 1] as const)('window %i', (window) => {
       const faults: Record<string, readonly string[]> = {};
       await mkdir(pictureFolder, { recursive: true });
       let fresh = true;
-      for (const [place, one] of toSee.entries()) {
+      for (const [place, entry] of pagesToVisit.entries()) {
         if ((place % 4) >> 1 !== window) continue;
-        const { faults: seen, isLost } = await visit(page, node.url, one, { fresh, as });
-        const ignored = expectedProblems[one.name] ?? /^$/;
-        const told = problems.splice(0).filter((text) => !ignored.test(text) && !byRight.test(text));
-        if (seen.length + told.length > 0) faults[one.name] = [...seen, ...told];
+        const { faults: seen, isLost } = await visit(page, node.url, entry, { fresh, as });
+        const ignored = expectedProblems[entry.name] ?? /^$/;
+        const consoleErrors = problems
+          .splice(0)
+          .filter((text) => !ignored.test(text) && !expectedAgentError.test(text));
+        if (seen.length + consoleErrors.length > 0) faults[entry.name] = [...seen, ...consoleErrors];
         // Write the problems found so far, because visiting all pages takes a while.
         await writeFile(join(pictureFolder, `faults-${window}.json`), JSON.stringify(faults, undefined, 2));
-        fresh = isLost || (one.ofFrame ?? false);
+        fresh = isLost || (entry.persistsAcrossPages ?? false);
       }
       await context.close();
       expect(faults).toEqual({});
     },
-    timeLimit,
+    timeoutMs,
   );
 
   test(
@@ -267,16 +271,16 @@ describe.concurrent.each([0, 1] as const)('window %i', (window) => {
     async () => {
       const { page, context, problems } = await openPage(browser, as[0]);
       await page.goto(`${node.url}/login`);
-      const seen = await look(page, { name: 'login', path: '/login' }, as);
+      const seen = await inspectPage(page, { name: 'login', path: '/login' }, as);
       await page.locator('#user').fill('ann');
       await page.locator('#password').fill(secondStepPassword);
       await page.locator('#realm').selectOption('pve');
       await page.locator('#user').press('Enter');
       await page.locator('#user').waitFor({ state: 'detached' });
-      const second = await look(page, { name: 'login-second-step', path: '/login' }, as);
+      const second = await inspectPage(page, { name: 'login-second-step', path: '/login' }, as);
       await context.close();
       expect([...seen, ...second, ...problems]).toEqual([]);
     },
-    timeLimit,
+    timeoutMs,
   );
 });

@@ -20,13 +20,13 @@ let page: Page;
  * Base URL of the node. It uses `localhost` because WebAuthn binds security keys to a host name and does not
  * accept IP addresses.
  */
-let home: string;
+let baseUrl: string;
 
 beforeAll(async () => {
   node = await startNode();
   const admin = await node.admin();
   await admin.call('POST', '/access/users', { userid: 'ann@pve', password });
-  home = `https://localhost:${node.port}`;
+  baseUrl = `https://localhost:${node.port}`;
   browser = await openBrowser();
   ui = await openPage(browser);
   page = ui.page;
@@ -48,15 +48,15 @@ afterAll(async () => {
 });
 
 async function typePassword(): Promise<void> {
-  await page.goto(`${home}/login`);
+  await page.goto(`${baseUrl}/login`);
   await page.locator('#user').fill('ann');
   await page.locator('#password').fill(password);
   await page.locator('#realm').selectOption('pve');
   await page.locator('#user').press('Enter');
 }
-const isIn = () => page.waitForURL('**/datacenter/**');
+const waitForLogin = () => page.waitForURL('**/datacenter/**');
 const dialog = () => page.getByRole('dialog');
-async function leave(tab = page): Promise<void> {
+async function logOut(tab = page): Promise<void> {
   await tab.getByRole('button', { name: /^Account/ }).click();
   await tab.getByRole('menuitem', { name: 'Log out' }).click();
   await tab.waitForURL('**/login**');
@@ -67,22 +67,22 @@ let recovery: string[];
 
 test('registers a security key and logs in with it after the password', async () => {
   await typePassword();
-  await isIn();
-  await page.goto(`${home}/account/factors`);
+  await waitForLogin();
+  await page.goto(`${baseUrl}/account/factors`);
   await page.getByRole('button', { name: 'Add security key' }).click();
   await dialog().getByLabel('Description').fill('blue key');
   await dialog().getByLabel('Your own password').fill(password);
   await dialog().getByRole('button', { name: 'Register key' }).click();
   await dialog().waitFor({ state: 'detached' });
   await page.getByRole('cell', { name: 'blue key', exact: true }).waitFor();
-  await leave();
+  await logOut();
   await typePassword();
   await page.getByRole('button', { name: 'Use security key' }).click();
-  await isIn();
+  await waitForLogin();
 });
 
 test('adds an authenticator app with its secret and a code, and shows new recovery keys once', async () => {
-  await page.goto(`${home}/account/factors`);
+  await page.goto(`${baseUrl}/account/factors`);
   await page.getByRole('button', { name: 'Add authenticator app' }).click();
   await dialog().getByRole('img', { name: 'QR code' }).waitFor();
   await screenshot(page, 'account/add-totp');
@@ -104,7 +104,7 @@ test('adds an authenticator app with its secret and a code, and shows new recove
   await dialog().getByRole('button', { name: 'I have saved the secret' }).click();
   await page.getByText('10 keys left').waitFor();
   await screenshot(page, 'account/factors');
-  await leave();
+  await logOut();
 });
 
 test('logs in with a TOTP code or a recovery key and rejects a wrong code', async () => {
@@ -117,24 +117,26 @@ test('logs in with a TOTP code or a recovery key and rejects a wrong code', asyn
   // The current code may have been used up when the app was added. Use the next code, which is also accepted.
   await page.locator('#second-factor').fill(key.generate({ timestamp: Date.now() + 30_000 }));
   await page.locator('#second-factor').press('Enter');
-  await isIn();
-  await leave();
+  await waitForLogin();
+  await logOut();
   await typePassword();
   await page.getByRole('button', { name: 'Recovery key' }).click();
   await page.locator('#second-factor').fill(recovery[0] ?? '');
   await page.locator('#second-factor').press('Enter');
-  await isIn();
+  await waitForLogin();
 });
 
 test('lists sessions and ends the session on the server at logout', async () => {
-  await page.goto(`${home}/account/sessions`);
+  await page.goto(`${baseUrl}/account/sessions`);
   await page.getByText('Current session').waitFor();
   await screenshot(page, 'account/sessions');
   const admin = await node.admin();
-  const mine = () => admin.get<Array<{ userid: string; tfa?: string }>>('/access/sessions');
-  expect((await mine()).filter(({ userid }) => userid === 'ann@pve')).toMatchObject([{ tfa: 'recovery' }]);
-  await leave();
-  expect((await mine()).filter(({ userid }) => userid === 'ann@pve')).toEqual([]);
+  const listSessions = () => admin.get<Array<{ userid: string; tfa?: string }>>('/access/sessions');
+  expect((await listSessions()).filter(({ userid }) => userid === 'ann@pve')).toMatchObject([
+    { tfa: 'recovery' },
+  ]);
+  await logOut();
+  expect((await listSessions()).filter(({ userid }) => userid === 'ann@pve')).toEqual([]);
   expect(ui.problems.filter((problem) => !/status of 40[13]/.test(problem))).toEqual([]);
 });
 
@@ -145,9 +147,15 @@ test('keeps the ticket in an HttpOnly cookie and shares login, renewal and logou
     const all = await context.cookies(node.url);
     return all.find(({ name }) => name === 'PVEAuthCookie');
   };
-  const begun = await cookie();
-  expect(begun).toMatchObject({ httpOnly: true, secure: true, sameSite: 'Strict', path: '/', expires: -1 });
-  expect(decodeURIComponent(begun?.value ?? '')).toMatch(/^PVE:admin@pve:/);
+  const initialCookie = await cookie();
+  expect(initialCookie).toMatchObject({
+    httpOnly: true,
+    secure: true,
+    sameSite: 'Strict',
+    path: '/',
+    expires: -1,
+  });
+  expect(decodeURIComponent(initialCookie?.value ?? '')).toMatch(/^PVE:admin@pve:/);
   const readable = await first.evaluate<string>(
     'JSON.stringify([document.cookie, { ...localStorage }, { ...sessionStorage }])',
   );
@@ -170,13 +178,13 @@ test('keeps the ticket in an HttpOnly cookie and shares login, renewal and logou
   );
   await second.evaluate("document.dispatchEvent(new Event('visibilitychange'))");
   expect((await renewal).status()).toBe(200);
-  await expect.poll(async () => (await cookie())?.value !== begun?.value).toBe(true);
+  await expect.poll(async () => (await cookie())?.value !== initialCookie?.value).toBe(true);
   expect(await cookie()).toMatchObject({ httpOnly: true, secure: true, sameSite: 'Strict' });
   await second.goto(`${node.url}/datacenter/groups`);
   await second.getByRole('heading', { level: 1 }).waitFor();
 
   await first.bringToFront();
-  await leave(first);
+  await logOut(first);
   await second.waitForURL('**/login**');
   expect(await cookie()).toBeUndefined();
   expect(problems).toEqual([]);
@@ -184,15 +192,15 @@ test('keeps the ticket in an HttpOnly cookie and shares login, renewal and logou
 });
 
 test('redirects to the login page when the session is revoked and allows a new login', async () => {
-  const { page: theirs, context } = await openPage(browser);
-  await logInByForm(theirs, node);
+  const { page: sessionPage, context } = await openPage(browser);
+  await logInByForm(sessionPage, node);
   const admin = await node.admin();
   const rows = await admin.get<Array<{ id: string; agent: string; current?: number }>>('/access/sessions');
   const ended = rows.find(({ agent, current }) => !current && agent.includes('Chrome'));
   await admin.call('DELETE', `/access/sessions/${ended?.id}`);
-  await theirs.waitForURL('**/login**');
-  await logInByForm(theirs, node);
-  await theirs.reload();
-  await theirs.getByRole('button', { name: /^Account/ }).waitFor();
+  await sessionPage.waitForURL('**/login**');
+  await logInByForm(sessionPage, node);
+  await sessionPage.reload();
+  await sessionPage.getByRole('button', { name: /^Account/ }).waitFor();
   await context.close();
 });

@@ -24,14 +24,14 @@ const registers = {
 type Register = keyof typeof registers;
 const names = Object.keys(registers) as Register[];
 
-const patience = 6000;
+const responseTimeoutMs = 6000;
 /** Number of concurrent clients per node that update the registers. */
 const callersPerNode = 2;
 
 /** Uses a monotonic clock, so that changes to the system time have no effect. */
 const now = (): number => performance.now();
 
-interface Shown {
+interface RegisterValue {
   readonly description?: string;
   readonly digest: string;
 }
@@ -45,7 +45,7 @@ export class Clients {
   private readonly sessions = new Map<string, ApiSession>();
   private count = 0;
   private working = false;
-  private crowd: Promise<unknown> = Promise.resolve();
+  private workers: Promise<unknown> = Promise.resolve();
 
   constructor(
     private readonly nodes: readonly Endpoint[],
@@ -65,16 +65,16 @@ export class Clients {
   }
 
   /** Starts all clients. They run until `stop` is called. */
-  work(): void {
+  start(): void {
     this.working = true;
     const callers = this.nodes.flatMap(({ name }) => Array.from({ length: callersPerNode }, () => name));
-    this.crowd = Promise.all([...callers.map((node) => this.change(node)), this.race()]);
+    this.workers = Promise.all([...callers.map((node) => this.change(node)), this.race()]);
   }
 
   /** Stops the clients. Resolves once every outstanding call has completed or timed out. */
-  async rest(): Promise<void> {
+  async stop(): Promise<void> {
     this.working = false;
-    await this.crowd;
+    await this.workers;
   }
 
   /**
@@ -84,17 +84,17 @@ export class Clients {
   async converge(limit: number): Promise<number> {
     const begin = now();
     let state = '';
-    const look = async (): Promise<boolean> => {
+    const hasConverged = async (): Promise<boolean> => {
       for (const { name } of this.nodes) {
-        const change = await this.step(name, 'options', 1000);
+        const change = await this.readAndUpdate(name, 'options', 1000);
         state = `${name}: ${change?.reason ?? 'the value could not be read'}`;
         if (change?.outcome !== 'done') return false;
       }
-      const shown = await Promise.all(this.nodes.map(({ name }) => this.shownBy(name, 1000)));
-      state = `the nodes show ${shown.map((one) => JSON.stringify(one?.registers)).join(', ')}`;
-      return new Set(shown.map((one) => (one ? textOf(one) : Math.random()))).size === 1;
+      const shown = await Promise.all(this.nodes.map(({ name }) => this.readState(name, 1000)));
+      state = `the nodes show ${shown.map((result) => JSON.stringify(result?.registers)).join(', ')}`;
+      return new Set(shown.map((result) => (result ? textOf(result) : Math.random()))).size === 1;
     };
-    while (!(await look())) {
+    while (!(await hasConverged())) {
       if (now() - begin > limit) throw new Error(`no agreement within ${limit} ms; ${state}`);
       await sleep(50);
     }
@@ -102,9 +102,9 @@ export class Clients {
   }
 
   /** Returns the registers and pools as seen by a node, or undefined if the node does not respond. */
-  async shownBy(node: string, time = patience): Promise<Result | undefined> {
-    const values = await Promise.all(names.map((register) => this.read(node, register, time)));
-    const pools = await this.call<{ poolid: string }[]>(node, 'GET', '/pools', {}, time).catch(
+  async readState(node: string, timeoutMs = responseTimeoutMs): Promise<Result | undefined> {
+    const values = await Promise.all(names.map((register) => this.read(node, register, timeoutMs)));
+    const pools = await this.call<{ poolid: string }[]>(node, 'GET', '/pools', {}, timeoutMs).catch(
       () => undefined,
     );
     if (!pools || values.some((value) => value === undefined)) return undefined;
@@ -118,7 +118,7 @@ export class Clients {
 
   private async change(node: string): Promise<void> {
     while (this.working) {
-      const change = await this.step(node, this.random.pick(names), patience);
+      const change = await this.readAndUpdate(node, this.random.pick(names), responseTimeoutMs);
       // Back off after a failure, because calls to a node that is down fail immediately.
       await sleep(change?.outcome === 'done' ? 5 : 50);
     }
@@ -134,8 +134,12 @@ export class Clients {
   }
 
   /** Reads a register and updates it with a compare-and-set on the digest that was read. */
-  private async step(node: string, register: Register, time: number): Promise<Change | undefined> {
-    const shown = await this.read(node, register, time);
+  private async readAndUpdate(
+    node: string,
+    register: Register,
+    timeoutMs: number,
+  ): Promise<Change | undefined> {
+    const shown = await this.read(node, register, timeoutMs);
     if (!shown) return undefined;
     const to = `${node}-${++this.count}`;
     const begin = now();
@@ -146,24 +150,28 @@ export class Clients {
       from: shown.description ?? '',
       to,
       begin,
-      ...(await this.outcome(node, 'PUT', path, { description: to, digest: shown.digest }, time)),
+      ...(await this.outcome(node, 'PUT', path, { description: to, digest: shown.digest }, timeoutMs)),
       end: now(),
     };
     this.history.changes.push(change);
     return change;
   }
 
-  private async read(node: string, register: Register, time: number): Promise<Shown | undefined> {
+  private async read(
+    node: string,
+    register: Register,
+    timeoutMs: number,
+  ): Promise<RegisterValue | undefined> {
     const begin = now();
     const { path } = registers[register];
-    const shown = await this.call<Shown>(node, 'GET', path, {}, time).catch(() => undefined);
+    const shown = await this.call<RegisterValue>(node, 'GET', path, {}, timeoutMs).catch(() => undefined);
     if (shown) this.history.reads.push({ register, node, value: shown.description ?? '', begin, end: now() });
     return shown;
   }
 
   private async create(node: string, name: string): Promise<void> {
     const begin = now();
-    const outcome = await this.outcome(node, 'POST', '/pools', { poolid: name }, patience);
+    const outcome = await this.outcome(node, 'POST', '/pools', { poolid: name }, responseTimeoutMs);
     this.history.creations.push({ name, node, begin, ...outcome, end: now() });
   }
 
@@ -172,10 +180,10 @@ export class Clients {
     verb: 'PUT' | 'POST',
     path: string,
     parameters: Parameters,
-    time: number,
+    timeoutMs: number,
   ): Promise<Pick<Change, 'outcome' | 'reason'>> {
     try {
-      await this.call(node, verb, path, parameters, time);
+      await this.call(node, verb, path, parameters, timeoutMs);
       return { outcome: 'done' };
     } catch (error) {
       const reason = error instanceof Error ? error.message : String(error);
@@ -199,9 +207,9 @@ export class Clients {
             headers: { ...headers, 'Content-Type': 'application/x-www-form-urlencoded' },
             body: formOf(parameters),
           };
-    const answer = await client.send(`/api2/json${path}`, { method, headers, timeout, ...body });
-    if (answer.status === 200) return jsonOf<T>(answer).data;
-    throw new CallError(`${method} ${path}`, answer, {});
+    const response = await client.send(`/api2/json${path}`, { method, headers, timeout, ...body });
+    if (response.status === 200) return jsonOf<T>(response).data;
+    throw new CallError(`${method} ${path}`, response, {});
   }
 
   private session(node: string): ApiSession {

@@ -11,20 +11,25 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { LabCluster, type LabNode } from '@ryokan/admin/lab/lab-cluster.ts';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { askGuard } from '../../packages/server/src/cluster/fencing/guard.ts';
+import { sendGuardRequest } from '../../packages/server/src/cluster/fencing/guard.ts';
 import { dataPaths } from '../../packages/server/src/host/paths.ts';
 import { cgroupMounts } from '../../packages/server/src/host/process/cgroup.ts';
 import { controlGroupName } from '../../packages/server/src/host/process/cgroup-name.ts';
 import { run } from '../../packages/server/src/host/process/exec.ts';
 import { projectRoot } from '../support/node/node.ts';
 import { sleep, waitFor } from '../support/node/wait.ts';
-import { installRecordGuest, readReports, recordFaults, reportTo } from '../support/vm/record-guest.ts';
+import {
+  findRecordViolations,
+  installRecordGuest,
+  readReports,
+  reportTo,
+} from '../support/vm/record-guest.ts';
 import { Victim } from './faults.ts';
 
 const count = Number(process.env.RYOKAN_FAILOVERS ?? 1);
 const vmid = 1300;
 /** Maximum time from the fault until the guest's process exists on another node. */
-const promise = 20;
+const failoverLimitSeconds = 20;
 
 const folder = join(tmpdir(), `ryf-${process.pid}`);
 const shared = mkdtempSync(join(tmpdir(), 'ryokan-shared-'));
@@ -50,30 +55,30 @@ function runsOn(node: LabNode): boolean {
 const hosts = () => cluster.nodes.filter(runsOn);
 
 /** Poll continuously, to catch even a brief moment in which the guest runs on two nodes. */
-let looks = 0;
-const doubles: string[] = [];
-const watching = setInterval(() => {
-  looks++;
+let pollCount = 0;
+const duplicateRuns: string[] = [];
+const pollTimer = setInterval(() => {
+  pollCount++;
   const found = hosts();
-  if (found.length > 1) doubles.push(found.map(({ name }) => name).join(' and '));
+  if (found.length > 1) duplicateRuns.push(found.map(({ name }) => name).join(' and '));
 }, 20);
 
 /** Logs a node's HA status and the end of its daemon log, to help diagnose a failed test. */
-async function noteStanding(node: LabNode): Promise<void> {
+async function logDiagnostics(node: LabNode): Promise<void> {
   note(await node.cli(['ha-manager', 'status', '--verbose']).catch(String));
   const daemon = await readFile(join(dataPaths(node.data).log, 'daemon.log'), 'utf8').catch(String);
   note(`${node.name}:\n${daemon.split('\n').slice(-40).join('\n')}`);
 }
 
-const written = async () => (await readReports(reports)).length;
-async function untilWriting(): Promise<void> {
-  const before = await written();
-  await waitFor(async () => (await written()) > before + 2, { timeout: 30, what: 'new records' });
+const recordCount = async () => (await readReports(reports)).length;
+async function waitForNewRecords(): Promise<void> {
+  const before = await recordCount();
+  await waitFor(async () => (await recordCount()) > before + 2, { timeout: 30, what: 'new records' });
 }
 
-async function untilProtected(node: LabNode): Promise<void> {
+async function waitForGuard(node: LabNode): Promise<void> {
   const phase = async () =>
-    JSON.parse((await askGuard(dataPaths(node.data), 'status')) ?? '{}').phase as string | undefined;
+    JSON.parse((await sendGuardRequest(dataPaths(node.data), 'status')) ?? '{}').phase as string | undefined;
   await waitFor(async () => (await phase()) === 'alive', {
     timeout: 60,
     every: 250,
@@ -103,11 +108,11 @@ beforeAll(async () => {
   await second.cli(['qm', 'create', String(vmid), '--name', 'recorder', ...options]);
   await installRecordGuest(image);
   await first.cli(['ha-manager', 'add', `vm:${vmid}`]);
-  await untilWriting();
-  for (const node of cluster.nodes) await untilProtected(node);
+  await waitForNewRecords();
+  for (const node of cluster.nodes) await waitForGuard(node);
 });
 afterAll(async () => {
-  clearInterval(watching);
+  clearInterval(pollTimer);
   process.stdout.write(`${log.join('\n')}\n`);
   await lab('down');
   rmSync(shared, { recursive: true });
@@ -120,7 +125,7 @@ interface Failure {
 }
 
 /** Waits for the watchdog to reset the node, then powers the node on again. */
-async function switchOnAgain({ node }: Victim): Promise<void> {
+async function restartAfterReset({ node }: Victim): Promise<void> {
   await waitFor(async () => (await node.state()) === 'off', {
     timeout: 30,
     what: `the reset of ${node.name}`,
@@ -138,16 +143,16 @@ const failures: readonly Failure[] = [
   {
     name: 'stands still',
     inject: async (victim) => victim.send('SIGSTOP'),
-    heal: switchOnAgain,
+    heal: restartAfterReset,
   },
   {
     name: 'is heard, but no longer hears',
-    inject: (victim, others) => victim.ignore(others),
-    heal: (victim) => victim.hear(),
+    inject: (victim, others) => victim.dropTrafficFrom(others),
+    heal: (victim) => victim.restoreTraffic(),
   },
   {
     name: 'hears, but is no longer heard',
-    inject: (victim, others) => Promise.all(others.map((other) => other.ignore([victim]))),
+    inject: (victim, others) => Promise.all(others.map((other) => other.dropTrafficFrom([victim]))),
     heal: async () => {},
   },
 ];
@@ -167,7 +172,7 @@ const disturbances: readonly Failure[] = [
   {
     name: 'has a full disk under its etcd',
     inject: (victim) => victim.fillDisk(),
-    heal: (victim) => victim.giveRoom(),
+    heal: (victim) => victim.freeDiskSpace(),
   },
 ];
 
@@ -176,41 +181,41 @@ const victims = () => cluster.nodes.map((node) => new Victim(node, folder));
 async function fail({ name, inject, heal }: Failure): Promise<number> {
   const [from] = hosts();
   if (!from) throw new Error('the guest runs nowhere');
-  const victim = victims().find((one) => one.name === from.name) as Victim;
-  const others = victims().filter((one) => one.name !== from.name);
+  const victim = victims().find((candidate) => candidate.name === from.name) as Victim;
+  const others = victims().filter((candidate) => candidate.name !== from.name);
   const since = performance.now();
   note(`${from.name} ${name}`);
   await inject(victim, others);
   const isElsewhere = () => hosts().some((node) => node !== from);
   const what = `the guest of ${from.name} elsewhere`;
   await waitFor(isElsewhere, { timeout: 60, every: 20, what }).catch(async (error: unknown) => {
-    for (const node of cluster.nodes.filter((one) => one !== from)) await noteStanding(node);
+    for (const node of cluster.nodes.filter((candidate) => candidate !== from)) await logDiagnostics(node);
     throw error;
   });
   const seconds = (performance.now() - since) / 1000;
   note(`the guest runs on ${hosts()[0]?.name} after ${seconds.toFixed(1)} s`);
-  await untilWriting();
+  await waitForNewRecords();
   await heal(victim);
-  for (const other of others) await other.hear().catch(() => {});
-  await untilProtected(from);
+  for (const other of others) await other.restoreTraffic().catch(() => {});
+  await waitForGuard(from);
   note('healed');
   return seconds;
 }
 
 async function disturb({ name, inject, heal }: Failure): Promise<void> {
   const [at] = hosts();
-  const victim = victims().find((one) => one.name === at?.name) as Victim;
+  const victim = victims().find((candidate) => candidate.name === at?.name) as Victim;
   note(`${victim.name} ${name}`);
   await inject(victim, []);
   await sleep(12_000);
   await heal(victim);
-  await untilWriting();
+  await waitForNewRecords();
   expect(hosts()).toEqual([at]);
-  await untilProtected(victim.node);
+  await waitForGuard(victim.node);
 }
 
 test(
-  `completes ${count} failovers within ${promise} s each, without duplicate guests or lost records`,
+  `completes ${count} failovers within ${failoverLimitSeconds} s each, without duplicate guests or lost records`,
   async () => {
     const times: number[] = [];
     const problems: string[] = [];
@@ -226,11 +231,11 @@ test(
       const disturbance = disturbances[round / failures.length - 1];
       if (disturbance) await disturb(disturbance);
     }
-    note(`slowest: ${Math.max(...times).toFixed(1)} s; ${looks} looks, ${await written()} records`);
-    problems.push(...(await recordFaults(image, await readReports(reports))));
+    note(`slowest: ${Math.max(...times).toFixed(1)} s; ${pollCount} looks, ${await recordCount()} records`);
+    problems.push(...(await findRecordViolations(image, await readReports(reports))));
     expect(problems).toEqual([]);
-    expect(doubles).toEqual([]);
-    expect(Math.max(...times)).toBeLessThan(promise);
+    expect(duplicateRuns).toEqual([]);
+    expect(Math.max(...times)).toBeLessThan(failoverLimitSeconds);
   },
   count * 90_000 + 60_000,
 );

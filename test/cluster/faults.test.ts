@@ -21,14 +21,14 @@ import { projectRoot } from '../support/node/node.ts';
 import { sleep } from '../support/node/wait.ts';
 import { Clients } from './clients.ts';
 import { type Fault, faultsFor, Victim } from './faults.ts';
-import { describe, violations } from './history.ts';
+import { formatViolations, violations } from './history.ts';
 
 const seed = Number(process.env.RYOKAN_CLUSTER_SEED ?? Math.floor(Date.now() / 86_400_000));
 const seconds = Number(process.env.RYOKAN_CLUSTER_SECONDS ?? 60);
 const isLong = seconds > 120;
-const wanted = new RegExp(process.env.RYOKAN_CLUSTER_FAULTS ?? '');
+const faultFilter = new RegExp(process.env.RYOKAN_CLUSTER_FAULTS ?? '');
 /** Maximum time for the nodes to converge after a fault ends. */
-const agreement = 5000;
+const convergenceTimeoutMs = 5000;
 
 const folder = join(tmpdir(), `ryc-${process.pid}`);
 const lab = (word: string) =>
@@ -42,7 +42,7 @@ beforeAll(async () => {
   const nodes = cluster.nodes.map(({ name, url }) => ({ name, url: url ?? '' }));
   clients = new Clients(nodes, random);
   await clients.logIn(cluster.password ?? '');
-  await clients.converge(agreement);
+  await clients.converge(convergenceTimeoutMs);
 });
 afterAll(async () => {
   clients?.close();
@@ -51,23 +51,23 @@ afterAll(async () => {
 
 async function round(fault: Fault, log: string[]): Promise<void> {
   const note = (text: string) => log.push(`${(performance.now() / 1000).toFixed(3)} s: ${text}`);
-  clients.work();
+  clients.start();
   await sleep(500 + random.below(500));
   note(fault.name);
   await fault.inject();
-  await sleep(fault.lasts * 1000);
+  await sleep(fault.durationSeconds * 1000);
   await fault.heal();
   note('healed');
-  const agreed = clients.converge(agreement);
+  const converged = clients.converge(convergenceTimeoutMs);
   // Avoid an unhandled rejection. The result is awaited after the clients have stopped.
-  agreed.catch(() => undefined);
-  await clients.rest();
-  note(`agreement after ${Math.round(await agreed)} ms`);
-  const [result, ...others] = await Promise.all(cluster.nodes.map(({ name }) => clients.shownBy(name)));
+  converged.catch(() => undefined);
+  await clients.stop();
+  note(`agreement after ${Math.round(await converged)} ms`);
+  const [result, ...others] = await Promise.all(cluster.nodes.map(({ name }) => clients.readState(name)));
   if (!result) throw new Error('a node does not answer');
   for (const other of others) expect(other).toEqual(result);
   const found = violations(clients.history, result);
-  if (found.length > 0) throw new Error(describe(found, 0));
+  if (found.length > 0) throw new Error(formatViolations(found, 0));
 }
 
 test(
@@ -78,7 +78,7 @@ test(
     let faults: Fault[] = [];
     for (const end = Date.now() + seconds * 1000; Date.now() < end; ) {
       if (faults.length === 0)
-        faults = faultsFor(victims, random, isLong ? 30 : 6).filter(({ name }) => wanted.test(name));
+        faults = faultsFor(victims, random, isLong ? 30 : 6).filter(({ name }) => faultFilter.test(name));
       const fault = faults.pop() as Fault;
       await round(fault, log).catch((error: unknown) => {
         throw new Error(`${fault.name}: ${String(error)}\n${log.slice(-12).join('\n')}`, { cause: error });
@@ -99,7 +99,7 @@ test('restoring a config backup on one node replaces the config on all nodes', a
   const [first] = cluster.nodes;
   if (!first) throw new Error('no nodes');
   const victim = new Victim(first, folder);
-  const before = await clients.shownBy(first.name);
+  const before = await clients.readState(first.name);
   const [backup] = configBackups(dataPaths(first.data).configBackups);
   await victim.ryokan('down');
   // Copy the current database, because the daily backup predates the cluster.
@@ -107,13 +107,13 @@ test('restoring a config backup on one node replaces the config on all nodes', a
   await copyFile(dataPaths(first.data).configDb, file);
   expect(backup).toMatchObject({ reason: 'daily' });
   await victim.up();
-  await clients.converge(agreement);
-  expect(await clients.shownBy(first.name)).not.toEqual(before);
+  await clients.converge(convergenceTimeoutMs);
+  expect(await clients.readState(first.name)).not.toEqual(before);
 
   await victim.ryokan('down');
   await victim.ryokan('restore-config', file, '--cluster');
   await victim.up();
   for (const { name } of cluster.nodes)
-    await vi.waitFor(async () => expect(await clients.shownBy(name)).toEqual(before), { timeout: 20_000 });
+    await vi.waitFor(async () => expect(await clients.readState(name)).toEqual(before), { timeout: 20_000 });
   await clients.converge(30_000);
 });

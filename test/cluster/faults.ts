@@ -15,7 +15,7 @@ import { sleep } from '../support/node/wait.ts';
 export interface Fault {
   readonly name: string;
   /** Duration of the fault in seconds. */
-  readonly lasts: number;
+  readonly durationSeconds: number;
   inject(): Promise<unknown>;
   /** Reverts the fault. Resolves once everything works again. */
   heal(): Promise<unknown>;
@@ -45,7 +45,7 @@ export class Victim {
 
   /** Returns the host PIDs of the node's processes, optionally limited to one program. */
   processes(program?: Program): number[] {
-    return processesOf(this.machine).filter((pid) => program === undefined || runs(pid, program));
+    return processesOf(this.machine).filter((pid) => program === undefined || runsProgram(pid, program));
   }
 
   send(name: 'SIGKILL' | 'SIGSTOP' | 'SIGCONT', program?: Program): void {
@@ -63,7 +63,7 @@ export class Victim {
   }
 
   /** Drops all incoming packets from the given nodes until `restoreTraffic` is called. */
-  async ignore(others: readonly Victim[]): Promise<void> {
+  async dropTrafficFrom(others: readonly Victim[]): Promise<void> {
     const rules = others.map(({ name }) => `add rule inet fault input ip saddr ${addressOf(name)} drop`);
     await this.nft([
       'add table inet fault',
@@ -72,7 +72,7 @@ export class Victim {
     ]);
   }
 
-  async hear(): Promise<void> {
+  async restoreTraffic(): Promise<void> {
     await this.nft(['add table inet fault', 'delete table inet fault']);
   }
 
@@ -90,7 +90,7 @@ export class Victim {
     });
   }
 
-  async giveRoom(): Promise<void> {
+  async freeDiskSpace(): Promise<void> {
     await this.shell('rm -f "$1/filler"', this.folder);
     // Wait for the node to restart etcd with its existing data.
     for (let i = 0; i < 150 && this.processes('etcd').length === 0; i++) await sleep(100);
@@ -134,7 +134,7 @@ export class Victim {
  * Returns true if the process runs the given program. A Node.js program appears either as a script argument
  * or under its own process title.
  */
-const runs = (pid: number, program: Program): boolean =>
+const runsProgram = (pid: number, program: Program): boolean =>
   commandLine(pid)
     .slice(0, 3)
     .some((word) => programs[program].test(word));
@@ -143,100 +143,100 @@ const runs = (pid: number, program: Program): boolean =>
  * Returns each kind of fault once, in random order and on random nodes. `pauseSeconds` is the duration of the
  * faults that pause processes.
  */
-export function faultsFor(victims: readonly Victim[], random: Random, long: number): Fault[] {
+export function faultsFor(victims: readonly Victim[], random: Random, pauseSeconds: number): Fault[] {
   const shuffled = <T>(values: readonly T[]): T[] =>
     values
       .map((value) => ({ value, key: random.next() }))
       .sort((a, b) => a.key - b.key)
       .map(({ value }) => value);
-  const kinds: readonly ((one: Victim, two: Victim, three: Victim) => Fault)[] = [
-    (one) => ({
-      name: `the daemon of ${one.name} is killed`,
-      lasts: 2,
-      inject: async () => one.send('SIGKILL', 'daemon'),
-      heal: () => one.up(),
+  const kinds: readonly ((first: Victim, second: Victim, third: Victim) => Fault)[] = [
+    (first) => ({
+      name: `the daemon of ${first.name} is killed`,
+      durationSeconds: 2,
+      inject: async () => first.send('SIGKILL', 'daemon'),
+      heal: () => first.up(),
     }),
-    (one) => ({
-      name: `etcd is killed on ${one.name}`,
-      lasts: 3,
-      inject: async () => one.send('SIGKILL', 'etcd'),
-      heal: () => running(one, 'etcd'),
+    (first) => ({
+      name: `etcd is killed on ${first.name}`,
+      durationSeconds: 3,
+      inject: async () => first.send('SIGKILL', 'etcd'),
+      heal: () => waitForRestart(first, 'etcd'),
     }),
-    (one, two) => ({
-      name: `etcd is killed on ${one.name} and ${two.name}`,
-      lasts: 3,
-      inject: async () => [one, two].map((each) => each.send('SIGKILL', 'etcd')),
-      heal: () => Promise.all([one, two].map((each) => running(each, 'etcd'))),
+    (first, second) => ({
+      name: `etcd is killed on ${first.name} and ${second.name}`,
+      durationSeconds: 3,
+      inject: async () => [first, second].map((each) => each.send('SIGKILL', 'etcd')),
+      heal: () => Promise.all([first, second].map((each) => waitForRestart(each, 'etcd'))),
     }),
-    (one) => ({
-      name: `the gateway of ${one.name} is killed`,
-      lasts: 2,
-      inject: async () => one.send('SIGKILL', 'gateway'),
-      heal: () => running(one, 'gateway'),
+    (first) => ({
+      name: `the gateway of ${first.name} is killed`,
+      durationSeconds: 2,
+      inject: async () => first.send('SIGKILL', 'gateway'),
+      heal: () => waitForRestart(first, 'gateway'),
     }),
-    (one) => ({
-      name: `${one.name} loses its power`,
-      lasts: 3,
-      inject: () => one.node.cutPower(),
-      heal: () => one.node.start(),
+    (first) => ({
+      name: `${first.name} loses its power`,
+      durationSeconds: 3,
+      inject: () => first.node.cutPower(),
+      heal: () => first.node.start(),
     }),
-    (one, two) => ({
-      name: `the link between ${one.name} and ${two.name} is cut`,
-      lasts: 8,
-      inject: () => Promise.all([one.ignore([two]), two.ignore([one])]),
-      heal: () => Promise.all([one.hear(), two.hear()]),
+    (first, second) => ({
+      name: `the link between ${first.name} and ${second.name} is cut`,
+      durationSeconds: 8,
+      inject: () => Promise.all([first.dropTrafficFrom([second]), second.dropTrafficFrom([first])]),
+      heal: () => Promise.all([first.restoreTraffic(), second.restoreTraffic()]),
     }),
-    (one, two) => ({
-      name: `${one.name} no longer hears ${two.name}, but is heard`,
-      lasts: 8,
-      inject: () => one.ignore([two]),
-      heal: () => one.hear(),
+    (first, second) => ({
+      name: `${first.name} no longer hears ${second.name}, but is heard`,
+      durationSeconds: 8,
+      inject: () => first.dropTrafficFrom([second]),
+      heal: () => first.restoreTraffic(),
     }),
-    (one, two, three) => ({
-      name: `${one.name} no longer hears anybody, but is heard`,
-      lasts: 8,
-      inject: () => one.ignore([two, three]),
-      heal: () => one.hear(),
+    (first, second, third) => ({
+      name: `${first.name} no longer hears anybody, but is heard`,
+      durationSeconds: 8,
+      inject: () => first.dropTrafficFrom([second, third]),
+      heal: () => first.restoreTraffic(),
     }),
-    (one) => ({
-      name: `${one.name} is cut off from the majority`,
-      lasts: 10,
-      inject: () => one.node.setCable('down'),
-      heal: () => one.node.setCable('up'),
+    (first) => ({
+      name: `${first.name} is cut off from the majority`,
+      durationSeconds: 10,
+      inject: () => first.node.setCable('down'),
+      heal: () => first.node.setCable('up'),
     }),
-    (one, two, three) => ({
+    (first, second, third) => ({
       name: 'all nodes are cut off from each other',
-      lasts: 8,
-      inject: () => Promise.all([one, two, three].map(({ node }) => node.setCable('down'))),
-      heal: () => Promise.all([one, two, three].map(({ node }) => node.setCable('up'))),
+      durationSeconds: 8,
+      inject: () => Promise.all([first, second, third].map(({ node }) => node.setCable('down'))),
+      heal: () => Promise.all([first, second, third].map(({ node }) => node.setCable('up'))),
     }),
-    (one) => ({
-      name: `${one.name} stands still for ${long} s`,
-      lasts: long,
-      inject: async () => one.send('SIGSTOP'),
-      heal: async () => one.send('SIGCONT'),
+    (first) => ({
+      name: `${first.name} stands still for ${pauseSeconds} s`,
+      durationSeconds: pauseSeconds,
+      inject: async () => first.send('SIGSTOP'),
+      heal: async () => first.send('SIGCONT'),
     }),
-    (one) => ({
-      name: `etcd of ${one.name} stands still for ${long} s`,
-      lasts: long,
-      inject: async () => one.send('SIGSTOP', 'etcd'),
-      heal: async () => one.send('SIGCONT', 'etcd'),
+    (first) => ({
+      name: `etcd of ${first.name} stands still for ${pauseSeconds} s`,
+      durationSeconds: pauseSeconds,
+      inject: async () => first.send('SIGSTOP', 'etcd'),
+      heal: async () => first.send('SIGCONT', 'etcd'),
     }),
-    (one) => ({
-      name: `the disk under etcd of ${one.name} is full`,
-      lasts: 8,
-      inject: () => one.fillDisk(),
-      heal: () => one.giveRoom(),
+    (first) => ({
+      name: `the disk under etcd of ${first.name} is full`,
+      durationSeconds: 8,
+      inject: () => first.fillDisk(),
+      heal: () => first.freeDiskSpace(),
     }),
   ];
   return shuffled(kinds).map((kind) => {
-    const [one, two, three] = shuffled(victims) as [Victim, Victim, Victim];
-    return kind(one, two, three);
+    const [first, second, third] = shuffled(victims) as [Victim, Victim, Victim];
+    return kind(first, second, third);
   });
 }
 
 /** Waits for the node to restart the program without outside help. */
-async function running(victim: Victim, program: Program): Promise<void> {
+async function waitForRestart(victim: Victim, program: Program): Promise<void> {
   for (const end = Date.now() + 15_000; victim.processes(program).length === 0; await sleep(50))
     if (Date.now() > end) throw new Error(`${victim.name} does not start its ${program} again`);
 }

@@ -1,5 +1,12 @@
 import { expect, test } from 'vitest';
-import { type Change, type Creation, describe, type History, type Read, violations } from './history.ts';
+import {
+  type Change,
+  type Creation,
+  formatViolations,
+  type History,
+  type Read,
+  violations,
+} from './history.ts';
 
 const change = (at: number, from: string, to: string, more: Partial<Change> = {}): Change => ({
   register: 'r',
@@ -50,7 +57,7 @@ test('reports a lost acknowledged change together with the change that replaced 
     { changes, reads: [], creations: [] },
     { registers: { r: 'c' }, names: new Set() },
   );
-  expect(describe(found, 0)).toBe(
+  expect(formatViolations(found, 0)).toBe(
     [
       "r: the acknowledged change to 'b' is lost",
       "     0.002 to    0.003 s  pve1 sets r from 'a' to 'b': done",

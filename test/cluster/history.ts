@@ -60,14 +60,16 @@ export const initial = '';
 
 export function violations(history: History, result: Result): Violation[] {
   return [
-    ...Object.entries(result.registers).flatMap(([register, value]) => inRegister(history, register, value)),
-    ...inNames(history.creations, result.names),
+    ...Object.entries(result.registers).flatMap(([register, value]) =>
+      registerViolations(history, register, value),
+    ),
+    ...nameViolations(history.creations, result.names),
   ];
 }
 
-function inRegister(history: History, register: string, last: string): Violation[] {
-  const changes = history.changes.filter((one) => one.register === register);
-  const reads = history.reads.filter((one) => one.register === register);
+function registerViolations(history: History, register: string, last: string): Violation[] {
+  const changes = history.changes.filter((change) => change.register === register);
+  const reads = history.reads.filter((read) => read.register === register);
   const chain = chainTo(changes, last);
   const found: Violation[] = [];
   const report = (what: string, ...proof: Violation['proof']) =>
@@ -82,8 +84,8 @@ function inRegister(history: History, register: string, last: string): Violation
     if (change.outcome === 'refused' && isInChain)
       report(`the change to '${change.to}' was refused, but took effect`, change);
     if (change.outcome !== 'done') continue;
-    const twin = first.get(change.from);
-    if (twin) report(`two compare-and-set calls on '${change.from}' succeeded`, twin, change);
+    const duplicate = first.get(change.from);
+    if (duplicate) report(`two compare-and-set calls on '${change.from}' succeeded`, duplicate, change);
     first.set(change.from, change);
   }
   for (const read of reads)
@@ -125,12 +127,16 @@ function outOfOrder(
   const found: Violation[] = [];
   let next = 0;
   for (const later of [...calls].sort((a, b) => a.call.begin - b.call.begin)) {
-    for (let one = ended[next]; one && one.call.end < later.call.begin; one = ended[++next])
-      for (const scope of one.scopes)
-        if (one.place > (newest.get(scope)?.place ?? -1)) newest.set(scope, one);
+    for (
+      let finished = ended[next];
+      finished && finished.call.end < later.call.begin;
+      finished = ended[++next]
+    )
+      for (const scope of finished.scopes)
+        if (finished.place > (newest.get(scope)?.place ?? -1)) newest.set(scope, finished);
     const earlier = later.scopes
       .map((scope) => newest.get(scope))
-      .find((one) => one !== undefined && one.place > later.place);
+      .find((candidate) => candidate !== undefined && candidate.place > later.place);
     if (earlier)
       found.push({
         what: `${register}: an older value came after a newer one`,
@@ -140,16 +146,16 @@ function outOfOrder(
   return found;
 }
 
-function inNames(creations: readonly Creation[], names: ReadonlySet<string>): Violation[] {
+function nameViolations(creations: readonly Creation[], names: ReadonlySet<string>): Violation[] {
   const found: Violation[] = [];
-  for (const name of new Set(creations.map((one) => one.name))) {
-    const all = creations.filter((one) => one.name === name);
+  for (const name of new Set(creations.map((creation) => creation.name))) {
+    const all = creations.filter((creation) => creation.name === name);
     const done = all.filter(({ outcome }) => outcome === 'done');
-    const isThere = names.has(name);
+    const exists = names.has(name);
     if (done.length > 1) found.push({ what: `'${name}' was created ${done.length} times`, proof: done });
-    if (done.length > 0 && !isThere)
+    if (done.length > 0 && !exists)
       found.push({ what: `'${name}' is lost, though its creation was acknowledged`, proof: all });
-    if (isThere && all.every(({ outcome }) => outcome === 'refused'))
+    if (exists && all.every(({ outcome }) => outcome === 'refused'))
       found.push({ what: `'${name}' is there, though everybody was refused`, proof: all });
   }
   return found;
@@ -159,7 +165,7 @@ function inNames(creations: readonly Creation[], names: ReadonlySet<string>): Vi
  * Formats violations for a test failure message. Each lists its calls in chronological order, with times
  * relative to `start`.
  */
-export function describe(found: readonly Violation[], start: number, most = 10): string {
+export function formatViolations(found: readonly Violation[], start: number, maxViolations = 10): string {
   const seconds = (time: number) => ((time - start) / 1000).toFixed(3).padStart(8);
   const line = (call: Violation['proof'][number]): string => {
     const what =
@@ -172,7 +178,10 @@ export function describe(found: readonly Violation[], start: number, most = 10):
     return `  ${seconds(call.begin)} to ${seconds(call.end)} s  ${call.node} ${what}${reason}`;
   };
   const shown = found
-    .slice(0, most)
+    .slice(0, maxViolations)
     .map(({ what, proof }) => [what, ...[...proof].sort((a, b) => a.begin - b.begin).map(line)].join('\n'));
-  return [...shown, ...(found.length > most ? [`and ${found.length - most} more`] : [])].join('\n');
+  return [
+    ...shown,
+    ...(found.length > maxViolations ? [`and ${found.length - maxViolations} more`] : []),
+  ].join('\n');
 }

@@ -19,7 +19,7 @@ const lab = (...words: string[]) =>
   run(join(projectRoot, 'ryokan'), ['lab', ...words, '--data', folder], { timeout: 300_000 });
 /** Root password of the lab machines only. They get their own shadow file for it. */
 const password = 'root of the lab';
-const long = { timeout: 90_000 };
+const longTimeout = { timeout: 90_000 };
 
 let browser: Browser;
 let first: LabNode;
@@ -49,13 +49,13 @@ async function openCluster(node: LabNode, locale: 'en-US' | 'ja-JP'): Promise<Pa
   const { page } = await openPage(browser, { locale, viewport: { width: 1280, height: 1100 } });
   await page.goto(node.url ?? '');
   await logIn(page);
-  await page.waitForURL('**/datacenter/**', long);
+  await page.waitForURL('**/datacenter/**', longTimeout);
   await page.goto(`${node.url}/datacenter/cluster`);
   return page;
 }
 
 async function logIn(page: Page): Promise<void> {
-  await page.locator('#user').fill('root', long);
+  await page.locator('#user').fill('root', longTimeout);
   await page.locator('#password').fill(password);
   await page.locator('#realm').selectOption('pam');
   await page.locator('#user').press('Enter');
@@ -67,23 +67,23 @@ const submit = (page: Page) => dialogOf(page).locator('button.pf-m-primary').cli
 /** Returns the join information, which is different each time. */
 async function joinInformation(page: Page, button: string): Promise<string> {
   await page.getByRole('button', { name: button }).first().click();
-  const text = (await dialogOf(page).locator('pre').textContent(long)) ?? '';
+  const text = (await dialogOf(page).locator('pre').textContent(longTimeout)) ?? '';
   await page.keyboard.press('Escape');
   await dialogOf(page).waitFor({ state: 'detached' });
   return text;
 }
 
-const changed = (info: string, change: object): string =>
+const modifyJoinInfo = (info: string, change: object): string =>
   btoa(JSON.stringify({ ...(JSON.parse(atob(info.trim())) as object), ...change }));
 
 test('creates a cluster on one node and joins the other using the join information', async () => {
   const page = await openCluster(first, 'en-US');
   await page.getByRole('button', { name: 'Create cluster' }).click();
   await page.fill('#cluster-name', 'office');
-  await dialogOf(page).getByText('Votes: 1').waitFor(long);
+  await dialogOf(page).getByText('Votes: 1').waitFor(longTimeout);
   await screenshot(page, 'cluster/1-create');
   await submit(page);
-  await page.getByText('office').first().waitFor(long);
+  await page.getByText('office').first().waitFor(longTimeout);
   const old = await joinInformation(page, 'Join information');
   // Invalidate the old token. Only the five newest tokens are valid.
   for (let count = 0; count < 5; count++) await first.cli(['pvecm', 'token']);
@@ -96,16 +96,16 @@ test('creates a cluster on one node and joins the other using the join informati
     ['ja-JP', 'クラスタに参加'],
   ] as const) {
     const other = await openCluster(second, locale);
-    const picture = (name: string) => screenshot(other, `cluster/${locale.slice(0, 2)}-${name}`);
+    const takeScreenshot = (name: string) => screenshot(other, `cluster/${locale.slice(0, 2)}-${name}`);
     const failure = dialogOf(other).locator('[aria-live=assertive] .pf-v6-c-alert');
     const refused = async (name: string, text: RegExp) => {
       await submit(other);
-      await failure.waitFor(long);
-      await picture(name);
+      await failure.waitFor(longTimeout);
+      await takeScreenshot(name);
       expect(await failure.textContent()).toMatch(text);
     };
     await other.getByRole('button', { name: button }).click();
-    await other.fill('#join-info', changed(info, { fingerprint: wrong }));
+    await other.fill('#join-info', modifyJoinInfo(info, { fingerprint: wrong }));
     await refused('wrong-fingerprint', new RegExp(fingerprint));
     await other.fill('#join-info', old);
     await refused('old-information', /pvecm token/);
@@ -117,18 +117,18 @@ test('creates a cluster on one node and joins the other using the join informati
     await other.locator('#join-way').selectOption('info');
     await other.fill('#join-info', info);
     await submit(other);
-    await dialogOf(other).getByText('VMID 100').first().waitFor(long);
-    await picture('conflict');
+    await dialogOf(other).getByText('VMID 100').first().waitFor(longTimeout);
+    await takeScreenshot('conflict');
     if (locale !== 'ja-JP') continue;
     await submit(other);
     // Log in again, because the node uses the cluster's authentication after joining.
     await logIn(other);
-    await other.getByRole('link', { name: 'pve1' }).first().waitFor(long);
-    await picture('joined');
+    await other.getByRole('link', { name: 'pve1' }).first().waitFor(longTimeout);
+    await takeScreenshot('joined');
   }
   expect(await first.cli(['qm', 'list'])).toContain('web');
   expect(await second.cli(['qm', 'config', '101'])).toContain('name: mail');
   await page.reload();
-  await page.getByRole('link', { name: 'pve2' }).first().waitFor(long);
+  await page.getByRole('link', { name: 'pve2' }).first().waitFor(longTimeout);
   await screenshot(page, 'cluster/2-members');
 });

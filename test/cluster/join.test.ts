@@ -15,12 +15,12 @@ import { sleep } from '../support/node/wait.ts';
 const folder = join(tmpdir(), `ryj-${process.pid}`);
 const lab = (...words: string[]) =>
   run(join(projectRoot, 'ryokan'), ['lab', ...words, '--data', folder], { timeout: 300_000 });
-const soon = { timeout: 60_000, interval: 250 };
+const waitOptions = { timeout: 60_000, interval: 250 };
 /**
  * Delays in ms from the start of the join. A join takes about two seconds, and the promotion to voter follows
  * a few seconds later.
  */
-const moments = [50, 400, 800, 1200, 1800, 3000, 6000];
+const powerLossDelaysMs = [50, 400, 800, 1200, 1800, 3000, 6000];
 
 let first: LabNode;
 let other: LabNode;
@@ -40,8 +40,8 @@ const voters = async () =>
 const isMember = async (node: LabNode) =>
   (await get<{ type: string }[]>(node, '/cluster/status')).some(({ type }) => type === 'cluster');
 
-test.each(moments)('recovers from a power loss %i ms into the join', async (moment) => {
-  await vi.waitFor(async () => expect(await voters()).toEqual(['pve1', 'pve2', 'pve3']), soon);
+test.each(powerLossDelaysMs)('recovers from a power loss %i ms into the join', async (delayMs) => {
+  await vi.waitFor(async () => expect(await voters()).toEqual(['pve1', 'pve2', 'pve3']), waitOptions);
   await other.cutPower();
   await first.cli(['pvecm', 'delnode', other.name]);
   rmSync(other.data, { recursive: true });
@@ -49,19 +49,19 @@ test.each(moments)('recovers from a power loss %i ms into the join', async (mome
   await other.cli(['qm', 'create', '300', '--memory', '32']);
 
   const joined = other.join(first).catch(() => undefined);
-  await sleep(moment);
+  await sleep(delayMs);
   await other.cutPower();
   await joined;
-  await first.cli(['pvesh', 'set', '/cluster/options', '--description', `after ${moment}`]);
+  await first.cli(['pvesh', 'set', '/cluster/options', '--description', `after ${delayMs}`]);
   await other.start();
   if (!(await isMember(other))) await other.join(first);
-  await vi.waitFor(async () => expect(await voters()).toEqual(['pve1', 'pve2', 'pve3']), soon);
+  await vi.waitFor(async () => expect(await voters()).toEqual(['pve1', 'pve2', 'pve3']), waitOptions);
   await vi.waitFor(
     async () =>
       expect(await get(other, '/cluster/options')).toMatchObject({
-        description: expect.stringContaining(`after ${moment}`),
+        description: expect.stringContaining(`after ${delayMs}`),
       }),
-    soon,
+    waitOptions,
   );
   expect(await get(first, '/nodes/pve3/qemu')).toMatchObject([{ vmid: 300 }]);
 });

@@ -13,12 +13,12 @@ import { sleep } from '../support/node/wait.ts';
 const folder = join(tmpdir(), `ryl-${process.pid}`);
 const lab = (...words: string[]) =>
   run(join(projectRoot, 'ryokan'), ['lab', ...words, '--data', folder], { timeout: 300_000 });
-const soon = { timeout: 60_000, interval: 250 };
+const waitOptions = { timeout: 60_000, interval: 250 };
 /**
  * Maximum time for which writes may stall while the voters change, because the etcd members restart one at a
  * time.
  */
-const longestPause = 15_000;
+const maxPauseMs = 15_000;
 
 let nodes: readonly LabNode[];
 
@@ -39,38 +39,38 @@ const voters = async (node: LabNode) =>
  * Writes to `node` repeatedly until `work` is done and a write has succeeded. Returns the longest interval
  * without a successful write, in ms.
  */
-async function longestWait(node: LabNode, work: Promise<unknown>): Promise<number> {
+async function measureWritePause(node: LabNode, work: Promise<unknown>): Promise<number> {
   let isDone = false;
   const end = work.finally(() => {
     isDone = true;
   });
   let last = performance.now();
-  let longest = 0;
+  let maxGapMs = 0;
   for (let count = 0, hasSucceeded = false; !isDone || !hasSucceeded; count++) {
     hasSucceeded = await node.cli(['pvesh', 'set', '/cluster/options', '--description', `${count}`]).then(
       () => true,
       () => false,
     );
     const now = performance.now();
-    longest = Math.max(longest, now - last);
+    maxGapMs = Math.max(maxGapMs, now - last);
     if (hasSucceeded) last = now;
-    if (longest > 60_000) break;
+    if (maxGapMs > 60_000) break;
     await sleep(100);
   }
   await end;
-  return longest;
+  return maxGapMs;
 }
 
 test.each([2, 1, 0, 2, 1, 0])('node %i leaves and rejoins while the others keep working', async (index) => {
-  await vi.waitFor(async () => expect(await voters(nodes[0] as LabNode)).toHaveLength(3), soon);
+  await vi.waitFor(async () => expect(await voters(nodes[0] as LabNode)).toHaveLength(3), waitOptions);
   const leaver = nodes[index] as LabNode;
-  const [one, other] = nodes.filter((node) => node !== leaver) as [LabNode, LabNode];
-  const pause = await longestWait(one, leaver.cli(['pvecm', 'leave']));
+  const [survivor, other] = nodes.filter((node) => node !== leaver) as [LabNode, LabNode];
+  const pause = await measureWritePause(survivor, leaver.cli(['pvecm', 'leave']));
   process.stdout.write(`${leaver.name} left; changes waited ${Math.round(pause)} ms at most\n`);
-  expect(pause).toBeLessThan(longestPause);
+  expect(pause).toBeLessThan(maxPauseMs);
   // A two-node cluster has a single voter, and both nodes accept writes.
-  await vi.waitFor(async () => expect(await voters(other)).toHaveLength(1), soon);
+  await vi.waitFor(async () => expect(await voters(other)).toHaveLength(1), waitOptions);
   await other.cli(['pvesh', 'set', '/cluster/options', '--description', `without ${leaver.name}`]);
   expect(await get(leaver, '/cluster/config/standing')).toMatchObject({ state: 'alone' });
-  await leaver.join(one);
+  await leaver.join(survivor);
 });

@@ -17,7 +17,7 @@ import { sleep } from '../support/node/wait.ts';
 const folder = join(tmpdir(), `rym-${process.pid}`);
 const lab = (...words: string[]) =>
   run(join(projectRoot, 'ryokan'), ['lab', ...words, '--data', folder], { timeout: 300_000 });
-const soon = { timeout: 60_000, interval: 250 };
+const waitOptions = { timeout: 60_000, interval: 250 };
 const all = ['pve1', 'pve2', 'pve3', 'pve4'];
 /** A four-node cluster has three voters. */
 const voting = all.slice(0, 3);
@@ -34,7 +34,7 @@ beforeAll(async () => {
   await lab('up', '--nodes', '4');
   nodes = new LabCluster(folder).nodes;
   [first, second, third, fourth] = nodes as [LabNode, LabNode, LabNode, LabNode];
-  await voters();
+  await waitForVoters();
 });
 afterAll(() => lab('down'));
 
@@ -42,25 +42,28 @@ const get = async <T>(node: LabNode, path: string) =>
   JSON.parse(await node.cli(['pvesh', 'get', path, '--output-format', 'json'])) as T;
 
 /** Waits until exactly these nodes are voters. */
-const voters = (names = voting) =>
+const waitForVoters = (names = voting) =>
   vi.waitFor(async () => {
     const rows = await get<{ name: string; started: number }[]>(first, '/cluster/config/voters');
     expect(rows.flatMap(({ name, started }) => (started === 1 ? name : [])).sort()).toEqual(names);
-  }, soon);
+  }, waitOptions);
 
 let count = 0;
 /**
  * Checks that a change made on each node reaches all others, and that each node can forward calls to the
  * others.
  */
-async function works(members: readonly LabNode[] = nodes): Promise<void> {
+async function expectClusterHealthy(members: readonly LabNode[] = nodes): Promise<void> {
   for (const node of members) {
     const value = `change ${++count} on ${node.name}`;
-    await vi.waitFor(() => node.cli(['pvesh', 'set', '/cluster/options', '--description', value]), soon);
+    await vi.waitFor(
+      () => node.cli(['pvesh', 'set', '/cluster/options', '--description', value]),
+      waitOptions,
+    );
     for (const other of members) {
       const shown = async () => (await get<{ description: string }>(other, '/cluster/options')).description;
-      await vi.waitFor(async () => expect((await shown()).trim()).toBe(value), soon);
-      await vi.waitFor(() => get(node, `/nodes/${other.name}/status`), soon);
+      await vi.waitFor(async () => expect((await shown()).trim()).toBe(value), waitOptions);
+      await vi.waitFor(() => get(node, `/nodes/${other.name}/status`), waitOptions);
     }
   }
 }
@@ -70,7 +73,7 @@ test('keeps working after a node renews its certificates', async () => {
   const before = readFileSync(file, 'utf8');
   await second.cli(['pvecm', 'updatecerts', '--force']);
   expect(readFileSync(file, 'utf8')).not.toBe(before);
-  await works();
+  await expectClusterHealthy();
 });
 
 test("propagates a node's new address to the other nodes", async () => {
@@ -82,11 +85,11 @@ test("propagates a node's new address to the other nodes", async () => {
       ({ name }) => name === 'pve3',
     );
   await vi.waitFor(async () => expect(await address()).toMatchObject({ ip: '10.99.0.33', online: 1 }), {
-    ...soon,
+    ...waitOptions,
     timeout: 120_000,
   });
-  await voters();
-  await works();
+  await waitForVoters();
+  await expectClusterHealthy();
 });
 
 test('tolerates the failure of either network when there are two', async () => {
@@ -102,31 +105,31 @@ test('tolerates the failure of either network when there are two', async () => {
   }
   for (const [index, node] of nodes.entries())
     await node.cli(['pvecm', 'links', '--link1', `10.99.1.${index + 1}`]);
-  await voters();
-  await works();
+  await waitForVoters();
+  await expectClusterHealthy();
   for (const cable of ['pve2', 'pve2b']) {
     await network.ip('link', 'set', cable, 'down');
-    await works();
+    await expectClusterHealthy();
     await network.ip('link', 'set', cable, 'up');
   }
   for (const node of nodes) await node.cli(['pvecm', 'links', '--delete', 'link1']);
-  await voters();
+  await waitForVoters();
 });
 
 test('rejects a removed node even on a member that was powered off during the removal', async () => {
   const copy = join(folder, 'stolen');
   cpSync(join(fourth.data, 'pki'), copy, { recursive: true });
-  expect(await reads(copy, second)).toContain('let in');
+  expect(await probeEtcd(copy, second)).toContain('let in');
   await second.cutPower();
-  await isGone(second);
+  await expectUnreachable(second);
   await first.cli(['pvecm', 'delnode', 'pve4']);
-  const tries = reads(copy, second, 25);
+  const attempts = probeEtcd(copy, second, 25);
   await second.start();
-  await voters();
-  expect(await tries).not.toContain('let in');
+  await waitForVoters();
+  expect(await attempts).not.toContain('let in');
   // The node becomes a voter again right away, using the current set of trusted certificates.
-  await vi.waitFor(async () => expect(await reads(copy, second)).toContain('refused'), {
-    ...soon,
+  await vi.waitFor(async () => expect(await probeEtcd(copy, second)).toContain('refused'), {
+    ...waitOptions,
     timeout: 15_000,
   });
   await fourth.cutPower();
@@ -137,11 +140,11 @@ test('rejects a removed node even on a member that was powered off during the re
  * Checks that calls to a powered-off node fail quickly with status 595, as clients expect, both before and
  * after the other nodes notice the outage.
  */
-async function isGone({ name }: LabNode): Promise<void> {
+async function expectUnreachable({ name }: LabNode): Promise<void> {
   const admin = await logIn(first.url ?? '', 'admin@pve', new LabCluster(folder).password ?? '');
   for (const limit of [7000, 7000, 3000]) {
     const begin = performance.now();
-    expect(await admin.answer('GET', `/nodes/${name}/status`)).toMatchObject({ status: 595 });
+    expect(await admin.request('GET', `/nodes/${name}/status`)).toMatchObject({ status: 595 });
     expect(performance.now() - begin).toBeLessThan(limit);
   }
   admin.close();
@@ -151,11 +154,11 @@ async function isGone({ name }: LabNode): Promise<void> {
  * Probes etcd on `node` with the certificates in `pki`, repeating for `seconds`. Returns the outcome of each
  * attempt.
  */
-async function reads(pki: string, node: LabNode, seconds = 0): Promise<string[]> {
+async function probeEtcd(pki: string, node: LabNode, seconds = 0): Promise<string[]> {
   const file = (name: string) => join(pki, 'cluster', name);
   const args = ['s_client', '-connect', `10.99.0.${node.name.slice(3)}:2379`, '-ign_eof'];
   const identity = ['-cert', file('node.pem'), '-key', file('node.key')];
-  const answers: string[] = [];
+  const outcomes: string[] = [];
   const end = Date.now() + seconds * 1000;
   do {
     const text = await machineOf(first)
@@ -170,10 +173,10 @@ async function reads(pki: string, node: LabNode, seconds = 0): Promise<string[]>
         ...identity,
       ])
       .catch(String);
-    answers.push(text.includes('"health"') ? 'let in' : text.includes('alert') ? 'refused' : 'no answer');
+    outcomes.push(text.includes('"health"') ? 'let in' : text.includes('alert') ? 'refused' : 'no answer');
     await sleep(100);
   } while (Date.now() < end);
-  return answers;
+  return outcomes;
 }
 
 test('a node removed while powered off reports its removal and can rejoin with its guests', async () => {
@@ -182,12 +185,12 @@ test('a node removed while powered off reports its removal and can rejoin with i
   await first.cli(['pvecm', 'delnode', 'pve3']);
   await third.start();
   const standing = () => get<{ state: string }>(third, '/cluster/config/standing');
-  await vi.waitFor(async () => expect((await standing()).state).toBe('removed'), soon);
+  await vi.waitFor(async () => expect((await standing()).state).toBe('removed'), waitOptions);
   await expect(third.cli(['qm', 'set', '300', '--memory', '64'])).rejects.toThrow('was removed');
   await third.join(first);
-  await voters();
+  await waitForVoters();
   expect(await get(first, '/nodes/pve3/qemu')).toMatchObject([{ vmid: 300 }]);
-  await works([first, second, third]);
+  await expectClusterHealthy([first, second, third]);
 });
 
 test('a reinstalled node can reuse its old name with --force', async () => {
@@ -196,8 +199,8 @@ test('a reinstalled node can reuse its old name with --force', async () => {
   await third.start();
   await expect(third.join(first)).rejects.toThrow("already has a node named 'pve3'");
   await third.join(first, '--force', '1');
-  await voters();
-  await works([first, second, third]);
+  await waitForVoters();
+  await expectClusterHealthy([first, second, third]);
 });
 
 test('a node booting without quorum starts local guests and defers those on shared storage', async () => {
@@ -221,13 +224,16 @@ test('a node booting without quorum starts local guests and defers those on shar
   for (const node of [first, second, third]) await node.cutPower();
   await first.start();
   const begin = performance.now();
-  await vi.waitFor(async () => expect(await state(100)).toBe('running'), { ...soon, timeout: 120_000 });
+  await vi.waitFor(async () => expect(await state(100)).toBe('running'), {
+    ...waitOptions,
+    timeout: 120_000,
+  });
   expect(performance.now() - begin).toBeGreaterThan(40_000);
   await sleep(3000);
   expect(await state(101)).toBe('stopped');
   await expect(first.cli(['qm', 'start', '101'])).rejects.toThrow("storage 'common' is shared");
   await second.start();
-  await vi.waitFor(async () => expect(await state(101)).toBe('running'), soon);
+  await vi.waitFor(async () => expect(await state(101)).toBe('running'), waitOptions);
 });
 
 test('recovers the guests of a powered-off node on another node, except those with local disks', async () => {
@@ -235,7 +241,7 @@ test('recovers the guests of a powered-off node on another node, except those wi
   const recover = ['pvecm', 'recover-guests', 'pve1', '--start', '1', '--powered-off'];
   await expect(second.cli([...recover, '1'])).rejects.toThrow('responds, so it is not powered off');
   await first.cutPower();
-  await works([second, third]);
+  await expectClusterHealthy([second, third]);
   await expect(second.cli([...recover, '0'])).rejects.toThrow('Make sure that node');
   await second.cli([...recover, '1']);
   const guests = async () =>
@@ -244,6 +250,6 @@ test('recovers the guests of a powered-off node on another node, except those wi
     );
   await vi.waitFor(
     async () => expect((await guests()).sort()).toEqual(['100 pve1 unknown', '101 pve2 running']),
-    soon,
+    waitOptions,
   );
 });

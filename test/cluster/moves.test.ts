@@ -25,25 +25,25 @@ interface Resource {
   readonly status?: string;
 }
 
-const node = (name: string): LabNode => cluster.nodes.find((one) => one.name === name) as LabNode;
+const node = (name: string): LabNode => cluster.nodes.find((candidate) => candidate.name === name) as LabNode;
 const get = async <T>(at: string, path: string): Promise<T> =>
   JSON.parse(await node(at).cli(['pvesh', 'get', path, '--output-format', 'json'])) as T;
 
 /** Waits until each guest is running on the given node. */
-async function untilOn(
+async function waitForGuestsOn(
   wanted: Readonly<Record<number, string>>,
-  asked = 'pve3',
+  queriedNode = 'pve3',
   timeout = 60,
 ): Promise<void> {
   let now: Record<number, string> = {};
-  const look = async () => {
-    const rows = await get<Resource[]>(asked, '/cluster/resources');
+  const isPlaced = async () => {
+    const rows = await get<Resource[]>(queriedNode, '/cluster/resources');
     now = Object.fromEntries(
       rows.flatMap(({ vmid, node: at, status }) => (vmid === undefined ? [] : [[vmid, `${at} ${status}`]])),
     );
     return Object.entries(wanted).every(([vmid, at]) => now[Number(vmid)] === `${at} running`);
   };
-  await waitFor(look, {
+  await waitFor(isPlaced, {
     timeout,
     every: 500,
     what: () => `${JSON.stringify(wanted)}; now: ${JSON.stringify(now)}`,
@@ -51,7 +51,7 @@ async function untilOn(
 }
 
 /** Waits until the backup of a VM has started. */
-async function untilBackedUp(at: string, vmid: number): Promise<void> {
+async function waitForBackupStart(at: string, vmid: number): Promise<void> {
   const config = () => get<{ lock?: string }>(at, `/nodes/${at}/qemu/${vmid}/config`);
   const isLocked = async () => (await config()).lock === 'backup';
   await waitFor(isLocked, { timeout: 30, every: 200, what: 'the lock of the backup' });
@@ -77,11 +77,11 @@ afterAll(async () => {
 
 test('migrates all guests of a node, then selected guests by bulk action and rebalancing', async () => {
   await node('pve1').cli(['pvenode', 'migrateall', 'pve2', '--max-workers', '2']);
-  await untilOn({ 1400: 'pve2', 1401: 'pve2', 1402: 'pve2', 1410: 'pve2' });
+  await waitForGuestsOn({ 1400: 'pve2', 1401: 'pve2', 1402: 'pve2', 1410: 'pve2' });
   const bulk = ['pvesh', 'create', '/cluster/bulk-action/guest/migrate', '--target', 'pve1', '--online', '1'];
   await node('pve3').cli([...bulk, '--vms', '1400', '--vms', '1401']);
   await node('pve3').cli(['ha-manager', 'rebalance', '--moves', '1410:pve1']);
-  await untilOn({ 1400: 'pve1', 1401: 'pve1', 1402: 'pve2', 1410: 'pve1' });
+  await waitForGuestsOn({ 1400: 'pve1', 1401: 'pve1', 1402: 'pve2', 1410: 'pve1' });
 });
 
 test("copies a backup to another node's storage and blocks migration until it finishes", async () => {
@@ -96,7 +96,7 @@ test("copies a backup to another node's storage and blocks migration until it fi
   await run('dd', ['if=/dev/urandom', `of=${imageOf(1400)}`, 'conv=notrunc', 'bs=1M', 'count=12']);
   const target = ['--storage', 'backups', '--copy-to', 'away', '--bwlimit', '2000'];
   const backup = node('pve1').cli(['vzdump', '1400', ...target]);
-  await untilBackedUp('pve1', 1400);
+  await waitForBackupStart('pve1', 1400);
   const migrate = ['qm', 'migrate', '1400', 'pve2', '--online', '1'];
   await expect(node('pve1').cli(migrate)).rejects.toThrow(/locked \(backup\)/);
   expect(await backup).toContain('Backup job finished successfully');
@@ -110,7 +110,7 @@ test("copies a backup to another node's storage and blocks migration until it fi
 
 test('HA migrates guests on request, evacuates a node for maintenance and moves them back', async () => {
   for (const sid of ['vm:1400', 'vm:1401']) await node('pve1').cli(['ha-manager', 'add', sid]);
-  await untilOn({ 1400: 'pve1', 1401: 'pve1' });
+  await waitForGuestsOn({ 1400: 'pve1', 1401: 'pve1' });
   await waitFor(
     async () => /vm:1401 \(pve1, started\)/.test(await node('pve1').cli(['ha-manager', 'status'])),
     {
@@ -120,12 +120,12 @@ test('HA migrates guests on request, evacuates a node for maintenance and moves 
     },
   );
   await node('pve1').cli(['qm', 'migrate', '1401', 'pve3', '--online', '1']);
-  await untilOn({ 1400: 'pve1', 1401: 'pve3' });
+  await waitForGuestsOn({ 1400: 'pve1', 1401: 'pve3' });
   // A guest that is being backed up is migrated after the backup finishes.
   const disk = join(shared, 'images/1401/vm-1401-disk-0.raw');
   await run('dd', ['if=/dev/urandom', `of=${disk}`, 'conv=notrunc', 'bs=1M', 'count=10']);
   const backup = node('pve3').cli(['vzdump', '1401', '--storage', 'local', '--bwlimit', '1500']);
-  await untilBackedUp('pve3', 1401);
+  await waitForBackupStart('pve3', 1401);
   const maintenance = ['ha-manager', 'crm-command', 'node-maintenance'];
   await node('pve2').cli([...maintenance, 'enable', 'pve3']);
   await waitFor(
@@ -137,7 +137,7 @@ test('HA migrates guests on request, evacuates a node for maintenance and moves 
   );
   expect(await backup).toContain('Backup job finished successfully');
   await node('pve2').cli([...maintenance, 'disable', 'pve3']);
-  await untilOn({ 1401: 'pve3' });
+  await waitForGuestsOn({ 1401: 'pve3' });
 });
 
 interface Check {
@@ -251,7 +251,7 @@ test('recovers a VM and a container from their replicas when their node fails', 
   };
   await waitFor(isManaged, { timeout: 60, every: 500, what: () => `HA looks after both: ${status}` });
   await node('pve1').cutPower();
-  await untilOn({ 1420: 'pve2', 1421: 'pve2' }, 'pve3', 90);
+  await waitForGuestsOn({ 1420: 'pve2', 1421: 'pve2' }, 'pve3', 90);
   const jobs = await node('pve2').cli(['pvesr', 'list']);
   expect(jobs).toMatch(/1420-0 +local\/pve[12]/);
   expect(jobs).toMatch(/1421-0 +local\/pve[12]/);

@@ -17,7 +17,7 @@ const [first, second, third, newcomer] = clusterNodes(4) as [
   ClusterNode,
 ];
 const nodes = [first, second, third];
-const soon = { timeout: 40_000, interval: 250 };
+const waitOptions = { timeout: 40_000, interval: 250 };
 
 afterAll(() => Promise.all([...nodes, newcomer].map((node) => node.stop())));
 
@@ -25,25 +25,25 @@ afterAll(() => Promise.all([...nodes, newcomer].map((node) => node.stop())));
  * Checks that each node reports the guests and the state of all nodes, accepts a change that reaches all
  * nodes, and can forward calls to the others.
  */
-async function works(): Promise<void> {
+async function expectClusterHealthy(): Promise<void> {
   for (const node of nodes) {
     const online = async () =>
       (await node.get<{ name: string; online?: number }[]>('/cluster/status'))
         .flatMap(({ name, online: isOnline }) => (isOnline === 1 ? name : []))
         .sort();
-    await vi.waitFor(async () => expect(await online()).toEqual(['pve1', 'pve2', 'pve3']), soon);
+    await vi.waitFor(async () => expect(await online()).toEqual(['pve1', 'pve2', 'pve3']), waitOptions);
     const value = `changed on ${node.name} at ${Date.now()}`;
     await node.cli('pvesh', 'set', '/cluster/options', '--description', value);
     for (const other of nodes) {
       const shown = async () => (await other.get<{ description: string }>('/cluster/options')).description;
-      await vi.waitFor(async () => expect((await shown()).trim()).toBe(value), soon);
+      await vi.waitFor(async () => expect((await shown()).trim()).toBe(value), waitOptions);
       expect(await node.get(`/nodes/${other.name}/status`)).toBeTruthy();
     }
     const guests = async () =>
       (await node.get<{ id: string; status: string }[]>('/cluster/resources')).filter(
         ({ id, status }) => id === 'qemu/100' && status === 'stopped',
       );
-    await vi.waitFor(async () => expect(await guests()).toHaveLength(1), soon);
+    await vi.waitFor(async () => expect(await guests()).toHaveLength(1), waitOptions);
   }
 }
 
@@ -57,7 +57,7 @@ describe.skipIf(missing !== undefined)(`cluster of nodes at commit ${firstCluste
     await first.cli('qm', 'create', '100', '--memory', '32');
     await first.cli('pvecm', 'create', 'test');
     for (const node of [second, third]) await joinCluster(node, first);
-    await works();
+    await expectClusterHealthy();
   });
 
   test('refuses to add a node of the current release and leaves that node unchanged', async () => {
@@ -72,13 +72,13 @@ describe.skipIf(missing !== undefined)(`cluster of nodes at commit ${firstCluste
     await node.kill('daemon');
     node.checkout = projectRoot;
     await node.up();
-    await works();
+    await expectClusterHealthy();
   });
 
   test('lists the current features for every member once all nodes are upgraded', async () => {
     const store = openConfigStore(join(first.data, 'config.db'));
     const features = () => Object.values(readMembers(store)?.nodes ?? {}).map((member) => member.features);
-    await vi.waitFor(() => expect(features()).toEqual(nodes.map(() => ownFeatures)), soon);
+    await vi.waitFor(() => expect(features()).toEqual(nodes.map(() => ownFeatures)), waitOptions);
     await store.close();
   });
 });

@@ -6,7 +6,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import {
   type ActiveDirectory,
-  activeDirectoryReason,
+  activeDirectorySkipReason,
   base,
   domain,
   startActiveDirectory,
@@ -15,9 +15,9 @@ import { type ApiSession, logIn } from '../support/node/api-session.ts';
 import { startNode, type TestNode } from '../support/node/node.ts';
 
 const passwordOf = (name: string) => `Secret-${name}-1234`;
-const title = `an Active Directory${activeDirectoryReason ? ` (${activeDirectoryReason})` : ''}`;
+const title = `an Active Directory${activeDirectorySkipReason ? ` (${activeDirectorySkipReason})` : ''}`;
 
-describe.skipIf(activeDirectoryReason !== '')(title, () => {
+describe.skipIf(activeDirectorySkipReason !== '')(title, () => {
   let directory: ActiveDirectory;
   let node: TestNode;
   let admin: ApiSession;
@@ -63,17 +63,19 @@ describe.skipIf(activeDirectoryReason !== '')(title, () => {
   const sync = (realm: string) => admin.run('POST', `/access/domains/${realm}/sync`, { scope: 'both' });
 
   it('adds the realm after a connection check and explains TLS and bind errors', async () => {
-    const tried = (values: object) =>
-      admin.answer('POST', '/access/domains', {
+    const tryAddRealm = (values: object) =>
+      admin.request('POST', '/access/domains', {
         ...settings(),
         realm: 'corp',
         'check-connection': true,
         ...values,
       });
-    expect((await tried({ mode: 'ldap' })).reason).toContain('set mode to ldaps or ldap+starttls');
-    expect((await tried({ capath: '/etc/ssl/certs' })).reason).toContain('authority that is not known here');
-    expect((await tried({ password: 'wrong' })).reason).toContain('check bind_dn and password');
-    expect((await tried({ mode: 'ldap+starttls' })).status).toBe(200);
+    expect((await tryAddRealm({ mode: 'ldap' })).reason).toContain('set mode to ldaps or ldap+starttls');
+    expect((await tryAddRealm({ capath: '/etc/ssl/certs' })).reason).toContain(
+      'authority that is not known here',
+    );
+    expect((await tryAddRealm({ password: 'wrong' })).reason).toContain('check bind_dn and password');
+    expect((await tryAddRealm({ mode: 'ldap+starttls' })).status).toBe(200);
     await admin.call('PUT', '/access/domains/corp', { mode: 'ldaps', 'check-connection': true });
   });
 
@@ -94,7 +96,7 @@ describe.skipIf(activeDirectoryReason !== '')(title, () => {
         groups: 'staff-corp',
       }),
     );
-    expect(users.map(({ userid }) => userid).filter((one) => one.endsWith('@corp'))).toEqual(
+    expect(users.map(({ userid }) => userid).filter((id) => id.endsWith('@corp'))).toEqual(
       expect.arrayContaining(['ann@corp', 'bob@corp', 'carl@corp', 'reader@corp']),
     );
     expect(await admin.get('/access/groups/staff-corp')).toMatchObject({ members: ['ann@corp', 'bob@corp'] });

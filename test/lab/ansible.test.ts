@@ -25,7 +25,7 @@ interface TaskResult {
 let node: TestNode;
 let admin: ApiSession;
 let folder: string;
-let facts: Record<string, string>;
+let playVariables: Record<string, string>;
 
 beforeAll(async () => {
   node = await startNode({ natBridge: true });
@@ -39,7 +39,7 @@ beforeAll(async () => {
   );
   const template = join(folder, 'busybox.tar.gz');
   await writeBusyboxTemplate(template);
-  facts = {
+  playVariables = {
     template,
     api: `127.0.0.1:${node.port}`,
     node: node.name,
@@ -80,9 +80,9 @@ function environment(): NodeJS.ProcessEnv {
  */
 async function play(
   name: string,
-  more: Readonly<Record<string, unknown>> = {},
+  extraVariables: Readonly<Record<string, unknown>> = {},
 ): Promise<Map<string, TaskResult>> {
-  const variables = { ...facts, ansible_python_interpreter: '/usr/bin/python3', ...more };
+  const variables = { ...playVariables, ansible_python_interpreter: '/usr/bin/python3', ...extraVariables };
   const file = join(projectRoot, 'test/integration/clients/ansible', `${name}.yml`);
   const { stdout } = await run(
     '/usr/bin/ansible-playbook',
@@ -96,7 +96,9 @@ async function play(
   };
   const results = new Map<string, TaskResult>();
   for (const { task, hosts } of report.plays[0]?.tasks ?? []) results.set(task.name, hosts.localhost);
-  const failures = [...results].filter(([, one]) => one.failed).map(([task, one]) => `${task}: ${one.msg}`);
+  const failures = [...results]
+    .filter(([, result]) => result.failed)
+    .map(([task, result]) => `${task}: ${result.msg}`);
   expect(failures, name).toEqual([]);
   return results;
 }
@@ -110,7 +112,7 @@ interface Inventory {
 
 /** Returns the inventory that the Proxmox inventory plugin builds for the node. */
 async function inventory(): Promise<Inventory> {
-  const [user = '', id = ''] = (facts.token ?? '').split('!');
+  const [user = '', id = ''] = (playVariables.token ?? '').split('!');
   const { stdout } = await run(
     '/usr/bin/ansible-inventory',
     ['-i', join(projectRoot, 'test/integration/clients/ansible/inventory.proxmox.yml'), '--list'],
@@ -118,10 +120,10 @@ async function inventory(): Promise<Inventory> {
       timeout: 120_000,
       env: {
         ...environment(),
-        PROXMOX_URL: `https://${facts.api}`,
+        PROXMOX_URL: `https://${playVariables.api}`,
         PROXMOX_USER: user,
         PROXMOX_TOKEN_ID: id,
-        PROXMOX_TOKEN_SECRET: facts.secret,
+        PROXMOX_TOKEN_SECRET: playVariables.secret,
       },
     },
   );
@@ -133,7 +135,7 @@ async function inventory(): Promise<Inventory> {
 
 /** Returns the names of the tasks that reported a change. */
 const changed = (results: ReadonlyMap<string, TaskResult>): string[] =>
-  [...results].filter(([, one]) => one.changed).map(([task]) => task);
+  [...results].filter(([, result]) => result.changed).map(([task]) => task);
 
 test('a playbook creates the VMs, and a second run changes nothing', async () => {
   const first = await play('present');

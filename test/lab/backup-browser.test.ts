@@ -67,7 +67,7 @@ async function choose(item: string, name = /^Actions for \d{4}-/): Promise<void>
   await page.getByRole('button', { name }).first().click();
   await page.getByRole('menuitem', { name: item, exact: true }).click();
 }
-const ended = (type: string) =>
+const waitForTaskStatus = (type: string) =>
   waitFor(
     async () => {
       const tasks = await admin.get<{ type: string; status?: string }[]>(`${node.path}/tasks`);
@@ -83,7 +83,7 @@ test('backs up a guest and downloads a file from the backup', async () => {
   await page.getByRole('dialog').getByLabel('Storage').selectOption('store');
   await screenshot(page, 'backup/1-back-up');
   await pressInDialog(page, 'Back up');
-  expect(await ended('vzdump')).toBe('OK');
+  expect(await waitForTaskStatus('vzdump')).toBe('OK');
   await screenshot(page, 'backup/2-backups');
   await choose('Restore files');
   const dialog = page.getByRole('dialog');
@@ -126,11 +126,11 @@ test('restores over the guest after confirmation and keeps the old disk as unuse
   await dialog.locator('#confirm').fill('web');
   await screenshot(page, 'backup/4-restore');
   await pressInDialog(page, 'Restore');
-  expect(await ended('qmrestore')).toBe('OK');
+  expect(await waitForTaskStatus('qmrestore')).toBe('OK');
   expect(await config()).toMatchObject({ memory: '128', unused0: expect.any(String) });
   await page.goto(`${node.url}/qemu/${vmid}/backups`);
   await choose('Verify');
-  expect(await ended('vzverify')).toBe('OK');
+  expect(await waitForTaskStatus('vzverify')).toBe('OK');
 });
 
 test('a test-only job checks the newest backups, and the page shows guests that were never boot-tested', async () => {

@@ -13,7 +13,7 @@ import type { ApiSession } from '../support/node/api-session.ts';
 import { jsonOf } from '../support/node/http-client.ts';
 import { startNode, type TestNode } from '../support/node/node.ts';
 import { waitFor } from '../support/node/wait.ts';
-import { shell, untilAgentAnswers } from '../support/vm/agent-checks.ts';
+import { shell, waitForGuestAgent } from '../support/vm/agent-checks.ts';
 
 let node: TestNode;
 let admin: ApiSession;
@@ -29,7 +29,7 @@ echo "$line \${sum%% *}" >>/var/records; sync /var/records; echo $n >/run/writte
 
 const inGuest = (script: string) => shell({ session: admin, path: `${node.path}/qemu/${vmid}` }, script);
 /** Returns the number of the last record that was synced to disk. */
-const written = async () => Number(await inGuest('cat /run/written'));
+const lastSyncedRecord = async () => Number(await inGuest('cat /run/written'));
 
 beforeAll(async () => {
   const image = await buildDebianImage(testCacheDir());
@@ -37,10 +37,10 @@ beforeAll(async () => {
   admin = await node.admin();
   folder = await mkdtemp('/var/tmp/ryokan-records-');
   await node.addStorage({ storage: 'store', type: 'dir', path: folder, content: 'backup', deduplicate: 1 });
-  const answer = await admin.uploadFile(`${node.path}/storage/local/upload`, image.path, {
+  const response = await admin.uploadFile(`${node.path}/storage/local/upload`, image.path, {
     content: 'import',
   });
-  expect((await admin.taskEnd(jsonOf<string>(answer).data, 300)).exitstatus).toBe('OK');
+  expect((await admin.waitForTask(jsonOf<string>(response).data, 300)).exitstatus).toBe('OK');
   await admin.run('POST', `${node.path}/qemu`, {
     vmid,
     name: 'records',
@@ -52,10 +52,10 @@ beforeAll(async () => {
     scsi0: 'local:0,import-from=local:import/debian.qcow2',
   });
   await admin.run('POST', `${node.path}/qemu/${vmid}/status/start`);
-  await untilAgentAnswers({ session: admin, path: `${node.path}/qemu/${vmid}` }, 900);
+  await waitForGuestAgent({ session: admin, path: `${node.path}/qemu/${vmid}` }, 900);
   // Run the script from a file, because systemd would expand the variables in a command line.
   await inGuest(`cat >/run/writer <<'END'\n${writer}\nEND\nsystemd-run --unit=records bash /run/writer`);
-  await waitFor(async () => (await written().catch(() => 0)) > 5, {
+  await waitFor(async () => (await lastSyncedRecord().catch(() => 0)) > 5, {
     timeout: 120,
     every: 1000,
     what: 'the first records',
@@ -71,9 +71,9 @@ afterAll(async () => {
  * written before the backup started.
  */
 async function backUp(storage: string): Promise<{ readonly volid: string; readonly before: number }> {
-  const before = await written();
+  const before = await lastSyncedRecord();
   await admin.run('POST', `${node.path}/vzdump`, { vmid, storage }, 600);
-  expect(await written()).toBeGreaterThan(before);
+  expect(await lastSyncedRecord()).toBeGreaterThan(before);
   const list = await admin.get<{ volid: string; ctime: number }[]>(
     `${node.path}/storage/${storage}/content?content=backup`,
   );
@@ -88,7 +88,7 @@ async function recordsIn(volid: string): Promise<string[]> {
   const { scsi0 = '' } = await admin.get<{ scsi0?: string }>(`${node.path}/qemu/${copy}/config`);
   const disk = join(node.dataDir, 'storage/images', scsi0.replace(/^local:|,.*$/g, ''));
   await run('qemu-img', ['convert', '-O', 'raw', disk, image]);
-  const root = `${image}?offset=${await secondPartition(image)}`;
+  const root = `${image}?offset=${await secondPartitionOffset(image)}`;
   // The file system must need neither repair nor journal replay.
   const { stdout } = await run('e2fsck', ['-f', '-n', root]);
   expect(stdout).not.toMatch(/recovery|journal|errors/i);
@@ -99,7 +99,7 @@ async function recordsIn(volid: string): Promise<string[]> {
 }
 
 /** Returns the byte offset of the second partition in the image's MBR. */
-async function secondPartition(image: string): Promise<number> {
+async function secondPartitionOffset(image: string): Promise<number> {
   const disk = await open(image, 'r');
   try {
     const { buffer } = await disk.read(Buffer.alloc(512), 0, 512, 0);

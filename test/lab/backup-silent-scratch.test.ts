@@ -12,7 +12,7 @@ import type { ApiSession } from '../support/node/api-session.ts';
 import { startNode, type TestNode } from '../support/node/node.ts';
 import { sleep, waitFor } from '../support/node/wait.ts';
 import { qmp } from '../support/vm/qmp.ts';
-import { booted, inGuest, onSerial } from '../support/vm/serial-shell.ts';
+import { inGuest, waitForSerialOutput, waitForTinyGuestBoot } from '../support/vm/serial-shell.ts';
 
 let node: TestNode;
 let admin: ApiSession;
@@ -49,7 +49,7 @@ beforeAll(async () => {
   const disk = join(node.dataDir, `storage/images/${vmid}/vm-${vmid}-disk-0.raw`);
   await run('dd', ['if=/dev/urandom', `of=${disk}`, 'conv=notrunc', 'bs=1M', 'count=24']);
   await admin.run('POST', `${node.path}/qemu/${vmid}/status/start`);
-  await booted(node.guestSocket(vmid, 'serial0'));
+  await waitForTinyGuestBoot(node.guestSocket(vmid, 'serial0'));
 }, 600_000);
 afterAll(async () => {
   await node?.stop();
@@ -59,7 +59,7 @@ afterAll(async () => {
 
 async function nodeNames(): Promise<string[]> {
   const nodes = await qmp(node.guestSocket(vmid, 'qmp'), 'query-named-block-nodes');
-  return (nodes as { 'node-name': string }[]).map((one) => one['node-name']);
+  return (nodes as { 'node-name': string }[]).map((blockNode) => blockNode['node-name']);
 }
 
 test.each(['store', 'local'])(
@@ -68,12 +68,12 @@ test.each(['store', 'local'])(
     const console = node.guestSocket(vmid, 'serial0');
     const options = { fleecing: 'storage=scratch', bwlimit: 2000 };
     const upid = await admin.call<string>('POST', `${node.path}/vzdump`, { vmid, storage, ...options });
-    const held = async () => (await nodeNames()).includes('moment-scsi0');
-    await waitFor(held, { timeout: 60, what: 'the disk held for the backup' });
+    const isFleecing = async () => (await nodeNames()).includes('moment-scsi0');
+    await waitFor(isFleecing, { timeout: 60, what: 'the disk held for the backup' });
     await run('fsfreeze', ['--freeze', mounted]);
     try {
       const send = 'dd if=/dev/zero of=/dev/sda bs=1M count=1 seek=8 conv=fsync; echo wr""itten\n';
-      await onSerial(console, /written/, { send, timeout: 120 });
+      await waitForSerialOutput(console, /written/, { send, timeout: 120 });
       // By now the backup needs to stop fleecing, which would block QEMU on the frozen storage. Check that
       // the guest stays responsive.
       for (let time = 0; time < 24; time += 3) {
@@ -83,7 +83,7 @@ test.each(['store', 'local'])(
     } finally {
       await run('fsfreeze', ['--unfreeze', mounted]);
     }
-    const { exitstatus, log } = await admin.taskEnd(upid, 60);
+    const { exitstatus, log } = await admin.waitForTask(upid, 60);
     expect(exitstatus).toMatch(/VM 470 could not be backed up/);
     expect(log.join('\n')).toContain('does not respond. The guest keeps running');
     expect(log.join('\n')).toContain("on storage 'scratch' could not hold what the guest overwrites");

@@ -18,7 +18,7 @@ import {
   agentPowerTests,
   agentTests,
   shell,
-  untilAgentAnswers,
+  waitForGuestAgent,
 } from '../support/vm/agent-checks.ts';
 
 let node: TestNode;
@@ -38,10 +38,10 @@ beforeAll(async () => {
   admin = await node.admin();
   const { cidr } = await admin.get<{ cidr: string }>(`${node.path}/network/nat-bridge`);
   network = cidr.replace(/\.\d+\/\d+$/, '');
-  const answer = await admin.uploadFile(`${node.path}/storage/local/upload`, image.path, {
+  const response = await admin.uploadFile(`${node.path}/storage/local/upload`, image.path, {
     content: 'import',
   });
-  expect((await admin.taskEnd(jsonOf<string>(answer).data, 300)).exitstatus).toBe('OK');
+  expect((await admin.waitForTask(jsonOf<string>(response).data, 300)).exitstatus).toBe('OK');
   await admin.run('POST', `${node.path}/qemu`, {
     vmid: 500,
     name: 'web',
@@ -74,7 +74,7 @@ afterAll(() => node?.stop());
  */
 async function boot(vmid: number): Promise<void> {
   await admin.run('POST', qemu(vmid, '/status/start'));
-  await untilAgentAnswers(guest(vmid), 900);
+  await waitForGuestAgent(guest(vmid), 900);
   const status = await waitFor(
     async () => {
       // Under emulation, a booting guest may be too busy for its agent to respond in time.
@@ -101,7 +101,7 @@ async function addresses(vmid: number): Promise<Record<string, string[]>> {
   return Object.fromEntries(
     result.map((iface) => [
       iface.name,
-      (iface['ip-addresses'] ?? []).map((one) => `${one['ip-address']}/${one.prefix}`),
+      (iface['ip-addresses'] ?? []).map((address) => `${address['ip-address']}/${address.prefix}`),
     ]),
   );
 }
@@ -121,7 +121,7 @@ describe('nocloud', () => {
     expect(await inGuest(500, 'hostname; hostname -f')).toBe('web\nweb.lab.example\n');
     const found = await addresses(500);
     expect(found.eth0).toEqual(expect.arrayContaining([`${network}.9/24`, 'fd00:77::9/64']));
-    expect(found.eth1?.some((one) => one.startsWith(`${network}.`))).toBe(true);
+    expect(found.eth1?.some((address) => address.startsWith(`${network}.`))).toBe(true);
     expect(await inGuest(500, 'ip route show default dev eth0; ip -6 route show default dev eth0')).toMatch(
       new RegExp(`via ${network}.1 [\\s\\S]*via fd00:77::1 `),
     );
@@ -153,7 +153,7 @@ describe('clone', () => {
     expect(await inGuest(501, 'hostname -f')).toBe('copy.lab.example\n');
     const found = await addresses(501);
     expect(found.eth0).toContain(`${network}.10/24`);
-    expect(found.eth1?.some((one) => one.startsWith(`${network}.`))).toBe(true);
+    expect(found.eth1?.some((address) => address.startsWith(`${network}.`))).toBe(true);
     const { net0 } = await admin.get<{ net0: string }>(qemu(501, '/config'));
     const mac = /virtio=([0-9A-F:]+)/.exec(net0)?.[1]?.toLowerCase();
     expect(await inGuest(501, 'cat /sys/class/net/eth0/address')).toBe(`${mac}\n`);

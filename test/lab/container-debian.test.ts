@@ -31,8 +31,8 @@ afterAll(async () => {
 
 test('builds a template from the packages of a mirror', async () => {
   const mirror = (await debianMirror()) ?? 'http://deb.debian.org/debian';
-  const words = ['template', 'build', 'debian', '--suite', hostDebian.suite, '--mirror', mirror];
-  const { stdout } = await lab.node.cliWith({ timeout: 900_000 }, ...words, '--filename', 'debian.tar.zst');
+  const args = ['template', 'build', 'debian', '--suite', hostDebian.suite, '--mirror', mirror];
+  const { stdout } = await lab.node.cliWith({ timeout: 900_000 }, ...args, '--filename', 'debian.tar.zst');
   expect(stdout).toMatch(/created volume 'local:vztmpl\/debian\.tar\.zst' \(\d+/);
   await expect(lab.node.cli('template', 'build', 'debian', '--filename', 'debian.tar.zst')).rejects.toThrow(
     'already exists',
@@ -91,13 +91,13 @@ test('runs a getty on each configured terminal and accepts the root password', a
   expect((await inside(`${units} || true`)).split('\n')).toEqual(['active', 'active', 'inactive', 'active']);
   const terminal = await openTerminal(lab.admin, lab.path(100));
   terminal.type('\n');
-  const at = await terminal.shows(/login: /, 60);
+  const at = await terminal.waitForOutput(/login: /, 60);
   terminal.type('root\n');
-  const asked = await terminal.shows(/Password: /, 60, at);
+  const passwordPrompt = await terminal.waitForOutput(/Password: /, 60, at);
   terminal.type(`${password}\n`);
-  const prompt = await terminal.shows(/root@web:~# /, 60, asked);
+  const prompt = await terminal.waitForOutput(/root@web:~# /, 60, passwordPrompt);
   terminal.type('echo at $(tty)\n');
-  await terminal.shows(/at \/dev\/(tty\d|pts\/\d|lxc\/tty\d)/, 60, prompt);
+  await terminal.waitForOutput(/at \/dev\/(tty\d|pts\/\d|lxc\/tty\d)/, 60, prompt);
   terminal.close();
 });
 

@@ -8,14 +8,14 @@ import { join } from 'node:path';
 import type { Browser } from 'playwright-core';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { openBrowser, openPage } from '../support/browser/browser.ts';
-import { browserHand } from '../support/browser/container-browser.ts';
+import { browserDriver } from '../support/browser/container-browser.ts';
 import { logInByForm } from '../support/browser/web-ui.ts';
 import {
-  type ContainerHand,
-  pctHand,
-  proxmoxerHand,
-  restHand,
-  type Wish,
+  type ContainerCreateRequest,
+  type ContainerDriver,
+  pctDriver,
+  proxmoxerDriver,
+  restDriver,
 } from '../support/containers/container-clients.ts';
 import { type ContainerLab, mountBtrfs, openContainerLab } from '../support/containers/containers.ts';
 import { debianTemplate } from '../support/images/debian-template.ts';
@@ -51,7 +51,7 @@ afterAll(async () => {
   await pool?.remove();
 });
 
-const wish = (storage: string, name: string): Wish => ({
+const containerRequest = (storage: string, name: string): ContainerCreateRequest => ({
   storage,
   size: 1,
   hostname: `from-${name}`,
@@ -59,7 +59,7 @@ const wish = (storage: string, name: string): Wish => ({
 });
 
 /** Waits until systemd has finished booting and eth0 has an address. */
-async function booted(vmid: number): Promise<void> {
+async function waitForBoot(vmid: number): Promise<void> {
   const state = () => lab.inside(vmid, 'systemctl is-system-running || true').catch(() => '');
   await waitFor(async () => /running|degraded/.test(await state()), {
     timeout: 300,
@@ -85,7 +85,7 @@ const keyOf = async (vmid: number, key: string) => String((await lab.config(vmid
  * Asserts the size of the root file system. A raw image reports its size in `df`. A subvolume is limited by a
  * quota, which is visible only when it is exceeded.
  */
-async function expectRoom(vmid: number, storage: string, gigabytes: number): Promise<void> {
+async function expectRootfsSize(vmid: number, storage: string, gigabytes: number): Promise<void> {
   expect(await keyOf(vmid, 'rootfs')).toContain(`size=${gigabytes}G`);
   if (storage === 'pool') {
     const fill = (size: string) =>
@@ -100,67 +100,75 @@ async function expectRoom(vmid: number, storage: string, gigabytes: number): Pro
 }
 
 /** Creates a container from the template, writes a marker file and takes a snapshot named `works`. */
-async function makeWithSnapshot(hand: ContainerHand, vmid: number, made: Wish): Promise<void> {
-  await hand.create(vmid, made);
+async function createWithSnapshot(
+  client: ContainerDriver,
+  vmid: number,
+  request: ContainerCreateRequest,
+): Promise<void> {
+  await client.create(vmid, request);
   expect(await lab.config(vmid)).toMatchObject({
     ostype: 'debian',
-    hostname: made.hostname,
+    hostname: request.hostname,
     unprivileged: 1,
-    rootfs: expect.stringMatching(new RegExp(`^${made.storage}:${vmid}/`)),
+    rootfs: expect.stringMatching(new RegExp(`^${request.storage}:${vmid}/`)),
   });
-  await hand.start(vmid);
-  await booted(vmid);
-  await expectRoom(vmid, made.storage, 1);
-  await hand.command(vmid, made, apt, /Hello, world!/);
+  await client.start(vmid);
+  await waitForBoot(vmid);
+  await expectRootfsSize(vmid, request.storage, 1);
+  await client.command(vmid, request, apt, /Hello, world!/);
   expect(await lab.inside(vmid, 'echo mine > /root/mine; hello')).toBe('Hello, world!');
-  if (made.storage !== 'pool') {
-    expect(await hand.whyNoSnapshot(vmid)).toMatch(/'rootfs' on storage 'local'.*type btrfs/s);
-    await hand.stop(vmid);
-    await hand.move(vmid, 'pool');
+  if (request.storage !== 'pool') {
+    expect(await client.snapshotError(vmid)).toMatch(/'rootfs' on storage 'local'.*type btrfs/s);
+    await client.stop(vmid);
+    await client.move(vmid, 'pool');
     expect(await keyOf(vmid, 'rootfs')).toMatch(/^pool:/);
-    await hand.start(vmid);
-    await booted(vmid);
+    await client.start(vmid);
+    await waitForBoot(vmid);
   }
-  await hand.snapshot(vmid, 'works');
+  await client.snapshot(vmid, 'works');
 }
 
-async function live(hand: ContainerHand, vmid: number, made: Wish): Promise<void> {
-  const [copy, name] = [vmid + 1, `${made.hostname}-2`];
-  await makeWithSnapshot(hand, vmid, made);
+async function runLifecycle(
+  client: ContainerDriver,
+  vmid: number,
+  request: ContainerCreateRequest,
+): Promise<void> {
+  const [copy, name] = [vmid + 1, `${request.hostname}-2`];
+  await createWithSnapshot(client, vmid, request);
 
   await lab.inside(
     vmid,
     'rm -rf /root/mine /etc/systemd /lib/systemd /sbin/init /usr/bin/apt* /usr/bin/hello',
   );
   await expect(lab.inside(vmid, 'hello')).rejects.toThrow();
-  await hand.rollback(vmid, 'works');
-  await booted(vmid);
+  await client.rollback(vmid, 'works');
+  await waitForBoot(vmid);
   expect(await lab.inside(vmid, 'cat /root/mine; hello; apt-get --version | head -1')).toMatch(
     /^mine\nHello, world!\napt /,
   );
 
-  await hand.clone(vmid, copy, name, made.storage);
-  expect(await keyOf(copy, 'rootfs')).toMatch(new RegExp(`^${made.storage}:${copy}/`));
-  await hand.start(copy);
-  await booted(copy);
-  const [one, other] = [await lab.inside(vmid, identity), await lab.inside(copy, identity)].map((text) =>
+  await client.clone(vmid, copy, name, request.storage);
+  expect(await keyOf(copy, 'rootfs')).toMatch(new RegExp(`^${request.storage}:${copy}/`));
+  await client.start(copy);
+  await waitForBoot(copy);
+  const [original, other] = [await lab.inside(vmid, identity), await lab.inside(copy, identity)].map((text) =>
     text.split('\n'),
   );
-  expect([one?.[0], other?.[0]]).toEqual([made.hostname, name]);
-  expect(other?.filter((text) => one?.includes(text))).toEqual([]);
+  expect([original?.[0], other?.[0]]).toEqual([request.hostname, name]);
+  expect(other?.filter((text) => original?.includes(text))).toEqual([]);
   expect(await lab.inside(copy, 'cat /root/mine')).toBe('mine');
 
   // Growing a mounted file system on an image needs a capability that the kernel may not grant to root on the
   // node, so stop the container first.
-  if (made.storage !== 'pool') await hand.stop(copy);
-  await hand.grow(copy);
-  if (made.storage !== 'pool') await hand.start(copy);
-  await booted(copy);
-  await expectRoom(copy, made.storage, 2);
+  if (request.storage !== 'pool') await client.stop(copy);
+  await client.grow(copy);
+  if (request.storage !== 'pool') await client.start(copy);
+  await waitForBoot(copy);
+  await expectRootfsSize(copy, request.storage, 2);
 
   for (const id of [vmid, copy]) {
-    await hand.stop(id);
-    await hand.remove(id);
+    await client.stop(id);
+    await client.remove(id);
     await expect(lab.config(id)).rejects.toThrow('does not exist');
     expect(await lab.leftovers(id)).toEqual([]);
     for (const storage of ['local', 'pool'])
@@ -172,18 +180,18 @@ test('runs the container lifecycle in the browser on raw images', async () => {
   const { page, problems } = await openPage(browser);
   page.setDefaultTimeout(60_000);
   await logInByForm(page, lab.node);
-  await live(browserHand(lab, page, template), 100, wish('local', 'browser'));
+  await runLifecycle(browserDriver(lab, page, template), 100, containerRequest('local', 'browser'));
   expect(problems).toEqual([]);
 }, 600_000);
 
 test('runs the container lifecycle with pct on btrfs', async () => {
-  await live(pctHand(lab, template), 110, wish('pool', 'pct'));
+  await runLifecycle(pctDriver(lab, template), 110, containerRequest('pool', 'pct'));
 }, 600_000);
 
 test('runs the container lifecycle through the REST API on raw images', async () => {
-  await live(restHand(lab, template), 120, wish('local', 'rest'));
+  await runLifecycle(restDriver(lab, template), 120, containerRequest('local', 'rest'));
 }, 600_000);
 
 test('runs the container lifecycle with proxmoxer on btrfs', async () => {
-  await live(proxmoxerHand(lab, template), 130, wish('pool', 'python'));
+  await runLifecycle(proxmoxerDriver(lab, template), 130, containerRequest('pool', 'python'));
 }, 600_000);

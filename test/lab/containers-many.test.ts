@@ -14,27 +14,27 @@ beforeAll(async () => {
 afterAll(() => lab?.close(), 600_000);
 
 test('starts 30 containers while the API stays responsive, and leaves nothing behind after stopping them', async () => {
-  let longest = 0;
+  let maxLatencyMs = 0;
   let done = false;
-  const begun = performance.now();
-  const asking = (async () => {
+  const startedAt = performance.now();
+  const polling = (async () => {
     while (!done) {
-      const asked = performance.now();
+      const requestedAt = performance.now();
       await lab.admin.get('/version');
-      longest = Math.max(longest, performance.now() - asked);
+      maxLatencyMs = Math.max(maxLatencyMs, performance.now() - requestedAt);
     }
   })();
   await Promise.all(vmids.map((vmid) => lab.create(vmid, { memory: 32, rootfs: 'local:0.05' })));
-  const created = performance.now() - begun;
+  const created = performance.now() - startedAt;
   await Promise.all(vmids.map((vmid) => lab.power(vmid, 'start')));
-  const took = performance.now() - begun;
+  const took = performance.now() - startedAt;
   done = true;
-  await asking;
-  const figures = [created, took, longest].map((ms) => `${Math.round(ms)} ms`);
+  await polling;
+  const figures = [created, took, maxLatencyMs].map((ms) => `${Math.round(ms)} ms`);
   console.log(`30 created in ${figures[0]}, running after ${figures[1]}; /version: longest ${figures[2]}`);
   const list = await lab.admin.get<{ vmid: number; status: string }[]>(`${lab.node.path}/lxc`);
   expect(list.filter(({ status }) => status !== 'running')).toEqual([]);
-  expect(longest).toBeLessThan(5_000);
+  expect(maxLatencyMs).toBeLessThan(5_000);
   await lab.admin.run('POST', `${lab.node.path}/stopall`, { timeout: 60 }, 300);
   for (const vmid of vmids) expect(await lab.leftovers(vmid)).toEqual([]);
 }, 900_000);

@@ -6,7 +6,7 @@
 import type { Browser } from 'playwright-core';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { openBrowser, openPage, screenshot } from '../support/browser/browser.ts';
-import { logInByForm, terminalShows } from '../support/browser/web-ui.ts';
+import { logInByForm, waitForTerminalText } from '../support/browser/web-ui.ts';
 import { testCacheDir } from '../support/images/asset-cache.ts';
 import { buildDebianImage } from '../support/images/debian-image.ts';
 import { startNode, type TestNode } from '../support/node/node.ts';
@@ -29,12 +29,12 @@ afterAll(async () => {
 test('a Debian VM started in the Web UI allows a serial console login and is reachable on the network', async () => {
   const image = await buildDebianImage(testCacheDir());
   const admin = await node.admin();
-  const answer = await admin.uploadFile(`${node.path}/storage/local/upload`, image.path, {
+  const response = await admin.uploadFile(`${node.path}/storage/local/upload`, image.path, {
     content: 'import',
   });
-  expect(answer.status).toBe(200);
-  const upid = (JSON.parse(answer.body.toString()) as { data: string }).data;
-  expect((await admin.taskEnd(upid)).exitstatus).toBe('OK');
+  expect(response.status).toBe(200);
+  const upid = (JSON.parse(response.body.toString()) as { data: string }).data;
+  expect((await admin.waitForTask(upid)).exitstatus).toBe('OK');
   await admin.run('POST', `${node.path}/qemu`, {
     vmid: 310,
     name: 'debian',
@@ -52,21 +52,24 @@ test('a Debian VM started in the Web UI allows a serial console login and is rea
   await logInByForm(page, node);
   await page.goto(`${node.url}/qemu/310/serial`);
   await page.getByRole('button', { name: 'Start', exact: true }).first().click();
-  await terminalShows(page, /ryokan-debian login:/, 600);
+  await waitForTerminalText(page, /ryokan-debian login:/, 600);
   await page.locator('.xterm').click();
   await page.keyboard.type(`${image.login.user}\n`);
-  await terminalShows(page, /Password:/, 30);
+  await waitForTerminalText(page, /Password:/, 30);
   await page.keyboard.type(`${image.login.password}\n`);
-  await terminalShows(page, /root@ryokan-debian:~#/, 60);
+  await waitForTerminalText(page, /root@ryokan-debian:~#/, 60);
   await page.keyboard.type('ip -4 -o address show scope global | cut -c 1-60\n');
-  const text = await terminalShows(page, /inet [\d.]+\/24/, 60);
+  const text = await waitForTerminalText(page, /inet [\d.]+\/24/, 60);
   await screenshot(page, 'e2e/6-debian-serial');
   await expectReachable(node, /inet ([\d.]+)\//.exec(text)?.[1] ?? '');
-  await waitFor(async () => (await admin.answer('POST', `${node.path}/qemu/310/agent/ping`)).status === 200, {
-    timeout: 60,
-    every: 1000,
-    what: 'an answer of the guest agent',
-  });
+  await waitFor(
+    async () => (await admin.request('POST', `${node.path}/qemu/310/agent/ping`)).status === 200,
+    {
+      timeout: 60,
+      every: 1000,
+      what: 'an answer of the guest agent',
+    },
+  );
   await page.goto(`${node.url}/qemu/310/summary`);
   await page
     .getByText(/inet|10\.\d+\.\d+\.\d+/)

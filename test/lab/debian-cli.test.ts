@@ -30,16 +30,16 @@ test('a Debian image boots, gets an address from the NAT bridge, is reachable an
     ...['--net0', 'virtio,bridge=vmbr0', '--serial0', 'socket', '--boot', 'order=scsi0'],
   );
   await node.cli('qm', 'start', '110');
-  const answers = async (): Promise<boolean> =>
+  const agentResponds = async (): Promise<boolean> =>
     node.cli('qm', 'agent', 'ping', '110').then(
       () => true,
       () => false,
     );
-  await waitFor(answers, { timeout: 240, every: 2000, what: 'an answer of the guest agent' });
+  await waitFor(agentResponds, { timeout: 240, every: 2000, what: 'an answer of the guest agent' });
   const address = await waitFor(
     async () => {
       const text = await output('qm', 'agent', 'network-get-interfaces', '110', '--output-format', 'json');
-      return text.match(/\d+\.\d+\.\d+\.\d+/g)?.find((one) => !one.startsWith('127.'));
+      return text.match(/\d+\.\d+\.\d+\.\d+/g)?.find((candidate) => !candidate.startsWith('127.'));
     },
     { timeout: 60, every: 2000, what: 'an address of the guest' },
   );

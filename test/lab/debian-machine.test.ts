@@ -59,7 +59,7 @@ test('a container runs with cgroup v2 limits and an AppArmor profile', async () 
     const upload = await admin.uploadFile(`${path}/storage/local/upload`, join(folder, 'busybox.tar.gz'), {
       content: 'vztmpl',
     });
-    expect((await admin.taskEnd(jsonOf<string>(upload).data, 120)).exitstatus).toBe('OK');
+    expect((await admin.waitForTask(jsonOf<string>(upload).data, 120)).exitstatus).toBe('OK');
   } finally {
     await rm(folder, { recursive: true });
   }
@@ -67,11 +67,11 @@ test('a container runs with cgroup v2 limits and an AppArmor profile', async () 
   const root = { ostemplate: 'local:vztmpl/busybox.tar.gz', ostype: 'unmanaged', rootfs: 'local:1' };
   await admin.run('POST', `${path}/lxc`, { vmid: 200, ...root, ...limits }, 300);
   await admin.run('POST', `${path}/lxc/200/status/start`, {}, 300);
-  expect(await groupFiles('memory.max', 'memory.swap.max', 'cpu.max', 'cpuset.cpus')).toEqual([
+  expect(await readCgroupFiles('memory.max', 'memory.swap.max', 'cpu.max', 'cpuset.cpus')).toEqual([
     ...[String(64 * 1024 ** 2), '0', '50000 100000', expect.stringMatching(/^\d$/)],
   ]);
   // LXC generates a separate AppArmor profile for each container.
-  expect(await machine.run(`cat /proc/${await init()}/attr/current`)).toMatch(/^lxc-200_.*\(enforce\)/);
+  expect(await machine.run(`cat /proc/${await initPid()}/attr/current`)).toMatch(/^lxc-200_.*\(enforce\)/);
   // The profile must allow mounting proc, which nested containers need.
   expect(
     await machine.run(`${ryokan} pct exec 200 -- sh -c 'mount -t proc proc /tmp && echo mounted'`, 300),
@@ -81,21 +81,22 @@ test('a container runs with cgroup v2 limits and an AppArmor profile', async () 
 }, 1_000_000);
 
 /** Returns the host PID of the container's init process. */
-const init = () => machine.run('lxc-info --lxcpath /var/lib/ryokan/run/lxc --name 200 --pid --no-humanize');
+const initPid = () =>
+  machine.run('lxc-info --lxcpath /var/lib/ryokan/run/lxc --name 200 --pid --no-humanize');
 
 /** Reads the named files from the container's cgroup. */
-async function groupFiles(...names: string[]): Promise<string[]> {
+async function readCgroupFiles(...names: string[]): Promise<string[]> {
   const group = '/sys/fs/cgroup/ryokan-machine13/200';
   return (await machine.run(`cd ${group} && cat ${names.join(' ')}`)).split('\n');
 }
 
 test('a running container can have its limits changed and be frozen and thawed', async () => {
   await admin.call('PUT', `${path}/lxc/200/config`, { memory: 128, cpulimit: 1 });
-  expect(await groupFiles('memory.max', 'cpu.max')).toEqual([String(128 * 1024 ** 2), '100000 100000']);
+  expect(await readCgroupFiles('memory.max', 'cpu.max')).toEqual([String(128 * 1024 ** 2), '100000 100000']);
   await admin.run('POST', `${path}/lxc/200/status/suspend`, {}, 120);
-  expect(await groupFiles('cgroup.freeze')).toEqual(['1']);
+  expect(await readCgroupFiles('cgroup.freeze')).toEqual(['1']);
   await admin.run('POST', `${path}/lxc/200/status/resume`, {}, 120);
-  expect(await groupFiles('cgroup.freeze')).toEqual(['0']);
+  expect(await readCgroupFiles('cgroup.freeze')).toEqual(['0']);
 }, 600_000);
 
 test('a VM starts with its CPU limit applied', async () => {
@@ -120,7 +121,7 @@ test('a VM starts with its CPU limit applied', async () => {
 }, 1_000_000);
 
 test('guests survive a service restart and are shut down with the host', async () => {
-  const before = await init();
+  const before = await initPid();
   await machine.run('systemctl restart ryokan', 300);
   await waitFor(
     () =>
@@ -130,7 +131,7 @@ test('guests survive a service restart and are shut down with the host', async (
       ),
     { timeout: 300, every: 3000, what: 'the node with both guests' },
   );
-  expect(await init()).toBe(before);
+  expect(await initPid()).toBe(before);
   // Simulate a host shutdown, in which systemd stops this unit before the node's unit.
   await machine.run('systemctl stop ryokan-guests', 600);
   expect(await machine.run('systemctl is-active ryokan')).toBe('active');

@@ -23,5 +23,5 @@ test('a hung freeze times out after a minute, and the snapshot is taken unfrozen
   );
   expect(await guest.snapshots()).toEqual(['late']);
   await guest.wakeAgent();
-  await guest.demandThawed();
+  await guest.assertThawed();
 });

@@ -33,7 +33,7 @@ const openVSwitch = () =>
       ];
       await run('apt-get', [...where, ...install], { timeout: 300_000 });
       const files = join(directory, 'files');
-      for (const name of (await readdir(directory)).filter((one) => one.endsWith('.deb')))
+      for (const name of (await readdir(directory)).filter((file) => file.endsWith('.deb')))
         await run('dpkg-deb', ['--extract', join(directory, name), files]);
       // Create the link that update-alternatives would create.
       await symlink('../lib/openvswitch-switch/ovs-vswitchd', join(files, 'usr/sbin/ovs-vswitchd'));
@@ -54,10 +54,10 @@ beforeAll(async () => {
  * Runs a test file under User-Mode Linux, in the system that `systemScript` sets up. `disk` is the size of a
  * new disk or the path of an existing one.
  */
-const inUserMode = async (file: string, only: string, disk: number | string = 4, more?: string) => {
+const inUserMode = async (file: string, only: string, disk: number | string = 4, extraFiles?: string) => {
   const program = await bundleInside(`${file}.test`);
   await bundleInside('guest-port');
-  const script = `set -e${systemScript('/dev/ubdb', more)}\n${commandInSystem(program, only)}`;
+  const script = `set -e${systemScript('/dev/ubdb', extraFiles)}\n${commandInSystem(program, only)}`;
   await runInUserMode(testCacheDir(), script, { disks: [disk], timeout: 900, onLine: console.log });
 };
 

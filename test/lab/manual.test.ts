@@ -13,7 +13,7 @@ import { manualCommands } from '../support/node/manual-commands.ts';
 import { projectRoot, startNode, type TestNode } from '../support/node/node.ts';
 
 /** Commands that are skipped, each with a reason. The first matching pattern applies. */
-const notHere: readonly (readonly [pattern: RegExp, reason: string])[] = [
+const skippedCommands: readonly (readonly [pattern: RegExp, reason: string])[] = [
   [/^sudo .*\b(systemctl|install-service)\b/, 'needs systemd: test/lab/debian-machine.test.ts'],
   [/^(sudo )?\.\/ryokan lab\b/, 'starts three machines: test/integration/cluster/lab-command.test.ts'],
   [/^sudo |^\.\/ryokan /, 'works on the service of the whole machine: ryokan-command.test.ts'],
@@ -49,7 +49,7 @@ const vm = 'qm create 100 --name web --memory 64 --scsi0 local:1 --net0 virtio,b
 const ct = 'pct create 101 local:vztmpl/busybox.tar.gz --rootfs local:1 --hostname db --unprivileged 1';
 const iso = 'pvesm upload local ./debian-13-netinst.iso';
 /** Setup commands that create what each page assumes to exist. */
-const given: Readonly<Record<string, readonly string[]>> = {
+const setupCommands: Readonly<Record<string, readonly string[]>> = {
   backup: [vm, ct],
   containers: ['pvesm add btrfs fast --path "$BTRFS" --content rootdir,images'],
   firewall: [vm],
@@ -104,7 +104,7 @@ async function shell(command: string): Promise<void> {
   await run('bash', ['-c', command], options);
 }
 
-const here = (command: string): string =>
+const adaptCommand = (command: string): string =>
   substitutions
     .reduce((text, [reader, test]) => text.replaceAll(reader, test), command)
     .replaceAll(/\bNODE\b/g, node.name)
@@ -112,7 +112,7 @@ const here = (command: string): string =>
     .replaceAll('/root/', `${folder}/`);
 
 /** Removes the guests, storages and files that a page created, so the next page starts clean. */
-async function tidy(): Promise<void> {
+async function cleanUp(): Promise<void> {
   const admin = await node.admin();
   for (const { type, vmid } of (await admin.get('/cluster/resources', { type: 'vm' })) as {
     type: string;
@@ -132,17 +132,22 @@ async function tidy(): Promise<void> {
 describe('user guide commands', () => {
   const pages = [...manualCommands()].map(
     ([page, commands]) =>
-      [page, commands.filter((one) => !notHere.some(([pattern]) => pattern.test(one)))] as const,
+      [
+        page,
+        commands.filter((command) => !skippedCommands.some(([pattern]) => pattern.test(command))),
+      ] as const,
   );
 
   test.each(pages.filter(([, commands]) => commands.length > 0))(
     'runs the commands on the page %s',
     async (page, commands) => {
-      for (const command of given[page] ?? []) await shell(command);
+      for (const command of setupCommands[page] ?? []) await shell(command);
       const failed: string[] = [];
       for (const command of commands)
-        await shell(here(command)).catch((error: Error) => failed.push(`${command}\n  ${error.message}`));
-      await tidy();
+        await shell(adaptCommand(command)).catch((error: Error) =>
+          failed.push(`${command}\n  ${error.message}`),
+        );
+      await cleanUp();
       expect(failed).toEqual([]);
     },
   );
@@ -151,5 +156,5 @@ describe('user guide commands', () => {
 test('every skip pattern matches at least one command in the guide', () => {
   const all = [...manualCommands().values()].flat();
   expect(all.length).toBeGreaterThan(80);
-  expect(notHere.filter(([pattern]) => !all.some((one) => pattern.test(one)))).toEqual([]);
+  expect(skippedCommands.filter(([pattern]) => !all.some((command) => pattern.test(command)))).toEqual([]);
 });

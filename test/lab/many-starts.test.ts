@@ -9,16 +9,21 @@ import { startMany } from '../support/vm/many-starts.ts';
 test('50 concurrent starts all succeed while the API stays responsive', async () => {
   const node = await startNode();
   try {
-    const { ends, states, total, latencies } = await startMany(node, await node.admin(), {
+    const {
+      ends,
+      states,
+      totalMs: total,
+      latencies,
+    } = await startMany(node, await node.admin(), {
       first: 500,
       count: 50,
     });
-    const [median = 0, longest = 0] = [latencies[latencies.length >> 1], latencies.at(-1)];
-    const figures = [total, median, longest].map((ms) => `${Math.round(ms)} ms`);
+    const [median = 0, maxLatencyMs = 0] = [latencies[latencies.length >> 1], latencies.at(-1)];
+    const figures = [total, median, maxLatencyMs].map((ms) => `${Math.round(ms)} ms`);
     console.log(`50 starts: ${figures[0]} in all; /version: median ${figures[1]}, longest ${figures[2]}`);
     expect(ends.filter((end) => end !== 'OK')).toEqual([]);
     expect(states.filter((state) => state !== 'running')).toEqual([]);
-    expect(longest).toBeLessThan(5_000);
+    expect(maxLatencyMs).toBeLessThan(5_000);
   } finally {
     await node.stop();
   }

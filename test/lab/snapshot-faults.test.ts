@@ -5,7 +5,7 @@
 import { afterAll, beforeAll, test } from 'vitest';
 import { type Faults, faultActions, prepareFaults } from '../support/node/faults.ts';
 import { SnapshotGuest } from '../support/vm/snapshot-guest.ts';
-import { type OperationName, operations, walk } from '../support/vm/snapshot-walk.ts';
+import { injectFaultAtEachStep, type OperationName, operations } from '../support/vm/snapshot-walk.ts';
 
 let faults: Faults;
 let guest: SnapshotGuest;
@@ -23,7 +23,7 @@ for (const name of Object.keys(operations) as OperationName[]) {
   for (const action of faultActions) {
     test(
       `${name}: recovers from the fault ${action} at every step`,
-      () => walk(guest, faults, name, action),
+      () => injectFaultAtEachStep(guest, faults, name, action),
       3_600_000,
     );
   }

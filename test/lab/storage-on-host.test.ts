@@ -12,8 +12,8 @@ import { createSubvolume, deleteSubvolume } from '../../packages/server/src/stor
 import { bundleInside } from '../support/lab/kernel-lab.ts';
 import { CephCluster } from '../support/storage/ceph-cluster.ts';
 import { type DriverDefinition, type KilledSubject, killChecks } from '../support/storage/driver-kills.ts';
-import { copyAmongAll } from '../support/storage/storage-pairs.ts';
-import { bareHost, storageSubject } from '../support/storage/storage-subject.ts';
+import { copyBetweenAllStorages } from '../support/storage/storage-pairs.ts';
+import { minimalDriverHost, storageSubject } from '../support/storage/storage-subject.ts';
 
 let folder: string;
 let program: string;
@@ -37,22 +37,22 @@ afterAll(async () => {
   await rm(folder, { recursive: true });
 });
 
-function killed(definition: DriverDefinition, cleanup: () => Promise<unknown>): KilledSubject {
+function createKillSubject(definition: DriverDefinition, cleanup: () => Promise<unknown>): KilledSubject {
   const { type, properties, secrets, runFolder } = definition;
   const config = { storage: 'test', type, properties };
-  const make = () => {
-    const driver = storageTypes[type]?.create(config, bareHost(runFolder, secrets));
+  const createDriver = () => {
+    const driver = storageTypes[type]?.create(config, minimalDriverHost(runFolder, secrets));
     if (!driver) throw new Error(`there is no storage type ${type}`);
     return driver;
   };
-  return { program, definition, subject: storageSubject(make, cleanup) };
+  return { program, definition, subject: storageSubject(createDriver, cleanup) };
 }
 
 async function directory(properties: Record<string, string>): Promise<KilledSubject> {
   const path = join(folder, `dir${++count}`);
   await mkdir(path);
   const definition = { type: 'dir', properties: { path, format: 'qcow2', ...properties }, runFolder: folder };
-  return killed(definition, () => rm(path, { recursive: true }));
+  return createKillSubject(definition, () => rm(path, { recursive: true }));
 }
 
 killChecks('dir', () => directory({}));
@@ -60,12 +60,17 @@ killChecks('dir with snapshots as volume chains', () => directory({ 'snapshot-as
 killChecks('btrfs', async () => {
   const path = join(folder, 'btrfs', String(++count));
   await createSubvolume(path);
-  return killed({ type: 'btrfs', properties: { path }, runFolder: folder }, () => deleteSubvolume(path));
+  return createKillSubject({ type: 'btrfs', properties: { path }, runFolder: folder }, () =>
+    deleteSubvolume(path),
+  );
 });
 killChecks('rbd', async () => {
   const properties = { pool: 'disks', monhost: cluster.monitor };
   const secrets = { keyring: cluster.keyring };
-  return killed({ type: 'rbd', properties, secrets, runFolder: join(folder, 'rbd') }, async () => {});
+  return createKillSubject(
+    { type: 'rbd', properties, secrets, runFolder: join(folder, 'rbd') },
+    async () => {},
+  );
 });
 
 it('copies disks between every pair of storages without changing their data', async () => {
@@ -92,7 +97,7 @@ rbd: ceph
 
 `;
   const documents = { 'priv/ceph/ceph.keyring': cluster.keyring };
-  const pairs = await copyAmongAll(text, join(folder, 'pairs'), documents);
+  const pairs = await copyBetweenAllStorages(text, join(folder, 'pairs'), documents);
   for (const from of ['files', 'layers', 'subvolumes', 'ceph'])
     for (const to of ['files', 'layers', 'subvolumes', 'ceph'])
       expect(pairs.some((pair) => pair.startsWith(`${from} `) && pair.includes(` -> ${to} `))).toBe(true);

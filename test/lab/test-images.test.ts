@@ -12,7 +12,7 @@ import { buildTinyGuest } from '../support/images/tiny-guest.ts';
 import { createPrivateNetwork, type PrivateNetwork } from '../support/network/private-network.ts';
 import { waitFor } from '../support/node/wait.ts';
 import { guestAgent } from '../support/vm/guest-agent.ts';
-import { colourCount, colourShare, likeness } from '../support/vm/png.ts';
+import { colorFraction, comparePictures, countColors } from '../support/vm/png.ts';
 import { type RawQemu, startRawQemu } from '../support/vm/raw-qemu.ts';
 
 let directory: string;
@@ -49,7 +49,7 @@ describe('installer ISO', () => {
     const drawn = await waitFor(
       async () => {
         const picture = await guestPicture(qmpPath, `installer-menu-${firmware}`);
-        return firmware === 'SeaBIOS' ? colourCount(picture) > 1000 : colourShare(picture, 0x0000a8) > 0.5;
+        return firmware === 'SeaBIOS' ? countColors(picture) > 1000 : colorFraction(picture, 0x0000a8) > 0.5;
       },
       { timeout: 60, every: 500, what: 'the menu on the screen' },
     );
@@ -57,7 +57,7 @@ describe('installer ISO', () => {
     // Pressing Return selects the first entry, which boots the installer kernel and replaces the menu.
     const menu = await guestPicture(qmpPath);
     await qemu.command('send-key', { keys: [{ type: 'qcode', data: 'ret' }] });
-    await waitFor(async () => likeness(menu, await guestPicture(qmpPath)).equal < 0.5, {
+    await waitFor(async () => comparePictures(menu, await guestPicture(qmpPath)).equal < 0.5, {
       timeout: 60,
       every: 500,
       what: 'another screen after the menu',
@@ -76,10 +76,10 @@ describe('tiny guest', () => {
         memory: 256,
         args: [...media, '-nic', 'user,model=virtio-net-pci'],
       });
-      await qemu.serialShows(/ryokan-guest: ready boot=[0-9a-f-]{36}/, 60);
-      await qemu.serialShows(/ryokan-guest: eth0 10\.0\.2\.15/, 20);
+      await qemu.waitForSerial(/ryokan-guest: ready boot=[0-9a-f-]{36}/, 60);
+      await qemu.waitForSerial(/ryokan-guest: eth0 10\.0\.2\.15/, 20);
       await qemu.command('system_powerdown');
-      await qemu.ended(15);
+      await qemu.waitForExit(15);
       expect(await qemu.serialLog()).toContain('power button, powering off');
     },
   );
@@ -99,7 +99,7 @@ describe('Debian disk image', () => {
         ...['-device', 'virtio-net-pci,netdev=n0,mac=02:00:00:00:00:07'],
       ],
     });
-    const seconds = await qemu.serialShows(debianLoginPrompt, 240);
+    const seconds = await qemu.waitForSerial(debianLoginPrompt, 240);
     console.log(`Debian image: login prompt after ${seconds.toFixed(1)} s`);
     const lease = await waitFor(async () => (await network?.leases())?.[0], {
       timeout: 30,
@@ -115,6 +115,6 @@ describe('Debian disk image', () => {
     const interfaces = await guestAgent(agent, 'guest-network-get-interfaces');
     expect(JSON.stringify(interfaces)).toContain(lease.address);
     await guestAgent(agent, 'guest-shutdown', 1).catch(() => undefined);
-    await qemu.ended(60);
+    await qemu.waitForExit(60);
   });
 });

@@ -34,10 +34,8 @@ export function linkInto({ target, search }: Folders, programs: string): string[
   if (!existsSync(target)) return [];
   return readdirSync(programs).filter((name) => {
     const [link, program] = [join(target, name), join(programs, name)];
-    const others = search
-      .map((folder) => join(folder, name))
-      .filter((path) => isThere(path) && !isOurs(path));
-    if (others.length > 0 || (isThere(link) && readlinkSync(link) === program)) return false;
+    const others = search.map((folder) => join(folder, name)).filter((path) => exists(path) && !isOurs(path));
+    if (others.length > 0 || (exists(link) && readlinkSync(link) === program)) return false;
     rmSync(link, { force: true });
     symlinkSync(program, link);
     return true;
@@ -45,7 +43,7 @@ export function linkInto({ target, search }: Folders, programs: string): string[
 }
 
 /** Also returns true for a dangling symlink. */
-const isThere = (path: string): boolean => lstatSync(path, { throwIfNoEntry: false }) !== undefined;
+const exists = (path: string): boolean => lstatSync(path, { throwIfNoEntry: false }) !== undefined;
 
 /** Returns true for a symlink into any Ryokan checkout, including one that has been moved or removed. */
 function isOurs(path: string): boolean {

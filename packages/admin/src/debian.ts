@@ -7,7 +7,7 @@ import { ExecError, run } from '@ryokan/server/host/process/exec.ts';
 import { note, Problem } from './terminal.ts';
 
 /** How long to wait for another apt process to release its lock. */
-const lockPatience = 120_000;
+const lockTimeoutMs = 120_000;
 
 /**
  * Reads a package list and returns the packages for a Debian release. The file has one entry per line, and
@@ -25,11 +25,11 @@ export function readPackageList(path: string, release: string = debianRelease())
  * Returns the first alternative in an entry such as `a [12] | b` that is not restricted to another release.
  */
 export function packageFor(entry: string, release: string): string | undefined {
-  const fitting = entry
+  const matching = entry
     .split('|')
     .map((alternative) => /^(\S+)(?: \[(\d+)\])?$/.exec(alternative.trim()))
     .find((match) => match && (match[2] === undefined || match[2] === release));
-  return fitting?.[1];
+  return matching?.[1];
 }
 
 /**
@@ -71,8 +71,8 @@ async function install(missing: readonly string[]): Promise<string[]> {
     throw new Problem(`Debian packages are missing and only root can install them: ${missing.join(' ')}`);
   }
   note(`installing Debian packages: ${missing.join(' ')}`);
-  if (missing.includes('lxc')) await keepLxcBridgeAway();
-  if (missing.includes('etcd-server')) await keepEtcdServiceAway();
+  if (missing.includes('lxc')) await disableLxcBridge();
+  if (missing.includes('etcd-server')) await maskEtcdService();
   try {
     await aptInstall(missing);
   } catch {
@@ -92,7 +92,7 @@ async function install(missing: readonly string[]): Promise<string[]> {
  * because containers use the node's bridges and the installer must not change the node's network on its own.
  * An existing config file is left as the administrator set it.
  */
-async function keepLxcBridgeAway(): Promise<void> {
+async function disableLxcBridge(): Promise<void> {
   const text = '# Written by Ryokan: containers use the bridges of the node.\nUSE_LXC_BRIDGE="false"\n';
   await writeFile('/etc/default/lxc-net', text, { flag: 'wx' }).catch((error: unknown) => {
     if (errorCode(error) !== 'EEXIST') throw error;
@@ -104,7 +104,7 @@ async function keepLxcBridgeAway(): Promise<void> {
  * runs etcd itself, and only when it is in a cluster. Machines that already had the package keep their
  * service.
  */
-async function keepEtcdServiceAway(): Promise<void> {
+async function maskEtcdService(): Promise<void> {
   await symlink('/dev/null', '/etc/systemd/system/etcd.service').catch((error: unknown) => {
     // ENOENT means that systemd is not installed.
     if (!['EEXIST', 'ENOENT'].includes(errorCode(error))) throw error;
@@ -117,7 +117,7 @@ function aptInstall(names: readonly string[]): Promise<unknown> {
 
 /** Runs apt-get, waiting for any other apt process such as unattended upgrades to finish. */
 async function apt(args: readonly string[]): Promise<unknown> {
-  for (const end = Date.now() + lockPatience; ; await sleep(1000)) {
+  for (const end = Date.now() + lockTimeoutMs; ; await sleep(1000)) {
     try {
       return await runApt(args);
     } catch (error) {
@@ -131,11 +131,11 @@ async function apt(args: readonly string[]): Promise<unknown> {
 function runApt(args: readonly string[]): Promise<unknown> {
   // Keep config files that were modified locally.
   const options = [
-    `DPkg::Lock::Timeout=${lockPatience / 1000}`,
+    `DPkg::Lock::Timeout=${lockTimeoutMs / 1000}`,
     'Dpkg::Options::=--force-confdef',
     'Dpkg::Options::=--force-confold',
   ];
-  return run('apt-get', [...options.flatMap((one) => ['-o', one]), ...args], {
+  return run('apt-get', [...options.flatMap((option) => ['-o', option]), ...args], {
     env: { ...process.env, LC_ALL: 'C.UTF-8', DEBIAN_FRONTEND: 'noninteractive' },
   });
 }

@@ -3,14 +3,14 @@ import { spawn } from 'node:child_process';
 import { closeSync, openSync, readSync, statSync, watch } from 'node:fs';
 import { basename, join } from 'node:path';
 import type { DataPaths } from '@ryokan/server/host/paths.ts';
-import { daemonFlags, returnsMemory } from '@ryokan/server/host/process/heap-tuning.ts';
+import { daemonFlags, mallocTrimEnv } from '@ryokan/server/host/process/heap-tuning.ts';
 import { type Ready, readReady } from './node-settings.ts';
 import { inProject, note, Problem } from './terminal.ts';
 
 /** Interval at which a slow startup is reported while waiting continues. */
-const reportEvery = 60_000;
+const reportIntervalMs = 60_000;
 /** After this many reports, stop waiting and leave the daemon running. */
-const reports = 10;
+const maxReports = 10;
 
 /**
  * Shell wrapper that waits for a line on stdin before it execs the daemon. This allows handing over the PID
@@ -25,7 +25,7 @@ const gate = 'read -r go && exec "$@" </dev/null';
  */
 export async function startDetached(
   paths: DataPaths,
-  pass: (pid: number) => void,
+  onPid: (pid: number) => void,
 ): Promise<Ready | undefined> {
   const logPath = join(paths.log, 'daemon.log');
   const log = openSync(logPath, 'a', 0o640);
@@ -33,7 +33,7 @@ export async function startDetached(
   const daemon = [process.execPath, ...daemonFlags, inProject('dist', 'daemon.js'), '--data', paths.root];
   const child = spawn('/bin/sh', ['-c', gate, 'ryokan-daemon', ...daemon], {
     cwd: '/',
-    env: { ...process.env, ...returnsMemory },
+    env: { ...process.env, ...mallocTrimEnv },
     detached: true,
     stdio: ['pipe', log, log],
   });
@@ -44,16 +44,16 @@ export async function startDetached(
     const timer = setInterval(() => {
       reported++;
       note(
-        `the daemon (pid ${child.pid}) is not ready after ${(reported * reportEvery) / 1000} s; see ${logPath}`,
+        `the daemon (pid ${child.pid}) is not ready after ${(reported * reportIntervalMs) / 1000} s; see ${logPath}`,
       );
-      if (reported === reports) settle(undefined);
-    }, reportEvery);
-    const look = () => {
+      if (reported === maxReports) settle(undefined);
+    }, reportIntervalMs);
+    const checkReady = () => {
       const ready = child.pid === undefined ? undefined : readReady(paths, child.pid);
       if (ready) settle(ready);
     };
     const watcher = watch(paths.run, (_event, name) => {
-      if (name === null || name === basename(paths.ready)) look();
+      if (name === null || name === basename(paths.ready)) checkReady();
     });
     const settle = (result: Ready | Error | undefined) => {
       clearInterval(timer);
@@ -64,8 +64,8 @@ export async function startDetached(
       if (!(result instanceof Error)) return resolve(result);
       // Kill the daemon and wait for it to exit, so that it cannot write while the start is being rolled
       // back.
-      const runs = child.pid !== undefined && child.exitCode === null && child.signalCode === null;
-      if (!runs) return reject(result);
+      const isRunning = child.pid !== undefined && child.exitCode === null && child.signalCode === null;
+      if (!isRunning) return reject(result);
       child.once('exit', () => reject(result)).kill('SIGKILL');
     };
     child.on('error', (error) => settle(fail(`the daemon could not be started: ${error.message}`)));
@@ -76,7 +76,7 @@ export async function startDetached(
     );
     try {
       if (child.pid === undefined) return;
-      pass(child.pid);
+      onPid(child.pid);
       child.stdin?.end('go\n');
     } catch (error) {
       settle(error instanceof Error ? error : new Error(String(error)));

@@ -64,7 +64,7 @@ export function storedSettings(paths: DataPaths): Record<string, unknown> | unde
   }
 }
 
-export interface AskedSettings {
+export interface RequestedSettings {
   readonly node?: string;
   readonly listen?: string;
   readonly port?: string;
@@ -75,10 +75,10 @@ export interface AskedSettings {
  * value is invalid.
  */
 export function decideSettings(
-  asked: AskedSettings,
+  requested: RequestedSettings,
   stored: Readonly<Record<string, unknown>> | undefined,
 ): NodeSettings {
-  const node = asked.node ?? (stored?.node as string | undefined) ?? defaultNodeName();
+  const node = requested.node ?? (stored?.node as string | undefined) ?? defaultNodeName();
   if (!/^[a-zA-Z0-9]([a-zA-Z0-9-]{0,61}[a-zA-Z0-9])?$/.test(node)) {
     throw new Problem(
       `'${node}' is no node name: up to 63 letters, digits and inner hyphens; choose one with --node`,
@@ -90,11 +90,15 @@ export function decideSettings(
       `this data folder belongs to node '${String(stored.node)}' and cannot be renamed to '${node}'; use another --data`,
     );
   }
-  const port = Number(asked.port ?? stored?.port ?? 8006);
+  const port = Number(requested.port ?? stored?.port ?? 8006);
   if (!Number.isInteger(port) || port < 1 || port > 65_535) {
-    throw new Problem(`--port takes a number from 1 to 65535, not '${asked.port}'`, 2);
+    throw new Problem(`--port takes a number from 1 to 65535, not '${requested.port}'`, 2);
   }
-  return { node, listen: asked.listen ?? (stored?.listen as string | undefined) ?? defaultListen(), port };
+  return {
+    node,
+    listen: requested.listen ?? (stored?.listen as string | undefined) ?? defaultListen(),
+    port,
+  };
 }
 
 /** Returns the short host name, replacing characters that are not valid in a node name. */

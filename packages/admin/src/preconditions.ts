@@ -8,12 +8,12 @@ import { errorCode } from '@ryokan/server/host/files.ts';
 import type { DataPaths } from '@ryokan/server/host/paths.ts';
 import { run } from '@ryokan/server/host/process/exec.ts';
 import { gatewayUser, guestUser } from '@ryokan/server/host/process/users.ts';
-import { makeRoom } from '@ryokan/server/host/space-reserve.ts';
+import { releaseReserveIfFull } from '@ryokan/server/host/space-reserve.ts';
 import { daemonPidFile, readReady, runningDaemon, storedSettings } from './node-settings.ts';
 import { note, Problem } from './terminal.ts';
 
 /** Free space that a new node needs for packages, logs and the config store. */
-const neededSpace = 500 * 1024 * 1024;
+const minFreeBytes = 500 * 1024 * 1024;
 
 /**
  * Checks that the data directory belongs to Ryokan or is empty, that its socket paths are short enough, that
@@ -22,10 +22,10 @@ const neededSpace = 500 * 1024 * 1024;
 export function checkDataFolder(paths: DataPaths): void {
   const tooLong = socketPathProblem(paths.root);
   if (tooLong) throw new Problem(`${tooLong}; choose a shorter --data`);
-  const closed = closedFolder(dirname(paths.root));
-  if (closed) {
+  const blocked = findUntraversableFolder(dirname(paths.root));
+  if (blocked) {
     throw new Problem(
-      `${paths.root} cannot be the data folder: ${closed} lets its owner in only, and the users ${gatewayUser} and ${guestUser} must get through; name another with --data, or 'chmod o+x ${closed}'`,
+      `${paths.root} cannot be the data folder: ${blocked} lets its owner in only, and the users ${gatewayUser} and ${guestUser} must get through; name another with --data, or 'chmod o+x ${blocked}'`,
     );
   }
   const daemon = runningDaemon(paths);
@@ -55,18 +55,18 @@ function foreignFiles(paths: DataPaths): string[] {
 
 /** The gateway runs as an unprivileged user, which must be able to execute this Node.js binary. */
 export function checkNodeProgram(program = process.execPath): void {
-  const closed = closedFolder(dirname(program));
-  if (!closed) return;
+  const blocked = findUntraversableFolder(dirname(program));
+  if (!blocked) return;
   throw new Problem(
-    `Node.js stands at ${program}, but ${closed} lets its owner in only, and the user ${gatewayUser} must run it too; unpack Node.js into /usr/local`,
+    `Node.js stands at ${program}, but ${blocked} lets its owner in only, and the user ${gatewayUser} must run it too; unpack Node.js into /usr/local`,
   );
 }
 
 /**
  * Returns the outermost directory in `path` that other users cannot traverse, or undefined if there is none.
  */
-export function closedFolder(path: string): string | undefined {
-  const above = path === '/' ? undefined : closedFolder(dirname(path));
+export function findUntraversableFolder(path: string): string | undefined {
+  const above = path === '/' ? undefined : findUntraversableFolder(dirname(path));
   if (above) return above;
   const found = statSync(path, { throwIfNoEntry: false });
   return found?.isDirectory() && (found.mode & 0o001) === 0 ? path : undefined;
@@ -123,8 +123,8 @@ async function portHolder(port: number): Promise<string | undefined> {
 export async function checkSpace(paths: DataPaths): Promise<void> {
   const mib = (bytes: number) => Math.floor(bytes / 1024 / 1024);
   if (storedSettings(paths) !== undefined) {
-    const free = makeRoom(paths.root, paths.reserve);
-    if (free >= neededSpace) return;
+    const free = releaseReserveIfFull(paths.root, paths.reserve);
+    if (free >= minFreeBytes) return;
     note(
       `warning: only ${mib(free)} MiB are free on the file system of ${paths.root}; delete what is not needed`,
     );
@@ -133,9 +133,9 @@ export async function checkSpace(paths: DataPaths): Promise<void> {
   const folder = nearestFolder(paths.root);
   const { bavail, bsize } = await statfs(folder);
   const free = bavail * bsize;
-  if (free >= neededSpace) return;
+  if (free >= minFreeBytes) return;
   throw new Problem(
-    `only ${mib(free)} MiB are free on the file system of ${folder}; a node needs ${mib(neededSpace)} MiB`,
+    `only ${mib(free)} MiB are free on the file system of ${folder}; a node needs ${mib(minFreeBytes)} MiB`,
   );
 }
 

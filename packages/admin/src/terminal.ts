@@ -21,7 +21,7 @@ export const projectRoot = fileURLToPath(
 );
 export const inProject = (...parts: string[]) => join(projectRoot, ...parts);
 
-export function say(line: string): void {
+export function printLine(line: string): void {
   process.stdout.write(`${line}\n`);
 }
 

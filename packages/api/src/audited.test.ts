@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { auditedAs, decidedAudit } from './audited.ts';
+import { auditedAs, classifyForAudit } from './audited.ts';
 import { allMethods } from './method.ts';
 import './methods/index.ts';
 
@@ -10,7 +10,7 @@ const parameters = allMethods().flatMap(({ id, path, params }) =>
 );
 
 it('classifies every free-text parameter as secret, confidential or plain text', () => {
-  const undecided = parameters.filter(({ name, schema }) => decidedAudit(name, schema) === undefined);
+  const undecided = parameters.filter(({ name, schema }) => classifyForAudit(name, schema) === undefined);
   expect([...new Set(undecided.map(({ id, name }) => `${id} ${name}`))]).toEqual([]);
 });
 
@@ -25,6 +25,6 @@ it.each([
   ['access.userCreate', 'comment', 'text'],
   ['qemu.config.set', 'memory', 'text'],
 ])('%s parameter %s is logged as %s', (id, name, kind) => {
-  const found = parameters.find((one) => one.id === id && one.name === name);
+  const found = parameters.find((parameter) => parameter.id === id && parameter.name === name);
   expect(found && auditedAs(name, found.schema)).toBe(kind);
 });

@@ -65,13 +65,14 @@ const plainTexts: ReadonlySet<string> = new Set([
  * Returns how a parameter is recorded, or undefined for an unclassified free-text parameter. Such a parameter
  * must be marked in its schema or added to `plainTexts`.
  */
-export function decidedAudit(name: string, schema: TSchema): Audited | undefined {
+export function classifyForAudit(name: string, schema: TSchema): Audited | undefined {
   if (schema.secret === true) return 'hidden';
   if (schema.confidential === true) return 'digest';
   return plainTexts.has(name) || !takesAnyText(schema) ? 'text' : undefined;
 }
 
-export const auditedAs = (name: string, schema: TSchema): Audited => decidedAudit(name, schema) ?? 'digest';
+export const auditedAs = (name: string, schema: TSchema): Audited =>
+  classifyForAudit(name, schema) ?? 'digest';
 
 /** A parameter that accepts one of these samples could hold a password. */
 const samples = ['Any text, with: "signs" & blanks', 'NAME=any text with blanks'];

@@ -66,9 +66,9 @@ function checkArray(schema: TSchema, value: unknown): Checked {
   const items = Array.isArray(value) ? value : [value];
   const checked: unknown[] = [];
   for (const item of items) {
-    const one = checkValue(schema.items as TSchema, item);
-    if (one.error !== undefined) return one;
-    checked.push(one.value);
+    const result = checkValue(schema.items as TSchema, item);
+    if (result.error !== undefined) return result;
+    checked.push(result.value);
   }
   return { value: checked };
 }

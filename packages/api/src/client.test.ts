@@ -72,8 +72,8 @@ describe('createClient', () => {
     expect(last.headers['x-one']).toBe('1');
   });
   it('returns the total from the response', async () => {
-    const answer = await createClient({ baseUrl }).request<unknown[]>('GET', '/list');
-    expect(answer.total).toBe(7);
+    const result = await createClient({ baseUrl }).request<unknown[]>('GET', '/list');
+    expect(result.total).toBe(7);
   });
   it('throws an ApiError with the message and the parameter errors', async () => {
     const failure = await createClient({ baseUrl })
@@ -89,17 +89,21 @@ describe('createClient', () => {
     expect(error.errors).toEqual({ vmid: 'too small' });
   });
   it("reports a 401 with the request's CSRF token and uses the reason phrase as the message", async () => {
-    const told: (string | undefined)[] = [];
+    const reported: (string | undefined)[] = [];
     let csrf = 'first';
-    const client = createClient({ baseUrl, csrf: () => csrf, onUnauthenticated: (one) => told.push(one) });
+    const client = createClient({
+      baseUrl,
+      csrf: () => csrf,
+      onUnauthenticated: (token) => reported.push(token),
+    });
     const call = client.request('GET', '/login');
     csrf = 'second';
     await expect(call).rejects.toThrow('No ticket');
-    expect(told).toEqual(['first']);
+    expect(reported).toEqual(['first']);
   });
   it('reports an unreachable server as unavailable and rethrows an abort unchanged', async () => {
-    const nobody = createClient({ baseUrl: 'http://127.0.0.1:1' });
-    await expect(nobody.request('GET', '/x')).rejects.toMatchObject({ status: 0, code: 'unavailable' });
+    const unreachable = createClient({ baseUrl: 'http://127.0.0.1:1' });
+    await expect(unreachable.request('GET', '/x')).rejects.toMatchObject({ status: 0, code: 'unavailable' });
     const aborted = AbortSignal.abort();
     await expect(
       createClient({ baseUrl }).request('GET', '/x', {}, { signal: aborted }),

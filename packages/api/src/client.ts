@@ -85,7 +85,7 @@ export interface Client {
 
 export function createClient(options: ClientOptions = {}): Client {
   const send = <T>(verb: Verb, template: string, params: Params = {}, call: CallOptions = {}) =>
-    exchange<T>(options, verb, template, params, call);
+    sendRequest<T>(options, verb, template, params, call);
   return {
     call: async (method, params, call) =>
       (await send<never>(method.verb, method.path, params as Params, call)).data,
@@ -94,7 +94,7 @@ export function createClient(options: ClientOptions = {}): Client {
   };
 }
 
-async function exchange<T>(
+async function sendRequest<T>(
   options: ClientOptions,
   verb: Verb,
   template: string,
@@ -153,8 +153,8 @@ export function encodeParams(params: Params): URLSearchParams {
   const fields = new URLSearchParams();
   for (const [key, value] of Object.entries(params)) {
     if (value === undefined || value === null) continue;
-    for (const one of Array.isArray(value) ? value : [value]) {
-      fields.append(key, one === true ? '1' : one === false ? '0' : String(one));
+    for (const item of Array.isArray(value) ? value : [value]) {
+      fields.append(key, item === true ? '1' : item === false ? '0' : String(item));
     }
   }
   return fields;

@@ -1,6 +1,6 @@
 /** The error fields of a response, alongside `data`. The server writes them and all clients read them. */
 import { type ErrorCode, inEnglish, messageOf, ParameterError, RyokanError } from './errors.ts';
-import { type AnyText, Text, textOfWire, type WireText } from './text.ts';
+import { type AnyText, Text, textFromWire, type WireText } from './text.ts';
 
 export interface ErrorBody {
   readonly message: string;
@@ -29,8 +29,8 @@ export function errorBody(error: unknown): ErrorBody {
 export function errorFields(
   errors: Readonly<Record<string, AnyText>>,
 ): Required<Pick<ErrorBody, 'errors'>> & Pick<ErrorBody, 'errorTexts'> {
-  const known = Object.entries(errors).flatMap(([key, one]) =>
-    one instanceof Text ? [[key, one.toJSON()] as const] : [],
+  const known = Object.entries(errors).flatMap(([key, text]) =>
+    text instanceof Text ? [[key, text.toJSON()] as const] : [],
   );
   return {
     errors: inEnglish(errors),
@@ -44,10 +44,10 @@ export function textsOfBody(body: Partial<ErrorBody>): {
   errors: Readonly<Record<string, AnyText>>;
 } {
   const errors = Object.entries(body.errors ?? {}).map(
-    ([key, text]) => [key, textOfWire(body.errorTexts?.[key]) ?? text] as const,
+    ([key, text]) => [key, textFromWire(body.errorTexts?.[key]) ?? text] as const,
   );
   return {
-    message: textOfWire(body.text) ?? (body.message?.trim() || undefined),
+    message: textFromWire(body.text) ?? (body.message?.trim() || undefined),
     errors: Object.fromEntries(errors),
   };
 }

@@ -95,14 +95,17 @@ export function textOf(error: unknown): AnyText {
  * Message IDs for a confirmation that was rejected because the connection predates the change or the change
  * has not taken effect yet.
  */
-const tooEarly: ReadonlySet<string | undefined> = new Set(['network.oldConnection', 'network.stillLoading']);
+const prematureConfirmationIds: ReadonlySet<string | undefined> = new Set([
+  'network.oldConnection',
+  'network.stillLoading',
+]);
 
 /**
  * Returns true if a confirmation came too early. Nothing was changed, and the client should retry over a new
  * connection.
  */
-export const isTooEarly = (error: unknown): boolean =>
-  error instanceof RyokanError && tooEarly.has(error.text?.id);
+export const isPrematureConfirmation = (error: unknown): boolean =>
+  error instanceof RyokanError && prematureConfirmationIds.has(error.text?.id);
 
 /**
  * Returns the error for a client digest that does not match the current config. Clients match on this

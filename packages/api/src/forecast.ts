@@ -9,7 +9,7 @@ export interface SpacePoint {
 
 const daySeconds = 86_400;
 /** A few hours of growth are not enough to predict months. */
-const leastDays = 2;
+const minHistoryDays = 2;
 
 /**
  * Returns the number of days until `free` bytes are used up, based on a linear regression over the points.
@@ -17,9 +17,9 @@ const leastDays = 2;
  */
 export function daysUntilFull(points: readonly SpacePoint[], free: number): number | undefined {
   const [first, last] = [points[0], points.at(-1)];
-  if (!first || !last || last.time - first.time < leastDays * daySeconds) return undefined;
+  if (!first || !last || last.time - first.time < minHistoryDays * daySeconds) return undefined;
   const days = points.map(({ time }) => (time - first.time) / daySeconds);
-  const mean = (values: readonly number[]) => values.reduce((sum, one) => sum + one, 0) / values.length;
+  const mean = (values: readonly number[]) => values.reduce((sum, value) => sum + value, 0) / values.length;
   const [meanDay, meanUsed] = [mean(days), mean(points.map(({ used }) => used))];
   const spread = days.reduce((sum, day) => sum + (day - meanDay) ** 2, 0);
   const slope =

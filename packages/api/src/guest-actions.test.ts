@@ -3,8 +3,8 @@ import { type GuestState, guestAction, guestActionNames, guestActions, powerStat
 
 const allowed = (state: GuestState) =>
   guestActions(state)
-    .filter((one) => one.allowed)
-    .map((one) => one.action);
+    .filter((entry) => entry.allowed)
+    .map((entry) => entry.action);
 
 describe('powerState', () => {
   it('derives the power state from status, qmpstatus and the suspended lock', () => {
@@ -86,7 +86,7 @@ describe('action states', () => {
       { status: 'stopped', template: true },
     ];
     for (const state of states) {
-      for (const one of guestActions(state)) expect(one.reason === undefined).toBe(one.allowed);
+      for (const entry of guestActions(state)) expect(entry.reason === undefined).toBe(entry.allowed);
     }
   });
   it('report the most permanent reason for a refusal', () => {
@@ -100,6 +100,6 @@ describe('action states', () => {
     expect(guestAction('remove', { status: 'stopped', lock: 'backup' }).reason?.text).toContain('(backup)');
   });
   it('cover each action once, in order', () => {
-    expect(guestActions({ status: 'running' }).map((one) => one.action)).toEqual([...guestActionNames]);
+    expect(guestActions({ status: 'running' }).map((entry) => entry.action)).toEqual([...guestActionNames]);
   });
 });

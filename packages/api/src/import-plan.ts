@@ -62,9 +62,9 @@ function sataKeys(metadata: ImportMetadata): Map<string, string> {
     (key) => !present.includes(key),
   );
   const renamed = new Map<string, string>();
-  for (const key of present.filter((one) => /^scsi\d+$/.test(one))) {
-    const place = free.shift();
-    if (place !== undefined) renamed.set(key, place);
+  for (const key of present.filter((candidate) => /^scsi\d+$/.test(candidate))) {
+    const slot = free.shift();
+    if (slot !== undefined) renamed.set(key, slot);
   }
   return renamed;
 }

@@ -1,15 +1,15 @@
 /** Returns spelling suggestions for a mistyped word, best match first. */
 export function nearest(word: string, candidates: readonly string[], limit = 3): string[] {
-  const allowed = Math.max(1, Math.floor(word.length / 3));
+  const maxDistance = Math.max(1, Math.floor(word.length / 3));
   return candidates
     .map((candidate) => ({
       candidate,
       distance: candidate.startsWith(word) && word.length >= 2 ? 0 : editDistance(word, candidate),
     }))
-    .filter((one) => one.distance <= allowed)
+    .filter((match) => match.distance <= maxDistance)
     .sort((a, b) => a.distance - b.distance || (a.candidate < b.candidate ? -1 : 1))
     .slice(0, limit)
-    .map((one) => one.candidate);
+    .map((match) => match.candidate);
 }
 
 /**

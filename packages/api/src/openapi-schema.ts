@@ -13,7 +13,7 @@ export function toJsonSchema(schema: TSchema): Json {
     return {
       ...converted,
       ...(typeof extra === 'object' ? { additionalProperties: toJsonSchema(extra) } : {}),
-      ...described(schema.description as string | undefined),
+      ...descriptionField(schema.description as string | undefined),
     };
   }
   const fields = propertyStringFields(schema);
@@ -24,7 +24,7 @@ export function toJsonSchema(schema: TSchema): Json {
 function plainKeywords(schema: TSchema): Json {
   const converted: Json = {};
   for (const [key, value] of Object.entries(schema)) {
-    if (ownKeywords.has(key)) continue;
+    if (internalKeywords.has(key)) continue;
     if (key === 'items') converted.items = toJsonSchema(value as TSchema);
     else if (key === 'patternProperties')
       converted.patternProperties = mapSchemas(value as Record<string, TSchema>);
@@ -38,7 +38,7 @@ function plainKeywords(schema: TSchema): Json {
 }
 
 /** Internal keywords, which are omitted from the OpenAPI document. */
-const ownKeywords = new Set(['confidential', 'family', 'renderer', 'propertyString']);
+const internalKeywords = new Set(['confidential', 'family', 'renderer', 'propertyString']);
 
 /** Maps the custom keywords that API consumers need to their OpenAPI extension names. */
 const extensionNames: Readonly<Record<string, string>> = {
@@ -53,7 +53,7 @@ function mapSchemas(schemas: Record<string, TSchema>): Json {
   return Object.fromEntries(Object.entries(schemas).map(([name, schema]) => [name, toJsonSchema(schema)]));
 }
 
-function described(text: string | undefined): Json {
+function descriptionField(text: string | undefined): Json {
   return text ? { description: text } : {};
 }
 
@@ -145,7 +145,7 @@ function digits(from: number, to: number): string {
  */
 function propertyString(schema: TSchema, fields: TObject): Json {
   const { description, ...plain } = plainKeywords(schema);
-  const form = propertyStringForm(fields);
+  const form = propertyStringSyntax(fields);
   return {
     ...plain,
     description: [description, `Form: \`${form}\``].filter(Boolean).join(' '),
@@ -157,7 +157,7 @@ function propertyString(schema: TSchema, fields: TObject): Json {
  * Deduplicates property strings that several operations use, such as disks and network devices, by moving
  * each into a component named after the parameter. Otherwise half of the document would be duplicates.
  */
-export function shareRepeated(schemas: Json): void {
+export function deduplicatePropertyStrings(schemas: Json): void {
   const uses = new Map<string, { count: number; key: string; area: string }>();
   const visit = (act: (holder: Json, key: string, text: string, area: string) => void) => {
     for (const [name, schema] of Object.entries(schemas) as [string, Json][]) {
@@ -194,7 +194,7 @@ export function shareRepeated(schemas: Json): void {
 }
 
 /** Returns the syntax of a property string, such as `[model=]<e1000|virtio>[,bridge=<bridge>]`. */
-export function propertyStringForm(fields: TObject): string {
+export function propertyStringSyntax(fields: TObject): string {
   const required = new Set(fields.required ?? []);
   const entries = Object.entries(fields.properties as Record<string, TSchema>);
   const shown = entries.filter(([, schema]) => !schema.alias && !schema.keyAlias);
@@ -203,14 +203,14 @@ export function propertyStringForm(fields: TObject): string {
   );
   return ordered
     .map(([name, schema], index) => {
-      const value = `<${valueForm(schema)}>`;
+      const value = `<${valueSyntax(schema)}>`;
       const text = `${index > 0 ? ',' : ''}${schema.defaultKey ? `[${name}=]` : `${name}=`}${value}`;
       return required.has(name) || schema.defaultKey ? text : `[${text}]`;
     })
     .join('');
 }
 
-function valueForm(schema: TSchema): string {
+function valueSyntax(schema: TSchema): string {
   if (Array.isArray(schema.enum)) return schema.enum.join('|');
   if (schema.type === 'boolean') return '1|0';
   return (schema.format as string | undefined) ?? (schema.type as string | undefined) ?? 'value';

@@ -3,7 +3,7 @@ import { Ajv2020 } from 'ajv/dist/2020.js';
 import { expect, test } from 'vitest';
 import { allMethods, type Method } from './method.ts';
 import { describePermission, toOpenApi } from './openapi.ts';
-import { propertyStringForm, rangePattern, toJsonSchema } from './openapi-schema.ts';
+import { propertyStringSyntax, rangePattern, toJsonSchema } from './openapi-schema.ts';
 import { PropertyString } from './schema/property-string.ts';
 import { Enum, family, Type, Vmid } from './schema/types.ts';
 
@@ -28,7 +28,7 @@ const operations = Object.entries(document.paths).flatMap(([path, verbs]) =>
 
 test('lists every method exactly once', () => {
   expect(document.openapi).toBe('3.1.0');
-  expect(operations.map((one) => one.operation.operationId).sort()).toEqual(
+  expect(operations.map((entry) => entry.operation.operationId).sort()).toEqual(
     allMethods()
       .map((method) => method.id)
       .sort(),
@@ -38,9 +38,9 @@ test('lists every method exactly once', () => {
 test('declares exactly the placeholders of each path as required path parameters', () => {
   for (const { path, operation } of operations) {
     const named = [...path.matchAll(/\{([^}]+)\}/g)].map((match) => match[1]);
-    const given = (operation.parameters ?? []).filter((one) => one.in === 'path');
-    expect(given.map((one) => one.name)).toEqual(named);
-    expect(given.every((one) => one.required)).toBe(true);
+    const given = (operation.parameters ?? []).filter((param) => param.in === 'path');
+    expect(given.map((param) => param.name)).toEqual(named);
+    expect(given.every((param) => param.required)).toBe(true);
   }
 });
 
@@ -60,7 +60,7 @@ test('contains only valid JSON Schema 2020-12 schemas and resolvable references'
       schemas++;
       expect(ajv.validateSchema(value.schema as Json), ajv.errorsText()).toBe(true);
     }
-    for (const one of Object.values(value)) walk(one);
+    for (const child of Object.values(value)) walk(child);
   };
   walk(document);
   expect(schemas).toBeGreaterThan(operations.length);
@@ -90,7 +90,7 @@ test('collapses a numbered family of parameters into one pattern property', () =
     patternProperties: Record<string, Json>;
   };
   expect(Object.keys(create.properties).filter((name) => /^(net|scsi)\d/.test(name))).toEqual([]);
-  const pattern = Object.keys(create.patternProperties).find((one) => one.startsWith('^net'));
+  const pattern = Object.keys(create.patternProperties).find((candidate) => candidate.startsWith('^net'));
   expect(new RegExp(pattern ?? '').test('net31')).toBe(true);
   expect(new RegExp(pattern ?? '').test('net32')).toBe(false);
   expect(create.patternProperties[pattern ?? '']).toEqual({ $ref: '#/components/schemas/value.qemu.net' });
@@ -119,7 +119,7 @@ test('documents a property string in its description and as a schema', () => {
     firewall: Type.Optional(Type.Boolean()),
     mac: Type.Optional(Type.String({ alias: 'macaddr' })),
   });
-  expect(propertyStringForm(fields)).toBe('[model=]<e1000|virtio>[,bridge=<string>][,firewall=<1|0>]');
+  expect(propertyStringSyntax(fields)).toBe('[model=]<e1000|virtio>[,bridge=<string>][,firewall=<1|0>]');
   const schema = toJsonSchema(PropertyString(fields, { description: 'A network device.' }));
   expect(schema).toMatchObject({
     type: 'string',
@@ -174,7 +174,7 @@ test('documents query parameters, uploads, tasks and nested permissions', () => 
   };
   const { paths } = toOpenApi([method, upload]) as unknown as Document;
   const list = paths['/x/{vmid}']?.get;
-  expect(list?.parameters?.map((one) => `${one.in} ${one.name} ${one.required}`)).toEqual([
+  expect(list?.parameters?.map((param) => `${param.in} ${param.name} ${param.required}`)).toEqual([
     'path vmid true',
     'query limit false',
     'query link[n] false',

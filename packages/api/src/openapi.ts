@@ -3,7 +3,13 @@
  * for docs/generated/.
  */
 import { type CliCommand, type Method, type Permission, sessionHeader } from './method.ts';
-import { type Json, objectSchema, shareRepeated, splitFamilies, toJsonSchema } from './openapi-schema.ts';
+import {
+  deduplicatePropertyStrings,
+  type Json,
+  objectSchema,
+  splitFamilies,
+  toJsonSchema,
+} from './openapi-schema.ts';
 import type { TSchema } from './schema/types.ts';
 
 export interface OpenApiOptions {
@@ -19,7 +25,7 @@ export function toOpenApi(methods: readonly Method[], options: OpenApiOptions = 
     paths[method.path] = path;
     path[method.verb.toLowerCase()] = operation(method, schemas);
   }
-  shareRepeated(schemas);
+  deduplicatePropertyStrings(schemas);
   return {
     openapi: '3.1.0',
     info: {
@@ -34,7 +40,7 @@ export function toOpenApi(methods: readonly Method[], options: OpenApiOptions = 
     paths,
     components: {
       securitySchemes,
-      parameters: contractParameters,
+      parameters: genericParameters,
       responses: errorResponses,
       schemas: { Error: errorSchema, ...schemas },
     },
@@ -64,7 +70,7 @@ function operation(method: Method, schemas: Json): Json {
   const parameters = [
     ...[...inPath].map((name) => parameter(name, 'path', properties[name], true)),
     ...(hasBody ? [] : queryParameters(rest, restRequired)),
-    ...contractParametersOf(method),
+    ...genericParametersOf(method),
   ];
   return {
     operationId: method.id,
@@ -156,7 +162,7 @@ function queryParameters(properties: Record<string, TSchema>, required: readonly
 }
 
 /** Generic parameters of mutating requests. Method definitions do not declare them. */
-const contractParameters: Json = {
+const genericParameters: Json = {
   'dry-run': {
     name: 'dry-run',
     in: 'query',
@@ -183,7 +189,7 @@ const contractParameters: Json = {
   },
 };
 
-function contractParametersOf(method: Method): Json[] {
+function genericParametersOf(method: Method): Json[] {
   const names: string[] = [];
   if (method.verb !== 'GET' && method.transport === undefined && !('dry-run' in method.params.properties))
     names.push('dry-run');

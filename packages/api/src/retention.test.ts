@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { type KeptBackup, markBackups, type Retention, simulateRetention } from './retention.ts';
+import { markBackups, type Retention, type RetentionCandidate, simulateRetention } from './retention.ts';
 
 /** Creates backups of one guest at the given local times, such as `2026-01-31 23:59`. */
-const at = (...times: readonly string[]): KeptBackup[] =>
+const backupsAt = (...times: readonly string[]): RetentionCandidate[] =>
   times.map((time) => ({
     volid: time,
     type: 'qemu',
@@ -10,13 +10,13 @@ const at = (...times: readonly string[]): KeptBackup[] =>
     ctime: new Date(time.replace(' ', 'T')).getTime() / 1000,
   }));
 
-const kept = (backups: readonly KeptBackup[], retention: Retention): string[] =>
+const kept = (backups: readonly RetentionCandidate[], retention: Retention): string[] =>
   markBackups(backups, retention).flatMap((mark, index) =>
     mark === 'keep' ? [backups[index]?.volid ?? ''] : [],
   );
 
 describe('markBackups', () => {
-  const days = at(
+  const days = backupsAt(
     ...['2026-03-01 01:00', '2026-03-01 13:00', '2026-03-02 01:00', '2026-03-05 01:00', '2026-03-05 02:00'],
   );
 
@@ -34,8 +34,13 @@ describe('markBackups', () => {
 
   it('uses ISO weeks, which start on Monday and can span the end of a year', () => {
     // 2026-12-28 is a Monday, and 2027-01-03 is the Sunday of the same week.
-    const turn = at('2026-12-27 12:00', '2026-12-28 00:00', '2027-01-03 23:59', '2027-01-04 00:00');
-    expect(kept(turn, { 'keep-weekly': 9 })).toEqual([
+    const aroundNewYear = backupsAt(
+      '2026-12-27 12:00',
+      '2026-12-28 00:00',
+      '2027-01-03 23:59',
+      '2027-01-04 00:00',
+    );
+    expect(kept(aroundNewYear, { 'keep-weekly': 9 })).toEqual([
       '2026-12-27 12:00',
       '2027-01-03 23:59',
       '2027-01-04 00:00',
@@ -43,13 +48,13 @@ describe('markBackups', () => {
   });
 
   it('neither removes nor counts protected and renamed backups, and prunes each guest separately', () => {
-    const [one, two, three] = at('2026-03-01 01:00', '2026-03-02 01:00', '2026-03-03 01:00') as [
-      KeptBackup,
-      KeptBackup,
-      KeptBackup,
+    const [first, two, three] = backupsAt('2026-03-01 01:00', '2026-03-02 01:00', '2026-03-03 01:00') as [
+      RetentionCandidate,
+      RetentionCandidate,
+      RetentionCandidate,
     ];
     const backups = [
-      one,
+      first,
       { ...two, protected: true },
       { ...three, type: undefined, vmid: undefined },
       { ...three, vmid: 101 },
@@ -63,7 +68,7 @@ describe('markBackups', () => {
 });
 
 /** Returns a seeded pseudo-random generator, so that every run tests the same cases. */
-function randomly(seed: number): () => number {
+function seededRandom(seed: number): () => number {
   let state = seed;
   return () => {
     state = (state * 48_271) % 2_147_483_647;
@@ -82,7 +87,7 @@ const keys = [
 
 it('satisfies the retention invariants for random backups and rules', () => {
   for (let seed = 1; seed <= 300; seed++) {
-    const random = randomly(seed);
+    const random = seededRandom(seed);
     const span = 86_400 * 10 ** (random() * 3);
     const backups = Array.from({ length: Math.ceil(random() * 40) }, (_, index) => ({
       volid: String(index),
@@ -94,30 +99,30 @@ it('satisfies the retention invariants for random backups and rules', () => {
     for (const key of keys) if (random() < 0.5) retention[key] = Math.ceil(random() * 5);
     const sum = Object.values(retention).reduce((all, count) => all + count, 0);
     const marks = markBackups(backups, retention);
-    const stay = backups.filter((_, index) => marks[index] === 'keep');
-    const why = `seed ${seed}, ${JSON.stringify(retention)}`;
+    const remaining = backups.filter((_, index) => marks[index] === 'keep');
+    const failureContext = `seed ${seed}, ${JSON.stringify(retention)}`;
     if (sum === 0) {
-      expect(stay, why).toEqual(backups);
+      expect(remaining, failureContext).toEqual(backups);
       continue;
     }
     // The newest backup is always kept, and the total never exceeds the sum of the rules.
     const newest = Math.max(...backups.map(({ ctime }) => ctime));
     expect(
-      stay.some(({ ctime }) => ctime === newest),
-      why,
+      remaining.some(({ ctime }) => ctime === newest),
+      failureContext,
     ).toBe(true);
-    expect(stay.length, why).toBeLessThanOrEqual(sum);
+    expect(remaining.length, failureContext).toBeLessThanOrEqual(sum);
     // Pruning is idempotent, and raising a count never removes a backup that was kept before.
     expect(
-      markBackups(stay, retention).every((mark) => mark === 'keep'),
-      why,
+      markBackups(remaining, retention).every((mark) => mark === 'keep'),
+      failureContext,
     ).toBe(true);
     const [key] = Object.keys(retention) as [string];
     if (Object.keys(retention).length === 1) {
       const more = markBackups(backups, { [key]: (retention[key] ?? 0) + 1 });
       expect(
         marks.every((mark, index) => mark !== 'keep' || more[index] === 'keep'),
-        why,
+        failureContext,
       ).toBe(true);
     }
   }

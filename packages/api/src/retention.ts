@@ -17,7 +17,7 @@ export interface Retention {
   readonly 'keep-yearly'?: number | undefined;
 }
 
-export interface KeptBackup {
+export interface RetentionCandidate {
   readonly volid: string;
   /** Undefined if the file name does not identify the guest. Such files are never removed. */
   readonly type?: 'qemu' | 'lxc' | undefined;
@@ -61,9 +61,9 @@ export function keepsAll(retention: Retention): boolean {
 }
 
 /** Returns the retention decision for each backup, in the same order as `backups`. */
-export function markBackups(backups: readonly KeptBackup[], retention: Retention): Mark[] {
-  const marks = new Map<KeptBackup, Mark>();
-  const groups = new Map<string, KeptBackup[]>();
+export function markBackups(backups: readonly RetentionCandidate[], retention: Retention): Mark[] {
+  const marks = new Map<RetentionCandidate, Mark>();
+  const groups = new Map<string, RetentionCandidate[]>();
   for (const backup of backups) {
     const { type, vmid } = backup;
     if (type === undefined || vmid === undefined) marks.set(backup, 'renamed');
@@ -77,21 +77,25 @@ export function markBackups(backups: readonly KeptBackup[], retention: Retention
   return backups.map((backup) => marks.get(backup) ?? 'remove');
 }
 
-function markGroup(group: readonly KeptBackup[], retention: Retention, marks: Map<KeptBackup, Mark>): void {
+function markGroup(
+  group: readonly RetentionCandidate[],
+  retention: Retention,
+  marks: Map<RetentionCandidate, Mark>,
+): void {
   const newestFirst = [...group].sort((a, b) => b.ctime - a.ctime);
   for (const [key, periodOf] of rules) {
     const count = retention[key] ?? 0;
     if (count === 0) continue;
-    const period = (backup: KeptBackup) => periodOf(new Date(backup.ctime * 1000));
-    const covered = new Set(newestFirst.filter((one) => marks.get(one) === 'keep').map(period));
+    const period = (backup: RetentionCandidate) => periodOf(new Date(backup.ctime * 1000));
+    const covered = new Set(newestFirst.filter((backup) => marks.get(backup) === 'keep').map(period));
     const chosen = new Set<string>();
     for (const backup of newestFirst) {
-      const own = period(backup);
-      if (marks.has(backup) || covered.has(own)) continue;
-      if (chosen.has(own)) marks.set(backup, 'remove');
+      const backupPeriod = period(backup);
+      if (marks.has(backup) || covered.has(backupPeriod)) continue;
+      if (chosen.has(backupPeriod)) marks.set(backup, 'remove');
       else if (chosen.size >= count) break;
       else {
-        chosen.add(own);
+        chosen.add(backupPeriod);
         marks.set(backup, 'keep');
       }
     }
@@ -103,13 +107,18 @@ function markGroup(group: readonly KeptBackup[], retention: Retention, marks: Ma
  * the remaining backups in ms since the epoch, newest first.
  */
 export function simulateRetention(retention: Retention, hours: number, days: number, now: number): number[] {
-  const every = hours * 3600_000;
-  let present: KeptBackup[] = [];
-  for (let time = now - Math.floor((days * 24) / hours) * every; time <= now; time += every) {
-    const made: KeptBackup = { volid: String(time), type: 'qemu', vmid: 100, ctime: Math.floor(time / 1000) };
-    present = [made, ...present];
+  const intervalMs = hours * 3600_000;
+  let present: RetentionCandidate[] = [];
+  for (let time = now - Math.floor((days * 24) / hours) * intervalMs; time <= now; time += intervalMs) {
+    const newBackup: RetentionCandidate = {
+      volid: String(time),
+      type: 'qemu',
+      vmid: 100,
+      ctime: Math.floor(time / 1000),
+    };
+    present = [newBackup, ...present];
     const marks = markBackups(present, retention);
-    present = present.filter((_, place) => marks[place] !== 'remove');
+    present = present.filter((_, index) => marks[index] !== 'remove');
   }
   return present.map(({ ctime }) => ctime * 1000);
 }

@@ -1,30 +1,30 @@
 import { expect, test } from 'vitest';
-import { inOneLine, joinTexts, localize, msg, textIn, textOfWire, textsIn, withTexts } from './text.ts';
+import { joinTexts, localize, msg, textFromWire, textIn, textsIn, toSingleLine, withTexts } from './text.ts';
 
 const japanese = { 'a.busy': '{0} は使用中です', 'a.of': '{0}: {1}' };
 const busy = (disk: string) => msg('a.busy')`${disk} is in use`;
 /** Round-trips a value through JSON, as if a client had received it. */
-const sent = <T>(value: T): T => JSON.parse(JSON.stringify(value)) as T;
+const viaJson = <T>(value: T): T => JSON.parse(JSON.stringify(value)) as T;
 
 test('translates nested messages', () => {
-  const text = textOfWire(sent(msg('a.of')`${'scsi0'}: ${busy('x')}`));
+  const text = textFromWire(viaJson(msg('a.of')`${'scsi0'}: ${busy('x')}`));
   expect(String(text)).toBe('scsi0: x is in use');
   expect(localize(text ?? '', japanese)).toBe('scsi0: x は使用中です');
   expect(localize(text ?? '', {})).toBe('scsi0: x is in use');
 });
 
 test('drops the period of a nested Japanese sentence before a period or closing parenthesis', () => {
-  const catalogue = { 'a.busy': '{0} は使用中です。', 'a.why': '失敗しました ({0})。理由: {0}' };
+  const catalog = { 'a.busy': '{0} は使用中です。', 'a.why': '失敗しました ({0})。理由: {0}' };
   const text = msg('a.why')`failed: ${busy('x')}`;
-  expect(localize(text, catalogue)).toBe('失敗しました (x は使用中です)。理由: x は使用中です。');
+  expect(localize(text, catalog)).toBe('失敗しました (x は使用中です)。理由: x は使用中です。');
 });
 
 test('withTexts returns English properties and adds texts for messages that have an ID', () => {
   expect(withTexts({ reason: 'plain', other: undefined })).toEqual({ reason: 'plain' });
-  const answer = sent(withTexts({ reason: busy('x'), notes: ['plain', busy('y')] }));
-  expect(answer).toMatchObject({ reason: 'x is in use', notes: ['plain', 'y is in use'] });
-  expect(localize(textIn(answer, 'reason') ?? '', japanese)).toBe('x は使用中です');
-  expect(textsIn(answer, 'notes').map((text) => localize(text, japanese))).toEqual([
+  const response = viaJson(withTexts({ reason: busy('x'), notes: ['plain', busy('y')] }));
+  expect(response).toMatchObject({ reason: 'x is in use', notes: ['plain', 'y is in use'] });
+  expect(localize(textIn(response, 'reason') ?? '', japanese)).toBe('x は使用中です');
+  expect(textsIn(response, 'notes').map((text) => localize(text, japanese))).toEqual([
     'plain',
     'y は使用中です',
   ]);
@@ -35,6 +35,6 @@ test('translates joined messages and messages collapsed to one line', () => {
   expect(joinTexts(['a', 'b'], ', ')).toBe('a, b');
   const both = joinTexts([busy('x'), 'b'], '\n');
   expect(localize(both, japanese)).toBe('x は使用中です\nb');
-  expect(inOneLine(' a\n\n b ')).toBe('a b');
-  expect(localize(inOneLine(busy('x\ny')), japanese)).toBe('x y は使用中です');
+  expect(toSingleLine(' a\n\n b ')).toBe('a b');
+  expect(localize(toSingleLine(busy('x\ny')), japanese)).toBe('x y は使用中です');
 });

@@ -52,14 +52,14 @@ export function msg(id: string): (parts: TemplateStringsArray, ...values: TextVa
 }
 
 /** Deserializes a `WireText` from a server. Returns undefined for any other value. */
-export function textOfWire(value: unknown): Text | undefined {
+export function textFromWire(value: unknown): Text | undefined {
   if (typeof value !== 'object' || value === null) return undefined;
   const { id, text, values } = value as Partial<WireText>;
   if (typeof id !== 'string' || typeof text !== 'string' || !Array.isArray(values)) return undefined;
   return new Text(
     id,
     text,
-    values.map((one) => (typeof one === 'object' ? (textOfWire(one) ?? '') : (one as string | number))),
+    values.map((item) => (typeof item === 'object' ? (textFromWire(item) ?? '') : (item as string | number))),
   );
 }
 
@@ -90,9 +90,9 @@ export function withTexts<Properties extends Readonly<Record<string, Message>>>(
   const texts: Record<string, WireText> = {};
   for (const [key, message] of Object.entries(properties)) {
     if (message === undefined) continue;
-    const isOne = typeof message === 'string' || message instanceof Text;
-    english[key] = isOne ? String(message) : message.map(String);
-    const text = isOne ? message : joinTexts(message, '\n');
+    const isSingle = typeof message === 'string' || message instanceof Text;
+    english[key] = isSingle ? String(message) : message.map(String);
+    const text = isSingle ? message : joinTexts(message, '\n');
     if (text instanceof Text) texts[key] = text.toJSON();
   }
   return {
@@ -106,7 +106,7 @@ export function textIn<Key extends string>(
   object: { readonly [key in Key]?: string | undefined } & { readonly texts?: TextsByProperty | undefined },
   key: Key,
 ): AnyText | undefined {
-  return textOfWire(object.texts?.[key]) ?? object[key];
+  return textFromWire(object.texts?.[key]) ?? object[key];
 }
 
 /** Like `textIn`, for a property that holds a list of messages. */
@@ -114,7 +114,7 @@ export function textsIn<Key extends string>(
   object: { readonly [key in Key]: readonly string[] } & { readonly texts?: TextsByProperty | undefined },
   key: Key,
 ): readonly AnyText[] {
-  const list = textOfWire(object.texts?.[key]);
+  const list = textFromWire(object.texts?.[key]);
   return list
     ? list.values.slice(1).map((item) => (item instanceof Text ? item : String(item)))
     : object[key];
@@ -129,7 +129,7 @@ export function joinTexts(texts: readonly AnyText[], separator: string): AnyText
 }
 
 /** Collapses a message to a single line. */
-export function inOneLine(text: AnyText): AnyText {
+export function toSingleLine(text: AnyText): AnyText {
   if (typeof text === 'string')
     return text
       .split('\n')
@@ -137,8 +137,8 @@ export function inOneLine(text: AnyText): AnyText {
       .filter(Boolean)
       .join(' ');
   if (!text.text.includes('\n')) return text;
-  const values = text.values.map((value) => (typeof value === 'number' ? value : inOneLine(value)));
-  return new Text(text.id, String(inOneLine(text.text)), values);
+  const values = text.values.map((value) => (typeof value === 'number' ? value : toSingleLine(value)));
+  return new Text(text.id, String(toSingleLine(text.text)), values);
 }
 
 /** Recursively converts serialized messages in parsed JSON back to `Text` instances. */
@@ -146,7 +146,7 @@ export function reviveTexts(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(reviveTexts);
   if (typeof value !== 'object' || value === null) return value;
   return (
-    textOfWire(value) ??
+    textFromWire(value) ??
     Object.fromEntries(Object.entries(value).map(([key, member]) => [key, reviveTexts(member)]))
   );
 }
@@ -155,20 +155,20 @@ export function reviveTexts(value: unknown): unknown {
  * Translates a message using `catalog`, which maps IDs to templates with `{0}`, `{1}`, … placeholders. Falls
  * back to English if the ID is missing.
  */
-export function localize(text: AnyText, catalogue: Readonly<Record<string, string>>): string {
+export function localize(text: AnyText, catalog: Readonly<Record<string, string>>): string {
   if (typeof text === 'string') return text;
   if (text.id === listId) {
     const [separator, ...items] = text.values;
     return items
-      .map((item) => (item instanceof Text ? localize(item, catalogue) : String(item)))
+      .map((item) => (item instanceof Text ? localize(item, catalog) : String(item)))
       .join(String(separator));
   }
-  const translated = Object.hasOwn(catalogue, text.id) ? catalogue[text.id] : undefined;
+  const translated = Object.hasOwn(catalog, text.id) ? catalog[text.id] : undefined;
   if (translated === undefined) return text.text;
   return translated.replace(/\{(\d+)\}(?=([。)])?)/g, (whole, index: string, end: string | undefined) => {
     const value = text.values[Number(index)];
     if (value === undefined) return whole;
-    const inserted = value instanceof Text ? localize(value, catalogue) : String(value);
+    const inserted = value instanceof Text ? localize(value, catalog) : String(value);
     // Drop the final period of a nested sentence if the outer sentence continues with a period or closing
     // parenthesis.
     return end === undefined ? inserted : inserted.replace(/。$/, '');

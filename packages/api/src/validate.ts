@@ -23,17 +23,17 @@ export function validate<P extends TObject>(params: P, raw: RawParams, open = fa
   const required = new Set(params.required ?? []);
   const value: Record<string, unknown> = {};
   const errors: Record<string, AnyText> = {};
-  for (const [key, one] of Object.entries(raw)) {
-    if (one === undefined || one === null) continue;
+  for (const [key, rawValue] of Object.entries(raw)) {
+    if (rawValue === undefined || rawValue === null) continue;
     const schema = Object.hasOwn(properties, key) ? properties[key] : undefined;
     if (!schema) {
-      if (open) value[key] = one;
+      if (open) value[key] = rawValue;
       else {
         errors[key] = unknownProperty;
       }
       continue;
     }
-    const checked = checkValue(schema, one);
+    const checked = checkValue(schema, rawValue);
     if (checked.error !== undefined) errors[key] = checked.error;
     else value[key] = checked.value;
     const needs = schema.requires as string | undefined;

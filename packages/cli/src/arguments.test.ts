@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { parseArguments, requireAll } from './arguments.ts';
+import { assertRequiredParams, parseArguments } from './arguments.ts';
 import { commandOf } from './command.ts';
 import { UsageError } from './errors.ts';
 import { testManifest } from './test-support.ts';
@@ -7,11 +7,11 @@ import { testManifest } from './test-support.ts';
 const { manifest } = testManifest();
 
 function parse(command: string, ...argv: string[]) {
-  const method = manifest.methods.find((one) => one.command === command);
+  const method = manifest.methods.find((candidate) => candidate.command === command);
   if (!method) throw new Error(`no ${command}`);
   const spec = commandOf(manifest, method);
   const parsed = parseArguments(spec, argv);
-  requireAll(spec, parsed);
+  assertRequiredParams(spec, parsed);
   return parsed;
 }
 

@@ -22,14 +22,14 @@ export interface ParsedArguments {
   readonly prompts: readonly string[];
 }
 
-interface Found {
+interface ResolvedOption {
   readonly name: string;
   readonly def: ParamDef;
   readonly common: boolean;
   readonly negated?: boolean;
 }
 
-const truths: Readonly<Record<string, string>> = {
+const booleanValues: Readonly<Record<string, string>> = {
   '1': '1',
   true: '1',
   yes: '1',
@@ -73,12 +73,12 @@ class ArgumentReader implements ParsedArguments {
       if (isOption(word)) this.option(word);
       else this.positional.push(word);
     }
-    this.placePositional();
-    this.askForSecrets();
+    this.assignPositional();
+    this.addSecretPrompts();
   }
 
   /** Adds a prompt for each missing required secret, as if `--password` had been passed without a value. */
-  private askForSecrets(): void {
+  private addSecretPrompts(): void {
     for (const name of this.spec.required) {
       if (isSecret(name) && !(name in this.params) && !this.prompts.includes(name)) this.prompts.push(name);
     }
@@ -93,14 +93,17 @@ class ArgumentReader implements ParsedArguments {
       if (attached !== undefined) throw new UsageError(`option '${word}' takes no value`, this.spec.words);
       this.set(found, '0');
     } else if (found.def.type === 'boolean') {
-      this.set(found, attached === undefined ? this.followingBoolean() : (truths[attached] ?? attached));
+      this.set(
+        found,
+        attached === undefined ? this.followingBoolean() : (booleanValues[attached] ?? attached),
+      );
     } else if (attached !== undefined) this.set(found, attached);
     else this.valueOf(found, word);
   }
 
-  private valueOf(found: Found, word: string): void {
+  private valueOf(found: ResolvedOption, word: string): void {
     const next = this.argv[this.position];
-    const missing = next === undefined || (next.startsWith('--') && this.knows(next));
+    const missing = next === undefined || (next.startsWith('--') && this.isKnownOption(next));
     if (!missing) {
       this.position++;
       this.set(found, next);
@@ -110,27 +113,27 @@ class ArgumentReader implements ParsedArguments {
 
   private followingBoolean(): string {
     const next = this.argv[this.position];
-    const value = next === undefined ? undefined : truths[next];
+    const value = next === undefined ? undefined : booleanValues[next];
     if (value === undefined) return '1';
     this.position++;
     return value;
   }
 
-  private find(name: string): Found {
+  private find(name: string): ResolvedOption {
     const found = lookUp(this.spec, name) ?? this.abbreviated(name);
     if (found) return found;
     const known = [...Object.keys(this.spec.params), ...Object.keys(commonOptions)];
-    const hints = nearest(name, known).map((one) => `--${one}`);
+    const hints = nearest(name, known).map((suggestion) => `--${suggestion}`);
     const hint = hints.length > 0 ? `; did you mean ${hints.join(' or ')}?` : '';
     throw new UsageError(`unknown option '--${name}'${hint}`, this.spec.words);
   }
 
   /** Resolves an abbreviated option name. Throws `UsageError` if the prefix is ambiguous. */
-  private abbreviated(name: string): Found | undefined {
-    const own = optionsBeginning(optionNames(this.spec.params), name);
-    const matches = own.length > 0 ? own : optionsBeginning(Object.keys(commonOptions), name);
+  private abbreviated(name: string): ResolvedOption | undefined {
+    const own = optionsWithPrefix(optionNames(this.spec.params), name);
+    const matches = own.length > 0 ? own : optionsWithPrefix(Object.keys(commonOptions), name);
     if (matches.length > 1) {
-      const listed = matches.slice(0, 5).map((one) => `--${one}`);
+      const listed = matches.slice(0, 5).map((optionName) => `--${optionName}`);
       const more = matches.length > listed.length ? ' and others' : '';
       throw new UsageError(`option '--${name}' is ambiguous: ${listed.join(', ')}${more}`, this.spec.words);
     }
@@ -140,11 +143,11 @@ class ArgumentReader implements ParsedArguments {
     return positive?.def.type === 'boolean' ? { ...positive, negated: true } : undefined;
   }
 
-  private knows(word: string): boolean {
+  private isKnownOption(word: string): boolean {
     return lookUp(this.spec, word.slice(2).split('=', 1)[0] as string) !== undefined;
   }
 
-  private set(found: Found, value: string): void {
+  private set(found: ResolvedOption, value: string): void {
     const { name, def } = found;
     if (found.common) {
       this.options[name as CommonOption] = value;
@@ -157,7 +160,7 @@ class ArgumentReader implements ParsedArguments {
     else throw new UsageError(`option '--${name}' is given more than once`, this.spec.words);
   }
 
-  private placePositional(): void {
+  private assignPositional(): void {
     const { args, params, words } = this.spec;
     for (const [i, name] of args.entries()) {
       const isLast = i === args.length - 1;
@@ -176,7 +179,7 @@ class ArgumentReader implements ParsedArguments {
   }
 }
 
-function lookUp(spec: CommandSpec, name: string): Found | undefined {
+function lookUp(spec: CommandSpec, name: string): ResolvedOption | undefined {
   const own = ownParam(spec.params, name);
   if (own) return { name, def: own, common: false };
   const common = Object.hasOwn(commonOptions, name) ? (name as CommonOption) : shortOptions[name];
@@ -194,7 +197,7 @@ const optionNames = (params: Params): string[] =>
     family === undefined ? [key] : Array.from({ length: family }, (_, i) => key.replace('[n]', String(i))),
   );
 
-function optionsBeginning(names: readonly string[], text: string): string[] {
+function optionsWithPrefix(names: readonly string[], text: string): string[] {
   const wanted = text.toLowerCase();
   const exact = names.filter((name) => name.toLowerCase() === wanted);
   return exact.length > 0 ? exact : names.filter((name) => name.toLowerCase().startsWith(wanted));
@@ -212,7 +215,7 @@ export const isOption = (word: string): boolean => /^--?[^-\d]/.test(word) || /^
  * Throws `UsageError` if a required parameter is missing. Parameters that will be prompted for count as
  * present.
  */
-export function requireAll(spec: CommandSpec, parsed: ParsedArguments): void {
+export function assertRequiredParams(spec: CommandSpec, parsed: ParsedArguments): void {
   const missing = spec.required.filter((name) => !(name in parsed.params) && !parsed.prompts.includes(name));
   if (missing.length === 0) return;
   const names = missing.map((name) => (spec.args.includes(name) ? `<${name}>` : `--${name}`));

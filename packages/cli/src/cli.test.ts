@@ -10,12 +10,12 @@ const run = (words: string, options: TestRun = {}) =>
 const data = (value: unknown) => ({ body: { data: value } });
 
 /** Waits until the server has received a request whose path satisfies `test`. */
-async function seen(test: (path: string) => boolean): Promise<void> {
+async function waitForRequest(test: (path: string) => boolean): Promise<void> {
   for (let i = 0; i < 2000; i++) {
-    if (daemon.received.some((one) => test(one.path))) return;
+    if (daemon.received.some((request) => test(request.path))) return;
     await new Promise((resolve) => setTimeout(resolve, 5));
   }
-  throw new Error(`not seen; only ${daemon.received.map((one) => one.path).join(' ')}`);
+  throw new Error(`not seen; only ${daemon.received.map((request) => request.path).join(' ')}`);
 }
 
 describe('API calls', () => {
@@ -37,9 +37,9 @@ describe('API calls', () => {
     daemon.handle = () => data(null);
     await run('pvesm free local:iso/a.iso');
     expect(daemon.received[0]?.path).toBe('/nodes/pve1/storage/local/content/local%3Aiso%2Fa.iso');
-    const wrong = await run('pvesm free a.iso');
-    expect(wrong.code).toBe(2);
-    expect(wrong.err).toContain("'a.iso' is no volume id");
+    const rejected = await run('pvesm free a.iso');
+    expect(rejected.code).toBe(2);
+    expect(rejected.err).toContain("'a.iso' is no volume id");
   });
 
   it('prints the storage API version without contacting the node', async () => {
@@ -177,8 +177,8 @@ describe('tasks', () => {
         out += text;
       },
     });
-    await seen((path) => path === '/cluster/events');
-    await seen((path) => path.endsWith('/log'));
+    await waitForRequest((path) => path === '/cluster/events');
+    await waitForRequest((path) => path.endsWith('/log'));
     daemon.log(upid, 'line 2');
     await expect.poll(() => out, { timeout: 3000 }).toBe('before\nline 2\n');
     daemon.end(upid, 'OK');
@@ -189,14 +189,14 @@ describe('tasks', () => {
   it('detects task completion from events without waiting for the next poll', async () => {
     const upid = start();
     const running = run('qm start 100');
-    await seen((path) => path === '/cluster/events');
+    await waitForRequest((path) => path === '/cluster/events');
     await new Promise((resolve) => setTimeout(resolve, 100));
     const before = Date.now();
     daemon.end(upid, 'OK');
     await running;
     // Without events, the next poll would happen after 5 s.
     expect(Date.now() - before).toBeLessThan(3000);
-    expect(daemon.received.filter((one) => one.path.endsWith('/status')).length).toBeLessThan(5);
+    expect(daemon.received.filter((request) => request.path.endsWith('/status')).length).toBeLessThan(5);
   });
 
   it('exits with 255 and prints the error to stderr when the task fails', async () => {
@@ -218,7 +218,7 @@ describe('tasks', () => {
     daemon.hasEvents = false;
     const upid = start();
     const running = run('qm start 100');
-    await seen((path) => path.endsWith('/status'));
+    await waitForRequest((path) => path.endsWith('/status'));
     daemon.log(upid, 'a');
     daemon.end(upid, 'OK');
     expect(await running).toEqual({ code: 0, out: 'a\n', err: '' });
@@ -228,7 +228,7 @@ describe('tasks', () => {
     const upid = start();
     daemon.log(upid, 'a');
     const running = run('qm start 100');
-    await seen((path) => path.endsWith('/log'));
+    await waitForRequest((path) => path.endsWith('/log'));
     await daemon.stop();
     await new Promise((resolve) => setTimeout(resolve, 300));
     daemon.log(upid, 'b');
@@ -245,7 +245,7 @@ describe('tasks', () => {
       return () => {};
     };
     const running = run('qm start 100', { onInterrupt });
-    await seen((path) => path.endsWith('/status'));
+    await waitForRequest((path) => path.endsWith('/status'));
     interrupt();
     const stopped = await running;
     expect(stopped.code).toBe(255);
@@ -253,11 +253,13 @@ describe('tasks', () => {
       'Stopping the task. Press Ctrl-C again to leave it running.\ninterrupted by signal\n',
     );
     expect(
-      daemon.received.some((one) => one.verb === 'DELETE' && one.path.includes(encodeURIComponent(upid))),
+      daemon.received.some(
+        (request) => request.verb === 'DELETE' && request.path.includes(encodeURIComponent(upid)),
+      ),
     ).toBe(true);
     const watched = start();
     const following = run(`pvenode task follow ${watched}`, { onInterrupt });
-    await seen((path) => path.includes(encodeURIComponent(watched)));
+    await waitForRequest((path) => path.includes(encodeURIComponent(watched)));
     interrupt();
     const left = await following;
     expect(left.code).toBe(130);
@@ -284,7 +286,7 @@ describe('tasks', () => {
         err += text;
       },
     });
-    await seen((path) => path === '/cluster/events');
+    await waitForRequest((path) => path === '/cluster/events');
     daemon.progress(upid, 0.427, 'copying');
     await expect.poll(() => err, { timeout: 3000 }).toBe(' 42 % copying');
     daemon.log(upid, 'half');
@@ -310,8 +312,8 @@ describe('pvesh', () => {
     daemon.handle = () => data(null);
     await run('pvesh set /nodes/localhost/qemu/100/config --memory 5');
     expect(daemon.received[0]?.path).toBe('/nodes/pve1/qemu/100/config');
-    const wrong = await run('pvesh set /nodes/pve1/qemu/100/config --vmid 5');
-    expect(wrong.code).toBe(2);
+    const rejected = await run('pvesh set /nodes/pve1/qemu/100/config --vmid 5');
+    expect(rejected.code).toBe(2);
     const missing = await run('pvesh create /nodes/pve1/qemu');
     expect(missing.err).toContain('missing: --vmid');
   });
@@ -339,7 +341,7 @@ describe('alternative command names', () => {
     daemon.handle = () => data([]);
     await run('ryokan --data /data qm list');
     await run('qm --data=/data list');
-    expect(daemon.received.map((one) => one.path)).toEqual(['/nodes/pve1/qemu', '/nodes/pve1/qemu']);
+    expect(daemon.received.map((request) => request.path)).toEqual(['/nodes/pve1/qemu', '/nodes/pve1/qemu']);
     daemon.handle = () => data({ result: {} });
     for (const words of ['qm agent 100 ping', 'qm guest cmd 100 ping']) {
       expect(await run(words)).toEqual({ code: 0, out: '', err: '' });
@@ -349,7 +351,7 @@ describe('alternative command names', () => {
 
   it('prints each event as a JSON line', async () => {
     const running = run('ryokan events --limit 1');
-    await seen((path) => path === '/cluster/events');
+    await waitForRequest((path) => path === '/cluster/events');
     await new Promise((resolve) => setTimeout(resolve, 50));
     daemon.publish('resource', { id: 'qemu/100' });
     expect(await running).toEqual({

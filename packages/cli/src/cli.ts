@@ -1,7 +1,7 @@
 /** Dispatches a command line to the matching command and returns its exit code. */
 
 import { nearest } from '@ryokan/api/nearest.ts';
-import { type ParsedArguments, parseArguments, requireAll } from './arguments.ts';
+import { assertRequiredParams, type ParsedArguments, parseArguments } from './arguments.ts';
 import { type CommandSpec, commandOf } from './command.ts';
 import { allCommands } from './commands/all-commands.ts';
 import { commandGroups, localCommands } from './commands/local-commands.ts';
@@ -18,7 +18,7 @@ import { dataDirOf, Session } from './session.ts';
 import { isUtf8, type System } from './system.ts';
 
 /** Command groups whose tables have no borders, as in Proxmox VE. */
-const plainGroups = new Set(['qm', 'pct', 'pvesm', 'pveversion']);
+const borderlessGroups = new Set(['qm', 'pct', 'pvesm', 'pveversion']);
 
 /** Runs a command line and returns the exit code. `argv[0]` is the command name. */
 export async function runCli(argv: readonly string[], system: System): Promise<number> {
@@ -53,7 +53,7 @@ async function dispatch(argv: readonly string[], system: System): Promise<number
     return showHelp(system, name, words.slice(1), first !== undefined);
   }
   if (name === 'pvesh') return pvesh(system, words, globals);
-  const found = findCommand(manifest, name, normalized(name, words));
+  const found = findCommand(manifest, name, normalizeAgentCommand(name, words));
   return runCommand(system, name, found, [...found.rest, ...globals]);
 }
 
@@ -61,8 +61,8 @@ const isHelp = (word: string | undefined): boolean =>
   word === 'help' || word === '--help' || word === '-h' || word === '-?';
 
 const isCommand = (manifest: CliManifest, name: string): boolean =>
-  localCommands.some((one) => one.spec.words === name) ||
-  manifest.methods.some((one) => one.command === name);
+  localCommands.some((command) => command.spec.words === name) ||
+  manifest.methods.some((method) => method.command === name);
 
 /** Splits off a leading `--data DIR` option that precedes the subcommand. */
 function splitGlobals(words: readonly string[]): { words: readonly string[]; globals: readonly string[] } {
@@ -74,7 +74,7 @@ function splitGlobals(words: readonly string[]): { words: readonly string[]; glo
 }
 
 /** Rewrites `qm agent 100 ping` and `qm guest cmd 100 ping` to `qm agent ping 100`. */
-function normalized(group: string, words: readonly string[]): readonly string[] {
+function normalizeAgentCommand(group: string, words: readonly string[]): readonly string[] {
   if (group !== 'qm') return words;
   const rest =
     words[0] === 'guest' && words[1] === 'cmd' ? words.slice(2) : words[0] === 'agent' ? words.slice(1) : [];
@@ -84,7 +84,7 @@ function normalized(group: string, words: readonly string[]): readonly string[] 
     : words;
 }
 
-interface Found {
+interface ResolvedCommand {
   readonly spec: CommandSpec;
   readonly rest: readonly string[];
   readonly local?: LocalCommand;
@@ -95,13 +95,15 @@ interface Found {
  * Returns the longest command name that is a prefix of `words`. Throws `UsageError` with suggestions if there
  * is none.
  */
-function findCommand(manifest: CliManifest, group: string, words: readonly string[]): Found {
+function findCommand(manifest: CliManifest, group: string, words: readonly string[]): ResolvedCommand {
   for (let count = words.length; count >= 0; count--) {
     const name = [group, ...words.slice(0, count)].join(' ');
     const rest = words.slice(count);
-    const local = localCommands.find((one) => one.spec.words === name);
+    const local = localCommands.find((candidate) => candidate.spec.words === name);
     if (local) return { spec: local.spec, rest, local };
-    const method = manifest.methods.find((one) => one.command === name || one.aliases?.includes(name));
+    const method = manifest.methods.find(
+      (candidate) => candidate.command === name || candidate.aliases?.includes(name),
+    );
     if (method) return { spec: commandOf(manifest, method), rest, method };
   }
   throw unknownCommand(manifest, group, words);
@@ -110,19 +112,21 @@ function findCommand(manifest: CliManifest, group: string, words: readonly strin
 function unknownCommand(manifest: CliManifest, group: string, words: readonly string[]): UsageError {
   const names = commandNames(manifest, group);
   const typed = words.filter((word) => !word.startsWith('-'));
-  const below = names.filter((name) => name.startsWith(`${group} ${typed.join(' ')} `));
-  if (below.length > 0)
-    return new UsageError(`'${group} ${typed.join(' ')}' needs one more word:\n  ${below.join('\n  ')}`);
-  const near = [
+  const subcommands = names.filter((name) => name.startsWith(`${group} ${typed.join(' ')} `));
+  if (subcommands.length > 0)
+    return new UsageError(
+      `'${group} ${typed.join(' ')}' needs one more word:\n  ${subcommands.join('\n  ')}`,
+    );
+  const suggestions = [
     ...new Set(
       typed.slice(0, 3).flatMap((_, i) => nearest([group, ...typed.slice(0, i + 1)].join(' '), names)),
     ),
   ];
   const hint =
-    near.length > 0
-      ? `; did you mean ${near
+    suggestions.length > 0
+      ? `; did you mean ${suggestions
           .slice(0, 3)
-          .map((one) => `'${one}'`)
+          .map((suggestion) => `'${suggestion}'`)
           .join(' or ')}?`
       : '';
   return new UsageError(`unknown command '${[group, typed[0] ?? ''].join(' ').trim()}'${hint}`);
@@ -130,8 +134,10 @@ function unknownCommand(manifest: CliManifest, group: string, words: readonly st
 
 function commandNames(manifest: CliManifest, group: string): string[] {
   const all = [
-    ...manifest.methods.flatMap((one) => (one.command ? [one.command, ...(one.aliases ?? [])] : [])),
-    ...localCommands.map((one) => one.spec.words),
+    ...manifest.methods.flatMap((method) =>
+      method.command ? [method.command, ...(method.aliases ?? [])] : [],
+    ),
+    ...localCommands.map((command) => command.spec.words),
   ];
   return [...new Set(all.filter((name) => name.split(' ')[0] === group))].sort();
 }
@@ -139,15 +145,15 @@ function commandNames(manifest: CliManifest, group: string): string[] {
 async function runCommand(
   system: System,
   group: string,
-  found: Found,
+  found: ResolvedCommand,
   argv: readonly string[],
 ): Promise<number> {
   const parsed = parseArguments(found.spec, argv);
   if (parsed.options.help === '1') return showHelp(system, group, found.spec.words.split(' ').slice(1), true);
-  const session = openSession(system, parsed, !plainGroups.has(group) && found.local?.plain !== true);
+  const session = openSession(system, parsed, !borderlessGroups.has(group) && found.local?.plain !== true);
   if (found.method) return runMethod(session, found.method, parsed);
   if (!found.local) throw new Error(`command '${found.spec.words}' has nothing to run`);
-  requireAll(found.spec, parsed);
+  assertRequiredParams(found.spec, parsed);
   return found.local.run(session, parsed);
 }
 
@@ -161,14 +167,14 @@ async function pvesh(system: System, words: readonly string[], globals: readonly
   const [verb = '', path, ...rest] = words;
   const argv = [...rest, ...globals];
   if (path !== undefined && isHelp(path)) return showHelp(system, 'pvesh', [verb], true);
-  const command = pveshCommands.find((one) => one.spec.words === `pvesh ${verb}`);
+  const command = pveshCommands.find((candidate) => candidate.spec.words === `pvesh ${verb}`);
   if (!command) {
-    const near = nearest(
+    const suggestions = nearest(
       verb,
-      pveshCommands.map((one) => one.spec.words.slice('pvesh '.length)),
+      pveshCommands.map((candidate) => candidate.spec.words.slice('pvesh '.length)),
     );
     throw new UsageError(
-      `unknown command 'pvesh ${verb}'${near.length > 0 ? `; did you mean '${near[0]}'?` : ''}`,
+      `unknown command 'pvesh ${verb}'${suggestions.length > 0 ? `; did you mean '${suggestions[0]}'?` : ''}`,
     );
   }
   if (path === undefined) throw new UsageError('missing: <api_path>', command.spec.words);
@@ -193,23 +199,26 @@ async function pvesh(system: System, words: readonly string[], globals: readonly
  * Prints help. If the user requested it, writes to stdout and returns 0. If it is shown because the command
  * is incomplete, writes to stderr and returns 2.
  */
-function showHelp(system: System, group: string, words: readonly string[], asked: boolean): number {
-  const write = asked ? system.out : system.err;
+function showHelp(system: System, group: string, words: readonly string[], requested: boolean): number {
+  const write = requested ? system.out : system.err;
   const commands = allCommands(system.manifest(), system.help());
   const groups = commandGroups(system.manifest());
   if (words[0] === 'options') write(commonHelp(system.columns));
   else if (group === 'ryokan' && groups.includes(words[0] ?? '')) {
-    return showHelp(system, words[0] as string, words.slice(1), asked);
+    return showHelp(system, words[0] as string, words.slice(1), requested);
   } else if (words.length === 0) write(overview(group, groups, commands, system.columns));
   else {
     const name = [group, ...words].join(' ');
-    const command = commands.find((one) => one.spec.words === name || one.aliases.includes(name));
-    const below = commands.filter((one) => one.spec.words.startsWith(`${name} `));
+    const command = commands.find(
+      (candidate) => candidate.spec.words === name || candidate.aliases.includes(name),
+    );
+    const subcommands = commands.filter((candidate) => candidate.spec.words.startsWith(`${name} `));
     if (command) write(commandHelp(command, system.columns));
-    else if (below.length > 0) write(`${below.map((one) => synopsis(one.spec)).join('\n')}\n`);
+    else if (subcommands.length > 0)
+      write(`${subcommands.map((subcommand) => synopsis(subcommand.spec)).join('\n')}\n`);
     else throw unknownCommand(system.manifest(), group, words);
   }
-  return asked ? exitCode.ok : exitCode.usage;
+  return requested ? exitCode.ok : exitCode.usage;
 }
 
 function overview(
@@ -218,10 +227,10 @@ function overview(
   commands: readonly DescribedCommand[],
   columns: number | undefined,
 ): string {
-  const single = commands.find((one) => one.spec.words === group);
+  const single = commands.find((command) => command.spec.words === group);
   if (single) return commandHelp(single, columns);
   const text = groupHelp(group, commands, columns);
-  const others = groups.filter((one) => one !== 'ryokan');
+  const others = groups.filter((otherGroup) => otherGroup !== 'ryokan');
   return group === 'ryokan'
     ? `${text}\nMore commands: ${others.join(', ')}. You can also run them as 'ryokan qm ...'.\n`
     : text;
@@ -231,7 +240,7 @@ function overview(
 function usageHint(error: UsageError, system: System): string {
   if (error.command === undefined) return '';
   const commands = allCommands(system.manifest(), system.help());
-  const command = commands.find((one) => one.spec.words === error.command);
+  const command = commands.find((candidate) => candidate.spec.words === error.command);
   if (!command) return '';
   const group = error.command.split(' ')[0] ?? '';
   const words = error.command.split(' ').slice(1).join(' ');

@@ -22,57 +22,61 @@ beforeAll(async () => {
 afterAll(() => daemon.close());
 
 /** Returns the completion lines, including descriptions, for the last of `words`. */
-async function described(name: string, ...words: string[]): Promise<string[]> {
+async function completionLines(name: string, ...words: string[]): Promise<string[]> {
   const { out, code } = await runTest([name, '--complete', ...words], { socket: daemon.socket });
   expect(code).toBe(0);
   return out.split('\n').slice(0, -1);
 }
 
-const offered = async (name: string, ...words: string[]): Promise<string[]> =>
-  (await described(name, ...words)).map((line) => line.split('\t', 1)[0] as string);
+const completionValues = async (name: string, ...words: string[]): Promise<string[]> =>
+  (await completionLines(name, ...words)).map((line) => line.split('\t', 1)[0] as string);
 
 describe('completion candidates', () => {
   it('completes command and subcommand names', async () => {
-    expect(await offered('qm', 'st')).toEqual(['start']);
-    expect(await offered('qm', '')).toContain('disk');
-    expect(await offered('qm', 'disk', '')).toEqual(['import', 'resize']);
-    expect(await offered('qm', 'help', 'cre')).toEqual(['create']);
-    expect(await offered('ryokan', 'q')).toEqual(['qm', 'qmrestore']);
-    expect(await offered('ryokan', 'qm', 'boo')).toEqual(['boot']);
-    expect(await offered('ryokan', 'com')).toEqual(['completion']);
+    expect(await completionValues('qm', 'st')).toEqual(['start']);
+    expect(await completionValues('qm', '')).toContain('disk');
+    expect(await completionValues('qm', 'disk', '')).toEqual(['import', 'resize']);
+    expect(await completionValues('qm', 'help', 'cre')).toEqual(['create']);
+    expect(await completionValues('ryokan', 'q')).toEqual(['qm', 'qmrestore']);
+    expect(await completionValues('ryokan', 'qm', 'boo')).toEqual(['boot']);
+    expect(await completionValues('ryokan', 'com')).toEqual(['completion']);
   });
 
   it('includes descriptions of commands and options', async () => {
-    expect(await described('qm', 'sta')).toEqual(['start\tStarts the virtual machine.']);
-    expect(await described('qm', 'create', '100', '--mem')).toEqual(['--memory\tMemory in MiB.']);
-    expect(await described('qm', 'terminal', '100', '--if')).toEqual(['--iface\tThe serial port.']);
+    expect(await completionLines('qm', 'sta')).toEqual(['start\tStarts the virtual machine.']);
+    expect(await completionLines('qm', 'create', '100', '--mem')).toEqual(['--memory\tMemory in MiB.']);
+    expect(await completionLines('qm', 'terminal', '100', '--if')).toEqual(['--iface\tThe serial port.']);
   });
 
   it('completes VMIDs, nodes, storages, volumes and config keys from the API', async () => {
-    expect(await described('qm', 'start', '')).toEqual(['100\tweb', '101']);
-    expect(await described('qm', 'start', '--node', '')).toEqual(['pve1\tonline']);
-    expect(await described('pvesm', 'free', '')).toEqual(['local:\tdir']);
-    expect(await described('pvesm', 'free', 'local:')).toEqual(['local:iso/a.iso\tiso']);
-    expect(await offered('qm', 'set', '100', '--delete', '')).toEqual(['name', 'net0']);
+    expect(await completionLines('qm', 'start', '')).toEqual(['100\tweb', '101']);
+    expect(await completionLines('qm', 'start', '--node', '')).toEqual(['pve1\tonline']);
+    expect(await completionLines('pvesm', 'free', '')).toEqual(['local:\tdir']);
+    expect(await completionLines('pvesm', 'free', 'local:')).toEqual(['local:iso/a.iso\tiso']);
+    expect(await completionValues('qm', 'set', '100', '--delete', '')).toEqual(['name', 'net0']);
   });
 
   it('completes unused options and their values', async () => {
-    expect(await offered('qm', 'create', '100', '--mem')).toEqual(['--memory']);
-    expect(await offered('qm', 'create', '100', '--memory', '5', '--mem')).toEqual([]);
-    expect(await offered('qm', 'create', '100', '--net0', 'x', '--net')).toEqual(['--net1']);
-    expect(await offered('qm', 'create', '100', '--onboot', '')).toContain('--memory');
-    expect(await offered('qm', 'list', '--output-format', 'js')).toEqual(['json', 'json-pretty']);
-    expect(await offered('qm', 'list', '--output-format=y')).toEqual(['--output-format=yaml']);
-    expect(await offered('qm', 'list', '--data', '')).toEqual([':files']);
-    expect(await offered('ryokan', 'completion', '')).toEqual(['bash', 'zsh', 'fish']);
+    expect(await completionValues('qm', 'create', '100', '--mem')).toEqual(['--memory']);
+    expect(await completionValues('qm', 'create', '100', '--memory', '5', '--mem')).toEqual([]);
+    expect(await completionValues('qm', 'create', '100', '--net0', 'x', '--net')).toEqual(['--net1']);
+    expect(await completionValues('qm', 'create', '100', '--onboot', '')).toContain('--memory');
+    expect(await completionValues('qm', 'list', '--output-format', 'js')).toEqual(['json', 'json-pretty']);
+    expect(await completionValues('qm', 'list', '--output-format=y')).toEqual(['--output-format=yaml']);
+    expect(await completionValues('qm', 'list', '--data', '')).toEqual([':files']);
+    expect(await completionValues('ryokan', 'completion', '')).toEqual(['bash', 'zsh', 'fish']);
   });
 
   it('completes pvesh verbs, API paths and parameters', async () => {
-    expect(await offered('pvesh', 'g')).toEqual(['get']);
-    expect(await offered('pvesh', 'get', '/')).toEqual(['/nodes/']);
-    expect(await offered('pvesh', 'get', '/nodes/')).toEqual(['/nodes/pve1/']);
-    expect(await offered('pvesh', 'get', '/nodes/pve1/qemu/100/c')).toEqual(['/nodes/pve1/qemu/100/config']);
-    expect(await offered('pvesh', 'set', '/nodes/pve1/qemu/100/config', '--mem')).toEqual(['--memory']);
+    expect(await completionValues('pvesh', 'g')).toEqual(['get']);
+    expect(await completionValues('pvesh', 'get', '/')).toEqual(['/nodes/']);
+    expect(await completionValues('pvesh', 'get', '/nodes/')).toEqual(['/nodes/pve1/']);
+    expect(await completionValues('pvesh', 'get', '/nodes/pve1/qemu/100/c')).toEqual([
+      '/nodes/pve1/qemu/100/config',
+    ]);
+    expect(await completionValues('pvesh', 'set', '/nodes/pve1/qemu/100/config', '--mem')).toEqual([
+      '--memory',
+    ]);
   });
 
   it('prints nothing and succeeds when the daemon is unreachable', async () => {

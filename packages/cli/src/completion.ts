@@ -17,7 +17,7 @@ export interface Candidate {
 }
 
 /** Timeout for API requests during completion. */
-const patience = 1000;
+const apiTimeoutMs = 1000;
 
 /**
  * Returns one `value TAB description` line per candidate. Never throws, and returns no candidates on failure.
@@ -27,8 +27,10 @@ export async function complete(system: System, group: string, words: readonly st
   try {
     const found = await candidates(system, group, words);
     return found
-      .filter((one) => one.value.startsWith(current) || one.value === filesDirective)
-      .map((one) => (one.text ? `${one.value}\t${one.text.split('\n')[0]}` : one.value))
+      .filter((candidate) => candidate.value.startsWith(current) || candidate.value === filesDirective)
+      .map((candidate) =>
+        candidate.text ? `${candidate.value}\t${candidate.text.split('\n')[0]}` : candidate.value,
+      )
       .map((line) => `${line}\n`)
       .join('');
   } catch {
@@ -37,7 +39,7 @@ export async function complete(system: System, group: string, words: readonly st
 }
 
 async function candidates(system: System, group: string, given: readonly string[]): Promise<Candidate[]> {
-  const { words, data } = withoutData(given);
+  const { words, data } = extractDataOption(given);
   if (words === undefined) return [{ value: filesDirective }];
   const session = new Session(
     system,
@@ -55,7 +57,7 @@ async function candidates(system: System, group: string, given: readonly string[
 }
 
 /** Extracts `--data DIR` from the words. `words` is undefined if the directory itself is being completed. */
-function withoutData(given: readonly string[]): { words?: string[]; data?: string } {
+function extractDataOption(given: readonly string[]): { words?: string[]; data?: string } {
   const words = [...given];
   const at = words.indexOf('--data');
   if (at < 0) return { words };
@@ -84,8 +86,10 @@ function commandFor(system: System, group: string, words: readonly string[]): Fo
   const manifest = system.manifest();
   for (let count = words.length; count >= 0; count--) {
     const name = [group, ...words.slice(0, count)].join(' ');
-    const local = localCommands.find((one) => one.spec.words === name);
-    const method = manifest.methods.find((one) => one.command === name || one.aliases?.includes(name));
+    const local = localCommands.find((candidate) => candidate.spec.words === name);
+    const method = manifest.methods.find(
+      (candidate) => candidate.command === name || candidate.aliases?.includes(name),
+    );
     const rest = words.slice(count);
     if (local) return { spec: local.spec, rest, text: (param) => local.paramHelp[param]?.description ?? '' };
     if (method) return { spec: commandOf(manifest, method), rest, text: methodTexts(system, method) };
@@ -106,7 +110,7 @@ function commandWords(
     for (const name of [command.spec.words, ...command.aliases]) {
       const parts = name.split(' ');
       const word = parts[prefix.length];
-      if (word === undefined || !prefix.every((one, i) => parts[i] === one)) continue;
+      if (word === undefined || !prefix.every((prefixWord, i) => parts[i] === prefixWord)) continue;
       next.set(word, parts.length === prefix.length + 1 ? command.description : (next.get(word) ?? ''));
     }
   }
@@ -130,7 +134,7 @@ async function pveshCandidates(session: Session, words: readonly string[]): Prom
 
 async function pathCandidates(session: Session, typed: string): Promise<Candidate[]> {
   const parent = typed.slice(0, typed.lastIndexOf('/') + 1) || '/';
-  const children = await childrenOf(session, parent, AbortSignal.timeout(patience));
+  const children = await childrenOf(session, parent, AbortSignal.timeout(apiTimeoutMs));
   return children.map((child) => ({
     value: `${parent}${child.name}${child.capabilities.startsWith('D') ? '/' : ''}`,
   }));
@@ -151,7 +155,7 @@ async function optionOrArgument(
       attached.slice(2),
       current.slice(attached.length + 1),
     );
-    return values.map((one) => ({ ...one, value: `${attached}=${one.value}` }));
+    return values.map((candidate) => ({ ...candidate, value: `${attached}=${candidate.value}` }));
   }
   if (current.startsWith('-')) return optionNames(spec, before, text);
   const last = before[before.length - 1];
@@ -201,8 +205,11 @@ function optionNames(spec: CommandSpec, before: readonly string[], text: Describ
       const free = options.find((option) => !used.has(option));
       return free === undefined ? [] : [{ value: free, text: text(name) }];
     });
-  const common = Object.entries(commonOptionHelp).map(([name, one]) => ({ value: `--${name}`, text: one }));
-  return [...own, ...common].filter((one) => !used.has(one.value));
+  const common = Object.entries(commonOptionHelp).map(([name, helpText]) => ({
+    value: `--${name}`,
+    text: helpText,
+  }));
+  return [...own, ...common].filter((candidate) => !used.has(candidate.value));
 }
 
 async function valuesFor(
@@ -270,7 +277,7 @@ async function configKeys(session: Session, vmid: string | undefined): Promise<C
     'GET',
     `/nodes/${node}/qemu/${encodeURIComponent(vmid)}/config`,
     {},
-    { signal: AbortSignal.timeout(patience) },
+    { signal: AbortSignal.timeout(apiTimeoutMs) },
   );
   return isRecord(data)
     ? Object.keys(data)
@@ -282,6 +289,6 @@ async function configKeys(session: Session, vmid: string | undefined): Promise<C
 
 async function list(session: Session, template: string): Promise<Record<string, unknown>[]> {
   const path = template.replace('{node}', () => encodeURIComponent(session.localNode));
-  const { data } = await session.api.call('GET', path, {}, { signal: AbortSignal.timeout(patience) });
+  const { data } = await session.api.call('GET', path, {}, { signal: AbortSignal.timeout(apiTimeoutMs) });
   return Array.isArray(data) ? data.filter(isRecord) : [];
 }

@@ -8,32 +8,32 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeEach } from 'vitest';
 
-export interface Received {
+export interface ReceivedRequest {
   readonly verb: string;
   /** Request path, still URL-encoded and without the query string. */
   readonly path: string;
   readonly params: URLSearchParams;
 }
 
-export interface Answer {
+export interface FakeResponse {
   readonly status?: number;
   readonly body?: unknown;
 }
 
-type Handler = (request: Received) => Answer | undefined;
+type Handler = (request: ReceivedRequest) => FakeResponse | undefined;
 
 interface Task {
   lines: string[];
   exitstatus?: string;
 }
 
-const noAnswer: Handler = () => ({ status: 501, body: { data: null, message: 'not implemented\n' } });
+const notImplemented: Handler = () => ({ status: 501, body: { data: null, message: 'not implemented\n' } });
 
 export class FakeDaemon {
-  readonly received: Received[] = [];
+  readonly received: ReceivedRequest[] = [];
   readonly tasks = new Map<string, Task>();
   /** Handles all requests other than the built-in task and event endpoints. */
-  handle = noAnswer;
+  handle = notImplemented;
   /** If false, the event stream is unavailable and responds with 501 by default. */
   hasEvents = true;
   private readonly folder = mkdtempSync(join(tmpdir(), 'ryokan-cli-'));
@@ -42,7 +42,7 @@ export class FakeDaemon {
   private server: Server | undefined;
 
   async open(): Promise<void> {
-    const server = createServer((request, response) => void this.answer(request, response));
+    const server = createServer((request, response) => void this.handleRequest(request, response));
     this.server = server;
     await new Promise<void>((resolve) => server.listen(this.socket, resolve));
   }
@@ -92,16 +92,16 @@ export class FakeDaemon {
     for (const stream of this.streams) stream.write(`event: ${type}\ndata: ${JSON.stringify(data)}\n\n`);
   }
 
-  private async answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
+  private async handleRequest(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const url = new URL(request.url ?? '/', 'http://localhost');
-    const pieces: Buffer[] = [];
-    for await (const piece of request) pieces.push(piece as Buffer);
-    const body = Buffer.concat(pieces).toString();
+    const chunks: Buffer[] = [];
+    for await (const chunk of request) chunks.push(chunk as Buffer);
+    const body = Buffer.concat(chunks).toString();
     const params = body === '' ? url.searchParams : new URLSearchParams(body);
     const received = { verb: request.method ?? '', path: url.pathname.replace('/api2/json', ''), params };
     this.received.push(received);
     if (received.path === '/cluster/events' && this.hasEvents) return this.stream(response);
-    const { status = 200, body: answer } = this.taskAnswer(received) ?? this.handle(received) ?? {};
+    const { status = 200, body: answer } = this.taskResponse(received) ?? this.handle(received) ?? {};
     response.writeHead(status, { 'Content-Type': 'application/json;charset=UTF-8' });
     response.end(JSON.stringify(answer ?? { data: null }));
   }
@@ -113,7 +113,7 @@ export class FakeDaemon {
     response.on('close', () => this.streams.delete(response));
   }
 
-  private taskAnswer({ verb, path, params }: Received): Answer | undefined {
+  private taskResponse({ verb, path, params }: ReceivedRequest): FakeResponse | undefined {
     const match = /^\/nodes\/pve1\/tasks\/([^/]+)(\/status|\/log)?$/.exec(path);
     if (!match) return undefined;
     const upid = decodeURIComponent(match[1] ?? '');
@@ -143,7 +143,7 @@ export function fakeDaemon(): FakeDaemon {
     await daemon.stop();
     daemon.received.length = 0;
     daemon.tasks.clear();
-    Object.assign(daemon, { handle: noAnswer, hasEvents: true });
+    Object.assign(daemon, { handle: notImplemented, hasEvents: true });
   });
   afterAll(() => daemon.close());
   return daemon;

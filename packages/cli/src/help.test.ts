@@ -51,12 +51,14 @@ describe('help', () => {
   });
 
   it('lists the commands of a group, on stderr if no command was given', async () => {
-    const asked = await runTest(['qm', 'help']);
-    expect(asked.code).toBe(0);
-    expect(asked.out).toContain('  qm disk resize <vmid> <disk> <size> [OPTIONS]\n        Grows a disk.\n');
-    expect(asked.out).toContain('  qm terminal <vmid> [OPTIONS]\n');
+    const requested = await runTest(['qm', 'help']);
+    expect(requested.code).toBe(0);
+    expect(requested.out).toContain(
+      '  qm disk resize <vmid> <disk> <size> [OPTIONS]\n        Grows a disk.\n',
+    );
+    expect(requested.out).toContain('  qm terminal <vmid> [OPTIONS]\n');
     const missing = await runTest(['qm']);
-    expect(missing).toEqual({ code: 2, out: '', err: asked.out });
+    expect(missing).toEqual({ code: 2, out: '', err: requested.out });
   });
 
   it('prints the usage of an API path', async () => {

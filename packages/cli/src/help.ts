@@ -9,7 +9,7 @@ import { wrap } from './output/width.ts';
  * maximum keeps lines readable.
  */
 const defaultColumns = 80;
-const mostColumns = 100;
+const maxColumns = 100;
 
 export interface DescribedCommand {
   readonly spec: CommandSpec;
@@ -21,7 +21,7 @@ export interface DescribedCommand {
 /** Returns all named commands, sorted by name. */
 export function describedCommands(manifest: CliManifest, help: CliHelp): DescribedCommand[] {
   const fromRegistry = manifest.methods.flatMap((method, i): DescribedCommand[] => {
-    if (method.command === undefined || localCommands.some((one) => one.spec.words === method.command))
+    if (method.command === undefined || localCommands.some((local) => local.spec.words === method.command))
       return [];
     return [
       {
@@ -33,11 +33,11 @@ export function describedCommands(manifest: CliManifest, help: CliHelp): Describ
     ];
   });
   const own = localCommands.map(
-    (one): DescribedCommand => ({
-      spec: one.spec,
-      description: one.description,
+    (local): DescribedCommand => ({
+      spec: local.spec,
+      description: local.description,
       aliases: [],
-      paramHelp: (name) => one.paramHelp[name] ?? {},
+      paramHelp: (name) => local.paramHelp[name] ?? {},
     }),
   );
   return [...fromRegistry, ...own].sort((a, b) => (a.spec.words < b.spec.words ? -1 : 1));
@@ -48,14 +48,14 @@ export function synopsis(spec: CommandSpec): string {
   const args = spec.args.map((name) => (spec.required.includes(name) ? `<${name}>` : `[<${name}>]`));
   const needed = spec.required
     .filter((name) => !spec.args.includes(name))
-    .map((name) => `--${name} <${valueWord(spec.params[name])}>`);
+    .map((name) => `--${name} <${valuePlaceholder(spec.params[name])}>`);
   const hasOptions = Object.keys(spec.params).some(
     (name) => !spec.args.includes(name) && !spec.required.includes(name),
   );
   return [spec.words, ...args, ...needed, ...(hasOptions ? ['[OPTIONS]'] : [])].join(' ');
 }
 
-function valueWord(def: ParamDef | undefined): string {
+function valuePlaceholder(def: ParamDef | undefined): string {
   if (!def) return 'value';
   if (def.enum && def.enum.length <= 8) return def.enum.join('|');
   if (def.type !== 'string') return def.type;
@@ -66,7 +66,7 @@ function valueWord(def: ParamDef | undefined): string {
 /** Returns the help text of a command, including all its parameters. */
 export function commandHelp(command: DescribedCommand, columns: number | undefined): string {
   const { spec } = command;
-  const width = Math.min(columns ?? defaultColumns, mostColumns);
+  const width = Math.min(columns ?? defaultColumns, maxColumns);
   const lines = [
     `USAGE: ${synopsis(spec)}`,
     '',
@@ -95,7 +95,7 @@ function paramLines(
 ): string[] {
   const shown = spec.args.includes(name) ? `<${name}>` : `--${name}`;
   const needed = spec.required.includes(name) && !spec.args.includes(name) ? '  (required)' : '';
-  const head = `  ${shown} <${help.synopsis ? 'string' : valueWord(def)}>${rangeText(help)}${needed}`;
+  const head = `  ${shown} <${help.synopsis ? 'string' : valuePlaceholder(def)}>${rangeText(help)}${needed}`;
   const indent = ' '.repeat(8);
   const texts = [
     help.description,
@@ -131,7 +131,7 @@ export function groupHelp(
   commands: readonly DescribedCommand[],
   columns: number | undefined,
 ): string {
-  const width = Math.min(columns ?? defaultColumns, mostColumns);
+  const width = Math.min(columns ?? defaultColumns, maxColumns);
   const own = commands.filter((command) => command.spec.words.split(' ')[0] === group);
   const lines = [`USAGE: ${group} <COMMAND> [ARGS] [OPTIONS]`, ''];
   for (const command of own) {
@@ -147,10 +147,10 @@ export function groupHelp(
 
 /** Returns the help text for the common options and exit codes. */
 export function commonHelp(columns: number | undefined): string {
-  const width = Math.min(columns ?? defaultColumns, mostColumns);
+  const width = Math.min(columns ?? defaultColumns, maxColumns);
   const lines = ['Common options:', ''];
   for (const [name, def] of Object.entries(commonOptions)) {
-    lines.push(`  --${name}${def.type === 'boolean' ? '' : ` <${valueWord(def)}>`}`);
+    lines.push(`  --${name}${def.type === 'boolean' ? '' : ` <${valuePlaceholder(def)}>`}`);
     const text = commonOptionHelp[name as keyof typeof commonOptionHelp];
     lines.push(...wrap(text, width - 8).map((line) => `        ${line}`));
   }

@@ -15,7 +15,7 @@ export interface LocalCommand {
 }
 
 /** Returns the value of a single-valued parameter, or undefined if it was not passed. */
-export function single(parsed: ParsedArguments, name: string): string | undefined {
+export function singleParam(parsed: ParsedArguments, name: string): string | undefined {
   const value = parsed.params[name];
   return Array.isArray(value) ? value[0] : value;
 }

@@ -7,7 +7,7 @@ import { basename, join } from 'node:path';
 import { decodeText } from '@ryokan/api/decode-text.ts';
 import { runCli } from './cli.ts';
 import { hostCertificate } from './commands/join-questions.ts';
-import { loginOverNetwork } from './commands/login.ts';
+import { remoteSessionStart } from './commands/login.ts';
 import type { CliHelp, CliManifest } from './manifest.ts';
 import { askLine, askSecret } from './secret-input.ts';
 import type { System } from './system.ts';
@@ -19,10 +19,10 @@ declare const __dirname: string;
 const readJson = <T>(name: string): T => JSON.parse(readFileSync(join(__dirname, name), 'utf8')) as T;
 
 function once<T>(make: () => T): () => T {
-  let made: { value: T } | undefined;
+  let cached: { value: T } | undefined;
   return () => {
-    made ??= { value: make() };
-    return made.value;
+    cached ??= { value: make() };
+    return cached.value;
   };
 }
 
@@ -54,7 +54,7 @@ function readText(path: string): string | undefined {
   }
 }
 
-const loginOf = (dataDir: string) => loginOverNetwork(readText, process.ppid, dataDir);
+const loginOf = (dataDir: string) => remoteSessionStart(readText, process.ppid, dataDir);
 
 const system: System = {
   env: process.env,
@@ -62,7 +62,7 @@ const system: System = {
   help: once(() => readJson<CliHelp>('cli-help.json')),
   loadYaml: async () => (await import('./output/yaml-output.ts')).toYaml,
   connect: (dataDir) => new UnixTransport(join(dataDir, 'run', 'daemon.sock'), loginOf(dataDir)),
-  loginOverNetwork: loginOf,
+  remoteSessionStart: loginOf,
   readText,
   out: (text) => void process.stdout.write(text),
   err: (text) => void process.stderr.write(text),

@@ -139,14 +139,14 @@ export function propertySynopsis(fields: TObject): string {
   entries.sort(([, a], [, b]) => Number(b.defaultKey === true) - Number(a.defaultKey === true));
   return entries
     .map(([name, schema], i) => {
-      const text = `${schema.defaultKey === true ? `[${name}=]` : `${name}=`}<${valueWord(schema)}>`;
-      const one = i === 0 ? text : `,${text}`;
-      return required.has(name) || (i === 0 && schema.defaultKey === true) ? one : `[${one}]`;
+      const text = `${schema.defaultKey === true ? `[${name}=]` : `${name}=`}<${valuePlaceholder(schema)}>`;
+      const part = i === 0 ? text : `,${text}`;
+      return required.has(name) || (i === 0 && schema.defaultKey === true) ? part : `[${part}]`;
     })
     .join(' ');
 }
 
-function valueWord(schema: TSchema): string {
+function valuePlaceholder(schema: TSchema): string {
   if (schema.enum) return (schema.enum as unknown[]).join('|');
   if (schema.type === 'boolean') return '1|0';
   const format = schema.format as string | undefined;
@@ -164,7 +164,7 @@ function resultShape(returns: TSchema): ResultShape {
 function withFields(schema: TSchema | undefined): { fields?: ResultField[] } {
   const properties = schema?.properties as Record<string, TSchema> | undefined;
   if (!properties) return {};
-  return { fields: Object.entries(properties).map(([name, one]) => resultField(name, one)) };
+  return { fields: Object.entries(properties).map(([name, fieldSchema]) => resultField(name, fieldSchema)) };
 }
 
 function resultField(name: string, schema: TSchema): ResultField {

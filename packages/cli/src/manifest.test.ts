@@ -8,7 +8,7 @@ import { testManifest } from './test-support.ts';
 
 describe('CLI manifest', () => {
   const { manifest, help } = testManifest();
-  const create = manifest.methods.find((one) => one.command === 'qm create');
+  const create = manifest.methods.find((method) => method.command === 'qm create');
 
   it('collapses a numbered family into one parameter with a count', () => {
     if (!create) throw new Error('qm create is missing');
@@ -29,7 +29,7 @@ describe('CLI manifest', () => {
   });
 
   it('deduplicates identical parameter definitions', () => {
-    const vmids = manifest.methods.flatMap((one) => ('vmid' in one.params ? [one.params.vmid] : []));
+    const vmids = manifest.methods.flatMap((method) => ('vmid' in method.params ? [method.params.vmid] : []));
     expect(vmids.length).toBeGreaterThan(3);
     expect(new Set(vmids).size).toBe(1);
   });
@@ -46,7 +46,7 @@ describe('CLI manifest', () => {
 
 describe('methodsAt', () => {
   const { manifest } = testManifest();
-  const at = (path: string) => methodsAt(manifest, path).map((one) => [one.method.id, one.values]);
+  const at = (path: string) => methodsAt(manifest, path).map((match) => [match.method.id, match.values]);
 
   it('returns the method for each verb of a path', () => {
     expect(at('/nodes/pve1/qemu/100/config/')).toEqual([
@@ -68,7 +68,7 @@ describe('manifest of the real registry', () => {
   const { manifest, help } = buildCliManifest(methods, '0');
 
   it('contains every method', () => {
-    expect(manifest.methods.map((one) => one.id)).toEqual(methods.map((one) => one.id));
+    expect(manifest.methods.map((method) => method.id)).toEqual(methods.map((method) => method.id));
     expect(help.methods).toHaveLength(methods.length);
     expect(help.defs).toHaveLength(manifest.defs.length);
   });
@@ -84,12 +84,12 @@ describe('manifest of the real registry', () => {
   });
 
   it('has no duplicate command names or aliases', () => {
-    const words = manifest.methods.flatMap((one) =>
-      one.command ? [one.command, ...(one.aliases ?? [])] : [],
+    const words = manifest.methods.flatMap((method) =>
+      method.command ? [method.command, ...(method.aliases ?? [])] : [],
     );
-    expect(words.filter((one, i) => words.indexOf(one) !== i)).toEqual([]);
-    const own = localCommands.map((one) => one.spec.words).filter((one) => one !== 'pveversion');
-    expect(own.filter((one) => words.includes(one))).toEqual([]);
+    expect(words.filter((name, i) => words.indexOf(name) !== i)).toEqual([]);
+    const own = localCommands.map((command) => command.spec.words).filter((name) => name !== 'pveversion');
+    expect(own.filter((name) => words.includes(name))).toEqual([]);
   });
 
   it('stays below 400 kB so that it loads quickly', () => {

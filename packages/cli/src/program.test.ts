@@ -29,7 +29,7 @@ afterAll(async () => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-interface Ended {
+interface ProcessResult {
   readonly code: number | null;
   readonly out: string;
   readonly err: string;
@@ -39,18 +39,18 @@ function start(command: string, args: readonly string[]): ChildProcess {
   return spawn(command, args, { env: { ...process.env, RYOKAN_DATA: data, LC_ALL: 'C.UTF-8' } });
 }
 
-function run(name: string, ...args: string[]): Promise<Ended> {
-  return ended(start(join(folder, name), args));
+function run(name: string, ...args: string[]): Promise<ProcessResult> {
+  return waitForExit(start(join(folder, name), args));
 }
 
-function ended(child: ChildProcess): Promise<Ended> {
+function waitForExit(child: ChildProcess): Promise<ProcessResult> {
   let out = '';
   let err = '';
-  child.stdout?.on('data', (piece) => {
-    out += piece;
+  child.stdout?.on('data', (chunk) => {
+    out += chunk;
   });
-  child.stderr?.on('data', (piece) => {
-    err += piece;
+  child.stderr?.on('data', (chunk) => {
+    err += chunk;
   });
   child.stdin?.end();
   return new Promise((resolve, reject) => {
@@ -82,7 +82,7 @@ describe('built CLI', () => {
       '-c',
       `${join(folder, 'qm')} list | head -1; echo "\${PIPESTATUS[0]}"`,
     ]);
-    const { out, err } = await ended(shell);
+    const { out, err } = await waitForExit(shell);
     expect(out).toMatch(/^ *VMID.*\n0\n$/);
     expect(err).toBe('');
   });
@@ -96,9 +96,9 @@ describe('built CLI', () => {
     const upid = daemon.upid();
     daemon.handle = () => ({ body: { data: upid } });
     const child = start(join(folder, 'qm'), ['start', '100']);
-    const result = ended(child);
+    const result = waitForExit(child);
     await expect
-      .poll(() => daemon.received.some((one) => one.path.includes('/tasks/')), { timeout: 30_000 })
+      .poll(() => daemon.received.some((request) => request.path.includes('/tasks/')), { timeout: 30_000 })
       .toBe(true);
     child.kill('SIGINT');
     const { code, err } = await result;
@@ -116,8 +116,8 @@ describe('qm terminal', () => {
     guest = createServer((socket) => {
       port = socket;
       socket.write('login: ');
-      socket.on('data', (piece) => {
-        received += piece;
+      socket.on('data', (chunk) => {
+        received += chunk;
       });
     });
     await new Promise<void>((resolve) => guest.listen(join(data, 'run', 'qemu', '100.serial0'), resolve));

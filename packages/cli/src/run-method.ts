@@ -1,13 +1,13 @@
 /** Calls an API method with the parsed parameters and prints the response. */
-import { type ParamValues, type ParsedArguments, requireAll } from './arguments.ts';
+import { assertRequiredParams, type ParamValues, type ParsedArguments } from './arguments.ts';
 import type { CommandSpec } from './command.ts';
 import { commandOf } from './command.ts';
-import { sayAdvice } from './commands/ha-advice.ts';
-import { askForJoin } from './commands/join-questions.ts';
+import { printHaAdvice } from './commands/ha-advice.ts';
+import { promptForJoin } from './commands/join-questions.ts';
 import { exitCode, UsageError } from './errors.ts';
 import type { CliMethod } from './manifest.ts';
 import { type Presenter, presenterOf } from './output/presenters.ts';
-import { machineText, resultText } from './output/render.ts';
+import { machineReadableText, resultText } from './output/render.ts';
 import type { Session } from './session.ts';
 import { followAndReport, upidNode } from './task-follow.ts';
 
@@ -21,13 +21,13 @@ export async function runMethod(
   parsed: ParsedArguments,
 ): Promise<number> {
   const spec = commandOf(session.manifest, method);
-  requireAll(spec, parsed);
+  assertRequiredParams(spec, parsed);
   const params = await readParams(session, spec, parsed);
   fillImplied(session, spec, params);
   const { path, rest } = fillPath(method.path, params, spec.words);
   const { data } = await session.api.call(method.verb, path, rest);
-  if (spec.words === 'ha-manager add') await sayAdvice(session, params);
-  return showAnswer(session, method, data, presenterOf(method.command ?? ''), params);
+  if (spec.words === 'ha-manager add') await printHaAdvice(session, params);
+  return showResponse(session, method, data, presenterOf(method.command ?? ''), params);
 }
 
 /** Returns the final request parameters, after prompting for secrets and reading SSH key files. */
@@ -38,7 +38,7 @@ export async function readParams(
 ): Promise<ParamValues> {
   const params: ParamValues = { ...parsed.params };
   for (const name of parsed.prompts) params[name] = await session.system.askSecret(`${name}: `);
-  if (spec.words === 'pvecm add') Object.assign(params, await askForJoin(session.system, params));
+  if (spec.words === 'pvecm add') Object.assign(params, await promptForJoin(session.system, params));
   const keys = params.sshkeys;
   // The API expects percent-encoded keys, but users pass the path of a key file.
   if (typeof keys === 'string' && spec.params.sshkeys?.format === 'urlencoded') {
@@ -95,20 +95,20 @@ export function fillPath(
 }
 
 /** Follows the task if the method started one, and otherwise prints the result. Returns the exit code. */
-export async function showAnswer(
+export async function showResponse(
   session: Session,
   method: CliMethod,
-  answer: unknown,
+  response: unknown,
   presenter: Presenter | undefined,
   params: ParamValues,
 ): Promise<number> {
-  const { system, output, given } = session;
-  const data = limited(answer, method, output.limit);
+  const { system, output, rawOptions: given } = session;
+  const data = applyLimit(response, method, output.limit);
   if (method.task && upidNode(data) !== undefined && given.detach !== '1') {
     return followTaskOf(session, data as string, method.command === undefined);
   }
   if (output.quiet) return exitCode.ok;
-  const machine = await machineText(data, output.format, system.loadYaml);
+  const machine = await machineReadableText(data, output.format, system.loadYaml);
   if (machine !== undefined) {
     // A write that returns null prints nothing, in any output format.
     if (method.verb === 'GET' || data !== null) system.out(machine);
@@ -121,7 +121,7 @@ export async function showAnswer(
 }
 
 /** Applies `--limit` on the client side if the method has no `limit` parameter. */
-function limited(data: unknown, method: CliMethod, limit: number | undefined): unknown {
+function applyLimit(data: unknown, method: CliMethod, limit: number | undefined): unknown {
   return limit === undefined || !Array.isArray(data) || 'limit' in method.params
     ? data
     : data.slice(0, limit);
@@ -137,7 +137,7 @@ async function followTaskOf(session: Session, upid: string, printUpid: boolean):
   const write = output.quiet ? () => {} : isText ? system.out : system.err;
   const code = await followAndReport(session, upid, write);
   if (output.quiet) return code;
-  const machine = await machineText(upid, output.format, system.loadYaml);
+  const machine = await machineReadableText(upid, output.format, system.loadYaml);
   if (machine !== undefined) system.out(machine);
   else if (printUpid) system.out(`${upid}\n`);
   return code;

@@ -13,13 +13,13 @@ export interface ServerEvent {
  * Yields each event when its terminating blank line arrives. An unterminated event at the end of the stream
  * is discarded, as the standard requires.
  */
-export async function* readServerEvents(pieces: AsyncIterable<Uint8Array>): AsyncIterable<ServerEvent> {
+export async function* readServerEvents(chunks: AsyncIterable<Uint8Array>): AsyncIterable<ServerEvent> {
   const decoder = new TextDecoder();
   let pending = '';
   let type = '';
   let data: string[] = [];
-  for await (const piece of pieces) {
-    pending += decoder.decode(piece, { stream: true });
+  for await (const chunk of chunks) {
+    pending += decoder.decode(chunk, { stream: true });
     const lines = pending.split(/\r\n|\n|\r(?!$)/);
     pending = lines.pop() ?? '';
     for (const line of lines) {

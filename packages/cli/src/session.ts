@@ -13,7 +13,7 @@ export class Session {
   readonly dataDir: string;
   readonly output: OutputOptions;
   /** Raw common options, for commands that need more than the output settings. */
-  readonly given: Partial<Record<CommonOption, string>>;
+  readonly rawOptions: Partial<Record<CommonOption, string>>;
   private connected: Transport | undefined;
   private node: string | undefined;
 
@@ -26,7 +26,7 @@ export class Session {
     this.system = system;
     this.dataDir = dataDir;
     this.output = output;
-    this.given = given;
+    this.rawOptions = given;
   }
 
   get manifest(): CliManifest {

@@ -17,7 +17,7 @@ export interface System {
    * Returns the start time of the current remote login session, or undefined for a local login. See
    * commands/login.ts.
    */
-  readonly loginOverNetwork: (dataDir: string) => number | undefined;
+  readonly remoteSessionStart: (dataDir: string) => number | undefined;
   /** Reads a small text file. Returns undefined if the file does not exist. */
   readonly readText: (path: string) => string | undefined;
   readonly out: (text: string) => void;

@@ -32,12 +32,12 @@ export const taskExitCode = (status: string): number =>
   status === 'OK' || status.startsWith('WARNINGS') ? exitCode.ok : exitCode.refused;
 
 /** Maximum time to wait for an unreachable daemon to come back. */
-const patience = 30_000;
+const reconnectTimeoutMs = 30_000;
 /**
  * Polling intervals. The slow one applies while the event stream is connected, and the fast one otherwise.
  */
-const slowPoll = 5000;
-const quickPoll = 250;
+const slowPollMs = 5000;
+const fastPollMs = 250;
 
 export interface FollowOptions {
   /** If true, the first Ctrl-C detaches without stopping the task. */
@@ -65,7 +65,7 @@ export async function followTask(
 }
 
 class TaskFollower {
-  private shown = 0;
+  private lastPrintedLine = 0;
   private interrupts: number;
   private live = false;
   private ended = false;
@@ -88,7 +88,7 @@ class TaskFollower {
   async run(): Promise<TaskEnd> {
     void this.listen();
     for (;;) {
-      const state = await this.look();
+      const state = await this.poll();
       if (state?.status === 'stopped') {
         await this.drainLog();
         const status = state.exitstatus ?? 'unknown';
@@ -117,12 +117,12 @@ class TaskFollower {
     } else {
       this.session.system.err(`The task goes on. Follow it with: pvenode task follow ${this.upid}\n`);
     }
-    this.nudge();
+    this.wakeUp();
   }
 
   /** Fetches the task status and prints any new log lines. Retries while the daemon is unreachable. */
-  private async look(): Promise<TaskState | undefined> {
-    const until = Date.now() + patience;
+  private async poll(): Promise<TaskState | undefined> {
+    const deadline = Date.now() + reconnectTimeoutMs;
     for (;;) {
       try {
         const { data } = await this.session.api.call('GET', `${this.path}/status`, {});
@@ -132,15 +132,15 @@ class TaskFollower {
       } catch (error) {
         // Tasks survive a daemon restart, so retry connection errors until the timeout or until the user
         // detaches with Ctrl-C.
-        if (!(error instanceof LocalError) || Date.now() > until || this.interrupts > 1) throw error;
-        await this.session.system.sleep(quickPoll);
+        if (!(error instanceof LocalError) || Date.now() > deadline || this.interrupts > 1) throw error;
+        await this.session.system.sleep(fastPollMs);
       }
     }
   }
 
   private async drainLog(): Promise<void> {
     const { data } = await this.session.api.call('GET', `${this.path}/log`, {
-      start: String(this.shown),
+      start: String(this.lastPrintedLine),
       limit: '0',
     });
     const lines = data as LogLine[];
@@ -150,8 +150,8 @@ class TaskFollower {
   }
 
   private show(line: LogLine): void {
-    if (line.n !== this.shown + 1) return;
-    this.shown = line.n;
+    if (line.n !== this.lastPrintedLine + 1) return;
+    this.lastPrintedLine = line.n;
     // Skip the final status line. The outcome is reported through the exit code and, on failure, on stderr.
     if (/^TASK (OK$|ERROR: |WARNINGS: )/.test(line.t)) return;
     this.clearProgress();
@@ -172,35 +172,35 @@ class TaskFollower {
       // Fall back to polling.
     }
     this.live = false;
-    this.nudge();
+    this.wakeUp();
   }
 
   private receive(type: string, data: Record<string, unknown>): void {
     // Poll once, because lines logged before the stream connected were not sent as events.
     if (type === 'hello') {
       this.live = true;
-      this.nudge();
+      this.wakeUp();
     }
     if (data.upid !== undefined && data.upid !== this.upid) return;
     if (type === 'log' && typeof data.n === 'number' && typeof data.t === 'string') {
-      if (data.n > this.shown + 1) this.nudge();
+      if (data.n > this.lastPrintedLine + 1) this.wakeUp();
       else this.show({ n: data.n, t: data.t });
     } else if (type === 'task' && data.upid === this.upid) {
       if (typeof data.progress === 'number') this.setProgress(data.progress, data.note);
       if (data.endtime !== undefined || data.exitstatus !== undefined) {
         this.ended = true;
-        this.nudge();
+        this.wakeUp();
       }
     }
   }
 
-  private nudge(): void {
+  private wakeUp(): void {
     this.wake.abort();
   }
 
   private async pause(): Promise<void> {
     if (!this.wake.signal.aborted) {
-      const wait = this.live && !this.ended ? slowPoll : quickPoll;
+      const wait = this.live && !this.ended ? slowPollMs : fastPollMs;
       await this.session.system.sleep(wait, this.wake.signal);
     }
     this.wake = new AbortController();

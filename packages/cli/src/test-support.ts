@@ -200,7 +200,7 @@ export async function runTest(argv: readonly string[], options: TestRun = {}): P
     help: () => built.help,
     loadYaml: async () => (await import('./output/yaml-output.ts')).toYaml,
     connect: () => new UnixTransport(socket ?? '/nonexistent/daemon.sock'),
-    loginOverNetwork: () => undefined,
+    remoteSessionStart: () => undefined,
     readText: (path) => (path === '/data/node.json' ? '{"node":"pve1"}' : undefined),
     out: (text) => {
       out += text;

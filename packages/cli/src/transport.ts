@@ -43,10 +43,13 @@ interface Outgoing {
 export class UnixTransport implements Transport {
   private readonly socketPath: string;
   private readonly headers: Readonly<Record<string, string>>;
-  /** `login` is the start time of the current remote login session, if there is one. */
-  constructor(socketPath: string, login?: number) {
+  /** `sessionStart` is the start time of the current remote login session, if there is one. */
+  constructor(socketPath: string, sessionStart?: number) {
     this.socketPath = socketPath;
-    this.headers = { Host: 'localhost', ...(login === undefined ? {} : { [loginHeader]: String(login) }) };
+    this.headers = {
+      Host: 'localhost',
+      ...(sessionStart === undefined ? {} : { [loginHeader]: String(sessionStart) }),
+    };
   }
 
   async call(verb: Verb, path: string, params: ParamValues, options: CallOptions = {}): Promise<Envelope> {
@@ -108,7 +111,7 @@ export class UnixTransport implements Transport {
 export function encodeFields(params: ParamValues): string {
   const fields = new URLSearchParams();
   for (const [name, value] of Object.entries(params)) {
-    for (const one of Array.isArray(value) ? value : [value]) fields.append(name, one);
+    for (const item of Array.isArray(value) ? value : [value]) fields.append(name, item);
   }
   return fields.toString();
 }
@@ -161,11 +164,11 @@ function parseEnvelope(text: string): RawEnvelope | undefined {
 }
 
 async function readText(response: IncomingMessage): Promise<string> {
-  const pieces: Buffer[] = [];
+  const chunks: Buffer[] = [];
   try {
-    for await (const piece of response) pieces.push(piece as Buffer);
+    for await (const chunk of response) chunks.push(chunk as Buffer);
   } catch (error) {
     throw new LocalError('The node closed the connection in the middle of its answer.', { cause: error });
   }
-  return Buffer.concat(pieces).toString('utf8');
+  return Buffer.concat(chunks).toString('utf8');
 }

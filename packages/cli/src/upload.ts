@@ -4,8 +4,8 @@ import { basename, join } from 'node:path';
 import { tryParseFileName } from '@ryokan/api/schema/volume-id.ts';
 import type { ParamValues, ParsedArguments } from './arguments.ts';
 import { exitCode, LocalError, UsageError } from './errors.ts';
-import { type LocalCommand, single } from './local-command.ts';
-import { machineText } from './output/render.ts';
+import { type LocalCommand, singleParam } from './local-command.ts';
+import { machineReadableText } from './output/render.ts';
 import type { Session } from './session.ts';
 import { followAndReport, upidNode } from './task-follow.ts';
 
@@ -38,9 +38,9 @@ export const uploadCommand: LocalCommand = {
 };
 
 async function upload(session: Session, parsed: ParsedArguments): Promise<number> {
-  const file = single(parsed, 'file') ?? '';
-  const filename = single(parsed, 'filename') ?? basename(file);
-  const content = single(parsed, 'content') ?? contentOf(filename);
+  const file = singleParam(parsed, 'file') ?? '';
+  const filename = singleParam(parsed, 'filename') ?? basename(file);
+  const content = singleParam(parsed, 'content') ?? contentOf(filename);
   if (content === undefined)
     throw new UsageError(`what is in '${filename}'? Say --content iso|vztmpl|import`, words);
   const info = await files.stat(file).catch((cause: NodeJS.ErrnoException) => {
@@ -52,10 +52,10 @@ async function upload(session: Session, parsed: ParsedArguments): Promise<number
   if (!info.isFile()) throw new UsageError(`'${file}' is no file`, words);
   const params: ParamValues = { content, filename };
   for (const name of ['checksum', 'checksum-algorithm'] as const) {
-    const value = single(parsed, name);
+    const value = singleParam(parsed, name);
     if (value !== undefined) params[name] = value;
   }
-  const send = sender(session, single(parsed, 'storage') ?? '', info.size);
+  const send = sender(session, singleParam(parsed, 'storage') ?? '', info.size);
   // Let the daemon check the name, content type and free space before any data is copied.
   await send('begin', params);
   const { randomBytes } = await import('node:crypto');
@@ -74,7 +74,7 @@ async function upload(session: Session, parsed: ParsedArguments): Promise<number
       });
     if (interrupted) return exitCode.interrupted;
     release();
-    return await finish(session, await send('commit', { ...params, tmpfilename: copy }));
+    return await followUploadTask(session, await send('commit', { ...params, tmpfilename: copy }));
   } finally {
     release();
     await files.unlink(copy).catch(() => {});
@@ -97,12 +97,14 @@ function sender(session: Session, storage: string, size: number): Send {
 }
 
 /** Waits for the task that moves the spool file into the storage, and returns the exit code. */
-async function finish(session: Session, answer: unknown): Promise<number> {
+async function followUploadTask(session: Session, response: unknown): Promise<number> {
   const { system, output } = session;
   const write = output.quiet ? () => {} : output.format === 'text' ? system.out : system.err;
   const code =
-    upidNode(answer) === undefined ? exitCode.ok : await followAndReport(session, answer as string, write);
-  const machine = await machineText(answer, output.format, system.loadYaml);
+    upidNode(response) === undefined
+      ? exitCode.ok
+      : await followAndReport(session, response as string, write);
+  const machine = await machineReadableText(response, output.format, system.loadYaml);
   if (machine !== undefined && !output.quiet) system.out(machine);
   return code;
 }

@@ -10,7 +10,7 @@ import { join, resolve } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import type { ParamValues, ParsedArguments } from './arguments.ts';
 import { exitCode } from './errors.ts';
-import { type LocalCommand, single } from './local-command.ts';
+import { type LocalCommand, singleParam } from './local-command.ts';
 import type { Session } from './session.ts';
 import { followAndReport, upidNode } from './task-follow.ts';
 
@@ -72,10 +72,10 @@ async function transfer(
 ): Promise<number> {
   const params: ParamValues = {};
   for (const name of ['volume', 'format', ...options]) {
-    const value = single(parsed, name);
+    const value = singleParam(parsed, name);
     if (value !== undefined) params[name] = value;
   }
-  const filename = single(parsed, 'filename') ?? '-';
+  const filename = singleParam(parsed, 'filename') ?? '-';
   const path = `/nodes/${encodeURIComponent(session.localNode)}/volume-${direction}`;
   // The task log goes to stderr, because stdout may carry the volume data.
   const follow = async (file: string): Promise<number> => {

@@ -12,7 +12,7 @@ const cap = {
       'Snapshot',
       'Config.Cloudinit',
       'GuestAgent.Unrestricted',
-    ].map((one) => [`VM.${one}`, 1]),
+    ].map((privilege) => [`VM.${privilege}`, 1]),
   ),
   storage: { 'Datastore.AllocateTemplate': 1, 'Datastore.Allocate': 1 },
   nodes: { 'Sys.Audit': 1, 'Sys.Modify': 1, 'Sys.AccessNetwork': 1, 'Sys.Console': 1 },
@@ -22,7 +22,7 @@ const cap = {
 };
 
 /** All privileges, as granted to an administrator. */
-const everything = Object.fromEntries(privileges.map((name) => [name, 1]));
+const allPrivileges = Object.fromEntries(privileges.map((name) => [name, 1]));
 
 const sessionOf = (username = '') => ({ username, CSRFPreventionToken: '00000000:mock', cap });
 
@@ -83,7 +83,7 @@ export const accessRoutes: readonly Route[] = [
         { path: '/pool/shop', type: 'group', ugid: 'admins', roleid: 'PVEAuditor', propagate: 0 },
       ]),
   ],
-  ['GET /access/permissions', () => ok({ '/': everything })],
+  ['GET /access/permissions', () => ok({ '/': allPrivileges })],
   ['GET /access/tfa/.*', () => ok([])],
   ['(?:POST|PUT|DELETE) /access/.*', () => ok()],
 ];

@@ -78,20 +78,20 @@ export function random(seed: number): () => number {
   };
 }
 
-export function makeData(count: number): MockData {
+export function createMockData(count: number): MockData {
   const nodes = count > 0 ? ['pve1', 'pve2', 'pve3'] : ['pve1'];
   const listeners = new Set<Listener>();
   const next = random(7);
   const guests = new Map<number, MockGuest>();
   for (let i = 0; i < count; i++) {
     const vmid = 100 + i;
-    guests.set(vmid, makeGuest(vmid, nodes[Math.floor(i / Math.ceil(count / 3))] as string, next));
+    guests.set(vmid, createGuest(vmid, nodes[Math.floor(i / Math.ceil(count / 3))] as string, next));
   }
   const data: MockData = {
     nodes,
     guests,
     tasks: [],
-    volumes: makeVolumes(),
+    volumes: createVolumes(),
     snippets: new Map([['web.yaml', '#cloud-config\npackages:\n  - nginx\n']]),
     bridges: count > 0 ? ['vmbr0', 'vmbr1'] : [],
     subscribe: (listener) => {
@@ -108,7 +108,7 @@ export function makeData(count: number): MockData {
   return data;
 }
 
-function makeGuest(vmid: number, node: string, next: () => number): MockGuest {
+function createGuest(vmid: number, node: string, next: () => number): MockGuest {
   const role = roles[Math.floor(next() * roles.length)] as string;
   const draw = next();
   const status = draw < 0.7 ? 'running' : draw < 0.95 ? 'stopped' : draw < 0.98 ? 'paused' : 'unknown';
@@ -147,7 +147,7 @@ function makeGuest(vmid: number, node: string, next: () => number): MockGuest {
   };
 }
 
-function makeVolumes(): MockData['volumes'] {
+function createVolumes(): MockData['volumes'] {
   const now = 1_790_000_000;
   const iso = (name: string, size: number, age: number) => ({
     volid: `local:iso/${name}`,

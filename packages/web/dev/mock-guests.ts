@@ -6,48 +6,48 @@ const guest = (data: MockData, match: RegExpExecArray) => data.guests.get(Number
 
 function power(type: string, status: string | undefined): Handler {
   return (data, match) => {
-    const one = guest(data, match);
-    if (!one)
+    const vm = guest(data, match);
+    if (!vm)
       return fail(500, `Configuration file 'nodes/${match[1]}/qemu-server/${match[2]}.conf' does not exist`);
     return ok(
-      data.startTask(one.node, type, String(one.vmid), 900, () => {
-        if (status) one.status = status;
-        data.emit('resource', resourceOf(one));
+      data.startTask(vm.node, type, String(vm.vmid), 900, () => {
+        if (status) vm.status = status;
+        data.emit('resource', resourceOf(vm));
       }),
     );
   };
 }
 
 function setConfig(data: MockData, match: RegExpExecArray, params: Params): MockGuest | undefined {
-  const one = guest(data, match);
-  if (!one) return undefined;
+  const vm = guest(data, match);
+  if (!vm) return undefined;
   for (const [key, value] of Object.entries(params)) {
     if (key === 'digest' || key === 'background_delay') continue;
-    if (key === 'revert') for (const name of value.split(',')) delete one.pending[name];
+    if (key === 'revert') for (const name of value.split(',')) delete vm.pending[name];
     else if (key === 'delete') {
       for (const name of value.split(',')) {
-        if (one.status === 'running') one.pending[name] = null;
-        else delete one.config[name];
+        if (vm.status === 'running') vm.pending[name] = null;
+        else delete vm.config[name];
       }
     } else if (
-      one.status === 'running' &&
+      vm.status === 'running' &&
       !['description', 'name', 'tags', 'onboot', 'protection'].includes(key)
     ) {
-      one.pending[key] = value;
-    } else one.config[key] = value;
+      vm.pending[key] = value;
+    } else vm.config[key] = value;
   }
-  data.emit('config', { path: `nodes/${one.node}/qemu-server/${one.vmid}.conf` });
-  return one;
+  data.emit('config', { path: `nodes/${vm.node}/qemu-server/${vm.vmid}.conf` });
+  return vm;
 }
 
-function pendingRows(one: MockGuest): unknown[] {
-  const keys = new Set([...Object.keys(one.config), ...Object.keys(one.pending)]);
+function pendingRows(vm: MockGuest): unknown[] {
+  const keys = new Set([...Object.keys(vm.config), ...Object.keys(vm.pending)]);
   keys.delete('digest');
   return [...keys].map((key) => {
-    const change = one.pending[key];
+    const change = vm.pending[key];
     return {
       key,
-      ...(one.config[key] === undefined ? {} : { value: String(one.config[key]) }),
+      ...(vm.config[key] === undefined ? {} : { value: String(vm.config[key]) }),
       ...(change === undefined ? {} : change === null ? { delete: 1 } : { pending: change }),
     };
   });
@@ -62,7 +62,7 @@ export const guestRoutes: readonly Route[] = [
       return ok(
         data.startTask(node as string, 'qmcreate', String(vmid), 1500, () => {
           const { vmid: _, start, ...config } = params;
-          const one: MockGuest = {
+          const vm: MockGuest = {
             vmid,
             node: node as string,
             name: config.name ?? `VM${vmid}`,
@@ -71,8 +71,8 @@ export const guestRoutes: readonly Route[] = [
             config: { ...config, digest: '0' },
             pending: {},
           };
-          data.guests.set(vmid, one);
-          data.emit('resource', resourceOf(one));
+          data.guests.set(vmid, vm);
+          data.emit('resource', resourceOf(vm));
         }),
       );
     },
@@ -80,14 +80,14 @@ export const guestRoutes: readonly Route[] = [
   [
     'GET /nodes/([^/]+)/qemu/(\\d+)/status/current',
     (data, match) => {
-      const one = guest(data, match);
-      if (!one) return fail(500, 'no such VM');
-      const row = resourceOf(one);
-      const running = one.status !== 'stopped';
+      const vm = guest(data, match);
+      if (!vm) return fail(500, 'no such VM');
+      const row = resourceOf(vm);
+      const running = vm.status !== 'stopped';
       return ok({
         ...row,
         status: running ? 'running' : 'stopped',
-        qmpstatus: one.status,
+        qmpstatus: vm.status,
         cpus: 2,
         ha: { managed: 0 },
         ...(running
@@ -99,10 +99,10 @@ export const guestRoutes: readonly Route[] = [
   [
     'GET /nodes/([^/]+)/qemu/(\\d+)/config',
     (data, match) => {
-      const one = guest(data, match);
-      if (!one) return fail(500, 'no such VM');
-      const next = { ...one.config };
-      for (const [key, value] of Object.entries(one.pending)) {
+      const vm = guest(data, match);
+      if (!vm) return fail(500, 'no such VM');
+      const next = { ...vm.config };
+      for (const [key, value] of Object.entries(vm.pending)) {
         if (value === null) delete next[key];
         else next[key] = value;
       }
@@ -136,8 +136,8 @@ export const guestRoutes: readonly Route[] = [
   [
     'GET /nodes/([^/]+)/qemu/(\\d+)/pending',
     (data, match) => {
-      const one = guest(data, match);
-      return one ? ok(pendingRows(one)) : fail(500, 'no such VM');
+      const vm = guest(data, match);
+      return vm ? ok(pendingRows(vm)) : fail(500, 'no such VM');
     },
   ],
   [

@@ -44,7 +44,7 @@ function warnings(data: MockData, node: string): unknown[] {
   ];
 }
 
-function nodeStatusAnswer(): unknown {
+function nodeStatusResponse(): unknown {
   return {
     cpu: 0.23,
     wait: 0.01,
@@ -86,7 +86,7 @@ export const nodeRoutes: readonly Route[] = [
       ),
   ],
   ['GET /cluster/nextid', (data) => ok(String(Math.max(99, ...data.guests.keys()) + 1))],
-  ['GET /nodes/([^/]+)/status', () => ok(nodeStatusAnswer())],
+  ['GET /nodes/([^/]+)/status', () => ok(nodeStatusResponse())],
   ['GET /nodes/([^/]+)/version', () => ok({ version: '9.0.3', release: '9.0', repoid: 'abcdef01' })],
   ['GET /nodes/([^/]+)/warnings', (data, [, node]) => ok(warnings(data, node as string))],
   [
@@ -116,7 +116,7 @@ export const nodeRoutes: readonly Route[] = [
   [
     'GET /nodes/([^/]+)/tasks/(UPID.*)/status',
     (data, [, , upid]) => {
-      const task = data.tasks.find((one) => one.upid === upid);
+      const task = data.tasks.find((candidate) => candidate.upid === upid);
       if (!task) return fail(400, 'Parameter verification failed.', { upid: 'no such task' });
       return ok({
         ...task,
@@ -129,7 +129,7 @@ export const nodeRoutes: readonly Route[] = [
   [
     'GET /nodes/([^/]+)/tasks/(UPID.*)/log',
     (data, [, , upid]) =>
-      ok(data.tasks.find((one) => one.upid === upid)?.log.map((t, index) => ({ n: index + 1, t })) ?? []),
+      ok(data.tasks.find((task) => task.upid === upid)?.log.map((t, index) => ({ n: index + 1, t })) ?? []),
   ],
   ['DELETE /nodes/([^/]+)/tasks/(UPID.*)', () => ok()],
   [
@@ -185,7 +185,7 @@ export const nodeRoutes: readonly Route[] = [
             comments: 'Storage',
           },
           { iface: 'lo', type: 'loopback', active: 1, method: 'loopback', cidr: '127.0.0.1/8' },
-        ].filter((one) => !type || one.type === 'bridge'),
+        ].filter((entry) => !type || entry.type === 'bridge'),
       ),
   ],
   ['GET /nodes/([^/]+)/network/pending-change', () => ok({ diff: ['+\tmtu 9000'], problems: [] })],

@@ -27,7 +27,7 @@ const routes = [
   ...agentRoutes,
 ];
 
-export function answer(data: MockData, verb: string, path: string, params: Params): Reply {
+export function handleMockRequest(data: MockData, verb: string, path: string, params: Params): Reply {
   // The mock server accepts every dry run.
   if (params['dry-run'] === '1') return ok({ 'dry-run': 1, accepted: 1, blocked: [] });
   for (const [pattern, handler] of routes) {

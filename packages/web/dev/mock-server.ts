@@ -6,8 +6,8 @@
 import { createReadStream, existsSync, statSync } from 'node:fs';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import { extname, join, normalize } from 'node:path';
-import { type MockData, makeData } from './mock-data.ts';
-import { answer } from './mock-routes.ts';
+import { createMockData, type MockData } from './mock-data.ts';
+import { handleMockRequest } from './mock-routes.ts';
 
 const types: Readonly<Record<string, string>> = {
   '.html': 'text/html; charset=utf-8',
@@ -30,7 +30,7 @@ export async function startMockServer(options: {
   guests?: number;
   dist: string;
 }): Promise<MockServer> {
-  const data = makeData(options.guests ?? 1000);
+  const data = createMockData(options.guests ?? 1000);
   const server = createServer((request, response) => {
     const url = new URL(request.url ?? '/', 'http://mock');
     if (url.pathname.startsWith('/api2/json')) void serveApi(data, request, response, url);
@@ -66,7 +66,7 @@ async function serveApi(
     response.writeHead(401, 'No ticket').end();
     return;
   }
-  const reply = answer(data, request.method ?? 'GET', path, params);
+  const reply = handleMockRequest(data, request.method ?? 'GET', path, params);
   const status = reply.status ?? 200;
   const cookie = status === 200 ? cookieAfter(`${request.method} ${path}`) : undefined;
   response.writeHead(status, reply.message ?? 'OK', {

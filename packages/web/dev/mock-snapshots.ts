@@ -23,7 +23,7 @@ function stateOf(guest: MockGuest): State {
   let state = states.get(guest);
   if (!state) {
     const now = Math.floor(Date.now() / 1000);
-    const made = (
+    const createSnapshot = (
       name: string,
       parent: string | undefined,
       age: number,
@@ -35,11 +35,17 @@ function stateOf(guest: MockGuest): State {
         ? {
             parent: 'before-upgrade',
             snapshots: [
-              made('fresh', undefined, 90 * day, 'Debian 13, nothing installed yet', 0),
-              made('web-installed', 'fresh', 60 * day, 'nginx 1.26\n設定は未変更', 0),
-              made('try-caddy', 'web-installed', 30 * day, 'Trial of another web server', 1),
-              made('try-caddy-2', 'try-caddy', 29 * day, '', 0),
-              made('before-upgrade', 'web-installed', 3_700, 'Shop 4.1, before the upgrade to 4.2', 1),
+              createSnapshot('fresh', undefined, 90 * day, 'Debian 13, nothing installed yet', 0),
+              createSnapshot('web-installed', 'fresh', 60 * day, 'nginx 1.26\n設定は未変更', 0),
+              createSnapshot('try-caddy', 'web-installed', 30 * day, 'Trial of another web server', 1),
+              createSnapshot('try-caddy-2', 'try-caddy', 29 * day, '', 0),
+              createSnapshot(
+                'before-upgrade',
+                'web-installed',
+                3_700,
+                'Shop 4.1, before the upgrade to 4.2',
+                1,
+              ),
             ],
           }
         : { parent: undefined, snapshots: [] };
@@ -49,7 +55,7 @@ function stateOf(guest: MockGuest): State {
 }
 
 const guestOf = (data: MockData, match: RegExpExecArray) => data.guests.get(Number(match[2]));
-const changed = (data: MockData, guest: MockGuest) =>
+const emitConfigChange = (data: MockData, guest: MockGuest) =>
   data.emit('config', { path: `nodes/${guest.node}/qemu-server/${guest.vmid}.conf` });
 
 /** Returns a handler that starts a guest task and emits a config change event when the task finishes. */
@@ -69,7 +75,7 @@ function task(
     return ok(
       data.startTask(guest.node, type, String(guest.vmid), ms, () => {
         done(guest, match, params, data);
-        changed(data, guest);
+        emitConfigChange(data, guest);
       }),
     );
   };
@@ -105,10 +111,11 @@ export const snapshotRoutes: readonly Route[] = [
     `DELETE ${base}/snapshot/([^/]+)`,
     task('qmdelsnapshot', 900, (guest, match) => {
       const state = stateOf(guest);
-      const gone = state.snapshots.find((one) => one.name === match[3]);
-      state.snapshots = state.snapshots.filter((one) => one !== gone);
-      for (const one of state.snapshots) if (one.parent === gone?.name) one.parent = gone?.parent;
-      if (state.parent === gone?.name) state.parent = gone?.parent;
+      const deleted = state.snapshots.find((snapshot) => snapshot.name === match[3]);
+      state.snapshots = state.snapshots.filter((snapshot) => snapshot !== deleted);
+      for (const snapshot of state.snapshots)
+        if (snapshot.parent === deleted?.name) snapshot.parent = deleted?.parent;
+      if (state.parent === deleted?.name) state.parent = deleted?.parent;
     }),
   ],
   [
@@ -121,10 +128,10 @@ export const snapshotRoutes: readonly Route[] = [
     `PUT ${base}/snapshot/([^/]+)/config`,
     (data, match, { description = '' }) => {
       const guest = guestOf(data, match);
-      const snapshot = guest && stateOf(guest).snapshots.find((one) => one.name === match[3]);
+      const snapshot = guest && stateOf(guest).snapshots.find((candidate) => candidate.name === match[3]);
       if (!guest || !snapshot) return fail(500, `snapshot '${match[3]}' does not exist`);
       snapshot.description = description;
-      changed(data, guest);
+      emitConfigChange(data, guest);
       return ok();
     },
   ],

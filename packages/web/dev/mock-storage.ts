@@ -76,7 +76,7 @@ export const storageRoutes: readonly Route[] = [
         (storage === 'local'
           ? data.volumes
           : [100, 105].flatMap((vmid) => backupsOn(String(storage), vmid))
-        ).filter((one) => !content || one.content === content),
+        ).filter((volume) => !content || volume.content === content),
       ),
   ],
   ['PUT /nodes/([^/]+)/storage/([^/]+)/content/(.+)', () => ok()],
@@ -85,7 +85,7 @@ export const storageRoutes: readonly Route[] = [
     (data, [, node, storage, volid]) =>
       ok(
         data.startTask(node as string, 'imgdel', storage as string, 500, () => {
-          const index = data.volumes.findIndex((one) => one.volid === volid);
+          const index = data.volumes.findIndex((volume) => volume.volid === volid);
           if (index >= 0) data.volumes.splice(index, 1);
         }),
       ),

@@ -1,7 +1,7 @@
 import { QueryClientProvider } from '@tanstack/react-query';
 import { lazy, Suspense } from 'react';
 import { createBrowserRouter, Navigate, RouterProvider } from 'react-router';
-import { receiveOpenIdAnswer } from './api/openid-login.ts';
+import { receiveOpenIdResponse } from './api/openid-login.ts';
 import { queryClient } from './api/query.ts';
 import { Loading } from './components/feedback/loading.tsx';
 import { PageCrash } from './components/feedback/page-crash.tsx';
@@ -23,7 +23,7 @@ const ConfirmNetwork = lazyPage('hostNetwork', () => import('./pages/confirm-net
 const NotFound = lazy(() => import('./pages/not-found.tsx'));
 
 // Must run first, because the router reads the URL as soon as it is created.
-receiveOpenIdAnswer();
+receiveOpenIdResponse();
 const router = createBrowserRouter([
   { path: '/login', element: <LoginPage />, errorElement: <PageCrash /> },
   {

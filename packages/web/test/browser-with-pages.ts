@@ -9,7 +9,7 @@ import { afterAll, beforeAll, vi } from 'vitest';
 import { type MockServer, startMockServer } from '../dev/mock-server.ts';
 import { launchBrowser } from './browser.ts';
 
-interface Watched {
+interface ObservedPage {
   readonly page: Page;
   /** Returns the cumulative layout shift so far, excluding shifts caused by user input. */
   readonly shift: () => Promise<number>;
@@ -20,7 +20,7 @@ export interface BrowserWithPages {
   readonly dist: string;
   readonly browser: Browser;
   /** Opens a logged-in page. Layout shifts are counted from the start of each page load. */
-  open(server: MockServer, path: string, size?: { width: number; height: number }): Promise<Watched>;
+  open(server: MockServer, path: string, size?: { width: number; height: number }): Promise<ObservedPage>;
   /** Runs `use` with a mock server, then closes all pages and stops the server. */
   withServer(guests: number, use: (server: MockServer) => Promise<void>): Promise<void>;
 }
@@ -67,7 +67,7 @@ async function open(
   server: MockServer,
   path: string,
   size: { width: number; height: number },
-): Promise<Watched> {
+): Promise<ObservedPage> {
   const context = await browser.newContext({ viewport: size, locale: 'en-US' });
   await context.addCookies([{ name: 'PVEAuthCookie', value: 'mock', url: server.url }]);
   await context.addInitScript(() => {

@@ -3,33 +3,33 @@
  * the mock server.
  */
 import type { Page } from 'playwright-core';
-import type { PageToSee } from './pages.ts';
+import type { PageScenario } from './pages.ts';
 
-const opened = (page: Page) => page.locator('[role=dialog]').waitFor();
+const waitForDialog = (page: Page) => page.locator('[role=dialog]').waitFor();
 
 /** Opens an entry of a row's menu. Both indexes are zero-based. */
 const fromMenu = (row: number, entry: number) => async (page: Page) => {
   await page.locator('.ry-menu-cell .ry-row-menu').nth(row).click();
   await page.getByRole('menuitem').nth(entry).click();
-  await opened(page);
+  await waitForDialog(page);
   await page.waitForTimeout(500);
 };
 
 /** Clicks a panel header button by its zero-based index. */
 const fromPanel = (button: number) => async (page: Page) => {
   await page.locator('.ry-panel-actions button').nth(button).click();
-  await opened(page);
+  await waitForDialog(page);
 };
 
 const add = async (page: Page) => {
   await page.locator('.ry-toolbar-actions button').first().click();
-  await opened(page);
+  await waitForDialog(page);
   await page.waitForTimeout(500);
 };
 
 const ha = '/datacenter/ha';
 
-export const clusterPages: readonly PageToSee[] = [
+export const clusterPages: readonly PageScenario[] = [
   { name: 'ha-add', path: ha, act: fromPanel(0) },
   { name: 'ha-rule', path: ha, act: fromPanel(2) },
   { name: 'ha-rule-edit', path: ha, act: fromMenu(6, 0) },
@@ -43,7 +43,7 @@ export const clusterPages: readonly PageToSee[] = [
     act: async (page) => {
       await page.locator('.ry-page-actions button').last().click();
       await page.getByRole('menuitem').nth(2).click();
-      await opened(page);
+      await waitForDialog(page);
       await page.waitForTimeout(500);
     },
   },

@@ -2,9 +2,9 @@
  * Scenarios for the container pages and dialogs. They expect containers 200 (running) and 201 on node `pve1`.
  */
 import type { Page } from 'playwright-core';
-import type { PageToSee } from './pages.ts';
+import type { PageScenario } from './pages.ts';
 
-const opened = (page: Page) => page.locator('[role=dialog]').waitFor();
+const waitForDialog = (page: Page) => page.locator('[role=dialog]').waitFor();
 
 /**
  * Opens the edit dialog of the row that contains `text`. Pass a config key, which is the same in every
@@ -18,30 +18,30 @@ const form = (text: string) => async (page: Page) => {
     .locator('.ry-actions-cell button')
     .nth(menus > 0 ? -2 : -1)
     .click();
-  await opened(page);
+  await waitForDialog(page);
 };
 
 /** Opens the edit dialog of a row by its index. */
-const formAt = (place: number) => async (page: Page) => {
+const formAt = (index: number) => async (page: Page) => {
   await page
     .locator('.ry-hardware-table tbody tr')
-    .nth(place)
+    .nth(index)
     .locator('.ry-actions-cell button')
     .last()
     .click();
-  await opened(page);
+  await waitForDialog(page);
 };
 
 /** Users other than root@pam can only add mount points, so the Add button opens that dialog directly. */
 const add = async (page: Page) => {
   await page.locator('.ry-toolbar button').first().click();
-  await opened(page);
+  await waitForDialog(page);
 };
 
 const resources = '/lxc/200/resources';
 const options = '/lxc/200/options';
 
-export const containerPages: readonly PageToSee[] = [
+export const containerPages: readonly PageScenario[] = [
   { name: 'container-summary', path: '/lxc/200/summary' },
   {
     name: 'container-console',
@@ -80,7 +80,7 @@ export const containerPages: readonly PageToSee[] = [
     path: options,
     act: async (page) => {
       await page.getByRole('row').filter({ hasText: 'nesting' }).getByRole('button').last().click();
-      await opened(page);
+      await waitForDialog(page);
     },
   },
   {
@@ -88,7 +88,7 @@ export const containerPages: readonly PageToSee[] = [
     path: options,
     act: async (page) => {
       await page.getByRole('row').filter({ hasText: 'TZ=' }).getByRole('button').last().click();
-      await opened(page);
+      await waitForDialog(page);
     },
   },
   { name: 'container-snapshots', path: '/lxc/200/snapshots' },
@@ -98,7 +98,7 @@ export const containerPages: readonly PageToSee[] = [
     act: async (page) => {
       await page.locator('.ry-page-actions button').last().click();
       await page.getByRole('menuitem').nth(1).click();
-      await opened(page);
+      await waitForDialog(page);
     },
   },
   {
@@ -115,7 +115,7 @@ export const containerPages: readonly PageToSee[] = [
     act: async (page) => {
       await page.locator('.ry-row-menu').first().click();
       await page.getByRole('menuitem').nth(1).click();
-      await opened(page);
+      await waitForDialog(page);
     },
   },
   { name: 'container-firewall', path: '/lxc/200/firewall' },
@@ -133,7 +133,7 @@ export const containerPages: readonly PageToSee[] = [
     act: async (page) => {
       await page.locator('.ry-page-actions button').last().click();
       await page.getByRole('menuitem').last().click();
-      await opened(page);
+      await waitForDialog(page);
     },
   },
 ];

@@ -60,7 +60,7 @@ describe('first page load', () => {
       await page.fill('#password', 'x');
       await page.click('button[type=submit]');
       await page.locator('.ry-summary').waitFor();
-      const total = [...loaded.values()].reduce((sum, one) => sum + one, 0) / 1024;
+      const total = [...loaded.values()].reduce((sum, size) => sum + size, 0) / 1024;
       console.log(`first page: ${Math.round(total)} KiB gzipped in ${loaded.size} files`);
       expect(total).toBeLessThan(loadLimitKiB);
       expect([...loaded.keys()].filter((name) => /vnc-screen|terminal-|plots-/.test(name))).toEqual([]);
@@ -125,7 +125,7 @@ const controlHeights = (page: Page) =>
     const found = document.querySelectorAll(
       '.pf-v6-c-button:is(.pf-m-primary, .pf-m-secondary), .pf-v6-c-form-control:not(:has(textarea)), .pf-v6-c-text-input-group, .pf-v6-c-menu-toggle:not(.pf-m-plain)',
     );
-    const heights = [...found].map((one) => Math.round(one.getBoundingClientRect().height));
+    const heights = [...found].map((element) => Math.round(element.getBoundingClientRect().height));
     return [...new Set(heights.filter((height) => height > 0))];
   });
 
@@ -177,7 +177,9 @@ describe('cluster', () => {
       await page.fill('#join-info', text);
       await check.click();
       const [request] = await Promise.all([
-        page.waitForRequest((one) => one.method() === 'POST' && one.url().endsWith('/cluster/config/join')),
+        page.waitForRequest(
+          (candidate) => candidate.method() === 'POST' && candidate.url().endsWith('/cluster/config/join'),
+        ),
         join.click(),
       ]);
       const sent = new URLSearchParams(request.postData() ?? '');
@@ -216,7 +218,9 @@ test('a load balancing plan runs after confirmation and is empty afterward', asy
     await dialog.getByText('guest 104 is locked').waitFor();
     await page.unroute('**/cluster/ha/balance', refuse);
     const [request] = await Promise.all([
-      page.waitForRequest((one) => one.method() === 'POST' && one.url().endsWith('/cluster/ha/balance')),
+      page.waitForRequest(
+        (candidate) => candidate.method() === 'POST' && candidate.url().endsWith('/cluster/ha/balance'),
+      ),
       migrate.click(),
     ]);
     expect(new URLSearchParams(request.postData() ?? '').getAll('moves')).toEqual(['104:pve2']);

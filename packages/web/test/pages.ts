@@ -4,7 +4,7 @@
  */
 import type { Page } from 'playwright-core';
 
-export interface PageToSee {
+export interface PageScenario {
   readonly name: string;
   /** URL path. Assumes a node `pve1` with guests 100 (running), 101 and 105. */
   readonly path: string;
@@ -15,7 +15,7 @@ export interface PageToSee {
    */
   readonly mockOnly?: true;
   /** True if `act` opens part of the app frame, which stays open after navigating to another page. */
-  readonly ofFrame?: true;
+  readonly persistsAcrossPages?: true;
   readonly act?: (page: Page) => Promise<void>;
   /** Additional steps needed to reach the same view on a phone. */
   readonly actOnPhone?: (page: Page) => Promise<void>;
@@ -57,7 +57,7 @@ const addable = [
 ];
 
 /** Devices that only root@pam can add. */
-const ofRoot: ReadonlySet<string> = new Set(['parallel', 'sharedmemory']);
+const rootOnlyDevices: ReadonlySet<string> = new Set(['parallel', 'sharedmemory']);
 
 /**
  * Opens the edit dialog of a row in the cloud-init table. The index is zero-based, and -1 is the last row.
@@ -80,7 +80,7 @@ const onDevice = (key: string, what: 'edit' | 'menu' | number) => async (page: P
   await settle(page);
 };
 
-export const pages: readonly PageToSee[] = [
+export const pages: readonly PageScenario[] = [
   { name: 'login', path: '/login', loggedOut: true },
   { name: 'datacenter-summary', path: '/datacenter/summary' },
   { name: 'datacenter-search', path: '/datacenter/search' },
@@ -210,16 +210,16 @@ export const pages: readonly PageToSee[] = [
   },
   { name: 'datacenter-backups-guests', path: '/datacenter/backups?part=guests' },
   { name: 'datacenter-backups-retention', path: '/datacenter/backups?part=retention' },
-  ...['over', 'disk', 'config'].map((way) => ({
-    name: `guest-backups-restore-${way}`,
+  ...['over', 'disk', 'config'].map((mode) => ({
+    name: `guest-backups-restore-${mode}`,
     // The real node has no backups.
     mockOnly: true,
     // Only a stopped guest can be overwritten.
-    path: way === 'disk' ? '/qemu/100/backups' : '/qemu/105/backups',
+    path: mode === 'disk' ? '/qemu/100/backups' : '/qemu/105/backups',
     act: async (page: Page) => {
       await page.locator('.ry-menu-cell .ry-row-menu').first().click();
       await page.getByRole('menuitem').first().click();
-      await page.locator(`#restore-${way}`).click({ force: true });
+      await page.locator(`#restore-${mode}`).click({ force: true });
       await settle(page);
     },
   })),
@@ -354,12 +354,14 @@ export const pages: readonly PageToSee[] = [
   ...addable.map((device) => ({
     name: `guest-hardware-add-${device}`,
     path: '/qemu/101/hardware',
-    ...(ofRoot.has(device) ? { mockOnly: true as const } : {}),
+    ...(rootOnlyDevices.has(device) ? { mockOnly: true as const } : {}),
     act: async (page: Page) => {
       await page.locator('.ry-toolbar button').first().click();
       const items = page.getByRole('menuitem');
       const offered =
-        (await items.count()) === addable.length ? addable : addable.filter((one) => !ofRoot.has(one));
+        (await items.count()) === addable.length
+          ? addable
+          : addable.filter((candidate) => !rootOnlyDevices.has(candidate));
       await items.nth(offered.indexOf(device)).click();
       await settle(page);
     },
@@ -546,7 +548,7 @@ export const pages: readonly PageToSee[] = [
   })),
   {
     name: 'create-menu',
-    ofFrame: true,
+    persistsAcrossPages: true,
     path: '/node/pve1/summary',
     act: async (page) => {
       await page.locator('.ry-masthead button[aria-expanded]').nth(1).click();
@@ -555,7 +557,7 @@ export const pages: readonly PageToSee[] = [
   },
   {
     name: 'palette',
-    ofFrame: true,
+    persistsAcrossPages: true,
     path: '/datacenter/summary',
     act: async (page) => {
       await page.keyboard.press('Control+k');
@@ -565,7 +567,7 @@ export const pages: readonly PageToSee[] = [
   },
   {
     name: 'task-viewer',
-    ofFrame: true,
+    persistsAcrossPages: true,
     path: '/datacenter/tasks',
     act: async (page) => {
       await page.locator('.ry-table .ry-link').nth(3).click();
@@ -574,7 +576,7 @@ export const pages: readonly PageToSee[] = [
   },
   {
     name: 'task-drawer',
-    ofFrame: true,
+    persistsAcrossPages: true,
     path: '/node/pve1/summary',
     act: async (page) => {
       await page.locator('.ry-drawer-bar').click();
@@ -584,7 +586,7 @@ export const pages: readonly PageToSee[] = [
   },
   {
     name: 'tree-narrow',
-    ofFrame: true,
+    persistsAcrossPages: true,
     path: '/datacenter/summary',
     actOnPhone: async (page) => {
       await page.locator('.ry-masthead button').first().click();

@@ -41,10 +41,10 @@ async function check(page: Page, name: string): Promise<void> {
     ).axe;
     return (await axe.run({ resultTypes: ['violations'] })).violations;
   });
-  for (const one of result) {
-    if (one.impact !== 'serious' && one.impact !== 'critical') continue;
+  for (const violation of result) {
+    if (violation.impact !== 'serious' && violation.impact !== 'critical') continue;
     findings.push(
-      `${name}: ${one.impact} ${one.id}: ${one.nodes
+      `${name}: ${violation.impact} ${violation.id}: ${violation.nodes
         .slice(0, 3)
         .map((node) => `${node.target.join(' ')} | ${node.failureSummary.split('\n').slice(1, 2).join('')}`)
         .join(' || ')}`,
@@ -60,7 +60,7 @@ const variants = (
   process.env.VARIANTS ?? (quick ? 'en:light:1440' : 'en:light:1440,ja:dark:1920,ja:light:390,en:dark:390')
 )
   .split(',')
-  .map((one) => one.split(':') as [string, string, string]);
+  .map((variant) => variant.split(':') as [string, string, string]);
 async function shoot([language, theme, width]: [string, string, string]): Promise<void> {
   const context = await browser.newContext({
     viewport: {
@@ -82,10 +82,10 @@ async function shoot([language, theme, width]: [string, string, string]): Promis
       findings.push(`${language}: console: ${message.text().slice(0, 300)}`);
   });
   page.on('pageerror', (error) => findings.push(`${language}: page error: ${error.message}`));
-  for (const one of [...pages, ...clusterPages]) {
-    if (!filter.test(one.name)) continue;
+  for (const scenario of [...pages, ...clusterPages]) {
+    if (!filter.test(scenario.name)) continue;
     if (
-      !one.loggedOut &&
+      !scenario.loggedOut &&
       !(await page.evaluate(() => localStorage.getItem('ryokan.session') !== null).catch(() => false))
     ) {
       await page.goto(`${server.url}/login`);
@@ -95,16 +95,16 @@ async function shoot([language, theme, width]: [string, string, string]): Promis
       await page.click('button[type=submit]');
       await page.waitForURL('**/datacenter/**');
     }
-    const name = `${one.name}.${language}.${theme}.${width}`;
+    const name = `${scenario.name}.${language}.${theme}.${width}`;
     try {
-      await page.goto(`${server.url}${one.path}`);
+      await page.goto(`${server.url}${scenario.path}`);
       await page.waitForSelector('h1', { timeout: 10_000 });
       await page.waitForFunction(() => !document.querySelector('.ry-skeleton'), undefined, {
         timeout: 5_000,
       });
       await page.waitForTimeout(200);
-      await one.act?.(page);
-      if (width === '390') await one.actOnPhone?.(page);
+      await scenario.act?.(page);
+      if (width === '390') await scenario.actOnPhone?.(page);
       await page.screenshot({ path: join(out, `${name}.png`) });
       for (const table of (await page.evaluate(crampedTables)) as string[])
         findings.push(`${name}: the table '${table}' has no room for all its columns`);

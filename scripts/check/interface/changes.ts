@@ -1,21 +1,21 @@
 /** Finds changes in the current interface that would break a client written for an older one. */
-import type { CommandPicture, InterfacePicture, OperationPicture, Shape } from './picture.ts';
+import type { CommandSnapshot, InterfaceSnapshot, OperationSnapshot, Shape } from './picture.ts';
 
 /**
  * Returns one line per breaking change, such as `PUT /pools: vms is required now`. Additions and relaxed
  * constraints are not breaking.
  */
-export function breakingChanges(old: InterfacePicture, now: InterfacePicture): string[] {
+export function breakingChanges(old: InterfaceSnapshot, now: InterfaceSnapshot): string[] {
   const comparison = new Comparison(old, now);
   const operations = Object.entries(old.operations).flatMap(([name, operation]) => {
-    const today = now.operations[name];
-    return today
-      ? comparison.operation(operation, today).map((line) => `${name}: ${line}`)
+    const current = now.operations[name];
+    return current
+      ? comparison.operation(operation, current).map((line) => `${name}: ${line}`)
       : [`${name} is gone`];
   });
   const commands = Object.entries(old.commands).flatMap(([name, command]) => {
-    const today = now.commands[name] ?? aliased(now, name);
-    return today ? commandChanges(command, today).map((line) => `${name}: ${line}`) : [`${name} is gone`];
+    const current = now.commands[name] ?? aliased(now, name);
+    return current ? commandChanges(command, current).map((line) => `${name}: ${line}`) : [`${name} is gone`];
   });
   return [...operations, ...commands];
 }
@@ -24,21 +24,21 @@ export function breakingChanges(old: InterfacePicture, now: InterfacePicture): s
  * Finds a renamed command by its old name, which remains as an alias. For example, `qm importdisk` resolves
  * to `qm disk import`.
  */
-const aliased = (now: InterfacePicture, name: string): CommandPicture | undefined => {
+const aliased = (now: InterfaceSnapshot, name: string): CommandSnapshot | undefined => {
   const [program, ...words] = name.split(' ');
   return Object.entries(now.commands).find(
     ([key, { aliases }]) => key.startsWith(`${program} `) && aliases?.includes(words.join(' ')),
   )?.[1];
 };
 
-function commandChanges(old: CommandPicture, now: CommandPicture): string[] {
+function commandChanges(old: CommandSnapshot, now: CommandSnapshot): string[] {
   const lines: string[] = [];
   if (old.args.some((name, i) => now.args[i] !== name)) lines.push(`arguments are ${now.args.join(' ')} now`);
   for (const [name, type] of Object.entries(old.options)) {
-    const today = now.options[name];
-    if (today === undefined) lines.push(`--${name} is gone`);
+    const current = now.options[name];
+    if (current === undefined) lines.push(`--${name} is gone`);
     // Only a change to or from boolean matters, because flags take no value and all other options take one.
-    else if ((type === 'boolean') !== (today === 'boolean')) lines.push(`--${name} is ${today} now`);
+    else if ((type === 'boolean') !== (current === 'boolean')) lines.push(`--${name} is ${current} now`);
   }
   for (const name of now.required) if (!old.required.includes(name)) lines.push(`${name} is required now`);
   for (const name of old.aliases ?? [])
@@ -48,11 +48,11 @@ function commandChanges(old: CommandPicture, now: CommandPicture): string[] {
 
 class Comparison {
   constructor(
-    private readonly old: InterfacePicture,
-    private readonly now: InterfacePicture,
+    private readonly old: InterfaceSnapshot,
+    private readonly now: InterfaceSnapshot,
   ) {}
 
-  operation(old: OperationPicture, now: OperationPicture): string[] {
+  operation(old: OperationSnapshot, now: OperationSnapshot): string[] {
     return [
       ...(now.tokens === 0 && old.tokens !== 0 ? ['API tokens cannot call it any more'] : []),
       ...(now.task !== old.task ? ['it is a task on one side only'] : []),
@@ -93,7 +93,7 @@ class Comparison {
     return [
       ...own,
       ...required.map((field) => `${inside(name, field)} is required now`),
-      ...this.#parts(name, old, now, (part, one, other) => this.#accepted(part, one, other)),
+      ...this.#parts(name, old, now, (part, oldIndex, other) => this.#accepted(part, oldIndex, other)),
     ];
   }
 
@@ -102,7 +102,7 @@ class Comparison {
     const [old, now] = this.#shapes(oldPlace, nowPlace);
     if (old.type !== undefined && old.type !== now.type)
       return [`${name} is ${now.type} now, not ${old.type}`];
-    return this.#parts(name, old, now, (part, one, other) => this.#returned(part, one, other));
+    return this.#parts(name, old, now, (part, oldIndex, other) => this.#returned(part, oldIndex, other));
   }
 
   #parts(
@@ -114,10 +114,10 @@ class Comparison {
     const items =
       old.items !== undefined && now.items !== undefined ? compare(`${name}[]`, old.items, now.items) : [];
     const fields = Object.entries(old.fields ?? {}).flatMap(([field, place]) => {
-      const today = now.fields?.[field];
+      const current = now.fields?.[field];
       // An object schema without fields allows any field.
-      if (today === undefined) return now.fields ? [`${inside(name, field)} is gone`] : [];
-      return compare(inside(name, field), place, today);
+      if (current === undefined) return now.fields ? [`${inside(name, field)} is gone`] : [];
+      return compare(inside(name, field), place, current);
     });
     return [...items, ...fields];
   }

@@ -3,13 +3,13 @@ import '@ryokan/api/methods/index.ts';
 import { commonOptions, shortOptions } from '../../../packages/cli/src/command.ts';
 import { allCommands } from '../../../packages/cli/src/commands/all-commands.ts';
 import { buildCliManifest } from '../../../packages/cli/src/manifest-build.ts';
-import { type InterfacePicture, pictureOf } from './picture.ts';
+import { createInterfaceSnapshot, type InterfaceSnapshot } from './picture.ts';
 
 /** Returns a snapshot of this checkout's interface. */
-export function currentInterface(): InterfacePicture {
+export function currentInterface(): InterfaceSnapshot {
   const methods = allMethods();
   const { manifest, help } = buildCliManifest(methods, '');
-  return pictureOf(methods, [...allCommands(manifest, help), everyCommand]);
+  return createInterfaceSnapshot(methods, [...allCommands(manifest, help), everyCommand]);
 }
 
 /** Pseudo-command `*`, which holds the options common to all commands. */

@@ -9,11 +9,11 @@ import { describe, expect, test } from 'vitest';
 import { breakingChanges } from './changes.ts';
 import { corrections } from './corrections.ts';
 import { currentInterface } from './current.ts';
-import { type Command, type InterfacePicture, pictureOf } from './picture.ts';
+import { type Command, createInterfaceSnapshot, type InterfaceSnapshot } from './picture.ts';
 
 const old = JSON.parse(
   readFileSync(inProject('scripts', 'data', 'interface-01b17fb.json'), 'utf8'),
-) as InterfacePicture;
+) as InterfaceSnapshot;
 
 test('the interface has no breaking changes since release 01b17fb', () => {
   expect(breakingChanges(old, currentInterface()).filter((line) => !(line in corrections))).toEqual([]);
@@ -42,7 +42,10 @@ describe('breakingChanges', () => {
     returns: Type.Object(returns),
   });
   const changes = (before: TProperties, after: TProperties) =>
-    breakingChanges(pictureOf([method(before)], []), pictureOf([method(after)], []));
+    breakingChanges(
+      createInterfaceSnapshot([method(before)], []),
+      createInterfaceSnapshot([method(after)], []),
+    );
   const { Integer, Optional, String: Text } = Type;
 
   test.each<[TProperties, TProperties, string[]]>([
@@ -65,11 +68,11 @@ describe('breakingChanges', () => {
       spec: { words, args: [], params: options, required: [] },
       aliases,
     });
-    const before = pictureOf(
+    const before = createInterfaceSnapshot(
       [method({}, { size: Integer() })],
       [command('qm old', {}), command('qm set', { on: { type: 'boolean' } }), command('qm gone', {})],
     );
-    const after = pictureOf(
+    const after = createInterfaceSnapshot(
       [method({}, { size: Text() })],
       [command('qm new', {}, ['old']), command('qm set', { on: { type: 'string' } })],
     );

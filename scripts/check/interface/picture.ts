@@ -28,7 +28,7 @@ export interface Shape {
   readonly count?: number;
 }
 
-export interface OperationPicture {
+export interface OperationSnapshot {
   readonly params: number;
   readonly returns: number;
   /** Set to 0 if API tokens cannot call the operation. */
@@ -36,7 +36,7 @@ export interface OperationPicture {
   readonly task?: 1;
 }
 
-export interface CommandPicture {
+export interface CommandSnapshot {
   readonly args: readonly string[];
   /** Maps option names to their types. */
   readonly options: Readonly<Record<string, string>>;
@@ -44,12 +44,12 @@ export interface CommandPicture {
   readonly aliases?: readonly string[];
 }
 
-export interface InterfacePicture {
+export interface InterfaceSnapshot {
   readonly shapes: readonly Shape[];
   /** Keyed by HTTP method and path. */
-  readonly operations: Readonly<Record<string, OperationPicture>>;
+  readonly operations: Readonly<Record<string, OperationSnapshot>>;
   /** Keyed by command name, such as `qm start`. */
-  readonly commands: Readonly<Record<string, CommandPicture>>;
+  readonly commands: Readonly<Record<string, CommandSnapshot>>;
 }
 
 /** The subset of a command definition that the snapshot needs. The full type is in packages/cli. */
@@ -63,7 +63,10 @@ export interface Command {
   readonly aliases: readonly string[];
 }
 
-export function pictureOf(methods: readonly Method[], commands: readonly Command[]): InterfacePicture {
+export function createInterfaceSnapshot(
+  methods: readonly Method[],
+  commands: readonly Command[],
+): InterfaceSnapshot {
   const shapes = new Shapes();
   const operations = methods.map(
     (method) => [`${method.verb} ${method.path}`, operation(method, shapes)] as const,
@@ -71,25 +74,25 @@ export function pictureOf(methods: readonly Method[], commands: readonly Command
   return {
     shapes: shapes.all,
     operations: Object.fromEntries(operations.sort(([a], [b]) => (a < b ? -1 : 1))),
-    commands: Object.fromEntries(commands.map((command) => [command.spec.words, commandPicture(command)])),
+    commands: Object.fromEntries(commands.map((command) => [command.spec.words, commandSnapshot(command)])),
   };
 }
 
-const operation = (method: Method, shapes: Shapes): OperationPicture => ({
+const operation = (method: Method, shapes: Shapes): OperationSnapshot => ({
   params: shapes.add(method.params),
   returns: shapes.add(method.returns),
   ...(method.allowToken === false ? { tokens: 0 } : {}),
   ...(method.task ? { task: 1 } : {}),
 });
 
-const commandPicture = ({ spec, aliases }: Command): CommandPicture => ({
+const commandSnapshot = ({ spec, aliases }: Command): CommandSnapshot => ({
   args: spec.args,
   options: Object.fromEntries(Object.entries(spec.params).map(([name, { type }]) => [name, type])),
   required: spec.required,
   ...(aliases.length > 0 ? { aliases } : {}),
 });
 
-const kept = [
+const copiedKeywords = [
   ...[
     'type',
     'format',
@@ -112,16 +115,18 @@ class Shapes {
   add(schema: TSchema, count?: number): number {
     const fields = propertyStringFields(schema) ?? schema;
     const shape: Shape = {
-      ...Object.fromEntries(kept.filter((key) => schema[key] !== undefined).map((key) => [key, schema[key]])),
+      ...Object.fromEntries(
+        copiedKeywords.filter((key) => schema[key] !== undefined).map((key) => [key, schema[key]]),
+      ),
       ...(schema.items ? { items: this.add(schema.items as TSchema) } : {}),
       ...(fields.properties ? { fields: this.#fields(fields.properties as Record<string, TSchema>) } : {}),
       ...(fields.required?.length ? { required: fields.required as string[] } : {}),
       ...(count === undefined ? {} : { count }),
     };
     const key = JSON.stringify(shape);
-    const place = this.#places.get(key) ?? this.all.push(shape) - 1;
-    this.#places.set(key, place);
-    return place;
+    const index = this.#places.get(key) ?? this.all.push(shape) - 1;
+    this.#places.set(key, index);
+    return index;
   }
 
   #fields(properties: Readonly<Record<string, TSchema>>): Record<string, number> {

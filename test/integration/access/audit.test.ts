@@ -91,7 +91,7 @@ test('denies access to users without audit permission', async () => {
 });
 
 test('exports the log as JSON lines', async () => {
-  const answer = await admin.answer('GET', '/cluster/audit/export', { user: 'ann@pve' });
+  const answer = await admin.request('GET', '/cluster/audit/export', { user: 'ann@pve' });
   expect(answer.headers['content-disposition']).toContain('.jsonl');
   const lines = answer.body.toString().trim().split('\n');
   expect(lines.map((line) => (JSON.parse(line) as Row).user)).toEqual(lines.map(() => 'ann@pve'));

@@ -33,12 +33,12 @@ afterAll(async () => {
 });
 
 const qemu = (vmid: number, path = '') => `${node.path}/qemu/${vmid}${path}`;
-const refusal = async (path: string, params: Parameters) => {
-  const answer = await user.answer(path.endsWith('/config') ? 'PUT' : 'POST', path, params);
+const forbiddenReason = async (path: string, params: Parameters) => {
+  const answer = await user.request(path.endsWith('/config') ? 'PUT' : 'POST', path, params);
   expect(answer.status).toBe(403);
   return answer.reason;
 };
-const clones = async (params: Parameters = {}) => {
+const expectCloneSucceeds = async (params: Parameters = {}) => {
   await user.run('POST', qemu(500, '/clone'), { newid: 501, ...params });
   await admin.run('DELETE', qemu(501));
   // Deleting a guest also deletes its ACL entries.
@@ -46,51 +46,57 @@ const clones = async (params: Parameters = {}) => {
 };
 
 test('cloning requires Datastore.AllocateSpace on the storage of the new disks', async () => {
-  expect(await refusal(qemu(500, '/clone'), { newid: 501 })).toMatch(
+  expect(await forbiddenReason(qemu(500, '/clone'), { newid: 501 })).toMatch(
     /storage\/local, Datastore.AllocateSpace/,
   );
   await grant('/storage/local', 'PVEDatastoreUser');
-  await clones();
+  await expectCloneSucceeds();
 });
 
 test('cloning to another VMID requires permission on the target pool', async () => {
-  expect(await refusal(qemu(500, '/clone'), { newid: 600 })).toBe('Permission check failed');
+  expect(await forbiddenReason(qemu(500, '/clone'), { newid: 600 })).toBe('Permission check failed');
   const params = { newid: 600, pool: 'team' };
-  expect(await refusal(qemu(500, '/clone'), params)).toBe('Permission check failed');
+  expect(await forbiddenReason(qemu(500, '/clone'), params)).toBe('Permission check failed');
   await grant('/pool/team', 'PVEVMAdmin');
-  const answer = await user.answer('POST', qemu(500, '/clone'), params);
+  const answer = await user.request('POST', qemu(500, '/clone'), params);
   expect(answer.reason).toBe("pool 'team' does not exist");
 });
 
 test('cloning requires access to the bridges and mapped devices of the source config or snapshot', async () => {
   await node.cli('qm', 'set', '500', '--net0', 'virtio,bridge=vmbr7');
-  expect(await refusal(qemu(500, '/clone'), { newid: 501 })).toMatch(/localnetwork\/vmbr7, SDN.Use/);
+  expect(await forbiddenReason(qemu(500, '/clone'), { newid: 501 })).toMatch(/localnetwork\/vmbr7, SDN.Use/);
   await admin.run('POST', qemu(500, '/snapshot'), { snapname: 'bridged' });
   await node.cli('qm', 'set', '500', '--delete', 'net0', '--usb0', 'mapping=stick');
-  expect(await refusal(qemu(500, '/clone'), { newid: 501 })).toMatch(/mapping\/usb\/stick, Mapping.Use/);
+  expect(await forbiddenReason(qemu(500, '/clone'), { newid: 501 })).toMatch(
+    /mapping\/usb\/stick, Mapping.Use/,
+  );
   await grant('/mapping/usb/stick', 'PVEMappingUser');
-  await clones();
-  expect(await refusal(qemu(500, '/clone'), { newid: 501, snapname: 'bridged' })).toMatch(/vmbr7, SDN.Use/);
+  await expectCloneSucceeds();
+  expect(await forbiddenReason(qemu(500, '/clone'), { newid: 501, snapname: 'bridged' })).toMatch(
+    /vmbr7, SDN.Use/,
+  );
   await grant('/sdn/zones/localnetwork/vmbr7', 'PVESDNUser');
-  await clones({ snapname: 'bridged' });
+  await expectCloneSucceeds({ snapname: 'bridged' });
   await admin.run('DELETE', qemu(500, '/snapshot/bridged'));
 });
 
 test("cloning requires root for a host USB device and Sys.Console for the host's CD drive", async () => {
   await node.cli('qm', 'set', '500', '--delete', 'usb0', '--usb1', 'host=1234:5678');
-  const answer = await admin.answer('POST', qemu(500, '/clone'), { newid: 501 });
+  const answer = await admin.request('POST', qemu(500, '/clone'), { newid: 501 });
   expect(`${answer.status} ${answer.reason}`).toMatch(/^403 only root can set 'usb1'/);
   await node.cli('qm', 'set', '500', '--delete', 'usb1', '--ide2', 'cdrom,media=cdrom');
-  expect(await refusal(qemu(500, '/clone'), { newid: 501 })).toMatch(/\(\/, Sys.Console\)/);
+  expect(await forbiddenReason(qemu(500, '/clone'), { newid: 501 })).toMatch(/\(\/, Sys.Console\)/);
   await node.cli('qm', 'set', '500', '--delete', 'ide2');
 });
 
 test('reassigning a disk requires permissions on the target guest and the storage', async () => {
   const params = { disk: 'scsi0', 'target-vmid': 502 };
-  expect(await refusal(qemu(500, '/move_disk'), params)).toMatch(/vms\/502, VM.Config.Disk/);
+  expect(await forbiddenReason(qemu(500, '/move_disk'), params)).toMatch(/vms\/502, VM.Config.Disk/);
   await grant('/vms/502', 'PVEVMAdmin');
   await revoke('/storage/local', 'PVEDatastoreUser');
-  expect(await refusal(qemu(500, '/move_disk'), params)).toMatch(/storage\/local, Datastore.AllocateSpace/);
+  expect(await forbiddenReason(qemu(500, '/move_disk'), params)).toMatch(
+    /storage\/local, Datastore.AllocateSpace/,
+  );
   await grant('/storage/local', 'PVEDatastoreUser');
   await user.run('POST', qemu(500, '/move_disk'), params);
 });
@@ -100,8 +106,12 @@ test('setting a cloud-init snippet requires permission to read it', async () => 
   await mkdir(folder, { recursive: true });
   await writeFile(join(folder, 'web.yaml'), '#cloud-config\n');
   const cicustom = { cicustom: 'user=local:snippets/web.yaml' };
-  expect(await refusal(qemu(502, '/config'), cicustom)).toMatch(/storage\/local, no access to this volume/);
-  expect(await refusal(`${node.path}/qemu`, { vmid: 501, ...cicustom })).toMatch(/no access to this volume/);
+  expect(await forbiddenReason(qemu(502, '/config'), cicustom)).toMatch(
+    /storage\/local, no access to this volume/,
+  );
+  expect(await forbiddenReason(`${node.path}/qemu`, { vmid: 501, ...cicustom })).toMatch(
+    /no access to this volume/,
+  );
   await admin.call('PUT', qemu(502, '/config'), cicustom);
   await user.call('PUT', qemu(502, '/config'), { ciuser: 'me' });
   await grant('/storage/local', 'PVEDatastoreAdmin');
@@ -109,6 +119,6 @@ test('setting a cloud-init snippet requires permission to read it', async () => 
 });
 
 test('rescanning disks requires VM.Config.Disk on the given guest or on all guests', async () => {
-  expect(await refusal(`${node.path}/qemu/rescan`, {})).toMatch(/\/vms, VM.Config.Disk/);
+  expect(await forbiddenReason(`${node.path}/qemu/rescan`, {})).toMatch(/\/vms, VM.Config.Disk/);
   await user.run('POST', `${node.path}/qemu/rescan`, { vmid: 502 });
 });

@@ -10,12 +10,12 @@ import { type ForeignCase, foreignCases } from '../../support/access/foreign-val
 import { sampleParameters } from '../../support/access/permission-alternatives.ts';
 import { writeBusyboxTemplate } from '../../support/images/busybox-template.ts';
 import { type ApiSession, logIn } from '../../support/node/api-session.ts';
-import { type Answer, jsonOf, type Parameters } from '../../support/node/http-client.ts';
+import { jsonOf, type Parameters, type TestResponse } from '../../support/node/http-client.ts';
 import type { TestNode } from '../../support/node/node.ts';
 
 const password = 'a-long-password';
 
-const ownerRights: Rights = [
+const ownerPermissions: RoleAssignments = [
   ['PVEVMAdmin', ...[200, 201, 202, 203, 210, 211].map((vmid) => `/vms/${vmid}`), '/pool/mine'],
   ['PVEDatastoreAdmin', '/storage/mine'],
   ['PVEPoolAdmin', '/pool/mine'],
@@ -24,13 +24,13 @@ const ownerRights: Rights = [
   ['PVEUserAdmin', '/access/groups/mine', '/access/realm/pve'],
   ['Fetcher', '/nodes/test1'],
 ];
-const keeperRights: Rights = [
+const storageAdminPermissions: RoleAssignments = [
   ['PVEDatastoreAdmin', '/storage'],
   ['PVEMappingAdmin', '/mapping'],
 ];
 
 /** Methods that the test user may not call with any parameters, grouped by who may call them. */
-const closed: Readonly<Record<string, RegExp>> = {
+const restrictedMethods: Readonly<Record<string, RegExp>> = {
   'root@pam alone':
     /^(?:(?:lxc|qemu)\.import-config|(?:lxc|qemu)\.arrival(?:\.sent|\.connections)?|storage\.volume(?:Export|Import|Fetch)|backup\.fetch)$/,
   'administrators of the datacenter or the node':
@@ -38,10 +38,11 @@ const closed: Readonly<Record<string, RegExp>> = {
   'administrators of all groups, storages or mappings':
     /^(?:access\.group|storage|cluster\.mapping\.\w+)\.?(?:Create|Update|Delete|create|update|delete)$/,
 };
-const isClosed = ({ id }: Method): boolean => Object.values(closed).some((ids) => ids.test(id));
+const isRestricted = ({ id }: Method): boolean =>
+  Object.values(restrictedMethods).some((ids) => ids.test(id));
 
 /** Creates the resources that foreign-values.ts refers to. VM 100 must already exist. */
-async function furnish(node: TestNode, admin: ApiSession): Promise<void> {
+async function createFixtures(node: TestNode, admin: ApiSession): Promise<void> {
   for (const storage of ['mine', 'theirs']) {
     const path = join(node.dataDir, 'storage', storage);
     await admin.call('POST', '/storage', {
@@ -83,16 +84,16 @@ async function furnish(node: TestNode, admin: ApiSession): Promise<void> {
   }
 }
 
-type Rights = readonly (readonly [role: string, ...paths: string[]])[];
+type RoleAssignments = readonly (readonly [role: string, ...paths: string[]])[];
 
-async function makeUser(
+async function createUserSession(
   node: TestNode,
   admin: ApiSession,
   userid: string,
-  rights: Rights,
+  assignments: RoleAssignments,
 ): Promise<ApiSession> {
   await admin.call('POST', '/access/users', { userid, password });
-  for (const [roles, ...paths] of rights)
+  for (const [roles, ...paths] of assignments)
     for (const path of paths) await admin.call('PUT', '/access/acl', { path, roles, users: userid });
   return logIn(node.url, userid, password);
 }
@@ -123,10 +124,10 @@ const ownSamples = (node: string): Readonly<Record<string, string>> => ({
 });
 
 /** Returns the reason if the call was denied for lack of permissions, otherwise undefined. */
-function refusal(answer: Answer): string | undefined {
-  if (answer.status === 401 || answer.status === 403) return answer.reason;
-  if (answer.status !== 200) return undefined;
-  const { data } = jsonOf<{ blocked?: { code: string; message: string }[] } | null>(answer);
+function denialReason(response: TestResponse): string | undefined {
+  if (response.status === 401 || response.status === 403) return response.reason;
+  if (response.status !== 200) return undefined;
+  const { data } = jsonOf<{ blocked?: { code: string; message: string }[] } | null>(response);
   return data?.blocked?.find?.(({ code }) => code === 'forbidden' || code === 'unauthenticated')?.message;
 }
 
@@ -134,44 +135,50 @@ function refusal(answer: Answer): string | undefined {
  * Runs all cases and returns the problems found: foreign values that were accepted and the user's own values
  * that were rejected.
  */
-export async function takenFromOthers(node: TestNode, admin: ApiSession): Promise<string[]> {
-  await furnish(node, admin);
+export async function findForeignValueProblems(node: TestNode, admin: ApiSession): Promise<string[]> {
+  await createFixtures(node, admin);
   await admin.call('POST', '/access/roles', { roleid: 'Fetcher', privs: 'Sys.AccessNetwork' });
-  const owner = await makeUser(node, admin, 'owner@pve', ownerRights);
-  const keeper = await makeUser(node, admin, 'keeper@pve', keeperRights);
+  const owner = await createUserSession(node, admin, 'owner@pve', ownerPermissions);
+  const storageAdmin = await createUserSession(node, admin, 'keeper@pve', storageAdminPermissions);
   const samples = ownSamples(node.name);
-  const ask = ({ method, option, asKeeper }: ForeignCase, value: string | undefined, besides = {}) => {
-    const session = asKeeper ? keeper : owner;
+  const callDryRun = (
+    { method, option, asStorageAdmin: asKeeper }: ForeignCase,
+    value: string | undefined,
+    besides = {},
+  ) => {
+    const session = asKeeper ? storageAdmin : owner;
     const own = { ...samplesOf(method), ...besides };
-    const given = { ...always[method.id], ...(value === undefined ? {} : { [option]: value }) };
+    const given = { ...baseParameters[method.id], ...(value === undefined ? {} : { [option]: value }) };
     const { values, body } = sampleParameters(method, { ...samples, ...own, ...given });
     const path = method.path.replace(/\{([^}]+)\}/g, (_all, name: string) => encodeURI(values[name] ?? 'x1'));
     const more = Object.entries(given).filter(([name]) => !method.path.includes(`{${name}}`));
     const params: Parameters = { ...body, ...Object.fromEntries(more), 'dry-run': 1 };
-    return session.answer(method.verb, path, params).then(refusal);
+    return session.request(method.verb, path, params).then(denialReason);
   };
   const problems: string[] = [];
   const cases = foreignCases().filter(({ method }) => method.transport === undefined);
   const queue = [...cases];
   const work = async () => {
-    for (let one = queue.shift(); one !== undefined; one = queue.shift()) {
-      const name = `${one.method.id}: ${one.option}`;
-      const refused = await ask(one, one.own);
+    for (let testCase = queue.shift(); testCase !== undefined; testCase = queue.shift()) {
+      const name = `${testCase.method.id}: ${testCase.option}`;
+      const refused = await callDryRun(testCase, testCase.own);
       if (refused !== undefined) {
-        if (!isClosed(one.method)) problems.push(`${name}=${one.own ?? ''} is refused: ${refused}`);
+        if (!isRestricted(testCase.method))
+          problems.push(`${name}=${testCase.own ?? ''} is refused: ${refused}`);
         continue;
       }
-      for (const value of one.foreign)
-        if ((await ask(one, value, one.besides)) === undefined) problems.push(`${name}=${value} is taken`);
+      for (const value of testCase.foreign)
+        if ((await callDryRun(testCase, value, testCase.extraParams)) === undefined)
+          problems.push(`${name}=${value} is taken`);
     }
   };
   await Promise.all(Array.from({ length: 8 }, work));
-  for (const session of [owner, keeper]) session.close();
+  for (const session of [owner, storageAdmin]) session.close();
   return problems.sort();
 }
 
 /** Extra parameters that a method needs to get as far as checking the option under test. */
-const always: Readonly<Record<string, Parameters>> = {
+const baseParameters: Readonly<Record<string, Parameters>> = {
   'backup.run': { storage: 'mine', vmid: '200' },
   'bulk.suspend': { vms: '200' },
   'lxc.create': { storage: 'mine' },

@@ -51,7 +51,7 @@ afterAll(async () => {
 const qemu = (vmid: number, path = '') => `${node.path}/qemu/${vmid}${path}`;
 const config = (vmid: number) => admin.get<Record<string, string>>(qemu(vmid, '/config'));
 const put = (session: ApiSession, vmid: number, values: Parameters) =>
-  session.answer('PUT', qemu(vmid, '/config'), values);
+  session.request('PUT', qemu(vmid, '/config'), values);
 const taskPath = (upid: string) => `${node.path}/tasks/${encodeURIComponent(upid)}`;
 
 describe('tasks', () => {
@@ -60,10 +60,10 @@ describe('tasks', () => {
     const daemon = await node.daemonPid();
     const { upid } = await user.call<{ upid: string }>('POST', qemu(300, '/termproxy'));
     await user.call('DELETE', taskPath(upid));
-    expect((await user.taskEnd(upid, 5)).exitstatus).toBe('interrupted by signal');
+    expect((await user.waitForTask(upid, 5)).exitstatus).toBe('interrupted by signal');
     await sleep(1000);
     expect(await node.daemonPid()).toBe(daemon);
-    expect((await admin.answer('GET', '/version')).status).toBe(200);
+    expect((await admin.request('GET', '/version')).status).toBe(200);
     await user.run('POST', qemu(300, '/status/stop'));
   });
 
@@ -74,9 +74,9 @@ describe('tasks', () => {
     const token = tokenSession(node.url, `user@pve!t1=${value}`);
     sessions.push(token);
     const upid = await user.call<string>('POST', qemu(300, '/status/start'));
-    await user.taskEnd(upid);
-    expect((await token.answer('GET', `${taskPath(upid)}/log`)).status).toBe(403);
-    expect((await token.answer('DELETE', taskPath(upid))).status).toBe(403);
+    await user.waitForTask(upid);
+    expect((await token.request('GET', `${taskPath(upid)}/log`)).status).toBe(403);
+    expect((await token.request('DELETE', taskPath(upid))).status).toBe(403);
     expect(await token.get(`${node.path}/tasks`, { source: 'all' })).toEqual([]);
     expect(await token.get('/cluster/tasks')).toEqual([]);
     await user.run('POST', qemu(300, '/status/stop'));
@@ -91,7 +91,7 @@ describe('tasks', () => {
 });
 
 test('locks are passed over by administrators only', async () => {
-  const refused = await operator.answer('POST', qemu(301, '/status/start'), { skiplock: 1 });
+  const refused = await operator.request('POST', qemu(301, '/status/start'), { skiplock: 1 });
   expect([refused.status, refused.reason]).toEqual([403, 'Permission check failed (/, Sys.Modify)']);
 });
 
@@ -217,8 +217,8 @@ describe('configuration', () => {
   ])('%s=%s reaches the host: only root', async (key, value) => {
     const values = { [key]: value };
     expect((await put(operator, 301, values)).status).toBe(403);
-    expect((await operator.answer('POST', qemu(301, '/config'), values)).status).toBe(403);
-    const created = await operator.answer('POST', `${node.path}/qemu`, { vmid: 399, ...values });
+    expect((await operator.request('POST', qemu(301, '/config'), values)).status).toBe(403);
+    const created = await operator.request('POST', `${node.path}/qemu`, { vmid: 399, ...values });
     expect(created.status).toBe(403);
   });
 
@@ -232,8 +232,8 @@ describe('configuration', () => {
       { scsi1: `local:301/../300/${volume.split('/')[1]}` },
     ]) {
       expect((await put(operator, 301, values)).status).toBe(400);
-      const created = await operator.answer('POST', `${node.path}/qemu`, { vmid: 398, ...values });
-      const status = created.status === 200 ? await operator.taskEnd(dataOf(created.body)) : undefined;
+      const created = await operator.request('POST', `${node.path}/qemu`, { vmid: 398, ...values });
+      const status = created.status === 200 ? await operator.waitForTask(dataOf(created.body)) : undefined;
       expect([400, 'failed']).toContain(status && status.exitstatus !== 'OK' ? 'failed' : created.status);
     }
     expect(await config(301)).toEqual(before);
@@ -250,7 +250,7 @@ describe('configuration', () => {
       Buffer.alloc(1024 * 1024),
       { content: 'import' },
     );
-    await admin.taskEnd(dataOf(upload.body));
+    await admin.waitForTask(dataOf(upload.body));
     expect((await put(operator, 301, { scsi1: 'local:import/shared.raw' })).status).toBe(400);
     expect((await put(operator, 301, { scsi1: 'local:0,import-from=local:import/shared.raw' })).status).toBe(
       200,
@@ -267,13 +267,13 @@ describe('configuration', () => {
     const iso = await admin.upload(`${node.path}/storage/local/upload`, 'a.iso', Buffer.alloc(2048 * 20), {
       content: 'iso',
     });
-    await admin.taskEnd(dataOf(iso.body));
+    await admin.waitForTask(dataOf(iso.body));
     await admin.call('PUT', qemu(300, '/config'), { ide2: 'local:iso/a.iso,media=cdrom' });
-    const end = await operator.answer('PUT', qemu(300, '/resize'), { disk: 'ide2', size: '1G' });
+    const end = await operator.request('PUT', qemu(300, '/resize'), { disk: 'ide2', size: '1G' });
     expect(end.status).toBe(400);
     const poor = await makeUser('poor@pve', [['/vms', 'PVEVMAdmin']]);
-    expect((await poor.answer('PUT', qemu(300, '/resize'), { disk: 'scsi0', size: '2G' })).status).toBe(403);
-    const huge = await operator.answer('PUT', qemu(300, '/resize'), { disk: 'scsi0', size: '900T' });
+    expect((await poor.request('PUT', qemu(300, '/resize'), { disk: 'scsi0', size: '2G' })).status).toBe(403);
+    const huge = await operator.request('PUT', qemu(300, '/resize'), { disk: 'scsi0', size: '900T' });
     expect([huge.status, huge.reason]).toEqual([500, expect.stringMatching(/does not fit/)]);
   });
 
@@ -296,10 +296,10 @@ describe('configuration', () => {
 test("rights on a guest go with it: the next guest of that number is somebody else's", async () => {
   await admin.run('POST', `${node.path}/qemu`, { vmid: 310, memory: 32 });
   const former = await makeUser('former@pve', [['/vms/310', 'PVEVMAdmin']]);
-  expect((await former.answer('GET', qemu(310, '/config'))).status).toBe(200);
+  expect((await former.request('GET', qemu(310, '/config'))).status).toBe(200);
   await former.run('DELETE', qemu(310));
   await admin.run('POST', `${node.path}/qemu`, { vmid: 310, memory: 32 });
-  expect((await former.answer('GET', qemu(310, '/config'))).status).toBe(403);
+  expect((await former.request('GET', qemu(310, '/config'))).status).toBe(403);
 });
 
 const dataOf = (body: Buffer): string => (JSON.parse(body.toString()) as { data: string }).data;
@@ -316,5 +316,5 @@ test('an upload does not take over a file in the spool that its sender names', a
     { method: 'POST', headers: { ...uploader.headers, 'Content-Type': contentType }, body },
   );
   expect([answer.status, answer.reason]).toEqual([200, 'OK']);
-  expect((await uploader.taskEnd(dataOf(answer.body))).exitstatus).toMatch(/^(OK|WARNINGS)/);
+  expect((await uploader.waitForTask(dataOf(answer.body))).exitstatus).toMatch(/^(OK|WARNINGS)/);
 });

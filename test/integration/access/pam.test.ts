@@ -19,7 +19,7 @@ import { MemoryStore } from '../../../packages/server/src/config-store/memory-st
 import { createLogger } from '../../../packages/server/src/host/log.ts';
 import { dataPaths } from '../../../packages/server/src/host/paths.ts';
 
-const reason =
+const skipReason =
   process.getuid?.() !== 0
     ? 'needs root'
     : existsSync('/usr/bin/pamtester')
@@ -31,7 +31,7 @@ const remote = '192.0.2.7';
 
 const host = (program: string, ...args: string[]) => execFileSync(program, args, { stdio: 'pipe' });
 
-describe.skipIf(reason !== '')(`realm pam${reason ? ` (${reason})` : ''}`, () => {
+describe.skipIf(skipReason !== '')(`realm pam${skipReason ? ` (${skipReason})` : ''}`, () => {
   let folder: string;
   let store: MemoryStore;
   let access: AccessService;
@@ -135,10 +135,10 @@ describe.skipIf(reason !== '')(`realm pam${reason ? ` (${reason})` : ''}`, () =>
 
   it('never shows a password in the process list', async () => {
     const secret = 'visible-if-it-were-an-argument';
-    const asked = checkPamPassword(account, secret, remote);
+    const pendingCheck = checkPamPassword(account, secret, remote);
     let lists = '';
     let done = false;
-    void asked.finally(() => {
+    void pendingCheck.finally(() => {
       done = true;
     });
     while (!done) {

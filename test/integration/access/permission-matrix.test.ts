@@ -8,19 +8,19 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { allMethods, type Method } from '../../../packages/api/src/method.ts';
 import '../../../packages/api/src/methods/index.ts';
 import {
-  eachLess,
+  allowsAnyUser,
   type Grant,
-  isForWorld,
-  isOpen,
-  less,
+  isPublicMethod,
+  type PermissionAlternative,
+  permissionAlternatives,
   sampleParameters,
-  type Way,
-  waysOf,
+  withoutEachPrivilege,
+  withoutLastPrivilege,
 } from '../../support/access/permission-alternatives.ts';
 import { type ApiSession, logIn, tokenSession } from '../../support/node/api-session.ts';
-import { type Answer, jsonOf, type Parameters } from '../../support/node/http-client.ts';
+import { jsonOf, type Parameters, type TestResponse } from '../../support/node/http-client.ts';
 import { startNode, type TestNode } from '../../support/node/node.ts';
-import { takenFromOthers } from './foreign-value-calls.ts';
+import { findForeignValueProblems } from './foreign-value-calls.ts';
 import {
   alsoAsked,
   otherRefusals,
@@ -139,15 +139,16 @@ function targetOf(method: Method, other: Readonly<Record<string, string>> = {}):
   return { method, path: pathOf(method, values), body };
 }
 
-const call = (session: ApiSession, { method, path, body }: Target) => session.answer(method.verb, path, body);
+const call = (session: ApiSession, { method, path, body }: Target) =>
+  session.request(method.verb, path, body);
 
 /** Refused for want of rights? A changing call is tried out only. */
 async function isRefused(session: ApiSession, { method, path, body }: Target): Promise<string | undefined> {
-  if (method.verb === 'GET') return refusal(await session.answer('GET', path, body));
-  return refusal(await session.answer(method.verb, path, { ...body, 'dry-run': 1 }));
+  if (method.verb === 'GET') return refusal(await session.request('GET', path, body));
+  return refusal(await session.request(method.verb, path, { ...body, 'dry-run': 1 }));
 }
 
-function refusal(answer: Answer): string | undefined {
+function refusal(answer: TestResponse): string | undefined {
   if (answer.status === 401 || answer.status === 403) return `${answer.status} ${answer.reason}`;
   if (answer.status !== 200) return undefined;
   if (!/json/.test(answer.headers['content-type'] ?? '')) return undefined;
@@ -181,7 +182,7 @@ test('nobody: 401 from everything but the methods for the world', async () => {
       const { status } = await nobody.client.send(`/api2/json${targetOf(method).path}`, {
         method: method.verb,
       });
-      return isForWorld(method) === (status !== 401) ? undefined : `${method.id}: ${status}`;
+      return isPublicMethod(method) === (status !== 401) ? undefined : `${method.id}: ${status}`;
     },
     // The answer waits for seconds, so that nobody can try out tickets.
     methods.length,
@@ -191,12 +192,12 @@ test('nobody: 401 from everything but the methods for the world', async () => {
 
 test('a user without rights: 403, or an answer without what is not theirs to see', async () => {
   const wrong = await problems(
-    methods.filter((method) => !isForWorld(method)),
+    methods.filter((method) => !isPublicMethod(method)),
     async (method) => {
       const answer = await call(nobody, targetOf(method));
       const text = `${method.id}: ${answer.status} ${answer.reason}`;
       if (answer.body.toString().includes(secret)) return `${text} shows what is secret`;
-      const byRule = isOpen(method.permission) && method.verb === 'GET' ? 200 : 403;
+      const byRule = allowsAnyUser(method.permission) && method.verb === 'GET' ? 200 : 403;
       const expected = withoutRights[method.id];
       if (expected && expected.status === byRule) return `${method.id}: the exception is not needed`;
       return answer.status === (expected?.status ?? byRule) ? undefined : text;
@@ -211,7 +212,7 @@ test('a user without rights: 403, or an answer without what is not theirs to see
 
 interface Case {
   readonly target: Target;
-  readonly way: Way;
+  readonly way: PermissionAlternative;
 }
 
 function casesOf(method: Method): Case[] {
@@ -219,7 +220,7 @@ function casesOf(method: Method): Case[] {
     const values = sampleParameters(method, samples).values;
     return template.replace(/\{([^}]+)\}/g, (_all, name: string) => values[name] ?? 'x1');
   };
-  return waysOf(method.permission, fill, { group: 'team', realm: 'pve' }).map((way) => {
+  return permissionAlternatives(method.permission, fill, { group: 'team', realm: 'pve' }).map((way) => {
     const more = (alsoAsked[method.id]?.grants ?? []).filter(
       ({ path }) => !way.grants.some((grant) => grant.path === path),
     );
@@ -243,7 +244,9 @@ const things = () =>
   );
 
 test('exactly the rights of the record: no refusal; a token with one privilege less: 403', async () => {
-  const closed = methods.filter(({ permission, transport }) => !isOpen(permission) && transport !== 'upload');
+  const closed = methods.filter(
+    ({ permission, transport }) => !allowsAnyUser(permission) && transport !== 'upload',
+  );
   const groups = new Map<string, Case[]>();
   for (const one of closed.flatMap(casesOf)) {
     const key = JSON.stringify(one.way.grants);
@@ -253,7 +256,7 @@ test('exactly the rights of the record: no refusal; a token with one privilege l
   const wrong: string[] = [];
   for (const cases of groups.values()) {
     const { grants } = cases[0]?.way ?? { grants: [] };
-    await give(grants, less(grants));
+    await give(grants, withoutLastPrivilege(grants));
     const found = await problems(cases, async ({ target, way }) => {
       const name = `${target.method.id} with ${JSON.stringify(way)}`;
       const refused = await isRefused(exact, target);
@@ -273,18 +276,18 @@ test('rules that look at parameters: all that they ask is enough, and one privil
   const wrong: string[] = [];
   for (const { what, verb, path, params, needs } of parameterRows(node.path)) {
     if (needs === 'root') {
-      const { status, reason } = await admin.answer(verb, path, params);
+      const { status, reason } = await admin.request(verb, path, params);
       if (status !== 403) wrong.push(`${what}, as an administrator: ${status} ${reason}`);
       continue;
     }
     await give(needs);
     const refused = refusal(
-      await exact.answer(verb, path, { ...params, ...(verb === 'GET' ? {} : { 'dry-run': 1 }) }),
+      await exact.request(verb, path, { ...params, ...(verb === 'GET' ? {} : { 'dry-run': 1 }) }),
     );
     if (refused !== undefined) wrong.push(`${what}: ${refused}`);
-    for (const { lacks, grants } of eachLess(needs)) {
+    for (const { lacks, grants } of withoutEachPrivilege(needs)) {
       await give(grants);
-      const { status, reason } = await exact.answer(verb, path, params);
+      const { status, reason } = await exact.request(verb, path, params);
       if (status !== 403) wrong.push(`${what}, without ${lacks}: ${status} ${reason}`);
     }
   }
@@ -292,5 +295,5 @@ test('rules that look at parameters: all that they ask is enough, and one privil
 });
 
 test('no option of a changing method takes what belongs to somebody else', async () => {
-  expect(await takenFromOthers(node, admin)).toEqual([]);
+  expect(await findForeignValueProblems(node, admin)).toEqual([]);
 });

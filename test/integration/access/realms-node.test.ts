@@ -12,7 +12,7 @@ import {
   groups,
   readerDn,
   secret,
-  slapdReason,
+  slapdSkipReason,
   startDirectory,
   userDn,
   users,
@@ -35,8 +35,8 @@ import { type ApiSession, logIn } from '../../support/node/api-session.ts';
 import { startNode, type TestNode } from '../../support/node/node.ts';
 import { waitFor } from '../../support/node/wait.ts';
 
-describe.skipIf(slapdReason !== '')(
-  `realms on a running node${slapdReason ? ' (${slapdReason})' : ''}`,
+describe.skipIf(slapdSkipReason !== '')(
+  `realms on a running node${slapdSkipReason ? ` (${slapdSkipReason})` : ''}`,
   () => {
     let directory: DirectoryServer;
     let provider: OpenIdProvider;
@@ -79,7 +79,7 @@ describe.skipIf(slapdReason !== '')(
 
     it('with check-connection, adds a realm only if the directory accepts the bind', async () => {
       const wrong = { ...ldap(), realm: 'corp', password: 'wrong', 'check-connection': true };
-      const refused = await admin.answer('POST', '/access/domains', wrong);
+      const refused = await admin.request('POST', '/access/domains', wrong);
       expect(refused.status).toBe(500);
       expect(refused.reason).toContain('Check bind_dn and password');
       await admin.call('POST', '/access/domains', { ...ldap(), realm: 'corp', 'check-connection': true });
@@ -91,7 +91,7 @@ describe.skipIf(slapdReason !== '')(
     it('syncs a realm in a task and lets the synced users log in', async () => {
       const dry = await admin.run('POST', '/access/domains/corp/sync', { 'dry-run': true });
       expect(dry.log).toContain("create user 'ann@corp'");
-      expect((await admin.answer('GET', '/access/users/ann@corp')).status).toBe(500);
+      expect((await admin.request('GET', '/access/users/ann@corp')).status).toBe(500);
       await node.cli('pveum', 'realm', 'sync', 'corp', '--scope', 'both');
       expect(await admin.get('/access/groups/staff-corp')).toMatchObject({
         members: ['ann@corp', 'bob@corp'],
@@ -135,7 +135,7 @@ describe.skipIf(slapdReason !== '')(
       );
       // Switch the job to run every minute, so the next run is at most 60 s away.
       await admin.call('PUT', `${jobs}/hourly`, { schedule: '*' });
-      await waitFor(async () => (await admin.answer('GET', '/access/users/cyd@corp')).status === 200, {
+      await waitFor(async () => (await admin.request('GET', '/access/users/cyd@corp')).status === 200, {
         timeout: 120,
         every: 500,
         what: 'the scheduled sync',
@@ -151,7 +151,7 @@ describe.skipIf(slapdReason !== '')(
       expect(next[0]?.utc).toMatch(/^\w{3} \w{3} [ \d]\d \d\d:\d\d:\d\d 20\d\d$/);
     });
 
-    const look = async (page: Page, name: string) => {
+    const checkPage = async (page: Page, name: string) => {
       await page.waitForTimeout(500);
       await screenshot(page, `pages/realms-${name}`);
       expect(await accessibilityFindings(page)).toEqual([]);
@@ -162,7 +162,7 @@ describe.skipIf(slapdReason !== '')(
       const { page, context, problems } = await openPage(browser);
       const dialog = page.getByRole('dialog');
       const row = page.getByRole('row').filter({ hasText: 'corp' });
-      const act = (entry: string) => chooseInMenu(page, 'Actions for sync-corp', entry);
+      const chooseJobAction = (entry: string) => chooseInMenu(page, 'Actions for sync-corp', entry);
       await logInByForm(page, node);
       await page.goto(`${node.url}/datacenter/realms`);
       await page.getByRole('button', { name: 'Realm sync jobs' }).click();
@@ -178,23 +178,28 @@ describe.skipIf(slapdReason !== '')(
       await page.locator('#job-comment').fill('after work');
       await dialog.getByLabel('Override the sync options of the realm').check();
       await dialog.getByLabel('Sync scope').selectOption('users');
-      await look(page, 'job-add');
+      await checkPage(page, 'job-add');
       await pressInDialog(page, 'Add');
       await row.getByText('mon..fri 22:00').waitFor();
-      const own = { scope: 'users', 'enable-new': 1, 'remove-vanished': 'none' };
-      const made = { id: 'sync-corp', realm: 'corp', schedule: 'mon..fri 22:00', comment: 'after work' };
-      expect(await jobs()).toMatchObject([{ ...made, enabled: 1, ...own }]);
+      const syncOverrides = { scope: 'users', 'enable-new': 1, 'remove-vanished': 'none' };
+      const expectedJob = {
+        id: 'sync-corp',
+        realm: 'corp',
+        schedule: 'mon..fri 22:00',
+        comment: 'after work',
+      };
+      expect(await jobs()).toMatchObject([{ ...expectedJob, enabled: 1, ...syncOverrides }]);
 
       await directory.change((client) =>
         client.add(userDn('dan'), { objectClass: 'inetOrgPerson', uid: 'dan', cn: 'd', sn: 'd' }),
       );
-      await act('Run now');
-      await waitFor(async () => (await admin.answer('GET', '/access/users/dan@corp')).status === 200, {
+      await chooseJobAction('Run now');
+      await waitFor(async () => (await admin.request('GET', '/access/users/dan@corp')).status === 200, {
         timeout: 60,
         what: 'the sync that was asked for',
       });
 
-      await act('Edit');
+      await chooseJobAction('Edit');
       await page.locator('#job-schedule').fill('2:30');
       await dialog.getByLabel('Enabled').uncheck();
       await page.locator('#job-comment').fill('');
@@ -203,10 +208,11 @@ describe.skipIf(slapdReason !== '')(
       await row.getByText('Disabled').waitFor();
       const [changed = {}] = await jobs();
       expect(changed).toMatchObject({ id: 'sync-corp', realm: 'corp', schedule: '2:30', enabled: 0 });
-      for (const key of ['comment', ...Object.keys(own), 'next-run']) expect(changed).not.toHaveProperty(key);
-      await look(page, 'jobs');
+      for (const key of ['comment', ...Object.keys(syncOverrides), 'next-run'])
+        expect(changed).not.toHaveProperty(key);
+      await checkPage(page, 'jobs');
 
-      await act('Remove');
+      await chooseJobAction('Remove');
       await dialog.getByText('no longer updates them').waitFor();
       await pressInDialog(page, 'Remove');
       await page.getByText('No sync jobs').waitFor();
@@ -222,7 +228,7 @@ describe.skipIf(slapdReason !== '')(
       const { page, context, problems } = await openPage(browser, options);
       await logInByForm(page, node);
       await page.goto(`${node.url}/datacenter/realms`);
-      await look(page, `list-${language}`);
+      await checkPage(page, `list-${language}`);
       await page.locator('.ry-toolbar-actions button').first().click();
       await page.locator('#realm-name').fill(`web-${language}`);
       const values = { server1: '127.0.0.1', base_dn: users, bind_dn: readerDn, password: 'wrong' };
@@ -231,17 +237,17 @@ describe.skipIf(slapdReason !== '')(
       await folded.locator('button').first().click();
       await page.locator('#realm-port').fill(String(directory.tlsPort));
       await page.locator('#realm-capath').fill(directory.ca);
-      await look(page, `add-${language}`);
+      await checkPage(page, `add-${language}`);
       const primary = page.locator('.pf-v6-c-modal-box__footer button').first();
       await primary.click();
       await page.getByText(/bind_dn (?:and password|とパスワード)/).waitFor();
       await page.locator('#realm-password').fill(secret);
       await primary.click();
       await page.getByText(`ann@web-${language}`).waitFor();
-      await look(page, `preview-${language}`);
+      await checkPage(page, `preview-${language}`);
       await primary.click();
       await waitFor(
-        async () => (await admin.answer('GET', `/access/users/ann@web-${language}`)).status === 200,
+        async () => (await admin.request('GET', `/access/users/ann@web-${language}`)).status === 200,
         {
           timeout: 60,
           what: 'the first sync',
@@ -253,7 +259,7 @@ describe.skipIf(slapdReason !== '')(
         .locator('.ry-row-menu')
         .click();
       await page.getByRole('menuitem').first().click();
-      await look(page, `sync-${language}`);
+      await checkPage(page, `sync-${language}`);
       await page.keyboard.press('Escape');
       await page
         .getByRole('row')
@@ -262,7 +268,7 @@ describe.skipIf(slapdReason !== '')(
         .click();
       await page.getByRole('menuitem').nth(1).click();
       await page.locator('#realm-comment').fill('Directory');
-      await look(page, `edit-${language}`);
+      await checkPage(page, `edit-${language}`);
       await primary.click();
       await page.locator('.pf-v6-c-modal-box').waitFor({ state: 'detached' });
       expect(await admin.get(`/access/domains/web-${language}`)).toMatchObject({
@@ -270,7 +276,7 @@ describe.skipIf(slapdReason !== '')(
         verify: 1,
       });
       // The connection test with the wrong password causes an expected 500 response, which the browser logs.
-      expect(problems.filter((one) => !one.includes('status of 500'))).toEqual([]);
+      expect(problems.filter((problem) => !problem.includes('status of 500'))).toEqual([]);
       await context.close();
     });
 
@@ -278,7 +284,7 @@ describe.skipIf(slapdReason !== '')(
       const { page, context, problems } = await openPage(browser);
       await page.goto(`${node.url}/login?next=%2Fdatacenter%2Fstorage`);
       await page.locator('#realm').selectOption('sso');
-      await look(page, 'login-openid');
+      await checkPage(page, 'login-openid');
       await page.getByRole('button', { name: 'Log in with Company login' }).click();
       await page.getByLabel('Name').fill('hanako');
       await page.getByRole('button', { name: 'Log in' }).click();

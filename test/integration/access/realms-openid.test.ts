@@ -21,7 +21,7 @@ import {
   startOpenIdProvider,
 } from '../../support/access/openid-provider.ts';
 
-const home = 'https://ryokan.test:8006';
+const redirectUrl = 'https://ryokan.test:8006';
 let folder: string;
 let provider: OpenIdProvider;
 let store: MemoryStore;
@@ -30,7 +30,7 @@ let now = Date.now();
 
 beforeAll(async () => {
   folder = await mkdtemp(join(tmpdir(), 'ryn-openid-'));
-  provider = await startOpenIdProvider(folder, [home]);
+  provider = await startOpenIdProvider(folder, [redirectUrl]);
 });
 afterAll(async () => {
   await provider?.stop();
@@ -49,21 +49,21 @@ const addRealm = async (values: RealmValues = {}) => {
   await createRealm(store, 'sso', 'openid', { ...base, ...values }, 'test');
   await setRealmSecret(store, 'sso', 'client-key', clientKey, 'test');
 };
-const answerFor = async (person: string) => {
-  const { searchParams } = await provider.visit(await logins.begin('sso', home), person);
+const authorizationResponseFor = async (person: string) => {
+  const { searchParams } = await provider.visit(await logins.begin('sso', redirectUrl), person);
   return { code: searchParams.get('code') ?? '', state: searchParams.get('state') ?? '' };
 };
 const logIn = async (person: string) => {
-  const { code, state } = await answerFor(person);
-  return logins.complete(state, code, home);
+  const { code, state } = await authorizationResponseFor(person);
+  return logins.complete(state, code, redirectUrl);
 };
 const config = () => readUserConfig(store);
 
 describe('OpenID login', () => {
   it('requests the code flow with PKCE, state, nonce and the options of the realm', async () => {
     await addRealm({ scopes: 'email', prompt: 'login', 'acr-values': 'urn:a' });
-    const { searchParams: asked } = new URL(await logins.begin('sso', home));
-    expect(Object.fromEntries(asked)).toMatchObject({
+    const { searchParams: params } = new URL(await logins.begin('sso', redirectUrl));
+    expect(Object.fromEntries(params)).toMatchObject({
       response_type: 'code',
       code_challenge_method: 'S256',
       code_challenge: expect.stringMatching(/^[\w-]{43}$/),
@@ -72,7 +72,7 @@ describe('OpenID login', () => {
       scope: 'openid email',
       prompt: 'login',
       acr_values: 'urn:a',
-      redirect_uri: home,
+      redirect_uri: redirectUrl,
     });
   });
 
@@ -110,14 +110,14 @@ describe('OpenID login', () => {
   });
 
   it('works with a provider that supports only client_secret_post', async () => {
-    const other = await startOpenIdProvider(join(folder, 'post'), [home], {
+    const other = await startOpenIdProvider(join(folder, 'post'), [redirectUrl], {
       authMethod: 'client_secret_post',
     });
     try {
       await addRealm({ 'issuer-url': other.issuer, capath: other.ca, autocreate: true });
-      const { searchParams } = await other.visit(await logins.begin('sso', home), 'ann');
+      const { searchParams } = await other.visit(await logins.begin('sso', redirectUrl), 'ann');
       const [code, state] = [searchParams.get('code') ?? '', searchParams.get('state') ?? ''];
-      expect((await logins.complete(state, code, home)).user).toBe('ann@sso');
+      expect((await logins.complete(state, code, redirectUrl)).user).toBe('ann@sso');
     } finally {
       await other.stop();
     }
@@ -179,17 +179,22 @@ describe('login validation', () => {
 
   it('rejects a state that is unknown, reused, expired or from another login', async () => {
     const refusal = { code: 'unauthenticated' };
-    await expect(logins.complete('x', 'y', home)).rejects.toMatchObject(refusal);
-    const first = await answerFor('ann');
-    await logins.complete(first.state, first.code, home);
-    await expect(logins.complete(first.state, first.code, home)).rejects.toMatchObject(refusal);
-    const old = await answerFor('ann');
+    await expect(logins.complete('x', 'y', redirectUrl)).rejects.toMatchObject(refusal);
+    const first = await authorizationResponseFor('ann');
+    await logins.complete(first.state, first.code, redirectUrl);
+    await expect(logins.complete(first.state, first.code, redirectUrl)).rejects.toMatchObject(refusal);
+    const old = await authorizationResponseFor('ann');
     now += 11 * 60_000;
-    await expect(logins.complete(old.state, old.code, home)).rejects.toMatchObject(refusal);
-    const moved = await answerFor('ann');
-    await expect(logins.complete(moved.state, moved.code, `${home}/x`)).rejects.toMatchObject(refusal);
-    const [one, two] = [await answerFor('ann'), await answerFor('bob')];
-    await expect(logins.complete(one.state, two.code, home)).rejects.toMatchObject(refusal);
+    await expect(logins.complete(old.state, old.code, redirectUrl)).rejects.toMatchObject(refusal);
+    const moved = await authorizationResponseFor('ann');
+    await expect(logins.complete(moved.state, moved.code, `${redirectUrl}/x`)).rejects.toMatchObject(refusal);
+    const [firstLogin, secondLogin] = [
+      await authorizationResponseFor('ann'),
+      await authorizationResponseFor('bob'),
+    ];
+    await expect(logins.complete(firstLogin.state, secondLogin.code, redirectUrl)).rejects.toMatchObject(
+      refusal,
+    );
   });
 
   it.each<[string, (claims: Readonly<Record<string, unknown>>) => Record<string, unknown>]>([
@@ -218,7 +223,7 @@ describe('login validation', () => {
     // Simulates a host name that resolved to a permitted address when the realm was configured.
     const values = { 'issuer-url': `${provider.issuer}/` };
     await changeRealm(store, 'sso', { values, remove: [], reach: 'network' }, 'test');
-    await expect(logins.begin('sso', home)).rejects.toMatchObject({ code: 'forbidden' });
+    await expect(logins.begin('sso', redirectUrl)).rejects.toMatchObject({ code: 'forbidden' });
   });
 
   it('rejects unsafe redirect URLs', async () => {
@@ -227,8 +232,8 @@ describe('login validation', () => {
       'javascript:alert(1)',
       'x',
       'https://a:b@ryokan.test',
-      `${home}/#x`,
-      `${home}/?x`,
+      `${redirectUrl}/#x`,
+      `${redirectUrl}/?x`,
     ]) {
       await expect(logins.begin('sso', url), url).rejects.toMatchObject({ code: 'parameter' });
     }
@@ -243,17 +248,17 @@ describe('provider errors', () => {
     ['no address', () => ({ 'issuer-url': 'ldap://x' }), /must be the https/],
   ])('explains how to fix the error: %s', async (_, values, text) => {
     await addRealm(values());
-    await expect(logins.begin('sso', home)).rejects.toThrow(text);
+    await expect(logins.begin('sso', redirectUrl)).rejects.toThrow(text);
   });
 
-  const badServer = async (listener: RequestListener, text: RegExp) => {
+  const expectBadServerError = async (listener: RequestListener, text: RegExp) => {
     const server = createServer(listener);
     await new Promise<void>((done) => server.listen(0, '127.0.0.1', done));
     const address = server.address();
     const port = typeof address === 'object' ? address?.port : 0;
     try {
       await addRealm({ 'issuer-url': `http://127.0.0.1:${port}` });
-      const error: unknown = await logins.begin('sso', home).catch((one: unknown) => one);
+      const error: unknown = await logins.begin('sso', redirectUrl).catch((caught: unknown) => caught);
       expect(String(error)).toMatch(text);
       expect(String(error)).not.toContain('TOP SECRET');
     } finally {
@@ -263,19 +268,21 @@ describe('provider errors', () => {
   };
 
   it('rejects a redirect to an internal address without exposing the response body', () =>
-    badServer(
-      (_, answer) => answer.writeHead(302, { location: 'http://127.0.0.1:1/' }).end('TOP SECRET'),
+    expectBadServerError(
+      (_, response) => response.writeHead(302, { location: 'http://127.0.0.1:1/' }).end('TOP SECRET'),
       /redirect/,
     ));
   it('rejects an endless response without exposing its body', () =>
-    badServer((_, answer) => {
+    expectBadServerError((_, response) => {
       const more = () =>
-        void (answer.write('TOP SECRET'.repeat(10_000)) ? setImmediate(more) : answer.once('drain', more));
+        void (response.write('TOP SECRET'.repeat(10_000))
+          ? setImmediate(more)
+          : response.once('drain', more));
       more();
     }, /longer than/));
   it('rejects a service that is not an OpenID provider without exposing the response body', () =>
-    badServer(
-      (_, answer) => answer.writeHead(200, { 'content-type': 'text/plain' }).end('TOP SECRET'),
+    expectBadServerError(
+      (_, response) => response.writeHead(200, { 'content-type': 'text/plain' }).end('TOP SECRET'),
       /Check issuer-url/,
     ));
 });

@@ -2,7 +2,7 @@
 import { TOTP } from 'otpauth';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { ApiSession, CallError, logIn, tokenSession } from '../../support/node/api-session.ts';
-import { type Answer, jsonOf } from '../../support/node/http-client.ts';
+import { jsonOf, type TestResponse } from '../../support/node/http-client.ts';
 import { startNode, type TestNode } from '../../support/node/node.ts';
 
 interface Login {
@@ -47,7 +47,7 @@ function sessionOf({ ticket, CSRFPreventionToken }: Login): ApiSession {
 }
 
 /** Parses the TFA challenge from the ticket of the first login step, as an API client would. */
-const questionIn = (ticket: string) =>
+const parseChallenge = (ticket: string) =>
   JSON.parse(decodeURIComponent((ticket.split(':')[1] ?? '').slice('!tfa!'.length)));
 
 let steps = 0;
@@ -82,7 +82,7 @@ test('lets a user add TOTP and recovery keys after confirming their password', a
     password,
   }));
   expect(recovery).toHaveLength(10);
-  for (const one of recovery) expect(one).toMatch(/^[0-9a-f]{4}(-[0-9a-f]{4}){3}$/);
+  for (const recoveryKey of recovery) expect(recoveryKey).toMatch(/^[0-9a-f]{4}(-[0-9a-f]{4}){3}$/);
   const list = await ann.get('/access/tfa/ann@pve');
   expect(list).toEqual([
     { id, type: 'totp', description: 'phone', created: expect.any(Number), enable: 1 },
@@ -113,7 +113,10 @@ test('requires a second login step and accepts each code only once', async () =>
   const first = await firstStep();
   expect(first).toMatchObject({ username: 'ann@pve', NeedTFA: 1 });
   expect(first.cap).toBeUndefined();
-  expect(questionIn(first.ticket)).toMatchObject({ totp: true, recovery: [0, 1, 2, 3, 4, 5, 6, 7, 8, 9] });
+  expect(parseChallenge(first.ticket)).toMatchObject({
+    totp: true,
+    recovery: [0, 1, 2, 3, 4, 5, 6, 7, 8, 9],
+  });
   await expect(sessionOf(first).get('/version')).rejects.toMatchObject({ status: 401 });
   await expect(secondStep(first.ticket, 'totp:12345')).rejects.toMatchObject({ status: 401 });
   const code = freshCode();
@@ -123,7 +126,7 @@ test('requires a second login step and accepts each code only once', async () =>
   await expect(secondStep((await firstStep()).ticket, `totp:${code}`)).rejects.toBeInstanceOf(CallError);
   const { ticket } = await firstStep();
   await secondStep(ticket, `recovery:${recovery[3]}`);
-  expect(questionIn((await firstStep()).ticket).recovery).not.toContain(3);
+  expect(parseChallenge((await firstStep()).ticket).recovery).not.toContain(3);
 });
 
 test('locks TOTP after too many wrong codes and lets root unlock it with pveum', async () => {
@@ -149,8 +152,8 @@ test('lists sessions with their origin and revokes them immediately', async () =
   ]);
   // Sessions are sorted newest first, but these two may have started in the same second. Do not rely on their
   // order.
-  const theOther = rows.find(({ current }) => current !== 1);
-  await ann.call('DELETE', `/access/sessions/${theOther?.id}`);
+  const otherSession = rows.find(({ current }) => current !== 1);
+  await ann.call('DELETE', `/access/sessions/${otherSession?.id}`);
   await expect(other.get('/version')).rejects.toMatchObject({ status: 401 });
   await ann.call('DELETE', '/access/sessions/current');
   await expect(ann.get('/version')).rejects.toMatchObject({ status: 401 });
@@ -182,18 +185,18 @@ test('keeps sessions across a restart and ends them on a password change', async
 }, 120_000);
 
 describe('cookie sessions', () => {
-  const asPage = { 'Ryokan-Session': 'cookie' };
+  const cookieModeHeaders = { 'Ryokan-Session': 'cookie' };
   const flags = 'Path=/; Secure; HttpOnly; SameSite=Strict';
   const cleared = `PVEAuthCookie=; ${flags}; Max-Age=0`;
   const carl = { username: 'carl@pve', password: 'a password of carl' };
-  const visitor = (headers: Record<string, string>) => {
+  const createClient = (headers: Record<string, string>) => {
     const session = new ApiSession(node.url, headers);
     opened.push(session);
     return session;
   };
-  const cookiesOf = (answer: Answer) => answer.headers['set-cookie'] ?? [];
+  const cookiesOf = (answer: TestResponse) => answer.headers['set-cookie'] ?? [];
   /** Returns the cookie from the response as a browser would send it back. */
-  const kept = (answer: Answer) => cookiesOf(answer)[0]?.split(';')[0] ?? '';
+  const sessionCookie = (answer: TestResponse) => cookiesOf(answer)[0]?.split(';')[0] ?? '';
 
   beforeAll(async () => {
     const { username: userid, password } = carl;
@@ -201,7 +204,7 @@ describe('cookie sessions', () => {
   });
 
   test('returns the ticket only in the cookie when requested, and in the body otherwise', async () => {
-    const page = await visitor(asPage).answer('POST', '/access/ticket', carl);
+    const page = await createClient(cookieModeHeaders).request('POST', '/access/ticket', carl);
     expect(cookiesOf(page)).toEqual([expect.stringMatching(/^PVEAuthCookie=PVE%3Acarl%40pve%3A[\w%]+; /)]);
     expect(cookiesOf(page)[0]?.split('; ').slice(1).join('; ')).toBe(flags);
     const { data } = jsonOf<Login>(page);
@@ -209,48 +212,51 @@ describe('cookie sessions', () => {
     expect(page.body.toString()).not.toMatch(/ticket|PVE:/);
     const others: Record<string, string>[] = [{}, { 'Ryokan-Session': 'body' }];
     for (const headers of others) {
-      const client = await visitor(headers).answer('POST', '/access/ticket', carl);
+      const client = await createClient(headers).request('POST', '/access/ticket', carl);
       expect(cookiesOf(client)).toEqual([]);
       expect(jsonOf<Login>(client).data.ticket).toMatch(/^PVE:carl@pve:/);
     }
   });
 
   test('returns the TFA challenge in the body and sets the cookie only after the second step', async () => {
-    const first = await visitor(asPage).answer('POST', '/access/ticket', { username: 'ann@pve', password });
+    const first = await createClient(cookieModeHeaders).request('POST', '/access/ticket', {
+      username: 'ann@pve',
+      password,
+    });
     expect(cookiesOf(first)).toEqual([]);
     const { NeedTFA, ticket } = jsonOf<Login>(first).data;
     expect(NeedTFA).toBe(1);
-    const second = await visitor(asPage).answer('POST', '/access/ticket', {
+    const second = await createClient(cookieModeHeaders).request('POST', '/access/ticket', {
       username: 'ann@pve',
       password: `recovery:${recovery[2]}`,
       'tfa-challenge': ticket,
     });
-    expect(kept(second)).toMatch(/^PVEAuthCookie=PVE%3Aann%40pve/);
+    expect(sessionCookie(second)).toMatch(/^PVEAuthCookie=PVE%3Aann%40pve/);
     expect(jsonOf<Login>(second).data.ticket).toBeUndefined();
   });
 
   test('renews the session with the cookie and CSRF token, but not with the cookie alone', async () => {
-    const begun = await visitor(asPage).answer('POST', '/access/ticket', carl);
-    const Cookie = kept(begun);
-    const { CSRFPreventionToken } = jsonOf<Login>(begun).data;
-    const page = visitor({ ...asPage, Cookie, CSRFPreventionToken });
+    const loginResponse = await createClient(cookieModeHeaders).request('POST', '/access/ticket', carl);
+    const Cookie = sessionCookie(loginResponse);
+    const { CSRFPreventionToken } = jsonOf<Login>(loginResponse).data;
+    const page = createClient({ ...cookieModeHeaders, Cookie, CSRFPreventionToken });
     const session = async (caller: ApiSession) =>
       (await caller.get<Array<{ id: string; current?: number }>>('/access/sessions')).find(
         ({ current }) => current === 1,
       )?.id;
     const before = await session(page);
-    const answer = await page.answer('PUT', '/access/sessions/current');
+    const answer = await page.request('PUT', '/access/sessions/current');
     expect(answer.status).toBe(200);
     expect(answer.body.toString()).not.toMatch(/ticket|PVE:/);
-    const renewed = visitor({
-      Cookie: kept(answer),
+    const renewed = createClient({
+      Cookie: sessionCookie(answer),
       CSRFPreventionToken: jsonOf<Login>(answer).data.CSRFPreventionToken,
     });
     expect(await session(renewed)).toBe(before);
     // A script could omit the `Ryokan-Session` header, so the response must not contain the ticket even then.
-    const without = await renewed.answer('PUT', '/access/sessions/current');
-    expect(kept(without)).toMatch(/^PVEAuthCookie=PVE%3Acarl%40pve/);
-    expect(without.body.toString()).not.toMatch(/ticket|PVE:/);
+    const responseWithoutHeader = await renewed.request('PUT', '/access/sessions/current');
+    expect(sessionCookie(responseWithoutHeader)).toMatch(/^PVEAuthCookie=PVE%3Acarl%40pve/);
+    expect(responseWithoutHeader.body.toString()).not.toMatch(/ticket|PVE:/);
     expect(await admin.get('/cluster/audit', { user: 'carl@pve', limit: 1 })).toMatchObject([
       { operation: 'access.sessionRenew', result: 'ok' },
     ]);
@@ -260,10 +266,12 @@ describe('cookie sessions', () => {
       { Cookie, CSRFPreventionToken: `${CSRFPreventionToken.slice(0, 9)}${'A'.repeat(44)}` },
     ];
     const refused = await Promise.all([
-      ...wrong.map((headers) => visitor({ ...asPage, ...headers }).answer('PUT', '/access/sessions/current')),
-      visitor({ ...asPage, Cookie }).answer('DELETE', '/access/sessions/current'),
+      ...wrong.map((headers) =>
+        createClient({ ...cookieModeHeaders, ...headers }).request('PUT', '/access/sessions/current'),
+      ),
+      createClient({ ...cookieModeHeaders, Cookie }).request('DELETE', '/access/sessions/current'),
       // The cookie is not accepted in place of a login password either.
-      visitor({ ...asPage, Cookie, CSRFPreventionToken }).answer('POST', '/access/ticket', {
+      createClient({ ...cookieModeHeaders, Cookie, CSRFPreventionToken }).request('POST', '/access/ticket', {
         username: 'carl@pve',
         password: '',
       }),
@@ -276,14 +284,18 @@ describe('cookie sessions', () => {
   }, 30_000);
 
   test('clears the cookie on logout, even if the session has already ended', async () => {
-    const begun = await visitor(asPage).answer('POST', '/access/ticket', carl);
-    const { CSRFPreventionToken } = jsonOf<Login>(begun).data;
-    const page = visitor({ ...asPage, Cookie: kept(begun), CSRFPreventionToken });
-    const out = await page.answer('DELETE', '/access/sessions/current');
+    const loginResponse = await createClient(cookieModeHeaders).request('POST', '/access/ticket', carl);
+    const { CSRFPreventionToken } = jsonOf<Login>(loginResponse).data;
+    const page = createClient({
+      ...cookieModeHeaders,
+      Cookie: sessionCookie(loginResponse),
+      CSRFPreventionToken,
+    });
+    const out = await page.request('DELETE', '/access/sessions/current');
     expect([out.status, cookiesOf(out)]).toEqual([200, [cleared]]);
-    const client = visitor({ Cookie: kept(begun), CSRFPreventionToken });
+    const client = createClient({ Cookie: sessionCookie(loginResponse), CSRFPreventionToken });
     const [again, other] = await Promise.all(
-      [page, client].map((caller) => caller.answer('DELETE', '/access/sessions/current')),
+      [page, client].map((caller) => caller.request('DELETE', '/access/sessions/current')),
     );
     expect([again?.status, again?.body.length, again && cookiesOf(again)]).toEqual([401, 0, [cleared]]);
     expect([other?.status, other && cookiesOf(other)]).toEqual([401, []]);
@@ -301,14 +313,14 @@ describe('cookie sessions', () => {
     });
     expect(preflight.status).toBe(501);
     expect(Object.keys(preflight.headers).filter((name) => name.startsWith('access-control'))).toEqual([]);
-    const byForm = await visitor(origin).answer('POST', '/access/ticket', carl);
+    const byForm = await createClient(origin).request('POST', '/access/ticket', carl);
     expect(cookiesOf(byForm)).toEqual([]);
   });
 
   test('rejects session renewal with an API token', async () => {
     const { value } = await admin.call<{ value: string }>('POST', '/access/users/carl@pve/token/page', {});
-    const token = visitor({ ...asPage, Authorization: `PVEAPIToken=carl@pve!page=${value}` });
-    const answer = await token.answer('PUT', '/access/sessions/current');
+    const token = createClient({ ...cookieModeHeaders, Authorization: `PVEAPIToken=carl@pve!page=${value}` });
+    const answer = await token.request('PUT', '/access/sessions/current');
     expect([answer.status, cookiesOf(answer)]).toEqual([403, []]);
   });
 });

@@ -30,38 +30,38 @@ afterAll(async () => {
 
 const acl = (path: string, roles: string, who: Record<string, string>) =>
   admin.call('PUT', '/access/acl', { path, roles, ...who });
-const status = async (session: ApiSession, path: string) => (await session.answer('GET', path)).status;
+const status = async (session: ApiSession, path: string) => (await session.request('GET', path)).status;
 const guest = (vmid: number) => `${node.path}/qemu/${vmid}/config`;
 
-interface Why {
+interface PermissionExplanation {
   readonly granted: 0 | 1;
   readonly reason: string;
   readonly obstacle?: string;
   readonly checks: readonly { readonly subject: string; readonly rules: readonly unknown[] }[];
   readonly needed: readonly { readonly roles: readonly string[]; readonly keep: readonly string[] }[];
 }
-const why = (userid: string, path: string, privilege: string, session = admin) =>
-  session.get<Why>('/access/permissions/why', { userid, path, privilege });
+const explain = (userid: string, path: string, privilege: string, session = admin) =>
+  session.get<PermissionExplanation>('/access/permissions/why', { userid, path, privilege });
 
 describe('permission explanations', () => {
   test('reports the deciding rule, consistent with the permissions that are enforced', async () => {
-    expect(await why('ann@pve', '/vms/100', 'VM.Audit')).toMatchObject({
+    expect(await explain('ann@pve', '/vms/100', 'VM.Audit')).toMatchObject({
       granted: 1,
       reason: "VM.Audit is granted by role PVEAuditor for group 'ops' on /vms",
       needed: [],
     });
     expect(await status(ann, guest(100))).toBe(200);
-    const refused = await why('ann@pve', '/vms/100', 'VM.PowerMgmt');
+    const refused = await explain('ann@pve', '/vms/100', 'VM.PowerMgmt');
     expect(refused).toMatchObject({ granted: 0, needed: [{ subject: 'ann@pve', keep: ['PVEAuditor'] }] });
-    const start = () => ann.answer('POST', `${node.path}/qemu/100/status/stop`);
+    const start = () => ann.request('POST', `${node.path}/qemu/100/status/stop`);
     expect((await start()).status).toBe(403);
     // Granting the suggested roles is enough to allow the operation.
     const [need] = refused.needed;
     await acl('/vms/100', [need?.roles[0], ...(need?.keep ?? [])].join(','), { users: 'ann@pve' });
     expect((await start()).status).not.toBe(403);
-    expect(await why('ann@pve', '/vms/100', 'VM.PowerMgmt')).toMatchObject({ granted: 1 });
+    expect(await explain('ann@pve', '/vms/100', 'VM.PowerMgmt')).toMatchObject({ granted: 1 });
     await acl('/vms/100', 'NoAccess', { users: 'ann@pve' });
-    expect((await why('ann@pve', '/vms/100', 'VM.Audit')).reason).toContain('NoAccess');
+    expect((await explain('ann@pve', '/vms/100', 'VM.Audit')).reason).toContain('NoAccess');
     expect(await status(ann, guest(100))).toBe(403);
     for (const role of ['NoAccess', need?.roles[0] ?? '', 'PVEAuditor']) {
       await admin.call('PUT', '/access/acl', { path: '/vms/100', roles: role, users: 'ann@pve', delete: 1 });
@@ -70,13 +70,13 @@ describe('permission explanations', () => {
   });
 
   test('lets users query their own permissions, and those of others only on paths they administer', async () => {
-    expect((await why('ann@pve', '/nodes', 'Sys.Audit', ann)).granted).toBe(0);
+    expect((await explain('ann@pve', '/nodes', 'Sys.Audit', ann)).granted).toBe(0);
     const about = { userid: 'admin@pve', path: '/vms/100', privilege: 'VM.Audit' };
-    expect((await ann.answer('GET', '/access/permissions/why', about)).status).toBe(403);
-    expect((await ann.answer('GET', '/access/permissions/who', { path: '/vms/100' })).status).toBe(403);
+    expect((await ann.request('GET', '/access/permissions/why', about)).status).toBe(403);
+    expect((await ann.request('GET', '/access/permissions/who', { path: '/vms/100' })).status).toBe(403);
     await acl('/vms/101', 'PVEVMAdmin', { users: 'ann@pve' });
-    expect((await ann.answer('GET', '/access/permissions/who', { path: '/vms/101' })).status).toBe(200);
-    expect((await ann.answer('GET', '/access/permissions/who', { path: '/vms/100' })).status).toBe(403);
+    expect((await ann.request('GET', '/access/permissions/who', { path: '/vms/101' })).status).toBe(200);
+    expect((await ann.request('GET', '/access/permissions/who', { path: '/vms/100' })).status).toBe(403);
     await admin.call('PUT', '/access/acl', {
       path: '/vms/101',
       roles: 'PVEVMAdmin',
@@ -84,8 +84,8 @@ describe('permission explanations', () => {
       delete: 1,
     });
     const wrong = { userid: 'ann@pve', path: '/vms/100', privilege: 'VM.Nonsense' };
-    expect((await admin.answer('GET', '/access/permissions/why', wrong)).status).toBe(400);
-    expect((await admin.answer('GET', '/access/permissions/why', { ...wrong, path: '/no' })).status).toBe(
+    expect((await admin.request('GET', '/access/permissions/why', wrong)).status).toBe(400);
+    expect((await admin.request('GET', '/access/permissions/why', { ...wrong, path: '/no' })).status).toBe(
       400,
     );
   });
@@ -109,7 +109,7 @@ describe('permission explanations', () => {
     expect(rows[1]?.rules).toMatchObject([
       { path: '/vms', type: 'group', ugid: 'ops', roleid: 'PVEAuditor' },
     ]);
-    expect((await why('off@pve', '/vms/100', 'VM.Audit')).obstacle).toBe('user is disabled');
+    expect((await explain('off@pve', '/vms/100', 'VM.Audit')).obstacle).toBe('user is disabled');
   });
 
   test('pveum why prints a command that grants the missing privilege', async () => {
@@ -117,13 +117,13 @@ describe('permission explanations', () => {
     expect(stdout).toContain('ann@pve does not have VM.PowerMgmt on /vms/100');
     const command = /pveum acl modify .*/.exec(stdout)?.[0] ?? '';
     await node.cli(...command.trim().split(' '));
-    expect((await why('ann@pve', '/vms/100', 'VM.PowerMgmt')).granted).toBe(1);
+    expect((await explain('ann@pve', '/vms/100', 'VM.PowerMgmt')).granted).toBe(1);
     const permissions = await node.cli('pveum', 'user', 'permissions', 'ann@pve', '--path', '/vms/100');
     expect(permissions.stdout).toMatch(/\/vms\/100 .*Datastore\.Audit \(\*\)/);
     expect(permissions.stdout).toContain('VM.PowerMgmt (*)');
     const roles = /--roles (\S+)/.exec(command)?.[1] ?? '';
     await node.cli('pveum', 'acl', 'delete', '/vms/100', '--roles', roles, '--users', 'ann@pve');
-    expect((await why('ann@pve', '/vms/100', 'VM.PowerMgmt')).granted).toBe(0);
+    expect((await explain('ann@pve', '/vms/100', 'VM.PowerMgmt')).granted).toBe(0);
   });
 });
 
@@ -161,11 +161,11 @@ describe('API tokens', () => {
     await acl('/vms/100', 'Administrator', { tokens: 'ann@pve!narrow' });
     expect(await status(token, guest(100))).toBe(200);
     expect(await status(token, guest(101))).toBe(403);
-    const answer = await why('ann@pve!narrow', '/vms/100', 'VM.PowerMgmt', ann);
-    expect(answer.granted).toBe(0);
-    expect(answer.checks.map(({ subject }) => subject)).toEqual(['ann@pve!narrow', 'ann@pve']);
+    const explanation = await explain('ann@pve!narrow', '/vms/100', 'VM.PowerMgmt', ann);
+    expect(explanation.granted).toBe(0);
+    expect(explanation.checks.map(({ subject }) => subject)).toEqual(['ann@pve!narrow', 'ann@pve']);
     // Unlike its user, a token cannot create or modify tokens.
-    expect((await token.answer('PUT', path, { privsep: 0 })).status).toBe(403);
+    expect((await token.request('PUT', path, { privsep: 0 })).status).toBe(403);
   });
 
   test('rejects a token while its user is disabled and after the user is deleted', async () => {
@@ -195,21 +195,21 @@ describe('delegated administration', () => {
     await acl('/access/groups/team', 'PVEUserAdmin', { users: 'lead@pve' });
     const lead = await logIn(node.url, 'lead@pve', password);
     sessions.push(lead);
-    const make = async (parameters: Record<string, string>) =>
-      (await lead.answer('POST', '/access/users', parameters)).status;
-    expect(await make({ userid: 'new@pve' })).toBe(403);
-    expect(await make({ userid: 'new@pve', groups: 'ops' })).toBe(403);
-    expect(await make({ userid: 'new@pam', groups: 'team' })).toBe(403);
-    expect(await make({ userid: 'new@pve', groups: 'team' })).toBe(200);
+    const createUserStatus = async (parameters: Record<string, string>) =>
+      (await lead.request('POST', '/access/users', parameters)).status;
+    expect(await createUserStatus({ userid: 'new@pve' })).toBe(403);
+    expect(await createUserStatus({ userid: 'new@pve', groups: 'ops' })).toBe(403);
+    expect(await createUserStatus({ userid: 'new@pam', groups: 'team' })).toBe(403);
+    expect(await createUserStatus({ userid: 'new@pve', groups: 'team' })).toBe(200);
     const change = async (userid: string, parameters: Record<string, string | number>) =>
-      (await lead.answer('PUT', `/access/users/${userid}`, parameters)).status;
+      (await lead.request('PUT', `/access/users/${userid}`, parameters)).status;
     expect(await change('new@pve', { comment: 'ours' })).toBe(200);
     expect(await change('new@pve', { groups: 'ops', append: 1 })).toBe(403);
     expect(await change('ann@pve', { comment: 'not ours' })).toBe(403);
     const seen = await lead.get<{ userid: string }[]>('/access/users');
     expect(seen.map(({ userid }) => userid).sort()).toEqual(['lead@pve', 'new@pve']);
-    expect((await lead.answer('DELETE', '/access/users/ann@pve')).status).toBe(403);
-    expect((await lead.answer('DELETE', '/access/users/new@pve')).status).toBe(200);
+    expect((await lead.request('DELETE', '/access/users/ann@pve')).status).toBe(403);
+    expect((await lead.request('DELETE', '/access/users/new@pve')).status).toBe(200);
   });
 
   test('lets users grant only the privileges that they hold themselves', async () => {
@@ -217,12 +217,12 @@ describe('delegated administration', () => {
     await acl('/vms/101', 'PVEVMAdmin', { users: 'owner@pve' });
     const owner = await logIn(node.url, 'owner@pve', password);
     sessions.push(owner);
-    const give = async (path: string, roles: string) =>
-      (await owner.answer('PUT', '/access/acl', { path, roles, users: 'ann@pve' })).status;
-    expect(await give('/vms/101', 'PVEVMUser')).toBe(200);
-    expect(await give('/vms/101', 'Administrator')).toBe(400);
-    expect(await give('/vms/101', 'NoAccess')).toBe(400);
-    expect(await give('/vms/100', 'PVEVMUser')).toBe(403);
-    expect(await give('/', 'PVEVMUser')).toBe(403);
+    const grantStatus = async (path: string, roles: string) =>
+      (await owner.request('PUT', '/access/acl', { path, roles, users: 'ann@pve' })).status;
+    expect(await grantStatus('/vms/101', 'PVEVMUser')).toBe(200);
+    expect(await grantStatus('/vms/101', 'Administrator')).toBe(400);
+    expect(await grantStatus('/vms/101', 'NoAccess')).toBe(400);
+    expect(await grantStatus('/vms/100', 'PVEVMUser')).toBe(403);
+    expect(await grantStatus('/', 'PVEVMUser')).toBe(403);
   });
 });

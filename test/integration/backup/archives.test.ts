@@ -6,7 +6,7 @@ import { run } from '../../../packages/server/src/host/process/exec.ts';
 import type { ApiSession } from '../../support/node/api-session.ts';
 import { startNode, type TestNode } from '../../support/node/node.ts';
 import { waitFor } from '../../support/node/wait.ts';
-import { expectPolite } from '../../support/storage/disk-priority.ts';
+import { expectIdleIoPriority } from '../../support/storage/disk-priority.ts';
 import { qmp } from '../../support/vm/qmp.ts';
 
 let node: TestNode;
@@ -57,12 +57,12 @@ const monitor = (line: string) =>
 
 async function nodeNames(): Promise<string[]> {
   const nodes = await qmp(node.guestSocket(400, 'qmp'), 'query-named-block-nodes');
-  return (nodes as { 'node-name': string }[]).map((one) => one['node-name']);
+  return (nodes as { 'node-name': string }[]).map((blockNode) => blockNode['node-name']);
 }
 
-async function same(one: string, other: string): Promise<boolean> {
+async function haveSameContent(disk: string, other: string): Promise<boolean> {
   const format = (text: string) => (/\.raw/.test(text) ? 'raw' : 'qcow2');
-  const args = ['compare', '-U', '-f', format(one), '-F', format(other), pathOf(one), pathOf(other)];
+  const args = ['compare', '-U', '-f', format(disk), '-F', format(other), pathOf(disk), pathOf(other)];
   return (await run('qemu-img', args, { okCodes: [0, 1] })).code === 0;
 }
 
@@ -76,10 +76,10 @@ async function expectNothingLeft(): Promise<void> {
 }
 
 test('backs up a stopped VM and restores it as a new VM with identical disks', async () => {
-  const pace = { ionice: 8, bwlimit: 20_000 };
+  const throttling = { ionice: 8, bwlimit: 20_000 };
   await Promise.all([
-    backUp({ 'notes-template': '{{guestname}} of {{node}}', protected: 1, ...pace }),
-    expectPolite(admin, node.path, ['qemu-nbd', 'zstd']),
+    backUp({ 'notes-template': '{{guestname}} of {{node}}', protected: 1, ...throttling }),
+    expectIdleIoPriority(admin, node.path, ['qemu-nbd', 'zstd']),
   ]);
   const [backup] = await backups();
   expect(backup).toMatchObject({ notes: 'web of test1', protected: 1 });
@@ -90,7 +90,7 @@ test('backs up a stopped VM and restores it as a new VM with identical disks', a
   expect(after).toMatchObject({ name: 'web', description: 'two\nlines', memory: '32' });
   expect(after.scsi1).toBeUndefined();
   for (const key of ['scsi0', 'virtio0', 'efidisk0'])
-    expect([key, await same(before[key] ?? '', after[key] ?? '')]).toEqual([key, true]);
+    expect([key, await haveSameContent(before[key] ?? '', after[key] ?? '')]).toEqual([key, true]);
 });
 
 test('captures the disks of a running VM as of the start of the backup while the VM keeps writing', async () => {
@@ -108,7 +108,7 @@ test('captures the disks of a running VM as of the start of the backup while the
   await admin.run('POST', `${node.path}/qemu`, { vmid: 403, archive: volid, storage: 'local' });
   const after = await config(403);
   for (const key of ['scsi0', 'virtio0', 'efidisk0'])
-    expect([key, await same(before[key] ?? '', after[key] ?? '')]).toEqual([key, true]);
+    expect([key, await haveSameContent(before[key] ?? '', after[key] ?? '')]).toEqual([key, true]);
   expect((await nodeNames()).filter((name) => /^(before|moment|scratch)/.test(name))).toEqual([]);
 });
 
@@ -134,7 +134,7 @@ test('backs up a running VM with an I/O thread through temporary copies and remo
   await backUp({ vmid: 410, compress: 'gzip', 'prune-backups': 'keep-last=1' });
   expect((await readdir(join(node.dataDir, 'storage/images/410'))).length).toBe(1);
   const volid = `local:backup/${archive('00_00_01')}`;
-  expect((await backups()).filter((one) => one.volid.includes('-410-'))).toEqual([
+  expect((await backups()).filter((backup) => backup.volid.includes('-410-'))).toEqual([
     expect.objectContaining({ volid }),
   ]);
   // Remove the ISO storage to simulate a restore in another cluster.
@@ -142,6 +142,6 @@ test('backs up a running VM with an I/O thread through temporary copies and remo
   await rm(discs, { recursive: true });
   await node.cli('qmrestore', volid, '411');
   const after = await config(411);
-  expect(await same(scsi0, after.scsi0 ?? '')).toBe(true);
+  expect(await haveSameContent(scsi0, after.scsi0 ?? '')).toBe(true);
   expect(after.ide2).toBe('none,media=cdrom');
 });

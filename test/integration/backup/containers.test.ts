@@ -9,7 +9,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { type ContainerLab, mountBtrfs, openContainerLab } from '../../support/containers/containers.ts';
 import { writeBusyboxTemplate } from '../../support/images/busybox-template.ts';
-import { expectPolite } from '../../support/storage/disk-priority.ts';
+import { expectIdleIoPriority } from '../../support/storage/disk-priority.ts';
 
 let lab: ContainerLab;
 let pool: Awaited<ReturnType<typeof mountBtrfs>>;
@@ -53,9 +53,22 @@ async function writeForeignArchive(): Promise<void> {
   await writeFile(join(config, 'etc/vzdump/pct.conf'), `${lines.join('\n')}\n`);
   await writeFile(join(config, 'etc/vzdump/pct.fw'), '[OPTIONS]\n\nenable: 0\n');
   await mkdir(dump(), { recursive: true });
-  const kept = ['--acls', '--xattrs', '--xattrs-include=user.*', '--xattrs-include=security.capability'];
+  const attributeOptions = [
+    '--acls',
+    '--xattrs',
+    '--xattrs-include=user.*',
+    '--xattrs-include=security.capability',
+  ];
   await run('tar', [
-    ...['cpf', join(dump(), foreign), '--zstd', '--sparse', '--numeric-owner', ...kept, '--one-file-system'],
+    ...[
+      'cpf',
+      join(dump(), foreign),
+      '--zstd',
+      '--sparse',
+      '--numeric-owner',
+      ...attributeOptions,
+      '--one-file-system',
+    ],
     ...['--directory', config, './etc/vzdump/pct.conf', './etc/vzdump/pct.fw', '--directory', root],
     ...['--no-anchored', '--exclude=lost+found', '--anchored', '--exclude=./tmp/?*', './'],
   ]);
@@ -68,9 +81,11 @@ async function backUp(vmid: number, ...options: string[]): Promise<{ volid: stri
   const args = ['vzdump', String(vmid), '--storage', 'local', ...options];
   const { code, stdout } = await lab.node.cliWith({ okCodes: [0, 255] }, ...args);
   if (code !== 0) throw new Error(stdout);
-  const made = (await readdir(dump())).filter((name) => !before.has(name) && /\.tar(\.\w+)?$/.test(name));
-  expect(made).toHaveLength(1);
-  return { volid: `local:backup/${made[0]}`, log: stdout };
+  const newArchives = (await readdir(dump())).filter(
+    (name) => !before.has(name) && /\.tar(\.\w+)?$/.test(name),
+  );
+  expect(newArchives).toHaveLength(1);
+  return { volid: `local:backup/${newArchives[0]}`, log: stdout };
 }
 
 const restore = (vmid: number, volid: string, ...options: string[]) =>
@@ -80,7 +95,7 @@ const restore = (vmid: number, volid: string, ...options: string[]) =>
  * Returns the contents and metadata of a running container's test files, including attributes that only root
  * on the node can see.
  */
-async function look(vmid: number): Promise<string> {
+async function describeFiles(vmid: number): Promise<string> {
   const inside = await lab.inside(
     vmid,
     'stat -c "%n %a %u:%g %h" /root/word /root/twin /srv/data/file /root /srv/data && cat /root/word /srv/data/file && ls -l /root/link | grep -o "/root.*" && wc -c < /root/noise',
@@ -95,9 +110,9 @@ async function look(vmid: number): Promise<string> {
   return `${inside}\n${noise}\n${note.stdout}\n${capability.stdout.replace(root, '')}`;
 }
 
-async function started(vmid: number): Promise<string> {
+async function startAndDescribeFiles(vmid: number): Promise<string> {
   await lab.power(vmid, 'start');
-  const found = await look(vmid);
+  const found = await describeFiles(vmid);
   await lab.power(vmid, 'stop');
   return found;
 }
@@ -113,8 +128,8 @@ async function writeHookScript(): Promise<{ volid: string; notes: string }> {
   const folder = join(lab.node.dataDir, 'storage/snippets');
   const notes = join(lab.node.dataDir, 'phases');
   await mkdir(folder, { recursive: true });
-  const told = `"$*" "$VMTYPE" "$HOSTNAME" "$STOREID" "\${TARGET##*/}" "\${LOGFILE##*/}"`;
-  const text = `#!/bin/sh\nset -- ${told}\necho $* >> ${notes}\n`;
+  const loggedValues = `"$*" "$VMTYPE" "$HOSTNAME" "$STOREID" "\${TARGET##*/}" "\${LOGFILE##*/}"`;
+  const text = `#!/bin/sh\nset -- ${loggedValues}\necho $* >> ${notes}\n`;
   await writeFile(join(folder, 'phases.sh'), text, { mode: 0o755 });
   return { volid: 'local:snippets/phases.sh', notes };
 }
@@ -137,7 +152,7 @@ test('restores a Proxmox VE archive with its owners, extended attributes and cap
     350,
     'ln /root/word /root/twin && ln -s /etc/passwd /root/link && echo data > /srv/data/file && chmod 751 /srv/data && echo left out > /srv/cache/file && head -c 3000000 /dev/urandom > /root/noise && echo gone > /tmp/gone && mkdir -p /var/cache && echo gone > /var/cache/gone',
   );
-  original = await look(350);
+  original = await describeFiles(350);
   expect(original).toMatch(/\/root\/word 640? 7:8 2|\/root\/word 644 7:8 2/);
   expect(original).toMatch(/kept\n.*bind-low cap_net_bind_service[+=]ep \[rootid=100000\]/s);
 });
@@ -146,7 +161,7 @@ test('falls back to suspend mode for a running container on a storage without sn
   const options = ['--mode', 'snapshot', '--exclude-path', '/var/cache/?*', '--ionice', '8'];
   const [{ volid, log }] = await Promise.all([
     backUp(350, ...options, '--bwlimit', '4000'),
-    expectPolite(lab.admin, lab.node.path, ['tar', 'zstd']),
+    expectIdleIoPriority(lab.admin, lab.node.path, ['tar', 'zstd']),
   ]);
   // The suspension is short because only the files that changed since the first copy are read during it.
   expect(log).toMatch(/trying 'suspend' mode instead.*copying the files.*was suspended for [012] seconds/s);
@@ -157,7 +172,7 @@ test('falls back to suspend mode for a running container on a storage without sn
   await expectNothingLeft(350, 3);
   await restore(351, volid, '--unique', '1');
   expect((await lab.config(351)).net0).not.toContain('BC:24:11:00:01:05');
-  expect(await started(351)).toBe(original);
+  expect(await startAndDescribeFiles(351)).toBe(original);
   await lab.power(351, 'start');
   expect(await lab.inside(351, 'ls /tmp /var/cache /srv/cache | grep -v -e : -e lost')).toBe('');
   await lab.power(351, 'stop');
@@ -181,7 +196,7 @@ test('restarts the container for a stop mode backup, which can be restored over 
   await lab.power(351, 'stop');
   await expect(restore(351, volid)).rejects.toThrow(/already exists/);
   await restore(351, volid, '--force', '1');
-  expect(await started(351)).toBe(original);
+  expect(await startAndDescribeFiles(351)).toBe(original);
   await expectNothingLeft(351, 3);
 });
 
@@ -196,7 +211,7 @@ test('keeps the container running during a snapshot mode backup', async () => {
   expect(await lab.node.cli('pct', 'listsnapshot', '352').then(({ stdout }) => stdout)).not.toMatch(/vzdump/);
   await lab.power(352, 'stop');
   await restore(353, volid, '--storage', 'local');
-  expect(await started(353)).toBe(original);
+  expect(await startAndDescribeFiles(353)).toBe(original);
 });
 
 test('stores unchanged files only once in deduplicated backups', async () => {
@@ -211,7 +226,7 @@ test('stores unchanged files only once in deduplicated backups', async () => {
   expect(await run()).toMatch(/files: .*, 0 B stored/);
   const found = await lab.admin.get<{ volid: string }[]>(`${lab.node.path}/storage/store/content`);
   await restore(354, found.at(-1)?.volid ?? '', '--unique', '1');
-  expect(await started(354)).toBe(original);
+  expect(await startAndDescribeFiles(354)).toBe(original);
 });
 
 /** Creates a stopped container without network devices or mount points. */

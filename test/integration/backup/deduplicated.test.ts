@@ -15,8 +15,13 @@ import { killWorker } from '../../support/node/kill-worker.ts';
 import { projectRoot, startNode, type TestNode } from '../../support/node/node.ts';
 import { waitFor } from '../../support/node/wait.ts';
 import { qmp } from '../../support/vm/qmp.ts';
-import { installRecordGuest, readReports, recordFaults, reportTo } from '../../support/vm/record-guest.ts';
-import { booted } from '../../support/vm/serial-shell.ts';
+import {
+  findRecordViolations,
+  installRecordGuest,
+  readReports,
+  reportTo,
+} from '../../support/vm/record-guest.ts';
+import { waitForTinyGuestBoot } from '../../support/vm/serial-shell.ts';
 
 let node: TestNode;
 let admin: ApiSession;
@@ -29,9 +34,9 @@ beforeAll(async () => {
   await chmod(folder, 0o711);
   await node.addStorage({ storage: 'store', type: 'dir', path: folder, content: 'backup', deduplicate: 1 });
   const tiny = await buildTinyGuest(testCacheDir());
-  const discs = join(node.dataDir, 'storage/template/iso');
-  await mkdir(discs, { recursive: true });
-  await copyFile(tiny.iso, join(discs, 'tiny.iso'));
+  const isoDir = join(node.dataDir, 'storage/template/iso');
+  await mkdir(isoDir, { recursive: true });
+  await copyFile(tiny.iso, join(isoDir, 'tiny.iso'));
   await admin.run('POST', `${node.path}/qemu`, {
     vmid: 440,
     name: 'web',
@@ -54,7 +59,7 @@ beforeAll(async () => {
     pathOf(scsi0),
   ]);
   await admin.run('POST', `${node.path}/qemu/440/status/start`);
-  await booted(node.guestSocket(440, 'serial0'));
+  await waitForTinyGuestBoot(node.guestSocket(440, 'serial0'));
 });
 afterAll(async () => {
   await node?.stop();
@@ -74,7 +79,7 @@ const begin = (params = {}) =>
   admin.call<string>('POST', `${node.path}/vzdump`, { vmid: 440, storage: 'store', ...params });
 
 async function backUp(params = {}): Promise<string> {
-  const { exitstatus, log } = await admin.taskEnd(await begin(params));
+  const { exitstatus, log } = await admin.waitForTask(await begin(params));
   expect([exitstatus, log.join('\n')]).toEqual(['OK', expect.any(String)]);
   return log.join('\n');
 }
@@ -90,11 +95,11 @@ async function chunks(): Promise<string[]> {
 }
 
 /** Restores a backup, by default the newest one, and compares its disks with the current disks of VM 440. */
-async function expectRestored(vmid: number, wanted?: string): Promise<void> {
+async function expectRestored(vmid: number, requestedVolid?: string): Promise<void> {
   const volid =
-    wanted ??
+    requestedVolid ??
     (await backups())
-      .map((one) => one.volid)
+      .map((backup) => backup.volid)
       .sort()
       .at(-1) ??
     '';
@@ -130,14 +135,14 @@ test('stores all data in the first backup and only the changes in the next', asy
 test('includes the changes made during a failed backup in the next backup', async () => {
   await write('-P 8 60M 1M');
   const upid = await begin({ bwlimit: 500 });
-  const held = async () => {
+  const isFleecing = async () => {
     const nodes = await qmp(node.guestSocket(440, 'qmp'), 'query-named-block-nodes');
     return JSON.stringify(nodes).includes('moment-virtio0');
   };
-  await waitFor(held, { timeout: 30, what: 'the disks held for the backup' });
+  await waitFor(isFleecing, { timeout: 30, what: 'the disks held for the backup' });
   await write('-P 9 70M 1M');
   await killWorker(upid);
-  await admin.taskEnd(upid);
+  await admin.waitForTask(upid);
   expect((await backups()).length).toBe(2);
   expect(await backUp()).toMatch(/scsi0: 256.* 8(\.\d+)? MiB changed/);
   await expectRestored(441);
@@ -145,14 +150,14 @@ test('includes the changes made during a failed backup in the next backup', asyn
 });
 
 test('prunes old backups and keeps protected ones', async () => {
-  const [first, second] = (await backups()).map((one) => one.volid).sort();
+  const [first, second] = (await backups()).map((backup) => backup.volid).sort();
   await admin.call('PUT', `${node.path}/storage/store/content/${encodeURIComponent(first ?? '')}`, {
     protected: 1,
   });
   const before = (await chunks()).length;
   await backUp({ 'prune-backups': 'keep-last=1' });
-  expect((await backups()).map((one) => one.volid)).toContain(first);
-  expect((await backups()).map((one) => one.volid)).not.toContain(second);
+  expect((await backups()).map((backup) => backup.volid)).toContain(first);
+  expect((await backups()).map((backup) => backup.volid)).not.toContain(second);
   expect((await backups()).length).toBe(2);
   expect((await chunks()).length).toBeLessThanOrEqual(before);
   await expectRestored(441);
@@ -217,23 +222,23 @@ test('captures all writes that completed before the backup, with no out-of-order
   // The second backup is incremental and runs while the guest keeps writing.
   expect(await backUp({ vmid: 445 })).toMatch(/changed since the last backup/);
   const volid = (await backups())
-    .map((one) => one.volid)
-    .filter((one) => one.includes('/445/'))
+    .map((backup) => backup.volid)
+    .filter((candidate) => candidate.includes('/445/'))
     .sort()
     .at(-1);
   await node.cli('qmrestore', volid ?? '', '446', '--unique', '1');
   const image = pathOf((await config(446)).virtio0 ?? '');
   const all = await readReports(reports);
-  const lost = (await recordFaults(image, all)).length;
+  const lost = (await findRecordViolations(image, all)).length;
   expect(lost).toBeLessThanOrEqual(all.length - before);
-  expect(await recordFaults(image, all.slice(0, all.length - lost))).toEqual([]);
+  expect(await findRecordViolations(image, all.slice(0, all.length - lost))).toEqual([]);
   await admin.run('POST', `${node.path}/qemu/445/status/stop`);
   for (const vmid of [445, 446]) await admin.run('DELETE', `${node.path}/qemu/${vmid}`);
 });
 
 const newest = async () =>
   (await backups())
-    .map((one) => one.volid)
+    .map((backup) => backup.volid)
     .filter((volid) => volid.includes('/440/'))
     .sort()
     .at(-1) ?? '';
@@ -242,8 +247,8 @@ test('boot-tests a backup and removes the temporary guest afterwards', async () 
   const guests = async () =>
     (await admin.get<{ vmid: number }[]>(`${node.path}/qemu`)).map(({ vmid }) => vmid);
   const before = await guests();
-  const signs = ['--marker', 'ready boot=', '--screen-marker', 'Ryokan-Guest: READY'];
-  await node.cli('vzdump', 'boot-test', await newest(), ...signs, '--timeout', '120');
+  const markerArgs = ['--marker', 'ready boot=', '--screen-marker', 'Ryokan-Guest: READY'];
+  await node.cli('vzdump', 'boot-test', await newest(), ...markerArgs, '--timeout', '120');
   expect(await guests()).toEqual(before);
   expect((await readdir(join(node.dataDir, 'storage/images'))).sort()).toEqual(['440']);
   const { screenshot = '' } = await admin.get<{ screenshot?: string }>(`${node.path}/vzdump/boot-test/440`);
@@ -256,8 +261,16 @@ test('boot-tests a backup and removes the temporary guest afterwards', async () 
   });
   const tested = await node.cli('vzdump', '440', '--storage', 'store', '--test-only', '1');
   expect(tested.stdout).toMatch(/1 backups tested/);
-  const late = node.cli('vzdump', 'boot-test', await newest(), '--marker', 'never said', '--timeout', '10');
-  await expect(late).rejects.toThrow(/was not up after 10 seconds/);
+  const timedOut = node.cli(
+    'vzdump',
+    'boot-test',
+    await newest(),
+    '--marker',
+    'never said',
+    '--timeout',
+    '10',
+  );
+  await expect(timedOut).rejects.toThrow(/was not up after 10 seconds/);
   expect(await guests()).toEqual(before);
 });
 
@@ -283,7 +296,7 @@ function filesIn(volume: string) {
       (await admin.get<{ text: string; type: string }[]>(`${files}/list?${query(path)}`)).map(
         ({ text, type }) => `${type} ${text}`,
       ),
-    download: (path: string) => admin.answer('GET', `${files}/download?${query(path)}`),
+    download: (path: string) => admin.request('GET', `${files}/download?${query(path)}`),
   };
 }
 
@@ -299,7 +312,7 @@ test('restores single files from a partition in a deduplicated backup', async ()
   await admin.run('POST', `${node.path}/qemu`, { vmid: 444, memory: 32, scsi0: 'local:0.02,format=raw' });
   await run('dd', [`if=${image}`, `of=${pathOf((await config(444)).scsi0 ?? '')}`, 'bs=1M', 'conv=notrunc']);
   await backUp({ vmid: 444 });
-  const volume = (await backups()).find((one) => one.volid.includes('/444/'))?.volid ?? '';
+  const volume = (await backups()).find((backup) => backup.volid.includes('/444/'))?.volid ?? '';
   const { names, download } = filesIn(volume);
   expect(await names('/')).toEqual(['v drive-scsi0']);
   expect(await names('drive-scsi0')).toEqual(['v 1']);
@@ -313,8 +326,8 @@ test('restores single files from a partition in a deduplicated backup', async ()
 
 test('restores single files from a VMA archive after its disk is unpacked', async () => {
   await admin.run('POST', `${node.path}/vzdump`, { vmid: 444, storage: 'local' });
-  const [name = ''] = (await readdir(join(node.dataDir, 'storage/dump'))).filter((one) =>
-    one.endsWith('.vma.zst'),
+  const [name = ''] = (await readdir(join(node.dataDir, 'storage/dump'))).filter((file) =>
+    file.endsWith('.vma.zst'),
   );
   const volume = `local:backup/${name}`;
   const { names, download } = filesIn(volume);
@@ -329,7 +342,7 @@ test('restores single files from a VMA archive after its disk is unpacked', asyn
 
 test('restores a single disk, restores only the config, and keeps the disks of a replaced guest', async () => {
   const post = (path: string, params: object) => admin.run('POST', `${node.path}/${path}`, { ...params });
-  const volume = (await backups()).find((one) => one.volid.includes('/444/'))?.volid ?? '';
+  const volume = (await backups()).find((backup) => backup.volid.includes('/444/'))?.volid ?? '';
   await post('vzdump/restore-disk', { volume, vmid: 440, disk: 'scsi0' });
   const { unused0 = '' } = await config(440);
   const before = pathOf((await config(444)).scsi0 ?? '');
@@ -364,8 +377,8 @@ test('restores the node and its guests from the backup storage alone', async () 
   await backUp();
   const data = join(folder, 'node');
   const copy = join(folder, 'dump/ryokan-node-test1.sealed');
-  const restore = (word: string) =>
-    run(join(projectRoot, 'ryokan'), ['restore-node', copy, '--data', data], { input: `${word}\n` });
+  const restore = (recoveryKey: string) =>
+    run(join(projectRoot, 'ryokan'), ['restore-node', copy, '--data', data], { input: `${recoveryKey}\n` });
   await expect(restore(key.replace(/^./, (first) => (first === 'A' ? 'B' : 'A')))).rejects.toThrow(
     /another one/,
   );
@@ -388,7 +401,9 @@ test('detects a corrupt chunk and leaves no guest behind when the restore fails'
   for (const path of await chunks()) await writeFile(path, 'rubbish');
   await expect(node.cli('vzdump', 'verify', await newest())).rejects.toThrow(/is damaged \(/);
   const params = { vmid: 442, archive: await newest() };
-  const { exitstatus } = await admin.taskEnd(await admin.call<string>('POST', `${node.path}/qemu`, params));
+  const { exitstatus } = await admin.waitForTask(
+    await admin.call<string>('POST', `${node.path}/qemu`, params),
+  );
   expect(exitstatus).toMatch(/(damaged|missing). Restore another backup/);
-  expect((await admin.answer('GET', `${node.path}/qemu/442/config`)).status).toBe(500);
+  expect((await admin.request('GET', `${node.path}/qemu/442/config`)).status).toBe(500);
 });

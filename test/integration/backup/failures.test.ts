@@ -15,7 +15,7 @@ import { killWorker } from '../../support/node/kill-worker.ts';
 import { startNode, type TestNode } from '../../support/node/node.ts';
 import { sleep, waitFor } from '../../support/node/wait.ts';
 import { qmp } from '../../support/vm/qmp.ts';
-import { booted, inGuest } from '../../support/vm/serial-shell.ts';
+import { inGuest, waitForTinyGuestBoot } from '../../support/vm/serial-shell.ts';
 
 let node: TestNode;
 let admin: ApiSession;
@@ -46,7 +46,7 @@ beforeAll(async () => {
   const disk = join(node.dataDir, 'storage/images/420/vm-420-disk-0.raw');
   await run('dd', ['if=/dev/urandom', `of=${disk}`, 'conv=notrunc', 'bs=1M', 'count=20']);
   await admin.run('POST', `${node.path}/qemu/420/status/start`);
-  await booted(node.guestSocket(420, 'serial0'));
+  await waitForTinyGuestBoot(node.guestSocket(420, 'serial0'));
 });
 afterAll(async () => {
   await node?.stop();
@@ -60,14 +60,14 @@ const begin = (params = {}) =>
 
 async function nodeNames(): Promise<string[]> {
   const nodes = await qmp(node.guestSocket(420, 'qmp'), 'query-named-block-nodes');
-  return (nodes as { 'node-name': string }[]).map((one) => one['node-name']);
+  return (nodes as { 'node-name': string }[]).map((blockNode) => blockNode['node-name']);
 }
 
 /** Starts a bandwidth-limited backup and waits until it is reading the disk. */
-async function beginSlowly(): Promise<string> {
+async function startSlowBackup(): Promise<string> {
   const upid = await begin({ bwlimit: 2000 });
-  const held = async () => (await nodeNames()).includes('moment-scsi0');
-  await waitFor(held, { timeout: 30, what: 'the disk held for the backup' });
+  const isFleecing = async () => (await nodeNames()).includes('moment-scsi0');
+  await waitFor(isFleecing, { timeout: 30, what: 'the disk held for the backup' });
   return upid;
 }
 
@@ -91,7 +91,7 @@ async function expectNothingLeft(): Promise<void> {
 
 test('reports a full backup storage and leaves the guest running', async () => {
   for (const storage of ['small', 'small-store']) {
-    const { exitstatus, log } = await admin.taskEnd(await begin({ storage }));
+    const { exitstatus, log } = await admin.waitForTask(await begin({ storage }));
     expect(exitstatus).toMatch(/VM 420 could not be backed up/);
     expect(log.join('\n')).toContain(
       'The backup storage is full. Remove old backups or choose another storage',
@@ -103,11 +103,11 @@ test('reports a full backup storage and leaves the guest running', async () => {
 });
 
 test('fails a second backup with lockwait=0 and cleans up when the first one is stopped', async () => {
-  const upid = await beginSlowly();
-  const second = await admin.taskEnd(await begin({ lockwait: 0 }));
+  const upid = await startSlowBackup();
+  const second = await admin.waitForTask(await begin({ lockwait: 0 }));
   expect(second.exitstatus).toMatch(/can't lock 'vzdump'.*held by UPID/);
   await admin.call('DELETE', `${node.path}/tasks/${encodeURIComponent(upid)}`);
-  expect((await admin.taskEnd(upid)).exitstatus).toBe('interrupted by signal');
+  expect((await admin.waitForTask(upid)).exitstatus).toBe('interrupted by signal');
   await expectUnharmed();
 });
 
@@ -116,29 +116,29 @@ test('cleans up after a backup that is stopped at any point, and locks the guest
     const upid = await begin({ bwlimit: 2000 });
     await sleep(delay);
     await admin.call('DELETE', `${node.path}/tasks/${encodeURIComponent(upid)}`);
-    await admin.taskEnd(upid);
+    await admin.waitForTask(upid);
     await expectUnharmed();
   }
-  const upid = await beginSlowly();
+  const upid = await startSlowBackup();
   const resize = { disk: 'scsi0', size: '+1M' };
-  expect((await admin.answer('PUT', `${node.path}/qemu/420/resize`, resize)).body.toString()).toMatch(
+  expect((await admin.request('PUT', `${node.path}/qemu/420/resize`, resize)).body.toString()).toMatch(
     /locked \(backup\)/,
   );
   // This command runs before a node shutdown, which needs the guest to be released immediately.
   await node.cli('vzdump', '--stop', '1');
   await expectUnharmed();
-  expect((await admin.taskEnd(upid)).exitstatus).toBe('interrupted by signal');
+  expect((await admin.waitForTask(upid)).exitstatus).toBe('interrupted by signal');
 });
 
 test('fails cleanly when the backup server disappears partway through', async () => {
   const server = await TestBackupServer.start(await loadCertificate(join(small, 'pki'), 'backup'));
   const login = { username: server.token, password: server.secret, fingerprint: server.fingerprint };
-  const place = { server: '127.0.0.1', port: server.port, datastore: 'store' };
-  await node.addStorage({ storage: 'pbs', type: 'pbs', ...place, ...login });
+  const location = { server: '127.0.0.1', port: server.port, datastore: 'store' };
+  await node.addStorage({ storage: 'pbs', type: 'pbs', ...location, ...login });
   const upid = await begin({ storage: 'pbs', bwlimit: 4000 });
   await waitFor(async () => server.uploads > 0, { timeout: 30, what: 'the first chunk' });
   await server.close();
-  const { exitstatus, log } = await admin.taskEnd(upid);
+  const { exitstatus, log } = await admin.waitForTask(upid);
   expect(exitstatus).toMatch(/VM 420 could not be backed up/);
   expect(log.join('\n')).toMatch(/backup server 127\.0\.0\.1/);
   await expectUnharmed();
@@ -146,31 +146,31 @@ test('fails cleanly when the backup server disappears partway through', async ()
 });
 
 test('does not throttle a guest that writes much faster than the backup reads', async () => {
-  const upid = await beginSlowly();
-  const begun = performance.now();
+  const upid = await startSlowBackup();
+  const startedAt = performance.now();
   const console = node.guestSocket(420, 'serial0');
   expect(
     await inGuest(console, 'dd if=/dev/zero of=/dev/sda bs=1M count=12 2>/dev/null; sync; echo done'),
   ).toBe('done');
   // At its bandwidth limit, the backup takes 10 s for the 20 MB. The guest must finish sooner.
-  expect(performance.now() - begun).toBeLessThan(9000);
+  expect(performance.now() - startedAt).toBeLessThan(9000);
   const disk = await readFile(join(node.dataDir, 'storage/images/420/vm-420-disk-0.raw'));
   expect(disk.subarray(0, 1024 ** 2).equals(Buffer.alloc(1024 ** 2))).toBe(true);
-  expect((await admin.taskEnd(upid)).exitstatus).toBe('OK');
+  expect((await admin.waitForTask(upid)).exitstatus).toBe('OK');
   await expectUnharmed();
 });
 
 test('cleans up after a killed backup worker', async () => {
-  const upid = await beginSlowly();
+  const upid = await startSlowBackup();
   await killWorker(upid);
-  await admin.taskEnd(upid);
+  await admin.waitForTask(upid);
   await expectUnharmed();
 });
 
 test('completes the backup and then stops the VM when the guest shuts down during the backup', async () => {
-  const upid = await beginSlowly();
+  const upid = await startSlowBackup();
   await inGuest(node.guestSocket(420, 'serial0'), '(sleep 1; poweroff -f) & true');
-  const { exitstatus, log } = await admin.taskEnd(upid);
+  const { exitstatus, log } = await admin.waitForTask(upid);
   expect([exitstatus, log.join('\n')]).toEqual([
     'OK',
     expect.stringContaining('has shut down during its backup'),
@@ -182,8 +182,8 @@ test('completes the backup and then stops the VM when the guest shuts down durin
 test('completes the backup when the guest agent never responds', async () => {
   await admin.call('PUT', `${node.path}/qemu/420/config`, { agent: 'enabled=1' });
   await admin.run('POST', `${node.path}/qemu/420/status/start`);
-  await booted(node.guestSocket(420, 'serial0'));
-  const { exitstatus } = await admin.taskEnd(await begin({ 'prune-backups': 'keep-last=1' }));
+  await waitForTinyGuestBoot(node.guestSocket(420, 'serial0'));
+  const { exitstatus } = await admin.waitForTask(await begin({ 'prune-backups': 'keep-last=1' }));
   expect(exitstatus).toMatch(/^(OK|WARNINGS: \d+)$/);
   await expectUnharmed();
   await admin.run('POST', `${node.path}/qemu/420/status/stop`);
@@ -191,7 +191,7 @@ test('completes the backup when the guest agent never responds', async () => {
 
 test('boot-tests a VMA archive and removes the temporary disks', async () => {
   const name =
-    (await readdir(join(node.dataDir, 'storage/dump'))).find((one) => one.endsWith('.vma.zst')) ?? '';
+    (await readdir(join(node.dataDir, 'storage/dump'))).find((file) => file.endsWith('.vma.zst')) ?? '';
   const volume = `local:backup/${name}`;
   await admin.run('POST', `${node.path}/vzdump/boot-test`, { volume, marker: 'ready boot=', timeout: 120 });
   expect(await readdir(join(node.dataDir, 'storage/images'))).toEqual(['420']);
@@ -199,12 +199,14 @@ test('boot-tests a VMA archive and removes the temporary disks', async () => {
 
 test('leaves no guest behind when restoring a truncated archive fails', async () => {
   const folder = join(node.dataDir, 'storage/dump');
-  const name = (await readdir(folder)).find((one) => one.endsWith('.vma.zst')) ?? '';
+  const name = (await readdir(folder)).find((file) => file.endsWith('.vma.zst')) ?? '';
   const path = join(folder, name);
   await truncate(path, (await readFile(path)).length - 100_000);
   const params = { vmid: 421, archive: `local:backup/${name}` };
-  const { exitstatus } = await admin.taskEnd(await admin.call<string>('POST', `${node.path}/qemu`, params));
+  const { exitstatus } = await admin.waitForTask(
+    await admin.call<string>('POST', `${node.path}/qemu`, params),
+  );
   expect(exitstatus).toMatch(/The backup is damaged/);
-  expect((await admin.answer('GET', `${node.path}/qemu/421/config`)).status).toBe(500);
+  expect((await admin.request('GET', `${node.path}/qemu/421/config`)).status).toBe(500);
   expect(await readdir(join(node.dataDir, 'storage/images'))).toEqual(['420']);
 });

@@ -63,7 +63,7 @@ test.skipIf(!program)(
     await expect(
       datastore()
         .open(second.backup.name)
-        .then((one) => one.blob('qemu-server.conf')),
+        .then((opened) => opened.blob('qemu-server.conf')),
     ).rejects.toThrow(/encrypted/);
   },
 );

@@ -22,21 +22,21 @@ interface Report {
 
 let node: TestNode;
 let admin: ApiSession;
-let weak: ApiSession;
+let unprivileged: ApiSession;
 
 beforeAll(async () => {
   node = await startNode();
   admin = await node.admin();
   await admin.call('POST', '/access/users', { userid: 'weak@pve', password: 'weak-1234' });
-  weak = await logIn(node.url, 'weak@pve', 'weak-1234');
+  unprivileged = await logIn(node.url, 'weak@pve', 'weak-1234');
   await admin.run('POST', `${node.path}/qemu`, { vmid: 100, name: 'first', memory: 64, scsi0: 'local:1' });
 });
 afterAll(async () => {
-  weak?.close();
+  unprivileged?.close();
   await node?.stop();
 });
 
-const dry = (verb: Verb, path: string, parameters: Parameters = {}, session = admin): Promise<Report> =>
+const dryRun = (verb: Verb, path: string, parameters: Parameters = {}, session = admin): Promise<Report> =>
   session.call<Report>(verb, path, { ...parameters, 'dry-run': 1 });
 
 /** Returns the state that a dry run must not change, such as guests, tasks and storage files. */
@@ -62,7 +62,7 @@ describe('dry-run', () => {
   });
 
   test('reports the diff, new volumes and required privileges of a config update', async () => {
-    const report = await dry('PUT', `${node.path}/qemu/100/config`, {
+    const report = await dryRun('PUT', `${node.path}/qemu/100/config`, {
       name: 'second',
       scsi1: 'local:2',
       delete: 'scsi0',
@@ -86,7 +86,7 @@ describe('dry-run', () => {
   });
 
   test('reports the changes of creating and deleting a VM', async () => {
-    const created = await dry('POST', `${node.path}/qemu`, { vmid: 'auto', name: 'new', memory: 32 });
+    const created = await dryRun('POST', `${node.path}/qemu`, { vmid: 'auto', name: 'new', memory: 32 });
     expect(created).toMatchObject({
       accepted: 1,
       complete: 1,
@@ -94,20 +94,20 @@ describe('dry-run', () => {
       changes: [{ document: `nodes/${node.name}/qemu-server/101.conf`, change: 'create' }],
     });
     expect(created.changes[0]?.diff).toEqual(expect.arrayContaining(['+name: new', '+memory: 32']));
-    const removed = await dry('DELETE', `${node.path}/qemu/100`);
+    const removed = await dryRun('DELETE', `${node.path}/qemu/100`);
     expect(removed).toMatchObject({ accepted: 1, complete: 1, changes: [{ change: 'delete' }] });
     expect(removed.effects).toEqual([expect.stringMatching(/^removes the volume 'local:100\/vm-100-disk-0/)]);
   });
 
   test('marks the report of a VM start as incomplete and blocks the reset of a stopped VM', async () => {
-    expect(await dry('POST', `${node.path}/qemu/100/status/start`)).toMatchObject({
+    expect(await dryRun('POST', `${node.path}/qemu/100/status/start`)).toMatchObject({
       accepted: 1,
       complete: 0,
       task: 'qmstart',
       effects: [`Starts the virtual machine (POST ${node.path}/qemu/100/status/start)`],
       needs: [{ path: '/vms/100', privileges: ['VM.PowerMgmt'], held: 1 }],
     });
-    expect(await dry('POST', `${node.path}/qemu/100/status/reset`)).toMatchObject({
+    expect(await dryRun('POST', `${node.path}/qemu/100/status/reset`)).toMatchObject({
       accepted: 0,
       blocked: [{ message: 'VM 100 not running' }],
     });
@@ -115,7 +115,7 @@ describe('dry-run', () => {
 
   test('reports the changed documents and side effects for pools, realms, jobs, storages and sessions', async () => {
     const changed = async (verb: Verb, path: string, parameters: Parameters = {}) => {
-      const report = await dry(verb, path, parameters);
+      const report = await dryRun(verb, path, parameters);
       expect(report).toMatchObject({ accepted: 1, complete: 1 });
       return report.changes.map(({ document, change }) => `${change} ${document}`);
     };
@@ -132,7 +132,7 @@ describe('dry-run', () => {
     );
     const job = { realm: 'pve', schedule: 'daily' };
     expect(await changed('POST', '/cluster/jobs/realm-sync/j1', job)).toEqual(['create jobs.cfg']);
-    const storage = await dry('POST', '/storage', {
+    const storage = await dryRun('POST', '/storage', {
       storage: 's1',
       type: 'dir',
       path: join(node.dataDir, 'storage/dry'),
@@ -140,49 +140,49 @@ describe('dry-run', () => {
     expect(storage).toMatchObject({ accepted: 1, changes: [{ document: 'storage.cfg' }] });
     expect(storage.effects).toEqual([expect.stringContaining("'s1' works on this node")]);
     expect(existsSync(join(node.dataDir, 'storage/dry'))).toBe(false);
-    const ended = await dry('DELETE', '/access/sessions/current');
+    const ended = await dryRun('DELETE', '/access/sessions/current');
     expect(ended.changes).toMatchObject([{ document: 'priv/sessions.cfg' }]);
     expect(await admin.get('/access/sessions')).toContainEqual(expect.objectContaining({ current: 1 }));
-    expect(JSON.stringify(await dry('POST', '/access/domains', { realm: 'corp', ...ldap }))).not.toContain(
+    expect(JSON.stringify(await dryRun('POST', '/access/domains', { realm: 'corp', ...ldap }))).not.toContain(
       '9876',
     );
-    const missing = await dry('DELETE', '/pools/none');
+    const missing = await dryRun('DELETE', '/pools/none');
     expect(missing).toMatchObject({ accepted: 0, blocked: [{ code: 'not-found' }] });
   });
 
   test('reports the changed documents for users and options without revealing secrets', async () => {
-    const user = await dry('POST', '/access/users', { userid: 'new@pve', password: 'secret-9876' });
+    const user = await dryRun('POST', '/access/users', { userid: 'new@pve', password: 'secret-9876' });
     expect(user).toMatchObject({ accepted: 1, complete: 1 });
-    expect(user.changes.map((one) => one.document)).toContain('user.cfg');
+    expect(user.changes.map((change) => change.document)).toContain('user.cfg');
     expect(JSON.stringify(user)).not.toContain('secret-9876');
-    expect(await dry('PUT', '/cluster/options', { description: 'dry' })).toMatchObject({
+    expect(await dryRun('PUT', '/cluster/options', { description: 'dry' })).toMatchObject({
       changes: [{ document: 'datacenter.cfg', diff: expect.arrayContaining(['+description: dry']) }],
     });
   });
 
   test('reports missing permissions, invalid parameters and state conflicts as blocking', async () => {
-    expect(await dry('PUT', `${node.path}/qemu/100/config`, { name: 'x' }, weak)).toMatchObject({
+    expect(await dryRun('PUT', `${node.path}/qemu/100/config`, { name: 'x' }, unprivileged)).toMatchObject({
       accepted: 0,
       blocked: [{ code: 'forbidden', message: expect.stringContaining('/vms/100') }],
       needs: expect.arrayContaining([expect.objectContaining({ path: '/vms/100', held: 0 })]),
       changes: [],
     });
-    expect(await dry('POST', `${node.path}/qemu`, { vmid: 100 })).toMatchObject({
+    expect(await dryRun('POST', `${node.path}/qemu`, { vmid: 100 })).toMatchObject({
       accepted: 0,
       blocked: [{ code: 'exists' }],
     });
-    expect(await dry('POST', `${node.path}/qemu`, { vmid: 5, colour: 'blue' })).toMatchObject({
+    expect(await dryRun('POST', `${node.path}/qemu`, { vmid: 5, colour: 'blue' })).toMatchObject({
       blocked: [{ code: 'parameter', errors: { vmid: expect.any(String), colour: expect.any(String) } }],
     });
-    expect(await dry('DELETE', '/nodes/nowhere/qemu/100')).toMatchObject({
+    expect(await dryRun('DELETE', '/nodes/nowhere/qemu/100')).toMatchObject({
       blocked: [{ code: 'not-found' }],
     });
   });
 
   test('is rejected on GET requests and when its value is not a boolean', async () => {
-    const question = await admin.answer('GET', '/version', { 'dry-run': 1 });
-    expect(question.status).toBe(400);
-    const wrong = await admin.answer('PUT', '/cluster/options', { description: 'x', 'dry-run': 'maybe' });
+    const getResponse = await admin.request('GET', '/version', { 'dry-run': 1 });
+    expect(getResponse.status).toBe(400);
+    const wrong = await admin.request('PUT', '/cluster/options', { description: 'x', 'dry-run': 'maybe' });
     expect([wrong.status, jsonOf(wrong).errors]).toEqual([
       400,
       { 'dry-run': "type check ('boolean') failed - got 'maybe'" },
@@ -192,32 +192,32 @@ describe('dry-run', () => {
 
 describe('vmid=auto', () => {
   test('assigns distinct VMIDs to 20 concurrent requests and returns each VMID in its response', async () => {
-    const made = await Promise.all(
+    const results = await Promise.all(
       Array.from({ length: 20 }, async () => {
-        const answer = await admin.answer('POST', `${node.path}/qemu`, { vmid: 'auto', memory: 16 });
+        const answer = await admin.request('POST', `${node.path}/qemu`, { vmid: 'auto', memory: 16 });
         expect(answer.status).toBe(200);
         return jsonOf<string>(answer) as { data: string; assigned?: { vmid: number } };
       }),
     );
-    for (const { data, assigned } of made) {
+    for (const { data, assigned } of results) {
       expect(data.split(':')[6]).toBe(String(assigned?.vmid));
-      expect((await admin.taskEnd(data)).exitstatus).toBe('OK');
+      expect((await admin.waitForTask(data)).exitstatus).toBe('OK');
     }
-    expect(new Set(made.map((one) => one.assigned?.vmid)).size).toBe(20);
+    expect(new Set(results.map((result) => result.assigned?.vmid)).size).toBe(20);
   });
 
   test('assigns the VMID of a clone from the next-id range', async () => {
     await admin.call('PUT', '/cluster/options', { 'next-id': 'lower=5000' });
-    const answer = await admin.answer('POST', `${node.path}/qemu/100/clone`, { newid: 'auto', full: 1 });
+    const answer = await admin.request('POST', `${node.path}/qemu/100/clone`, { newid: 'auto', full: 1 });
     const { data, assigned } = jsonOf<string>(answer) as { data: string; assigned?: object };
     expect(assigned).toEqual({ newid: 5000 });
-    expect((await admin.taskEnd(data)).exitstatus).toBe('OK');
+    expect((await admin.waitForTask(data)).exitstatus).toBe('OK');
     expect(await admin.get(`${node.path}/qemu/5000/config`)).toMatchObject({ name: 'Copy-of-VM-first' });
   });
 
   test('is rejected in the path of other methods and for a user without permissions', async () => {
-    expect((await admin.answer('POST', `${node.path}/qemu/auto/status/start`)).status).toBe(400);
-    expect((await weak.answer('POST', `${node.path}/qemu`, { vmid: 'auto' })).status).toBe(403);
+    expect((await admin.request('POST', `${node.path}/qemu/auto/status/start`)).status).toBe(400);
+    expect((await unprivileged.request('POST', `${node.path}/qemu`, { vmid: 'auto' })).status).toBe(403);
   });
 });
 
@@ -240,7 +240,7 @@ describe('Idempotency-Key', () => {
     ]);
     expect(first.status).toBe(200);
     expect(second.body.toString()).toBe(first.body.toString());
-    await admin.taskEnd(jsonOf<string>(first).data);
+    await admin.waitForTask(jsonOf<string>(first).data);
     await node.down();
     await node.up();
     expect((await send('create-1', { vmid: 'auto', name: 'once' })).body.toString()).toBe(

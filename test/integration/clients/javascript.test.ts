@@ -13,7 +13,7 @@ import { startNode, type TestNode } from '../../support/node/node.ts';
 
 let node: TestNode;
 let admin: ApiSession;
-const strict = process.env.NODE_TLS_REJECT_UNAUTHORIZED;
+const originalTlsSetting = process.env.NODE_TLS_REJECT_UNAUTHORIZED;
 
 beforeAll(async () => {
   node = await startNode();
@@ -22,8 +22,8 @@ beforeAll(async () => {
   process.env.NODE_TLS_REJECT_UNAUTHORIZED = '0';
 });
 afterAll(async () => {
-  if (strict === undefined) delete process.env.NODE_TLS_REJECT_UNAUTHORIZED;
-  else process.env.NODE_TLS_REJECT_UNAUTHORIZED = strict;
+  if (originalTlsSetting === undefined) delete process.env.NODE_TLS_REJECT_UNAUTHORIZED;
+  else process.env.NODE_TLS_REJECT_UNAUTHORIZED = originalTlsSetting;
   await node?.stop();
 });
 
@@ -37,26 +37,26 @@ describe('proxmox-api', () => {
         : { tokenID: login.token, tokenSecret: login.secret }),
     });
 
-  const ended = async (upid: string) => (await admin.taskEnd(upid)).exitstatus;
+  const exitStatusOf = async (upid: string) => (await admin.waitForTask(upid)).exitstatus;
 
   test('logs in with a password and manages a VM from creation to deletion', async () => {
     const proxmox = await connect({ password: await node.adminPassword() });
     expect(await proxmox.nodes.$get()).toMatchObject([{ node: node.name, status: 'online' }]);
     const guests = proxmox.nodes.$(node.name).qemu;
     const vmid = Number(await proxmox.cluster.nextid.$get());
-    expect(await ended(await guests.$post({ vmid, memory: '32', scsi0: 'local:1', onboot: true }))).toBe(
-      'OK',
-    );
+    expect(
+      await exitStatusOf(await guests.$post({ vmid, memory: '32', scsi0: 'local:1', onboot: true })),
+    ).toBe('OK');
     const guest = guests.$(vmid);
     expect(await guest.config.$get()).toMatchObject({ onboot: 1, scsi0: expect.stringContaining('size=1G') });
     await guest.config.$put({ description: 'ü & +', tags: 'a;b' });
     expect(await guest.config.$get()).toMatchObject({ description: 'ü & +', tags: 'a;b' });
-    expect(await ended(await guest.snapshot.$post({ snapname: 's1' }))).toBe('OK');
-    expect((await guest.snapshot.$get()).map((one) => one.name)).toEqual(['s1', 'current']);
-    expect(await ended(await guest.status.start.$post())).toBe('OK');
+    expect(await exitStatusOf(await guest.snapshot.$post({ snapname: 's1' }))).toBe('OK');
+    expect((await guest.snapshot.$get()).map((snapshot) => snapshot.name)).toEqual(['s1', 'current']);
+    expect(await exitStatusOf(await guest.status.start.$post())).toBe('OK');
     expect(await guest.status.current.$get()).toMatchObject({ status: 'running' });
-    expect(await ended(await guest.status.stop.$post())).toBe('OK');
-    expect(await ended(await guest.$delete())).toBe('OK');
+    expect(await exitStatusOf(await guest.status.stop.$post())).toBe('OK');
+    expect(await exitStatusOf(await guest.$delete())).toBe('OK');
     await expect(guest.config.$get()).rejects.toThrow(/does not exist/);
     await expect(guests.$post({ vmid: 5 })).rejects.toThrow(/Parameter verification failed/);
   });
@@ -103,7 +103,7 @@ describe('OpenAPI', () => {
       { vmid: 300, name: 'made', memory: '32' },
     );
     expect(created.status).toBe(200);
-    expect(await admin.taskEnd(created.data.data as string)).toMatchObject({ exitstatus: 'OK' });
+    expect(await admin.waitForTask(created.data.data as string)).toMatchObject({ exitstatus: 'OK' });
     const config = await operation(client, 'qemu.config.get')({ node: node.name, vmid: 300 });
     expect(config.data.data).toMatchObject({ name: 'made' });
     const report = await operation(client, 'qemu.destroy')({ node: node.name, vmid: 300, 'dry-run': 1 });

@@ -6,9 +6,9 @@ import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { writeBusyboxTemplate } from '../../support/images/busybox-template.ts';
 import type { ApiSession } from '../../support/node/api-session.ts';
 import { projectRoot, startNode, type TestNode } from '../../support/node/node.ts';
-import { askProxmoxer } from '../../support/node/proxmoxer.ts';
+import { runProxmoxerCheck } from '../../support/node/proxmoxer.ts';
 
-const weak = { user: 'weak@pve', password: 'Ünï & 100% +=;"\' 東京' };
+const unprivilegedUser = { user: 'weak@pve', password: 'Ünï & 100% +=;"\' 東京' };
 
 let node: TestNode;
 let admin: ApiSession;
@@ -18,15 +18,18 @@ beforeAll(async () => {
   node = await startNode({ name: 'proxmoxer1' });
   admin = await node.admin();
   folder = await mkdtemp('/tmp/ryn-proxmoxer-');
-  await admin.call('POST', '/access/users', { userid: weak.user, password: weak.password });
+  await admin.call('POST', '/access/users', {
+    userid: unprivilegedUser.user,
+    password: unprivilegedUser.password,
+  });
 });
 afterAll(async () => {
   await node?.stop();
   if (folder) await rm(folder, { recursive: true });
 });
 
-const seenBy = <T>(check: string, facts: object = {}): Promise<T> =>
-  askProxmoxer(node, check, { weak, ...facts });
+const runCheck = <T>(check: string, facts: object = {}): Promise<T> =>
+  runProxmoxerCheck(node, check, { weak: unprivilegedUser, ...facts });
 
 interface Failure {
   readonly status: number;
@@ -42,8 +45,8 @@ const ok = { exitstatus: 'OK', fields: 9 };
 
 describe('login', () => {
   test('logs in with a password and reads the version, nodes, next VMID, guests and status', async () => {
-    const seen = await seenBy<Record<string, unknown>>('login');
-    expect(seen).toMatchObject({
+    const result = await runCheck<Record<string, unknown>>('login');
+    expect(result).toMatchObject({
       ticket: ['PVE', 'admin@pve'],
       csrf: true,
       version: { release: expect.stringMatching(/^\d/), version: expect.stringMatching(/^\d+\.\d+/) },
@@ -57,20 +60,20 @@ describe('login', () => {
 
   test("rejects bad credentials within the client's timeout and accepts special characters in passwords", async () => {
     const refused = { text: expect.stringContaining("Couldn't authenticate user"), in_time: true };
-    const seen = await seenBy('wrong_login', {
+    const result = await runCheck('wrong_login', {
       logins: {
         password: { user: 'admin@pve', password: 'wrong' },
         user: { user: 'nobody@pve', password: 'wrong' },
         realm: { user: 'admin@nowhere', password: 'wrong' },
-        odd: weak,
+        odd: unprivilegedUser,
       },
     });
-    expect(seen).toEqual({ password: refused, user: refused, realm: refused, odd: 'was let in' });
+    expect(result).toEqual({ password: refused, user: refused, realm: refused, odd: 'was let in' });
   });
 
   test('allows token reads and writes, but rejects ticket-only calls, wrong secrets and removed tokens', async () => {
-    const seen = await seenBy<Record<string, unknown> & { wrong_secret: Failure }>('token');
-    expect(seen).toMatchObject({
+    const result = await runCheck<Record<string, unknown> & { wrong_secret: Failure }>('token');
+    expect(result).toMatchObject({
       full_id: 'admin@pve!check',
       version: { version: expect.any(String) },
       comment: null,
@@ -79,11 +82,11 @@ describe('login', () => {
       wrong_secret: { status: 401 },
       removed: { status: 401 },
     });
-    expect(seen.wrong_secret.reason).not.toBe('');
+    expect(result.wrong_secret.reason).not.toBe('');
   });
 
   test('renews a ticket, accepts it only for the same user, and requires the CSRF token for writes', async () => {
-    expect(await seenBy('renewal')).toMatchObject({
+    expect(await runCheck('renewal')).toMatchObject({
       version: { version: expect.any(String) },
       renewed: true,
       write: null,
@@ -95,7 +98,7 @@ describe('login', () => {
 });
 
 describe('guests', () => {
-  interface Life {
+  interface LifecycleResult {
     readonly vmid: number;
     readonly config: Record<string, unknown>;
     readonly created: TaskEnd;
@@ -108,35 +111,35 @@ describe('guests', () => {
     readonly tasks: string[];
   }
 
-  let seen: Life;
+  let result: LifecycleResult;
   beforeAll(async () => {
-    seen = await seenBy<Life>('life');
+    result = await runCheck<LifecycleResult>('life');
   });
 
   test('creates, reads, updates, starts, stops and deletes a VM, with a task for each change', () => {
-    expect(seen).toMatchObject({
+    expect(result).toMatchObject({
       created: ok,
-      listed: [{ vmid: seen.vmid, name: 'from-python', status: 'stopped' }],
-      exists: { status: 500, reason: expect.stringContaining(`unable to create VM ${seen.vmid}`) },
+      listed: [{ vmid: result.vmid, name: 'from-python', status: 'stopped' }],
+      exists: { status: 500, reason: expect.stringContaining(`unable to create VM ${result.vmid}`) },
       taken: invalid,
       started: ok,
-      running: { status: 'running', vmid: seen.vmid, pid: expect.any(Number) },
-      second_start: { status: 500, reason: `VM ${seen.vmid} already running` },
+      running: { status: 'running', vmid: result.vmid, pid: expect.any(Number) },
+      second_start: { status: 500, reason: `VM ${result.vmid} already running` },
       delete_running: { status: 500, reason: expect.stringContaining('running') },
       stopped: ok,
       stopped_status: { status: 'stopped' },
       deleted: ok,
       gone: {
         status: 500,
-        reason: `Configuration file 'nodes/${node.name}/qemu-server/${seen.vmid}.conf' does not exist`,
+        reason: `Configuration file 'nodes/${node.name}/qemu-server/${result.vmid}.conf' does not exist`,
       },
     });
-    expect(seen.deleted.log.length).toBeGreaterThan(0);
-    expect(seen.tasks.sort()).toEqual(['qmconfig', 'qmcreate', 'qmdestroy', 'qmstart', 'qmstop']);
+    expect(result.deleted.log.length).toBeGreaterThan(0);
+    expect(result.tasks.sort()).toEqual(['qmconfig', 'qmcreate', 'qmdestroy', 'qmstart', 'qmstop']);
   });
 
   test('stores the generated MAC address and the allocated volume in the config', () => {
-    const { config } = seen;
+    const { config } = result;
     expect(config).toMatchObject({
       name: 'from-python',
       cores: 2,
@@ -147,7 +150,7 @@ describe('guests', () => {
   });
 
   test('round-trips arbitrary text and deletes all keys in a list', () => {
-    const { changed } = seen;
+    const { changed } = result;
     expect(changed).toMatchObject({ put: null, post: ok, delete: null });
     expect(changed.read).toMatchObject({
       description: '日本語 & 100 % + = ; ü\n2nd line',
@@ -164,7 +167,7 @@ describe('guests', () => {
 test('uploads a template, then creates, updates, starts, suspends, reboots and removes a container', async () => {
   const template = join(folder, 'busybox.tar.gz');
   await writeBusyboxTemplate(template);
-  expect(await seenBy('container', { template })).toMatchObject({
+  expect(await runCheck('container', { template })).toMatchObject({
     // The password cannot be set, because a bare BusyBox template has no known password file. The task must
     // still end with OK, which is all this client checks.
     created: { exitstatus: 'OK', log: expect.arrayContaining([expect.stringMatching(/password.* not set/)]) },
@@ -204,7 +207,7 @@ test('uploads, lists, reads and removes ISO images, warns about invalid ones and
   const nothing = join(folder, 'zeros.iso');
   await writeFile(nothing, Buffer.alloc(70_000));
   const { size } = await stat(image);
-  expect(await seenBy('upload', { files: { image, nothing } })).toMatchObject({
+  expect(await runCheck('upload', { files: { image, nothing } })).toMatchObject({
     image: ok,
     nothing: { exitstatus: 'WARNINGS: 1', log: expect.arrayContaining(['TASK WARNINGS: 1']) },
     content: [
@@ -219,8 +222,8 @@ test('uploads, lists, reads and removes ISO images, warns about invalid ones and
 });
 
 test('reports rejected calls with status 400, 403, 500 or 501 and a reason', async () => {
-  const seen = await seenBy<Record<string, Failure>>('errors');
-  expect(seen).toMatchObject({
+  const result = await runCheck<Record<string, Failure>>('errors');
+  expect(result).toMatchObject({
     missing: invalid,
     unknown: invalid,
     boolean: invalid,
@@ -245,8 +248,8 @@ describe('monitoring', () => {
     ['/cluster/ha/resources', []],
     ['/cluster/backup', []],
     ['/cluster/backup-info/not-backed-up', expect.any(Array)],
-  ])('responds to GET %s', async (path, answer) => {
-    expect(await admin.get(path)).toEqual(answer);
+  ])('responds to GET %s', async (path, expected) => {
+    expect(await admin.get(path)).toEqual(expected);
   });
 
   test('reports the certificate that the node presents to clients', async () => {

@@ -18,7 +18,7 @@ interface Row {
   readonly node?: string;
 }
 
-const soon = { timeout: 40_000, interval: 250 };
+const waitOptions = { timeout: 40_000, interval: 250 };
 const hasFuse = existsSync('/dev/fuse');
 
 describe('three-node cluster', () => {
@@ -35,7 +35,7 @@ describe('three-node cluster', () => {
   afterAll(async () => {
     await Promise.all(nodes.map((node) => node.stop()));
     // The directory stays mounted until the FUSE process notices that the daemon has exited.
-    await vi.waitFor(() => rmdirSync(files), soon);
+    await vi.waitFor(() => rmdirSync(files), waitOptions);
   });
 
   const online = async (node: ClusterNode) =>
@@ -51,20 +51,20 @@ describe('three-node cluster', () => {
     await joinCluster(third, first);
     await vi.waitFor(
       async () => expect((await online(third)).sort()).toEqual(['pve1', 'pve2', 'pve3']),
-      soon,
+      waitOptions,
     );
     const guests = (await third.get<Row[]>('/cluster/resources')).filter(({ id }) => id.startsWith('qemu/'));
     expect(guests.map(({ id, node }) => `${id} ${node}`).sort()).toEqual(['qemu/100 pve1', 'qemu/200 pve2']);
   });
 
   test('rejects a joining node with a conflicting VMID before changing anything', async () => {
-    const [stranger] = clusterNodes(1) as [ClusterNode];
-    nodes.push(stranger);
-    Object.assign(stranger, { name: 'pve9' });
-    await stranger.up();
-    await stranger.cli('qm', 'create', '100', '--name', 'mine', '--memory', '32');
-    await expect(joinCluster(stranger, first)).rejects.toThrow("VMID 100 (mine) is in use on node 'pve1'");
-    expect(await stranger.cli('qm', 'list')).toContain('mine');
+    const [outsider] = clusterNodes(1) as [ClusterNode];
+    nodes.push(outsider);
+    Object.assign(outsider, { name: 'pve9' });
+    await outsider.up();
+    await outsider.cli('qm', 'create', '100', '--name', 'mine', '--memory', '32');
+    await expect(joinCluster(outsider, first)).rejects.toThrow("VMID 100 (mine) is in use on node 'pve1'");
+    expect(await outsider.cli('qm', 'list')).toContain('mine');
     expect(await online(first)).not.toContain('pve9');
   });
 
@@ -80,7 +80,7 @@ describe('three-node cluster', () => {
       '--name',
       'made',
     );
-    await vi.waitFor(async () => expect(await second.cli('qm', 'list')).toContain('made'), soon);
+    await vi.waitFor(async () => expect(await second.cli('qm', 'list')).toContain('made'), waitOptions);
     expect(await first.get<{ name: string }>('/nodes/pve2/qemu/201/config')).toMatchObject({ name: 'made' });
     await expect(first.get('/nodes/nowhere/status')).rejects.toThrow("node 'nowhere' does not exist");
   });
@@ -89,18 +89,18 @@ describe('three-node cluster', () => {
     'exposes the config as files, applies edits and moves a guest to another node with mv',
     async () => {
       const guest = join(files, 'nodes/pve2/qemu-server/201.conf');
-      const text = await vi.waitFor(() => readFile(guest, 'utf8'), soon);
+      const text = await vi.waitFor(() => readFile(guest, 'utf8'), waitOptions);
       await writeFile(guest, text.replace('memory: 32', 'memory: 64'));
       await vi.waitFor(
         async () => expect(await second.cli('qm', 'config', '201')).toContain('memory: 64'),
-        soon,
+        waitOptions,
       );
       await expect(writeFile(guest, 'memory: lots\n')).rejects.toThrow('EINVAL');
       expect(await readFile(join(files, '.refused'), 'utf8')).toContain('memory');
       expect(await readFile(guest, 'utf8')).toContain('memory: 64');
       await rename(guest, join(files, 'qemu-server/201.conf'));
       expect(await third.cli('qm', 'list')).toContain('made');
-      await vi.waitFor(async () => expect(await second.cli('qm', 'list')).not.toContain('made'), soon);
+      await vi.waitFor(async () => expect(await second.cli('qm', 'list')).not.toContain('made'), waitOptions);
     },
   );
 
@@ -108,7 +108,7 @@ describe('three-node cluster', () => {
     await third.kill('daemon');
     rmSync(join(third.data, 'pki/node.pem'));
     await third.up();
-    await vi.waitFor(async () => expect(await online(first)).toContain('pve3'), soon);
+    await vi.waitFor(async () => expect(await online(first)).toContain('pve3'), waitOptions);
     expect(await first.get('/nodes/pve3/version')).toBeTruthy();
   });
 
@@ -118,24 +118,24 @@ describe('three-node cluster', () => {
       const rows = await second.get<{ started?: number }[]>('/cluster/config/voters');
       return rows.filter(({ started }) => started === 1).length;
     };
-    await vi.waitFor(async () => expect(await voters()).toBe(3), soon);
+    await vi.waitFor(async () => expect(await voters()).toBe(3), waitOptions);
     await first.kill('daemon');
     await first.kill('etcd');
     await second.cli('pvesh', 'set', '/cluster/options', '--keyboard', 'ja');
     // A node that was connected to the lost etcd member has to restart its watch.
     await vi.waitFor(
       async () => expect(await third.get('/cluster/options')).toMatchObject({ keyboard: 'ja' }),
-      soon,
+      waitOptions,
     );
-    await vi.waitFor(async () => expect(await online(second)).not.toContain('pve1'), soon);
+    await vi.waitFor(async () => expect(await online(second)).not.toContain('pve1'), waitOptions);
     await expect(second.get('/nodes/pve1/status')).rejects.toThrow('cannot be reached');
     await first.up();
     await vi.waitFor(
       async () =>
         expect(await first.get<{ keyboard: string }>('/cluster/options')).toMatchObject({ keyboard: 'ja' }),
-      soon,
+      waitOptions,
     );
-    await vi.waitFor(async () => expect(await online(second)).toContain('pve1'), soon);
+    await vi.waitFor(async () => expect(await online(second)).toContain('pve1'), waitOptions);
   });
 
   test('serves reads and fails writes promptly without quorum', async () => {
@@ -154,12 +154,12 @@ describe('three-node cluster', () => {
       (await third.get<StatusRow[]>('/cluster/status')).find(({ type }) => type === 'cluster'),
     ).toMatchObject({ quorate: 0 });
     await first.up();
-    await vi.waitFor(() => third.cli('pvesh', 'set', '/cluster/options', '--keyboard', 'de'), soon);
+    await vi.waitFor(() => third.cli('pvesh', 'set', '/cluster/options', '--keyboard', 'de'), waitOptions);
   });
 
   test('removes a node that is permanently down', async () => {
     await third.cli('pvecm', 'delnode', 'pve2');
     expect(await third.cli('pvecm', 'nodes')).not.toContain('pve2');
-    await vi.waitFor(async () => expect(await online(first)).toEqual(['pve1', 'pve3']), soon);
+    await vi.waitFor(async () => expect(await online(first)).toEqual(['pve1', 'pve3']), waitOptions);
   });
 });

@@ -6,7 +6,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, expect, test, vi } from 'vitest';
-import { ClusterCare } from '../../../packages/server/src/cluster/etcd/maintenance.ts';
+import { EtcdMaintenance } from '../../../packages/server/src/cluster/etcd/maintenance.ts';
 import { openConfigStore } from '../../../packages/server/src/config-store/config-store.ts';
 import { EtcdClient } from '../../../packages/server/src/config-store/etcd/client.ts';
 import { put } from '../../../packages/server/src/config-store/store-conformance.ts';
@@ -14,23 +14,23 @@ import { createLogger } from '../../../packages/server/src/host/log.ts';
 import { openSqlite } from '../../../packages/server/src/host/sqlite.ts';
 import { type EtcdServer, startEtcd } from '../../support/cluster/store-etcd-server.ts';
 
-const closing: (() => unknown)[] = [];
+const cleanups: (() => unknown)[] = [];
 afterEach(async () => {
-  for (const close of closing.splice(0).reverse()) await close();
+  for (const close of cleanups.splice(0).reverse()) await close();
 });
 
 async function start(...extra: string[]): Promise<EtcdServer> {
   const server = await startEtcd(3, extra);
-  closing.push(() => server.stop());
+  cleanups.push(() => server.stop());
   return server;
 }
 
 /** Returns one instance per node. Only the instance on the leader's node performs maintenance. */
-function careOf(server: EtcdServer): ClusterCare[] {
+function createMaintenancePerNode(server: EtcdServer): EtcdMaintenance[] {
   const members = server.endpoints.map((url, index) => ({ name: `pve${index + 1}`, url }));
   return members.map(
     ({ name }) =>
-      new ClusterCare({
+      new EtcdMaintenance({
         node: name,
         members: () => members,
         tls: () => undefined,
@@ -57,8 +57,8 @@ const write = (server: EtcdServer, key: string, bytes: number) =>
 test('reports the health of each member, including one that is down', async () => {
   const server = await start();
   await write(server, '/a', 10);
-  const [care] = careOf(server) as [ClusterCare];
-  const members = await care.look();
+  const [maintenance] = createMaintenancePerNode(server) as [EtcdMaintenance];
+  const members = await maintenance.checkHealth();
   expect(members.map(({ state }) => state?.leader)).toEqual(
     Array(3).fill(members.find(({ state }) => state?.id === state?.leader)?.state?.id),
   );
@@ -69,7 +69,11 @@ test('reports the health of each member, including one that is down', async () =
     expect(state?.size).toBeGreaterThanOrEqual(state?.used ?? 0);
   }
   await server.members[1]?.kill();
-  expect((await care.look()).map(({ failure }) => failure !== undefined)).toEqual([false, true, false]);
+  expect((await maintenance.checkHealth()).map(({ failure }) => failure !== undefined)).toEqual([
+    false,
+    true,
+    false,
+  ]);
 });
 
 test("the leader's node makes a full database writable again", async () => {
@@ -79,10 +83,10 @@ test("the leader's node makes a full database writable again", async () => {
   };
   await expect(fill()).rejects.toThrow('space exceeded');
   const steps = [];
-  for (const care of careOf(server)) steps.push(await care.round());
+  for (const maintenance of createMaintenancePerNode(server)) steps.push(await maintenance.runOnce());
   expect(steps.filter((step) => step?.kind === 'make room')).toHaveLength(1);
   await write(server, '/a', 10);
-  const [{ state } = {}] = await (careOf(server)[0] as ClusterCare).look();
+  const [{ state } = {}] = await (createMaintenancePerNode(server)[0] as EtcdMaintenance).checkHealth();
   expect(state).toMatchObject({ alarms: [] });
   expect(state?.size).toBeLessThan(8 * 1024 ** 2);
 });
@@ -92,11 +96,11 @@ test('verification restores a change that is missing from the local replica', as
   const folder = mkdtempSync(join(tmpdir(), 'cluster-care-'));
   const file = join(folder, 'config.db');
   const store = openConfigStore(file, { follows: true });
-  closing.push(async () => {
+  cleanups.push(async () => {
     await store.close();
     rmSync(folder, { recursive: true });
   });
-  await store.found({ endpoints: server.endpoints, prefix: '/ryokan' });
+  await store.createCluster({ endpoints: server.endpoints, prefix: '/ryokan' });
   await put(store, 'a', '1');
   await put(store, 'b', '1');
   expect(await store.verify()).toBe(true);

@@ -7,9 +7,9 @@ import { existsSync, mkdirSync, mkdtempSync, rmdirSync, rmSync, writeFileSync } 
 import { createServer, type Server, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { askGuard, underGuard } from '@ryokan/server/cluster/fencing/guard.ts';
+import { sendGuardRequest, underGuard } from '@ryokan/server/cluster/fencing/guard.ts';
 import { silenceLimit } from '@ryokan/server/cluster/fencing/keys.ts';
-import { HeartbeatSight } from '@ryokan/server/cluster/fencing/peer-liveness.ts';
+import { PeerLiveness } from '@ryokan/server/cluster/fencing/peer-liveness.ts';
 import { heartbeatSettings } from '@ryokan/server/cluster/fencing/settings.ts';
 import { EtcdClient } from '@ryokan/server/config-store/etcd/client.ts';
 import { type DataPaths, dataPaths } from '@ryokan/server/host/paths.ts';
@@ -61,7 +61,7 @@ class GuardedNode {
     await waitFor(() => this.ask('guests 100'), { timeout: 10, what: 'the guard' });
   }
 
-  ask = (request: string): Promise<string | undefined> => askGuard(this.paths, request);
+  ask = (request: string): Promise<string | undefined> => sendGuardRequest(this.paths, request);
   phase = async (): Promise<string> => JSON.parse((await this.ask('status')) ?? '{}').phase;
   untilAlive = () =>
     waitFor(async () => (await this.phase()) === 'alive', {
@@ -88,7 +88,7 @@ class GuardedNode {
 let etcd: EtcdServer;
 let client: EtcdClient;
 const nodes = [new GuardedNode('first'), new GuardedNode('second')] as const;
-const sight = new HeartbeatSight();
+const sight = new PeerLiveness();
 
 beforeAll(async () => {
   etcd = await startEtcd();

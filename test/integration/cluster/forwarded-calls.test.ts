@@ -17,24 +17,24 @@ interface Row {
   readonly reason?: string;
 }
 
-const soon = { timeout: 20_000, interval: 100 };
+const waitOptions = { timeout: 20_000, interval: 100 };
 
 describe('client connected to one cluster node', () => {
   const nodes = clusterNodes(2);
-  const [near, far] = nodes as [ClusterNode, ClusterNode];
+  const [entryNode, remoteNode] = nodes as [ClusterNode, ClusterNode];
   const urlOf = ({ address }: ClusterNode) => `https://${address}:8006`;
   let admin: ApiSession;
 
   beforeAll(async () => {
     await Promise.all(nodes.map((node) => node.up()));
-    await near.cli('pvecm', 'create', 'test');
-    await joinCluster(far, near);
-    const password = readFileSync(join(near.data, 'initial-admin-password'), 'utf8').trim();
-    admin = await logIn(urlOf(near), 'admin@pve', password);
+    await entryNode.cli('pvecm', 'create', 'test');
+    await joinCluster(remoteNode, entryNode);
+    const password = readFileSync(join(entryNode.data, 'initial-admin-password'), 'utf8').trim();
+    admin = await logIn(urlOf(entryNode), 'admin@pve', password);
     await vi.waitFor(async () => {
       const rows = await admin.get<Row[]>('/cluster/resources', { type: 'node' });
       expect(rows.map(({ status }) => status)).toEqual(['online', 'online']);
-    }, soon);
+    }, waitOptions);
   });
   afterAll(() => Promise.all(nodes.map((node) => node.stop())));
 
@@ -58,10 +58,10 @@ describe('client connected to one cluster node', () => {
     expect(answer.status).toBe(200);
     const { data } = JSON.parse(answer.body.toString()) as { data: string };
     // The task warns that the file is not an ISO image.
-    expect((await admin.taskEnd(data)).exitstatus).toBe('WARNINGS: 1');
-    expect(readFileSync(join(far.data, 'storage/template/iso/far.iso')).equals(content)).toBe(true);
+    expect((await admin.waitForTask(data)).exitstatus).toBe('WARNINGS: 1');
+    expect(readFileSync(join(remoteNode.data, 'storage/template/iso/far.iso')).equals(content)).toBe(true);
     const log = `/nodes/pve2/tasks/${encodeURIComponent(data)}/log`;
-    const download = await admin.answer('GET', log, { download: true });
+    const download = await admin.request('GET', log, { download: true });
     expect(download.headers['content-type']).toContain('text/plain');
     expect(download.body.toString()).toContain('far.iso');
     const refused = await admin.upload(path, 'far.txt', content, { content: 'iso' });
@@ -72,11 +72,11 @@ describe('client connected to one cluster node', () => {
     await vi.waitFor(async () => {
       const tasks = await admin.get<{ type: string; node: string; status?: string }[]>('/cluster/tasks');
       expect(tasks.find(({ type }) => type === 'qmstop')).toMatchObject({ node: 'pve2', status: 'OK' });
-    }, soon);
+    }, waitOptions);
   });
 
   test('is authenticated on every node by ticket and by token', async () => {
-    const there = new ApiSession(urlOf(far), admin.headers);
+    const there = new ApiSession(urlOf(remoteNode), admin.headers);
     const options = { comment: 'from near' };
     await there.call('POST', '/pools', { poolid: 'everywhere', ...options });
     expect(await admin.get('/pools/everywhere')).toMatchObject(options);
@@ -95,7 +95,7 @@ describe('client connected to one cluster node', () => {
     const local = '/nodes/pve1/storage/local/content';
     const disk = await admin.call<string>('POST', local, { vmid: 300, filename: '', size: '8M' });
     const file = disk.slice('local:'.length);
-    const [here, there] = [near, far].map(({ data }) => join(data, 'storage'));
+    const [here, there] = [entryNode, remoteNode].map(({ data }) => join(data, 'storage'));
     await run('qemu-io', ['-f', 'qcow2', '-c', 'write -q -P 5 1M 64k', `${here}/images/${file}`]);
     await admin.run('POST', `${local}/${file}`, { target: disk, target_node: 'pve2' });
     await run('qemu-img', ['compare', `${here}/images/${file}`, `${there}/images/${file}`]);
@@ -117,33 +117,36 @@ describe('client connected to one cluster node', () => {
     const [path, there] = ['/nodes/pve1', '/nodes/pve2'];
     await admin.run('POST', `${path}/qemu`, { vmid: 301, memory: 32, scsi0: 'local:0.1,format=raw' });
     await admin.run('POST', `${path}/qemu`, { vmid: 302, memory: 32 });
-    const disk = join(near.data, 'storage/images/301/vm-301-disk-0.raw');
+    const disk = join(entryNode.data, 'storage/images/301/vm-301-disk-0.raw');
     writeFileSync(disk, randomBytes(12_000_000), { flag: 'r+' });
     const params = { vmid: '301,302', storage: 'local', compress: '0', bwlimit: 3000, protected: true };
     const upid = await admin.call<string>('POST', `${path}/vzdump`, params);
     await vi.waitFor(async () => {
       expect((await admin.get<{ lock?: string }>(`${path}/qemu/301/config`)).lock).toBe('backup');
-    }, soon);
+    }, waitOptions);
     await admin.run('POST', `${path}/qemu/302/migrate`, { target: 'pve2' });
-    expect((await admin.taskEnd(upid)).exitstatus).toBe('OK');
+    expect((await admin.waitForTask(upid)).exitstatus).toBe('OK');
     const backups = (node: string, vmid: number) =>
       admin.get<Row[]>(`${node}/storage/local/content`, { content: 'backup', vmid });
     expect(await backups(path, 301)).toHaveLength(1);
-    await vi.waitFor(async () => expect(await backups(there, 302)).toMatchObject([{ protected: 1 }]), soon);
+    await vi.waitFor(
+      async () => expect(await backups(there, 302)).toMatchObject([{ protected: 1 }]),
+      waitOptions,
+    );
   });
 
   test('sees within 5 s that a node is offline, and gets the reason when a request to it fails', async () => {
-    await far.kill('daemon');
+    await remoteNode.kill('daemon');
     const begin = performance.now();
-    const isShown = async () => {
+    const expectOffline = async () => {
       const rows = await admin.get<Row[]>('/cluster/resources', { type: 'node' });
       expect(rows).toContainEqual(
         expect.objectContaining({ id: 'node/pve2', status: 'offline', reason: 'stopped' }),
       );
     };
-    await vi.waitFor(isShown, { timeout: 5000, interval: 50 });
+    await vi.waitFor(expectOffline, { timeout: 5000, interval: 50 });
     expect(performance.now() - begin).toBeLessThan(5000);
-    const answer = await admin.answer('GET', '/nodes/pve2/status');
+    const answer = await admin.request('GET', '/nodes/pve2/status');
     expect([answer.status, answer.reason]).toEqual([595, expect.stringContaining('cannot be reached')]);
   });
 });

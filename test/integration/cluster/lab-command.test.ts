@@ -14,20 +14,20 @@ interface Status {
 
 const program = join(projectRoot, 'ryokan');
 const data = join(tmpdir(), `ryl-${process.pid}`);
-const lab = async (...words: string[]) =>
-  (await run(program, ['lab', ...words, '--data', data], { timeout: 120_000 })).stdout;
+const lab = async (...args: string[]) =>
+  (await run(program, ['lab', ...args, '--data', data], { timeout: 120_000 })).stdout;
 const status = async () => JSON.parse(await lab('status', '--output-format', 'json')) as Status;
-const soon = { timeout: 20_000, interval: 250 };
+const waitOptions = { timeout: 20_000, interval: 250 };
 
 afterAll(async () => {
   if (existsSync(data)) await lab('down');
 });
 
 /** Returns the names of the nodes that `node` reports as online. */
-async function seenBy(node: string): Promise<string[]> {
+async function onlineNodesOf(node: string): Promise<string[]> {
   const folder = join(data, node);
-  const words = ['pvesh', 'get', '/cluster/status', '--output-format', 'json', '--data', folder];
-  const rows = JSON.parse((await run(program, words)).stdout) as { name: string; online?: number }[];
+  const args = ['pvesh', 'get', '/cluster/status', '--output-format', 'json', '--data', folder];
+  const rows = JSON.parse((await run(program, args)).stdout) as { name: string; online?: number }[];
   return rows.flatMap(({ name, online }) => (online === 1 ? name : []));
 }
 
@@ -55,13 +55,19 @@ test('creates a lab, partitions and heals a node, kills and restarts another, an
     false,
     false,
   ]);
-  await vi.waitFor(async () => expect(await seenBy('pve1')).toEqual(['pve1', 'pve2', 'pve3']), soon);
+  await vi.waitFor(
+    async () => expect(await onlineNodesOf('pve1')).toEqual(['pve1', 'pve2', 'pve3']),
+    waitOptions,
+  );
 
   await lab('cut', 'pve2');
   expect((await status()).nodes[1]?.state).toBe('cut');
-  await vi.waitFor(async () => expect(await seenBy('pve1')).toEqual(['pve1', 'pve3']), soon);
+  await vi.waitFor(async () => expect(await onlineNodesOf('pve1')).toEqual(['pve1', 'pve3']), waitOptions);
   await lab('heal', 'pve2');
-  await vi.waitFor(async () => expect(await seenBy('pve1')).toEqual(['pve1', 'pve2', 'pve3']), soon);
+  await vi.waitFor(
+    async () => expect(await onlineNodesOf('pve1')).toEqual(['pve1', 'pve2', 'pve3']),
+    waitOptions,
+  );
 
   await lab('kill', 'pve3');
   expect((await status()).nodes[2]?.state).toBe('off');

@@ -11,15 +11,15 @@ import { signalProcess, waitForExit } from '../../../packages/server/src/host/pr
 import { type ClusterNode, clusterNodes, joinCluster } from '../../support/cluster/cluster.ts';
 import { projectRoot } from '../../support/node/node.ts';
 
-const soon = { timeout: 40_000, interval: 250 };
+const waitOptions = { timeout: 40_000, interval: 250 };
 
-interface Standing {
+interface MembershipStatus {
   readonly state: string;
   readonly behind: readonly string[];
   readonly witness?: { readonly name: string; readonly votes: number; readonly online: number };
 }
 
-const standing = (node: ClusterNode) => node.get<Standing>('/cluster/config/standing');
+const membershipStatus = (node: ClusterNode) => node.get<MembershipStatus>('/cluster/config/standing');
 
 interface JoinToken {
   readonly token: string;
@@ -52,10 +52,10 @@ describe('cluster membership changes', () => {
   afterAll(async () => {
     await Promise.all(nodes.map((node) => node.stop()));
     for (const name of ['witness', 'etcd']) {
-      const one = readPidFile(join(witnessData, 'run', `${name}.pid`));
-      if (!one) continue;
-      signalProcess(one, 'SIGKILL');
-      await waitForExit(one, 10_000);
+      const running = readPidFile(join(witnessData, 'run', `${name}.pid`));
+      if (!running) continue;
+      signalProcess(running, 'SIGKILL');
+      await waitForExit(running, 10_000);
     }
     rmSync(witnessData, { recursive: true, force: true });
   });
@@ -66,7 +66,7 @@ describe('cluster membership changes', () => {
     await second.cli('pveum', 'user', 'add', 'bob@pve');
     await first.cli('pvecm', 'create', 'test');
     await expect(joinCluster(second, first)).rejects.toThrow("VMID 100 (second) is in use on node 'pve1'");
-    expect((await standing(second)).state).toBe('alone');
+    expect((await membershipStatus(second)).state).toBe('alone');
     const { hostname, fingerprint, token } = JSON.parse(
       await first.cli('pvecm', 'token', '--output-format', 'json'),
     ) as JoinToken;
@@ -76,7 +76,7 @@ describe('cluster membership changes', () => {
     expect(config).toContain('name: second');
     expect(config).toContain('local:101/vm-101-disk-0');
     expect(await first.cli('pveum', 'user', 'list')).toContain('bob@pve');
-    await vi.waitFor(async () => expect((await standing(first)).behind).toEqual([]), soon);
+    await vi.waitFor(async () => expect((await membershipStatus(first)).behind).toEqual([]), waitOptions);
   });
 
   test("revokes a removed node's access, reports the removal and lets it run standalone with its guests", async () => {
@@ -89,11 +89,11 @@ describe('cluster membership changes', () => {
     } finally {
       rmSync(copy, { recursive: true, force: true });
     }
-    await vi.waitFor(async () => expect((await standing(second)).state).toBe('removed'), soon);
+    await vi.waitFor(async () => expect((await membershipStatus(second)).state).toBe('removed'), waitOptions);
     await expect(second.cli('pvecm', 'status')).rejects.toThrow('pvecm leave');
     await expect(second.cli('qm', 'set', '101', '--memory', '64')).rejects.toThrow('was removed');
     await second.cli('pvecm', 'leave');
-    expect((await standing(second)).state).toBe('alone');
+    expect((await membershipStatus(second)).state).toBe('alone');
     const list = await second.cli('qm', 'list');
     expect(list).toContain('second');
     expect(list).not.toContain('first');
@@ -103,14 +103,14 @@ describe('cluster membership changes', () => {
   test('lets a removed node rejoin under its old name without reinstalling', async () => {
     await joinCluster(second, first);
     expect(await second.cli('qm', 'config', '101')).toContain('memory: 64');
-    await vi.waitFor(async () => expect(await first.cli('pvecm', 'nodes')).toContain('pve2'), soon);
+    await vi.waitFor(async () => expect(await first.cli('pvecm', 'nodes')).toContain('pve2'), waitOptions);
   });
 
   test('lets a node leave and rejoin immediately, while processes still know its old certificates', async () => {
     await second.cli('pvecm', 'leave');
     await joinCluster(second, first);
     expect(await second.cli('qm', 'config', '101')).toContain('memory: 64');
-    await vi.waitFor(async () => expect((await standing(first)).behind).toEqual([]), soon);
+    await vi.waitFor(async () => expect((await membershipStatus(first)).behind).toEqual([]), waitOptions);
   });
 
   test('keeps quorum through a witness when one of two nodes fails', async () => {
@@ -119,20 +119,20 @@ describe('cluster membership changes', () => {
     const token = /hour:\s+(\S+)/.exec(text)?.[1] ?? '';
     const address = first.address.replace(/\.\d+$/, '.9');
     const args = ['witness', hostname, '--fingerprint', fingerprint, '--join-token', token, '--detach'];
-    const place = ['--data', witnessData, '--address', address, '--name', 'nas'];
-    const child = spawn(join(projectRoot, 'ryokan'), [...args, ...place], { stdio: 'inherit' });
+    const witnessArgs = ['--data', witnessData, '--address', address, '--name', 'nas'];
+    const child = spawn(join(projectRoot, 'ryokan'), [...args, ...witnessArgs], { stdio: 'inherit' });
     expect(await new Promise((resolve) => child.once('exit', resolve))).toBe(0);
     await vi.waitFor(
-      async () => expect((await standing(first)).witness).toMatchObject({ votes: 1, online: 1 }),
-      soon,
+      async () => expect((await membershipStatus(first)).witness).toMatchObject({ votes: 1, online: 1 }),
+      waitOptions,
     );
     const voters = async () =>
       (await second.get<{ started: number }[]>('/cluster/config/voters')).filter(({ started }) => started)
         .length;
-    await vi.waitFor(async () => expect(await voters()).toBe(3), soon);
+    await vi.waitFor(async () => expect(await voters()).toBe(3), waitOptions);
     await first.kill('daemon');
     await first.kill('etcd');
-    await vi.waitFor(() => second.cli('pvesh', 'set', '/cluster/options', '--keyboard', 'ja'), soon);
+    await vi.waitFor(() => second.cli('pvesh', 'set', '/cluster/options', '--keyboard', 'ja'), waitOptions);
     await first.up();
   });
 });

@@ -11,7 +11,7 @@ import {
   loadCertificate,
   type NodeCertificate,
 } from '../../../packages/server/src/cluster/pki/node-certificate.ts';
-import { sendRefusal } from '../../../packages/server/src/gateway/http.ts';
+import { sendErrorResponse } from '../../../packages/server/src/gateway/http.ts';
 import { NodeRelay } from '../../../packages/server/src/gateway/node-relay.ts';
 import type { Destination } from '../../../packages/server/src/host/net/peer-https-agent.ts';
 
@@ -58,7 +58,7 @@ beforeAll(async () => {
   front = createServer(async (incoming, response) => {
     const isSmall = incoming.headers['content-length'] === '4';
     const body = isSmall || incoming.method === 'GET' ? Buffer.from(await textOf(incoming)) : undefined;
-    relay.call(to, incoming, response, (status, text) => sendRefusal(response, status, text), body);
+    relay.call(to, incoming, response, (status, text) => sendErrorResponse(response, status, text), body);
   });
   front.on('connection', (socket: Socket) => socket.on('error', ignore));
   front.on('upgrade', (incoming, socket, head) =>

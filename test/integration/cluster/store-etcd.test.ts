@@ -32,7 +32,7 @@ describe.skipIf(missing)('single etcd member', () => {
     const options = fresh();
     const store = await openClusterNode(options);
     for (let i = 0; i < 105; i++) await put(store, 'storage.cfg', `dir: local${i}\n`);
-    const keys = await everyKey(server, options.prefix);
+    const keys = await listKeys(server, options.prefix);
     expect(keys.filter((key) => key.startsWith(`${options.prefix}/doc/`))).toEqual([
       `${options.prefix}/doc/storage.cfg`,
     ]);
@@ -126,9 +126,9 @@ describe.skipIf(missing)('single etcd member', () => {
     );
     await expect(openClusterNode({ endpoints: [], prefix: '/x' })).rejects.toThrow('at least one');
     const start = performance.now();
-    const nobody = openClusterNode({ endpoints: ['http://127.0.0.1:9'], prefix: '/x', timeout: 300 });
-    await expect(nobody).rejects.toMatchObject({ code: 'unavailable' });
-    await expect(nobody).rejects.toThrow('127.0.0.1:9');
+    const unreachable = openClusterNode({ endpoints: ['http://127.0.0.1:9'], prefix: '/x', timeout: 300 });
+    await expect(unreachable).rejects.toMatchObject({ code: 'unavailable' });
+    await expect(unreachable).rejects.toThrow('127.0.0.1:9');
     expect(performance.now() - start).toBeLessThan(3000);
   });
 
@@ -143,14 +143,14 @@ describe.skipIf(missing)('single etcd member', () => {
   });
 });
 
-async function everyKey(server: EtcdServer, prefix: string): Promise<string[]> {
+async function listKeys(server: EtcdServer, prefix: string): Promise<string[]> {
   const encode = (text: string): string => Buffer.from(text).toString('base64');
   const body = JSON.stringify({
     key: encode(`${prefix}/`),
     range_end: encode(`${prefix}0`),
     keys_only: true,
   });
-  const answer = await fetch(`${server.endpoints[0]}/v3/kv/range`, { method: 'POST', body });
-  const { kvs } = (await answer.json()) as { kvs: { key: string }[] };
+  const response = await fetch(`${server.endpoints[0]}/v3/kv/range`, { method: 'POST', body });
+  const { kvs } = (await response.json()) as { kvs: { key: string }[] };
   return kvs.map(({ key }) => Buffer.from(key, 'base64').toString());
 }

@@ -26,8 +26,8 @@ afterEach(() => {
 });
 
 test('reports no-space on a full disk, loses no data and recovers when space is freed', async (context) => {
-  const refusal = mount('mount', '-t', 'tmpfs', '-o', 'size=2m', 'tmpfs');
-  if (refusal !== undefined) context.skip(`cannot mount a small file system: ${refusal}`);
+  const mountError = mount('mount', '-t', 'tmpfs', '-o', 'size=2m', 'tmpfs');
+  if (mountError !== undefined) context.skip(`cannot mount a small file system: ${mountError}`);
   const file = join(folder, 'config.db');
   const store = openSqliteStore(file);
   const seen: string[] = [];

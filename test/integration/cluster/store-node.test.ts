@@ -41,7 +41,7 @@ describe.skipIf(etcdMissing())('conversion of a standalone config store to a clu
     const node = store('a.db');
     const old = await put(node, 'storage.cfg', 'dir: local\n');
     await node.commit([], [{ path: 'storage.cfg', text: 'dir: local\n\tpath /a\n' }], { author: 'root@pam' });
-    await node.found(connection());
+    await node.createCluster(connection());
     expect(node.get('storage.cfg')?.text).toBe('dir: local\n\tpath /a\n');
     expect(node.get('storage.cfg')?.revision).toBeGreaterThan(old);
     const late = node.commit([{ path: 'storage.cfg', revision: old }], [{ path: 'storage.cfg', text: '' }]);
@@ -64,7 +64,7 @@ describe.skipIf(etcdMissing())('conversion of a standalone config store to a clu
       }
     })();
     await sleep(20);
-    await daemon.found(connection());
+    await daemon.createCluster(connection());
     await sleep(50);
     stop.abort();
     const last = await written;
@@ -77,7 +77,7 @@ describe.skipIf(etcdMissing())('conversion of a standalone config store to a clu
   test('lets a worker write while the daemon is down, and the daemon catches up on restart', async () => {
     const daemon = store('a.db');
     await put(daemon, 'a', '1');
-    await daemon.found(connection());
+    await daemon.createCluster(connection());
     await daemon.close();
     const worker = store('a.db', false);
     await put(worker, 'a', '2');
@@ -93,7 +93,7 @@ describe.skipIf(etcdMissing())('conversion of a standalone config store to a clu
 
   test('does not revert concurrent changes during a full reload', async () => {
     const [daemon, other] = [store('a.db'), store('b.db')];
-    await daemon.found(connection());
+    await daemon.createCluster(connection());
     await other.join(connection());
     const client = new EtcdClient(server.endpoints);
     const copy = openSqliteStore(join(folder, 'a.db'));
@@ -115,7 +115,7 @@ describe.skipIf(etcdMissing())('conversion of a standalone config store to a clu
   test('keeps the documents and works standalone after the node leaves the cluster', async () => {
     const [first, second] = [store('a.db'), store('b.db')];
     await put(first, 'a', '1');
-    await first.found(connection());
+    await first.createCluster(connection());
     await second.join(connection());
     await second.leave();
     const revision = second.get('a')?.revision ?? 0;

@@ -42,7 +42,7 @@ test(`keeps commits durable and atomic when the writer is killed with SIGKILL ${
   let last = 0;
   for (let round = 0; round < rounds; round++) {
     const writer = program.start(file, 'w');
-    await writer.reached(last + 1);
+    await writer.waitForCommit(last + 1);
     await sleep(Math.random() * 60);
     await writer.kill();
     // No other process has the file open, so this first open after the kill recovers the write-ahead log.
@@ -75,7 +75,7 @@ test('delivers every change from killed writers to a watcher exactly once and in
   });
   for (let round = 0; round < 8; round++) {
     const writer = program.start(file, 'w');
-    await writer.reached((seen.at(-1) ?? 0) + 1);
+    await writer.waitForCommit((seen.at(-1) ?? 0) + 1);
     await sleep(Math.random() * 40);
     await writer.kill();
     const present = Number.parseInt(store.get('w/0')?.text ?? '', 10);
@@ -95,7 +95,7 @@ test('keeps every acknowledged commit when several processes write concurrently'
   // All writers open the new database file at the same time.
   const names = ['a', 'b', 'c'];
   const writers = names.map((name) => program.start(file, name));
-  await Promise.all(writers.map((writer) => writer.reached(30)));
+  await Promise.all(writers.map((writer) => writer.waitForCommit(30)));
   await Promise.all(writers.map((writer) => writer.kill()));
   for (const [index, name] of names.entries()) {
     const present = Number.parseInt(store.get(`${name}/0`)?.text ?? '', 10);

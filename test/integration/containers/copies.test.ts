@@ -5,7 +5,7 @@
 import { mkdir, mkdtemp, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { stage } from '../../../packages/server/src/guests/lxc/host-input.ts';
+import { stagingDir } from '../../../packages/server/src/guests/lxc/host-input.ts';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { processStat } from '../../../packages/server/src/host/process/procfs.ts';
 import { type ContainerLab, openContainerLab } from '../../support/containers/containers.ts';
@@ -231,7 +231,7 @@ test('broken off: it goes on, nothing is locked, document and volumes agree', as
     const at = `${name}, ${step}: ${action}`;
     if (name === 'removal') await task('POST', 320, '/snapshot', { snapname: 'made' });
     await faults.arm(step, action);
-    const { exitstatus, log } = await lab.admin.taskEnd(await breakable[name]());
+    const { exitstatus, log } = await lab.admin.waitForTask(await breakable[name]());
     expect(await faults.disarm(), at).toBe(step);
     expect(exitstatus, at).not.toBe('OK');
     expect(
@@ -281,7 +281,7 @@ async function stopWhileHeld(): Promise<{ worker: number; monitor: number; upid:
   const worker = Number.parseInt(upid.split(':')[2] ?? '', 16);
   await waitFor(() => processStat(worker)?.state === 'T', { timeout: 60, what: 'the held container' });
   expect(await faults.disarm()).toBe(inHold);
-  const again = ['--target', String(monitor), '--mount', '--', 'fsfreeze', '--freeze', `${stage}/mp0`];
+  const again = ['--target', String(monitor), '--mount', '--', 'fsfreeze', '--freeze', `${stagingDir}/mp0`];
   await expect(run('nsenter', again)).rejects.toThrow('busy');
   return { worker, monitor, upid };
 }
@@ -294,9 +294,9 @@ test.each([
   const { worker, monitor, upid } = await stopWhileHeld();
   if (monitorToo) process.kill(monitor, 'SIGKILL');
   process.kill(worker, workerToo ? 'SIGKILL' : 'SIGCONT');
-  expect((await lab.admin.taskEnd(upid)).exitstatus === 'OK').toBe(!workerToo);
+  expect((await lab.admin.waitForTask(upid)).exitstatus === 'OK').toBe(!workerToo);
   if (monitorToo) {
-    await lab.cleanedUp(320);
+    await lab.waitForCleanup(320);
     expect(await hasLoop()).toBe(false);
     await lab.power(320, 'start');
   }

@@ -64,8 +64,8 @@ describe.each([
       ],
     });
     await run('skopeo', ['--insecure-policy', 'copy', `oci:${layout}:latest`, `oci-archive:${archive}`]);
-    const told: string[] = [];
-    const { program } = await unpack({ ids: map, onScratch: (path) => told.push(path) });
+    const scratchPaths: string[] = [];
+    const { program } = await unpack({ ids: map, onScratch: (path) => scratchPaths.push(path) });
     expect(program).toEqual({
       entrypoint: '/.oci-program',
       env: 'PATH=/bin\0NAME=a b',
@@ -87,7 +87,7 @@ describe.each([
     expect(await readdir(join(root, 'srv'))).toEqual([]);
     // The scratch space used for the layers has been removed.
     expect(await readdir(join(folder, 'cache'))).toEqual(['app_1.tar']);
-    expect(told).toEqual([expect.stringContaining(join(folder, 'cache/.staging-'))]);
+    expect(scratchPaths).toEqual([expect.stringContaining(join(folder, 'cache/.staging-'))]);
   });
 
   it('cannot modify files outside the root file system', async () => {
@@ -150,8 +150,8 @@ it.each<[string, () => Promise<unknown>, RegExp]>([
     /more than 5000 files/,
   ],
   ['with a layer that is none', () => archiveOf([Buffer.from('x'.repeat(5000))]), /cannot be unpacked/],
-  ['whose layer has another digest', () => damaged('blobs'), /cannot be unpacked/],
-  ['without a manifest', () => damaged('index'), /cannot be unpacked/],
+  ['whose layer has another digest', () => writeDamagedImage('blobs'), /cannot be unpacked/],
+  ['without a manifest', () => writeDamagedImage('index'), /cannot be unpacked/],
 ])('rejects an image %s', async (_what, make, text) => {
   await make();
   const failed = await unpack({ maxEntries: 5000 }).catch((error: unknown) => error);
@@ -160,7 +160,7 @@ it.each<[string, () => Promise<unknown>, RegExp]>([
   expect(await readdir(join(folder, 'cache'))).toEqual(['app_1.tar']);
 });
 
-async function damaged(what: 'blobs' | 'index'): Promise<void> {
+async function writeDamagedImage(what: 'blobs' | 'index'): Promise<void> {
   const layer = tarOf([{ name: 'file', content: 'text' }]);
   await archiveOf([layer]);
   const layout = join(folder, 'layout');

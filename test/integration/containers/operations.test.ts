@@ -17,8 +17,8 @@ let lab: ContainerLab;
 const inside = (command: string) => lab.inside(400, command);
 const state = (vmid = 400) =>
   lab.admin.get<{ status: string; frozen?: number; pid?: number }>(lab.path(vmid, '/status/current'));
-const eventually = <T>(what: string, look: () => Promise<T | false> | T | false) =>
-  waitFor<T>(look, { timeout: 60, what });
+const eventually = <T>(what: string, check: () => Promise<T | false> | T | false) =>
+  waitFor<T>(check, { timeout: 60, what });
 const pending = async () =>
   (await lab.admin.get<{ key: string; pending?: string; delete?: number }[]>(lab.path(400, '/pending')))
     .filter((row) => row.pending !== undefined || row.delete !== undefined)
@@ -44,8 +44,8 @@ test("reports the container's own memory and uptime inside it, even on a node wi
 });
 
 test('fails a template build when the mirror does not respond, and suggests another mirror', async () => {
-  const words = ['template', 'build', 'debian', '--mirror', 'http://127.0.0.1:9/debian'];
-  const { stdout, stderr } = await lab.node.cliWith({ okCodes: [255] }, ...words);
+  const cliArgs = ['template', 'build', 'debian', '--mirror', 'http://127.0.0.1:9/debian'];
+  const { stdout, stderr } = await lab.node.cliWith({ okCodes: [255] }, ...cliArgs);
   expect(stdout + stderr).toMatch(/127\.0\.0\.1:9\/debian does not respond.*specify another mirror/s);
   const left = (await readdir(join(lab.node.dataDir, 'run'))).filter((name) => name.startsWith('.staging'));
   expect(left).toEqual([]);
@@ -115,14 +115,14 @@ test('maps mount point owners with idmap and inherits directory attributes with 
   };
   await lab.node.cli('pct', 'set', '400', ...Object.entries(values).flat());
   expect(await pending()).toEqual([]);
-  const look = () =>
+  const check = () =>
     inside(
       'stat -c "%u:%g %a" /mnt/same/note /mnt/other/note /srv/kept /srv/own; touch /srv/own/x && stat -c %u /srv/own/x',
     );
   const expected = /^33:44 \d+\n1000:65534 \d+\n5:6 2750\n0:0 755\n0$/;
-  expect(await look()).toMatch(expected);
+  expect(await check()).toMatch(expected);
   await lab.power(400, 'reboot', { timeout: 30 });
-  expect(await look()).toMatch(expected);
+  expect(await check()).toMatch(expected);
   await lab.node.cli('pct', 'set', '400', '--delete', 'mp0,mp1,mp2,mp3');
   await lab.set(400, { delete: 'unused0,unused1' });
 });
@@ -163,7 +163,9 @@ test('freezes a suspended container, shows it as paused, and thaws it on resume 
 
 test('runs the hook script in every phase and aborts the start if pre-start fails', async () => {
   const phases = () => readFileSync(join(lab.node.dataDir, 'hooks'), 'utf8').trim().split('\n').slice(-4);
-  expect(phases()).toEqual(['pre-start', 'post-start', 'pre-stop', 'post-stop'].map((one) => `400 ${one}`));
+  expect(phases()).toEqual(
+    ['pre-start', 'post-start', 'pre-stop', 'post-stop'].map((phase) => `400 ${phase}`),
+  );
   const script = join(lab.node.dataDir, 'storage/snippets/hook.sh');
   await writeFile(script, '#!/bin/sh\n[ "$2" != pre-start ] || { echo not today; exit 3; }\n');
   await expect(lab.power(400, 'start')).rejects.toThrow('hook');
@@ -176,13 +178,13 @@ test('provides the configured number of ttys and opens consoles in shell, consol
   await lab.power(400, 'start');
   expect(await inside('ls /dev | grep -c "^tty[0-9]"')).toBe('3');
   const shell = await openTerminal(lab.admin, lab.path(400));
-  await shell.shows(/# /, 30);
-  await shell.answers('echo $((6*7)) $(id -u)', /42 0/);
+  await shell.waitForOutput(/# /, 30);
+  await shell.runCommand('echo $((6*7)) $(id -u)', /42 0/);
   shell.close();
   await lab.set(400, { cmode: 'console' });
   const terminal = await openTerminal(lab.admin, lab.path(400));
   await inside('echo hello from inside > /dev/console');
-  await terminal.shows(/hello from inside/, 30);
+  await terminal.waitForOutput(/hello from inside/, 30);
   terminal.close();
   await lab.set(400, { cmode: 'tty' });
   const tty = await openTerminal(lab.admin, lab.path(400));
@@ -227,11 +229,14 @@ test('can suspend and stop a container with a corrupt config, and repairs it as 
     { line: 1, problem: "'what is this' does not have the form 'key: value'" },
   ]);
   const good = text.replace('what is this\n', '');
-  const by = (session: typeof lab.admin, to: string) => session.answer('PUT', document, { text: to });
-  expect((await by(lab.admin, 'still: not\nright')).reason).toMatch(/^Nothing was changed.*: line 2/);
-  expect((await by(lab.admin, `${good}mp9: /etc,mp=/x\n`)).reason).toMatch(/only root/);
+  const putDocument = (session: typeof lab.admin, to: string) =>
+    session.request('PUT', document, { text: to });
+  expect((await putDocument(lab.admin, 'still: not\nright')).reason).toMatch(
+    /^Nothing was changed.*: line 2/,
+  );
+  expect((await putDocument(lab.admin, `${good}mp9: /etc,mp=/x\n`)).reason).toMatch(/only root/);
   await lab.node.cli('pvesh', 'set', document, '--text', good);
-  expect((await by(lab.admin, good)).reason).toMatch(/CT 400 is not damaged/);
+  expect((await putDocument(lab.admin, good)).reason).toMatch(/CT 400 is not damaged/);
   // Only root may edit an intact config document, to add lines for which there is no API option.
   vi.stubEnv('EDITOR', 'sed -i $alxc.environment:RAW=line');
   await lab.node.cli('pct', 'edit', '400');
@@ -250,7 +255,7 @@ test('imports a Proxmox VE container config with pct and rejects it in qm', asyn
   const { stderr } = await lab.node.cli('pct', 'import-config', '409', file);
   expect(stderr).toBe('still to be brought over: rootfs local:409/vm-409-disk-0.raw\n');
   expect(await lab.config(409)).toMatchObject({ memory: 64, env: 'A=1' });
-  expect((await lab.admin.taskEnd(await lab.admin.call('DELETE', lab.path(409)))).exitstatus).toBe(
+  expect((await lab.admin.waitForTask(await lab.admin.call('DELETE', lab.path(409)))).exitstatus).toBe(
     'WARNINGS: 1',
   );
 });
@@ -262,7 +267,7 @@ test('times out a shutdown that init ignores, and lets stop or forceStop termina
   const waiting = lab.admin.call<string>('POST', lab.path(400, '/status/shutdown'), { timeout: 300 });
   const upid = await waiting;
   await lab.power(400, 'stop', { 'overrule-shutdown': 1 });
-  expect((await lab.admin.taskEnd(upid)).exitstatus).not.toBe('OK');
+  expect((await lab.admin.waitForTask(upid)).exitstatus).not.toBe('OK');
   expect(await lab.leftovers(400)).toEqual([]);
   await lab.power(400, 'start');
   await lab.power(400, 'shutdown', { timeout: 1, forceStop: 1 });
@@ -270,16 +275,16 @@ test('times out a shutdown that init ignores, and lets stop or forceStop termina
 });
 
 /** Kills the worker of a task after a delay in ms, and waits for the task to end. */
-async function breakOff(upid: string, wait: number): Promise<void> {
-  await sleep(wait);
+async function killWorkerAfter(upid: string, delayMs: number): Promise<void> {
+  await sleep(delayMs);
   await killWorker(upid);
-  await lab.admin.taskEnd(upid);
+  await lab.admin.waitForTask(upid);
 }
 
 test('cleans up after a worker that is killed during a start, and allows the next start', async () => {
   await lab.create(401);
-  for (const wait of [20, 60, 150]) {
-    await breakOff(await lab.admin.call<string>('POST', lab.path(401, '/status/start')), wait);
+  for (const delayMs of [20, 60, 150]) {
+    await killWorkerAfter(await lab.admin.call<string>('POST', lab.path(401, '/status/start')), delayMs);
     let left: string[] = [];
     await waitFor(
       async () => {
@@ -296,11 +301,11 @@ test('cleans up after a worker that is killed during a start, and allows the nex
 
 test('leaves no mount, volume or reserved VMID after a worker is killed during creation', async () => {
   const volumes = join(lab.node.dataDir, 'storage/images/402');
-  for (const wait of [50, 120, 250]) {
+  for (const delayMs of [50, 120, 250]) {
     const params = { vmid: 402, ostemplate: busyboxTemplate, rootfs: 'local:0.1' };
     const upid = await lab.admin.call<string>('POST', `${lab.node.path}/lxc`, params);
-    await breakOff(upid, wait);
-    if ((await lab.admin.taskEnd(upid)).exitstatus === 'OK') {
+    await killWorkerAfter(upid, delayMs);
+    if ((await lab.admin.waitForTask(upid)).exitstatus === 'OK') {
       await lab.admin.run('DELETE', lab.path(402));
     }
     await eventually(
@@ -324,7 +329,7 @@ test('cleans up a suspended container when it is stopped or its monitor is kille
   await lab.power(401, 'start');
   await lab.power(401, 'suspend');
   process.kill(await lab.monitor(401), 'SIGKILL');
-  await lab.cleanedUp(401);
+  await lab.waitForCleanup(401);
 });
 
 test('does not pin unrelated host mounts in a running container, but keeps the submounts of a bind mount', async () => {

@@ -176,21 +176,21 @@ test('what reads the bytes of the client has no rights and no files', () => {
 });
 
 test('who asks for SPICE is told what to use instead', async () => {
-  const { status, reason } = await lab.admin.answer('POST', lab.path(vmid, '/spiceproxy'));
+  const { status, reason } = await lab.admin.request('POST', lab.path(vmid, '/spiceproxy'));
   expect([status, reason]).toEqual([501, expect.stringMatching(/spiceproxy' not implemented: .*vncproxy/)]);
 });
 
 test('a wrong password is refused, and a console ends with its viewer or its container', async () => {
   const refused = await ask();
   await expect(view(refused, 'wrong')).rejects.toThrow('wrong password');
-  expect((await lab.admin.taskEnd(refused.upid, 20)).exitstatus).toBe('OK');
+  expect((await lab.admin.waitForTask(refused.upid, 20)).exitstatus).toBe('OK');
   const left = await ask();
   await view(left);
   await page.evaluate('vnc.disconnect()');
-  expect((await lab.admin.taskEnd(left.upid, 20)).exitstatus).toBe('OK');
+  expect((await lab.admin.waitForTask(left.upid, 20)).exitstatus).toBe('OK');
   const stopped = await ask();
   await view(stopped);
   await lab.power(vmid, 'stop');
-  expect((await lab.admin.taskEnd(stopped.upid, 20)).exitstatus).toBe('OK');
-  expect((await lab.admin.answer('POST', lab.path(vmid, '/vncproxy'))).reason).toBe('CT 100 not running');
+  expect((await lab.admin.waitForTask(stopped.upid, 20)).exitstatus).toBe('OK');
+  expect((await lab.admin.request('POST', lab.path(vmid, '/vncproxy'))).reason).toBe('CT 100 not running');
 });

@@ -9,11 +9,11 @@ describe('container replication', () => {
   const nodes = clusterNodes(2);
   const [first, second] = nodes as [ClusterNode, ClusterNode];
   const pool = (node: ClusterNode) => join(node.data, 'storage/pool');
-  const inside = async (node: ClusterNode, command: string): Promise<string> => {
+  const runInContainer = async (node: ClusterNode, command: string): Promise<string> => {
     const name = ['--name', '100', '--lxcpath', join(node.data, 'run/lxc'), '--clear-env'];
     return (await run('lxc-attach', [...name, '--', '/bin/sh', '-c', command])).stdout.trim();
   };
-  const treesOn = async (node: ClusterNode) => (await node.cli('pvesm', 'list', 'pool')).match(/disk-\d+/g);
+  const volumesOn = async (node: ClusterNode) => (await node.cli('pvesm', 'list', 'pool')).match(/disk-\d+/g);
 
   beforeAll(async () => {
     for (const node of nodes) {
@@ -46,9 +46,9 @@ describe('container replication', () => {
   });
 
   test('replicates a running container and migrates it with the changes since the last run', async () => {
-    await inside(first, 'echo zero > /file');
+    await runInContainer(first, 'echo zero > /file');
     await first.cli('pct', 'snapshot', '100', 'early');
-    await inside(first, 'echo one > /file');
+    await runInContainer(first, 'echo one > /file');
     await first.cli('pvesr', 'create-local-job', '100-0', 'pve2', '--schedule', 'sun 03:00');
     await vi.waitFor(
       async () => expect(await first.cli('pvesr', 'status')).toMatch(/100-0 +Yes +\S+ +\d.* OK$/m),
@@ -57,19 +57,19 @@ describe('container replication', () => {
         interval: 200,
       },
     );
-    expect(await treesOn(second)).toEqual(['disk-0']);
+    expect(await volumesOn(second)).toEqual(['disk-0']);
     await first.cli('pct', 'snapshot', '100', 'between');
-    await inside(first, 'echo two >> /file');
+    await runInContainer(first, 'echo two >> /file');
     const log = await first.cli('pct', 'migrate', '100', 'pve2', '--restart', '1');
     expect(log).toMatch(/the container was down for \d+ ms/);
-    expect(await inside(second, 'cat /file')).toBe('one\ntwo');
+    expect(await runInContainer(second, 'cat /file')).toBe('one\ntwo');
     // After the migration, the volume left on the source node becomes the replica.
     expect(await second.cli('pvesr', 'list')).toContain('local/pve1');
-    await inside(second, 'echo three >> /file');
+    await runInContainer(second, 'echo three >> /file');
     await second.cli('pvesr', 'schedule-now', '100-0');
     await second.cli('pct', 'migrate', '100', 'pve1', '--restart', '1');
-    expect(await inside(first, 'cat /file')).toBe('one\ntwo\nthree');
-    for (const node of nodes) expect(await treesOn(node)).toEqual(['disk-0']);
+    expect(await runInContainer(first, 'cat /file')).toBe('one\ntwo\nthree');
+    for (const node of nodes) expect(await volumesOn(node)).toEqual(['disk-0']);
   });
 
   test('rolls back to snapshots that were taken on the other node', async () => {
@@ -77,7 +77,7 @@ describe('container replication', () => {
     for (const [snapshot, text] of [['between', 'one'] as const, ['early', 'zero'] as const]) {
       await second.cli('pct', 'rollback', '100', snapshot);
       await second.cli('pct', 'start', '100');
-      expect(await inside(second, 'cat /file')).toBe(text);
+      expect(await runInContainer(second, 'cat /file')).toBe(text);
     }
   });
 
@@ -85,11 +85,11 @@ describe('container replication', () => {
     await second.cli('pvesr', 'delete', '100-0');
     const noJob = async () => expect(await second.cli('pvesr', 'list')).not.toContain('100-');
     await vi.waitFor(noJob, { timeout: 30_000, interval: 200 });
-    expect(await treesOn(first)).toBeNull();
+    expect(await volumesOn(first)).toBeNull();
     await second.cli('pct', 'migrate', '100', 'pve1', '--restart', '1');
     await vi.waitFor(noJob, { timeout: 30_000, interval: 200 });
-    expect(await inside(first, 'cat /file')).toBe('zero');
+    expect(await runInContainer(first, 'cat /file')).toBe('zero');
     await first.cli('pct', 'rollback', '100', 'between');
-    expect(await treesOn(second)).toBeNull();
+    expect(await volumesOn(second)).toBeNull();
   });
 });

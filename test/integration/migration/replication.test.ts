@@ -7,7 +7,7 @@ import { endRecord, recordHead } from '../../../packages/server/src/replication/
 import type { Replica } from '../../../packages/server/src/replication/target/replica.ts';
 import { type ClusterNode, clusterNodes, joinCluster } from '../../support/cluster/cluster.ts';
 
-const soon = { timeout: 30_000, interval: 200 };
+const waitOptions = { timeout: 30_000, interval: 200 };
 
 describe('VM replication', () => {
   const nodes = clusterNodes(2);
@@ -23,7 +23,7 @@ describe('VM replication', () => {
    * Asserts that the disks are identical on both nodes. `-U` is needed because QEMU has the source images
    * open.
    */
-  const expectSame = async () => {
+  const expectDisksIdentical = async () => {
     const disks = readdirSync(images(first));
     expect(readdirSync(images(second)).sort()).toEqual(disks.sort());
     for (const disk of disks)
@@ -48,12 +48,12 @@ describe('VM replication', () => {
     await first.cli('pvesr', 'create-local-job', '100-0', 'pve2', '--schedule', 'sun 03:00');
     await vi.waitFor(
       async () => expect(await first.cli('pvesr', 'status')).toMatch(/100-0 +Yes +\S+ +\d.* OK$/m),
-      soon,
+      waitOptions,
     );
-    await vi.waitFor(() => expectSame(), soon);
+    await vi.waitFor(() => expectDisksIdentical(), waitOptions);
     await write('write -P 0xcd 100M 64k');
     expect(await replicate()).toContain('scsi0: sent 64.00 KiB');
-    await expectSame();
+    await expectDisksIdentical();
     expect(existsSync(join(second.data, 'replication/100-0/increment'))).toBe(false);
     expect(await replicate()).toContain('scsi0: sent 0 B');
   });
@@ -66,7 +66,7 @@ describe('VM replication', () => {
       expect(await to.cli('pvesr', 'list')).toContain(`local/${from.name}`);
       await write('write -P 0x22 400M 64k', to);
       expect(await to.cli('pvesr', 'schedule-now', '100-0')).toContain('scsi0: sent 64.00 KiB');
-      await expectSame();
+      await expectDisksIdentical();
     }
   });
 
@@ -75,7 +75,7 @@ describe('VM replication', () => {
     await first.cli('qm', 'start', '100');
     await write('write -P 0xef 200M 64k');
     expect(await replicate()).toContain('scsi0: sent 1.00 MiB');
-    await expectSame();
+    await expectDisksIdentical();
     await first.cli('qm', 'stop', '100');
     await replicate();
     expect(await replicate()).toContain('has not changed');
@@ -99,7 +99,10 @@ describe('VM replication', () => {
   test('removes the replica when the job is deleted', async () => {
     expect(await first.cli('pvesr', 'list')).toMatch(/^100-0 +local\/pve2 +sun 03:00 +- +yes$/m);
     await first.cli('pvesr', 'delete', '100-0');
-    await vi.waitFor(async () => expect(await first.cli('pvesr', 'list')).not.toContain('100-0'), soon);
+    await vi.waitFor(
+      async () => expect(await first.cli('pvesr', 'list')).not.toContain('100-0'),
+      waitOptions,
+    );
     expect(existsSync(images(second)) ? readdirSync(images(second)) : []).toEqual([]);
     expect(readdirSync(images(first))).toHaveLength(2);
   });
@@ -172,7 +175,10 @@ describe('VM replication', () => {
       const migrate = ['qm', 'migrate', '300', 'pve2', '--online', '1'];
       await expect(first.cli(...migrate)).rejects.toThrow('with-local-disks');
       await first.cli(...migrate, '--with-local-disks', '1');
-      await vi.waitFor(async () => expect(await first.cli('pvesr', 'list')).not.toContain('300-'), soon);
+      await vi.waitFor(
+        async () => expect(await first.cli('pvesr', 'list')).not.toContain('300-'),
+        waitOptions,
+      );
       expect(existsSync(join(first.data, 'storage/images/300'))).toBe(false);
       expect(existsSync(join(second.data, 'replication/300-0'))).toBe(false);
       await second.cli('qm', 'rollback', '300', 'kept');

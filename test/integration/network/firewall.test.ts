@@ -90,14 +90,14 @@ async function writeByHand(path: string, text: string): Promise<void> {
 }
 
 /** What a command prints in the guest. The mark is put together there, so that the echo of the typing is none. */
-const types = (command: string) => guest.answers(`${command}; echo en""d`, /[\r\n]end\b/, 60);
+const types = (command: string) => guest.runCommand(`${command}; echo en""d`, /[\r\n]end\b/, 60);
 
 test('a guest starts with its rules: DHCP passes, nothing else comes in', async () => {
   await admin.call('PUT', '/cluster/firewall/options', { enable: 1 });
   await admin.call('PUT', firewall('/options'), { enable: 1, log_level_in: 'info' });
   await admin.run('POST', qemu('/status/start'));
   guest = await openTerminal(admin, qemu());
-  await guest.shows(/\/ # /, 240);
+  await guest.waitForOutput(/\/ # /, 240);
   const shown = await types('httpd -h /; until ip -4 -o addr show eth0 | grep inet; do sleep 1; done');
   address = /inet ([\d.]+)/.exec(shown)?.[1] ?? '';
   expect(await pings()).toBe(false);
@@ -162,10 +162,10 @@ describe('rules', () => {
   test('two clients at once: the later one is told', async () => {
     const [{ digest = '' } = {}] = await admin.get<{ digest?: string }[]>(firewall('/rules'));
     await admin.call('PUT', firewall('/rules/0'), { comment: 'mine', digest });
-    const late = await admin.answer('PUT', firewall('/rules/0'), { comment: 'late', digest });
+    const late = await admin.request('PUT', firewall('/rules/0'), { comment: 'late', digest });
     expect(late.reason).toMatch(/detected modified configuration/);
     expect(await admin.get(firewall('/rules/0'))).toMatchObject({ pos: '0', comment: 'mine' });
-    expect((await admin.answer('GET', firewall('/rules/7'))).reason).toBe('no rule at position 7');
+    expect((await admin.request('GET', firewall('/rules/7'))).reason).toBe('no rule at position 7');
   });
 
   test.each([
@@ -215,7 +215,7 @@ test('groups, aliases and IP sets of datacenter and guest', async () => {
   await becomes(false, 'the set to drop', pings);
   const refs = await admin.get<{ ref: string; scope: string }[]>(firewall('/refs'));
   expect(refs.map(({ ref, scope }) => `${scope} ${ref}`)).toEqual(['dc router', 'guest +friends']);
-  expect((await admin.answer('DELETE', firewall('/ipset/friends'))).reason).toMatch(/is not empty/);
+  expect((await admin.request('DELETE', firewall('/ipset/friends'))).reason).toMatch(/is not empty/);
   await admin.call('DELETE', firewall('/rules/0'));
   await admin.call('DELETE', firewall('/ipset/friends'), { force: 1 });
   await admin.call('POST', `${cluster}/groups`, { group: 'guard', rename: 'watch' });
@@ -335,24 +335,24 @@ test('rights: look with VM.Audit, change with VM.Config.Network, read the log wi
     await admin.call('PUT', '/access/acl', { path: `/vms/${vmid}`, roles, users: userid });
     return logIn(node.url, userid, password);
   };
-  const code = async (call: ReturnType<ApiSession['answer']>) => (await call).status;
+  const code = async (call: ReturnType<ApiSession['request']>) => (await call).status;
   const auditor = await session('auditor@pve', 'PVEAuditor');
   const user = await session('user@pve', 'PVEVMUser');
   const operator = await session('operator@pve', 'PVEVMAdmin');
   const rule = { type: 'in', action: 'ACCEPT' };
-  expect(await code(auditor.answer('GET', firewall('/rules')))).toBe(200);
-  expect(await code(auditor.answer('GET', firewall('/log')))).toBe(403);
-  expect(await code(user.answer('GET', firewall('/log')))).toBe(200);
+  expect(await code(auditor.request('GET', firewall('/rules')))).toBe(200);
+  expect(await code(auditor.request('GET', firewall('/log')))).toBe(403);
+  expect(await code(user.request('GET', firewall('/log')))).toBe(200);
   for (const [verb, path, params] of [
     ['POST', '/rules', rule],
     ['PUT', '/options', { enable: 0 }],
     ['POST', '/aliases', { name: 'ab', cidr: '192.0.2.1' }],
     ['POST', '/ipset', { name: 'ab' }],
   ] as const) {
-    expect(await code(user.answer(verb, firewall(path), params)), path).toBe(403);
-    expect(await code(operator.answer(verb, firewall(path), params)), path).toBe(200);
+    expect(await code(user.request(verb, firewall(path), params)), path).toBe(403);
+    expect(await code(operator.request(verb, firewall(path), params)), path).toBe(200);
   }
-  expect(await code(operator.answer('POST', '/cluster/firewall/rules', rule))).toBe(403);
-  expect(await code(operator.answer('PUT', '/cluster/firewall/options', { enable: 0 }))).toBe(403);
+  expect(await code(operator.request('POST', '/cluster/firewall/rules', rule))).toBe(403);
+  expect(await code(operator.request('PUT', '/cluster/firewall/options', { enable: 0 }))).toBe(403);
   for (const one of [auditor, user, operator]) one.close();
 });

@@ -2,7 +2,7 @@
 import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { readTrial } from '../../../packages/server/src/network/host/trial/state.ts';
-import { keepNetwork, NetworkMachine } from '../../support/network/network-machine.ts';
+import { confirmNetworkChange, NetworkMachine } from '../../support/network/network-machine.ts';
 import { systemctl } from '../../support/network/network-managers.ts';
 import type { ApiSession } from '../../support/node/api-session.ts';
 import { waitFor } from '../../support/node/wait.ts';
@@ -24,7 +24,7 @@ beforeAll(async () => {
   machine = await NetworkMachine.create({
     interfaces: 'auto lo\niface lo inet loopback\n',
     ports: ['eno1'],
-    around: ['address add 198.51.100.1/24 dev out0'],
+    externalSetup: ['address add 198.51.100.1/24 dev out0'],
     connectGuest: 'true',
     guest: '198.51.100.20/24',
   });
@@ -62,7 +62,7 @@ const apply = async (seconds: number) => {
   // A service that has started takes a moment to configure the interface.
   await waitFor(() => machine.outside.pings('198.51.100.10'), { timeout: 20, what: 'the network' });
 };
-const keep = () => keepNetwork(admin);
+const keep = () => confirmNetworkChange(admin);
 /** Of the service itself: whether it runs, and whether it does at the next boot. */
 const service = async () => ({
   runs: (await readdir(`${machine.folder}/run/systemd/netif/links`).catch(() => [])).length > 0,

@@ -23,10 +23,10 @@ beforeAll(async () => {
 afterAll(() => lab.close());
 
 /** Returns the options of the device's queueing disciplines, keyed by kind. */
-async function disciplines(device: string): Promise<Record<string, { rate?: number; burst?: number }>> {
+async function qdiscsOf(device: string): Promise<Record<string, { rate?: number; burst?: number }>> {
   const text = await lab.inside('node', 'tc', '-json', 'qdisc', 'show', 'dev', device);
   const found = JSON.parse(text) as { kind: string; options: object }[];
-  return Object.fromEntries(found.map((one) => [one.kind, one.options]));
+  return Object.fromEntries(found.map((qdisc) => [qdisc.kind, qdisc.options]));
 }
 
 const links = () => lab.inside('node', 'ip', '-br', 'link');
@@ -42,12 +42,12 @@ test('a tap inherits the MTU of the bridge unless it has its own', async () => {
 test('a rate limit applies in both directions and can be changed and removed', async () => {
   await lab.call('node', 'createTap', tap, { ...port, rate: 2 });
   // tc reports rates in bytes per second.
-  expect(await disciplines(tap)).toMatchObject({ tbf: { rate: 2 * 1024 ** 2 }, ingress: {} });
-  expect(await disciplines('ifb100i0')).toMatchObject({ tbf: { rate: 2 * 1024 ** 2 } });
+  expect(await qdiscsOf(tap)).toMatchObject({ tbf: { rate: 2 * 1024 ** 2 }, ingress: {} });
+  expect(await qdiscsOf('ifb100i0')).toMatchObject({ tbf: { rate: 2 * 1024 ** 2 } });
   await lab.call('node', 'configureTap', tap, { bridge: 'br0', rate: 0.5 });
-  expect(await disciplines(tap)).toMatchObject({ tbf: { rate: 512 * 1024 } });
+  expect(await qdiscsOf(tap)).toMatchObject({ tbf: { rate: 512 * 1024 } });
   await lab.call('node', 'configureTap', tap, { bridge: 'br0' });
-  expect(await disciplines(tap)).not.toHaveProperty('tbf');
+  expect(await qdiscsOf(tap)).not.toHaveProperty('tbf');
   expect(await links()).not.toContain('ifb100i0');
 });
 

@@ -63,11 +63,11 @@ test('the firewall accepts an existing connection again after its conntrack entr
   receiver.stdout.on('data', (bytes) => {
     received += String(bytes);
   });
-  const arrives = (text: string) =>
+  const waitForText = (text: string) =>
     waitFor(async () => received.includes(text), { timeout: 10, every: 20, what: text });
   try {
     sender.stdin.write('one');
-    await arrives('one');
+    await waitForText('one');
     const connections = await trackedConnections([guest], conntrack);
     expect(connections).toHaveLength(1);
     expect(await trackedConnections(['192.0.2.3'], conntrack)).toEqual([]);
@@ -79,7 +79,7 @@ test('the firewall accepts an existing connection again after its conntrack entr
     expect(received).toBe('one');
 
     await trackConnections([...connections, '-D --bad;line'], conntrack);
-    await arrives('two');
+    await waitForText('two');
     await forgetConnections([guest], conntrack, [server]);
     expect(await trackedConnections([guest], conntrack)).toHaveLength(1);
   } finally {

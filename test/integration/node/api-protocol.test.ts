@@ -29,7 +29,7 @@ const form = { 'Content-Type': 'application/x-www-form-urlencoded' };
 
 describe('transport', () => {
   test('returns the expected headers and envelope on success', async () => {
-    const answer = await admin.answer('GET', '/version');
+    const answer = await admin.request('GET', '/version');
     expect(answer.status).toBe(200);
     expect(answer.headers['content-type']).toBe('application/json;charset=UTF-8');
     expect(answer.headers['cache-control']).toBe('max-age=0');
@@ -75,7 +75,7 @@ describe('transport', () => {
   });
 
   test('redirects plain HTTP on the TLS port to HTTPS', async () => {
-    const ask = (method: string) =>
+    const sendPlainHttp = (method: string) =>
       new Promise<string>((resolve) => {
         const socket = connectPlain(node.port, '127.0.0.1');
         let text = '';
@@ -87,10 +87,10 @@ describe('transport', () => {
           `${method} /api2/json/version HTTP/1.1\r\nHost: box:8006\r\nConnection: close\r\nContent-Length: 0\r\n\r\n`,
         );
       });
-    expect(await ask('GET')).toMatch(
+    expect(await sendPlainHttp('GET')).toMatch(
       /^HTTP\/1\.1 301 [\s\S]*location: https:\/\/box:8006\/api2\/json\/version/i,
     );
-    expect(await ask('POST')).toMatch(/^HTTP\/1\.1 308 /);
+    expect(await sendPlainHttp('POST')).toMatch(/^HTTP\/1\.1 308 /);
   });
 
   test.each(['HEAD', 'OPTIONS', 'PATCH'])('rejects %s with 501', async (method) => {
@@ -139,17 +139,17 @@ describe('transport', () => {
   });
 
   test('closes the connection after an error and keeps it alive after a success', async () => {
-    expect((await admin.answer('GET', '/version')).headers.connection).toBe('keep-alive');
-    expect((await admin.answer('GET', '/nowhere')).headers.connection).toBe('close');
+    expect((await admin.request('GET', '/version')).headers.connection).toBe('keep-alive');
+    expect((await admin.request('GET', '/nowhere')).headers.connection).toBe('close');
   });
 });
 
 describe('paths and parameters', () => {
   test('returns 501 with the message that clients expect for an unknown path or HTTP method', async () => {
-    const path = await admin.answer('GET', '/nowhere');
+    const path = await admin.request('GET', '/nowhere');
     expect([path.status, path.reason]).toEqual([501, "Method 'GET /nowhere' not implemented"]);
     expect(jsonOf(path)).toMatchObject({ data: null, message: "Method 'GET /nowhere' not implemented\n" });
-    const verb = await admin.answer('DELETE', '/version');
+    const verb = await admin.request('DELETE', '/version');
     expect([verb.status, verb.reason]).toEqual([501, "Method 'DELETE /version' not implemented"]);
     expect((await client.send('/api2/xml/version', { headers: admin.headers })).status).toBe(501);
   });
@@ -182,7 +182,7 @@ describe('paths and parameters', () => {
   });
 
   test('rejects a body parameter that conflicts with a path parameter', async () => {
-    const answer = await admin.answer('PUT', '/access/users/root@pam', { userid: 'other@pam' });
+    const answer = await admin.request('PUT', '/access/users/root@pam', { userid: 'other@pam' });
     expect(answer.status).toBe(400);
     expect(jsonOf(answer).errors?.userid).toBe(
       'duplicate parameter (already defined in URI) with conflicting values!',
@@ -190,8 +190,8 @@ describe('paths and parameters', () => {
   });
 
   test('ignores _dc and reports other unknown parameters by name', async () => {
-    expect((await admin.answer('GET', '/version', { _dc: 1 })).status).toBe(200);
-    const answer = await admin.answer('GET', '/version', { nonsense: 1 });
+    expect((await admin.request('GET', '/version', { _dc: 1 })).status).toBe(200);
+    const answer = await admin.request('GET', '/version', { nonsense: 1 });
     expect([answer.status, answer.reason]).toEqual([400, 'Parameter verification failed.']);
     expect(jsonOf(answer).errors?.nonsense).toBe(
       'property is not defined in schema and the schema does not allow additional properties',
@@ -211,13 +211,13 @@ describe('paths and parameters', () => {
     [{ net0: 'virtio,bridge=-' }, 'net0', /invalid format - format error\nbridge: /],
     [{ force: 1 }, 'archive', /missing property required by 'force'/],
   ])('rejects creating a VM with %j and reports the error for %s', async (bad, key, text) => {
-    const answer = await admin.answer('POST', `${node.path}/qemu`, { vmid: 100, ...bad });
+    const answer = await admin.request('POST', `${node.path}/qemu`, { vmid: 100, ...bad });
     expect(answer.status).toBe(400);
     expect(jsonOf(answer).errors?.[key]).toMatch(text);
   });
 
   test('reports a missing parameter by name', async () => {
-    const answer = await admin.answer('POST', `${node.path}/qemu`, {});
+    const answer = await admin.request('POST', `${node.path}/qemu`, {});
     expect(jsonOf(answer).errors).toMatchObject({ vmid: 'property is missing and it is not optional' });
   });
 
@@ -238,15 +238,15 @@ describe('paths and parameters', () => {
   });
 
   test('returns 500 with the message that clients expect for an unknown guest, storage or node', async () => {
-    const guest = await admin.answer('GET', `${node.path}/qemu/999/config`);
+    const guest = await admin.request('GET', `${node.path}/qemu/999/config`);
     expect([guest.status, guest.reason]).toEqual([
       500,
       `Configuration file 'nodes/${node.name}/qemu-server/999.conf' does not exist`,
     ]);
-    const storage = await admin.answer('GET', `${node.path}/storage/nope/status`);
+    const storage = await admin.request('GET', `${node.path}/storage/nope/status`);
     expect([storage.status, storage.reason]).toEqual([500, "storage 'nope' does not exist"]);
-    expect((await admin.answer('GET', '/nodes/elsewhere/status')).status).toBe(500);
-    expect((await admin.answer('GET', '/nodes/localhost/version')).status).toBe(200);
+    expect((await admin.request('GET', '/nodes/elsewhere/status')).status).toBe(500);
+    expect((await admin.request('GET', '/nodes/localhost/version')).status).toBe(200);
   });
 });
 
@@ -285,7 +285,7 @@ describe('login', () => {
   test('renews a ticket that is sent as the password, and accepts raw and percent-encoded cookies', async () => {
     const ticket = String(admin.headers.Cookie).slice('PVEAuthCookie='.length);
     const renewed = await logIn(node.url, 'admin@pve', ticket);
-    expect((await renewed.answer('GET', '/version')).status).toBe(200);
+    expect((await renewed.request('GET', '/version')).status).toBe(200);
     renewed.close();
     const encoded = await client.send('/api2/json/version', {
       headers: { Cookie: `PVEAuthCookie=${encodeURIComponent(ticket)}` },
@@ -307,7 +307,7 @@ describe('login', () => {
       headers: { Authorization: `PVEAPIToken admin@pve!t1=${value}` },
     });
     expect(blank.status).toBe(200);
-    const password = await token.answer('PUT', '/access/password', {
+    const password = await token.request('PUT', '/access/password', {
       userid: 'admin@pve',
       password: 'x12345678',
     });
@@ -315,9 +315,9 @@ describe('login', () => {
     const separated = await admin.call<{ value: string }>('POST', '/access/users/admin@pve/token/t2', {
       privsep: 1,
     });
-    const weak = tokenSession(node.url, `admin@pve!t2=${separated.value}`);
-    expect((await weak.answer('POST', '/access/groups', { groupid: 'no' })).status).toBe(403);
+    const restricted = tokenSession(node.url, `admin@pve!t2=${separated.value}`);
+    expect((await restricted.request('POST', '/access/groups', { groupid: 'no' })).status).toBe(403);
     token.close();
-    weak.close();
+    restricted.close();
   });
 });

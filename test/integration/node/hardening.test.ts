@@ -118,7 +118,7 @@ test('who may enter realms but does not administer the node sends it to no local
   try {
     const settings = { realm: 'sso', type: 'openid', 'client-id': 'x' };
     for (const host of ['127.0.0.1', 'localhost']) {
-      const answer = await session.answer('POST', '/access/domains', {
+      const answer = await session.request('POST', '/access/domains', {
         ...settings,
         'issuer-url': `http://${host}:${port}/`,
       });

@@ -45,10 +45,10 @@ async function peakMemory(): Promise<number> {
 }
 
 /** Asserts that a normal client still gets a prompt response. */
-async function expectQuickAnswer(): Promise<void> {
-  const begun = performance.now();
+async function expectPromptResponse(): Promise<void> {
+  const startedAt = performance.now();
   expect(await admin.get('/version')).toMatchObject({ version: expect.any(String) });
-  expect(performance.now() - begun).toBeLessThan(2000);
+  expect(performance.now() - startedAt).toBeLessThan(2000);
 }
 
 describe('1 GiB request body', () => {
@@ -71,7 +71,7 @@ describe('1 GiB request body', () => {
     if (answer !== '') expect(answer).toMatch(/^HTTP\/1\.1 501 for data too large\r\n/);
     expect(sent).toBeLessThan(64 * 1024 * 1024);
     expect((await peakMemory()) - before).toBeLessThan(64 * 1024 * 1024);
-    await expectQuickAnswer();
+    await expectPromptResponse();
   });
 
   test('is rejected with a reason if the client waits for the response', async () => {
@@ -104,7 +104,7 @@ describe('1 GiB request body', () => {
     await sendZeros(connection, 256 * 1024 * 1024);
     connection.socket.destroy();
     expect((await peakMemory()) - before).toBeLessThan(64 * 1024 * 1024);
-    await expectQuickAnswer();
+    await expectPromptResponse();
   });
 });
 
@@ -124,7 +124,7 @@ describe('client that disconnects', () => {
     connection.socket.destroy();
     await sleep(300);
     expect(await admin.get(`${node.path}/qemu`)).toEqual([]);
-    await expectQuickAnswer();
+    await expectPromptResponse();
   });
 
   test('leaves either a complete guest or none after sending the whole request', async () => {
@@ -172,7 +172,7 @@ describe('client that disconnects', () => {
       timeout: 10,
       what: 'as many open files of the gateway as before',
     });
-    await expectQuickAnswer();
+    await expectPromptResponse();
   });
 
   const isFinished = (task: unknown): boolean => (task as { endtime?: number }).endtime !== undefined;
@@ -180,7 +180,7 @@ describe('client that disconnects', () => {
 
 describe('slow-loris', () => {
   /** Opens `count` connections that each send `text` at one byte per second until the server closes them. */
-  async function crawl(count: number, text: string): Promise<RawConnection[]> {
+  async function openSlowConnections(count: number, text: string): Promise<RawConnection[]> {
     const connections = await Promise.all(Array.from({ length: count }, () => openRaw(node.port)));
     for (const connection of connections) void sendSlowly(connection, text, 1000);
     return connections;
@@ -193,7 +193,7 @@ describe('slow-loris', () => {
       body: 'username=admin%40pve&password='.padEnd(2000, 'x'),
       upload: body.toString('latin1'),
     };
-    const heads = await crawl(100, endless.head);
+    const heads = await openSlowConnections(100, endless.head);
     const bodies = await Promise.all(Array.from({ length: 80 }, () => openRaw(node.port)));
     for (const connection of bodies) {
       const head = {
@@ -210,17 +210,21 @@ describe('slow-loris', () => {
       void sendSlowly(connection, endless.upload, 1000);
     }
     for (let second = 0; second < 10; second++) {
-      await expectQuickAnswer();
+      await expectPromptResponse();
       await sleep(1000);
     }
-    const kept = async (what: string, connections: readonly RawConnection[]): Promise<string> => {
+    const countStillOpen = async (what: string, connections: readonly RawConnection[]): Promise<string> => {
       const ends = await Promise.allSettled(connections.map((connection) => connection.closed(45)));
       return `${what}: ${ends.filter((end) => end.status === 'rejected').length}`;
     };
     expect(
-      await Promise.all([kept('heads', heads), kept('bodies', bodies), kept('uploads', uploads)]),
+      await Promise.all([
+        countStillOpen('heads', heads),
+        countStillOpen('bodies', bodies),
+        countStillOpen('uploads', uploads),
+      ]),
     ).toEqual(['heads: 0', 'bodies: 0', 'uploads: 0']);
-    await expectQuickAnswer();
+    await expectPromptResponse();
   });
 
   test('closes a connection that never sends anything', async () => {
@@ -267,7 +271,7 @@ describe('HTTP rules of the public API', () => {
       connection.socket.write(head);
       expect(await connection.closed(15)).toMatch(/^HTTP\/1\.1 431 Request Header Fields Too Large\r\n/);
     }
-    await expectQuickAnswer();
+    await expectPromptResponse();
   });
 
   test('rejects deeply nested JSON from an unauthenticated client without crashing the gateway', async () => {
@@ -277,7 +281,7 @@ describe('HTTP rules of the public API', () => {
     const headers = { 'Content-Type': 'application/json', 'Content-Length': body.length };
     connection.socket.write(requestHead('POST', '/api2/json/access/ticket', headers) + body);
     expect(await connection.closed(5)).toMatch(/^HTTP\/1\.1 400 /);
-    await expectQuickAnswer();
+    await expectPromptResponse();
     expect((await nodeProcesses())[1]).toBe(gateway);
   });
 

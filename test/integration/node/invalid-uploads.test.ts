@@ -11,10 +11,10 @@ import { openRaw, requestHead } from '../../support/node/misbehaving-client.ts';
 import { startNode, type TestNode } from '../../support/node/node.ts';
 import {
   describeErrors,
+  expectRejected,
   failureText,
-  nothingLeft,
-  refused,
   storedFiles,
+  waitForFileCleanup,
 } from '../../support/node/refusals.ts';
 import { sleep } from '../../support/node/wait.ts';
 
@@ -48,7 +48,7 @@ async function uploadFailure(fileName: string, fields: Readonly<Record<string, s
   const answer = await admin.upload(path, fileName, isoContent, fields);
   const { data, message = '', errors = {} } = jsonOf<string | null>(answer);
   if (answer.status !== 200) return describeErrors(message, errors);
-  const { exitstatus } = await admin.taskEnd(data ?? '');
+  const { exitstatus } = await admin.waitForTask(data ?? '');
   expect(exitstatus, `upload of ${fileName} was done`).not.toBe('OK');
   return exitstatus;
 }
@@ -58,7 +58,7 @@ describe('upload', () => {
     const fields = { content: 'iso', checksum: isoSha256, 'checksum-algorithm': 'sha256' };
     const answer = await admin.upload(upload, 'right.iso', isoContent, fields);
     expect(answer.status).toBe(200);
-    const { exitstatus } = await admin.taskEnd(jsonOf<string>(answer).data);
+    const { exitstatus } = await admin.waitForTask(jsonOf<string>(answer).data);
     expect(exitstatus).toBe('OK');
     expect(await readFile(join(node.dataDir, 'storage/template/iso/right.iso'))).toEqual(isoContent);
   });
@@ -70,7 +70,7 @@ describe('upload', () => {
       'checksum-algorithm': 'sha256',
     });
     expect(text).toMatch(/checksum/i);
-    await nothingLeft(node, before);
+    await waitForFileCleanup(node, before);
   });
 
   test('rejects a checksum that is too short or has no algorithm', async () => {
@@ -79,7 +79,7 @@ describe('upload', () => {
     );
     const short = { content: 'iso', checksum: 'abc', 'checksum-algorithm': 'sha256' };
     expect(await uploadFailure('short.iso', short)).toMatch(/checksum|hex/i);
-    await nothingLeft(node, before);
+    await waitForFileCleanup(node, before);
   });
 
   test('rejects a truncated multipart body that matches its Content-Length', async () => {
@@ -87,19 +87,19 @@ describe('upload', () => {
       { content: 'iso' },
       { field: 'filename', fileName: 'cut.iso', content: isoContent },
     );
-    const cut = body.subarray(0, body.length - 4096);
+    const truncated = body.subarray(0, body.length - 4096);
     const connection = await openRaw(node.port);
     connection.socket.write(
       requestHead('POST', `/api2/json${upload}`, {
         ...admin.headers,
         'Content-Type': contentType,
-        'Content-Length': cut.length,
+        'Content-Length': truncated.length,
         Connection: 'close',
       }),
     );
-    connection.socket.write(cut);
+    connection.socket.write(truncated);
     expect(await connection.closed(15)).toMatch(/^HTTP\/1\.1 [45]\d\d /);
-    await nothingLeft(node, before);
+    await waitForFileCleanup(node, before);
   });
 
   test('removes the partial file when the client disconnects', async () => {
@@ -120,10 +120,10 @@ describe('upload', () => {
     await sleep(700);
     expect((await storedFiles(node)).length, 'the file should be on its way').toBe(before.length + 1);
     connection.socket.destroy();
-    await nothingLeft(node, before);
+    await waitForFileCleanup(node, before);
     expect(await admin.get(`${node.path}/tasks`)).toHaveLength(tasks.length);
     const again = await admin.upload(upload, 'broken.iso', isoContent, { content: 'iso' });
-    expect((await admin.taskEnd(jsonOf<string>(again).data)).exitstatus).toBe('OK');
+    expect((await admin.waitForTask(jsonOf<string>(again).data)).exitstatus).toBe('OK');
     await admin.call('DELETE', `${node.path}/storage/local/content/local:iso/broken.iso`, { delay: 10 });
   });
 
@@ -141,7 +141,7 @@ describe('upload', () => {
     );
     connection.socket.write(body.subarray(0, 2048));
     expect(await connection.closed(10)).toMatch(/^HTTP\/1\.1 401 /);
-    await nothingLeft(node, before);
+    await waitForFileCleanup(node, before);
   });
 
   test('names the storage and content type when the storage does not allow that content', async () => {
@@ -152,13 +152,13 @@ describe('upload', () => {
     expect(text).toMatch(/iso/);
     await admin.call('DELETE', '/storage/second');
     await rm(path, { recursive: true });
-    await nothingLeft(node, before);
+    await waitForFileCleanup(node, before);
   });
 
   test('rejects a name that already exists and keeps the existing file', async () => {
     const text = await uploadFailure('right.iso', { content: 'iso' });
     expect(text).toMatch(/already exists/);
-    await nothingLeft(node, before);
+    await waitForFileCleanup(node, before);
     expect(await readFile(join(node.dataDir, 'storage/template/iso/right.iso'))).toEqual(isoContent);
   });
 
@@ -170,10 +170,10 @@ describe('upload', () => {
     'sub\\..\\x.iso',
     '%2e%2e%2fx.iso',
   ])('does not write outside the target directory for the name %s', async (fileName) => {
-    const namings: Record<string, string>[] = [{}, { filename: fileName }];
-    for (const naming of namings) {
+    const nameFields: Record<string, string>[] = [{}, { filename: fileName }];
+    for (const naming of nameFields) {
       const answer = await admin.upload(upload, fileName, isoContent, { content: 'iso', ...naming });
-      if (answer.status === 200) await admin.taskEnd(jsonOf<string>(answer).data);
+      if (answer.status === 200) await admin.waitForTask(jsonOf<string>(answer).data);
       const added = (await storedFiles(node)).filter((path) => !before.includes(path));
       // The upload is either rejected or stored as one file with a sanitized name in the ISO directory.
       expect(added.length).toBeLessThanOrEqual(1);
@@ -183,7 +183,7 @@ describe('upload', () => {
         await admin.call('DELETE', `${node.path}/storage/local/content/local:${volume}`, { delay: 10 });
       }
     }
-    await nothingLeft(node, before);
+    await waitForFileCleanup(node, before);
   });
 
   test('does not let tmpfilename refer to an existing file on the node', async () => {
@@ -198,14 +198,14 @@ describe('upload', () => {
       content: 'iso',
       tmpfilename: secret,
     });
-    if (byPart.status === 200) await admin.taskEnd(jsonOf<string>(byPart).data);
+    if (byPart.status === 200) await admin.waitForTask(jsonOf<string>(byPart).data);
     expect((await stat(secret)).size).toBeGreaterThan(8);
     const added = (await storedFiles(node)).filter((path) => !before.includes(path));
     for (const path of added) expect(await readFile(join(node.dataDir, path))).toEqual(isoContent);
     if (added.length > 0) {
       await admin.call('DELETE', `${node.path}/storage/local/content/local:iso/mine.iso`, { delay: 10 });
     }
-    await nothingLeft(node, before);
+    await waitForFileCleanup(node, before);
   });
 });
 
@@ -241,17 +241,17 @@ describe('download', () => {
   test('keeps no file when the checksum is wrong', async () => {
     const text = await download('good.iso', { checksum: '0'.repeat(64), 'checksum-algorithm': 'sha256' });
     expect(text).toMatch(/checksum/i);
-    await nothingLeft(node, before);
+    await waitForFileCleanup(node, before);
   });
 
   test('keeps no file when the response is truncated', async () => {
     expect(await download('short.iso')).not.toBe('');
-    await nothingLeft(node, before);
+    await waitForFileCleanup(node, before);
   });
 
   test('reports a 404 from the server', async () => {
     expect(await download('missing.iso')).toMatch(/404/);
-    await nothingLeft(node, before);
+    await waitForFileCleanup(node, before);
   });
 });
 
@@ -271,10 +271,10 @@ describe('volume ID', () => {
     const content = `${node.path}/storage/local/content`;
     const config = await readFile(join(node.dataDir, 'node.json'), 'utf8');
     for (const name of [volid, encodeURIComponent(volid)]) {
-      await refused(admin, 'GET', `${content}/${name}`);
-      await refused(admin, 'DELETE', `${content}/${name}`);
+      await expectRejected(admin, 'GET', `${content}/${name}`);
+      await expectRejected(admin, 'DELETE', `${content}/${name}`);
     }
-    await refused(admin, 'GET', `${node.path}/volume-path`, { volume: volid });
+    await expectRejected(admin, 'GET', `${node.path}/volume-path`, { volume: volid });
     for (const key of ['ide2', 'scsi0']) {
       const value = key === 'ide2' ? `${volid},media=cdrom` : volid;
       expect(await failureText(admin, 'POST', `${node.path}/qemu`, { vmid: 900, [key]: value })).not.toBe('');
@@ -283,7 +283,7 @@ describe('volume ID', () => {
     }
     expect(await admin.get(`${node.path}/qemu`)).toEqual([]);
     expect(await readFile(join(node.dataDir, 'node.json'), 'utf8')).toBe(config);
-    await nothingLeft(node, before);
+    await waitForFileCleanup(node, before);
   });
 
   test('cannot be a host path unless the caller is root', async () => {
@@ -291,6 +291,6 @@ describe('volume ID', () => {
     await writeFile(file, Buffer.alloc(1024));
     const text = await failureText(admin, 'POST', `${node.path}/qemu`, { vmid: 900, scsi0: file });
     expect(text).not.toBe('');
-    await nothingLeft(node, before);
+    await waitForFileCleanup(node, before);
   });
 });

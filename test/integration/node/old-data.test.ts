@@ -4,11 +4,11 @@ import { join } from 'node:path';
 import { type TOTP, URI } from 'otpauth';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { corrections } from '../../fixtures/old-data/corrections.ts';
-import { takePicture } from '../../fixtures/old-data/picture.ts';
+import { takeApiSnapshot } from '../../fixtures/old-data/picture.ts';
 import { ApiSession, logIn, tokenSession } from '../../support/node/api-session.ts';
 import { startNode, type TestNode } from '../../support/node/node.ts';
 import { type Recorded, readRecorded, unpackOldData } from '../../support/node/old-data.ts';
-import { onSerial } from '../../support/vm/serial-shell.ts';
+import { waitForSerialOutput } from '../../support/vm/serial-shell.ts';
 
 let root: string;
 let node: TestNode;
@@ -22,17 +22,17 @@ beforeAll(async () => {
 });
 afterAll(async () => {
   // Their control groups carry the recorded name of the node: the next run needs them gone.
-  await admin?.answer('POST', `${node.path}/lxc/200/status/stop`);
+  await admin?.request('POST', `${node.path}/lxc/200/status/stop`);
   await node?.stop();
   if (root) await rm(root, { recursive: true, force: true });
 });
 
 const vm = (vmid: number, rest: string) => `${node.path}/qemu/${vmid}${rest}`;
 const shows = (vmid: number, text: RegExp) =>
-  onSerial(node.guestSocket(vmid, 'serial0'), text, { timeout: 60 });
+  waitForSerialOutput(node.guestSocket(vmid, 'serial0'), text, { timeout: 60 });
 
 test('every answer has what it had; it may have more', async () => {
-  const now = await takePicture(admin, Object.keys(recorded.picture), root);
+  const now = await takeApiSnapshot(admin, Object.keys(recorded.picture), root);
   for (const [path, before] of Object.entries(recorded.picture)) {
     expect.soft(now[path], path).toEqual(atLeast(corrections[path] ?? before));
   }

@@ -148,7 +148,7 @@ describe('the cluster and its node', () => {
       expect(file.subarray(1, 4).toString()).toBe('PNG');
       expect(file.length).toBeGreaterThan(1000);
     }
-    const unknown = await admin.answer('GET', qemu('/rrd'), { ds: 'moon', timeframe: 'hour' });
+    const unknown = await admin.request('GET', qemu('/rrd'), { ds: 'moon', timeframe: 'hour' });
     expect(unknown.body.toString()).toContain("unknown data source 'moon'");
     const config = await admin.client.send(`/api2/png${qemu('/config')}`, { headers: admin.headers });
     expect(config.status).toBe(501);
@@ -166,7 +166,7 @@ describe('access', () => {
       comment: '旅館',
       default: 1,
     });
-    const stale = await admin.answer('PUT', '/access/domains/pve', { comment: 'x', digest });
+    const stale = await admin.request('PUT', '/access/domains/pve', { comment: 'x', digest });
     expect(stale.reason).toMatch(/^detected modified configuration/);
     const rows = await admin.get<{ realm: string; default?: number }[]>('/access/domains');
     expect(rows.filter((row) => row.default === 1).map((row) => row.realm)).toEqual(['pve']);
@@ -194,7 +194,7 @@ describe('access', () => {
       websocket: 1,
     });
     const check = (params: Record<string, string>) =>
-      session.answer('POST', '/access/vncticket', {
+      session.request('POST', '/access/vncticket', {
         authid: login.userid,
         vncticket: ticket,
         path: '/vms/100',
@@ -215,7 +215,7 @@ describe('storage', () => {
     const url = 'http://127.0.0.1:8080/Debian%2012.txt';
     const found = await admin.get(`${node.path}/query-url-metadata`, { url });
     expect(found).toEqual({ filename: 'Debian 12.txt', size: 4096, mimetype: 'text/plain' });
-    const missing = await admin.answer('GET', `${node.path}/query-url-metadata`, { url: `${url}x` });
+    const missing = await admin.request('GET', `${node.path}/query-url-metadata`, { url: `${url}x` });
     expect([missing.status, missing.body.toString()]).toEqual([400, expect.stringMatching(/404/)]);
   });
 

@@ -60,12 +60,12 @@ test('lists all resources for an administrator, with type filter, JSON or ExtJS 
   expect(jsonOf<Row[]>(extjs)).toMatchObject({ success: 1 });
   expect(jsonOf<Row[]>(extjs).data.length).toBe(count);
 
-  for (let again = 0; again < 2; again++) {
-    const packed = await admin.client.send(`${resourcesPath}?type=vm`, {
+  for (let attempt = 0; attempt < 2; attempt++) {
+    const compressed = await admin.client.send(`${resourcesPath}?type=vm`, {
       headers: { ...admin.headers, 'Accept-Encoding': 'gzip' },
     });
-    expect(packed.headers['content-encoding']).toBe('gzip');
-    const text = (await promisify(gunzip)(packed.body)).toString('utf8');
+    expect(compressed.headers['content-encoding']).toBe('gzip');
+    const text = (await promisify(gunzip)(compressed.body)).toString('utf8');
     expect((JSON.parse(text) as { data: Row[] }).data.length).toBe(count);
   }
 });
@@ -79,25 +79,25 @@ test('reflects a change in the next response', async () => {
     expect((await names()).get(firstVmid + 1)).toBe(before.get(firstVmid + 1));
   }
   // The task ends with a warning because the guest's disk exists only in its config.
-  await admin.taskEnd(await admin.call<string>('DELETE', `${node.path}/qemu/${firstVmid + count - 1}`));
+  await admin.waitForTask(await admin.call<string>('DELETE', `${node.path}/qemu/${firstVmid + count - 1}`));
   expect((await names()).has(firstVmid + count - 1)).toBe(false);
 });
 
 test("filters resources by the user's permissions and applies ACL changes immediately", async () => {
-  const one = await user('one', { [`/vms/${firstVmid}`]: 'PVEVMUser' });
-  expect(vmids(await rows(one))).toEqual([firstVmid]);
+  const singleVmUser = await user('one', { [`/vms/${firstVmid}`]: 'PVEVMUser' });
+  expect(vmids(await rows(singleVmUser))).toEqual([firstVmid]);
   const nobody = await user('nobody', {});
   expect(vmids(await rows(nobody))).toEqual([]);
   // The node is listed without metrics, even after the list was built for an administrator.
   expect((await rows(nobody)).find((row) => row.type === 'node')?.maxmem).toBeUndefined();
   expect((await rows(admin)).find((row) => row.type === 'node')?.maxmem).toBeGreaterThan(0);
-  const most = await user('most', { '/': 'PVEAdmin', [`/vms/${firstVmid}`]: 'NoAccess' });
-  const seen = vmids(await rows(most));
+  const restrictedAdmin = await user('most', { '/': 'PVEAdmin', [`/vms/${firstVmid}`]: 'NoAccess' });
+  const seen = vmids(await rows(restrictedAdmin));
   expect(seen).not.toContain(firstVmid);
   expect(seen.length).toBe(vmids(await rows(admin)).length - 1);
 
   await admin.call('PUT', '/access/acl', { path: '/', roles: 'PVEAdmin', users: 'most@pve', delete: 1 });
-  expect(vmids(await rows(most))).toEqual([]);
+  expect(vmids(await rows(restrictedAdmin))).toEqual([]);
   await admin.call('PUT', '/access/acl', { path: '/', roles: 'PVEAuditor', users: 'nobody@pve' });
   expect(vmids(await rows(nobody))).toEqual(vmids(await rows(admin)));
 });

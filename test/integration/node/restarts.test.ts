@@ -54,7 +54,7 @@ async function bootId(): Promise<string> {
         { timeout: 60, every: 500, what: 'the prompt of the guest' },
       );
       const line = 'echo id=$(cat /proc/sys/kernel/random/boot_id)';
-      return /id=([0-9a-f-]{36})/.exec(await terminal.answers(line, /id=[0-9a-f-]{36}/, 60))?.[1] ?? '';
+      return /id=([0-9a-f-]{36})/.exec(await terminal.runCommand(line, /id=[0-9a-f-]{36}/, 60))?.[1] ?? '';
     } finally {
       terminal.close();
     }
@@ -80,7 +80,7 @@ describe('a running guest', () => {
     await asAdmin(async (session) => {
       const upload = `${node.path}/storage/local/upload`;
       const answer = await session.uploadFile(upload, tiny.iso, { content: 'iso' });
-      expect((await session.taskEnd(jsonOf<string>(answer).data)).exitstatus).toBe('OK');
+      expect((await session.waitForTask(jsonOf<string>(answer).data)).exitstatus).toBe('OK');
       await session.run('POST', `${node.path}/qemu`, {
         vmid: 100,
         name: 'survivor',

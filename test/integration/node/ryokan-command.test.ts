@@ -78,7 +78,7 @@ async function freePort(): Promise<number> {
 const aptCalls = () => join(folder, 'apt-calls');
 
 /** Returns a directory for PATH with apt and npm stubs that record their calls and fail. */
-async function withoutApt(): Promise<string> {
+async function createAptStubs(): Promise<string> {
   const bin = join(folder, 'bin-without-apt');
   mkdirSync(bin, { recursive: true });
   for (const name of ['apt-get', 'apt-cache', 'apt', 'npm'])
@@ -110,7 +110,7 @@ const upArgs = async (data: string) => [
  * Asserts that the command fails with a single line on stderr that contains `text`. If `data` is given, also
  * asserts that this directory does not exist.
  */
-async function refused(outcome: Promise<Outcome>, text: string, data?: string): Promise<void> {
+async function expectRejected(outcome: Promise<Outcome>, text: string, data?: string): Promise<void> {
   const { code, stderr, stdout } = await outcome;
   expect(stderr.trim().split('\n')).toHaveLength(1);
   expect(stderr).toContain(text);
@@ -132,10 +132,10 @@ describe('up, status and down', () => {
     expect(readFileSync(passwordFile, 'utf8').trim().length).toBeGreaterThanOrEqual(16);
 
     const status = await command(['status', '--data', data, '--output-format', 'json']);
-    const facts = JSON.parse(status.stdout);
-    expect(facts).toMatchObject({ running: true, ready: true, node: 'pve1', url, data, guests: 0 });
+    const nodeStatus = JSON.parse(status.stdout);
+    expect(nodeStatus).toMatchObject({ running: true, ready: true, node: 'pve1', url, data, guests: 0 });
     expect(status.code).toBe(0);
-    const { pid } = facts as { pid: number };
+    const { pid } = nodeStatus as { pid: number };
     expect(processStat(pid)?.state).toMatch(/[SR]/);
 
     // The daemon leads its own session, so it has no controlling terminal and survives when the terminal
@@ -143,7 +143,7 @@ describe('up, status and down', () => {
     const session = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1]?.split(' ')[3];
     expect(Number(session)).toBe(pid);
 
-    await refused(
+    await expectRejected(
       command(['up', '--data', data, '--detach']),
       `a node is already running on ${data} (pid ${pid}`,
     );
@@ -162,7 +162,7 @@ describe('up, status and down', () => {
     await command(['down', '--data', data]);
     const settings = readFileSync(join(data, 'node.json'), 'utf8');
     const begin = performance.now();
-    const env = { PATH: `${await withoutApt()}:${process.env.PATH}` };
+    const env = { PATH: `${await createAptStubs()}:${process.env.PATH}` };
     const again = await command(['up', '--data', data, '--detach'], env);
     expect(performance.now() - begin).toBeLessThan(6000);
     expect(existsSync(aptCalls())).toBe(false);
@@ -171,7 +171,7 @@ describe('up, status and down', () => {
     const node = await command(['up', '--data', data, '--node', 'other']);
     expect(node.stderr).toContain('already');
     await command(['down', '--data', data]);
-    await refused(command(['up', '--data', data, '--node', 'other']), "belongs to node 'pve1'");
+    await expectRejected(command(['up', '--data', data, '--node', 'other']), "belongs to node 'pve1'");
   });
 
   test('runs the daemon in the foreground and exits on Ctrl-C', async () => {
@@ -197,10 +197,10 @@ describe('up, status and down', () => {
     const data = newData();
     const calls = [await upArgs(data), await upArgs(data), await upArgs(data)];
     const outcomes = await Promise.all(calls.map((args) => command([...args, '--detach'])));
-    const said = JSON.stringify(outcomes.map(({ code, stderr }) => ({ code, stderr })));
-    expect(outcomes.map((one) => one.code).sort(), said).toEqual([0, 1, 1]);
-    for (const one of outcomes.filter(({ code }) => code === 1)) {
-      expect(one.stderr).toContain(`a node is already running on ${data}`);
+    const diagnostics = JSON.stringify(outcomes.map(({ code, stderr }) => ({ code, stderr })));
+    expect(outcomes.map((outcome) => outcome.code).sort(), diagnostics).toEqual([0, 1, 1]);
+    for (const outcome of outcomes.filter(({ code }) => code === 1)) {
+      expect(outcome.stderr).toContain(`a node is already running on ${data}`);
     }
     const status = await command(['status', '--data', data, '--output-format', 'json']);
     expect(JSON.parse(status.stdout)).toMatchObject({ running: true, ready: true });
@@ -240,9 +240,9 @@ test('starts from a checkout in a home directory that only its owner can access'
   chmodSync(home, 0o700);
   // Bind-mount the checkout in a private mount namespace that only this command and its node can see.
   const script = `mount --bind "$1" ${home}/ryokan && shift 2 && exec ${home}/ryokan/ryokan "$@"`;
-  const inside = ['unshare', '--mount', 'sh', '-c', script, 'sh', dirname(ryokan)];
+  const namespacePrefix = ['unshare', '--mount', 'sh', '-c', script, 'sh', dirname(ryokan)];
   const args = await upArgs(newData());
-  const outcome = await command([...args, '--detach'], {}, inside);
+  const outcome = await command([...args, '--detach'], {}, namespacePrefix);
   expect(outcome.code, outcome.stderr).toBe(0);
   const page = await httpsGet(`https://127.0.0.1:${args[6]}/`);
   expect(page).toContain('<title>');
@@ -250,21 +250,21 @@ test('starts from a checkout in a home directory that only its owner can access'
 
 test('down leaves guests running and reports them, while down --guests shuts them down first', async () => {
   const data = newData();
-  const facts = async () =>
+  const nodeStatus = async () =>
     JSON.parse((await command(['status', '--data', data, '--output-format', 'json'])).stdout);
   await command([...(await upArgs(data)), '--detach']);
   const created = await command(['qm', 'create', '100', '--memory', '32', '--data', data]);
   expect(created.code, created.stderr).toBe(0);
   const start = await command(['qm', 'start', '100', '--data', data]);
   expect(start.code, start.stderr).toBe(0);
-  expect(await facts()).toMatchObject({ running: true, guests: 1 });
+  expect(await nodeStatus()).toMatchObject({ running: true, guests: 1 });
   const nobody = ['setpriv', '--reuid=65534', '--regid=65534', '--clear-groups'];
   const seen = await command(['status', '--data', data], {}, nobody);
   expect(seen).toMatchObject({ code: 0, stdout: expect.stringContaining('only root can see them') });
 
   const down = await command(['down', '--data', data]);
   expect(down.stdout).toContain('1 guest goes on running (100)');
-  expect(await facts()).toMatchObject({ running: false, guests: 1 });
+  expect(await nodeStatus()).toMatchObject({ running: false, guests: 1 });
   const refusedDown = await command(['down', '--data', data, '--guests']);
   expect(refusedDown.code).toBe(1);
   expect(refusedDown.stderr).toContain(
@@ -276,7 +276,7 @@ test('down leaves guests running and reports them, while down --guests shuts the
   const end = await command(['down', '--data', data, '--guests', '--timeout', '1']);
   expect(end.code, end.stderr).toBe(0);
   expect(end.stdout).not.toContain('running');
-  expect(await facts()).toMatchObject({ running: false, guests: 0 });
+  expect(await nodeStatus()).toMatchObject({ running: false, guests: 0 });
 });
 
 test('shutdown-guests, which systemd runs before a reboot, shuts down the running guests', async () => {
@@ -293,34 +293,36 @@ test('shutdown-guests, which systemd runs before a reboot, shuts down the runnin
 
 describe('--with-nat-bridge', () => {
   let lab: Lab;
-  let inside: string[] = [];
+  let namespacePrefix: string[] = [];
   beforeAll(async () => {
     lab = await openLab();
-    inside = ['ip', 'netns', 'exec', await lab.addNamespace('host')];
+    namespacePrefix = ['ip', 'netns', 'exec', await lab.addNamespace('host')];
   });
   afterAll(() => lab.close());
 
   test('creates vmbr0 once, keeps it while the node is down and removes it on request', async () => {
     const data = newData();
     const args = [...(await upArgs(data)), '--detach', '--with-nat-bridge'];
-    const first = await command(args, {}, inside);
+    const first = await command(args, {}, namespacePrefix);
     expect(first.code).toBe(0);
     expect(first.stderr).toContain('NAT bridge vmbr0: guests get addresses of 10.77.0.1/24 by DHCP');
-    await command(['down', '--data', data], {}, inside);
+    await command(['down', '--data', data], {}, namespacePrefix);
     const link = await lab.inside('host', 'ip', '-o', 'link', 'show', 'vmbr0');
-    expect((await command(['up', '--data', data, '--detach', '--with-nat-bridge'], {}, inside)).code).toBe(0);
+    expect(
+      (await command(['up', '--data', data, '--detach', '--with-nat-bridge'], {}, namespacePrefix)).code,
+    ).toBe(0);
     expect(await lab.inside('host', 'ip', '-o', 'link', 'show', 'vmbr0')).toBe(link);
-    const removed = await command(['ryokan', 'nat-bridge', 'remove', '--data', data], {}, inside);
+    const removed = await command(['ryokan', 'nat-bridge', 'remove', '--data', data], {}, namespacePrefix);
     expect(removed).toMatchObject({ code: 0 });
     expect(await lab.inside('host', 'ip', '-br', 'link')).not.toContain('vmbr0');
     expect(await lab.inside('host', 'nft', 'list', 'ruleset')).toBe('');
-    await command(['down', '--data', data], {}, inside);
+    await command(['down', '--data', data], {}, namespacePrefix);
   });
 
   test('rolls back the bridge when the start fails', async () => {
     const data = newData();
     const args = [...(await upArgs(data)), '--detach', '--with-nat-bridge'];
-    const outcome = await command(args, { RYOKAN_LOG_LEVEL: 'nonsense' }, inside);
+    const outcome = await command(args, { RYOKAN_LOG_LEVEL: 'nonsense' }, namespacePrefix);
     expect(outcome.code).toBe(1);
     expect(existsSync(data)).toBe(false);
     expect(await lab.inside('host', 'ip', '-br', 'link')).not.toContain('vmbr0');
@@ -330,11 +332,15 @@ describe('--with-nat-bridge', () => {
   test('leaves an existing host bridge unchanged', async () => {
     await lab.inside('host', 'ip', 'link', 'add', 'vmbr0', 'type', 'bridge');
     const data = newData();
-    const outcome = await command([...(await upArgs(data)), '--detach', '--with-nat-bridge'], {}, inside);
+    const outcome = await command(
+      [...(await upArgs(data)), '--detach', '--with-nat-bridge'],
+      {},
+      namespacePrefix,
+    );
     expect(outcome.code).toBe(0);
     expect(outcome.stderr).toContain('network interface vmbr0 exists already; guests can use it');
     expect(await lab.inside('host', 'nft', 'list', 'ruleset')).toBe('');
-    await command(['down', '--data', data], {}, inside);
+    await command(['down', '--data', data], {}, namespacePrefix);
   });
 });
 
@@ -382,8 +388,8 @@ describe('precondition errors', () => {
   test('rejects a port that is in use and names the process that holds it', async () => {
     const data = newData();
     const args = ['up', '--data', data, '--listen', '127.0.0.1', '--port', String(blockedPort)];
-    await refused(command(args), `port ${blockedPort} is taken by`, data);
-    await refused(command(args), `(pid ${process.pid})`, data);
+    await expectRejected(command(args), `port ${blockedPort} is taken by`, data);
+    await expectRejected(command(args), `(pid ${process.pid})`, data);
   });
 
   test.each([
@@ -399,43 +405,46 @@ describe('precondition errors', () => {
     [['--data'], "Option '--data <value>' argument missing"],
   ])('rejects the arguments %j', async (args, text) => {
     const data = newData();
-    await refused(command(['up', '--data', data, ...args]), text, data);
+    await expectRejected(command(['up', '--data', data, ...args]), text, data);
   });
 
   test('rejects a directory that contains other files and leaves it unchanged', async () => {
     const data = newData();
     mkdirSync(data, { mode: 0o755 });
     writeFileSync(join(data, 'thesis.txt'), 'years of work');
-    await refused(command(['up', '--data', data]), 'has other files in it (thesis.txt)');
+    await expectRejected(command(['up', '--data', data]), 'has other files in it (thesis.txt)');
     expect(statSync(data).mode & 0o777).toBe(0o755);
     expect(readdirSync(data)).toEqual(['thesis.txt']);
-    await refused(command(['up', '--data', join(data, 'thesis.txt', 'x')]), 'cannot be the data folder');
+    await expectRejected(
+      command(['up', '--data', join(data, 'thesis.txt', 'x')]),
+      'cannot be the data folder',
+    );
   });
 
   test('rejects a data directory path that is too long for Unix sockets', async () => {
     const data = join(folder, 'a'.repeat(100));
-    await refused(command(['up', '--data', data]), 'bytes too long', data);
+    await expectRejected(command(['up', '--data', data]), 'bytes too long', data);
   });
 
   test('rejects a data directory that the gateway and guest users cannot access', async () => {
     const home = join(folder, 'home');
     mkdirSync(home, { mode: 0o700 });
     const data = join(home, 'n');
-    await refused(command(['up', '--data', data]), `${home} lets its owner in only`, data);
+    await expectRejected(command(['up', '--data', data]), `${home} lets its owner in only`, data);
   });
 
   test('rejects a malformed node.json', async () => {
     const data = newData();
     mkdirSync(data);
     writeFileSync(join(data, 'node.json'), '{"node": ');
-    await refused(command(['up', '--data', data]), 'node.json is not JSON');
+    await expectRejected(command(['up', '--data', data]), 'node.json is not JSON');
   });
 
   test('rejects a file system with too little free space', async () => {
     const mount = join(folder, 'small');
     mkdirSync(mount);
     const script = `mount -t tmpfs -o size=64m none ${mount} && exec "$@"`;
-    const inside = ['unshare', '--mount', 'sh', '-c', script, 'sh'];
+    const namespacePrefix = ['unshare', '--mount', 'sh', '-c', script, 'sh'];
     const args = [
       'up',
       '--data',
@@ -445,14 +454,14 @@ describe('precondition errors', () => {
       '--port',
       String(await freePort()),
     ];
-    await refused(command(args, {}, inside), 'MiB are free on the file system of');
+    await expectRejected(command(args, {}, namespacePrefix), 'MiB are free on the file system of');
   });
 
   test('requires root for up and down but not for status', async () => {
     const nobody = ['setpriv', '--reuid=65534', '--regid=65534', '--clear-groups'];
     const data = newData();
-    await refused(command(['up', '--data', data], {}, nobody), "'up' needs root: sudo", data);
-    await refused(command(['down', '--data', data], {}, nobody), "'down' needs root");
+    await expectRejected(command(['up', '--data', data], {}, nobody), "'up' needs root: sudo", data);
+    await expectRejected(command(['down', '--data', data], {}, nobody), "'down' needs root");
     expect((await command(['status', '--data', data], {}, nobody)).code).toBe(3);
   });
 
@@ -469,7 +478,7 @@ describe('precondition errors', () => {
     }
     const data = newData();
     const outcome = command(['up', '--data', data], { PATH: bin });
-    await refused(outcome, text, data);
+    await expectRejected(outcome, text, data);
     expect((await outcome).stderr).toContain('nodejs.org');
   });
 
@@ -479,9 +488,9 @@ describe('precondition errors', () => {
     writeFileSync(join(bin, 'node'), '#!/bin/sh\necho "cannot allocate memory" >&2\nexit 1\n', {
       mode: 0o755,
     });
-    const path = `${bin}:${await withoutApt()}:${process.env.PATH}`;
+    const path = `${bin}:${await createAptStubs()}:${process.env.PATH}`;
     const data = newData();
-    await refused(
+    await expectRejected(
       command(['up', '--data', data], { PATH: path }),
       'does not run: cannot allocate memory',
       data,

@@ -70,7 +70,7 @@ test('a UPID encodes node, PID, start times, type, ID and user, and the task is 
     upid,
     type: 'qmcreate',
   });
-  const done = await admin.taskEnd(upid);
+  const done = await admin.waitForTask(upid);
   expect(done.exitstatus).toBe('OK');
   expect(done.log.at(-1)).toBe('TASK OK');
   const listed = await admin.get<{ upid: string; status: string }[]>(`${node.path}/tasks`, { vmid: 150 });
@@ -81,7 +81,7 @@ test('an aborted task fails and leaves no files behind', async () => {
   const upid = await startSlow('abort.iso');
   await waitFor(async () => (await running(upid)) || undefined, { timeout: 5, what: 'the task to run' });
   expect(await admin.call('DELETE', `${node.path}/tasks/${upid}`)).toBeNull();
-  const end = await admin.taskEnd(upid, 15);
+  const end = await admin.waitForTask(upid, 15);
   expect(end.exitstatus).not.toBe('OK');
   expect(end.log.at(-1)).toMatch(/^TASK ERROR: /);
   expect(await leftovers()).toEqual([]);
@@ -93,7 +93,7 @@ test('a task survives a daemon restart and can still be queried and stopped', as
   await node.up();
   expect(await running(upid)).toBe(true);
   await admin.call('DELETE', `${node.path}/tasks/${upid}`);
-  expect((await admin.taskEnd(upid, 15)).exitstatus).not.toBe('OK');
+  expect((await admin.waitForTask(upid, 15)).exitstatus).not.toBe('OK');
   expect(await leftovers()).toEqual([]);
 });
 
@@ -102,7 +102,7 @@ test('a task that died while the daemon was down is reported as failed', async (
   await node.down();
   process.kill(pidOf(upid), 'SIGKILL');
   await node.up();
-  const end = await admin.taskEnd(upid, 15);
+  const end = await admin.waitForTask(upid, 15);
   expect(end.exitstatus).toMatch(/unexpectedly/);
   expect(await leftovers()).toEqual([]);
 });
@@ -114,14 +114,14 @@ test('killing a worker fails the task, releases its locks and removes partial vo
     what: 'a half-made file',
   });
   process.kill(pidOf(upid), 'SIGKILL');
-  const end = await admin.taskEnd(upid, 15);
+  const end = await admin.waitForTask(upid, 15);
   expect(end.exitstatus).toMatch(/unexpectedly/);
   expect(end.log.at(-1)).toMatch(/^TASK ERROR: /);
   expect(await leftovers()).toEqual([]);
   // The locks are released, so the same download can start again immediately.
   const again = await startSlow('killed.iso');
   await admin.call('DELETE', `${node.path}/tasks/${again}`);
-  await admin.taskEnd(again, 15);
+  await admin.waitForTask(again, 15);
 });
 
 test('killing a VM creation task releases the VMID and removes its disks', async () => {
@@ -140,9 +140,9 @@ test('killing a VM creation task releases the VMID and removes its disks', async
     } catch {
       // The worker has already exited.
     }
-    const end = await admin.taskEnd(upid, 15);
+    const end = await admin.waitForTask(upid, 15);
     const images = (await readdir(join(node.dataDir, 'storage/images/160')).catch(() => [])).length;
-    const guest = await admin.answer('GET', `${node.path}/qemu/160/config`);
+    const guest = await admin.request('GET', `${node.path}/qemu/160/config`);
     if (end.exitstatus === 'OK') {
       expect([guest.status, images]).toEqual([200, 3]);
       await admin.run('DELETE', `${node.path}/qemu/160`);
@@ -153,8 +153,8 @@ test('killing a VM creation task releases the VMID and removes its disks', async
 test('task logs are paginated and include the total line count', async () => {
   const [last] = await admin.get<{ upid: string }[]>(`${node.path}/tasks`, { limit: 1 });
   const upid = last?.upid ?? '';
-  const answer = await admin.answer('GET', `${node.path}/tasks/${upid}/log`, { start: 0, limit: 1 });
-  const { data, total } = JSON.parse(answer.body.toString()) as {
+  const response = await admin.request('GET', `${node.path}/tasks/${upid}/log`, { start: 0, limit: 1 });
+  const { data, total } = JSON.parse(response.body.toString()) as {
     data: { n: number; t: string }[];
     total: number;
   };
@@ -164,7 +164,7 @@ test('task logs are paginated and include the total line count', async () => {
   expect(await admin.get(`${node.path}/tasks/${upid}/log`, { start: 10_000 })).toEqual([
     { n: 1, t: 'no content' },
   ]);
-  const unknown = await admin.answer(
+  const unknown = await admin.request(
     'GET',
     `${node.path}/tasks/UPID:${node.name}:00000001:00000001:00000001:x::root@pam:/status`,
   );

@@ -10,7 +10,7 @@ import { ApiSession } from '../../support/node/api-session.ts';
 import { startNode, type TestNode } from '../../support/node/node.ts';
 import { unpackOldData } from '../../support/node/old-data.ts';
 import { oldRelease, oldReleaseMissing } from '../../support/node/old-release.ts';
-import { onSerial } from '../../support/vm/serial-shell.ts';
+import { waitForSerialOutput } from '../../support/vm/serial-shell.ts';
 
 const missing = await oldReleaseMissing();
 
@@ -29,14 +29,14 @@ let session: Readonly<Record<string, string>>;
 
 const vm = (vmid: number, rest: string) => `${node.path}/qemu/${vmid}${rest}`;
 const shows = (vmid: number, text: RegExp, send?: string) =>
-  onSerial(node.guestSocket(vmid, 'serial0'), text, { timeout: 30, ...(send ? { send } : {}) });
+  waitForSerialOutput(node.guestSocket(vmid, 'serial0'), text, { timeout: 30, ...(send ? { send } : {}) });
 
 interface Status {
   readonly status: string;
   readonly pid?: number;
 }
 
-describe.skipIf(missing !== undefined)(`upgrade${missing ? ' (${missing})' : ''}`, () => {
+describe.skipIf(missing !== undefined)(`upgrade${missing ? ` (${missing})` : ''}`, () => {
   beforeAll(async () => {
     const [checkout, folder] = await Promise.all([oldRelease(testCacheDir()), unpackOldData()]);
     root = folder;
@@ -53,8 +53,8 @@ describe.skipIf(missing !== undefined)(`upgrade${missing ? ' (${missing})' : ''}
     for (const guest of guests) {
       await old.run('POST', `${before.path}/${guest}/status/start`);
     }
-    await onSerial(before.guestSocket(100, 'serial0'), /C- C- /);
-    await onSerial(before.guestSocket(100, 'serial0'), /CU CU /, { send: 'U' });
+    await waitForSerialOutput(before.guestSocket(100, 'serial0'), /C- C- /);
+    await waitForSerialOutput(before.guestSocket(100, 'serial0'), /CU CU /, { send: 'U' });
     for (const guest of guests) {
       pids.set(guest, (await old.get<Status>(`${before.path}/${guest}/status/current`)).pid);
     }
@@ -65,7 +65,7 @@ describe.skipIf(missing !== undefined)(`upgrade${missing ? ' (${missing})' : ''}
   });
 
   afterAll(async () => {
-    await admin?.answer('POST', `${node.path}/lxc/202/status/stop`);
+    await admin?.request('POST', `${node.path}/lxc/202/status/stop`);
     await node?.stop();
     if (root) await rm(root, { recursive: true, force: true });
   });

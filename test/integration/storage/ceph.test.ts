@@ -16,8 +16,8 @@ import { imageOptions, keyObjects } from '../../../packages/server/src/storage/i
 import { createStorageManager } from '../../../packages/server/src/storage/storage-manager.ts';
 import { waitFor } from '../../support/node/wait.ts';
 import { CephCluster } from '../../support/storage/ceph-cluster.ts';
-import { keepsDisks } from '../../support/storage/short-conformance.ts';
-import { bareHost, storageSubject } from '../../support/storage/storage-subject.ts';
+import { checkDiskLifecycle } from '../../support/storage/short-conformance.ts';
+import { minimalDriverHost, storageSubject } from '../../support/storage/storage-subject.ts';
 
 const mib = 1024 * 1024;
 let cluster: CephCluster;
@@ -36,13 +36,13 @@ const createDriver = (): StorageDriver => {
   const properties = { pool: 'disks', monhost: cluster.monitor };
   return createRbdDriver(
     { storage: 'ceph', type: 'rbd', properties },
-    bareHost(folder, { keyring: cluster.keyring }),
+    minimalDriverHost(folder, { keyring: cluster.keyring }),
   );
 };
 
 it(
   'stores disks, snapshots and linked clones in a pool',
-  () => keepsDisks(storageSubject(createDriver, async () => {})),
+  () => checkDiskLifecycle(storageSubject(createDriver, async () => {})),
   60_000,
 );
 
@@ -54,17 +54,26 @@ it('fences a client that still has the disk open and lets the next client write 
   const uri = `rbd:${pool}/${disk}:conf=${conf}:id=${user}`;
   const write = (pattern: number) => ['-f', 'raw', '-c', `write -P ${pattern} 0 4k`];
   // Simulates QEMU on a partitioned node. It holds the image lock and tries to write again later.
-  const old = spawn('stdbuf', ['-oL', 'qemu-io', ...write(1), '-c', 'sleep 6000', ...write(3).slice(2), uri]);
-  let words = '';
-  for (const output of [old.stdout, old.stderr]) output.on('data', (data) => (words += String(data)));
-  await waitFor(() => words.includes('wrote 4096'), { timeout: 20, what: 'the first write' });
+  const staleClient = spawn('stdbuf', [
+    '-oL',
+    'qemu-io',
+    ...write(1),
+    '-c',
+    'sleep 6000',
+    ...write(3).slice(2),
+    uri,
+  ]);
+  let clientOutput = '';
+  for (const output of [staleClient.stdout, staleClient.stderr])
+    output.on('data', (data) => (clientOutput += String(data)));
+  await waitFor(() => clientOutput.includes('wrote 4096'), { timeout: 20, what: 'the first write' });
   await driver.seize?.(disk);
-  const begun = performance.now();
+  const startedAt = performance.now();
   await run('qemu-io', [...write(2), uri]);
   // Without fencing, the stale lock would be broken only after 30 s.
-  expect(performance.now() - begun).toBeLessThan(5000);
-  await once(old, 'exit');
-  expect(words).toContain('write failed');
+  expect(performance.now() - startedAt).toBeLessThan(5000);
+  await once(staleClient, 'exit');
+  expect(clientOutput).toContain('write failed');
   await run('qemu-io', ['-f', 'raw', '-c', 'read -P 2 0 4k', uri]);
   await driver.remove(disk);
 }, 60_000);

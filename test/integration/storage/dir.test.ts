@@ -19,7 +19,7 @@ const nobody = 65534;
 let folder: string;
 /** Mount point of a 20 MiB tmpfs. */
 let mounted: string;
-let refusal: string | undefined;
+let skipReason: string | undefined;
 
 beforeAll(async () => {
   folder = await mkdtemp(join(tmpdir(), 'ryokan-storage-dir-'));
@@ -30,16 +30,16 @@ afterAll(() => rm(folder, { recursive: true }));
 beforeEach(async () => {
   mounted = await mkdtemp(join(folder, 'mount-'));
   const { status, stderr } = spawnSync('mount', ['-t', 'tmpfs', '-o', 'size=20m,mode=755', 'tmpfs', mounted]);
-  refusal = status === 0 ? undefined : `cannot mount a small file system: ${String(stderr).trim()}`;
+  skipReason = status === 0 ? undefined : `cannot mount a small file system: ${String(stderr).trim()}`;
 });
 afterEach(async () => {
-  if (refusal === undefined) spawnSync('umount', ['--lazy', mounted]);
+  if (skipReason === undefined) spawnSync('umount', ['--lazy', mounted]);
   await rm(mounted, { recursive: true, force: true });
 });
 
-const storageAt = (path: string, more: Record<string, string> = {}): StorageDriver =>
+const storageAt = (path: string, extraProperties: Record<string, string> = {}): StorageDriver =>
   createDirDriver(
-    { storage: 'local', type: 'dir', properties: { path, ...more } },
+    { storage: 'local', type: 'dir', properties: { path, ...extraProperties } },
     { owner: { uid: nobody, gid: nobody } },
   );
 
@@ -49,7 +49,7 @@ async function leftovers(path: string): Promise<string[]> {
 }
 
 test('adopts a file from another file system by copying it and deleting the source', async (context) => {
-  context.skip(refusal !== undefined, refusal);
+  context.skip(skipReason !== undefined, skipReason);
   const driver = storageAt(mounted);
   await driver.activate();
   const source = join(folder, 'upload');
@@ -66,7 +66,7 @@ test('adopts a file from another file system by copying it and deleting the sour
 });
 
 test('fails with no-space on a full file system, keeps the source and leaves no partial file', async (context) => {
-  context.skip(refusal !== undefined, refusal);
+  context.skip(skipReason !== undefined, skipReason);
   const driver = storageAt(mounted, { preallocation: 'full' });
   await driver.activate();
   const source = join(folder, 'large');
@@ -84,7 +84,7 @@ test('fails with no-space on a full file system, keeps the source and leaves no 
 });
 
 test('reports an is_mountpoint storage as offline when nothing is mounted', async (context) => {
-  context.skip(refusal !== undefined, refusal);
+  context.skip(skipReason !== undefined, skipReason);
   const driver = storageAt(mounted, { is_mountpoint: 'yes' });
   await driver.activate();
   const image = await driver.allocate({ vmid: 100, format: 'raw', size: MiB });
@@ -124,10 +124,11 @@ test('allocates unique names across processes and leaves no volume when one is k
   const path = join(folder, 'processes');
   await mkdir(path);
   const script = join(folder, 'allocate.mjs');
-  const here = new URL('../../../packages/server/src/storage/drivers/dir/dir.ts', import.meta.url).pathname;
+  const driverSourcePath = new URL('../../../packages/server/src/storage/drivers/dir/dir.ts', import.meta.url)
+    .pathname;
   await build({
     stdin: {
-      contents: `import { createDirDriver } from ${JSON.stringify(here)};
+      contents: `import { createDirDriver } from ${JSON.stringify(driverSourcePath)};
         const [path, format, count, size] = process.argv.slice(2);
         const properties = { path, preallocation: size ? 'full' : 'off' };
         const driver = createDirDriver({ storage: 'local', type: 'dir', properties });

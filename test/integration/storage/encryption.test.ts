@@ -55,10 +55,10 @@ it('stores a disk encrypted and keeps its data when it is reassigned to another 
   const renamed = await storage.rename(volid, 200);
   expect(await io(renamed, 'read -P 0x41 1M 64k')).not.toMatch(/fail/i);
   // The previous owner's key must no longer open the disk.
-  const former = (
+  const previousKey = (
     await storage.imageSource(await storage.allocate('local', { vmid: 100, format: 'luks', size: mib }))
   ).key;
-  const image = { ...(await storage.imageSource(renamed)), ...(former ? { key: former } : {}) };
+  const image = { ...(await storage.imageSource(renamed)), ...(previousKey ? { key: previousKey } : {}) };
   const attempt = run('qemu-io', [
     ...keyObjects(image),
     '--image-opts',
@@ -119,10 +119,10 @@ afterAll(() => node?.stop());
 /** Runs a qemu-io read or write on a disk of a running guest, which sees the same data as the guest. */
 async function inGuest(vmid: number, disk: string, command: string): Promise<void> {
   const socket = node?.guestSocket(vmid, 'qmp') ?? '';
-  const said = await qmp(socket, 'human-monitor-command', {
+  const output = await qmp(socket, 'human-monitor-command', {
     'command-line': `qemu-io -d ${disk} "${command}"`,
   });
-  expect(said).not.toMatch(/fail|error|invalid/i);
+  expect(output).not.toMatch(/fail|error|invalid/i);
 }
 
 it('keeps disks encrypted through clone, move, backup and restore without exposing the key', async () => {

@@ -9,10 +9,10 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import type { StorageDriver } from '../../../packages/server/src/storage/driver.ts';
 import { loadExternalDrivers } from '../../../packages/server/src/storage/external-drivers.ts';
-import { demandStorageType, storageTypes } from '../../../packages/server/src/storage/registry.ts';
+import { requireStorageType, storageTypes } from '../../../packages/server/src/storage/registry.ts';
 import { driverConformance } from '../../../packages/server/src/storage/testing/driver-conformance.ts';
 import { projectRoot, startNode } from '../../support/node/node.ts';
-import { bareHost, storageSubject } from '../../support/storage/storage-subject.ts';
+import { minimalDriverHost, storageSubject } from '../../support/storage/storage-subject.ts';
 
 let folder: string;
 const problems: unknown[] = [];
@@ -31,7 +31,7 @@ beforeAll(async () => {
 afterAll(() => rm(folder, { recursive: true }));
 
 it('loads a driver by package name and logs a warning for a missing package', () => {
-  expect(demandStorageType(storageTypes, 'folder')).toMatchObject({ required: ['path'], fixed: ['path'] });
+  expect(requireStorageType(storageTypes, 'folder')).toMatchObject({ required: ['path'], fixed: ['path'] });
   expect(problems).toEqual([expect.objectContaining({ package: 'ryokan-storage-missing' })]);
 });
 
@@ -66,7 +66,7 @@ let count = 0;
 driverConformance('driver from an npm package', async () => {
   const path = join(folder, `disks${++count}`);
   const config = { storage: 'toy', type: 'folder', properties: { path } };
-  const make = (): StorageDriver =>
-    demandStorageType(storageTypes, 'folder').create(config, bareHost(folder));
-  return storageSubject(make, () => rm(path, { recursive: true, force: true }));
+  const createDriver = (): StorageDriver =>
+    requireStorageType(storageTypes, 'folder').create(config, minimalDriverHost(folder));
+  return storageSubject(createDriver, () => rm(path, { recursive: true, force: true }));
 });

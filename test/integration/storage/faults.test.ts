@@ -59,13 +59,13 @@ const create = (vmid: number, params = {}) =>
   admin.run('POST', `${node.path}/qemu`, { vmid, memory: 32, ...params });
 
 /** Waits until the guest has the given QMP status and a matching warning. Returns the warning. */
-async function shows(vmid: number, qmpstatus: string, warning?: RegExp): Promise<string> {
+async function waitForStatus(vmid: number, qmpstatus: string, warning?: RegExp): Promise<string> {
   let now: Status | undefined;
   await waitFor(
     async () => {
       now = await admin.get<Status>(qemu(vmid, '/status/current'));
-      const told = warning ? warning.test(now.warning ?? '') : now.warning === undefined;
-      return told && now.qmpstatus === qmpstatus;
+      const warningMatches = warning ? warning.test(now.warning ?? '') : now.warning === undefined;
+      return warningMatches && now.qmpstatus === qmpstatus;
     },
     { timeout: 30, what: () => `VM ${vmid} to be ${qmpstatus} with ${warning}: ${JSON.stringify(now)}` },
   );
@@ -97,7 +97,7 @@ describe('storage that fills up under a running guest', () => {
       'dd if=/dev/urandom of=/tmp/data bs=1M count=24 2>/dev/null; md5sum < /tmp/data',
     );
     shell.type('dd if=/tmp/data of=/dev/sda bs=1M conv=fsync; echo writ""ten');
-    const warning = await shows(400, 'io-error', /no space left/);
+    const warning = await waitForStatus(400, 'io-error', /no space left/);
     expect(warning).toMatch(
       /^disk scsi0 \(small:400\/vm-400-disk-0\.qcow2\): no space left on storage 'small' \([\d.]+ \w+ of 64\.00 MiB free\)/,
     );
@@ -108,11 +108,11 @@ describe('storage that fills up under a running guest', () => {
     // A restarted daemon must report the error too. Resuming without free space pauses the guest again.
     process.kill(await node.daemonPid(), 'SIGKILL');
     await node.up();
-    await shows(400, 'io-error', /^disk scsi0 .*no space left/);
+    await waitForStatus(400, 'io-error', /^disk scsi0 .*no space left/);
     await act(400, 'resume');
-    await shows(400, 'io-error', /^disk scsi0 .*no space left/);
+    await waitForStatus(400, 'io-error', /^disk scsi0 .*no space left/);
     await rm(ballast);
-    await shows(400, 'running');
+    await waitForStatus(400, 'running');
     await shell.run('sync');
     const after = await shell.run(
       'echo 3 > /proc/sys/vm/drop_caches; dd if=/dev/sda bs=1M count=24 2>/dev/null | md5sum',
@@ -139,18 +139,18 @@ describe('storage that disappears under a running guest', () => {
       'open(F, "<", $ARGV[0]) or die; my $flags = pack("L", 2); ioctl(F, 0x8004587d, $flags) or die $!';
     await run('perl', ['-e', shutdown, path]);
     await shell.run('dd if=/dev/zero of=/dev/vda bs=1M count=1 conv=fsync');
-    expect(await shows(410, 'running', /virtio0/)).toMatch(
+    expect(await waitForStatus(410, 'running', /virtio0/)).toMatch(
       /^disk virtio0 \(lost:410\/vm-410-disk-1\.qcow2\): cannot (?:read|write): .+\. The error was reported to the guest/,
     );
     shell.type('dd if=/dev/zero of=/dev/sda bs=1M count=1 conv=fsync');
-    expect(await shows(410, 'io-error', /scsi0/)).toMatch(
+    expect(await waitForStatus(410, 'io-error', /scsi0/)).toMatch(
       /disk scsi0 .*: cannot (?:read|write): .+\. The guest is paused.*Repair the storage, then resume/,
     );
     shell.close();
     await act(410, 'stop');
     await run('umount', [path]);
     mounted.splice(mounted.indexOf(path), 1);
-    const end = await admin.taskEnd(await admin.call('POST', qemu(410, '/status/start')));
+    const end = await admin.waitForTask(await admin.call('POST', qemu(410, '/status/start')));
     expect(end.exitstatus).toMatch(/^scsi0: .*'lost'.*remove 'scsi0' from the configuration$/);
   });
 });
@@ -163,15 +163,15 @@ describe('starting a VM whose image cannot be opened', () => {
   });
 
   /** Starts the VM, asserts that no QEMU process is left, and returns the error of the task. */
-  async function refusal(): Promise<string> {
-    const end = await admin.taskEnd(await admin.call('POST', qemu(420, '/status/start')));
+  async function startError(): Promise<string> {
+    const end = await admin.waitForTask(await admin.call('POST', qemu(420, '/status/start')));
     expect(await node.guestPid(420)).toBeUndefined();
     return end.exitstatus;
   }
 
   test('reports a missing image', async () => {
     await rename(image, `${image}.away`);
-    expect(await refusal()).toMatch(
+    expect(await startError()).toMatch(
       /^scsi0: volume 'local:420\/vm-420-disk-0\.qcow2' does not exist\. Restore the volume/,
     );
     await rename(`${image}.away`, image);
@@ -180,7 +180,7 @@ describe('starting a VM whose image cannot be opened', () => {
   test('reports the process that has the image locked', async () => {
     const other = spawn('qemu-io', [image], { stdio: ['pipe', 'pipe', 'ignore'] });
     await new Promise((resolve) => other.stdout.once('data', resolve));
-    expect(await refusal()).toMatch(
+    expect(await startError()).toMatch(
       new RegExp(
         `scsi0: the image '${image}' is in use by process ${other.pid} \\(qemu-io .*\\)\\. Wait until`,
       ),
@@ -192,22 +192,22 @@ describe('starting a VM whose image cannot be opened', () => {
   test('reports that QEMU has no permission to open the image', async () => {
     await chmod(image, 0o600);
     await chown(image, 1, 1);
-    expect(await refusal()).toMatch(/scsi0: QEMU has no permission to open '.*'.*uid 1.*chown/);
+    expect(await startError()).toMatch(/scsi0: QEMU has no permission to open '.*'.*uid 1.*chown/);
     await run('chown', ['ryokan-qemu', image]);
   });
 
   test('reports an image that is corrupt or not in the format that its name implies', async () => {
-    const whole = await readFile(image);
+    const originalImage = await readFile(image);
     const file = await open(image, 'r+');
     await file.write(Buffer.from('nonsense'), 0, 8, 0);
     await file.close();
-    expect(await refusal()).toMatch(/scsi0: .*(?:is not a qcow2 image|damaged)/);
+    expect(await startError()).toMatch(/scsi0: .*(?:is not a qcow2 image|damaged)/);
     // Keep the header readable, but point it at an invalid L1 table.
-    const table = Buffer.from(whole);
+    const table = Buffer.from(originalImage);
     table.writeBigUInt64BE(0x7fff_ffff_ffff_0000n, 40);
     await writeFile(image, table);
-    expect(await refusal()).toMatch(/scsi0|L1/);
-    await writeFile(image, whole);
+    expect(await startError()).toMatch(/scsi0|L1/);
+    await writeFile(image, originalImage);
     await act(420, 'start');
     await act(420, 'stop');
   });

@@ -10,7 +10,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Browser } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { markForeignConfig } from '../../../packages/server/src/guests/qemu/command-line/hardware-version.ts';
+import { markImportedConfig } from '../../../packages/server/src/guests/qemu/command-line/hardware-version.ts';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { accessibilityFindings, openBrowser, openPage, screenshot } from '../../support/browser/browser.ts';
 import { logInByForm, uploadInDialog } from '../../support/browser/web-ui.ts';
@@ -66,13 +66,13 @@ const imports = async () => (await readdir(join(node.dataDir, 'storage/import'))
 async function upload(file: string, name?: string): Promise<TaskEnd> {
   const answer = await admin.uploadFile(`${local()}/upload`, file, { content: 'import' }, name);
   expect(answer.status, answer.reason).toBe(200);
-  return admin.taskEnd(jsonOf<string>(answer).data);
+  return admin.waitForTask(jsonOf<string>(answer).data);
 }
 
 /** A task that is expected to fail; gives its error. */
 async function failure(vmid: number, parameters: Record<string, string | number>): Promise<string> {
   const upid = await admin.call<string>('POST', `${node.path}/qemu`, { vmid, ...parameters });
-  return (await admin.taskEnd(upid)).exitstatus;
+  return (await admin.waitForTask(upid)).exitstatus;
 }
 
 const descriptor = (name: string, disk: string) => `<?xml version="1.0" encoding="UTF-8"?>
@@ -198,7 +198,7 @@ describe('an OVA', () => {
 
   test('is removed like every volume; its members are no volumes', async () => {
     const member = encodeURIComponent('import/web.ova/disk1.vmdk');
-    expect((await admin.answer('DELETE', `${local()}/content/${member}`)).status).not.toBe(200);
+    expect((await admin.request('DELETE', `${local()}/content/${member}`)).status).not.toBe(200);
     expect(await imports()).toEqual(['web.ova']);
     await admin.run('DELETE', `${local()}/content/import/web.ova`);
     expect(await imports()).toEqual([]);
@@ -313,7 +313,7 @@ test('a configuration file of Proxmox VE is entered unchanged, and names the dis
   expect(stderr).toBe('still to be brought over: scsi0 local:360/vm-360-disk-0.raw\n');
   const config = await admin.get<Record<string, string>>(`${node.path}/qemu/360/config`, { current: 1 });
   // Besides the mark by which it keeps its hardware.
-  expect(config.digest).toBe(createHash('sha1').update(markForeignConfig(own)).digest('hex'));
+  expect(config.digest).toBe(createHash('sha1').update(markImportedConfig(own)).digest('hex'));
   expect(config).toMatchObject({ name: 'shop', description: 'Shop front\n社内向け: 100%' });
   const snapshots = await admin.get<{ name: string }[]>(`${node.path}/qemu/360/snapshot`);
   expect(snapshots.map((one) => one.name).sort()).toEqual(['before_upgrade', 'current', 'fresh']);
@@ -485,12 +485,12 @@ describe('refused, with nothing left', () => {
     expect(await failure(320, { scsi0: changed })).toMatch(/does not match its sha256 checksum/);
     const missing = 'local:0,import-from=local:import/changed.ova/other.vmdk';
     expect(await failure(320, { scsi0: missing })).toMatch(/does not contain a disk 'other.vmdk'/);
-    expect((await admin.answer('GET', `${node.path}/qemu/320/config`)).status).toBe(500);
+    expect((await admin.request('GET', `${node.path}/qemu/320/config`)).status).toBe(500);
     expect(await readdir(join(node.dataDir, 'storage/images')).then((all) => all.includes('320'))).toBe(
       false,
     );
     for (const name of await imports()) await rm(join(folder, name));
-    const asAdmin = await admin.answer('POST', `${node.path}/qemu`, {
+    const asAdmin = await admin.request('POST', `${node.path}/qemu`, {
       vmid: 320,
       scsi0: 'local:0,import-from=/etc/x.raw',
     });
@@ -516,9 +516,9 @@ test('an import that is stopped leaves no guest, no disk, no process', async () 
     { timeout: 60, every: 20, what: 'the copy to begin' },
   );
   await admin.call('DELETE', path);
-  expect((await admin.taskEnd(upid)).exitstatus).not.toBe('OK');
+  expect((await admin.waitForTask(upid)).exitstatus).not.toBe('OK');
   expect(await spool()).toEqual([]);
   expect(await readdir(join(node.dataDir, 'storage/images/330')).catch(() => [])).toEqual([]);
-  expect((await admin.answer('GET', `${node.path}/qemu/330/config`)).status).toBe(500);
+  expect((await admin.request('GET', `${node.path}/qemu/330/config`)).status).toBe(500);
   await admin.run('DELETE', `${local()}/content/import/big.raw`);
 });

@@ -4,9 +4,9 @@
  */
 import { expect, it } from 'vitest';
 import { testCacheDir } from '../../support/images/asset-cache.ts';
-import { runTestsOnOwnFiles } from '../../support/lab/user-mode-lab.ts';
+import { runTestsOnHostRoot } from '../../support/lab/user-mode-lab.ts';
 
 it('stores disks, snapshots and clones in a volume group', async () => {
-  const output = await runTestsOnOwnFiles(testCacheDir(), 'storage-lvm', { disks: [2], timeout: 150 });
+  const output = await runTestsOnHostRoot(testCacheDir(), 'storage-lvm', { disks: [2], timeout: 150 });
   expect(output.trim()).toMatch(/3 passed, 0 failed$/);
 }, 180_000);

@@ -44,7 +44,7 @@ beforeAll(async () => {
 });
 afterAll(() => rm(folder, { recursive: true }));
 
-async function exported(volid: string, format: StreamFormat): Promise<string> {
+async function exportToFile(volid: string, format: StreamFormat): Promise<string> {
   const path = join(folder, `${format}-${Math.random()}`);
   const file = await open(path, 'w');
   await sendVolume(services, { volid, format }, async (bytes) => void (await file.write(bytes)), task);
@@ -52,7 +52,7 @@ async function exported(volid: string, format: StreamFormat): Promise<string> {
   return path;
 }
 
-const isSame = (a: string, b: string) => run('qemu-img', ['compare', '-q', a, b]);
+const assertImagesEqual = (a: string, b: string) => run('qemu-img', ['compare', '-q', a, b]);
 
 it('converts a disk to another format and keeps it sparse', async () => {
   const { storage } = services;
@@ -60,12 +60,12 @@ it('converts a disk to another format and keeps it sparse', async () => {
   const path = await storage.path(volid);
   const writes = ['-c', 'write -q -P 1 0 3M', '-c', 'write -q -P 2 40M 100k'];
   await run('qemu-io', ['-f', 'qcow2', ...writes, path]);
-  const stream = await exported(volid, 'raw+size');
+  const stream = await exportToFile(volid, 'raw+size');
   expect((await stat(stream)).size).toBe(64 * mib + 8);
   const request = { storage: 'two', vmid: 200, format: 'raw+size', volume: 'raw' } as const;
   const copy = await receiveVolume(services, request, createReadStream(stream), task);
   expect(copy).toBe('two:200/vm-200-disk-0.raw');
-  await isSame(path, await storage.path(copy));
+  await assertImagesEqual(path, await storage.path(copy));
   expect((await stat(await storage.path(copy))).blocks * 512).toBeLessThan(5 * mib);
 });
 
@@ -81,7 +81,7 @@ it('transfers the snapshots of a qcow2 image and rejects an image with a backing
   const copy = await receiveVolume(
     services,
     request,
-    createReadStream(await exported(volid, 'qcow2+size')),
+    createReadStream(await exportToFile(volid, 'qcow2+size')),
     task,
   );
   expect(await (await storage.driver('two')).snapshotList(copy.replace('two:', ''))).toEqual(['before']);
@@ -100,7 +100,7 @@ it('transfers the snapshots of a qcow2 image and rejects an image with a backing
     path,
     '8M',
   ]);
-  const hostile = await exported('one:101/vm-101-disk-0.qcow2', 'qcow2+size').catch(() => undefined);
+  const hostile = await exportToFile('one:101/vm-101-disk-0.qcow2', 'qcow2+size').catch(() => undefined);
   if (hostile) {
     const work = receiveVolume(services, { ...request, vmid: 102 }, createReadStream(hostile), task);
     await expect(work).rejects.toMatchObject({ code: 'failed' });
@@ -113,7 +113,7 @@ it('transfers files and leaves no volume behind when the stream is truncated', a
   await (await open(source, 'w')).close();
   await run('truncate', ['--size', '3M', source]);
   const volid = await storage.adopt('one', 'iso', 'a.iso', source);
-  const stream = await exported(volid, 'raw+size');
+  const stream = await exportToFile(volid, 'raw+size');
   const request = {
     storage: 'two',
     vmid: 0,
@@ -126,5 +126,7 @@ it('transfers files and leaves no volume behind when the stream is truncated', a
   const short = createReadStream(stream, { end: mib });
   const work = receiveVolume(services, { ...request, name: 'c.iso' }, short, task);
   await expect(work).rejects.toMatchObject({ code: 'failed' });
-  expect((await storage.list('two', { content: 'iso' })).map((one) => one.volid)).toEqual(['two:iso/b.iso']);
+  expect((await storage.list('two', { content: 'iso' })).map((volume) => volume.volid)).toEqual([
+    'two:iso/b.iso',
+  ]);
 });

@@ -12,7 +12,7 @@ import { gzipSync } from 'node:zlib';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { Testbed } from '../../../packages/server/src/api/handlers/storage/storage-testbed.ts';
 import { changeOptions } from '../../../packages/server/src/config-store/documents/options-document.ts';
-import type { Reach } from '../../../packages/server/src/host/net/egress-policy.ts';
+import type { EgressPolicy } from '../../../packages/server/src/host/net/egress-policy.ts';
 import { proxySocket, withEgressProxy } from '../../../packages/server/src/host/net/egress-proxy.ts';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { sandboxed } from '../../../packages/server/src/host/process/sandbox.ts';
@@ -24,7 +24,7 @@ import { projectRoot } from '../../support/node/node.ts';
 
 let folder: string;
 let bed: Testbed;
-const rights = ['Datastore.AllocateTemplate', 'Datastore.Audit'] as const;
+const privileges = ['Datastore.AllocateTemplate', 'Datastore.Audit'] as const;
 
 beforeAll(async () => {
   folder = await mkdtemp(join(tmpdir(), 'ryokan-templates-'));
@@ -32,15 +32,15 @@ beforeAll(async () => {
 afterAll(() => rm(folder, { recursive: true, force: true }));
 beforeEach(async () => {
   bed = await Testbed.make({
-    'inside@pve': { '/storage/local': rights },
-    'outside@pve': { '/storage/local': rights, '/nodes/pve1': ['Sys.AccessNetwork'] },
+    'inside@pve': { '/storage/local': privileges },
+    'outside@pve': { '/storage/local': privileges, '/nodes/pve1': ['Sys.AccessNetwork'] },
   });
 });
 afterEach(() => bed.cleanup());
 
 const defaults = defaultTemplates().map(({ offer }) => offer.template);
 
-const kept = async () => [
+const filesOnDisk = async () => [
   ...(await readdir(join(bed.root, 'storage/template/cache')).catch(() => [])),
   ...(await readdir(join(bed.root, 'spool'))),
   ...(await readdir(join(bed.root, 'run'))),
@@ -90,18 +90,18 @@ describe('template catalog', () => {
         (name) => [`/images/system/${name}`, template] as const,
       ),
     ]);
-    await choose(`${base}/images/aplinfo.dat.gz,keyring=${join(folder, 'keys.gpg')}`);
+    await setCatalog(`${base}/images/aplinfo.dat.gz,keyring=${join(folder, 'keys.gpg')}`);
   });
 
-  const choose = (text: string) =>
+  const setCatalog = (text: string) =>
     changeOptions(bed.services.store, 'datacenter.cfg', { set: { 'template-catalogue': text } }, 'root@pam');
   const list = () => bed.call('GET', '/nodes/pve1/aplinfo');
-  const fetchOne = (name: string) =>
+  const downloadTemplate = (name: string) =>
     bed.task('POST', '/nodes/pve1/aplinfo', { storage: 'local', template: name });
 
   it('lists the catalog and keeps the cached copy when an update fails', async () => {
     const { data } = await list();
-    expect((data as { template: string }[]).map((one) => one.template)).toEqual([
+    expect((data as { template: string }[]).map((entry) => entry.template)).toEqual([
       ...['good_1.tar.zst', 'old_1.tar.gz', 'wrong_1.tar.gz', 'bare_1.tar.gz'],
       ...defaults,
     ]);
@@ -122,7 +122,7 @@ describe('template catalog', () => {
   });
 
   it('reads an uncompressed catalog', async () => {
-    await choose(`url=${base}/images/aplinfo.dat,keyring=${join(folder, 'keys.gpg')}`);
+    await setCatalog(`url=${base}/images/aplinfo.dat,keyring=${join(folder, 'keys.gpg')}`);
     expect((await list()).data).toHaveLength(4 + defaults.length);
   });
 
@@ -140,16 +140,20 @@ describe('template catalog', () => {
     ['has no signature', () => files.delete('/images/aplinfo.dat.asc'), /404/],
     ['is not there', () => files.clear(), /404/],
     ['is no gzip file', () => files.set('/images/aplinfo.dat.gz', Buffer.from('x')), /cannot unpack/],
-    ['comes over http without a signature', () => choose(`${base}/images/aplinfo.dat`), /needs a signature/],
+    [
+      'comes over http without a signature',
+      () => setCatalog(`${base}/images/aplinfo.dat`),
+      /needs a signature/,
+    ],
     [
       'has a keyring that is not there',
-      () => choose(`${base}/images/aplinfo.dat,keyring=/nowhere`),
+      () => setCatalog(`${base}/images/aplinfo.dat,keyring=/nowhere`),
       /cannot be read/,
     ],
   ])('rejects an invalid catalog: %s', async (_what, change, text) => {
     await change();
     expect((await list()).reason).toMatch(text);
-    expect(await kept()).toEqual([]);
+    expect(await filesOnDisk()).toEqual([]);
   });
 
   it('offers the default Debian and OCI templates when no catalog is configured', async () => {
@@ -160,7 +164,7 @@ describe('template catalog', () => {
       'root@pam',
     );
     const { data } = await list();
-    expect((data as { template: string }[]).map((one) => one.template)).toEqual(defaults);
+    expect((data as { template: string }[]).map((entry) => entry.template)).toEqual(defaults);
     expect(defaults).toEqual(
       expect.arrayContaining([expect.stringMatching(/^debian-12-.*zst$/), 'nginx_stable.tar']),
     );
@@ -168,28 +172,28 @@ describe('template catalog', () => {
     // The download succeeds immediately if the template already exists.
     await mkdir(join(bed.root, 'storage/template/cache'), { recursive: true });
     await writeFile(join(bed.root, 'storage/template/cache/nginx_stable.tar'), 'x');
-    expect((await fetchOne('nginx_stable.tar')).status).toBe('OK');
+    expect((await downloadTemplate('nginx_stable.tar')).status).toBe('OK');
   });
 
   it('verifies downloads against the checksum in the catalog', async () => {
-    expect((await fetchOne('good_1.tar.zst')).status).toBe('OK');
-    expect((await fetchOne('old_1.tar.gz')).lines.join('\n')).toMatch(/md5 checksum matches/);
-    expect(await kept()).toEqual(['good_1.tar.zst', 'old_1.tar.gz']);
-    const again = await fetchOne('good_1.tar.zst');
+    expect((await downloadTemplate('good_1.tar.zst')).status).toBe('OK');
+    expect((await downloadTemplate('old_1.tar.gz')).lines.join('\n')).toMatch(/md5 checksum matches/);
+    expect(await filesOnDisk()).toEqual(['good_1.tar.zst', 'old_1.tar.gz']);
+    const again = await downloadTemplate('good_1.tar.zst');
     expect([again.status, again.lines.at(-1)]).toEqual(['OK', 'the checksum matches']);
     await writeFile(join(bed.root, 'storage/template/cache/good_1.tar.zst'), 'another');
-    expect((await fetchOne('good_1.tar.zst')).status).toMatch(/checksum mismatch/);
+    expect((await downloadTemplate('good_1.tar.zst')).status).toMatch(/checksum mismatch/);
   });
 
   it('rejects a wrong or missing checksum, an unknown template and an unauthorized user', async () => {
-    expect((await fetchOne('wrong_1.tar.gz')).status).toMatch(/checksum mismatch/);
-    expect(await kept()).toEqual([]);
-    const ask = (name: string, user?: string) =>
+    expect((await downloadTemplate('wrong_1.tar.gz')).status).toMatch(/checksum mismatch/);
+    expect(await filesOnDisk()).toEqual([]);
+    const send = (name: string, user?: string) =>
       bed.call('POST', '/nodes/pve1/aplinfo', { storage: 'local', template: name }, user ? { user } : {});
-    expect((await ask('bare_1.tar.gz')).errors?.template).toMatch(/no checksum/);
-    expect((await ask('passwd')).errors?.template).toMatch(/no such template/);
-    expect((await ask('good_1.tar.zst', 'nobody@pve')).status).toBe(403);
-    expect((await ask('good_1.tar.zst', 'inside@pve')).status).toBe(200);
+    expect((await send('bare_1.tar.gz')).errors?.template).toMatch(/no checksum/);
+    expect((await send('passwd')).errors?.template).toMatch(/no such template/);
+    expect((await send('good_1.tar.zst', 'nobody@pve')).status).toBe(403);
+    expect((await send('good_1.tar.zst', 'inside@pve')).status).toBe(200);
     await bed.tasks.at(-1)?.ended;
   });
 });
@@ -204,11 +208,11 @@ describe('OCI registry', () => {
   afterAll(() => registry.stop());
 
   it('lists the tags of a repository', async () => {
-    const ask = (reference: string) => bed.call('GET', '/nodes/pve1/query-oci-repo-tags', { reference });
-    expect((await ask(`${registry.host}/team/app`)).data).toEqual(['v1']);
-    expect((await ask(`${registry.host}/team/none`)).reason).toMatch(/could not be pulled/);
-    expect((await ask('127.0.0.1:1/team/app')).reason).toMatch(/refused/);
-    expect((await ask('UPPER/../x')).errors).toHaveProperty('reference');
+    const send = (reference: string) => bed.call('GET', '/nodes/pve1/query-oci-repo-tags', { reference });
+    expect((await send(`${registry.host}/team/app`)).data).toEqual(['v1']);
+    expect((await send(`${registry.host}/team/none`)).reason).toMatch(/could not be pulled/);
+    expect((await send('127.0.0.1:1/team/app')).reason).toMatch(/refused/);
+    expect((await send('UPPER/../x')).errors).toHaveProperty('reference');
   });
 
   it("does not let a user who is not a node administrator connect to the node's own addresses", async () => {
@@ -226,7 +230,7 @@ describe('OCI registry', () => {
       await bed.tasks.at(-1)?.ended;
       expect(bed.tasks.at(-1)?.status).toMatch(refused);
     }
-    expect(await kept()).toEqual([]);
+    expect(await filesOnDisk()).toEqual([]);
   });
 
   it('is reachable from a sandbox without network access only through the egress proxy', async () => {
@@ -234,7 +238,7 @@ describe('OCI registry', () => {
       `fetch(${target}).then((r) => r.text()).then(console.log, (e) => console.log(String(e.cause)))`;
     const direct = fetches(`'http://${registry.host}/v2/'`);
     const proxied = `const http = require('http'); http.get(process.env.http_proxy, { path: 'http://${registry.host}/v2/' }, (r) => r.pipe(process.stdout))`;
-    const ask = (reach: Reach, script: string) =>
+    const send = (reach: EgressPolicy, script: string) =>
       withEgressProxy(reach, { folder }, async (socket) => {
         const relay = join(projectRoot, 'dist/egress-relay.js');
         const read = { '/program/node': process.execPath, '/program/relay.mjs': relay };
@@ -243,23 +247,23 @@ describe('OCI registry', () => {
         ]);
         return (await run(command.program, command.args)).stdout.trim();
       });
-    expect(await ask('any', proxied)).toBe('{}');
-    expect(await ask('network', proxied)).toMatch(/no permission to make this node connect/);
-    expect(await ask('any', direct)).toMatch(/ECONNREFUSED/);
+    expect(await send('any', proxied)).toBe('{}');
+    expect(await send('network', proxied)).toMatch(/no permission to make this node connect/);
+    expect(await send('any', direct)).toMatch(/ECONNREFUSED/);
   });
 
   it('pulls an image as a container template', async () => {
     const path = '/nodes/pve1/storage/local/oci-registry-pull';
     const pulled = await bed.task('POST', path, { reference: `${registry.host}/team/app:v1` });
     expect([pulled.status, pulled.lines.at(-1)]).toEqual(['OK', "created volume 'local:vztmpl/app_v1.tar'"]);
-    expect(await kept()).toEqual(['app_v1.tar']);
+    expect(await filesOnDisk()).toEqual(['app_v1.tar']);
     const { stdout } = await run('tar', ['-tf', join(bed.root, 'storage/template/cache/app_v1.tar')]);
     expect(stdout).toMatch(/^oci-layout$/m);
     const again = await bed.call('POST', path, { reference: `${registry.host}/team/app:v1` });
     expect(again.reason).toMatch(/already exists/);
     const named = { reference: `${registry.host}/team/app:v2`, filename: 'mine' };
     expect((await bed.task('POST', path, named)).status).toMatch(/could not be pulled/);
-    expect(await kept()).toEqual(['app_v1.tar']);
+    expect(await filesOnDisk()).toEqual(['app_v1.tar']);
     expect((await bed.call('POST', path, named, { user: 'inside@pve' })).status).toBe(403);
   });
 });

@@ -51,17 +51,17 @@ async function startAgent(): Promise<void> {
 
 describe('without a guest agent', () => {
   test('fails immediately if the agent is not configured, the agent is not running or the VM does not exist', async () => {
-    expect((await admin.answer('POST', path(402, '/ping'))).reason).toMatch(
+    expect((await admin.request('POST', path(402, '/ping'))).reason).toMatch(
       /^No QEMU guest agent configured/,
     );
     const started = Date.now();
-    expect((await admin.answer('POST', path(401, '/ping'))).reason).toBe('QEMU guest agent is not running');
+    expect((await admin.request('POST', path(401, '/ping'))).reason).toBe('QEMU guest agent is not running');
     expect(Date.now() - started).toBeLessThan(1500);
-    expect((await admin.answer('POST', path(499, '/ping'))).reason).toMatch(/does not exist|not running/);
+    expect((await admin.request('POST', path(499, '/ping'))).reason).toMatch(/does not exist|not running/);
   });
 
   test('times out all concurrent requests when the channel does not respond', async () => {
-    const answers = await Promise.all([1, 2].map(() => admin.answer('POST', path(400, '/ping'))));
+    const answers = await Promise.all([1, 2].map(() => admin.request('POST', path(400, '/ping'))));
     for (const answer of answers)
       expect(answer.reason).toMatch(/^QEMU guest agent is not running: no answer/);
   });
@@ -76,10 +76,12 @@ describe('with a guest agent', () => {
     expect(await result(admin.call('POST', path(400), { command: 'get-host-name' }))).toHaveProperty(
       'host-name',
     );
-    const many = Array.from({ length: 8 }, () => admin.answer('POST', path(400, '/ping')));
+    const many = Array.from({ length: 8 }, () => admin.request('POST', path(400, '/ping')));
     expect((await Promise.all(many)).map((answer) => answer.status)).toEqual(Array(8).fill(200));
     const index = await admin.get<{ name: string }[]>(path(400));
-    expect(index.map((one) => one.name)).toEqual(expect.arrayContaining(['exec', 'fstrim', 'suspend-ram']));
+    expect(index.map((entry) => entry.name)).toEqual(
+      expect.arrayContaining(['exec', 'fstrim', 'suspend-ram']),
+    );
   });
 
   test('runs a command with arguments and stdin, and returns its exit code and output', async () => {
@@ -87,17 +89,17 @@ describe('with a guest agent', () => {
       command: ['/bin/sh', '-c', 'cat; echo "ü $1" >&2; exit 3', 'sh', 'a b'],
       'input-data': 'from outside',
     });
-    const ended = await waitFor(
+    const finalStatus = await waitFor(
       async () => {
         const status = await admin.get<{ exited: number }>(path(400, '/exec-status'), { pid });
         return status.exited === 1 ? status : undefined;
       },
       { timeout: 10, what: 'the end of the program' },
     );
-    expect(ended).toMatchObject({ exitcode: 3, 'out-data': 'from outside', 'err-data': 'ü a b\n' });
+    expect(finalStatus).toMatchObject({ exitcode: 3, 'out-data': 'from outside', 'err-data': 'ü a b\n' });
     const single = await admin.call<{ pid: number }>('POST', path(400, '/exec'), { command: '/bin/true' });
     expect(single.pid).toBeGreaterThan(0);
-    const unknown = await admin.answer('GET', path(400, '/exec-status'), { pid: 999999 });
+    const unknown = await admin.request('GET', path(400, '/exec-status'), { pid: 999999 });
     expect(unknown.reason).toMatch(/^Agent error: /);
     const { stdout } = await node.cli('qm', 'guest', 'exec', '400', '--', '/bin/echo', '-n', 'hello');
     expect(JSON.parse(stdout)).toMatchObject({ exitcode: 0, 'out-data': 'hello' });
@@ -118,7 +120,7 @@ describe('with a guest agent', () => {
     await admin.call('POST', path(400, '/file-write'), { file, content: '/wAB', encode: 0 });
     expect([...(await readFile(file))]).toEqual([255, 0, 1]);
     expect(await read({ decode: 0 })).toEqual({ content: '/wAB', 'bytes-read': 3 });
-    const missing = await admin.answer('GET', path(400, '/file-read'), { file: '/no/such/file' });
+    const missing = await admin.request('GET', path(400, '/file-read'), { file: '/no/such/file' });
     expect([missing.status, missing.reason]).toEqual([
       500,
       expect.stringMatching(/^Agent error: .*no.such.file/),
@@ -131,27 +133,27 @@ describe('with a guest agent', () => {
   });
 
   test("returns the agent's error for a blocked command and rejects invalid requests", async () => {
-    const freeze = await admin.answer('POST', path(400, '/fsfreeze-freeze'));
+    const freeze = await admin.request('POST', path(400, '/fsfreeze-freeze'));
     expect([freeze.status, freeze.reason]).toEqual([
       500,
       expect.stringMatching(/^Agent error: .*guest-fsfreeze-freeze/),
     ]);
-    expect((await admin.answer('POST', path(400), { command: 'exec' })).status).toBe(400);
+    expect((await admin.request('POST', path(400), { command: 'exec' })).status).toBe(400);
     expect(
-      (await admin.answer('POST', path(400, '/set-user-password'), { username: 'x', password: '1' })).status,
+      (await admin.request('POST', path(400, '/set-user-password'), { username: 'x', password: '1' })).status,
     ).toBe(400);
   });
 
   test("recovers from another client's partial command and times out while the agent hangs", async () => {
-    const rude = connect(node.guestSocket(400, 'qga'));
-    await new Promise<void>((done) => rude.write('{"execute":"guest-pi', () => done()));
-    rude.destroy();
-    expect((await admin.answer('POST', path(400, '/ping'))).status).toBe(200);
+    const otherClient = connect(node.guestSocket(400, 'qga'));
+    await new Promise<void>((done) => otherClient.write('{"execute":"guest-pi', () => done()));
+    otherClient.destroy();
+    expect((await admin.request('POST', path(400, '/ping'))).status).toBe(200);
     agent?.kill('SIGSTOP');
-    expect((await admin.answer('POST', path(400, '/ping'))).reason).toMatch(
+    expect((await admin.request('POST', path(400, '/ping'))).reason).toMatch(
       /^QEMU guest agent is not running: no answer/,
     );
     agent?.kill('SIGCONT');
-    expect((await admin.answer('POST', path(400, '/ping'))).status).toBe(200);
+    expect((await admin.request('POST', path(400, '/ping'))).status).toBe(200);
   });
 });

@@ -16,7 +16,7 @@ const cgroup = guestCgroup(100, parent);
 let busy: ChildProcess | undefined;
 
 /** Starts a process that keeps one CPU busy, and returns its PID. */
-function burn(): number {
+function spawnBusyProcess(): number {
   busy = spawn('sh', ['-c', 'while :; do :; done'], { stdio: 'ignore' });
   return busy.pid ?? 0;
 }
@@ -33,7 +33,7 @@ afterAll(() => {
 
 test('cpulimit throttles a busy process', async (context) => {
   if (!has('cpu')) context.skip('this kernel offers no cpu controller');
-  const pid = burn();
+  const pid = spawnBusyProcess();
   expect(cgroup.apply({ cpulimit: 0.2 })).toEqual([]);
   expect(cgroup.addProcess(pid)).toEqual([]);
   const used = () => {
@@ -58,7 +58,7 @@ test('cpulimit throttles a busy process', async (context) => {
 
 test('affinity restricts the CPUs that the process may use', async (context) => {
   if (!has('cpuset')) context.skip('this kernel offers no cpuset controller');
-  const pid = burn();
+  const pid = spawnBusyProcess();
   const allowed = () => /^Cpus_allowed_list:\t(.*)$/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1];
   const before = allowed();
   expect(cgroup.apply({ affinity: '0' })).toEqual([]);
@@ -72,7 +72,7 @@ test('affinity restricts the CPUs that the process may use', async (context) => 
 
 test('cpuunits sets the weight, and removing the cgroup leaves its process running', (context) => {
   if (!has('cpu')) context.skip('this kernel offers no cpu controller');
-  const pid = burn();
+  const pid = spawnBusyProcess();
   expect(cgroup.apply({ cpuunits: 500 })).toEqual([]);
   cgroup.addProcess(pid);
   const [folder = ''] = cgroup.folders;

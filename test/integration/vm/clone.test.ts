@@ -39,7 +39,7 @@ async function write(volid: string | undefined, byte: number): Promise<void> {
   const path = pathOf(volid);
   await run('qemu-io', ['-f', formatOf(path), '-c', `write -q -P ${byte} 1M 64k`, path]);
 }
-async function holds(volid: string | undefined, byte: number): Promise<boolean> {
+async function containsPattern(volid: string | undefined, byte: number): Promise<boolean> {
   const path = pathOf(volid);
   const args = ['-r', '-U', '-f', formatOf(path), '-c', `read -P ${byte} 1M 64k`, path];
   const { stdout } = await run('qemu-io', args, { okCodes: [0, 1] });
@@ -63,15 +63,15 @@ test('a full clone gets its own data, MAC address and UUIDs', async () => {
   expect(clone.scsi0).toMatch(/^local:301\/vm-301-disk-0\.raw,discard=on,size=1G$/);
   for (const key of ['net0', 'smbios1', 'vmgenid']) expect(clone[key]).not.toBe(before[key]);
   expect(clone.lock).toBeUndefined();
-  expect(await holds(clone.scsi0, 0x11)).toBe(true);
+  expect(await containsPattern(clone.scsi0, 0x11)).toBe(true);
   await write(before.scsi0, 0x12);
-  expect(await holds(clone.scsi0, 0x11)).toBe(true);
+  expect(await containsPattern(clone.scsi0, 0x11)).toBe(true);
 });
 
 test('cloning a running VM leaves it running with no block jobs behind', async () => {
   await admin.run('POST', qemu(300, '/status/start'));
   await admin.run('POST', qemu(300, '/clone'), { newid: 302 });
-  expect(await holds((await config(302)).scsi0, 0x12)).toBe(true);
+  expect(await containsPattern((await config(302)).scsi0, 0x12)).toBe(true);
   const jobs = await qmp(node.guestSocket(300, 'qmp'), 'query-jobs');
   expect(jobs).toEqual([]);
   const status = (await qmp(node.guestSocket(300, 'qmp'), 'query-status')) as { status: string };
@@ -85,11 +85,11 @@ test('converts a disk to another format while the VM runs, and back while it is 
   const moved = await config(300);
   expect(moved.scsi0).toMatch(new RegExp(`\\.${format},discard=on,size=1G$`));
   expect(moved.unused0).toBe(source?.split(',')[0]);
-  expect(await holds(moved.scsi0, 0x12)).toBe(true);
+  expect(await containsPattern(moved.scsi0, 0x12)).toBe(true);
   const nodes = (await qmp(node.guestSocket(300, 'qmp'), 'query-named-block-nodes', { flat: true })) as {
     'node-name': string;
   }[];
-  expect(nodes.map((one) => one['node-name']).sort()).toEqual(
+  expect(nodes.map((blockNode) => blockNode['node-name']).sort()).toEqual(
     ['drive-scsi0-2', 'file-scsi0-2', 'format-scsi0-2'].sort(),
   );
   await admin.run('PUT', qemu(300, '/resize'), { disk: 'scsi0', size: '+1G' });
@@ -103,29 +103,29 @@ test('converts a disk to another format while the VM runs, and back while it is 
   });
   const back = await config(300);
   expect(back.scsi0).toMatch(new RegExp(`\\.${other},discard=on,size=2G$`));
-  expect(await holds(back.scsi0, 0x12)).toBe(true);
+  expect(await containsPattern(back.scsi0, 0x12)).toBe(true);
   expect((await readdir(join(node.dataDir, 'storage/images/300'))).length).toBe(2);
-  const refused = await admin.answer('POST', qemu(300, '/move_disk'), { disk: 'scsi0', storage: 'local' });
+  const refused = await admin.request('POST', qemu(300, '/move_disk'), { disk: 'scsi0', storage: 'local' });
   expect(refused.reason).toMatch(/same storage with same format/);
 });
 
 test('moves a disk without being throttled by its I/O limits, and keeps the limits afterwards', async () => {
-  const limited = async () => {
+  const writeLimitsMib = async () => {
     const socket = node.guestSocket(303, 'qmp');
     const objects = (await qmp(socket, 'qom-list', { path: '/objects' })) as { name: string }[];
-    const groups = objects.map((one) => one.name).filter((name) => name.startsWith('throttle-'));
+    const groups = objects.map((object) => object.name).filter((name) => name.startsWith('throttle-'));
     const limits = groups.map((name) =>
       qmp(socket, 'qom-get', { path: `/objects/${name}`, property: 'limits' }),
     );
     return ((await Promise.all(limits)) as { 'bps-write': number }[]).map(
-      (one) => one['bps-write'] / 1024 ** 2,
+      (limit) => limit['bps-write'] / 1024 ** 2,
     );
   };
   await admin.run('POST', `${node.path}/qemu`, { vmid: 303, memory: 32, scsi0: 'local:0.0625,mbps_wr=1' });
   const path = pathOf((await config(303)).scsi0);
   await run('qemu-io', ['-f', formatOf(path), '-c', 'write -q -P 7 0 48M', path]);
   await admin.run('POST', qemu(303, '/status/start'));
-  const begun = performance.now();
+  const startedAt = performance.now();
   await admin.run('POST', qemu(303, '/move_disk'), {
     disk: 'scsi0',
     storage: 'local',
@@ -133,12 +133,12 @@ test('moves a disk without being throttled by its I/O limits, and keeps the limi
     delete: 1,
   });
   // At the disk's write limit, the move would take 48 s.
-  expect(performance.now() - begun).toBeLessThan(30_000);
-  expect(await limited()).toEqual([1]);
+  expect(performance.now() - startedAt).toBeLessThan(30_000);
+  expect(await writeLimitsMib()).toEqual([1]);
   await admin.run('POST', qemu(303, '/config'), {
     scsi0: (await config(303)).scsi0?.replace('wr=1', 'wr=2'),
   });
-  expect(await limited()).toEqual([2]);
+  expect(await writeLimitsMib()).toEqual([2]);
   await admin.run('POST', qemu(303, '/status/stop'));
   await admin.run('DELETE', qemu(303));
 });
@@ -200,9 +200,9 @@ test('clones the disks and config of a snapshot to another storage and format', 
   await run('qemu-img', ['compare', '-f', 'qcow2', '-F', 'raw', pathOf(before.efidisk0), image(2)]);
   await admin.run('POST', qemu(331, '/status/start'));
   await admin.run('POST', qemu(331, '/status/stop'));
-  const refused = await admin.answer('POST', qemu(330, '/clone'), { newid: 332, snapname: 'never' });
+  const refused = await admin.request('POST', qemu(330, '/clone'), { newid: 332, snapname: 'never' });
   expect(refused.reason).toBe("snapshot 'never' does not exist");
-  const linked = await admin.answer('POST', qemu(330, '/clone'), { newid: 332, snapname: 'then', full: 0 });
+  const linked = await admin.request('POST', qemu(330, '/clone'), { newid: 332, snapname: 'then', full: 0 });
   expect(linked.reason).toMatch(/^Linked clone feature is not supported for drive 'scsi0'/);
 });
 
@@ -219,11 +219,11 @@ test('clones EFI variables from a running VM, moves them when stopped, and clone
   await admin.run('POST', qemu(330, '/move_disk'), { disk: 'efidisk0', storage: 'second', delete: 1 });
   const { efidisk0 } = await config(330);
   expect(efidisk0).toMatch(/^second:330\/vm-330-disk-0\.qcow2,efitype=4m,size=528K$/);
-  const [ours, copy] = [join(second, 'images/330/vm-330-disk-0.qcow2'), (await config(332)).efidisk0];
-  await run('qemu-img', ['compare', '-f', 'qcow2', '-F', 'qcow2', ours, pathOf(copy)]);
+  const [movedDisk, copy] = [join(second, 'images/330/vm-330-disk-0.qcow2'), (await config(332)).efidisk0];
+  await run('qemu-img', ['compare', '-f', 'qcow2', '-F', 'qcow2', movedDisk, pathOf(copy)]);
   await admin.call('PUT', qemu(332, '/config'), { tpmstate0: 'local:1,version=v2.0' });
   await admin.run('POST', qemu(332, '/status/start'));
-  const refused = await admin.answer('POST', qemu(332, '/clone'), { newid: 333 });
+  const refused = await admin.request('POST', qemu(332, '/clone'), { newid: 333 });
   expect(refused.reason).toMatch(/cannot clone TPM state while VM 332 is running/);
   await admin.run('POST', qemu(332, '/status/stop'));
   await admin.run('POST', qemu(332, '/clone'), { newid: 333 });
@@ -243,9 +243,9 @@ test('creates 20 linked clones of a template concurrently', async () => {
   const vmids = Array.from({ length: 20 }, (_, i) => 310 + i);
   await Promise.all(vmids.map((newid) => admin.run('POST', qemu(300, '/clone'), { newid }, 120)));
   const clones = await Promise.all(vmids.map(config));
-  expect(new Set(clones.map((one) => one.net0)).size).toBe(20);
+  expect(new Set(clones.map((candidate) => candidate.net0)).size).toBe(20);
   for (const clone of clones) expect(clone.template).toBeUndefined();
-  expect(await holds(clones[7]?.scsi0, 0x12)).toBe(true);
-  const taken = await admin.answer('POST', qemu(300, '/clone'), { newid: 310 });
+  expect(await containsPattern(clones[7]?.scsi0, 0x12)).toBe(true);
+  const taken = await admin.request('POST', qemu(300, '/clone'), { newid: 310 });
   expect(taken.reason).toMatch(/already exists/);
 });

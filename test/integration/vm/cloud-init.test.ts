@@ -58,8 +58,8 @@ describe('guest with a cloud-init drive', () => {
       await admin.get(qemu(300, '/cloudinit/dump'), { type: 'meta' }),
     );
     // No staging files may remain, because they contain passwords.
-    const left = await readdir(join(node.dataDir, 'run'));
-    expect(left.filter((name) => name.startsWith('.staging-'))).toEqual([]);
+    const entries = await readdir(join(node.dataDir, 'run'));
+    expect(entries.filter((name) => name.startsWith('.staging-'))).toEqual([]);
   });
 
   test('regenerates the image while running, and uses a snippet written through the API', async () => {
@@ -73,9 +73,9 @@ describe('guest with a cloud-init drive', () => {
       content: '#cloud-config\nhostname: 旅館\n',
       digest: first.digest,
     });
-    const stale = await admin.answer('PUT', path, { content: 'x', digest: '' });
+    const stale = await admin.request('PUT', path, { content: 'x', digest: '' });
     expect(stale.reason).toMatch(/was changed in the meantime/);
-    expect((await admin.answer('PUT', path.replace('web.yaml', '.web'), { content: 'x' })).status).toBe(400);
+    expect((await admin.request('PUT', path.replace('web.yaml', '.web'), { content: 'x' })).status).toBe(400);
     await admin.call('PUT', path, { content: '#cloud-config\n', digest: first.digest });
     await admin.call('PUT', qemu(300, '/cloudinit'));
     expect(await fileInImage('/user-data')).toContain('hostname: web');
@@ -91,7 +91,7 @@ describe('guest with a cloud-init drive', () => {
     const path = `${node.path}/storage/local/snippets/hook.sh`;
     await admin.call('PUT', path, { content: '#!/bin/sh\n' });
     await node.cli('qm', 'set', '300', '--hookscript', 'local:snippets/hook.sh');
-    const refused = await admin.answer('PUT', path, { content: '#!/bin/sh\nid\n' });
+    const refused = await admin.request('PUT', path, { content: '#!/bin/sh\nid\n' });
     expect([refused.status, refused.reason]).toEqual([
       403,
       "only root can change 'local:snippets/hook.sh': it is the hook script of guest 300",
@@ -103,18 +103,18 @@ describe('guest with a cloud-init drive', () => {
     const author = await logIn(node.url, userid, 'a-long-password');
     const grant = (roles: string) =>
       admin.call('PUT', '/access/acl', { path: '/storage/local', roles, users: userid });
-    const seen = () =>
+    const listSnippets = () =>
       author.get<{ volid: string }[]>(`${node.path}/storage/local/content`, { content: 'snippets' });
     await grant('PVEDatastoreUser');
-    expect([await seen(), (await author.answer('GET', path)).status]).toEqual([[], 403]);
+    expect([await listSnippets(), (await author.request('GET', path)).status]).toEqual([[], 403]);
     await grant('PVEDatastoreAdmin');
-    expect((await seen()).map(({ volid }) => volid)).toContain('local:snippets/hook.sh');
+    expect((await listSnippets()).map(({ volid }) => volid)).toContain('local:snippets/hook.sh');
     expect(await author.get(path)).toMatchObject({ content: '#!/bin/sh\ntrue\n' });
     const used = path.replace('hook.sh', 'web.yaml');
     const volume = `${node.path}/storage/local/content/snippets/web.yaml`;
     for (const answer of [
-      await author.answer('PUT', used, { content: 'x' }),
-      await author.answer('DELETE', volume),
+      await author.request('PUT', used, { content: 'x' }),
+      await author.request('DELETE', volume),
     ])
       expect(`${answer.status} ${answer.reason}`).toMatch(/^403 .* is cloud-init data of guest 300/);
     author.close();
@@ -167,17 +167,17 @@ describe('guest with a cloud-init drive', () => {
   test('deletes the volume when the drive is removed', async () => {
     await admin.call('PUT', qemu(300, '/config'), { delete: 'ide2' });
     expect(await readdir(imageFolder()).catch(() => [])).toEqual([]);
-    expect((await admin.answer('PUT', qemu(300, '/cloudinit'))).reason).toMatch(
+    expect((await admin.request('PUT', qemu(300, '/cloudinit'))).reason).toMatch(
       /does not have a cloud-init drive/,
     );
     await admin.call('PUT', qemu(300, '/config'), { ide2: 'local:cloudinit' });
   });
 
   test('rejects a second cloud-init drive and deletes the volume with the guest', async () => {
-    const second = await admin.answer('PUT', qemu(300, '/config'), { ide0: 'local:cloudinit' });
+    const second = await admin.request('PUT', qemu(300, '/config'), { ide0: 'local:cloudinit' });
     expect(second.reason).toMatch(/already attached|Parameter/);
     await admin.run('DELETE', qemu(300));
     expect(await readdir(imageFolder()).catch(() => [])).toEqual([]);
-    expect((await admin.answer('PUT', qemu(300, '/cloudinit'))).reason).toMatch(/does not exist/);
+    expect((await admin.request('PUT', qemu(300, '/cloudinit'))).reason).toMatch(/does not exist/);
   });
 });

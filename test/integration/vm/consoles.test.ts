@@ -9,7 +9,7 @@ import { waitFor } from '../../support/node/wait.ts';
 let node: TestNode;
 let admin: ApiSession;
 
-interface Opened {
+interface ConsoleProxy {
   readonly port: number;
   readonly ticket: string;
   readonly user: string;
@@ -32,7 +32,7 @@ beforeAll(async () => {
 });
 afterAll(() => node?.stop());
 
-const socketUrl = (path: string, opened: Opened) =>
+const socketUrl = (path: string, opened: ConsoleProxy) =>
   `wss://127.0.0.1:${node.port}/api2/json${path}/vncwebsocket?port=${opened.port}&vncticket=${encodeURIComponent(opened.ticket)}`;
 
 /**
@@ -56,7 +56,7 @@ function open(url: string, session = admin): Promise<{ socket: WebSocket; text: 
   });
 }
 
-const shows = (text: () => string, pattern: RegExp, timeout = 20) =>
+const waitForOutput = (text: () => string, pattern: RegExp, timeout = 20) =>
   waitFor(async () => (pattern.test(text()) ? true : undefined), {
     timeout,
     what: () => `${pattern} in ${JSON.stringify(text().slice(-300))}`,
@@ -64,7 +64,7 @@ const shows = (text: () => string, pattern: RegExp, timeout = 20) =>
 
 describe('VNC console', () => {
   test("proxies the guest's VNC server over the WebSocket with password authentication", async () => {
-    const opened = await admin.call<Opened>('POST', `${node.path}/qemu/101/vncproxy`, {
+    const opened = await admin.call<ConsoleProxy>('POST', `${node.path}/qemu/101/vncproxy`, {
       websocket: 1,
       'generate-password': 1,
     });
@@ -74,7 +74,7 @@ describe('VNC console', () => {
     expect(opened.password).toHaveLength(8);
     const { socket, text } = await open(socketUrl(`${node.path}/qemu/101`, opened));
     expect(socket.protocol).toBe('binary');
-    await shows(text, /^RFB 003\.008\n/);
+    await waitForOutput(text, /^RFB 003\.008\n/);
     socket.send('RFB 003.008\n');
     // The server offers exactly one security type: 2 (VNC authentication).
     await waitFor(
@@ -87,19 +87,22 @@ describe('VNC console', () => {
     const running = await admin.get<{ status: string }>(`${node.path}/tasks/${opened.upid}/status`);
     expect(running.status).toBe('running');
     socket.close();
-    expect((await admin.taskEnd(opened.upid, 10)).exitstatus).toBe('OK');
+    expect((await admin.waitForTask(opened.upid, 10)).exitstatus).toBe('OK');
   });
 
   test('returns the same password to concurrent clients, because QEMU supports only one', async () => {
-    const ask = () =>
-      admin.call<Opened>('POST', `${node.path}/qemu/101/vncproxy`, { websocket: 1, 'generate-password': 1 });
-    const [one, two] = await Promise.all([ask(), ask()]);
-    expect(one.password).toBe(two.password);
-    expect(one.ticket).not.toBe(two.ticket);
+    const requestConsole = () =>
+      admin.call<ConsoleProxy>('POST', `${node.path}/qemu/101/vncproxy`, {
+        websocket: 1,
+        'generate-password': 1,
+      });
+    const [first, second] = await Promise.all([requestConsole(), requestConsole()]);
+    expect(first.password).toBe(second.password);
+    expect(first.ticket).not.toBe(second.ticket);
   });
 
   test('accepts a ticket only for its console and user, and only once', async () => {
-    const opened = await admin.call<Opened>('POST', `${node.path}/qemu/101/vncproxy`, { websocket: 1 });
+    const opened = await admin.call<ConsoleProxy>('POST', `${node.path}/qemu/101/vncproxy`, { websocket: 1 });
     await expect(open(socketUrl(`${node.path}/qemu/100`, opened))).rejects.toThrow('HTTP 403');
     await expect(
       open(socketUrl(`${node.path}/qemu/101`, { ...opened, ticket: `${opened.ticket.slice(0, -4)}AAA=` })),
@@ -122,17 +125,17 @@ describe('VNC console', () => {
     await admin.call('PUT', '/access/acl', acl);
     const watch = async () => {
       const session = await logIn(node.url, userid, 'watcher-1234');
-      const opened = await session.call<Opened>('POST', `${path}/vncproxy`, { websocket: 1 });
+      const opened = await session.call<ConsoleProxy>('POST', `${path}/vncproxy`, { websocket: 1 });
       const { socket, text } = await open(socketUrl(path, opened), session);
-      await shows(text, /^RFB/);
+      await waitForOutput(text, /^RFB/);
       const isOpen = () => socket.readyState === WebSocket.OPEN;
-      const ends = () => waitFor(() => !isOpen(), { timeout: 15, what: 'the end of the console' });
-      return { session, isOpen, ends, upid: opened.upid };
+      const waitForClose = () => waitFor(() => !isOpen(), { timeout: 15, what: 'the end of the console' });
+      return { session, isOpen, ends: waitForClose, upid: opened.upid };
     };
-    const [one, other] = [await watch(), await watch()];
-    await one.session.call('DELETE', '/access/sessions/current');
-    await one.ends();
-    expect((await admin.taskEnd(one.upid, 10)).exitstatus).toBe('OK');
+    const [first, other] = [await watch(), await watch()];
+    await first.session.call('DELETE', '/access/sessions/current');
+    await first.ends();
+    expect((await admin.waitForTask(first.upid, 10)).exitstatus).toBe('OK');
     expect(other.isOpen()).toBe(true);
     await admin.call('PUT', '/access/acl', { ...acl, delete: 1 });
     await other.ends();
@@ -140,23 +143,23 @@ describe('VNC console', () => {
     const third = await watch();
     await admin.call('PUT', `/access/users/${userid}`, { enable: 0 });
     await third.ends();
-    for (const { session } of [one, other, third]) session.close();
+    for (const { session } of [first, other, third]) session.close();
   });
 
   test('refuses a console for a stopped guest', async () => {
     await admin.run('POST', `${node.path}/qemu`, { vmid: 102, memory: 64 });
-    expect((await admin.answer('POST', `${node.path}/qemu/102/vncproxy`)).reason).toBe('VM 102 not running');
+    expect((await admin.request('POST', `${node.path}/qemu/102/vncproxy`)).reason).toBe('VM 102 not running');
   });
 });
 
 describe('terminal', () => {
   test('shows firmware output on the serial console after a reset, and accepts input', async () => {
-    const opened = await admin.call<Opened>('POST', `${node.path}/qemu/100/termproxy`);
+    const opened = await admin.call<ConsoleProxy>('POST', `${node.path}/qemu/100/termproxy`);
     const { socket, text } = await open(socketUrl(`${node.path}/qemu/100`, opened));
     socket.send(`${opened.user}:${opened.ticket}\n`);
-    await shows(text, /^OK/);
+    await waitForOutput(text, /^OK/);
     await admin.run('POST', `${node.path}/qemu/100/status/reset`);
-    await shows(text, /SeaBIOS/);
+    await waitForOutput(text, /SeaBIOS/);
     socket.send('1:100:30:');
     socket.send('2');
     socket.send('0:1:\x1b');
@@ -166,23 +169,23 @@ describe('terminal', () => {
   test('hands the serial console to a second client and notifies the first', async () => {
     const windows = [];
     for (let count = 0; count < 2; count++) {
-      const opened = await admin.call<Opened>('POST', `${node.path}/qemu/100/termproxy`);
+      const opened = await admin.call<ConsoleProxy>('POST', `${node.path}/qemu/100/termproxy`);
       const { socket, text } = await open(socketUrl(`${node.path}/qemu/100`, opened));
       const closed = new Promise((done) => socket.once('close', done));
       socket.send(`${opened.user}:${opened.ticket}\n`);
-      await shows(text, /^OK/);
+      await waitForOutput(text, /^OK/);
       windows.push({ socket, text, closed });
     }
     const [first, second] = windows;
     await first?.closed;
     expect(first?.text()).toContain('[admin@pve has opened this console. This connection was closed.]');
     await admin.run('POST', `${node.path}/qemu/100/status/reset`);
-    await shows(second?.text ?? String, /SeaBIOS/);
+    await waitForOutput(second?.text ?? String, /SeaBIOS/);
     second?.socket.close();
   });
 
   test('closes the connection without output when the first line has a wrong ticket', async () => {
-    const opened = await admin.call<Opened>('POST', `${node.path}/qemu/100/termproxy`);
+    const opened = await admin.call<ConsoleProxy>('POST', `${node.path}/qemu/100/termproxy`);
     const { socket, text } = await open(socketUrl(`${node.path}/qemu/100`, opened));
     const closed = new Promise((done) => socket.once('close', done));
     socket.send(`${opened.user}:wrong\n`);
@@ -191,12 +194,12 @@ describe('terminal', () => {
   });
 
   test('shows a login prompt in the node shell', async () => {
-    const opened = await admin.call<Opened>('POST', `${node.path}/termproxy`);
+    const opened = await admin.call<ConsoleProxy>('POST', `${node.path}/termproxy`);
     const { socket, text } = await open(socketUrl(node.path, opened));
     socket.send(`${opened.user}:${opened.ticket}\n`);
-    await shows(text, /^OK[\s\S]*login: $/);
+    await waitForOutput(text, /^OK[\s\S]*login: $/);
     socket.close();
-    expect((await admin.taskEnd(opened.upid, 10)).exitstatus).toBe('OK');
+    expect((await admin.waitForTask(opened.upid, 10)).exitstatus).toBe('OK');
   });
 });
 
@@ -215,13 +218,17 @@ describe('events', () => {
     });
     stream.on('error', () => {});
     stream.end();
-    await shows(() => text, /^event: hello\n/);
+    await waitForOutput(() => text, /^event: hello\n/);
     await admin.call('PUT', `${node.path}/qemu/102/config`, { name: 'eventful' });
-    await shows(() => text, /event: config\ndata: \{"path":"nodes\/test1\/qemu-server\/102\.conf"\}/, 5);
-    await shows(() => text, /event: resource\ndata: \{"id":"qemu\/102"[^\n]*"name":"eventful"/, 5);
+    await waitForOutput(
+      () => text,
+      /event: config\ndata: \{"path":"nodes\/test1\/qemu-server\/102\.conf"\}/,
+      5,
+    );
+    await waitForOutput(() => text, /event: resource\ndata: \{"id":"qemu\/102"[^\n]*"name":"eventful"/, 5);
     await admin.run('POST', `${node.path}/qemu/102/status/start`);
-    await shows(() => text, /event: task\ndata: [^\n]*"type":"qmstart"[^\n]*"status":"OK"/, 5);
-    await shows(() => text, /event: resource\ndata: \{"id":"qemu\/102"[^\n]*"status":"running"/, 5);
+    await waitForOutput(() => text, /event: task\ndata: [^\n]*"type":"qmstart"[^\n]*"status":"OK"/, 5);
+    await waitForOutput(() => text, /event: resource\ndata: \{"id":"qemu\/102"[^\n]*"status":"running"/, 5);
     expect(text).not.toMatch(/event: log/);
     stream.destroy();
   });

@@ -98,7 +98,7 @@ const startWriter = () => shell.run('rm -f /tmp/enough /tmp/stopped; sh /tmp/wri
 /** Ends the writing; gives how often it wrote. */
 async function stopWriter(): Promise<number> {
   await shell.run('touch /tmp/enough');
-  await shell.sees('ls /tmp/stopped', /^\/tmp\/stopped$/m);
+  await shell.waitForOutput('ls /tmp/stopped', /^\/tmp\/stopped$/m);
   return Number(await shell.run('cat /tmp/count'));
 }
 
@@ -155,7 +155,7 @@ const kill = (upid: string) => {
     // It was through already.
   }
 };
-const stop = (upid: string) => admin.answer('DELETE', `${node.path}/tasks/${encodeURIComponent(upid)}`);
+const stop = (upid: string) => admin.request('DELETE', `${node.path}/tasks/${encodeURIComponent(upid)}`);
 
 /** Waits until QEMU is copying; by the daemon's own connection, as the task holds the other one. */
 const copying = () =>
@@ -176,7 +176,7 @@ const moveParams = async (): Promise<Parameters> => {
 async function breakOff(upid: string, end: (upid: string) => unknown): Promise<void> {
   await copying();
   await end(upid);
-  expect((await admin.taskEnd(upid, 120)).exitstatus).not.toBe('OK');
+  expect((await admin.waitForTask(upid, 120)).exitstatus).not.toBe('OK');
 }
 
 test.each([
@@ -196,7 +196,7 @@ test('the task is stopped in the middle of a full clone of the running guest', a
   await startWriter();
   const params = { newid: 301, full: 1, bwlimit: slow };
   await breakOff(await admin.call<string>('POST', qemu(300, '/clone'), params), stop);
-  expect((await admin.answer('GET', qemu(301, '/config'))).status).toBe(500);
+  expect((await admin.request('GET', qemu(301, '/config'))).status).toBe(500);
   expect(await images(301)).toEqual([]);
   await demandClean();
   await demandSound();
@@ -210,8 +210,8 @@ test('the worker is killed in the middle of a full clone of a stopped guest', as
   await waitFor(async () => (await images(301)).length === 1, { timeout: 60, every: 20, what: 'the target' });
   await sleep(500);
   kill(upid);
-  expect((await admin.taskEnd(upid, 120)).exitstatus).not.toBe('OK');
-  expect((await admin.answer('GET', qemu(301, '/config'))).status).toBe(500);
+  expect((await admin.waitForTask(upid, 120)).exitstatus).not.toBe('OK');
+  expect((await admin.request('GET', qemu(301, '/config'))).status).toBe(500);
   expect(await images(301)).toEqual([]);
   await admin.run('DELETE', qemu(310));
 });
@@ -222,7 +222,7 @@ test('a move whose worker is killed at any moment ends on one of the two images,
     const upid = await admin.call<string>('POST', qemu(300, '/move_disk'), await moveParams());
     await sleep(80 + round * 200);
     kill(upid);
-    await admin.taskEnd(upid, 60);
+    await admin.waitForTask(upid, 60);
     // What was moved, but not yet removed when the worker died, stays as unused disk.
     const { unused0 } = await config(300);
     if (unused0 !== undefined) await admin.call('PUT', qemu(300, '/unlink'), { idlist: 'unused0', force: 1 });

@@ -37,7 +37,7 @@ const check = async (path: string, byte: number) => {
 };
 const give = (vmid: number, params: Parameters) => admin.run('POST', qemu(vmid, '/move_disk'), params);
 const refused = async (vmid: number, params: Parameters) => {
-  const answer = await admin.answer('POST', qemu(vmid, '/move_disk'), params);
+  const answer = await admin.request('POST', qemu(vmid, '/move_disk'), params);
   expect(answer.status).not.toBe(200);
   return `${answer.reason} ${answer.body.toString()}`;
 };
@@ -112,7 +112,7 @@ describe('giving a disk to another guest', () => {
     expect(scsi4).toMatch(/^local:401\/base-401-disk-1\.qcow2\/400\/vm-400-disk-1\.qcow2,/);
     expect(await check(image(400, 'vm-400-disk-1.qcow2'), 0x22)).toBe(true);
     const upid = await admin.call<string>('DELETE', qemu(401));
-    expect((await admin.taskEnd(upid)).exitstatus).toMatch(/still in use by linked clone/);
+    expect((await admin.waitForTask(upid)).exitstatus).toMatch(/still in use by linked clone/);
     expect(await refused(401, { disk: 'scsi0', 'target-vmid': 400, 'target-disk': 'scsi7' })).toMatch(
       /Can't move disks from or to template VMs/,
     );

@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { testCacheDir } from '../../support/images/asset-cache.ts';
 import { buildInstallerIso } from '../../support/images/installer-iso.ts';
 import { startNode, type TestNode } from '../../support/node/node.ts';
-import { installerMenu } from '../../support/vm/guest-checks.ts';
+import { waitForInstallerMenu } from '../../support/vm/guest-checks.ts';
 
 let node: TestNode;
 
@@ -31,7 +31,7 @@ describe('an installer ISO', () => {
     );
     await node.cli('qm', 'start', '100');
     expect(await output('qm', 'status', '100')).toContain('running');
-    await installerMenu(node, 100, 'cli-installer-menu');
+    await waitForInstallerMenu(node, 100, 'cli-installer-menu');
     await node.cli('qm', 'stop', '100');
     await node.cli('qm', 'destroy', '100', '--purge');
     expect(await output('qm', 'list')).not.toContain('installer');

@@ -9,9 +9,9 @@ import { buildInstallerIso } from '../../support/images/installer-iso.ts';
 import type { ApiSession } from '../../support/node/api-session.ts';
 import { jsonOf } from '../../support/node/http-client.ts';
 import { startNode, type TestNode } from '../../support/node/node.ts';
-import { agentTests, untilAgentAnswers } from '../../support/vm/agent-checks.ts';
+import { agentTests, waitForGuestAgent } from '../../support/vm/agent-checks.ts';
 import { rfbGreeting } from '../../support/vm/console-client.ts';
-import { expectReachable, installerMenu, serialLogin } from '../../support/vm/guest-checks.ts';
+import { expectReachable, serialLogin, waitForInstallerMenu } from '../../support/vm/guest-checks.ts';
 
 let node: TestNode;
 let admin: ApiSession;
@@ -31,7 +31,7 @@ afterAll(async () => {
 async function upload(file: string, fields: Readonly<Record<string, string>>, name?: string): Promise<void> {
   const answer = await admin.uploadFile(`${node.path}/storage/local/upload`, file, fields, name);
   expect(answer.status, answer.body.toString()).toBe(200);
-  expect((await admin.taskEnd(jsonOf<string>(answer).data)).exitstatus).toBe('OK');
+  expect((await admin.waitForTask(jsonOf<string>(answer).data)).exitstatus).toBe('OK');
 }
 
 describe('an installer ISO', () => {
@@ -58,7 +58,7 @@ describe('an installer ISO', () => {
     });
     await admin.run('POST', `${qemu}/${vmid}/status/start`);
     expect(await admin.get(`${qemu}/${vmid}/status/current`)).toMatchObject({ status: 'running' });
-    const menu = await installerMenu(node, vmid, 'rest-installer-menu');
+    const menu = await waitForInstallerMenu(node, vmid, 'rest-installer-menu');
     expect([menu.width, menu.height]).toEqual([640, 480]);
     expect(await rfbGreeting(admin, `${qemu}/${vmid}`)).toBe('RFB 003.008\n');
     await admin.run('POST', `${qemu}/${vmid}/status/stop`);
@@ -86,7 +86,7 @@ describe('a Debian disk image', () => {
     await admin.run('POST', `${qemu}/210/status/start`);
     const address = await serialLogin(admin, node, 210, image.login);
     await expectReachable(node, address);
-    await untilAgentAnswers({ session: admin, path: `${qemu}/210` }, 60);
+    await waitForGuestAgent({ session: admin, path: `${qemu}/210` }, 60);
     interface Interface {
       readonly 'ip-addresses': ReadonlyArray<{ readonly 'ip-address': string }>;
     }

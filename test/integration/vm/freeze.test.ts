@@ -25,7 +25,7 @@ test('what the guest has only in its memory is in the snapshot, on a clean file 
   const { log, exitstatus } = await guest.snapshot('clean');
   expect(exitstatus).toBe('OK');
   expect(log.join('\n')).toMatch(/^froze 1 file systems of the guest$/m);
-  await guest.demandThawed();
+  await guest.assertThawed();
   const copy = join(guest.node.dataDir, 'copy.raw');
   await run('qemu-img', ['convert', '-U', '-l', 'clean', '-f', 'qcow2', '-O', 'raw', guest.image, copy]);
   expect((await run('debugfs', ['-R', 'cat /word', copy])).stdout).toBe('kept\n');
@@ -44,7 +44,7 @@ test.each(['fail', 'cancel', 'kill', 'kill-after'] as const)(
     expect(exitstatus).not.toBe('OK');
     expect(log.join('\n')).toMatch(/^froze 1 file system/m);
     expect(log.join('\n')).toMatch(/^reverted: guest\.thaw/m);
-    await guest.demandThawed();
+    await guest.assertThawed();
     expect(await guest.snapshots()).toEqual(['clean']);
   },
 );
@@ -54,13 +54,13 @@ test.each(['stop', 'kill'] as const)(
   async (end) => {
     await guest.hang();
     const upid = await guest.begin('hung');
-    await guest.freezing();
+    await guest.waitForFreezeHook();
     await guest.end(upid, end);
-    const { log } = await guest.admin.taskEnd(upid);
+    const { log } = await guest.admin.waitForTask(upid);
     expect(log.join('\n')).toMatch(/failed to revert: guest\.thaw .* are thawed when it responds again/);
     expect(await guest.snapshots()).toEqual(['clean']);
     await guest.wakeAgent();
-    await guest.demandThawed();
+    await guest.assertThawed();
   },
 );
 
@@ -68,5 +68,5 @@ test('the next snapshot freezes and thaws as the first', async () => {
   const { log, exitstatus } = await guest.snapshot('again');
   expect(exitstatus).toBe('OK');
   expect(log.join('\n')).toMatch(/^froze 1 file system/m);
-  await guest.demandThawed();
+  await guest.assertThawed();
 });

@@ -115,7 +115,7 @@ describe('start order', () => {
     expect(order).toEqual(['111', '110', '112']);
     expect((await status(113)).status).toBe('stopped');
     const stopped = await admin.call<string>('POST', `${node.path}/stopall`, { timeout: 1 });
-    const end = await admin.taskEnd(stopped, 60);
+    const end = await admin.waitForTask(stopped, 60);
     expect(end.exitstatus).toBe('OK');
     expect(end.log.map((line) => /^VM (\d+) has shut down/.exec(line)?.[1]).filter(Boolean)).toEqual([
       '112',

@@ -78,16 +78,19 @@ describe.each([300, 301])('guest %i', (vmid) => {
   test('disks and network devices come and go, and the guest sees it', async () => {
     const shell = shellOf(vmid);
     await put(vmid, { virtio1: 'local:1', scsi3: 'local:1,iothread=1', net0: 'virtio=BC:24:11:00:00:77' });
-    await shell.sees('ls /sys/block', vmid === 300 ? /\bsdb\b[\s\S]*\bvda\b/ : /\bsda\b[\s\S]*\bvda\b/);
-    await shell.sees('cat /sys/class/net/eth0/address', /bc:24:11:00:00:77/);
+    await shell.waitForOutput(
+      'ls /sys/block',
+      vmid === 300 ? /\bsdb\b[\s\S]*\bvda\b/ : /\bsda\b[\s\S]*\bvda\b/,
+    );
+    await shell.waitForOutput('cat /sys/class/net/eth0/address', /bc:24:11:00:00:77/);
     await put(vmid, { net7: 'virtio=BC:24:11:00:00:78,link_down=1' });
-    await shell.sees('ip link set eth1 up; cat /sys/class/net/eth1/carrier', /^0$/m);
+    await shell.waitForOutput('ip link set eth1 up; cat /sys/class/net/eth1/carrier', /^0$/m);
     await put(vmid, { net7: 'virtio=BC:24:11:00:00:78' });
-    await shell.sees('cat /sys/class/net/eth1/carrier', /^1$/m);
+    await shell.waitForOutput('cat /sys/class/net/eth1/carrier', /^1$/m);
     expect(await pendingKeys(vmid)).toEqual([]);
     expect(await current(vmid)).toMatchObject({ net0: 'virtio=BC:24:11:00:00:77' });
     await put(vmid, { delete: 'virtio1,scsi3,net0' });
-    await shell.sees(
+    await shell.waitForOutput(
       'ls /sys/block /sys/class/net',
       vmid === 300 ? /^(?!.*\b(vda|sdb|eth0)\b)/s : /^(?!.*\b(vda|sda|eth0)\b)/s,
     );
@@ -97,7 +100,7 @@ describe.each([300, 301])('guest %i', (vmid) => {
     expect(await monitor(vmid, 'info block')).not.toMatch(/virtio1|scsi3/);
     // Where they were, they can come back.
     await put(vmid, { scsi3: config.unused1 });
-    await shell.sees('ls /sys/block', vmid === 300 ? /\bsdb\b/ : /\bsda\b/);
+    await shell.waitForOutput('ls /sys/block', vmid === 300 ? /\bsdb\b/ : /\bsda\b/);
   });
 });
 
@@ -118,7 +121,7 @@ test('limits of a disk change at once, its cache with the next start, discs are 
   expect(await monitor(300, 'info block')).not.toMatch(/\.iso/);
   // A disc that cannot be opened: the drive stays as it was, and the change waits.
   await put(300, { ide2: 'local:iso/tiny.iso,media=cdrom' });
-  const answer = await admin.answer('PUT', qemu(300, '/config'), { ide2: 'cdrom,media=cdrom' });
+  const answer = await admin.request('PUT', qemu(300, '/config'), { ide2: 'cdrom,media=cdrom' });
   expect([answer.status, answer.body.toString()]).toEqual([
     400,
     expect.stringMatching(/hotplug problem - '\/dev\/cdrom' does not exist/),
@@ -129,7 +132,7 @@ test('limits of a disk change at once, its cache with the next start, discs are 
 });
 
 test('files and devices of the node as drives: for root', async () => {
-  const own = await admin.answer('PUT', qemu(301, '/config'), { ide2: `${iso},media=cdrom` });
+  const own = await admin.request('PUT', qemu(301, '/config'), { ide2: `${iso},media=cdrom` });
   expect(own.reason).toMatch(/only root can use a path of the node as 'ide2'/);
   const file = join(node.dataDir, 'backing.img');
   await run('truncate', ['-s', '48M', file]);
@@ -139,7 +142,7 @@ test('files and devices of the node as drives: for root', async () => {
     await node.cli('qm', 'set', '301', '--ide2', `${join(node.dataDir, 'run/qemu/own.iso')},media=cdrom`);
     expect(await monitor(301, 'info block')).toMatch(/own\.iso/);
     await node.cli('qm', 'set', '301', '--virtio5', loop);
-    await shellOf(301).sees('cat /sys/block/vd?/size', /^98304$/m);
+    await shellOf(301).waitForOutput('cat /sys/block/vd?/size', /^98304$/m);
     await node.cli('qm', 'set', '301', '--delete', 'virtio5');
     await node.cli('qm', 'set', '301', '--ide2', 'local:iso/tiny.iso,media=cdrom');
     expect(await pendingKeys(301)).toEqual([]);
@@ -151,15 +154,15 @@ test('files and devices of the node as drives: for root', async () => {
 test('a CPU and memory are plugged in, memory goes again, the balloon moves', async () => {
   const shell = shellOf(300);
   await put(300, { vcpus: 2 });
-  await shell.sees('ls -d /sys/devices/system/cpu/cpu1', /^\/sys.*cpu1$/m);
+  await shell.waitForOutput('ls -d /sys/devices/system/cpu/cpu1', /^\/sys.*cpu1$/m);
   // What is to go again must hold nothing that cannot move.
   await shell.run('echo online_movable > /sys/devices/system/memory/auto_online_blocks');
   await put(300, { memory: 1536 });
   const memory = /MemTotal: +1[3-5]\d{5} kB/;
-  await shell.sees('grep MemTotal /proc/meminfo', memory);
+  await shell.waitForOutput('grep MemTotal /proc/meminfo', memory);
   expect(await current(300)).toMatchObject({ vcpus: 2, memory: '1536' });
   await put(300, { memory: 1024 });
-  await shell.sees('grep MemTotal /proc/meminfo', /MemTotal: +\d{6} kB/);
+  await shell.waitForOutput('grep MemTotal /proc/meminfo', /MemTotal: +\d{6} kB/);
   expect(await current(300)).toMatchObject({ memory: '1024' });
   await put(300, { balloon: 512 });
   await waitFor(async () => /actual=512\b/.test(await monitor(300, 'info balloon')), {
@@ -187,16 +190,16 @@ test('a network device moves to another bridge, its rate and its cable change, w
   const shaped = async () =>
     /\btbf\b/.test(await node.namespace.run('tc', 'qdisc', 'show', 'dev', 'tap300i0'));
   await put(300, { net0: `${net0},bridge=vmbr0` });
-  await shell.sees('ip link set eth0 up; cat /sys/class/net/eth0/carrier', /^1$/m);
+  await shell.waitForOutput('ip link set eth0 up; cat /sys/class/net/eth0/carrier', /^1$/m);
   expect([await masterOf(), await shaped()]).toEqual(['vmbr0', false]);
   const index = await shell.run('cat /sys/class/net/eth0/ifindex');
   await put(300, { net0: `${net0},bridge=vmbr1,rate=2` });
   expect([await masterOf(), await shaped()]).toEqual(['vmbr1', true]);
   // The same address, written as other hypervisors do: no other network device.
   await put(300, { net0: `${net0.toLowerCase()},bridge=vmbr1,link_down=1` });
-  await shell.sees('cat /sys/class/net/eth0/carrier', /^0$/m);
+  await shell.waitForOutput('cat /sys/class/net/eth0/carrier', /^0$/m);
   expect(await shaped()).toBe(false);
-  const refused = await admin.answer('PUT', qemu(300, '/config'), { net0: `${net0},bridge=nosuchbr` });
+  const refused = await admin.request('PUT', qemu(300, '/config'), { net0: `${net0},bridge=nosuchbr` });
   expect(refused.body.toString()).toMatch(/hotplug problem - .*nosuchbr/);
   expect(await masterOf()).toBe('vmbr1');
   expect(await shell.run('cat /sys/class/net/eth0/ifindex')).toBe(index);
@@ -222,8 +225,8 @@ test('two clients with one digest: one changes the running guest, the other is t
   const { digest } = await current(301);
   const before = (await readdir(join(node.dataDir, 'storage/images/301'))).length;
   const answers = await Promise.all([
-    admin.answer('PUT', qemu(301, '/config'), { virtio8: 'local:1', digest }),
-    admin.answer('PUT', qemu(301, '/config'), { virtio9: 'local:1', digest }),
+    admin.request('PUT', qemu(301, '/config'), { virtio8: 'local:1', digest }),
+    admin.request('PUT', qemu(301, '/config'), { virtio9: 'local:1', digest }),
   ]);
   const late = answers.filter(({ status }) => status !== 200);
   expect(late.map(({ reason }) => reason)).toEqual([
@@ -238,7 +241,7 @@ test('two clients with one digest: one changes the running guest, the other is t
 test('what the guest lets go of later than anybody waited is completed then', async () => {
   expect((await current(301)).net7).toBeDefined();
   await admin.run('POST', qemu(301, '/status/suspend'));
-  const answer = await admin.answer('PUT', qemu(301, '/config'), { delete: 'net7' });
+  const answer = await admin.request('PUT', qemu(301, '/config'), { delete: 'net7' });
   expect([answer.status, answer.body.toString()]).toEqual([
     400,
     expect.stringMatching(/hotplug problem - 'net7' cannot be unplugged now: the guest is paused/),
@@ -280,7 +283,7 @@ test('what the guest does not let go of stays pending with the reason, and goes 
   await admin.run('POST', `${node.path}/qemu`, { vmid: 325, memory: 64, net0: 'virtio', tablet: 1 });
   await admin.run('POST', qemu(325, '/status/start'));
   const upid = await admin.call<string>('POST', qemu(325, '/config'), { delete: 'net0', name: 'still-here' });
-  const end = await admin.taskEnd(upid, 60);
+  const end = await admin.waitForTask(upid, 60);
   expect(end.exitstatus).toBe('WARNINGS: 1');
   expect(end.log.join('\n')).toMatch(/WARN: net0: hotplug problem - .*did not release/);
   expect(await pendingKeys(325)).toEqual(['net0']);
@@ -302,7 +305,7 @@ test('what the guest does not let go of stays pending with the reason, and goes 
 test('a plug that fails leaves nothing behind', async () => {
   await admin.run('POST', `${node.path}/qemu`, { vmid: 326, memory: 64, scsihw: 'virtio-scsi-single' });
   await admin.run('POST', qemu(326, '/status/start'));
-  const answer = await admin.answer('PUT', qemu(326, '/config'), { net0: 'virtio,bridge=nosuchbr' });
+  const answer = await admin.request('PUT', qemu(326, '/config'), { net0: 'virtio,bridge=nosuchbr' });
   expect(answer.body.toString()).toMatch(/hotplug problem - bridge 'nosuchbr' does not exist/);
   expect(await pendingKeys(326)).toEqual(['net0']);
   expect(await monitor(326, 'info network')).not.toMatch(/net0/);
@@ -321,7 +324,7 @@ test('20 changes at once: none is lost; with one digest, one wins and the others
   expect(keys.filter((key) => config[key] === undefined)).toEqual([]);
   const { digest } = config;
   const answers = await Promise.all(
-    keys.map((key) => admin.answer('PUT', qemu(330, '/config'), { delete: key, digest })),
+    keys.map((key) => admin.request('PUT', qemu(330, '/config'), { delete: key, digest })),
   );
   expect(answers.filter((answer) => answer.status === 200).length).toBe(1);
   expect(answers.filter((answer) => /detected modified configuration/.test(answer.reason)).length).toBe(19);

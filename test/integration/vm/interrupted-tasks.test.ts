@@ -40,7 +40,7 @@ const volumesOf = (vmid: number) =>
 const processesOf = (vmid: number): number[] =>
   readdirSync('/proc')
     .map(Number)
-    .filter((pid) => pid > 0 && commandLine(pid).some((one) => one.includes(node.guestSocket(vmid, 'qmp'))));
+    .filter((pid) => pid > 0 && commandLine(pid).some((arg) => arg.includes(node.guestSocket(vmid, 'qmp'))));
 
 describe('interrupted VM start', () => {
   test('leaves no process, pid file or socket when its worker is killed at any point', async () => {
@@ -49,11 +49,13 @@ describe('interrupted VM start', () => {
       const upid = await admin.call<string>('POST', qemu(400, '/status/start'));
       await sleep(round * 12);
       await killWorker(upid);
-      const { exitstatus } = await admin.taskEnd(upid);
+      const { exitstatus } = await admin.waitForTask(upid);
       if (exitstatus === 'OK') await admin.run('POST', qemu(400, '/status/stop'));
       expect(processesOf(400), `after round ${round}: ${exitstatus}`).toEqual([]);
-      const left = (await readdir(join(node.dataDir, 'run/qemu'))).filter((name) => name.startsWith('400.'));
-      expect(left, `after round ${round}: ${exitstatus}`).toEqual([]);
+      const leftovers = (await readdir(join(node.dataDir, 'run/qemu'))).filter((name) =>
+        name.startsWith('400.'),
+      );
+      expect(leftovers, `after round ${round}: ${exitstatus}`).toEqual([]);
     }
     await admin.run('POST', qemu(400, '/status/start'));
     await admin.run('POST', qemu(400, '/status/stop'));
@@ -120,7 +122,7 @@ describe('shutdown that is waiting for the guest', () => {
     await sleep(500);
     expect(await rfbGreeting(admin, qemu(401))).toMatch(/^RFB /);
     await admin.run('POST', qemu(401, '/status/stop'), { 'overrule-shutdown': 1 });
-    expect((await admin.taskEnd(shutdown)).exitstatus).toBe('interrupted by signal');
+    expect((await admin.waitForTask(shutdown)).exitstatus).toBe('interrupted by signal');
     expect(processesOf(401)).toEqual([]);
   });
 });
@@ -180,17 +182,17 @@ describe('volumes', () => {
     await admin.call('PUT', qemu(404, '/config'), { delete: 'scsi0' });
     await admin.call('PUT', qemu(404, '/config'), { virtio0: scsi0 });
     expect(await admin.get<Record<string, string>>(qemu(404, '/config'))).not.toHaveProperty('unused0');
-    await admin.answer('PUT', qemu(404, '/config'), { delete: 'unused0' });
+    await admin.request('PUT', qemu(404, '/config'), { delete: 'unused0' });
     expect(await volumesOf(404)).toHaveLength(1);
   });
 });
 
 test('node startup removes partial uploads and writes a world-readable ready file', async () => {
-  const rest = join(node.dataDir, 'spool/pveupload-0123456789abcdef');
-  writeFileSync(rest, 'half of a file');
+  const partialUpload = join(node.dataDir, 'spool/pveupload-0123456789abcdef');
+  writeFileSync(partialUpload, 'half of a file');
   await node.down();
   await node.up();
-  expect(existsSync(rest)).toBe(false);
+  expect(existsSync(partialUpload)).toBe(false);
   const ready = join(node.dataDir, 'run/ready');
   expect(statSync(ready).mode & 0o777).toBe(0o644);
   expect(readFileSync(ready, 'utf8')).toContain(node.name);
@@ -202,5 +204,5 @@ test('node startup regenerates a certificate that does not match its key', async
   writeFileSync(key, readFileSync(join(node.dataDir, 'pki/ca.key')));
   await node.up();
   const again = await node.admin();
-  expect((await again.answer('GET', '/version')).status).toBe(200);
+  expect((await again.request('GET', '/version')).status).toBe(200);
 });

@@ -6,7 +6,7 @@ import { openSqliteStore } from '../../../packages/server/src/config-store/sqlit
 import { type ApiSession, logIn } from '../../support/node/api-session.ts';
 import { jsonOf } from '../../support/node/http-client.ts';
 import { startNode, type TestNode } from '../../support/node/node.ts';
-import { failureText, nothingLeft, refused, storedFiles } from '../../support/node/refusals.ts';
+import { expectRejected, failureText, storedFiles, waitForFileCleanup } from '../../support/node/refusals.ts';
 import { waitFor } from '../../support/node/wait.ts';
 
 let node: TestNode;
@@ -37,18 +37,18 @@ afterAll(async () => {
 });
 
 const guests = async (): Promise<GuestRow[]> =>
-  (await admin.get<GuestRow[]>(qemu)).sort((one, other) => one.vmid - other.vmid);
+  (await admin.get<GuestRow[]>(qemu)).sort((guest, other) => guest.vmid - other.vmid);
 
 describe('creating a VM', () => {
   test('rejects a VMID that is already in use and leaves the existing guest unchanged', async () => {
     const config = await admin.get(`${qemu}/100/config`);
-    const { status, message } = await refused(admin, 'POST', qemu, { vmid: 100, scsi0: 'local:1' });
+    const { status, message } = await expectRejected(admin, 'POST', qemu, { vmid: 100, scsi0: 'local:1' });
     expect(status).toBe(500);
     expect(message).toMatch(/^unable to create VM 100: config file already exists/);
     expect(await admin.get(`${qemu}/100/config`)).toEqual(config);
-    const next = await refused(admin, 'GET', '/cluster/nextid', { vmid: 100 });
+    const next = await expectRejected(admin, 'GET', '/cluster/nextid', { vmid: 100 });
     expect(next).toMatchObject({ status: 400, errors: { vmid: 'VM 100 already exists' } });
-    await nothingLeft(node, before);
+    await waitForFileCleanup(node, before);
   });
 
   test.each([
@@ -64,7 +64,7 @@ describe('creating a VM', () => {
     ' 101',
     '101;',
   ])('rejects the VMID %j with an error for that parameter', async (vmid) => {
-    const { status, errors } = await refused(admin, 'POST', qemu, { vmid });
+    const { status, errors } = await expectRejected(admin, 'POST', qemu, { vmid });
     expect(status).toBe(400);
     expect(Object.keys(errors)).toEqual(['vmid']);
     expect(await guests()).toHaveLength(1);
@@ -75,15 +75,15 @@ describe('creating a VM', () => {
     expect(text).toMatch(/scsi0|local/);
     expect(text).toMatch(/free/);
     expect(await guests()).toHaveLength(1);
-    await nothingLeft(node, before);
+    await waitForFileCleanup(node, before);
   });
 
   test('never starts a guest with more memory than the node has', async () => {
     const mebibytes = Math.ceil(totalmem() / 1024 ** 2) * 2;
-    const answer = await admin.answer('POST', qemu, { vmid: 101, memory: mebibytes });
+    const answer = await admin.request('POST', qemu, { vmid: 101, memory: mebibytes });
     if (answer.status === 200) {
       // Creating such a guest is allowed because it may be meant for another node, but it cannot start here.
-      const created = await admin.taskEnd(jsonOf<string>(answer).data);
+      const created = await admin.waitForTask(jsonOf<string>(answer).data);
       if (created.exitstatus === 'OK') {
         expect(await failureText(admin, 'POST', `${qemu}/101/status/start`)).toMatch(/memory/i);
         expect(await guests()).toContainEqual(expect.objectContaining({ vmid: 101, status: 'stopped' }));
@@ -94,7 +94,7 @@ describe('creating a VM', () => {
   });
 
   test('reports each unknown key by name', async () => {
-    const { status, message, errors } = await refused(admin, 'POST', qemu, {
+    const { status, message, errors } = await expectRejected(admin, 'POST', qemu, {
       vmid: 101,
       colour: 'red',
       net32: 'virtio,bridge=vmbr0',
@@ -105,7 +105,7 @@ describe('creating a VM', () => {
     expect(message).toBe('Parameter verification failed.');
     const text = 'property is not defined in schema and the schema does not allow additional properties';
     expect(errors).toEqual({ colour: text, net32: text, scsi31: text });
-    await nothingLeft(node, before);
+    await waitForFileCleanup(node, before);
   });
 
   test.each([
@@ -124,7 +124,7 @@ describe('creating a VM', () => {
     const text = await failureText(admin, 'POST', qemu, { vmid: 101, [key]: value });
     expect(text.length, 'a text that says what is wrong').toBeGreaterThan(5);
     expect(await guests()).toHaveLength(1);
-    await nothingLeft(node, before);
+    await waitForFileCleanup(node, before);
   });
 
   test('removes the disks already created when the last disk fails', async () => {
@@ -135,7 +135,7 @@ describe('creating a VM', () => {
     };
     expect(await failureText(admin, 'POST', qemu, { vmid: 101, ...disks })).not.toBe('');
     expect(await guests()).toHaveLength(1);
-    await nothingLeft(node, before);
+    await waitForFileCleanup(node, before);
     await admin.run('POST', qemu, { vmid: 101 });
     await admin.run('DELETE', `${qemu}/101`);
   });
@@ -143,11 +143,11 @@ describe('creating a VM', () => {
   test('lets exactly one of 100 concurrent requests for the same VMID succeed', async () => {
     const answers = await Promise.all(
       Array.from({ length: 100 }, (_, index) =>
-        admin.answer('POST', qemu, { vmid: 150, name: `racer${index}`, scsi0: 'local:1' }),
+        admin.request('POST', qemu, { vmid: 150, name: `racer${index}`, scsi0: 'local:1' }),
       ),
     );
     const accepted = answers.filter((answer) => answer.status === 200);
-    const ends = await Promise.all(accepted.map((answer) => admin.taskEnd(jsonOf<string>(answer).data)));
+    const ends = await Promise.all(accepted.map((answer) => admin.waitForTask(jsonOf<string>(answer).data)));
     expect(ends.filter((end) => end.exitstatus === 'OK')).toHaveLength(1);
     for (const answer of answers) {
       if (answer.status !== 200) expect(jsonOf(answer).message).toMatch(/VM 150: config file already exists/);
@@ -156,7 +156,7 @@ describe('creating a VM', () => {
     const disks = (await storedFiles(node)).filter((path) => path.includes('vm-150-'));
     expect(disks).toHaveLength(1);
     await admin.run('DELETE', `${qemu}/150`);
-    await nothingLeft(node, before);
+    await waitForFileCleanup(node, before);
   });
 });
 
@@ -167,20 +167,28 @@ describe('updating a VM', () => {
     expect(await failureText(admin, 'PUT', `${qemu}/100/resize`, size)).toMatch(/free|space/);
     expect(await failureText(admin, 'POST', `${qemu}/100/config`, { scsi1: 'local:5000' })).toMatch(/free/);
     expect(await admin.get(`${qemu}/100/config`)).toEqual(config);
-    await nothingLeft(node, before);
+    await waitForFileCleanup(node, before);
   });
 
   test('rejects a stale digest', async () => {
     const { digest } = await admin.get<{ digest: string }>(`${qemu}/100/config`);
     await admin.call('PUT', `${qemu}/100/config`, { description: 'changed by the first', digest });
-    const late = await refused(admin, 'PUT', `${qemu}/100/config`, { description: 'by the second', digest });
-    expect(late.message).toBe('detected modified configuration - file changed by other user? Try again.');
+    const staleUpdate = await expectRejected(admin, 'PUT', `${qemu}/100/config`, {
+      description: 'by the second',
+      digest,
+    });
+    expect(staleUpdate.message).toBe(
+      'detected modified configuration - file changed by other user? Try again.',
+    );
     expect(await admin.get(`${qemu}/100/config`)).toMatchObject({ description: 'changed by the first' });
   });
 
   test('applies none of the keys when one of them is unknown', async () => {
     const config = await admin.get(`${qemu}/100/config`);
-    const { status, errors } = await refused(admin, 'PUT', `${qemu}/100/config`, { cores: 4, colour: 'red' });
+    const { status, errors } = await expectRejected(admin, 'PUT', `${qemu}/100/config`, {
+      cores: 4,
+      colour: 'red',
+    });
     expect(status).toBe(400);
     expect(Object.keys(errors)).toEqual(['colour']);
     expect(await admin.get(`${qemu}/100/config`)).toEqual(config);
@@ -188,7 +196,12 @@ describe('updating a VM', () => {
 });
 
 describe('corrupt config document', () => {
-  const damage = ['%%% not a configuration\n\u0001\u0002', 'cores: 2\ncores: 4\n', 'memory 512\n', '[[[\n'];
+  const corruptConfigs = [
+    '%%% not a configuration\n\u0001\u0002',
+    'cores: 2\ncores: 4\n',
+    'memory 512\n',
+    '[[[\n',
+  ];
 
   /** Writes directly to the config database, bypassing the node, as an editor or a faulty program might. */
   async function writeDocument(path: string, text: string | null): Promise<void> {
@@ -200,37 +213,44 @@ describe('corrupt config document', () => {
     }
   }
 
-  test.each(damage)('reports %j as an error on its guest while other guests keep working', async (text) => {
-    const path = `nodes/${node.name}/qemu-server/160.conf`;
-    await admin.run('POST', qemu, { vmid: 160, name: 'soon-damaged' });
-    await writeDocument(path, text);
-    const row = await waitFor(
-      async () => (await guests()).find((guest) => guest.vmid === 160 && guest.error),
-      {
+  test.each(corruptConfigs)(
+    'reports %j as an error on its guest while other guests keep working',
+    async (text) => {
+      const path = `nodes/${node.name}/qemu-server/160.conf`;
+      await admin.run('POST', qemu, { vmid: 160, name: 'soon-damaged' });
+      await writeDocument(path, text);
+      const row = await waitFor(
+        async () => (await guests()).find((guest) => guest.vmid === 160 && guest.error),
+        {
+          timeout: 10,
+          what: 'the error in the list of guests',
+        },
+      );
+      expect(row.error).toMatch(/line \d+/);
+      expect((await expectRejected(admin, 'GET', `${qemu}/160/config`)).message).toMatch(
+        /160\.conf.*line \d+/,
+      );
+      expect(await failureText(admin, 'POST', `${qemu}/160/status/start`)).toMatch(/160\.conf/);
+      const resources = await admin.get<Array<{ id: string }>>('/cluster/resources', { type: 'vm' });
+      expect(resources.map((resource) => resource.id)).toEqual(
+        expect.arrayContaining(['qemu/100', 'qemu/160']),
+      );
+      expect(await admin.get(`${qemu}/100/config`)).toMatchObject({ name: 'first' });
+      await admin.run('POST', qemu, { vmid: 161 });
+      await admin.run('DELETE', `${qemu}/161`);
+      await writeDocument(path, 'name: mended\n');
+      await waitFor(async () => (await guests()).find((guest) => guest.name === 'mended' && !guest.error), {
         timeout: 10,
-        what: 'the error in the list of guests',
-      },
-    );
-    expect(row.error).toMatch(/line \d+/);
-    expect((await refused(admin, 'GET', `${qemu}/160/config`)).message).toMatch(/160\.conf.*line \d+/);
-    expect(await failureText(admin, 'POST', `${qemu}/160/status/start`)).toMatch(/160\.conf/);
-    const resources = await admin.get<Array<{ id: string }>>('/cluster/resources', { type: 'vm' });
-    expect(resources.map((one) => one.id)).toEqual(expect.arrayContaining(['qemu/100', 'qemu/160']));
-    expect(await admin.get(`${qemu}/100/config`)).toMatchObject({ name: 'first' });
-    await admin.run('POST', qemu, { vmid: 161 });
-    await admin.run('DELETE', `${qemu}/161`);
-    await writeDocument(path, 'name: mended\n');
-    await waitFor(async () => (await guests()).find((guest) => guest.name === 'mended' && !guest.error), {
-      timeout: 10,
-      what: 'the mended guest',
-    });
-    await admin.run('DELETE', `${qemu}/160`);
-  });
+        what: 'the mended guest',
+      });
+      await admin.run('DELETE', `${qemu}/160`);
+    },
+  );
 
   test('does not prevent the node from starting', async () => {
     await admin.run('POST', qemu, { vmid: 160 });
     await node.down();
-    await writeDocument(`nodes/${node.name}/qemu-server/160.conf`, damage[0] ?? '');
+    await writeDocument(`nodes/${node.name}/qemu-server/160.conf`, corruptConfigs[0] ?? '');
     await node.up();
     const session = await logIn(node.url, 'admin@pve', await node.adminPassword());
     const rows = await session.get<GuestRow[]>(qemu);

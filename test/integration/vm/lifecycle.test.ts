@@ -55,13 +55,13 @@ describe('life cycle', () => {
     });
     await act(200, 'start');
     await becomes(200, 'running');
-    expect((await admin.answer('POST', qemu(200, '/status/start'))).reason).toBe('VM 200 already running');
+    expect((await admin.request('POST', qemu(200, '/status/start'))).reason).toBe('VM 200 already running');
     await act(200, 'suspend');
     await becomes(200, 'paused');
     await act(200, 'resume');
     await becomes(200, 'running');
     await act(200, 'reset');
-    expect((await admin.answer('DELETE', qemu(200))).status).toBe(500);
+    expect((await admin.request('DELETE', qemu(200))).status).toBe(500);
     const pid = (await status(200)).pid ?? 0;
     await act(200, 'stop');
     await becomes(200, 'stopped');
@@ -70,7 +70,7 @@ describe('life cycle', () => {
       [],
     );
     await admin.run('DELETE', qemu(200));
-    expect((await admin.answer('GET', qemu(200, '/config'))).status).toBe(500);
+    expect((await admin.request('GET', qemu(200, '/config'))).status).toBe(500);
     expect(await readdir(join(node.dataDir, 'storage/images')).then((all) => all.includes('200'))).toBe(
       false,
     );
@@ -78,16 +78,16 @@ describe('life cycle', () => {
   });
 
   test('a pool that does not exist takes no guest, and none is made', async () => {
-    const answer = await admin.answer('POST', `${node.path}/qemu`, { vmid: 299, pool: 'nowhere' });
+    const answer = await admin.request('POST', `${node.path}/qemu`, { vmid: 299, pool: 'nowhere' });
     expect(answer.reason).toContain("pool 'nowhere' does not exist");
-    expect((await admin.answer('GET', qemu(299, '/config'))).status).toBe(500);
+    expect((await admin.request('GET', qemu(299, '/config'))).status).toBe(500);
   });
 
   test('a guest that ignores the power button: shutdown fails after its time, forceStop ends it', async () => {
     await create(201);
     await act(201, 'start');
     const upid = await admin.call<string>('POST', qemu(201, '/status/shutdown'), { timeout: 1 });
-    expect((await admin.taskEnd(upid)).exitstatus).toMatch(/got timeout/);
+    expect((await admin.waitForTask(upid)).exitstatus).toMatch(/got timeout/);
     expect((await status(201)).status).toBe('running');
     await act(201, 'shutdown', { timeout: 1, forceStop: 1 });
     await becomes(201, 'stopped');
@@ -95,9 +95,9 @@ describe('life cycle', () => {
 
   test('protection, locks and digests keep a guest', async () => {
     await admin.call('PUT', qemu(201, '/config'), { protection: 1 });
-    expect((await admin.answer('DELETE', qemu(201))).reason).toMatch(/protection mode enabled/);
+    expect((await admin.request('DELETE', qemu(201))).reason).toMatch(/protection mode enabled/);
     await admin.call('PUT', qemu(201, '/config'), { protection: 0 });
-    const stale = await admin.answer('PUT', qemu(201, '/config'), { cores: 2, digest: '0'.repeat(40) });
+    const stale = await admin.request('PUT', qemu(201, '/config'), { cores: 2, digest: '0'.repeat(40) });
     expect([stale.status, stale.reason]).toEqual([
       500,
       'detected modified configuration - file changed by other user? Try again.',
@@ -107,7 +107,7 @@ describe('life cycle', () => {
     const doc = store.get(path);
     await store.commit([], [{ path, text: `${doc?.text}lock: backup\n` }]);
     await store.close();
-    expect((await admin.answer('POST', qemu(201, '/status/start'))).reason).toBe('VM is locked (backup)');
+    expect((await admin.request('POST', qemu(201, '/status/start'))).reason).toBe('VM is locked (backup)');
     // An administrator takes a dead lock away, with a token as well; test/integration/access/limited-permissions.test.ts has those who may not.
     await admin.call('PUT', qemu(201, '/config'), { delete: 'lock', skiplock: 1 });
     await act(201, 'start');
@@ -252,7 +252,7 @@ describe('bad input', () => {
   test('100 creates in parallel with the same VMID: exactly one wins', async () => {
     const answers = await Promise.all(
       Array.from({ length: 100 }, () =>
-        admin.answer('POST', `${node.path}/qemu`, { vmid: 300, memory: 32, scsi0: 'local:1' }),
+        admin.request('POST', `${node.path}/qemu`, { vmid: 300, memory: 32, scsi0: 'local:1' }),
       ),
     );
     const won = answers.filter((one) => one.status === 200);
@@ -260,23 +260,23 @@ describe('bad input', () => {
     for (const lost of answers.filter((one) => one.status !== 200)) {
       expect(lost.reason).toMatch(/^unable to create VM 300: config file already exists/);
     }
-    await admin.taskEnd(jsonOf<string>(won[0]!).data);
+    await admin.waitForTask(jsonOf<string>(won[0]!).data);
     expect(await readdir(join(node.dataDir, 'storage/images/300'))).toHaveLength(1);
-    const next = await admin.answer('GET', '/cluster/nextid', { vmid: 300 });
+    const next = await admin.request('GET', '/cluster/nextid', { vmid: 300 });
     expect([next.status, jsonOf(next).errors?.vmid]).toEqual([400, 'VM 300 already exists']);
   });
 
   test('a disk larger than the free space is refused before anything is made', async () => {
-    const answer = await admin.answer('POST', `${node.path}/qemu`, { vmid: 301, scsi0: 'local:999999' });
+    const answer = await admin.request('POST', `${node.path}/qemu`, { vmid: 301, scsi0: 'local:999999' });
     expect(answer.status).toBe(500);
     expect(answer.reason).toMatch(/a disk of 999999 GiB does not fit on storage 'local': [\d.]+ GiB free/);
-    expect((await admin.answer('GET', qemu(301, '/config'))).status).toBe(500);
+    expect((await admin.request('GET', qemu(301, '/config'))).status).toBe(500);
   });
 
   test('memory larger than that of the host is refused at the start, with both numbers', async () => {
     await create(302, { memory: 9_000_000 });
     const upid = await admin.call<string>('POST', qemu(302, '/status/start'));
-    expect((await admin.taskEnd(upid)).exitstatus).toMatch(
+    expect((await admin.waitForTask(upid)).exitstatus).toMatch(
       /9000000 MiB of memory, but the node has only \d+ MiB/,
     );
   });
@@ -297,7 +297,7 @@ describe('bad input', () => {
     );
     expect(rows.find((row) => row.vmid === 302)?.error).toMatch(/302\.conf' is damaged: line 2/);
     expect(rows.filter((row) => row.error === undefined).length).toBeGreaterThan(1);
-    expect((await admin.answer('GET', qemu(302, '/config'))).reason).toMatch(/is damaged: line 2/);
+    expect((await admin.request('GET', qemu(302, '/config'))).reason).toMatch(/is damaged: line 2/);
     await act(221, 'start');
     await act(221, 'stop');
     await node.down();

@@ -38,7 +38,7 @@ const create = (vmid: number, params = {}) =>
   admin.run('POST', `${node.path}/qemu`, { vmid, memory: 64, ...params });
 const act = (vmid: number, action: string) => admin.run('POST', qemu(vmid, `/status/${action}`));
 const put = (session: ApiSession, vmid: number, values: Parameters) =>
-  session.answer('PUT', qemu(vmid, '/config'), values);
+  session.request('PUT', qemu(vmid, '/config'), values);
 const lend = (path: string, roles = 'PVEMappingUser') =>
   admin.call('PUT', '/access/acl', { path, roles, users: 'operator@pve' });
 const commandLine = async (vmid: number) =>
@@ -47,7 +47,7 @@ const commandLine = async (vmid: number) =>
 /** Starts a guest that cannot start; gives why. */
 async function failedStart(vmid: number): Promise<string> {
   const upid = await admin.call<string>('POST', qemu(vmid, '/status/start'));
-  return (await admin.taskEnd(upid)).exitstatus;
+  return (await admin.waitForTask(upid)).exitstatus;
 }
 
 interface Row {
@@ -72,10 +72,10 @@ describe.each([
     const made = await admin.get<Row>(`${base}/one`);
     expect(made).toMatchObject({ id: 'one', description, map: [entry()], ...options });
     expect(await admin.get(base)).toEqual([made]);
-    const again = await admin.answer('POST', base, { id: 'one', map: [entry()] });
+    const again = await admin.request('POST', base, { id: 'one', map: [entry()] });
     expect([again.status, again.reason]).toEqual([500, expect.stringMatching(/'one' already defined/)]);
     await admin.call('PUT', `${base}/one`, { description: 'other', digest: made.digest ?? '' });
-    const stale = await admin.answer('PUT', `${base}/one`, { description: 'x', digest: made.digest ?? '' });
+    const stale = await admin.request('PUT', `${base}/one`, { description: 'x', digest: made.digest ?? '' });
     expect(stale.reason).toMatch(/^detected modified configuration/);
     await admin.call('PUT', `${base}/one`, { map: [entry().replace(node.name, 'elsewhere')] });
     await admin.call('PUT', `${base}/one`, { delete: 'description' });
@@ -85,14 +85,14 @@ describe.each([
     await admin.call('DELETE', `${base}/one`);
     expect(await admin.get(base)).toEqual([]);
     for (const verb of ['GET', 'PUT', 'DELETE'] as const) {
-      const gone = await admin.answer(verb, `${base}/one`);
+      const gone = await admin.request(verb, `${base}/one`);
       expect([gone.status, gone.reason]).toEqual([500, expect.stringMatching(/'one' not found.*not exist/)]);
     }
   });
 
   test('is refused when it says nothing or nonsense', async () => {
     const status = async (verb: 'POST' | 'PUT', path: string, params: Record<string, string | string[]>) =>
-      (await admin.answer(verb, path, params)).status;
+      (await admin.request(verb, path, params)).status;
     expect(await status('POST', base, { id: 'two' })).toBe(400);
     expect(await status('POST', base, { id: '2', map: [entry()] })).toBe(400);
     expect(await status('POST', base, { id: 'two', map: ['node=x'] })).toBe(400);
@@ -110,15 +110,15 @@ describe.each([
     await lend(`/mapping/${kind}/mine`);
     expect((await operator.get<Row[]>(base)).map(({ id }) => id)).toEqual(['mine']);
     expect((await operator.get<Row>(`${base}/mine`)).id).toBe('mine');
-    expect((await operator.answer('GET', `${base}/other`)).status).toBe(403);
-    expect((await operator.answer('PUT', `${base}/mine`, { description: 'x' })).status).toBe(403);
+    expect((await operator.request('GET', `${base}/other`)).status).toBe(403);
+    expect((await operator.request('PUT', `${base}/mine`, { description: 'x' })).status).toBe(403);
     const rows = await admin.get<Record<string, unknown>[]>(base, { 'check-node': node.name });
     const problems = rows.map((row) => row[kind === 'usb' ? 'error' : 'checks']);
     expect(problems).toMatchObject([
       [{ severity: 'error', message: expect.stringMatching(/(?:PCI|USB) device|does not exist/) }],
       [{ severity: 'warning', message: `no mapping for node ${node.name}` }],
     ]);
-    expect((await admin.answer('GET', base, { 'check-node': 'elsewhere' })).status).toBe(400);
+    expect((await admin.request('GET', base, { 'check-node': 'elsewhere' })).status).toBe(400);
   });
 });
 
@@ -174,7 +174,7 @@ describe('a guest with lent devices', () => {
       users: 'operator@pve',
       delete: 1,
     });
-    const clone = await operator.answer('POST', qemu(100, '/clone'), { newid: 101 });
+    const clone = await operator.request('POST', qemu(100, '/clone'), { newid: 101 });
     expect(clone.reason).toBe('Permission check failed (/mapping/dir/mine, Mapping.Use)');
   });
 
@@ -197,7 +197,7 @@ describe('a guest with lent devices', () => {
   test('reads and writes a shared directory, whose server ends with it', async () => {
     await writeFile(join(shared, 'from-host'), 'hello 旅館');
     const map = `node=${node.name},path=${shared}`;
-    const refused = await admin.answer('PUT', '/cluster/mapping/dir/mine', { map: [map] });
+    const refused = await admin.request('PUT', '/cluster/mapping/dir/mine', { map: [map] });
     expect(`${refused.status} ${refused.reason}`).toMatch(/^403 .*Guests cannot use/);
     await node.cli('pvesh', 'set', '/cluster/mapping/dir/mine', '--map', map);
     const args = `-kernel ${initrd.kernel} -initrd ${initrd.initrd} -append 'console=ttyS0 quiet'`;
@@ -260,18 +260,18 @@ describe('custom CPU models', () => {
     await admin.call('POST', models, { cputype: 'fast', 'reported-model': 'qemu64', flags: '+aes;-svm' });
     const made = await admin.get<Record<string, unknown>>(`${models}/fast`);
     expect(made).toMatchObject({ cputype: 'custom-fast', 'reported-model': 'qemu64', flags: '+aes;-svm' });
-    const again = await admin.answer('POST', models, { cputype: 'custom-fast', 'reported-model': 'max' });
+    const again = await admin.request('POST', models, { cputype: 'custom-fast', 'reported-model': 'max' });
     expect([again.status, again.reason]).toEqual([500, expect.stringMatching(/'fast' already exists/)]);
     const changes = { hidden: 1, level: 13, 'phys-bits': '40', digest: String(made.digest) };
     await admin.call('PUT', `${models}/custom-fast`, changes);
-    expect((await admin.answer('PUT', `${models}/fast`, changes)).reason).toMatch(/^detected modified/);
-    expect((await admin.answer('PUT', `${models}/fast`, { delete: 'reported-model' })).status).toBe(400);
+    expect((await admin.request('PUT', `${models}/fast`, changes)).reason).toMatch(/^detected modified/);
+    expect((await admin.request('PUT', `${models}/fast`, { delete: 'reported-model' })).status).toBe(400);
     await admin.call('PUT', `${models}/fast`, { delete: 'hidden' });
     const [row, ...more] = await admin.get<Record<string, unknown>[]>(models);
     expect(more).toEqual([]);
     expect(row).toMatchObject({ cputype: 'custom-fast', level: 13, 'phys-bits': '40' });
     expect(row).not.toHaveProperty('hidden');
-    expect((await admin.answer('POST', models, { cputype: 'x', 'reported-model': 'no-such' })).status).toBe(
+    expect((await admin.request('POST', models, { cputype: 'x', 'reported-model': 'no-such' })).status).toBe(
       400,
     );
   });
@@ -293,8 +293,8 @@ describe('custom CPU models', () => {
     });
     expect(await seen(operator)).toEqual([]);
     expect(await operator.get(models)).toEqual([]);
-    expect((await operator.answer('GET', `${models}/fast`)).status).toBe(403);
-    expect((await operator.answer('DELETE', `${models}/fast`)).status).toBe(403);
+    expect((await operator.request('GET', `${models}/fast`)).status).toBe(403);
+    expect((await operator.request('DELETE', `${models}/fast`)).status).toBe(403);
   });
 
   test('are what guests run with, also the CPUs that are plugged in later', async () => {
@@ -334,7 +334,7 @@ describe('what a node has for guests', () => {
       expect(await admin.get(`${node.path}/capabilities/qemu/${kind}`, { arch: 'aarch64' })).toEqual([]);
     }
     expect(await admin.get(`${node.path}/capabilities/qemu/migration`)).toEqual({ 'has-dbus-vmstate': 1 });
-    expect((await operator.answer('GET', `${node.path}/capabilities/qemu/migration`)).status).toBe(403);
+    expect((await operator.request('GET', `${node.path}/capabilities/qemu/migration`)).status).toBe(403);
   });
 
   test('PCI and USB devices as the kernel shows them', async () => {
@@ -346,9 +346,9 @@ describe('what a node has for guests', () => {
     }
     const [first] = pci;
     if (first) expect(await admin.get(`${node.path}/hardware/pci/${first.id}/mdev`)).toBeInstanceOf(Array);
-    const missing = await admin.answer('GET', `${node.path}/hardware/pci/0000:77:00.0/mdev`);
+    const missing = await admin.request('GET', `${node.path}/hardware/pci/0000:77:00.0/mdev`);
     expect(missing.reason).toMatch(/no PCI device at 0000:77:00.0/);
     expect(await admin.get(`${node.path}/hardware/usb`)).toBeInstanceOf(Array);
-    expect((await operator.answer('GET', `${node.path}/hardware/pci`)).status).toBe(403);
+    expect((await operator.request('GET', `${node.path}/hardware/pci`)).status).toBe(403);
   });
 });

@@ -144,7 +144,7 @@ describe('events', () => {
   it('delivers timestamped events until the listener unsubscribes', async () => {
     const { qmp } = await start();
     const seen: string[] = [];
-    const leave = qmp.onEvent((event) => {
+    const unsubscribe = qmp.onEvent((event) => {
       seen.push(event.event);
       expect(Math.abs(event.time - Date.now())).toBeLessThan(10_000);
     });
@@ -153,7 +153,7 @@ describe('events', () => {
     expect(await resumed).toMatchObject({ event: 'RESUME', data: {} });
     await qmp.execute('stop');
     expect(seen).toEqual(['RESUME', 'STOP']);
-    leave();
+    unsubscribe();
     await qmp.execute('cont');
     expect(seen).toHaveLength(2);
   });
@@ -185,7 +185,7 @@ const root = process.getuid?.() === 0;
 /** Runs a real agent on a Unix socket, as an unprivileged user so that it cannot harm the test host. */
 describe.skipIf(!agentProgram || !root)('guest agent sessions (needs qemu-guest-agent and root)', () => {
   const path = () => join(folder, 'qga');
-  const ask = (command: string, args = {}, timeout = 10_000) =>
+  const callAgent = (command: string, args = {}, timeout = 10_000) =>
     withAgentSocket(path(), (agent) => agent.call(command, args), { timeout });
 
   async function startAgent(): Promise<ChildProcess> {
@@ -203,19 +203,19 @@ describe.skipIf(!agentProgram || !root)('guest agent sessions (needs qemu-guest-
 
   it("returns the agent's response", async () => {
     await startAgent();
-    expect(await ask('guest-ping')).toEqual({});
-    expect(await ask('guest-get-osinfo')).toMatchObject({ id: 'debian' });
-    expect(await ask('guest-get-time')).toBeGreaterThan(1.6e18);
+    expect(await callAgent('guest-ping')).toEqual({});
+    expect(await callAgent('guest-get-osinfo')).toMatchObject({ id: 'debian' });
+    expect(await callAgent('guest-get-time')).toBeGreaterThan(1.6e18);
   });
 
   it("rejects with the agent's error message", async () => {
     await startAgent();
-    await expect(ask('guest-file-open', { path: '/no/such/file' })).rejects.toMatchObject({
+    await expect(callAgent('guest-file-open', { path: '/no/such/file' })).rejects.toMatchObject({
       name: 'AgentError',
       message: expect.stringContaining('/no/such/file'),
     });
     // `guest-shutdown` sends a response only on failure. It fails here because the command is blocked.
-    await expect(ask('guest-shutdown', { mode: 'halt' })).rejects.toMatchObject({
+    await expect(callAgent('guest-shutdown', { mode: 'halt' })).rejects.toMatchObject({
       message: expect.stringContaining('guest-shutdown'),
     });
   });
@@ -223,31 +223,33 @@ describe.skipIf(!agentProgram || !root)('guest agent sessions (needs qemu-guest-
   it('recovers from a partial command left by another client', async () => {
     await startAgent();
     await new Promise<void>((resolve) => {
-      const rude = connect(path(), () => rude.end('{"execute":"guest-pi', () => rude.destroy()));
-      rude.once('close', () => resolve());
+      const abruptClient = connect(path(), () =>
+        abruptClient.end('{"execute":"guest-pi', () => abruptClient.destroy()),
+      );
+      abruptClient.once('close', () => resolve());
     });
-    expect(await ask('guest-ping')).toEqual({});
+    expect(await callAgent('guest-ping')).toEqual({});
   });
 
   it('serializes concurrent callers', async () => {
     await startAgent();
-    const answers = await Promise.all(Array.from({ length: 5 }, () => ask('guest-ping')));
-    expect(answers).toEqual([{}, {}, {}, {}, {}]);
+    const responses = await Promise.all(Array.from({ length: 5 }, () => callAgent('guest-ping')));
+    expect(responses).toEqual([{}, {}, {}, {}, {}]);
   });
 
   it('reports that the agent is not running when the socket is missing, stale or unresponsive', async () => {
     const notRunning = { code: 'state', message: 'QEMU guest agent is not running' };
-    await expect(ask('guest-ping')).rejects.toMatchObject(notRunning);
+    await expect(callAgent('guest-ping')).rejects.toMatchObject(notRunning);
     const agent = await startAgent();
     agent.kill('SIGSTOP');
     const started = Date.now();
-    await expect(ask('guest-ping', {}, 300)).rejects.toMatchObject({
+    await expect(callAgent('guest-ping', {}, 300)).rejects.toMatchObject({
       code: 'state',
       message: 'QEMU guest agent is not running: no answer within 300 ms, it may be busy or hang',
     });
     expect(Date.now() - started).toBeLessThan(1_500);
     agent.kill('SIGKILL');
     await new Promise((resolve) => agent.once('exit', resolve));
-    await expect(ask('guest-ping')).rejects.toMatchObject(notRunning);
+    await expect(callAgent('guest-ping')).rejects.toMatchObject(notRunning);
   });
 });

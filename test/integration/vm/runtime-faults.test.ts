@@ -37,12 +37,12 @@ const create = (vmid: number, params = {}) =>
   admin.run('POST', `${node.path}/qemu`, { vmid, memory: 32, ...params });
 
 /** Waits until the guest's status satisfies the predicate, and returns that status. */
-async function shows(vmid: number, what: string, fits: (now: Status) => boolean): Promise<Status> {
+async function waitForStatus(vmid: number, what: string, matches: (now: Status) => boolean): Promise<Status> {
   let now: Status | undefined;
   return waitFor(
     async () => {
       now = await status(vmid);
-      return fits(now) ? now : undefined;
+      return matches(now) ? now : undefined;
     },
     { timeout: 20, what: () => `VM ${vmid} to show ${what}: ${JSON.stringify(now)}` },
   );
@@ -57,9 +57,9 @@ describe('QEMU crash', () => {
     async (signal) => {
       await create(100, { scsi0: 'local:1' });
       await act(100, 'start');
-      const { pid = 0 } = await shows(100, 'its pid', ({ pid }) => pid !== undefined);
+      const { pid = 0 } = await waitForStatus(100, 'its pid', ({ pid }) => pid !== undefined);
       process.kill(pid, signal);
-      const crashed = await shows(100, 'the crash', ({ warning }) => warning !== undefined);
+      const crashed = await waitForStatus(100, 'the crash', ({ warning }) => warning !== undefined);
       expect(crashed).toMatchObject({
         status: 'stopped',
         warning: expect.stringMatching(/^QEMU ended unexpectedly at 2.*can be started again\./),
@@ -70,7 +70,11 @@ describe('QEMU crash', () => {
       });
       expect(rows.find((row) => row.vmid === 100)?.warning).toBe(crashed.warning);
       await act(100, 'start');
-      await shows(100, 'that all is well', (now) => now.status === 'running' && now.warning === undefined);
+      await waitForStatus(
+        100,
+        'that all is well',
+        (now) => now.status === 'running' && now.warning === undefined,
+      );
       await act(100, 'stop');
       expect((await status(100)).warning).toBeUndefined();
       await admin.run('DELETE', qemu(100));
@@ -84,48 +88,52 @@ describe('hung QEMU', () => {
     await create(111);
     await act(110, 'start');
     await act(111, 'start');
-    const { pid = 0 } = await shows(110, 'its pid', ({ pid }) => pid !== undefined);
+    const { pid = 0 } = await waitForStatus(110, 'its pid', ({ pid }) => pid !== undefined);
     signal(pid, 'SIGSTOP');
-    const hung = await shows(110, 'that it hangs', ({ warning }) => warning !== undefined);
+    const hung = await waitForStatus(110, 'that it hangs', ({ warning }) => warning !== undefined);
     expect(hung).toMatchObject({ status: 'running', warning: expect.stringMatching(/kill -CONT \d+/) });
-    const begun = performance.now();
+    const startedAt = performance.now();
     await Promise.all([
       status(110),
       status(111),
       admin.get('/cluster/resources'),
       admin.get(`${node.path}/qemu`),
     ]);
-    const refused = await admin.answer('POST', qemu(110, '/monitor'), { command: 'info status' });
+    const refused = await admin.request('POST', qemu(110, '/monitor'), { command: 'info status' });
     expect(refused.reason).toMatch(/VM 110 is running, but QEMU does not respond: its process/);
-    expect(performance.now() - begun).toBeLessThan(2_000);
+    expect(performance.now() - startedAt).toBeLessThan(2_000);
     await act(111, 'suspend');
     // The warning disappears when QEMU continues.
     signal(pid, 'SIGCONT');
-    await shows(110, 'that it answers', ({ warning }) => warning === undefined);
+    await waitForStatus(110, 'that it answers', ({ warning }) => warning === undefined);
     signal(pid, 'SIGSTOP');
     // A newly started daemon must detect the hang too.
     process.kill(await node.daemonPid(), 'SIGKILL');
     await node.up();
-    expect(await shows(110, 'that it hangs', ({ warning }) => warning !== undefined)).toMatchObject({
+    expect(await waitForStatus(110, 'that it hangs', ({ warning }) => warning !== undefined)).toMatchObject({
       status: 'running',
       qmpstatus: 'running',
       pid,
     });
     expect(await status(111)).toMatchObject({ qmpstatus: 'paused' });
-    const shutdown = await admin.taskEnd(
+    const shutdown = await admin.waitForTask(
       await admin.call('POST', qemu(110, '/status/shutdown'), { timeout: 1 }),
     );
     expect(shutdown.exitstatus).toMatch(
       /VM quit\/powerdown failed - VM 110 is running, but QEMU does not respond/,
     );
     const stopping = performance.now();
-    const end = await admin.taskEnd(await admin.call('POST', qemu(110, '/status/stop')));
+    const end = await admin.waitForTask(await admin.call('POST', qemu(110, '/status/stop')));
     expect([end.exitstatus, end.log.join('\n')]).toEqual([
       'WARNINGS: 1',
       expect.stringMatching(/WARN: QEMU did not exit in time; killing it/),
     ]);
     expect(performance.now() - stopping).toBeLessThan(15_000);
-    await shows(110, 'that it is down', (now) => now.status === 'stopped' && now.warning === undefined);
+    await waitForStatus(
+      110,
+      'that it is down',
+      (now) => now.status === 'stopped' && now.warning === undefined,
+    );
     await act(111, 'stop');
   });
 });
@@ -135,17 +143,17 @@ describe('config corrupted by a manual edit', () => {
     await create(120, { scsi0: 'local:1' });
     await act(120, 'start');
     await editDocument(120, (text) => `what is this\n${text}`);
-    const shown = await shows(120, 'the damage', ({ error }) => error !== undefined);
+    const shown = await waitForStatus(120, 'the damage', ({ error }) => error !== undefined);
     expect(shown).toMatchObject({ status: 'running', error: expect.stringMatching(/is damaged: line 1:/) });
-    expect((await admin.answer('GET', qemu(120, '/config'))).reason).toMatch(/line 1: 'what is this'/);
+    expect((await admin.request('GET', qemu(120, '/config'))).reason).toMatch(/line 1: 'what is this'/);
     await act(120, 'suspend');
     await act(120, 'resume');
     const upid = await admin.call<string>('POST', qemu(120, '/status/shutdown'), {
       timeout: 1,
       forceStop: 1,
     });
-    expect((await admin.taskEnd(upid)).exitstatus).toBe('OK');
-    expect((await admin.answer('POST', qemu(120, '/status/start'))).reason).toMatch(/is damaged: line 1/);
+    expect((await admin.waitForTask(upid)).exitstatus).toBe('OK');
+    expect((await admin.request('POST', qemu(120, '/status/start'))).reason).toMatch(/is damaged: line 1/);
     const document = await admin.get<{ text: string; digest: string; problems: unknown }>(
       qemu(120, '/document'),
     );
@@ -153,7 +161,7 @@ describe('config corrupted by a manual edit', () => {
       { line: 1, problem: "'what is this' does not have the form 'key: value'" },
     ]);
     const repair = (text: string) =>
-      admin.answer('PUT', qemu(120, '/document'), { text, digest: document.digest });
+      admin.request('PUT', qemu(120, '/document'), { text, digest: document.digest });
     expect((await repair('still: not\nright')).reason).toMatch(/line 2/);
     const good = document.text.replace('what is this\n', '');
     expect((await repair(`${good}args: -S\n`)).reason).toMatch(/only root can set 'args'/);
@@ -162,28 +170,28 @@ describe('config corrupted by a manual edit', () => {
     await act(120, 'start');
     await editDocument(120, (text) => `what is this\n${text}`);
     await act(120, 'stop');
-    const end = await admin.taskEnd(await admin.call('DELETE', qemu(120)));
+    const end = await admin.waitForTask(await admin.call('DELETE', qemu(120)));
     expect(end.exitstatus).toBe('WARNINGS: 1');
     expect(await readdir(join(node.dataDir, 'storage/images'))).not.toContain('120');
   });
 
   test('lists all invalid values on start, and allows correcting or removing them', async () => {
     await create(121, { scsi0: 'local:1', scsi1: 'local:1', cores: 1 });
-    const wrong = (text: string) =>
+    const corrupt = (text: string) =>
       text
         .replace(/^cores: .*$/m, 'cores: many')
         .replace(/^memory: .*$/m, 'memory: lots')
         .replace(/^scsi0: (.*)$/m, 'scsi0: $1,iops=fast')
         .concat('hostpci0: :::\nscsi5: nowhere:121/vm-121-disk-9.qcow2,size=1G\n');
     await act(121, 'start');
-    await editDocument(121, wrong);
-    const shown = await shows(121, 'what is wrong', ({ error }) => /hostpci0/.test(error ?? ''));
+    await editDocument(121, corrupt);
+    const shown = await waitForStatus(121, 'what is wrong', ({ error }) => /hostpci0/.test(error ?? ''));
     expect(shown).toMatchObject({ status: 'running', error: expect.stringMatching(/cores: .*memory: /) });
     await act(121, 'stop');
     const start = async () => {
-      const answer = await admin.answer('POST', qemu(121, '/status/start'));
+      const answer = await admin.request('POST', qemu(121, '/status/start'));
       if (answer.status !== 200) return answer.reason;
-      return (await admin.taskEnd(JSON.parse(answer.body.toString()).data)).exitstatus;
+      return (await admin.waitForTask(JSON.parse(answer.body.toString()).data)).exitstatus;
     };
     const problem = await start();
     for (const key of ['cores', 'memory', 'scsi0', 'hostpci0']) expect(problem).toContain(`${key}: `);
@@ -197,11 +205,11 @@ describe('config corrupted by a manual edit', () => {
     await admin.call('PUT', qemu(121, '/config'), { delete: 'unused1' });
     expect(await start()).toBe('OK');
     await act(121, 'stop');
-    await editDocument(121, wrong);
+    await editDocument(121, corrupt);
     // A volume on a storage that no longer exists is treated as already deleted.
-    const removal = await admin.taskEnd(await admin.call('DELETE', qemu(121)));
+    const removal = await admin.waitForTask(await admin.call('DELETE', qemu(121)));
     expect(removal.exitstatus).toBe('WARNINGS: 1');
-    expect((await admin.answer('GET', qemu(121, '/config'))).status).toBe(500);
+    expect((await admin.request('GET', qemu(121, '/config'))).status).toBe(500);
     expect(await readdir(join(node.dataDir, 'storage/images'))).not.toContain('121');
   });
 });
@@ -209,9 +217,9 @@ describe('config corrupted by a manual edit', () => {
 describe('failing and concurrent starts', () => {
   /** Starts the VM. Returns the exit status of the task, or the reason if the request is rejected. */
   async function start(vmid: number, params = {}, session = admin): Promise<string> {
-    const answer = await session.answer('POST', qemu(vmid, '/status/start'), params);
+    const answer = await session.request('POST', qemu(vmid, '/status/start'), params);
     if (answer.status !== 200) return answer.reason;
-    return (await admin.taskEnd(JSON.parse(answer.body.toString()).data)).exitstatus;
+    return (await admin.waitForTask(JSON.parse(answer.body.toString()).data)).exitstatus;
   }
 
   test('reports the cause and leaves no process when QEMU exits immediately or never responds', async () => {
@@ -219,8 +227,8 @@ describe('failing and concurrent starts', () => {
     await node.cli('qm', 'set', '130', '--args', '-device no-such-device');
     expect(await start(130)).toMatch(/^start failed: QEMU exited immediately: .*no-such-device/);
     // This option makes QEMU block until a client connects to the socket.
-    const waits = `-chardev socket,id=x,path=${node.guestSocket(130, 'x')},server=on,wait=on`;
-    await node.cli('qm', 'set', '130', '--args', waits);
+    const blockingArgs = `-chardev socket,id=x,path=${node.guestSocket(130, 'x')},server=on,wait=on`;
+    await node.cli('qm', 'set', '130', '--args', blockingArgs);
     expect(await start(130, { timeout: 2 })).toMatch(/^start failed: QEMU did not respond within 2 s/);
     expect(await node.guestPid(130)).toBeUndefined();
     await node.cli('qm', 'set', '130', '--delete', 'args');
@@ -230,8 +238,8 @@ describe('failing and concurrent starts', () => {
 
   test('lets only one of two concurrent starts succeed, and queues a start behind a running stop', async () => {
     await act(130, 'stop');
-    const ends = await Promise.all([start(130), start(130)]);
-    expect(ends.sort()).toEqual(['OK', 'VM 130 already running']);
+    const exitStatuses = await Promise.all([start(130), start(130)]);
+    expect(exitStatuses.sort()).toEqual(['OK', 'VM 130 already running']);
     const content = '#!/bin/sh\n[ "$2" = pre-stop ] && echo going down && sleep 2\nexit 0\n';
     await admin.call('PUT', `${node.path}/storage/local/snippets/slow.sh`, { content });
     await node.cli('qm', 'set', '130', '--hookscript', 'local:snippets/slow.sh');
@@ -242,24 +250,24 @@ describe('failing and concurrent starts', () => {
       what: 'the hook script of the stop',
     });
     expect(await start(130)).toBe('OK');
-    expect((await admin.taskEnd(upid)).exitstatus).toBe('OK');
+    expect((await admin.waitForTask(upid)).exitstatus).toBe('OK');
     expect((await status(130)).status).toBe('running');
     await act(130, 'stop');
   });
 
   test("releases a task's lock immediately when its worker is killed", async () => {
     const upid = await admin.call<string>('POST', qemu(110, '/status/start'));
-    await admin.taskEnd(upid);
+    await admin.waitForTask(upid);
     // The guest has no operating system, so the shutdown task holds the lock until it times out.
     const waiting = await admin.call<string>('POST', qemu(110, '/status/shutdown'), { timeout: 100 });
     process.kill(Number.parseInt(waiting.split(':')[2] ?? '', 16), 'SIGKILL');
-    expect((await admin.taskEnd(waiting)).exitstatus).toBe('the worker process ended unexpectedly');
+    expect((await admin.waitForTask(waiting)).exitstatus).toBe('the worker process ended unexpectedly');
     await act(110, 'stop');
   });
 
   test('starts 12 VMs concurrently while the API stays responsive', async () => {
-    const { ends, states, latencies } = await startMany(node, admin, { first: 600, count: 12 });
-    expect(ends.filter((end) => end !== 'OK')).toEqual([]);
+    const { ends: exitStatuses, states, latencies } = await startMany(node, admin, { first: 600, count: 12 });
+    expect(exitStatuses.filter((end) => end !== 'OK')).toEqual([]);
     expect(states.filter((state) => state !== 'running')).toEqual([]);
     expect(latencies.at(-1)).toBeLessThan(5_000);
   });

@@ -8,7 +8,7 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type FaultAction, type Faults, prepareFaults } from '../../support/node/faults.ts';
 import { SnapshotGuest } from '../../support/vm/snapshot-guest.ts';
-import { breakAt, type OperationName } from '../../support/vm/snapshot-walk.ts';
+import { injectFaultAtStep, type OperationName } from '../../support/vm/snapshot-walk.ts';
 
 let faults: Faults;
 let guest: SnapshotGuest;
@@ -57,7 +57,7 @@ const undone = new Set<string>();
 
 for (const [name, steps] of Object.entries(cases) as [OperationName, (typeof cases)[OperationName]][]) {
   test.each(steps)(`${name}: recovers from a fault at '%s' (%s)`, async (step, action) => {
-    const { broken, log } = await breakAt(guest, faults, name, step, action);
+    const { broken, log } = await injectFaultAtStep(guest, faults, name, step, action);
     expect(broken).toBe(step);
     for (const line of log) undone.add(/^reverted: (\S+)/.exec(line)?.[1] ?? '');
   });
@@ -75,7 +75,7 @@ test('a state volume that cannot be removed on resume does not block the next su
   expect((await guest.config()).vmstate).toBe(vmstate.replace('.raw', '-2.raw'));
   await guest.run('POST', '/status/start');
   await guest.removeVolume(vmstate);
-  await guest.demandSound('after memory that could not be removed');
+  await guest.assertConsistent('after memory that could not be removed');
 });
 
 test('the injected faults exercised every undo action', () => {

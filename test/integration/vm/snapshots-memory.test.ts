@@ -10,7 +10,7 @@ import { testCacheDir } from '../../support/images/asset-cache.ts';
 import { buildTinyGuest } from '../../support/images/tiny-guest.ts';
 import type { ApiSession } from '../../support/node/api-session.ts';
 import { startNode, type TestNode } from '../../support/node/node.ts';
-import { booted, inGuest } from '../../support/vm/serial-shell.ts';
+import { inGuest, waitForTinyGuestBoot } from '../../support/vm/serial-shell.ts';
 
 let node: TestNode;
 let admin: ApiSession;
@@ -38,7 +38,7 @@ beforeAll(async () => {
     vmgenid: '1',
   });
   await admin.run('POST', qemu('/status/start'));
-  await booted(port());
+  await waitForTinyGuestBoot(port());
 }, 300_000);
 afterAll(() => node?.stop());
 
@@ -55,14 +55,14 @@ const states = async () => (await images()).filter((name) => name.includes('-sta
  * Stores `word` in a shell variable and on both disks. A snapshot with memory must restore all three, as well
  * as the boot ID.
  */
-const remember = (word: string) =>
+const writeMarker = (word: string) =>
   shell(`W=${word}; for d in /dev/sda /dev/vda; do echo ${word} | dd of=$d conv=fsync 2>/dev/null; done`);
-const recall = () => shell('echo $W; for d in /dev/sda /dev/vda; do head -n 1 $d; done');
+const readMarkers = () => shell('echo $W; for d in /dev/sda /dev/vda; do head -n 1 $d; done');
 const bootId = () => shell('cat /proc/sys/kernel/random/boot_id');
 
 describe('snapshot with memory', () => {
   test('creates a state volume and records the running machine type and CPU', async () => {
-    await remember('before');
+    await writeMarker('before');
     const { log } = await admin.run('POST', qemu('/snapshot'), { snapname: 'warm', vmstate: 1 });
     expect(log.join('\n')).toMatch(/created volume 'local:320\/vm-320-state-warm\.raw'/);
     expect(log.join('\n')).toMatch(/saved [\d.]+ MiB of memory/);
@@ -81,16 +81,16 @@ describe('snapshot with memory', () => {
   test('keeps the guest running and restores its exact state on rollback', async () => {
     expect(await qmpStatus()).toBe('running');
     const boot = await bootId();
-    await remember('after');
-    expect(await recall()).toBe('after\nafter\nafter');
+    await writeMarker('after');
+    expect(await readMarkers()).toBe('after\nafter\nafter');
     await admin.run('POST', qemu('/snapshot/warm/rollback'));
     expect(await qmpStatus()).toBe('running');
-    expect(await recall()).toBe('before\nbefore\nbefore');
+    expect(await readMarkers()).toBe('before\nbefore\nbefore');
     expect(await bootId()).toBe(boot);
     // Roll back a second time to check that a rollback does not consume the saved state.
-    await remember('again');
+    await writeMarker('again');
     await admin.run('POST', qemu('/snapshot/warm/rollback'), { start: 1 });
-    expect(await recall()).toBe('before\nbefore\nbefore');
+    expect(await readMarkers()).toBe('before\nbefore\nbefore');
   });
 
   test('leaves a paused guest paused and rejects a rollback when the state volume is missing', async () => {
@@ -98,9 +98,9 @@ describe('snapshot with memory', () => {
     await admin.run('POST', qemu('/snapshot'), { snapname: 'cold', vmstate: 1 });
     expect(await qmpStatus()).toBe('paused');
     await admin.run('POST', qemu('/status/resume'));
-    expect(await recall()).toBe('before\nbefore\nbefore');
+    expect(await readMarkers()).toBe('before\nbefore\nbefore');
     await rm(join(node.dataDir, 'storage/images/320/vm-320-state-cold.raw'));
-    expect((await admin.answer('POST', qemu('/snapshot/cold/rollback'))).reason).toMatch(
+    expect((await admin.request('POST', qemu('/snapshot/cold/rollback'))).reason).toMatch(
       /memory .* no longer exists/,
     );
     await admin.run('DELETE', qemu('/snapshot/cold'));
@@ -109,20 +109,20 @@ describe('snapshot with memory', () => {
   test('removes the state volume when the snapshot is deleted', async () => {
     await admin.run('DELETE', qemu('/snapshot/warm'));
     expect(await states()).toEqual([]);
-    expect(await recall()).toBe('before\nbefore\nbefore');
+    expect(await readMarkers()).toBe('before\nbefore\nbefore');
   });
 });
 
 test('restores a guest without corruption when its CPUs were busy during the snapshot', async () => {
   // If QEMU misses memory writes of an emulated guest that runs during the save, the guest kernel crashes
   // within seconds of the rollback.
-  const complaints = () => shell('dmesg | grep -cE "corruption|Oops|BUG:"');
-  const before = await complaints();
+  const countKernelErrors = () => shell('dmesg | grep -cE "corruption|Oops|BUG:"');
+  const before = await countKernelErrors();
   await shell('while [ ! -e /tmp/enough ]; do ls -R /sys; cat /proc/self/maps; done >/dev/null 2>&1 & true');
   await admin.run('POST', qemu('/snapshot'), { snapname: 'busy', vmstate: 1 });
   for (let round = 0; round < 2; round++) {
     await admin.run('POST', qemu('/snapshot/busy/rollback'));
-    expect(await complaints()).toBe(before);
+    expect(await countKernelErrors()).toBe(before);
   }
   await shell('touch /tmp/enough');
   await admin.run('DELETE', qemu('/snapshot/busy'));
@@ -131,28 +131,28 @@ test('restores a guest without corruption when its CPUs were busy during the sna
 describe('suspend to disk', () => {
   test('saves the memory, stops QEMU and resumes from the saved state on start', async () => {
     const boot = await bootId();
-    await remember('asleep');
+    await writeMarker('asleep');
     await node.cli('qm', 'suspend', String(vmid), '--todisk', '1');
     const asleep = await config();
     expect(asleep.lock).toBe('suspended');
     expect(asleep.vmstate).toMatch(/^local:320\/vm-320-state-suspend-\d{4}-\d\d-\d\d\.raw$/);
     expect(await admin.get(qemu('/status/current'))).toMatchObject({ status: 'stopped', lock: 'suspended' });
     expect(await states()).toHaveLength(1);
-    expect((await admin.answer('POST', qemu('/snapshot'), { snapname: 'no' })).reason).toMatch(/locked/);
+    expect((await admin.request('POST', qemu('/snapshot'), { snapname: 'no' })).reason).toMatch(/locked/);
     await admin.run('POST', qemu('/status/start'));
     const awake = await config();
     for (const key of ['lock', 'vmstate', 'runningmachine', 'runningcpu']) expect(awake[key]).toBeUndefined();
     expect(await states()).toEqual([]);
-    expect(await recall()).toBe('asleep\nasleep\nasleep');
+    expect(await readMarkers()).toBe('asleep\nasleep\nasleep');
     expect(await bootId()).toBe(boot);
   });
 
   test('saves to the chosen state storage, rejects an unknown one and wakes with qm resume', async () => {
-    const refused = await admin.answer('POST', qemu('/status/suspend'), { todisk: 1, statestorage: 'none' });
+    const refused = await admin.request('POST', qemu('/status/suspend'), { todisk: 1, statestorage: 'none' });
     expect(refused.reason).toMatch(/storage 'none' does not exist/);
     await admin.run('POST', qemu('/status/suspend'), { todisk: 1, statestorage: 'local' });
     await node.cli('qm', 'resume', String(vmid));
-    expect(await recall()).toBe('asleep\nasleep\nasleep');
+    expect(await readMarkers()).toBe('asleep\nasleep\nasleep');
   });
 
   test('removes snapshot state volumes when the guest is destroyed', async () => {

@@ -13,24 +13,24 @@ import { startNode, type TestNode } from '../../support/node/node.ts';
 let node: TestNode;
 let admin: ApiSession;
 /** Directory of the storage that keeps snapshots as volume chains. */
-let chain: string;
+let chainDir: string;
 
 beforeAll(async () => {
   node = await startNode();
   admin = await node.admin();
-  chain = await mkdtemp('/tmp/ryokan-chain-');
-  await chmod(chain, 0o755);
+  chainDir = await mkdtemp('/tmp/ryokan-chain-');
+  await chmod(chainDir, 0o755);
   await node.addStorage({
     storage: 'chain',
     type: 'dir',
-    path: chain,
+    path: chainDir,
     content: 'images',
     'snapshot-as-volume-chain': 1,
   });
 });
 afterAll(async () => {
   await node?.stop();
-  await rm(chain, { recursive: true, force: true });
+  await rm(chainDir, { recursive: true, force: true });
 });
 
 const qemu = (vmid: number, path = '') => `${node.path}/qemu/${vmid}${path}`;
@@ -51,14 +51,14 @@ const rows = async (vmid: number) =>
  * A snapshot mechanism under test. Provides the image directory and lists the snapshots of an image without
  * going through the API.
  */
-interface Kind {
+interface SnapshotMechanism {
   readonly storage: string;
   readonly vmid: number;
   readonly images: () => string;
   readonly snapshots: (image: string) => Promise<string[]>;
 }
 
-const kinds: Kind[] = [
+const mechanisms: SnapshotMechanism[] = [
   {
     storage: 'local',
     vmid: 300,
@@ -71,7 +71,7 @@ const kinds: Kind[] = [
   {
     storage: 'chain',
     vmid: 310,
-    images: () => join(chain, 'images/310'),
+    images: () => join(chainDir, 'images/310'),
     async snapshots(image) {
       const { dir, base } = parse(image);
       const pattern = new RegExp(`^snap-(.+)-${base}$`);
@@ -80,7 +80,7 @@ const kinds: Kind[] = [
   },
 ];
 
-describe.each(kinds)('disks on $storage', ({ storage, vmid, images, snapshots }) => {
+describe.each(mechanisms)('disks on $storage', ({ storage, vmid, images, snapshots }) => {
   const image = (disk: number) => join(images(), `vm-${vmid}-disk-${disk}.qcow2`);
   const all = [0, 1, 2];
   const disk = `${storage}:1,format=qcow2`;
@@ -91,10 +91,10 @@ describe.each(kinds)('disks on $storage', ({ storage, vmid, images, snapshots })
       const command = `write -q -P ${byte + number} ${offset} 4k`;
       if (!running) await run('qemu-io', ['-f', 'qcow2', '-c', command, image(number)]);
       else {
-        const answer = await admin.call('POST', qemu(vmid, '/monitor'), {
+        const response = await admin.call('POST', qemu(vmid, '/monitor'), {
           command: `qemu-io -d scsi${number} "${command}"`,
         });
-        expect(answer).toBe('');
+        expect(response).toBe('');
       }
     }
   }
@@ -109,7 +109,7 @@ describe.each(kinds)('disks on $storage', ({ storage, vmid, images, snapshots })
     return found;
   }
 
-  const sound = async () => {
+  const checkImages = async () => {
     for (const number of all) await run('qemu-img', ['check', '-q', image(number)]);
   };
 
@@ -132,7 +132,7 @@ describe.each(kinds)('disks on $storage', ({ storage, vmid, images, snapshots })
     expect(await firstBytes()).toEqual([40, 41, 42]);
     await rollback(vmid, 'root');
     expect(await firstBytes()).toEqual([10, 11, 12]);
-    await sound();
+    await checkImages();
   });
 
   test('removes a snapshot and keeps the others, even while the guest is running', async () => {
@@ -146,7 +146,7 @@ describe.each(kinds)('disks on $storage', ({ storage, vmid, images, snapshots })
     expect(await firstBytes()).toEqual([40, 41, 42]);
     await remove(vmid, 'left');
     expect(await snapshots(image(1))).toEqual(['right']);
-    await sound();
+    await checkImages();
   });
 
   test('loses no data when snapshots of a running guest are removed out of order', async () => {
@@ -162,13 +162,13 @@ describe.each(kinds)('disks on $storage', ({ storage, vmid, images, snapshots })
       await write(91, true, 8 * 65536);
     }
     expect(await rows(vmid)).toEqual({ cc: undefined, current: 'cc' });
-    const offsets = [0, 1, 2, 3, 4, 8].map((one) => one * 65536);
+    const offsets = [0, 1, 2, 3, 4, 8].map((block) => block * 65536);
     const expected = [90, 100, 101, 102, 103, 91];
     const content = async () => Promise.all(offsets.map(async (at) => (await firstBytes(at))[0]));
     await admin.run('POST', qemu(vmid, '/status/stop'));
     expect(await content()).toEqual(expected);
     for (const number of all) expect(await snapshots(image(number))).toEqual(['cc']);
-    await sound();
+    await checkImages();
     await rollback(vmid, 'cc');
     expect(await content()).toEqual([40, 100, 101, 102, 0, 0]);
     await remove(vmid, 'cc');
@@ -195,13 +195,13 @@ describe.each(kinds)('disks on $storage', ({ storage, vmid, images, snapshots })
       } catch {
         // The worker has already exited.
       }
-      await admin.taskEnd(upid, 30);
-      const there = name in (await rows(vmid));
+      await admin.waitForTask(upid, 30);
+      const snapshotExists = name in (await rows(vmid));
       for (const number of all) {
         expect([name, number, (await snapshots(image(number))).includes(name)]).toEqual([
           name,
           number,
-          there,
+          snapshotExists,
         ]);
       }
       expect([name, (await readdir(images())).filter((file) => file.startsWith('.'))]).toEqual([name, []]);
@@ -209,28 +209,28 @@ describe.each(kinds)('disks on $storage', ({ storage, vmid, images, snapshots })
       expect([name, config.lock]).toEqual([name, undefined]);
       expect(await admin.get(qemu(vmid, '/status/current'))).toMatchObject({ qmpstatus: 'running' });
       await write(round, true);
-      if (there) await remove(vmid, name);
+      if (snapshotExists) await remove(vmid, name);
     }
     await admin.run('POST', qemu(vmid, '/status/stop'));
     expect(await firstBytes()).toEqual([11, 12, 13]);
-    await sound();
+    await checkImages();
   }, 120_000);
 
   test('removes all snapshots when the guest is destroyed', async () => {
     await admin.run('DELETE', qemu(vmid));
-    expect((await admin.answer('GET', qemu(vmid, '/snapshot'))).status).toBe(500);
+    expect((await admin.request('GET', qemu(vmid, '/snapshot'))).status).toBe(500);
     expect(await readdir(images()).catch(() => [])).toEqual([]);
   });
 });
 
 test('rejects duplicate and reserved snapshot names and the deletion of an unknown snapshot', async () => {
-  const refused = async (vmid: number, snapname: string) =>
-    (await admin.answer('POST', qemu(vmid, '/snapshot'), { snapname })).reason;
+  const rejectionReason = async (vmid: number, snapname: string) =>
+    (await admin.request('POST', qemu(vmid, '/snapshot'), { snapname })).reason;
   await admin.run('POST', `${node.path}/qemu`, { vmid: 301, memory: 32 });
   await snapshot(301, 'right');
-  expect(await refused(301, 'right')).toMatch(/already used/);
-  expect(await refused(301, 'current')).toMatch(/reserved/);
-  expect((await admin.answer('DELETE', qemu(301, '/snapshot/none'))).reason).toBe(
+  expect(await rejectionReason(301, 'right')).toMatch(/already used/);
+  expect(await rejectionReason(301, 'current')).toMatch(/reserved/);
+  expect((await admin.request('DELETE', qemu(301, '/snapshot/none'))).reason).toBe(
     "snapshot 'none' does not exist",
   );
 });
@@ -240,7 +240,7 @@ test('names the disk that prevents snapshots and reports the feature as unavaila
   for (const [number, key] of Object.keys(disks).entries()) {
     const vmid = 302 + number;
     await admin.run('POST', `${node.path}/qemu`, { vmid, memory: 32, [key]: disks[key] });
-    const { reason } = await admin.answer('POST', qemu(vmid, '/snapshot'), { snapname: 'one' });
+    const { reason } = await admin.request('POST', qemu(vmid, '/snapshot'), { snapname: 'one' });
     expect(reason).toMatch(new RegExp(`snapshot feature is not available: '${key}' .*raw`));
     expect(await admin.get(qemu(vmid, '/feature'), { feature: 'snapshot' })).toMatchObject({ hasFeature: 0 });
   }
@@ -255,7 +255,7 @@ test('takes a live chain snapshot of an iothread disk on QEMU 9+, and names the 
   );
   if (major >= 9) await snapshot(304, 'one');
   else {
-    const { reason } = await admin.answer('POST', qemu(304, '/snapshot'), { snapname: 'one' });
+    const { reason } = await admin.request('POST', qemu(304, '/snapshot'), { snapname: 'one' });
     expect(reason).toMatch(/not available: 'virtio0' .* iothread=1/);
   }
   await admin.run('POST', qemu(304, '/status/stop'));

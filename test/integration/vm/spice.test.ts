@@ -6,7 +6,7 @@ import { connect as connectTls } from 'node:tls';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type ApiSession, logIn } from '../../support/node/api-session.ts';
 import { startNode, type TestNode } from '../../support/node/node.ts';
-import { linkSpice, type SpiceFields, throughProxy } from '../../support/vm/spice-client.ts';
+import { linkSpice, openSpiceProxyTunnel, type SpiceFields } from '../../support/vm/spice-client.ts';
 
 let node: TestNode;
 let admin: ApiSession;
@@ -64,16 +64,16 @@ test('ending a session disconnects its viewer and invalidates its tickets', asyn
   const session = await logIn(node.url, 'admin@pve', await node.adminPassword());
   try {
     const fields = await session.call<SpiceFields>('POST', `${node.path}/qemu/100/spiceproxy`);
-    const proxied = await throughProxy(fields);
-    const over = new Promise((resolve) => proxied.once('close', resolve));
+    const proxied = await openSpiceProxyTunnel(fields);
+    const closed = new Promise((resolve) => proxied.once('close', resolve));
     const viewer = connectTls({ socket: proxied, ca: fields.ca, checkServerIdentity: () => undefined });
     viewer.on('error', () => {});
     await new Promise((resolve) => viewer.once('secureConnect', resolve));
-    const own = (await session.get<{ id: string; current?: number }[]>('/access/sessions')).find(
+    const currentSession = (await session.get<{ id: string; current?: number }[]>('/access/sessions')).find(
       ({ current }) => current === 1,
     );
-    await admin.call('DELETE', `/access/sessions/${own?.id}`);
-    await over;
+    await admin.call('DELETE', `/access/sessions/${currentSession?.id}`);
+    await closed;
     await expect(linkSpice(fields)).rejects.toThrow(
       /^HTTP\/1\.1 403 The session that opened this console has ended/,
     );
@@ -83,24 +83,24 @@ test('ending a session disconnects its viewer and invalidates its tickets', asyn
 });
 
 test('explains the error when the guest has no SPICE display or is stopped', async () => {
-  const plain = await admin.answer('POST', `${node.path}/qemu/101/spiceproxy`);
+  const plain = await admin.request('POST', `${node.path}/qemu/101/spiceproxy`);
   expect(plain.reason).toMatch(/^VM 101 has no SPICE display. Set its display \(vga\) to qxl/);
   expect(await admin.get(`${node.path}/qemu/101/status/current`)).not.toHaveProperty('spice');
   const fields = await open(100);
   await admin.run('POST', `${node.path}/qemu/100/status/stop`);
   await expect(linkSpice(fields)).rejects.toThrow();
-  expect((await admin.answer('POST', `${node.path}/qemu/100/spiceproxy`)).reason).toBe('VM 100 not running');
+  expect((await admin.request('POST', `${node.path}/qemu/100/spiceproxy`)).reason).toBe('VM 100 not running');
   await admin.run('POST', `${node.path}/qemu/100/status/start`);
 });
 
 test('returns a .vv file with the proxy host name that the viewer requested', async () => {
-  const answer = await admin.client.send(`/api2/spiceconfig${node.path}/qemu/100/spiceproxy`, {
+  const response = await admin.client.send(`/api2/spiceconfig${node.path}/qemu/100/spiceproxy`, {
     method: 'POST',
     headers: { ...admin.headers, 'Content-Type': 'application/x-www-form-urlencoded' },
     body: 'proxy=vm.example.com',
   });
-  expect(answer.headers['content-type']).toMatch(/^application\/x-virt-viewer/);
-  const text = answer.body.toString();
+  expect(response.headers['content-type']).toMatch(/^application\/x-virt-viewer/);
+  const text = response.body.toString();
   expect(text).toMatch(/^\[virt-viewer\]\ntype=spice\n/);
   expect(text).toContain(`\nproxy=http://vm.example.com:${node.port}\n`);
   expect(text).toMatch(/\nca=-----BEGIN CERTIFICATE-----\\n[A-Za-z0-9+/=\\n]+-----END CERTIFICATE-----\\n\n/);

@@ -6,7 +6,7 @@ import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { createCore } from '../../../packages/server/src/daemon/composition.ts';
-import { rehearseStart } from '../../../packages/server/src/guests/qemu/lifecycle/warm-up.ts';
+import { warmUpVmStart } from '../../../packages/server/src/guests/qemu/lifecycle/warm-up.ts';
 import { startNode, type TestNode } from '../../support/node/node.ts';
 import { waitFor } from '../../support/node/wait.ts';
 
@@ -24,7 +24,7 @@ test('the start warm-up builds a complete command line without side effects', as
     tasks: () => ({}) as never,
   });
   try {
-    const args = await rehearseStart(services);
+    const args = await warmUpVmStart(services);
     const text = args.join(' ');
     for (const device of [
       'virtio-scsi-pci',

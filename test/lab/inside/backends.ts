@@ -18,7 +18,7 @@ const disks = { data, thick, files, tank };
  * Stops udev so that LVM creates its device nodes itself. For each device, udev would spawn more processes
  * than LVM does.
  */
-export async function endUdev(): Promise<void> {
+export async function stopUdev(): Promise<void> {
   if (!existsSync('/run/udev/control')) return;
   await run('udevadm', ['control', '--exit']);
   await rm('/run/udev', { recursive: true, force: true });

@@ -10,7 +10,7 @@ import {
   storageTypes,
 } from '../../../packages/server/src/storage/registry.ts';
 import type { DriverDefinition } from '../../support/storage/driver-kills.ts';
-import { bareHost } from '../../support/storage/storage-subject.ts';
+import { minimalDriverHost } from '../../support/storage/storage-subject.ts';
 
 const definition = JSON.parse(process.argv[2] ?? '{}') as DriverDefinition;
 const { type, properties, secrets, runFolder } = definition;
@@ -23,7 +23,7 @@ const types: StorageTypes = {
   ...storageTypes,
   'nfs-images': { ...(storageTypes.nfs as StorageType), create: createNfsImagesDriver },
 };
-const driver = types[type]?.create(config, bareHost(runFolder, secrets)) as StorageDriver;
+const driver = types[type]?.create(config, minimalDriverHost(runFolder, secrets)) as StorageDriver;
 await driver.activate();
 
 process.on('message', ([method, args]: [keyof StorageDriver, unknown[]]) => {

@@ -8,9 +8,13 @@ import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { readPidFile } from '../../../packages/server/src/host/process/pidfile.ts';
 import { pinNames } from '../../../packages/server/src/network/host/pinned-names.ts';
-import { isOver, readTrial } from '../../../packages/server/src/network/host/trial/state.ts';
+import { isTrialFinished, readTrial } from '../../../packages/server/src/network/host/trial/state.ts';
 import { type Layout, settingsOf } from '../../../packages/web/src/pages/node/network/start-plan.ts';
-import { keepNetwork, NetworkMachine, type NetworkPlan } from '../../support/network/network-machine.ts';
+import {
+  confirmNetworkChange,
+  NetworkMachine,
+  type NetworkPlan,
+} from '../../support/network/network-machine.ts';
 import type { ApiSession } from '../../support/node/api-session.ts';
 import { waitFor } from '../../support/node/wait.ts';
 
@@ -41,7 +45,7 @@ iface vmbr0.10 inet static
 	gateway 198.51.100.1
 `,
   ports: ['eno1', 'eno2', 'eno3'],
-  around: [
+  externalSetup: [
     'link add up0 type bond mode 802.3ad miimon 100 lacp_rate fast',
     ...['out0', 'out1'].flatMap((port) => [`link set ${port} down`, `link set ${port} master up0`]),
     'link set up0 up',
@@ -67,13 +71,13 @@ const path = '/nodes/machine/network';
 const code = 'a-code-of-the-browser';
 const [node, guest] = ['198.51.100.10', '203.0.113.20'];
 /** Time allowed for confirming a change, including the time that ifupdown2 needs to apply it. */
-const patience = 25;
+const confirmTimeoutSeconds = 25;
 /**
  * Time within which the node and its guests must be reachable again. The promised 60 seconds include 45 for
  * the confirmation. The tests use a shorter confirmation timeout because this emulated machine is ten times
  * slower than a real one.
  */
-const promised = 60;
+const maxOutageSeconds = 60;
 
 let machine: NetworkMachine;
 let admin: ApiSession;
@@ -93,32 +97,32 @@ const pings = (address: string) =>
     () => true,
     () => undefined,
   );
-const reaches = (address: string, timeout = 120) =>
+const waitForPing = (address: string, timeout = 120) =>
   waitFor(() => pings(address), { timeout, every: 200, what: `an answer of ${address}` });
 const trial = () => readTrial(`${machine.dataDir}/network-trial`);
-const phase = (wanted: string) =>
+const waitForPhase = (wanted: string) =>
   waitFor(() => trial()?.phase === wanted, {
     timeout: 240,
     what: () => `the trial to be ${wanted}: ${JSON.stringify(trial()?.log)}`,
   });
 const set = (iface: string, type: string, fields: Record<string, string | number>) =>
   admin.call('PUT', `${path}/${iface}`, { type, ...fields });
-const apply = (seconds = patience) =>
+const apply = (seconds = confirmTimeoutSeconds) =>
   admin.call<string>('PUT', path, { 'confirmation-code': code, 'revert-after': seconds });
 
 /**
  * Applies the pending changes, and asserts that they cut off the node and are reverted within the time limit.
  */
-async function comesBack(more: () => void = () => {}): Promise<void> {
+async function expectRevertAfterOutage(duringOutage: () => void = () => {}): Promise<void> {
   await apply();
   await waitFor(async () => !(await pings(node)), { timeout: 120, what: 'the node to be cut off' });
   const begin = performance.now();
-  more();
-  await Promise.all([reaches(node), reaches(guest)]);
+  duringOutage();
+  await Promise.all([waitForPing(node), waitForPing(guest)]);
   const seconds = (performance.now() - begin) / 1000;
   console.log(`     reachable again after ${seconds.toFixed(1)} s`);
-  expect(seconds).toBeLessThan(promised);
-  await phase('reverted');
+  expect(seconds).toBeLessThan(maxOutageSeconds);
+  await waitForPhase('reverted');
   expect(await readFile(machine.interfaces, 'utf8')).toBe(original);
 }
 
@@ -132,14 +136,14 @@ describe('trial:', () => {
   beforeEach(async () => {
     const isFree = () => {
       const state = trial();
-      return state === undefined || isOver(state);
+      return state === undefined || isTrialFinished(state);
     };
     await waitFor(isFree, { timeout: 120, what: 'the end of the trial' });
     await admin.call('DELETE', path);
   });
 
   test('reaches the node and the guest through the bond, with both ports aggregated by LACP', async () => {
-    await Promise.all([reaches(node), reaches(guest)]);
+    await Promise.all([waitForPing(node), waitForPing(guest)]);
     const rows = await admin.get<{ iface: string; lacp?: string; guests?: number[] }[]>(path);
     const row = (name: string) => rows.find(({ iface }) => iface === name);
     expect(row('bond0')?.lacp?.split(' ').sort()).toEqual(['eno1', 'eno2']);
@@ -148,23 +152,23 @@ describe('trial:', () => {
 
   test('reverts a wrong address', async () => {
     await set('vmbr0.10', 'vlan', { cidr: '203.0.113.10/24', gateway: '203.0.113.1' });
-    await comesBack();
+    await expectRevertAfterOutage();
   });
 
   test('refuses to confirm a change with an unreachable gateway', async () => {
     await set('vmbr0.10', 'vlan', { gateway: '198.51.100.99' });
     await apply(45);
-    await phase('waiting');
-    await expect(keepNetwork(admin)).rejects.toThrow(/198\.51\.100\.99/);
+    await waitForPhase('waiting');
+    await expect(confirmNetworkChange(admin)).rejects.toThrow(/198\.51\.100\.99/);
     await admin.call('DELETE', `${path}/pending-change`);
-    await phase('reverted');
+    await waitForPhase('reverted');
     expect(await machine.inside.run('ip', 'route')).toContain('default via 198.51.100.1 ');
-    await Promise.all([reaches(node), reaches(guest)]);
+    await Promise.all([waitForPing(node), waitForPing(guest)]);
   });
 
   test('reverts the removal of the uplink port from the bridge', async () => {
     await set('vmbr0', 'bridge', { bridge_ports: 'eno3' });
-    await comesBack();
+    await expectRevertAfterOutage();
   });
 
   test('reverts a wrong VLAN', async () => {
@@ -176,13 +180,13 @@ describe('trial:', () => {
       gateway: '198.51.100.1',
       autostart: 1,
     });
-    await comesBack();
+    await expectRevertAfterOutage();
     expect(await machine.inside.run('ip', '-br', 'link')).not.toContain('vmbr0.11');
   });
 
   test('reverts a bond with the wrong ports', async () => {
     await set('bond0', 'bond', { slaves: 'eno3', bond_mode: 'active-backup' });
-    await comesBack();
+    await expectRevertAfterOutage();
   });
 
   test('rejects a syntax error without changing the network', async () => {
@@ -193,7 +197,7 @@ describe('trial:', () => {
 
   test('reverts the change even if the daemon is killed during the trial', async () => {
     await set('vmbr0.10', 'vlan', { cidr: '203.0.113.10/24', gateway: '203.0.113.1' });
-    await comesBack(() =>
+    await expectRevertAfterOutage(() =>
       process.kill(readPidFile(`${machine.dataDir}/run/daemon.pid`)?.pid ?? 0, 'SIGKILL'),
     );
     admin.close();
@@ -212,7 +216,7 @@ describe('trial:', () => {
       storageCidr: '203.0.113.10/24',
     };
     for (const { iface, type, fields } of settingsOf(layout, interfaces)) {
-      const known = interfaces.some((one) => one.iface === iface);
+      const known = interfaces.some((existing) => existing.iface === iface);
       await admin.call(known ? 'PUT' : 'POST', known ? `${path}/${iface}` : path, {
         type,
         ...(known ? {} : { iface }),
@@ -225,9 +229,9 @@ describe('trial:', () => {
       });
     }
     await apply(45);
-    await phase('waiting');
-    await Promise.all([reaches(node), reaches('203.0.113.10'), reaches(guest)]);
-    await keepNetwork(admin);
+    await waitForPhase('waiting');
+    await Promise.all([waitForPing(node), waitForPing('203.0.113.10'), waitForPing(guest)]);
+    await confirmNetworkChange(admin);
     original = await readFile(machine.interfaces, 'utf8');
   });
 
@@ -254,7 +258,7 @@ describe('trial:', () => {
       });
     }
     await apply(45);
-    await phase('waiting');
+    await waitForPhase('waiting');
     for (const { iface, mode, port } of bonds) {
       const sys = `/sys/class/net/${iface}`;
       expect(await machine.inside.run('cat', `${sys}/bonding/mode`)).toContain(`${mode} `);
@@ -262,9 +266,9 @@ describe('trial:', () => {
       expect(await machine.inside.run('cat', `${sys}/mtu`)).toBe('9000\n');
     }
     await admin.call('DELETE', `${path}/pending-change`);
-    await phase('reverted');
+    await waitForPhase('reverted');
     expect(await machine.inside.run('ip', '-br', 'link')).not.toMatch(/^bond[1-7] /m);
-    await Promise.all([reaches(node), reaches(guest)]);
+    await Promise.all([waitForPing(node), waitForPing(guest)]);
   });
 
   test('creates an Open vSwitch bridge and keeps its guest connected across a revert', async () => {
@@ -282,9 +286,9 @@ describe('trial:', () => {
       autostart: 1,
     });
     await apply(45);
-    await phase('waiting');
-    await reaches('192.0.2.10');
-    await keepNetwork(admin);
+    await waitForPhase('waiting');
+    await waitForPing('192.0.2.10');
+    await confirmNetworkChange(admin);
     expect(await machine.run('ovs-vsctl', 'list-ports', 'vmbr1')).toBe('eno3\n');
     original = await readFile(machine.interfaces, 'utf8');
     // Connect the guest both with and without a VLAN tag.
@@ -300,17 +304,17 @@ describe('trial:', () => {
     ])
       await machine.outside.run('ip', ...line.split(' '));
     await connect({ bridge: 'vmbr1', tag: 20 });
-    await reaches(tagged);
+    await waitForPing(tagged);
     expect(await pings(plain)).toBeUndefined();
     await connect({ bridge: 'vmbr1' });
-    await reaches(plain);
+    await waitForPing(plain);
     expect(await machine.run('ovs-vsctl', 'list-ports', 'vmbr1')).toBe('eno3\ntapv0vmbr1\n');
 
     // Set a wrong address. After the revert, the bridge must be restored with the guest still attached.
     await set('vmbr1', 'OVSBridge', { cidr: '192.0.2.99/24' });
     await apply(5);
-    await phase('reverted');
-    await Promise.all([reaches('192.0.2.10'), reaches(plain)]);
+    await waitForPhase('reverted');
+    await Promise.all([waitForPing('192.0.2.10'), waitForPing(plain)]);
     // The list omits the helper bridge that connects the guest to vmbr1.
     const rows = await admin.get<{ iface: string; guests?: number[] }[]>(path);
     expect(
@@ -318,7 +322,7 @@ describe('trial:', () => {
     ).toEqual([['vmbr1', [900]]]);
     await connect({ bridge: 'vmbr0', tag: 20 });
     expect(await machine.run('ovs-vsctl', 'list-ports', 'vmbr1')).toBe('eno3\n');
-    await Promise.all([reaches(node), reaches(guest)]);
+    await Promise.all([waitForPing(node), waitForPing(guest)]);
   });
 });
 
@@ -339,7 +343,7 @@ describe('before the reset:', () => {
     await run('sync', []);
     await set('vmbr0.10', 'vlan', { cidr: '203.0.113.10/24', gateway: '203.0.113.1' });
     await apply(45);
-    await phase('waiting');
+    await waitForPhase('waiting');
   });
 });
 
@@ -347,10 +351,10 @@ describe('after the reset:', () => {
   afterAll(end);
   test('boots with the original network config and reports the reverted change', async () => {
     machine = await NetworkMachine.boot(readFileSync(folderFile, 'utf8'), plan);
-    await Promise.all([reaches(node), reaches(guest)]);
+    await Promise.all([waitForPing(node), waitForPing(guest)]);
     await start();
     expect(original).toBe(plan.interfaces);
-    await phase('reverted');
+    await waitForPhase('reverted');
     const { diff } = await admin.get<{ diff: string[] }>(`${path}/pending-change`);
     expect(diff).toContain('+\taddress 203.0.113.10/24');
   });

@@ -6,7 +6,11 @@
 import { cp, mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { readTrial } from '../../../packages/server/src/network/host/trial/state.ts';
-import { keepNetwork, NetworkMachine, type NetworkPlan } from '../../support/network/network-machine.ts';
+import {
+  confirmNetworkChange,
+  NetworkMachine,
+  type NetworkPlan,
+} from '../../support/network/network-machine.ts';
 import { managerPackages, systemctl } from '../../support/network/network-managers.ts';
 import type { ApiSession } from '../../support/node/api-session.ts';
 import { waitFor } from '../../support/node/wait.ts';
@@ -14,7 +18,7 @@ import { waitFor } from '../../support/node/wait.ts';
 const plan: NetworkPlan = {
   interfaces: 'auto lo\niface lo inet loopback\n',
   ports: ['eno1', 'eno2', 'eno3'],
-  around: [
+  externalSetup: [
     'link add up0 type bond mode 802.3ad miimon 100 lacp_rate fast',
     ...['out0', 'out1'].flatMap((port) => [`link set ${port} down`, `link set ${port} master up0`]),
     'link set up0 up',
@@ -90,28 +94,28 @@ async function end(): Promise<void> {
 }
 
 const trial = () => readTrial(`${machine.dataDir}/network-trial`);
-const phase = (wanted: string) =>
+const waitForPhase = (wanted: string) =>
   waitFor(() => trial()?.phase === wanted, {
     timeout: 240,
     what: () => `the trial to be ${wanted}: ${JSON.stringify(trial()?.log)}`,
   });
-const reaches = (address: string) =>
+const waitForPing = (address: string) =>
   waitFor(() => machine.outside.pings(address), { timeout: 120, what: `an answer of ${address}` });
-const reachable = () => Promise.all([reaches('198.51.100.10'), reaches('192.0.2.50')]);
+const reachable = () => Promise.all([waitForPing('198.51.100.10'), waitForPing('192.0.2.50')]);
 const apply = async () => {
   await admin.call('PUT', path, { 'confirmation-code': 'a-code-of-the-browser', 'revert-after': 45 });
-  await phase('waiting');
+  await waitForPhase('waiting');
   await reachable();
 };
-const keep = () => keepNetwork(admin);
-const runs = (service: string) =>
+const keep = () => confirmNetworkChange(admin);
+const isServiceActive = (service: string) =>
   machine.run('systemctl', 'is-active', service).then(
     () => true,
     () => false,
   );
 
 /** Migrates to ifupdown2, reverts the change, then migrates again and confirms it. */
-async function there(manager: string, service: string): Promise<void> {
+async function migrateToIfupdown2(manager: string, service: string): Promise<void> {
   await reachable();
   admin = await machine.startNode();
   await expect(admin.call('PUT', `${path}/eno3`, { type: 'eth', mtu: 1400 })).rejects.toThrow(
@@ -132,23 +136,23 @@ async function there(manager: string, service: string): Promise<void> {
     ]),
   );
   await apply();
-  expect(await runs(service)).toBe(false);
+  expect(await isServiceActive(service)).toBe(false);
   await admin.call('DELETE', `${path}/pending-change`);
-  await phase('reverted');
+  await waitForPhase('reverted');
   await reachable();
-  expect(await runs(service)).toBe(true);
+  expect(await isServiceActive(service)).toBe(true);
 
   await apply();
   await keep();
-  expect(await runs(service)).toBe(false);
+  expect(await isServiceActive(service)).toBe(false);
   expect(await readFile(machine.interfaces, 'utf8')).toContain('iface bond0.10 inet static');
 }
 
-async function back(service: string): Promise<void> {
+async function migrateBack(service: string): Promise<void> {
   await admin.call('DELETE', `${path}/migration`);
   await apply();
   await keep();
-  expect(await runs(service)).toBe(true);
+  expect(await isServiceActive(service)).toBe(true);
   expect(await readFile(machine.interfaces, 'utf8')).toBe(plan.interfaces);
 }
 
@@ -160,9 +164,9 @@ describe('netplan:', () => {
     await writeFile(`${machine.folder}/etc/netplan/50-cloud-init.yaml`, netplan, { mode: 0o600 });
     await machine.run('/usr/libexec/netplan/generate');
     await machine.run('systemctl', 'start', 'systemd-networkd.service');
-    await there('netplan', 'systemd-networkd.service');
+    await migrateToIfupdown2('netplan', 'systemd-networkd.service');
   });
-  test('migrates back from ifupdown2', () => back('systemd-networkd.service'));
+  test('migrates back from ifupdown2', () => migrateBack('systemd-networkd.service'));
 });
 
 describe('systemd-networkd:', () => {
@@ -174,13 +178,13 @@ describe('systemd-networkd:', () => {
     await mkdir(`${machine.folder}/etc/netplan`, { recursive: true });
     await writeFile(yaml, netplan, { mode: 0o600 });
     await machine.run('/usr/libexec/netplan/generate');
-    const [made, own] = ['run', 'etc'].map((place) => `${machine.folder}/${place}/systemd/network`);
-    await cp(made ?? '', own ?? '', { recursive: true });
-    for (const path of [made ?? '', yaml]) await rm(path, { recursive: true });
+    const [generated, own] = ['run', 'etc'].map((place) => `${machine.folder}/${place}/systemd/network`);
+    await cp(generated ?? '', own ?? '', { recursive: true });
+    for (const path of [generated ?? '', yaml]) await rm(path, { recursive: true });
     await machine.run('systemctl', 'start', 'systemd-networkd.service');
-    await there('systemd-networkd', 'systemd-networkd.service');
+    await migrateToIfupdown2('systemd-networkd', 'systemd-networkd.service');
   });
-  test('migrates back from ifupdown2', () => back('systemd-networkd.service'));
+  test('migrates back from ifupdown2', () => migrateBack('systemd-networkd.service'));
 });
 
 describe('NetworkManager:', () => {
@@ -199,7 +203,7 @@ describe('NetworkManager:', () => {
       what: 'NetworkManager',
     });
     for (const arguments_ of profiles) await machine.run('nmcli', ...arguments_);
-    await there('NetworkManager', 'NetworkManager.service');
+    await migrateToIfupdown2('NetworkManager', 'NetworkManager.service');
   });
-  test('migrates back from ifupdown2', () => back('NetworkManager.service'));
+  test('migrates back from ifupdown2', () => migrateBack('NetworkManager.service'));
 });

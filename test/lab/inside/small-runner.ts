@@ -68,9 +68,9 @@ setState({ ...getState(expect as never), assertionCalls: 0 }, expect as never);
 globals[GLOBAL_EXPECT] = expect;
 
 /** Only tests whose full name matches this pattern are run. */
-const wanted = new RegExp(process.argv[2] ?? '');
-const isWanted = (one: Group | { readonly name: string }): boolean =>
-  one instanceof Group ? one.children.some(isWanted) : wanted.test(one.name);
+const nameFilter = new RegExp(process.argv[2] ?? '');
+const isWanted = (entry: Group | { readonly name: string }): boolean =>
+  entry instanceof Group ? entry.children.some(isWanted) : nameFilter.test(entry.name);
 const outcome = { passed: 0, failed: 0 };
 
 async function runGroup(group: Group, before: readonly Work[], after: readonly Work[]): Promise<void> {

@@ -8,7 +8,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { MemoryStore } from '../../../packages/server/src/config-store/memory-store.ts';
 import { createLogger } from '../../../packages/server/src/host/log.ts';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
-import { demandGroupOn } from '../../../packages/server/src/storage/disks/group-on-lun.ts';
+import { ensureVolumeGroupOnLun } from '../../../packages/server/src/storage/disks/group-on-lun.ts';
 import { createIscsiDriver } from '../../../packages/server/src/storage/drivers/iscsi.ts';
 import { createLvmDriver } from '../../../packages/server/src/storage/drivers/lvm/lvm.ts';
 import { createLvmThinDriver } from '../../../packages/server/src/storage/drivers/lvm/lvm-thin.ts';
@@ -25,10 +25,9 @@ import {
 } from '../../../packages/server/src/storage/testing/driver-conformance.ts';
 import { waitFor } from '../../support/node/wait.ts';
 import { killChecks } from '../../support/storage/driver-kills.ts';
-import { copyAmongAll } from '../../support/storage/storage-pairs.ts';
-import { bareHost, storageSubject } from '../../support/storage/storage-subject.ts';
+import { copyBetweenAllStorages } from '../../support/storage/storage-pairs.ts';
+import { minimalDriverHost, storageSubject } from '../../support/storage/storage-subject.ts';
 import {
-  endUdev,
   iscsiTarget,
   makePool,
   makeVolumeGroup,
@@ -37,6 +36,7 @@ import {
   removeVolumes,
   startFileServers,
   startIscsi,
+  stopUdev,
   volumesOf,
 } from './backends.ts';
 
@@ -46,14 +46,14 @@ const config = (type: string, properties: Record<string, string>) => ({
   properties,
 });
 
-const lvmHost = bareHost('/run/lvm-test');
+const lvmHost = minimalDriverHost('/run/lvm-test');
 const runFolder = '/run/lvm-test';
 /** The program is bundled alongside this file. */
 const program = resolve('test-output/driver-process.mjs');
 
 describe('thin volumes', () => {
   beforeAll(async () => {
-    await endUdev();
+    await stopUdev();
     await makeVolumeGroup('data');
   });
   afterAll(() => removeVolumeGroup('data'));
@@ -68,7 +68,7 @@ describe('thin volumes', () => {
   killChecks('lvmthin', async () => ({
     program,
     definition: { ...thin, runFolder },
-    everything: () => volumesOf('data'),
+    listBackendObjects: () => volumesOf('data'),
     subject: storageSubject(
       () => createLvmThinDriver(thin, lvmHost),
       () => removeVolumes('data'),
@@ -78,7 +78,7 @@ describe('thin volumes', () => {
 
 describe('thick volumes', () => {
   beforeAll(async () => {
-    await endUdev();
+    await stopUdev();
     await makeVolumeGroup('thick');
   });
   afterAll(() => removeVolumeGroup('thick'));
@@ -91,14 +91,14 @@ describe('thick volumes', () => {
   const chained = { shared: '1', 'snapshot-as-volume-chain': '1' };
   driverConformance('lvm', subject({ saferemove: '1' }));
   driverConformance('lvm-chain', subject(chained));
-  const killed = (properties: Record<string, string>) => async () => ({
+  const killFixture = (properties: Record<string, string>) => async () => ({
     program,
-    everything: () => volumesOf('thick'),
+    listBackendObjects: () => volumesOf('thick'),
     subject: await subject(properties)(),
     definition: { ...config('lvm', { vgname: 'thick', ...properties }), runFolder },
   });
-  killChecks('lvm', killed({}));
-  killChecks('lvm-chain', killed(chained));
+  killChecks('lvm', killFixture({}));
+  killChecks('lvm-chain', killFixture(chained));
 });
 
 describe('zfs', () => {
@@ -129,7 +129,7 @@ describe('file servers', () => {
    * Returns a factory that creates a new directory on the server for each test. `properties` maps the
    * directory name to the storage properties that address it.
    */
-  const folderOf =
+  const shareFixture =
     (type: 'nfs' | 'cifs', properties: (name: string) => Record<string, string>, secrets = {}) =>
     async () => {
       const name = `${type}${++count}`;
@@ -138,7 +138,7 @@ describe('file servers', () => {
       const definition = config(type, { server: '127.0.0.1', path: `/mnt/${name}`, ...properties(name) });
       const create = type === 'nfs' ? createNfsDriver : createCifsDriver;
       const subject = storageSubject(
-        () => create(definition, bareHost(`/run/${name}`, secrets)),
+        () => create(definition, minimalDriverHost(`/run/${name}`, secrets)),
         async () => {
           await subject.driver.deactivate();
           await subject.other.deactivate();
@@ -147,20 +147,20 @@ describe('file servers', () => {
       );
       return { program, definition: { ...definition, secrets, runFolder }, subject };
     };
-  const killedNfs = folderOf('nfs', (name) => ({ export: `/${name}`, options: 'vers=4.2' }));
-  const nfs = async () => (await killedNfs()).subject;
+  const nfsFixture = shareFixture('nfs', (name) => ({ export: `/${name}`, options: 'vers=4.2' }));
+  const nfs = async () => (await nfsFixture()).subject;
   driverConformance('nfs', nfs);
-  killChecks('nfs', killedNfs);
+  killChecks('nfs', nfsFixture);
 
   it('storage driver nfs fails promptly while its server is down and recovers with its disks', async () => {
     const { driver, cleanup } = await nfs();
     await driver.activate();
     const volume = await driver.allocate({ vmid: 100, format: 'qcow2', size: 1024 ** 2 });
     await run('rpc.nfsd', ['0']);
-    const begun = performance.now();
+    const startedAt = performance.now();
     await expect(driver.status()).rejects.toMatchObject({ code: 'state' });
     await expect(driver.list()).rejects.toMatchObject({ code: 'state' });
-    expect(performance.now() - begun).toBeLessThan(6000 * Number(process.env.RYOKAN_STORAGE_PATIENCE));
+    expect(performance.now() - startedAt).toBeLessThan(6000 * Number(process.env.RYOKAN_STORAGE_PATIENCE));
     await run('rpc.nfsd', ['4']);
     const isBack = () =>
       driver.info(volume).then(
@@ -171,7 +171,7 @@ describe('file servers', () => {
     await cleanup();
   });
 
-  const killedImages = async () => {
+  const nfsImagesFixture = async () => {
     const folder = `/srv/nfs/images${++count}`;
     await mkdir(folder);
     const definition = config('nfs-images', { server: '127.0.0.1', export: folder });
@@ -181,14 +181,18 @@ describe('file servers', () => {
     );
     return { program, definition: { ...definition, runFolder }, subject };
   };
-  driverConformance('nfs-images', async () => (await killedImages()).subject);
-  killChecks('nfs-images', killedImages);
+  driverConformance('nfs-images', async () => (await nfsImagesFixture()).subject);
+  killChecks('nfs-images', nfsImagesFixture);
 
-  const killedCifs = folderOf('cifs', (name) => ({ share: 'disks', subdir: `/${name}`, username: 'root' }), {
-    password: 'secret',
-  });
-  driverConformance('cifs', async () => (await killedCifs()).subject);
-  killChecks('cifs', killedCifs);
+  const cifsFixture = shareFixture(
+    'cifs',
+    (name) => ({ share: 'disks', subdir: `/${name}`, username: 'root' }),
+    {
+      password: 'secret',
+    },
+  );
+  driverConformance('cifs', async () => (await cifsFixture()).subject);
+  killChecks('cifs', cifsFixture);
 });
 
 describe('iscsi', () => {
@@ -214,9 +218,11 @@ describe('iscsi', () => {
     const first = manager();
     const [disk] = await first.list('san');
     const base = disk?.volid ?? '';
-    await demandGroupOn(first, base, 'guests');
-    await demandGroupOn(first, base, 'guests');
-    await expect(demandGroupOn(first, base, 'others')).rejects.toThrow(/in use: volume group guests/);
+    await ensureVolumeGroupOnLun(first, base, 'guests');
+    await ensureVolumeGroupOnLun(first, base, 'guests');
+    await expect(ensureVolumeGroupOnLun(first, base, 'others')).rejects.toThrow(
+      /in use: volume group guests/,
+    );
     const group = `lvm: guests\n\tvgname guests\n\tbase ${base}\n`;
     await store.commit([], [{ path: 'storage.cfg', text: `${san}\n${group}` }]);
     await (await first.driver('san')).deactivate();
@@ -238,13 +244,13 @@ async function copyPairs(sections: Readonly<Record<string, string>>, documents =
     .map(([head, options]) => `${head}\n\t${options.replaceAll(', ', '\n\t')}\n\tcontent images\n`)
     .join('\n');
   const names = Object.keys(all).map((head) => head.replace(/.*: /, ''));
-  const pairs = await copyAmongAll(text, folder, documents);
+  const pairs = await copyBetweenAllStorages(text, folder, documents);
   for (const from of names)
     for (const to of names)
       expect([
         from,
         to,
-        pairs.some((one) => one.startsWith(`${from} `) && one.includes(` -> ${to} `)),
+        pairs.some((pair) => pair.startsWith(`${from} `) && pair.includes(` -> ${to} `)),
       ]).toEqual([from, to, true]);
 }
 

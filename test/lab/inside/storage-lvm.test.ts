@@ -7,11 +7,11 @@ import { beforeAll, expect, it } from 'vitest';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { createLvmDriver } from '../../../packages/server/src/storage/drivers/lvm/lvm.ts';
 import { createLvmThinDriver } from '../../../packages/server/src/storage/drivers/lvm/lvm-thin.ts';
-import { keepsDisks } from '../../support/storage/short-conformance.ts';
-import { bareHost, storageSubject } from '../../support/storage/storage-subject.ts';
+import { checkDiskLifecycle } from '../../support/storage/short-conformance.ts';
+import { minimalDriverHost, storageSubject } from '../../support/storage/storage-subject.ts';
 
 const mib = 1024 ** 2;
-const host = bareHost('/run/lvm-test');
+const host = minimalDriverHost('/run/lvm-test');
 const config = (type: string, properties: Record<string, string>) => ({
   storage: 'test',
   type,
@@ -32,7 +32,7 @@ beforeAll(async () => {
 
 it('preserves disk data on thin volumes', () => {
   const thin = config('lvmthin', { thinpool: 'pool' });
-  return keepsDisks(
+  return checkDiskLifecycle(
     storageSubject(
       () => createLvmThinDriver(thin, host),
       async () => {},
@@ -42,7 +42,7 @@ it('preserves disk data on thin volumes', () => {
 
 it('preserves disk data on thick volumes with snapshots as volume chains', () => {
   const chain = config('lvm', { shared: '1', 'snapshot-as-volume-chain': '1', tagged_only: '1' });
-  return keepsDisks(
+  return checkDiskLifecycle(
     storageSubject(
       () => createLvmDriver(chain, host),
       async () => {},
@@ -81,13 +81,13 @@ it('uses disks, snapshots, templates and clones created by Proxmox VE', async ()
   expect(await pool.peek(await pool.driver.linkedClone('base-101-disk-0', 103), mib)).toBe(9);
 
   const thick = ['--size', '8M', '--addtag', 'pve-vm-200', '--addtag', '@pve-vm-200-disk-0.qcow2', 'data'];
-  const [current, kept] = ['vm-200-disk-0.qcow2', 'snap_vm-200-disk-0_one.qcow2'];
+  const [current, snapshotVolume] = ['vm-200-disk-0.qcow2', 'snap_vm-200-disk-0_one.qcow2'];
   await make(current, ...thick);
   await run('qemu-img', ['create', '-q', '-f', 'qcow2', `/dev/data/${current}`, '4096K']);
   await write(current, 'qcow2', 7);
-  await run('lvrename', ['data', current, kept]);
+  await run('lvrename', ['data', current, snapshotVolume]);
   await make(current, ...thick);
-  const backed = ['-F', 'qcow2', '-b', kept, '-o', 'extended_l2=on,cluster_size=128k'];
+  const backed = ['-F', 'qcow2', '-b', snapshotVolume, '-o', 'extended_l2=on,cluster_size=128k'];
   await run('qemu-img', ['create', '-q', ...backed, '-f', 'qcow2', `/dev/data/${current}`]);
   await write(current, 'qcow2', 8);
 

@@ -5,7 +5,7 @@
 import type { Method } from '../../../packages/api/src/method.ts';
 import type { TSchema } from '../../../packages/api/src/schema/types.ts';
 import type { Random } from './random.ts';
-import { type Surroundings, type Value, valueFor } from './values.ts';
+import { type FuzzContext, type Value, valueFor } from './values.ts';
 
 export interface FuzzCall {
   readonly method: Method;
@@ -16,7 +16,7 @@ export interface FuzzCall {
 }
 
 /** Paths at which write requests change the host itself. The fuzzer must not send those requests. */
-const aboutTheMachine =
+const hostPathPattern =
   /^\/nodes\/\{node\}\/(dns|hosts|time|network|apt|services|certificates|execute|disks|status|wakeonlan|accelerator)\b/;
 
 /**
@@ -30,35 +30,40 @@ export function fuzzedMethods(methods: readonly Method[]): Method[] {
   return methods.filter(
     (method) =>
       (method.transport === undefined || method.transport === 'websocket') &&
-      !(method.verb !== 'GET' && aboutTheMachine.test(method.path)),
+      !(method.verb !== 'GET' && hostPathPattern.test(method.path)),
   );
 }
 
-export function fuzzCall(random: Random, method: Method, around: Surroundings): FuzzCall {
-  const values = valuesFor(random, method, around);
+export function fuzzCall(random: Random, method: Method, context: FuzzContext): FuzzCall {
+  const values = valuesFor(random, method, context);
   const target = method.path.replace(/\{([^}]+)\}/g, (_, name: string) => {
     const value = values[name];
     delete values[name];
-    return shortened(encodeURIComponent(wellFormed(textOf(value ?? 'x')).slice(0, 2000))) || '%20';
+    return truncateEncoded(encodeURIComponent(wellFormed(textOf(value ?? 'x')).slice(0, 2000))) || '%20';
   });
   if (method.verb === 'GET' || method.verb === 'DELETE') {
     const query = formOf(values).slice(0, 3000).replace(/%.?$/, '');
     return { method, target: query === '' ? target : `${target}?${query}` };
   }
   return random.chance(0.5)
-    ? { method, target, contentType: 'application/json', body: cut(JSON.stringify(values)) }
-    : { method, target, contentType: 'application/x-www-form-urlencoded', body: cut(formOf(values)) };
+    ? { method, target, contentType: 'application/json', body: truncateBody(JSON.stringify(values)) }
+    : {
+        method,
+        target,
+        contentType: 'application/x-www-form-urlencoded',
+        body: truncateBody(formOf(values)),
+      };
 }
 
-function valuesFor(random: Random, method: Method, around: Surroundings): Record<string, Value> {
+function valuesFor(random: Random, method: Method, context: FuzzContext): Record<string, Value> {
   const properties = Object.entries(method.params.properties) as [string, TSchema][];
   const required = new Set(method.params.required ?? []);
   const optional = properties.length - required.size;
   const values: Record<string, Value> = Object.create(null);
   for (const [name, schema] of properties) {
     // Omit a required parameter 5% of the time, and include about three optional parameters.
-    const wanted = required.has(name) ? 0.95 : Math.min(0.5, 3 / optional);
-    if (random.chance(wanted)) values[name] = valueFor(random, name, schema, around);
+    const probability = required.has(name) ? 0.95 : Math.min(0.5, 3 / optional);
+    if (random.chance(probability)) values[name] = valueFor(random, name, schema, context);
   }
   if (random.chance(0.05)) values[random.pick(['unknown', '__proto__', 'toString', ''])] = 'x';
   if (random.chance(0.1)) values['dry-run'] = random.pick<Value>([1, 0, 'x', '1']);
@@ -69,21 +74,22 @@ function valuesFor(random: Random, method: Method, around: Surroundings): Record
  * Truncates a percent-encoded string to fit the request header size limit, without splitting an escape
  * sequence.
  */
-const shortened = (escaped: string): string => escaped.slice(0, 1200).replace(/%.?$/, '');
+const truncateEncoded = (escaped: string): string => escaped.slice(0, 1200).replace(/%.?$/, '');
 
 /**
  * Keeps bodies within the size limit. Larger bodies are rejected by the transport layer, which has its own
  * tests.
  */
-const longestBody = 500_000;
+const maxBodyLength = 500_000;
 
-const cut = (body: string): string => (body.length > longestBody ? body.slice(0, longestBody) : body);
+const truncateBody = (body: string): string =>
+  body.length > maxBodyLength ? body.slice(0, maxBodyLength) : body;
 
 function formOf(values: Readonly<Record<string, Value>>): string {
   return Object.entries(values)
     .flatMap(([key, value]) =>
       (Array.isArray(value) ? value : [value]).map(
-        (one) => `${encodeURIComponent(key)}=${encodeURIComponent(wellFormed(textOf(one)))}`,
+        (item) => `${encodeURIComponent(key)}=${encodeURIComponent(wellFormed(textOf(item)))}`,
       ),
     )
     .join('&');

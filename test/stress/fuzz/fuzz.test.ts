@@ -13,34 +13,34 @@ import { allMethods, type Method } from '../../../packages/api/src/method.ts';
 import '../../../packages/api/src/methods/index.ts';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import type { ApiSession } from '../../support/node/api-session.ts';
-import type { Answer } from '../../support/node/http-client.ts';
+import type { TestResponse } from '../../support/node/http-client.ts';
 import { projectRoot, startNode, type TestNode } from '../../support/node/node.ts';
 import { waitFor } from '../../support/node/wait.ts';
 import { type FuzzCall, fuzzCall, fuzzedMethods, isLogin } from './calls.ts';
 import { Random } from './random.ts';
-import type { Surroundings } from './values.ts';
+import type { FuzzContext } from './values.ts';
 
 const seed = Number(process.env.RYOKAN_FUZZ_SEED ?? Math.floor(Date.now() / 86_400_000));
 const count = Number(process.env.RYOKAN_FUZZ_CALLS ?? 2000);
-const patience = 5000;
+const responseTimeoutMs = 5000;
 /**
  * Time limit for a request that waits for a task to release a guest lock, as in the public API, and then
  * fails with the name of that task.
  */
-const lockPatience = 12_000;
+const lockedResponseTimeoutMs = 12_000;
 /** One in this many requests is a login. Logins are rare because their responses are deliberately slow. */
 const loginEvery = 400;
 
 let node: TestNode;
 let admin: ApiSession;
-let around: Surroundings;
+let context: FuzzContext;
 
 beforeAll(async () => {
   node = await startNode({ natBridge: true });
   admin = await node.admin();
   const folder = join(node.dataDir, 'fuzz');
   await mkdir(folder);
-  around = { node: node.name, folder, mark: `ryfz${seed.toString(36)}` };
+  context = { node: node.name, folder, mark: `ryfz${seed.toString(36)}` };
   await admin.call('POST', '/access/users', { userid: 'victim@pve', password: 'victim-1234' });
   await admin.call('POST', '/access/groups', { groupid: 'g1' });
   await admin.call('POST', '/access/roles', { roleid: 'r1', privs: 'VM.Audit' });
@@ -49,7 +49,7 @@ beforeAll(async () => {
 });
 afterAll(() => node?.stop());
 
-const send = (call: FuzzCall): Promise<Answer> =>
+const send = (call: FuzzCall): Promise<TestResponse> =>
   admin.client.send(`/api2/json${call.target}`, {
     method: call.method.verb,
     headers: { ...admin.headers, ...(call.contentType ? { 'Content-Type': call.contentType } : {}) },
@@ -60,7 +60,7 @@ const send = (call: FuzzCall): Promise<Answer> =>
 /**
  * Sends the request. Returns the response, or an error message if there is none, and the elapsed time in ms.
  */
-async function timed(call: FuzzCall): Promise<{ answer: Answer | string; time: number }> {
+async function timed(call: FuzzCall): Promise<{ answer: TestResponse | string; time: number }> {
   const begin = performance.now();
   // Retry once, because the server may have just closed the connection. The second attempt must get a
   // response.
@@ -70,11 +70,13 @@ async function timed(call: FuzzCall): Promise<{ answer: Answer | string; time: n
   return { answer, time: performance.now() - begin };
 }
 
-const limitOf = (answer: Answer | string): number =>
-  typeof answer !== 'string' && answer.body.includes('"code":"locked"') ? lockPatience : patience;
+const limitOf = (answer: TestResponse | string): number =>
+  typeof answer !== 'string' && answer.body.includes('"code":"locked"')
+    ? lockedResponseTimeoutMs
+    : responseTimeoutMs;
 
 /** Describes what is wrong with a response. Returns undefined if the API documents such a response. */
-function complaint(answer: Answer, method: Method): string | undefined {
+function findProblem(answer: TestResponse, method: Method): string | undefined {
   if (answer.status === 401) return isLogin(method) ? undefined : 'the session is over';
   if (answer.status < 400) return undefined;
   const text = answer.body.toString();
@@ -84,7 +86,7 @@ function complaint(answer: Answer, method: Method): string | undefined {
   return text.includes('"code":"') ? undefined : `status ${answer.status}: ${text.slice(0, 300)}`;
 }
 
-const shown = (call: FuzzCall): string =>
+const formatCall = (call: FuzzCall): string =>
   `${call.method.id}: ${call.method.verb} ${call.target} ${call.body ?? ''}`.slice(0, 1500);
 
 test(`handles ${count} generated requests without a crash, hang or undocumented error (seed ${seed})`, async () => {
@@ -93,30 +95,30 @@ test(`handles ${count} generated requests without a crash, hang or undocumented 
   const ordinary = methods.filter((method) => !isLogin(method));
   const logins = methods.filter(isLogin);
   const daemon = await node.daemonPid();
-  const wrong: string[] = [];
-  const late: Promise<void>[] = [];
+  const problems: string[] = [];
+  const pendingLogins: Promise<void>[] = [];
   const check = async (call: FuzzCall) => {
     let { answer, time } = await timed(call);
     // Retry a slow request once. A busy machine may delay one response, but is unlikely to delay the same
     // request twice.
     if (time > limitOf(answer)) ({ answer, time } = await timed(call));
-    if (time > limitOf(answer)) wrong.push(`${Math.round(time)} ms: ${shown(call)}`);
-    const problem = typeof answer === 'string' ? answer : complaint(answer, call.method);
-    if (problem) wrong.push(`${problem} for ${shown(call)}`);
+    if (time > limitOf(answer)) problems.push(`${Math.round(time)} ms: ${formatCall(call)}`);
+    const problem = typeof answer === 'string' ? answer : findProblem(answer, call.method);
+    if (problem) problems.push(`${problem} for ${formatCall(call)}`);
   };
   for (let i = 0; i < count; i++) {
-    const isTurnOfLogin = i % loginEvery === loginEvery - 1 && logins.length > 0;
-    const method = isTurnOfLogin
+    const isLoginTurn = i % loginEvery === loginEvery - 1 && logins.length > 0;
+    const method = isLoginTurn
       ? random.pick(logins)
       : (ordinary[i % ordinary.length] as (typeof ordinary)[0]);
-    const call = fuzzCall(random, method, around);
-    if (isTurnOfLogin) late.push(check(call));
+    const call = fuzzCall(random, method, context);
+    if (isLoginTurn) pendingLogins.push(check(call));
     else await check(call);
-    if (wrong.length > 40) break;
+    if (problems.length > 40) break;
   }
-  await Promise.all(late);
-  if (process.env.RYOKAN_FUZZ_REPORT) await writeFile(process.env.RYOKAN_FUZZ_REPORT, wrong.join('\n\n'));
-  expect(wrong).toEqual([]);
+  await Promise.all(pendingLogins);
+  if (process.env.RYOKAN_FUZZ_REPORT) await writeFile(process.env.RYOKAN_FUZZ_REPORT, problems.join('\n\n'));
+  expect(problems).toEqual([]);
   expect(await node.daemonPid()).toBe(daemon);
 }, 1_500_000);
 
@@ -153,7 +155,7 @@ test('no files are created outside the data directory', async () => {
       '-prune',
       '-o',
       '-name',
-      `*${around.mark}*`,
+      `*${context.mark}*`,
       '-print',
     ],
     { timeout: 120_000, okCodes: [0, 1] },
@@ -174,26 +176,26 @@ test('every document is readable after a restart', async () => {
   await node.down();
   await node.up();
   const session = await node.admin();
-  const questions = allMethods().filter(
+  const getMethods = allMethods().filter(
     (method) => method.verb === 'GET' && method.transport === undefined && !/\{(?!node\})/.test(method.path),
   );
-  const wrong: string[] = [];
-  const ask = async (path: string) => {
-    const answer = await session.answer('GET', path);
+  const problems: string[] = [];
+  const checkPath = async (path: string) => {
+    const answer = await session.request('GET', path);
     if (answer.status >= 500 && !answer.body.toString().includes('"code":"'))
-      wrong.push(`${path}: ${answer.reason}`);
+      problems.push(`${path}: ${answer.reason}`);
   };
-  for (const method of questions.filter((one) =>
-    (one.params.required ?? []).every((name) => name === 'node'),
+  for (const method of getMethods.filter((candidate) =>
+    (candidate.params.required ?? []).every((name) => name === 'node'),
   ))
-    await ask(method.path.replace('{node}', node.name));
+    await checkPath(method.path.replace('{node}', node.name));
   const guests = await session.get<{ vmid: number; type: string; error?: string }[]>('/cluster/resources', {
     type: 'vm',
   });
   for (const { vmid, type, error } of guests) {
-    if (error) wrong.push(`guest ${vmid}: ${error}`);
-    const answer = await session.answer('GET', `${node.path}/${type}/${vmid}/config`);
-    if (answer.status !== 200) wrong.push(`guest ${vmid}: ${answer.reason}`);
+    if (error) problems.push(`guest ${vmid}: ${error}`);
+    const answer = await session.request('GET', `${node.path}/${type}/${vmid}/config`);
+    if (answer.status !== 200) problems.push(`guest ${vmid}: ${answer.reason}`);
   }
-  expect(wrong).toEqual([]);
+  expect(problems).toEqual([]);
 });

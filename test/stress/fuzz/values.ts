@@ -7,7 +7,7 @@ import type { Random } from './random.ts';
 export type Value = string | number | boolean | null | readonly Value[] | { readonly [key: string]: Value };
 
 /** Properties of the node under test that generated values refer to. */
-export interface Surroundings {
+export interface FuzzContext {
   readonly node: string;
   /** Directory inside the node's data directory, used for parameters that are host paths. */
   readonly folder: string;
@@ -22,10 +22,10 @@ export interface Surroundings {
  * Returns plausible values for the named parameter, such as objects that exist on the node. Without them, a
  * request would never get past the first check.
  */
-function known(name: string, around: Surroundings): readonly Value[] | undefined {
+function knownValues(name: string, context: FuzzContext): readonly Value[] | undefined {
   const lists: Readonly<Record<string, readonly Value[]>> = {
-    node: [around.node],
-    target: [around.node],
+    node: [context.node],
+    target: [context.node],
     vmid: [100, 101, 102, '103', 999_999_999],
     newid: [104, 105, 'auto'],
     storage: ['local', 'fuzz1'],
@@ -51,7 +51,7 @@ function known(name: string, around: Surroundings): readonly Value[] | undefined
     net0: ['virtio', 'virtio,bridge=vmbr0', 'e1000,bridge=vmbr0,firewall=1'],
     bridge: ['vmbr0'],
     pos: [0, 1, 99],
-    path: [around.folder, '/vms/100', '/'],
+    path: [context.folder, '/vms/100', '/'],
     url: ['http://127.0.0.1:9/a.iso', 'https://127.0.0.1:9/a.iso'],
     server: ['127.0.0.1'],
     server1: ['127.0.0.1'],
@@ -61,13 +61,13 @@ function known(name: string, around: Surroundings): readonly Value[] | undefined
     'issuer-url': ['http://127.0.0.1:9/'],
     reference: ['127.0.0.1:9/image:tag'],
     content: ['iso', 'images', 'snippets,import'],
-    filename: [`${around.mark}.iso`, 'a.iso'],
+    filename: [`${context.mark}.iso`, 'a.iso'],
     name: ['web', 's1', 'a-b'],
     command: ['info status', 'ping'],
     memory: [16, '32'],
     cidr: ['192.0.2.0/24', '2001:db8::/32', '192.0.2.1'],
     privs: ['VM.Audit', 'VM.Audit,Sys.Audit'],
-    upid: [`UPID:${around.node}:00000001:00000001:00000001:qmstart:100:root@pam:`],
+    upid: [`UPID:${context.node}:00000001:00000001:00000001:qmstart:100:root@pam:`],
     delete: ['description', 'name,tags'],
     password: ['a-password-1'],
   };
@@ -78,7 +78,7 @@ function known(name: string, around: Surroundings): readonly Value[] | undefined
  * Parameters that name a location on the host or the network. They only get valid values, because the node
  * would carry out a malicious value as a legitimate request from an administrator.
  */
-const places = new Set([
+const locationParameters = new Set([
   'path',
   'url',
   'server',
@@ -109,31 +109,31 @@ const places = new Set([
  * Predicates that a generated value must satisfy, by parameter name. They exclude values that would lock the
  * test out or stop the machine.
  */
-export const kept: Readonly<Record<string, (value: Value) => boolean>> = {
+export const valueGuards: Readonly<Record<string, (value: Value) => boolean>> = {
   userid: (value) => !/admin@|root@/.test(JSON.stringify(value)),
   users: (value) => !/admin@|root@/.test(JSON.stringify(value)),
 };
 
-export function valueFor(random: Random, name: string, schema: TSchema, around: Surroundings): Value {
+export function valueFor(random: Random, name: string, schema: TSchema, context: FuzzContext): Value {
   const kind = random.next();
   const value =
-    kind < 0.55 || places.has(name)
-      ? valid(random, name, schema, around)
+    kind < 0.55 || locationParameters.has(name)
+      ? valid(random, name, schema, context)
       : kind < 0.7
-        ? border(random, schema)
+        ? boundaryValue(random, schema)
         : kind < 0.82
           ? wrongType(random)
           : kind < 0.98
-            ? hostile(random, around)
+            ? hostile(random, context)
             : huge(random);
-  return kept[name]?.(value) === false ? 'victim@pve' : value;
+  return valueGuards[name]?.(value) === false ? 'victim@pve' : value;
 }
 
-function valid(random: Random, name: string, schema: TSchema, around: Surroundings): Value {
-  const values = known(name, around);
+function valid(random: Random, name: string, schema: TSchema, context: FuzzContext): Value {
+  const values = knownValues(name, context);
   if (values) return random.pick(values);
   const base = name.replace(/\d+$/, '0');
-  const family = base === name ? undefined : known(base, around);
+  const family = base === name ? undefined : knownValues(base, context);
   if (family) return random.pick(family);
   if (schema.enum) return random.pick(schema.enum as string[]);
   switch (schema.type) {
@@ -146,7 +146,7 @@ function valid(random: Random, name: string, schema: TSchema, around: Surroundin
       return low + random.below(high - low + 1);
     }
     case 'array':
-      return [valid(random, `${name}[]`, schema.items as TSchema, around)];
+      return [valid(random, `${name}[]`, schema.items as TSchema, context)];
     default:
       return schema.default !== undefined
         ? String(schema.default)
@@ -154,7 +154,7 @@ function valid(random: Random, name: string, schema: TSchema, around: Surroundin
   }
 }
 
-function border(random: Random, schema: TSchema): Value {
+function boundaryValue(random: Random, schema: TSchema): Value {
   if (schema.type === 'integer' || schema.type === 'number') {
     const low = Number(schema.minimum ?? 0);
     const high = Number(schema.maximum ?? 2 ** 31);
@@ -173,13 +173,13 @@ function border(random: Random, schema: TSchema): Value {
       -(2 ** 63),
     ]);
   }
-  const longest = Number(schema.maxLength ?? 256);
+  const maxLength = Number(schema.maxLength ?? 256);
   return random.pick([
     '',
     ' ',
     '\t',
-    'x'.repeat(longest),
-    'x'.repeat(longest + 1),
+    'x'.repeat(maxLength),
+    'x'.repeat(maxLength + 1),
     ',',
     ';',
     '=',
@@ -213,7 +213,7 @@ function wrongType(random: Random): Value {
   ]);
 }
 
-function hostile(random: Random, { mark }: Surroundings): Value {
+function hostile(random: Random, { mark }: FuzzContext): Value {
   return random.pick<Value>([
     `../../../../tmp/${mark}`,
     `/tmp/${mark}`,

@@ -4,25 +4,28 @@ import { join } from 'node:path';
 import { isAlive } from '../../../packages/server/src/host/process/procfs.ts';
 import { openSqlite } from '../../../packages/server/src/host/sqlite.ts';
 import { absent } from './facts.ts';
-import type { Place } from './workloads.ts';
+import type { SoakContext } from './workloads.ts';
 
 /**
  * Matches harmless leftovers that the node removes on its next start: files that a killed process was writing
  * and empty guest image directories.
  */
-const untilNextStart = /^(half written: run\/|folder of nobody: )/;
+const removedOnNextStart = /^(half written: run\/|folder of nobody: )/;
 
 /** Returns all invariant violations, one string each. */
-export async function problems(place: Place, justStarted: boolean): Promise<string[]> {
+export async function findInvariantViolations(place: SoakContext, justStarted: boolean): Promise<string[]> {
   const left = await leftovers(place);
-  return [...(await wrongFacts(place)), ...left.filter((line) => justStarted || !untilNextStart.test(line))];
+  return [
+    ...(await findStateViolations(place)),
+    ...left.filter((line) => justStarted || !removedOnNextStart.test(line)),
+  ];
 }
 
 /**
  * Checks that all acknowledged changes are present and that each guest's status matches its process. Returns
  * the violations.
  */
-async function wrongFacts({ node, admin, facts }: Place): Promise<string[]> {
+async function findStateViolations({ node, admin, facts }: SoakContext): Promise<string[]> {
   const found = new Map<string, string>();
   for (const { userid, comment } of await admin.get<{ userid: string; comment?: string }[]>(
     '/access/users',
@@ -48,7 +51,7 @@ async function wrongFacts({ node, admin, facts }: Place): Promise<string[]> {
         wrong.push(`${kind} ${vmid} is said to be ${status}, its process is ${pid ?? 'none'}`);
       }
       const snapshots = await admin.get<{ name: string; snapstate?: string }[]>(`${path}/snapshot`);
-      for (const { name, snapstate } of snapshots.filter((one) => one.name !== 'current')) {
+      for (const { name, snapstate } of snapshots.filter((snapshot) => snapshot.name !== 'current')) {
         found.set(`snapshot ${vmid} ${name}`, 'there');
         if (snapstate !== undefined)
           wrong.push(`snapshot ${name} of ${kind} ${vmid} is half way: ${snapstate}`);
@@ -69,7 +72,7 @@ async function wrongFacts({ node, admin, facts }: Place): Promise<string[]> {
  * Finds leftover undo records, held locks, unreferenced volumes, partially written files and sockets of
  * stopped guests.
  */
-async function leftovers({ node, facts }: Place): Promise<string[]> {
+async function leftovers({ node, facts }: SoakContext): Promise<string[]> {
   const { undos, locks } = readNode(join(node.dataDir, 'node.db'));
   const configs = readConfigs(join(node.dataDir, 'config.db'));
   const storage = join(node.dataDir, 'storage');

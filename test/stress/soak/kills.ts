@@ -3,12 +3,12 @@ import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { signal } from '../../support/node/signal.ts';
 import type { Random } from '../fuzz/random.ts';
-import type { Place } from './workloads.ts';
+import type { SoakContext } from './workloads.ts';
 
 const kinds = ['daemon', 'gateway', 'worker', 'worker', 'guest'] as const;
 
 /** Kills a random process and returns a description of it. The node may be down afterward. */
-export async function killOne(place: Place, random: Random): Promise<string> {
+export async function killRandomProcess(place: SoakContext, random: Random): Promise<string> {
   const kind = random.pick(kinds);
   const daemon = await place.node.daemonPid();
   if (kind === 'guest') return killGuest(place, random);
@@ -30,7 +30,7 @@ async function childOf(parent: number, program: RegExp): Promise<number | undefi
   return undefined;
 }
 
-async function killGuest({ node, facts }: Place, random: Random): Promise<string> {
+async function killGuest({ node, facts }: SoakContext, random: Random): Promise<string> {
   const files = await readdir(join(node.dataDir, 'run/qemu')).catch(() => []);
   const running = files.flatMap((name) => /^(\d+)\.pid$/.exec(name)?.[1] ?? []).map(Number);
   if (running.length === 0) return 'no guest there';

@@ -14,9 +14,9 @@ import { startNode } from '../../support/node/node.ts';
 import { sleep, waitFor } from '../../support/node/wait.ts';
 import { Random } from '../fuzz/random.ts';
 import { Facts } from './facts.ts';
-import { problems } from './invariants.ts';
-import { killOne } from './kills.ts';
-import { type Activity, consoles, guests, type Place, readers, uploads, users } from './workloads.ts';
+import { findInvariantViolations } from './invariants.ts';
+import { killRandomProcess } from './kills.ts';
+import { type Activity, consoles, guests, readers, type SoakContext, uploads, users } from './workloads.ts';
 
 const seed = Number(process.env.RYOKAN_SOAK_SEED ?? Math.floor(Date.now() / 86_400_000));
 const seconds = Number(process.env.RYOKAN_SOAK_SECONDS ?? 120);
@@ -31,7 +31,7 @@ const activities: readonly Activity[] = [
   readers,
 ];
 
-let place: Place;
+let place: SoakContext;
 
 beforeAll(async () => {
   const node = await startNode({ name: 'soak1' });
@@ -52,16 +52,16 @@ afterAll(async () => {
  * Runs all activities until `rest` is called. `rest` resolves once every activity has finished its current
  * operation.
  */
-function work(random: Random): { rest(): Promise<void> } {
+function startActivities(random: Random): { rest(): Promise<void> } {
   let working = true;
   const workers = activities.map(async (activity) => {
-    const own = new Random(random.below(2 ** 31));
+    const activityRandom = new Random(random.below(2 ** 31));
     while (working) {
       // Skip the activity while the node is down. Errors are ignored, because a crash can interrupt an
       // operation such as a console session.
-      const there = await place.admin.get('/version').catch(() => undefined);
-      if (there) await activity(place, own).catch(() => {});
-      await sleep(there ? 20 : 200);
+      const isUp = await place.admin.get('/version').catch(() => undefined);
+      if (isUp) await activity(place, activityRandom).catch(() => {});
+      await sleep(isUp ? 20 : 200);
     }
   });
   return {
@@ -73,7 +73,7 @@ function work(random: Random): { rest(): Promise<void> } {
 }
 
 /** Waits until no task is running. */
-async function settle(): Promise<void> {
+async function waitForTasks(): Promise<void> {
   const { node, admin } = place;
   let running: string[] = [];
   await waitFor(
@@ -100,17 +100,17 @@ test(
     const end = Date.now() + seconds * 1000;
     let rounds = 0;
     for (; Date.now() < end; rounds++) {
-      const crowd = work(random);
+      const workload = startActivities(random);
       await sleep(1000 + random.below(3000));
-      const killed = await killOne(place, random);
+      const killed = await killRandomProcess(place, random);
       if (killed === 'daemon') await place.node.up();
       await sleep(random.below(500));
-      await crowd.rest();
-      await settle();
+      await workload.rest();
+      await waitForTasks();
       let wrong: string[] = [];
       await waitFor(
         async () => {
-          wrong = await problems(place, killed === 'daemon');
+          wrong = await findInvariantViolations(place, killed === 'daemon');
           return wrong.length === 0;
         },
         {

@@ -10,13 +10,13 @@ import { openTerminal, rfbGreeting } from '../../support/vm/console-client.ts';
 import type { Random } from '../fuzz/random.ts';
 import { absent, type Facts } from './facts.ts';
 
-export interface Place {
+export interface SoakContext {
   readonly node: TestNode;
   readonly admin: ApiSession;
   readonly facts: Facts;
 }
 
-export type Activity = (place: Place, random: Random) => Promise<void>;
+export type Activity = (place: SoakContext, random: Random) => Promise<void>;
 
 /** Creates, changes and removes users. */
 export const users: Activity = async ({ admin, facts }, random) => {
@@ -46,9 +46,9 @@ export const guests =
     const run = (verb: 'POST' | 'DELETE', rest: string, parameters = {}) =>
       admin.run(verb, `${path}${rest}`, parameters, 30);
     if (facts.possible(subject).has(absent)) {
-      const made = kind === 'qemu' ? virtualMachine : container;
+      const defaults = kind === 'qemu' ? virtualMachine : container;
       await facts.change(subject, description, () =>
-        admin.run('POST', `${node.path}/${kind}`, { vmid, description, ...made }, 30),
+        admin.run('POST', `${node.path}/${kind}`, { vmid, description, ...defaults }, 30),
       );
       return;
     }
@@ -79,7 +79,7 @@ const container = { ostemplate: 'local:vztmpl/busybox.tar.gz', rootfs: 'local:0.
 export const consoles: Activity = async ({ node, admin, facts }, random) => {
   const running = facts
     .subjects()
-    .filter((one) => one.startsWith('power ') && facts.possible(one).has('running'));
+    .filter((subject) => subject.startsWith('power ') && facts.possible(subject).has('running'));
   if (running.length === 0) return sleep(100);
   const [, kind, vmid] = random.pick(running).split(' ');
   const path = `${node.path}/${kind}/${vmid}`;
@@ -102,10 +102,10 @@ export const uploads: Activity = async ({ node, admin, facts }, random) => {
   }
   const content = Buffer.alloc(1 + random.below(8 * 1024 * 1024), 'x');
   await facts.change(subject, String(content.length), async () => {
-    const answer = await admin.upload(`${storage}/upload`, name, content, { content: 'iso' });
-    if (answer.status !== 200) throw new Error(`${answer.status} ${answer.reason}`);
-    const { data } = JSON.parse(answer.body.toString()) as { data: string };
-    const { exitstatus } = await admin.taskEnd(data, 30);
+    const response = await admin.upload(`${storage}/upload`, name, content, { content: 'iso' });
+    if (response.status !== 200) throw new Error(`${response.status} ${response.reason}`);
+    const { data } = JSON.parse(response.body.toString()) as { data: string };
+    const { exitstatus } = await admin.waitForTask(data, 30);
     // The upload finishes with a warning because the file is not a real ISO image.
     if (!/^(OK|WARNINGS.*)$/.test(exitstatus)) throw new Error(exitstatus);
   });
@@ -114,8 +114,8 @@ export const uploads: Activity = async ({ node, admin, facts }, random) => {
 /** Reads lists and subscribes to the node's events, as an open Web UI page does. */
 export const readers: Activity = async ({ node, admin }, random) => {
   const path = random.pick(['/cluster/resources', '/cluster/tasks', '/access/users', `${node.path}/status`]);
-  const answer = await admin.answer('GET', path);
-  if (answer.status === 400 || answer.status === 403) throw new CallError(path, answer, {});
+  const response = await admin.request('GET', path);
+  if (response.status === 400 || response.status === 403) throw new CallError(path, response, {});
   if (random.chance(0.3)) await followEvents(admin, random.below(1000));
 };
 

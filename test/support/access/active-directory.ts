@@ -16,7 +16,7 @@ import { waitFor } from '../node/wait.ts';
  * Reason to skip these tests, or '' if Samba is installed. The packages are not part of the standard test
  * setup, because under systemd they start a file server that is reachable from the network.
  */
-export const activeDirectoryReason =
+export const activeDirectorySkipReason =
   existsSync('/usr/sbin/samba') && existsSync('/usr/share/samba/setup/ad-schema')
     ? ''
     : "needs Debian's packages samba-ad-dc, samba-ad-provision and python3-markdown";
@@ -34,7 +34,8 @@ export interface ActiveDirectory {
 
 export async function startActiveDirectory(): Promise<ActiveDirectory> {
   const folder = await mkdtemp(join(tmpdir(), 'ryn-ad-'));
-  if (await answers()) throw new Error('port 389 of 127.0.0.1 is taken: end the directory service there');
+  if (await isLdapListening())
+    throw new Error('port 389 of 127.0.0.1 is taken: end the directory service there');
   await run(
     '/usr/bin/samba-tool',
     [
@@ -45,12 +46,12 @@ export async function startActiveDirectory(): Promise<ActiveDirectory> {
     { timeout: 600_000 },
   );
   const conf = join(folder, 'smb.conf');
-  const ca = await prepare(folder, conf);
+  const ca = await writeSambaConfig(folder, conf);
   const child = spawn('/usr/sbin/samba', ['-i', '-M', 'single', `--configfile=${conf}`], {
     stdio: ['ignore', 'ignore', 'pipe'],
   });
-  const errors = textOf(child);
-  await waitFor(answers, { timeout: 120, what: () => `samba: ${errors()}` });
+  const errors = captureStderr(child);
+  await waitFor(isLdapListening, { timeout: 120, what: () => `samba: ${errors()}` });
   const data = ['-H', join(folder, 'private/sam.ldb'), `--configfile=${conf}`];
   return {
     ca,
@@ -68,7 +69,7 @@ export async function startActiveDirectory(): Promise<ActiveDirectory> {
  * Writes a Samba config that enables only LDAP and replaces Samba's self-generated certificate with one for
  * 127.0.0.1. Returns the path of the CA certificate.
  */
-async function prepare(folder: string, conf: string): Promise<string> {
+async function writeSambaConfig(folder: string, conf: string): Promise<string> {
   const pki = join(folder, 'pki');
   await loadCertificate(pki, 'dc1');
   for (const name of ['run', 'cache']) await mkdir(join(folder, name), { recursive: true });
@@ -97,7 +98,7 @@ async function prepare(folder: string, conf: string): Promise<string> {
   return join(pki, 'ca.pem');
 }
 
-function answers(): Promise<boolean> {
+function isLdapListening(): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = connect(389, '127.0.0.1');
     socket.once('connect', () => {
@@ -108,7 +109,7 @@ function answers(): Promise<boolean> {
   });
 }
 
-function textOf(child: ChildProcess): () => string {
+function captureStderr(child: ChildProcess): () => string {
   let text = '';
   child.stderr?.on('data', (chunk: Buffer) => {
     text += chunk.toString();

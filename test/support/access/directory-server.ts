@@ -14,7 +14,7 @@ import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { freePort } from '../node/node.ts';
 import { waitFor } from '../node/wait.ts';
 
-export const slapdReason = existsSync('/usr/sbin/slapd') ? '' : "needs Debian's package slapd";
+export const slapdSkipReason = existsSync('/usr/sbin/slapd') ? '' : "needs Debian's package slapd";
 
 export const baseDn = 'dc=ryokan,dc=test';
 export const users = `ou=people,${baseDn}`;
@@ -66,7 +66,7 @@ export async function startDirectory(
   const args = ['-f', conf, '-h', urls, '-u', 'openldap', '-g', 'openldap', '-d', '0'];
   const child = spawn('/usr/sbin/slapd', args, { stdio: ['ignore', 'ignore', 'pipe'] });
   const failure = collectErrors(child);
-  await waitFor(() => answers(port), { timeout: 60, what: () => `slapd: ${failure()}` });
+  await waitFor(() => isListening(port), { timeout: 60, what: () => `slapd: ${failure()}` });
   return {
     port,
     tlsPort,
@@ -156,7 +156,7 @@ const attributeLines = ([key, values]: [string, string | readonly string[]]): st
 /** Returns the DN of a test user, escaped according to RFC 4514. */
 export const userDn = (uid: string): string => `uid=${uid.replace(/([,+"\\<>;=#])/g, '\\$1')},${users}`;
 
-function answers(port: number): Promise<boolean> {
+function isListening(port: number): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = createConnection(port, '127.0.0.1');
     socket.once('connect', () => {

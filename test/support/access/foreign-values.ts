@@ -14,12 +14,12 @@ export interface Reference {
   readonly own?: string;
   readonly foreign: readonly string[];
   /** Additional parameters to send along with a foreign value. */
-  readonly besides?: Readonly<Record<string, string>>;
+  readonly extraParams?: Readonly<Record<string, string>>;
   /**
    * Run the case as an administrator of all storages and mappings. Even that role must not be able to expose
    * arbitrary host directories.
    */
-  readonly asKeeper?: true;
+  readonly asStorageAdmin?: true;
 }
 
 /**
@@ -31,7 +31,7 @@ export interface Reference {
  * For options that share a name with a reference but do not point to an owned resource. For example, the
  * `pool` of a storage is a Ceph or ZFS pool.
  */
-const elsewhere: Reference = { foreign: [] };
+const notOwned: Reference = { foreign: [] };
 const storage: Reference = { own: 'mine', foreign: ['theirs'] };
 const disk: Reference = {
   own: 'mine:1',
@@ -49,14 +49,14 @@ export const references: Readonly<Record<string, Reference>> = {
   'lxc:vmid': { own: '201', foreign: ['101'] },
   'qemu.create:vmid': { own: '210', foreign: ['110'] },
   'lxc.create:vmid': { own: '211', foreign: ['110'] },
-  newid: { own: '210', foreign: ['110'], besides: { pool: 'theirs' } },
-  'lxc:newid': { own: '211', foreign: ['110'], besides: { pool: 'theirs' } },
+  newid: { own: '210', foreign: ['110'], extraParams: { pool: 'theirs' } },
+  'lxc:newid': { own: '211', foreign: ['110'], extraParams: { pool: 'theirs' } },
   'target-vmid': { own: '202', foreign: ['100'] },
   'lxc:target-vmid': { own: '203', foreign: ['101'] },
   vms: { own: '200', foreign: ['100', '200,100'] },
   'bulk:vms': { own: '200', foreign: ['100'] },
   pool: { own: 'mine', foreign: ['theirs'] },
-  'storage:pool': elsewhere,
+  'storage:pool': notOwned,
   poolid: { own: 'mine', foreign: ['theirs'] },
   storage,
   'import-working-storage': storage,
@@ -101,14 +101,14 @@ export const references: Readonly<Record<string, Reference>> = {
   },
   dev: rootOnly('/dev/sda'),
   ostemplate: { own: 'mine:vztmpl/x.tar.gz', foreign: ['theirs:vztmpl/x.tar.gz'] },
-  'storage.content:volume': { own: 'iso/x.iso', foreign: ['iso/x.iso'], besides: { storage: 'theirs' } },
+  'storage.content:volume': { own: 'iso/x.iso', foreign: ['iso/x.iso'], extraParams: { storage: 'theirs' } },
   'storage.content.copy:target': { own: 'mine:iso/y.iso', foreign: ['theirs:iso/y.iso'] },
   targetstorage: rootOnly('theirs'),
   'qemu.migrate:targetstorage': { foreign: ['theirs'] },
-  'qemu.remoteMigrate:target-storage': elsewhere,
-  'lxc.remoteMigrate:target-storage': elsewhere,
-  'qemu.remoteMigrate:target-vmid': elsewhere,
-  'lxc.remoteMigrate:target-vmid': elsewhere,
+  'qemu.remoteMigrate:target-storage': notOwned,
+  'lxc.remoteMigrate:target-storage': notOwned,
+  'qemu.remoteMigrate:target-vmid': notOwned,
+  'lxc.remoteMigrate:target-vmid': notOwned,
   'qemu.tunnel:vmid': { foreign: ['100'] },
   'lxc.tunnel:vmid': { foreign: ['101'] },
   'qemu.tunnel:storages': { foreign: ['theirs'] },
@@ -121,17 +121,17 @@ export const references: Readonly<Record<string, Reference>> = {
   'cluster.mapping.dir:map': {
     own: 'node=test1,path=/srv/ryokan-none',
     foreign: ['node=test1,path=/etc', 'node=test1,path=/var/lib'],
-    asKeeper: true,
+    asStorageAdmin: true,
   },
   'ha.rebalance:moves': { own: '200:pve9', foreign: ['100:pve9'] },
-  'backup.prune:vmid': { own: '200', foreign: ['100'], besides: { storage: 'theirs' } },
+  'backup.prune:vmid': { own: '200', foreign: ['100'], extraParams: { storage: 'theirs' } },
   'backup.restoreConfig:vmid': { foreign: ['100'] },
   'backup.restoreDisk:vmid': { foreign: ['100'] },
   'copy-to': { foreign: ['theirs'] },
-  'backup.copy:storage': { foreign: ['theirs'], besides: { target: 'theirs' } },
+  'backup.copy:storage': { foreign: ['theirs'], extraParams: { target: 'theirs' } },
   'backup.copy:target': { foreign: ['theirs'] },
   // An administrator of both storages may copy the backups of any guest.
-  'backup.copy:vmid': elsewhere,
+  'backup.copy:vmid': notOwned,
   fleecing: { own: 'storage=mine', foreign: ['storage=theirs'] },
   dumpdir: rootOnly('/root'),
   tmpdir: rootOnly('/root'),
@@ -143,14 +143,18 @@ export const references: Readonly<Record<string, Reference>> = {
   'access.userCreate:groups': { own: 'mine', foreign: ['theirs'] },
   'access.userUpdate:groups': { own: 'mine', foreign: ['theirs'] },
   'access.aclUpdate:path': { own: '/vms/200', foreign: ['/vms/100', '/storage/theirs', '/pool/theirs', '/'] },
-  'storage.create:path': { own: '/srv/ryokan-none', foreign: ['/root', '/var/lib', '/home'], asKeeper: true },
+  'storage.create:path': {
+    own: '/srv/ryokan-none',
+    foreign: ['/root', '/var/lib', '/home'],
+    asStorageAdmin: true,
+  },
 };
 
 /**
  * Exempted options, grouped by the reason why they cannot reference another user's resource, or by the test
  * that covers them instead.
  */
-const others: Readonly<Record<string, string>> = {
+const exemptOptions: Readonly<Record<string, string>> = {
   'a text, a number or a switch of the object itself':
     'volume agent amd-sev audio bios boot bootdisk ciuser cipassword cmd-opts comment command ' +
     'description digest target-digest disk entrypoint env features filename hostname hotplug hv-vendor-id idlist ' +
@@ -203,8 +207,8 @@ const others: Readonly<Record<string, string>> = {
     'group_filter group_name_attr groups-claim issuer-url prompt realm scopes server sync-defaults-options sync_attributes ' +
     'tfa user_attr user_classes username-claim',
 };
-const referToNothing = new Map(
-  Object.entries(others).flatMap(([reason, names]) =>
+const exemptionReasons = new Map(
+  Object.entries(exemptOptions).flatMap(([reason, names]) =>
     names.split(' ').map((name) => [name, reason] as const),
   ),
 );
@@ -235,7 +239,7 @@ function referenceOf(
 ): readonly [key: string, reference: Reference] | undefined {
   const parts = id.split('.');
   const areas = parts.map((_part, i) => `${parts.slice(0, parts.length - i).join('.')}:${baseName(option)}`);
-  const key = [...areas, baseName(option)].find((one) => Object.hasOwn(references, one));
+  const key = [...areas, baseName(option)].find((candidate) => Object.hasOwn(references, candidate));
   return key === undefined ? undefined : [key, references[key] as Reference];
 }
 
@@ -262,21 +266,22 @@ export function foreignCases(methods: readonly Method[] = allMethods()): Foreign
  * Returns the errors for `./ryokan check`: options that are not classified, and entries that match no option.
  */
 export function unclassifiedOptions(methods: readonly Method[] = allMethods()): string[] {
-  const unused = new Set([...Object.keys(references), ...referToNothing.keys()]);
+  const unused = new Set([...Object.keys(references), ...exemptionReasons.keys()]);
   const missing = new Set<string>();
   for (const method of methods.filter(({ verb }) => verb !== 'GET')) {
     for (const [option, schema] of Object.entries(method.params.properties)) {
       const [key] = referenceOf(method, option) ?? [];
       const name = baseName(option);
       unused.delete(key ?? name);
-      if (key === undefined && !isPlain(schema) && !referToNothing.has(name))
+      if (key === undefined && !isPlain(schema) && !exemptionReasons.has(name))
         missing.add(`${method.id}: ${option}`);
     }
   }
   return [
     ...[...missing].map(
-      (one) => `${one}: can it name what belongs to others? Say so in test/support/access/foreign-values.ts`,
+      (label) =>
+        `${label}: can it name what belongs to others? Say so in test/support/access/foreign-values.ts`,
     ),
-    ...[...unused].map((one) => `test/support/access/foreign-values.ts: no option is called '${one}'`),
+    ...[...unused].map((entry) => `test/support/access/foreign-values.ts: no option is called '${entry}'`),
   ];
 }

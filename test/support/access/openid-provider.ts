@@ -32,7 +32,7 @@ export interface OpenIdProvider {
    * Completes the login at `url` as the given user. Returns the URL to which the provider redirects the
    * browser.
    */
-  visit(url: string, person: string): Promise<URL>;
+  visit(url: string, username: string): Promise<URL>;
   stop(): Promise<void>;
 }
 
@@ -112,7 +112,7 @@ export async function startOpenIdProvider(
     set tamper(change) {
       state.tamper = change;
     },
-    visit: (url, person) => walk(url, person, trusted),
+    visit: (url, username) => followLoginFlow(url, username, trusted),
     async stop() {
       server.closeAllConnections();
       await new Promise((done) => server.close(done));
@@ -143,23 +143,23 @@ async function interact(
  * Follows redirects with cookies and submits the login form. Returns the first redirect that leaves the
  * provider's origin.
  */
-async function walk(start: string, person: string, ca: string): Promise<URL> {
+async function followLoginFlow(start: string, username: string, ca: string): Promise<URL> {
   const cookies = new Map<string, string>();
   let url = new URL(start);
   const { origin } = url;
   let body: string | undefined;
   for (let step = 0; step < 20; step++) {
-    const answer = await exchange(url, ca, cookies, body);
-    if (answer.location !== undefined) {
-      url = new URL(answer.location, url);
+    const response = await exchange(url, ca, cookies, body);
+    if (response.location !== undefined) {
+      url = new URL(response.location, url);
       body = undefined;
       if (url.origin !== origin) return url;
     } else {
-      const action = /action="([^"]+)"/.exec(answer.body)?.[1];
+      const action = /action="([^"]+)"/.exec(response.body)?.[1];
       if (action === undefined)
-        throw new Error(`the provider shows no login page: ${answer.body.slice(0, 500)}`);
+        throw new Error(`the provider shows no login page: ${response.body.slice(0, 500)}`);
       url = new URL(action, url);
-      body = new URLSearchParams({ name: person }).toString();
+      body = new URLSearchParams({ name: username }).toString();
     }
   }
   throw new Error('the provider does not come to an end');
@@ -180,13 +180,13 @@ function exchange(
     const outgoing = request(
       url,
       { ca, method: body === undefined ? 'GET' : 'POST', headers },
-      async (answer) => {
-        for (const line of answer.headers['set-cookie'] ?? []) {
+      async (response) => {
+        for (const line of response.headers['set-cookie'] ?? []) {
           const [, name = '', value = ''] = /^([^=]+)=([^;]*)/.exec(line) ?? [];
           cookies.set(name, value);
         }
-        const { location } = answer.headers;
-        resolve({ ...(location === undefined ? {} : { location }), body: await text(answer) });
+        const { location } = response.headers;
+        resolve({ ...(location === undefined ? {} : { location }), body: await text(response) });
       },
     );
     outgoing.on('error', reject);

@@ -12,7 +12,7 @@ export interface Grant {
 }
 
 /** One alternative that satisfies a permission rule. */
-export interface Way {
+export interface PermissionAlternative {
   readonly grants: readonly Grant[];
   /** Parameter whose value must be the caller's user ID. */
   readonly self?: string;
@@ -23,7 +23,7 @@ export interface Way {
 type Fill = (template: string) => string;
 
 /** For each ACL root, the allocate privilege that `modifyPath` accepts in place of Permissions.Modify. */
-const allocating: Readonly<Record<string, string>> = {
+const allocatePrivileges: Readonly<Record<string, string>> = {
   vms: 'VM.Allocate',
   storage: 'Datastore.Allocate',
   pool: 'Pool.Allocate',
@@ -33,34 +33,47 @@ const allocating: Readonly<Record<string, string>> = {
  * Returns all alternatives that satisfy `rule`. `named` holds a group and the realm of the user that the
  * request parameters refer to.
  */
-export function waysOf(rule: Permission, fill: Fill, named: { group: string; realm: string }): Way[] {
-  const one = (path: string, ...privs: string[]): Way => ({ grants: [{ path, privs }] });
+export function permissionAlternatives(
+  rule: Permission,
+  fill: Fill,
+  named: { group: string; realm: string },
+): PermissionAlternative[] {
+  const singleGrant = (path: string, ...privs: string[]): PermissionAlternative => ({
+    grants: [{ path, privs }],
+  });
   if ('user' in rule) return [rule.user === 'root' ? { grants: [], root: true } : { grants: [] }];
   if ('perm' in rule) {
     const path = fill(rule.perm);
-    return rule.any ? rule.privs.map((priv) => one(path, priv)) : [one(path, ...rule.privs)];
+    return rule.any ? rule.privs.map((priv) => singleGrant(path, priv)) : [singleGrant(path, ...rule.privs)];
   }
   if ('modifyPath' in rule) {
     const path = fill(rule.modifyPath);
-    const own = allocating[path.split('/')[1] ?? ''];
-    return ['Permissions.Modify', ...(own === undefined ? [] : [own])].map((priv) => one(path, priv));
+    const own = allocatePrivileges[path.split('/')[1] ?? ''];
+    return ['Permissions.Modify', ...(own === undefined ? [] : [own])].map((priv) => singleGrant(path, priv));
   }
   if ('self' in rule) return [{ grants: [], self: rule.self }];
-  if ('realmOf' in rule) return [one(`/access/realm/${named.realm}`, ...rule.privs)];
+  if ('realmOf' in rule) return [singleGrant(`/access/realm/${named.realm}`, ...rule.privs)];
   if ('userGroup' in rule) {
     const paths = ['/access/groups', `/access/groups/${named.group}`];
-    return paths.flatMap((path) => rule.privs.map((priv) => one(path, priv)));
+    return paths.flatMap((path) => rule.privs.map((priv) => singleGrant(path, priv)));
   }
-  if ('or' in rule) return rule.or.flatMap((part) => waysOf(part, fill, named));
+  if ('or' in rule) return rule.or.flatMap((part) => permissionAlternatives(part, fill, named));
   return rule.and
-    .map((part) => waysOf(part, fill, named))
-    .reduce((all, part) => all.flatMap((way) => part.map((other) => both(way, other))), [{ grants: [] }]);
+    .map((part) => permissionAlternatives(part, fill, named))
+    .reduce(
+      (all, part) => all.flatMap((alternative) => part.map((other) => combine(alternative, other))),
+      [{ grants: [] }],
+    );
 }
 
-const both = (one: Way, other: Way): Way => ({ ...one, ...other, grants: [...one.grants, ...other.grants] });
+const combine = (first: PermissionAlternative, other: PermissionAlternative): PermissionAlternative => ({
+  ...first,
+  ...other,
+  grants: [...first.grants, ...other.grants],
+});
 
 /** Returns `grants` without the last privilege of the last grant. */
-export function less(grants: readonly Grant[]): Grant[] {
+export function withoutLastPrivilege(grants: readonly Grant[]): Grant[] {
   const last = grants.at(-1);
   if (!last) return [];
   const privs = last.privs.slice(0, -1);
@@ -71,7 +84,7 @@ export function less(grants: readonly Grant[]): Grant[] {
  * Returns every variant of `grants` that lacks exactly one privilege, together with a description of the
  * missing privilege.
  */
-export function eachLess(grants: readonly Grant[]): { lacks: string; grants: Grant[] }[] {
+export function withoutEachPrivilege(grants: readonly Grant[]): { lacks: string; grants: Grant[] }[] {
   return grants.flatMap((grant, at) =>
     grant.privs.map((lacking) => ({
       lacks: `${lacking} on ${grant.path}`,
@@ -86,10 +99,10 @@ export function eachLess(grants: readonly Grant[]): { lacks: string; grants: Gra
  * Returns true if the rule, or one of its alternatives, admits any logged-in user. The handler then filters
  * the result or does its own checks.
  */
-export const isOpen = (rule: Permission): boolean =>
-  'user' in rule ? rule.user !== 'root' : 'or' in rule && rule.or.some(isOpen);
+export const allowsAnyUser = (rule: Permission): boolean =>
+  'user' in rule ? rule.user !== 'root' : 'or' in rule && rule.or.some(allowsAnyUser);
 
-export const isForWorld = ({ permission }: Method): boolean =>
+export const isPublicMethod = ({ permission }: Method): boolean =>
   'user' in permission && permission.user === 'world';
 
 /**

@@ -40,7 +40,7 @@ export async function checkTls(port: number, host = '127.0.0.1'): Promise<TlsRep
   }
   const ciphers: string[] = [];
   // Skip the TLS 1.3 ciphers, whose names start with tls_. All of them are secure.
-  for (const name of getCiphers().filter((one) => !one.startsWith('tls_'))) {
+  for (const name of getCiphers().filter((candidate) => !candidate.startsWith('tls_'))) {
     const cipher = name.toUpperCase();
     if (await offer({ maxVersion: 'TLSv1.2', ciphers: cipher })) ciphers.push(cipher);
   }
@@ -104,17 +104,17 @@ function certificateOf(certificate: PeerCertificate | undefined): TlsReport['cer
 
 function findingsOf(report: Omit<TlsReport, 'findings'>): string[] {
   const { protocols, ciphers, renegotiates, certificate } = report;
-  const old = protocols.filter((one) => one !== 'TLSv1.3' && one !== 'TLSv1.2');
-  const weak = ciphers.filter((one) => !/^(EC)?DHE-.*(GCM|CHACHA20|CCM)/.test(one));
+  const old = protocols.filter((protocol) => protocol !== 'TLSv1.3' && protocol !== 'TLSv1.2');
+  const weak = ciphers.filter((cipher) => !/^(EC)?DHE-.*(GCM|CHACHA20|CCM)/.test(cipher));
   const { keyBits, isRsa, days, names } = certificate;
   return [
-    ...old.map((one) => `accepts ${one}`),
+    ...old.map((protocol) => `accepts ${protocol}`),
     ...(protocols.includes('TLSv1.3') ? [] : ['does not speak TLSv1.3']),
-    ...weak.map((one) => `accepts ${one}: no forward secrecy, or no authenticated encryption`),
+    ...weak.map((cipher) => `accepts ${cipher}: no forward secrecy, or no authenticated encryption`),
     ...(renegotiates ? ['lets clients renegotiate'] : []),
     ...(keyBits < (isRsa ? 2048 : 256) ? [`has a key of ${keyBits} bits`] : []),
     // Browsers reject certificates with a longer validity period.
     ...(days > 825 ? [`has a certificate for ${Math.round(days)} days`] : []),
-    ...(names.some((one) => /^(DNS|IP Address):./.test(one)) ? [] : ['has a certificate without names']),
+    ...(names.some((name) => /^(DNS|IP Address):./.test(name)) ? [] : ['has a certificate without names']),
   ];
 }

@@ -10,7 +10,7 @@ import { type Browser, type BrowserContext, chromium, type Locator, type Page } 
 import type { NetworkNamespace } from '../network/network-namespace.ts';
 import { projectRoot } from '../node/node.ts';
 import { waitFor } from '../node/wait.ts';
-import { decodePng, type Likeness, likeness, type Picture } from '../vm/png.ts';
+import { comparePictures, decodePng, type Picture, type PictureSimilarity } from '../vm/png.ts';
 import { screendump } from '../vm/qmp.ts';
 
 const chromiumFlags = [
@@ -48,7 +48,7 @@ export async function openBrowser(executablePath = chromiumPath): Promise<Browse
 }
 
 /** Launches a browser inside a network namespace. */
-export async function openBrowserInside({ prefix }: NetworkNamespace): Promise<Browser> {
+export async function openBrowserInNamespace({ prefix }: NetworkNamespace): Promise<Browser> {
   const directory = await mkdtemp('/tmp/rybrowser-');
   const program = join(directory, 'chromium');
   await writeFile(program, `#!/bin/sh\nexec ${prefix.join(' ')} ${chromiumPath} "$@"\n`, { mode: 0o755 });
@@ -117,7 +117,11 @@ interface AxeResult {
  * axe rules whose result depends on colors and widths. All other rules give the same result for every theme
  * and viewport.
  */
-export const axeLooks: readonly string[] = ['color-contrast', 'target-size', 'scrollable-region-focusable'];
+export const axeVisualRules: readonly string[] = [
+  'color-contrast',
+  'target-size',
+  'scrollable-region-focusable',
+];
 
 /**
  * Runs axe-core on the page and returns the `serious` and `critical` violations. `rules` restricts the check
@@ -181,7 +185,7 @@ export async function guestPicture(qmpPath: string, keepAs?: string): Promise<Pi
 }
 
 /** Compares the console canvas with QEMU's screendump of the guest and returns their similarity. */
-export async function canvasLikeness(canvas: Locator, qmpPath: string): Promise<Likeness> {
+export async function canvasSimilarity(canvas: Locator, qmpPath: string): Promise<PictureSimilarity> {
   const expected = await guestPicture(qmpPath);
-  return likeness(expected, await canvasPicture(canvas));
+  return comparePictures(expected, await canvasPicture(canvas));
 }

@@ -4,11 +4,11 @@
  */
 import type { Page } from 'playwright-core';
 import { expect } from 'vitest';
-import type { ContainerHand, Wish } from '../containers/container-clients.ts';
+import type { ContainerCreateRequest, ContainerDriver } from '../containers/container-clients.ts';
 import type { ContainerLab } from '../containers/containers.ts';
 import { waitFor } from '../node/wait.ts';
 import { accessibilityFindings, screenshot } from './browser.ts';
-import { chooseInMenu, pressInDialog, terminalShows } from './web-ui.ts';
+import { chooseInMenu, pressInDialog, waitForTerminalText } from './web-ui.ts';
 
 const textbox = (page: Page, name: string) => page.getByRole('textbox', { name, exact: true });
 const number = (page: Page, name: string) => page.getByRole('spinbutton', { name, exact: true });
@@ -18,20 +18,25 @@ const dialog = (page: Page) => page.getByRole('dialog');
  * Creates a container in the wizard without starting it. `template` is the option to select in the template
  * list.
  */
-async function createInWizard(page: Page, vmid: number, wish: Wish, template: string): Promise<void> {
+async function createInWizard(
+  page: Page,
+  vmid: number,
+  request: ContainerCreateRequest,
+  template: string,
+): Promise<void> {
   const steps: Readonly<Record<string, () => Promise<unknown>>> = {
     General: async () => {
       await number(page, 'VMID').fill(String(vmid));
-      await textbox(page, 'Host name').fill(wish.hostname);
+      await textbox(page, 'Host name').fill(request.hostname);
     },
     Template: async () => {
       await page.locator('#ostemplate').selectOption(template);
-      await page.getByLabel('Password', { exact: true }).fill(wish.password);
-      await page.getByLabel('Confirm password').fill(wish.password);
+      await page.getByLabel('Password', { exact: true }).fill(request.password);
+      await page.getByLabel('Confirm password').fill(request.password);
     },
     Disks: async () => {
-      await page.locator('#rootfs-storage').selectOption(wish.storage);
-      await number(page, 'Size').fill(String(wish.size));
+      await page.locator('#rootfs-storage').selectOption(request.storage);
+      await number(page, 'Size').fill(String(request.size));
     },
     CPU: async () => undefined,
     Memory: async () => undefined,
@@ -52,24 +57,29 @@ async function createInWizard(page: Page, vmid: number, wish: Wish, template: st
   await page.waitForURL(`**/lxc/${vmid}/summary`, { timeout: 240_000 });
 }
 
-async function typeInConsole(page: Page, wish: Wish, command: string, answer: RegExp): Promise<void> {
+async function typeInConsole(
+  page: Page,
+  request: ContainerCreateRequest,
+  command: string,
+  expectedOutput: RegExp,
+): Promise<void> {
   await page.getByRole('status').filter({ hasText: 'Connected' }).waitFor();
   await page.locator('.xterm').click();
   await page.keyboard.press('Enter');
-  await terminalShows(page, /login:\s*$/m, 60);
+  await waitForTerminalText(page, /login:\s*$/m, 60);
   await page.keyboard.type('root\n');
-  await terminalShows(page, /Password:/, 60);
-  await page.keyboard.type(`${wish.password}\n`);
-  await terminalShows(page, /:~#/, 60);
+  await waitForTerminalText(page, /Password:/, 60);
+  await page.keyboard.type(`${request.password}\n`);
+  await waitForTerminalText(page, /:~#/, 60);
   await page.keyboard.type(`${command}\n`);
-  await terminalShows(page, answer, 180);
+  await waitForTerminalText(page, expectedOutput, 180);
   await screenshot(page, 'e2e/flow-2-console');
   expect(await accessibilityFindings(page)).toEqual([]);
   await page.keyboard.type('exit\n');
 }
 
 /** Creates a driver that uses the Web UI. `page` must be logged in, and `template` is a volume ID. */
-export function browserHand(lab: ContainerLab, page: Page, template: string): ContainerHand {
+export function browserDriver(lab: ContainerLab, page: Page, template: string): ContainerDriver {
   const open = (vmid: number, tab: string) => page.goto(`${lab.node.url}/lxc/${vmid}/${tab}`);
   /** Runs `act` and waits for the task of the given type that it starts. */
   const task = async (type: string, act: () => Promise<unknown>) => {
@@ -77,15 +87,18 @@ export function browserHand(lab: ContainerLab, page: Page, template: string): Co
       lab.admin.get<{ upid: string }[]>(`${lab.node.path}/tasks`, { source: 'all', typefilter: type });
     const before = new Set((await tasks()).map(({ upid }) => upid));
     await act();
-    const upid = await waitFor(async () => (await tasks()).find((one) => !before.has(one.upid))?.upid, {
-      timeout: 30,
-      what: `a task ${type}`,
-    });
-    const { exitstatus, log } = await lab.admin.taskEnd(upid, 240);
+    const upid = await waitFor(
+      async () => (await tasks()).find((candidate) => !before.has(candidate.upid))?.upid,
+      {
+        timeout: 30,
+        what: `a task ${type}`,
+      },
+    );
+    const { exitstatus, log } = await lab.admin.waitForTask(upid, 240);
     expect(exitstatus, log.join('\n')).toBe('OK');
   };
   return {
-    create: (vmid, wish) => task('vzcreate', () => createInWizard(page, vmid, wish, template)),
+    create: (vmid, request) => task('vzcreate', () => createInWizard(page, vmid, request, template)),
     start: (vmid) =>
       task('vzstart', async () => {
         await open(vmid, 'console');
@@ -98,11 +111,11 @@ export function browserHand(lab: ContainerLab, page: Page, template: string): Co
         await chooseInMenu(page, 'More power actions', 'Stop');
         await pressInDialog(page, 'Stop');
       }),
-    command: async (vmid, wish, command, answer) => {
+    command: async (vmid, request, command, expectedOutput) => {
       await open(vmid, 'console');
-      await typeInConsole(page, wish, command, answer);
+      await typeInConsole(page, request, command, expectedOutput);
     },
-    whyNoSnapshot: async (vmid) => {
+    snapshotError: async (vmid) => {
       await open(vmid, 'snapshots');
       await page.getByRole('heading', { name: 'Snapshots are not supported' }).waitFor();
       return (await page.locator('.ry-page-body').textContent()) ?? '';

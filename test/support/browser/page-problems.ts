@@ -4,8 +4,8 @@
  */
 import type { Page } from 'playwright-core';
 import { crampedTables } from '../../../packages/web/test/cramped-tables.ts';
-import type { PageToSee } from '../../../packages/web/test/pages.ts';
-import { accessibilityFindings, axeLooks, type PageOptions, screenshot } from './browser.ts';
+import type { PageScenario } from '../../../packages/web/test/pages.ts';
+import { accessibilityFindings, axeVisualRules, type PageOptions, screenshot } from './browser.ts';
 
 export interface Variant extends PageOptions {
   readonly name: string;
@@ -19,7 +19,7 @@ export interface Variant extends PageOptions {
 }
 
 /** Sequence of variants. A page is opened in the first variant and then switched to each of the others. */
-export type Ways = readonly [Variant, ...Variant[]];
+export type VariantSequence = readonly [Variant, ...Variant[]];
 
 const phone = { width: 390, height: 844 };
 const inEnglish: Variant = {
@@ -37,9 +37,9 @@ const inJapanese: Variant = {
   axe: 'looks',
 };
 /** The two variants that differ the most. */
-export const fewWays: readonly [Ways, Ways] = [[inEnglish], [inJapanese]];
+export const contrastingVariants: readonly [VariantSequence, VariantSequence] = [[inEnglish], [inJapanese]];
 /** All variants, ordered so that little changes from one to the next. */
-export const allWays: Ways = [
+export const allVariants: VariantSequence = [
   inEnglish,
   {
     name: 'ja-light',
@@ -56,7 +56,7 @@ export const allWays: Ways = [
  * Maximum cumulative layout shift. This is half of the 0.1 threshold of Core Web Vitals (web.dev). It is not
  * enforced on phones, where a single late line shifts the page by that much.
  */
-const shiftLimit = 0.05;
+const maxLayoutShift = 0.05;
 
 /** English test data that is expected to stay untranslated. */
 const data =
@@ -66,7 +66,7 @@ const data =
  * Waits until the page has a heading, has finished loading and has had no DOM changes for 200 ms. Gives up
  * after 3 s if the page keeps changing, and after 60 s if it is still loading.
  */
-async function settled(page: Page): Promise<void> {
+async function waitForSettled(page: Page): Promise<void> {
   await page.locator('h1').first().waitFor({ timeout: 60_000 });
   await page.evaluate(`new Promise((resolve) => {
     const quiet = 200;
@@ -97,7 +97,7 @@ async function settled(page: Page): Promise<void> {
 }
 
 /** Waits until a page, including its charts, has been redrawn after a resize or language change. */
-async function drawn(page: Page): Promise<void> {
+async function waitForRedraw(page: Page): Promise<void> {
   await page.locator('.ry-skeleton').first().waitFor({ state: 'detached' });
   await page.waitForTimeout(150);
 }
@@ -106,17 +106,17 @@ async function drawn(page: Page): Promise<void> {
  * Navigates to a page client-side, or with a full load if `fresh` is set. Client-side navigation goes through
  * a nonexistent page first, which discards open dialogs and form input. Resets the layout shift counter.
  */
-async function follow(
+async function navigate(
   page: Page,
   address: { readonly url: string; readonly path: string },
-  way: Variant,
+  initialVariant: Variant,
   fresh: boolean,
 ): Promise<void> {
   const { url, path } = address;
-  await showVariant(page, way);
+  await showVariant(page, initialVariant);
   if (fresh) {
     await page.goto(`${url}${path}`);
-    await showVariant(page, way);
+    await showVariant(page, initialVariant);
     await page.evaluate(`window.shift = 0; new PerformanceObserver((list) => {
       for (const entry of list.getEntries()) if (!entry.hadRecentInput) window.shift += entry.value;
     }).observe({ type: 'layout-shift', buffered: true })`);
@@ -167,12 +167,12 @@ async function showVariant(page: Page, { locale, colorScheme = 'light', viewport
 export async function visit(
   page: Page,
   url: string,
-  one: PageToSee,
-  { fresh, as }: { readonly fresh: boolean; readonly as: Ways },
+  pageSpec: PageScenario,
+  { fresh, as }: { readonly fresh: boolean; readonly as: VariantSequence },
 ): Promise<{ faults: string[]; isLost: boolean }> {
   try {
-    await follow(page, { url, path: one.path }, as[0], fresh);
-    return { faults: await look(page, one, as), isLost: false };
+    await navigate(page, { url, path: pageSpec.path }, as[0], fresh);
+    return { faults: await inspectPage(page, pageSpec, as), isLost: false };
   } catch (error) {
     await page.goto('about:blank');
     return { faults: [firstLines(error)], isLost: true };
@@ -185,15 +185,20 @@ const firstLines = (error: unknown): string => String(error).split('\n').slice(0
  * Runs the actions of a page that was just opened, takes a screenshot of each variant and returns the faults
  * found.
  */
-export async function look(page: Page, one: PageToSee, as: Ways): Promise<string[]> {
+export async function inspectPage(
+  page: Page,
+  pageSpec: PageScenario,
+  as: VariantSequence,
+): Promise<string[]> {
   const faults: string[] = [];
   try {
     await showVariant(page, as[0]);
-    await settled(page);
+    await waitForSettled(page);
     const shift = Number(await page.evaluate('window.shift ?? 0'));
-    if (as[0].viewport !== phone && shift > shiftLimit) faults.push(`the page jumps by ${shift.toFixed(3)}`);
-    await one.act?.(page);
-    if (one.act) await settled(page);
+    if (as[0].viewport !== phone && shift > maxLayoutShift)
+      faults.push(`the page jumps by ${shift.toFixed(3)}`);
+    await pageSpec.act?.(page);
+    if (pageSpec.act) await waitForSettled(page);
   } catch (error) {
     faults.push(firstLines(error));
   }
@@ -203,10 +208,10 @@ export async function look(page: Page, one: PageToSee, as: Ways): Promise<string
     if (variant !== as[0]) await showVariant(page, variant);
     if (variant.viewport === phone && !onPhone) {
       onPhone = true;
-      await one.actOnPhone?.(page);
+      await pageSpec.actOnPhone?.(page);
     }
-    if (variant !== as[0] || one.actOnPhone) await drawn(page);
-    await screenshot(page, `pages/${variant.name}/${one.name}`);
+    if (variant !== as[0] || pageSpec.actOnPhone) await waitForRedraw(page);
+    await screenshot(page, `pages/${variant.name}/${pageSpec.name}`);
     for (const fault of await faultsOf(page, variant, english)) faults.push(`${variant.name}: ${fault}`);
   }
   return faults;
@@ -231,7 +236,7 @@ const visibleText = `[...document.querySelectorAll('body *')].flatMap((element) 
 ).join('\\n')`;
 
 async function faultsOf(page: Page, variant: Variant, english: ReadonlySet<string>): Promise<string[]> {
-  const rules = variant.axe === 'looks' ? axeLooks : undefined;
+  const rules = variant.axe === 'looks' ? axeVisualRules : undefined;
   const findings = variant.axe === 'nothing' ? [] : await accessibilityFindings(page, rules);
   const faults = findings.map(
     (finding) => `axe ${finding.impact} ${finding.id}: ${finding.targets.slice(0, 3).join(' | ')}`,

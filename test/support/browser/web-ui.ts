@@ -4,8 +4,8 @@ import type { Locator, Page } from 'playwright-core';
 import { expect } from 'vitest';
 import type { TestNode } from '../node/node.ts';
 import { waitFor } from '../node/wait.ts';
-import type { Likeness } from '../vm/png.ts';
-import { canvasLikeness } from './browser.ts';
+import type { PictureSimilarity } from '../vm/png.ts';
+import { canvasSimilarity } from './browser.ts';
 
 /** Logs in as admin@pve and waits for the datacenter summary page. */
 export async function logInByForm(page: Page, node: Pick<TestNode, 'url' | 'adminPassword'>): Promise<void> {
@@ -59,11 +59,11 @@ export async function connectedScreen(page: Page): Promise<Locator> {
  * Waits until the console matches QEMU's screendump. On timeout, the error includes the last similarity
  * measured.
  */
-export async function expectSameScreen(canvas: Locator, qmpPath: string): Promise<Likeness> {
-  let last: Likeness | undefined;
+export async function expectSameScreen(canvas: Locator, qmpPath: string): Promise<PictureSimilarity> {
+  let last: PictureSimilarity | undefined;
   const same = await waitFor(
     async () => {
-      last = await canvasLikeness(canvas, qmpPath);
+      last = await canvasSimilarity(canvas, qmpPath);
       return last.equal > 0.98 && last.equalContent > 0.98 ? last : undefined;
     },
     {
@@ -82,7 +82,7 @@ export async function terminalText(page: Page): Promise<string> {
   return lines.map((line) => line.replaceAll('\u00a0', ' ').trimEnd()).join('\n');
 }
 
-export async function terminalShows(page: Page, pattern: RegExp, timeout: number): Promise<string> {
+export async function waitForTerminalText(page: Page, pattern: RegExp, timeout: number): Promise<string> {
   let text = '';
   await waitFor(
     async () => {

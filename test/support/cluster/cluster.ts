@@ -8,7 +8,7 @@ import { signalProcess, waitForExit } from '../../../packages/server/src/host/pr
 import { projectRoot } from '../node/node.ts';
 
 /** Picks a random subnet of 127.0.0.0/8, because test files run in parallel. */
-const network = () => `127.${100 + Math.floor(Math.random() * 100)}.${Math.floor(Math.random() * 250)}`;
+const randomSubnet = () => `127.${100 + Math.floor(Math.random() * 100)}.${Math.floor(Math.random() * 250)}`;
 
 export class ClusterNode {
   constructor(
@@ -51,7 +51,7 @@ export class ClusterNode {
 }
 
 export function clusterNodes(count: number): ClusterNode[] {
-  const subnet = network();
+  const subnet = randomSubnet();
   return Array.from(
     { length: count },
     (_, index) =>
@@ -65,7 +65,7 @@ export function clusterNodes(count: number): ClusterNode[] {
 
 /** Joins `node` to the cluster of `member` with `pvecm token` and `pvecm add`, as an administrator would. */
 export async function joinCluster(node: ClusterNode, member: ClusterNode): Promise<void> {
-  const made = JSON.parse(await member.cli('pvecm', 'token', '--output-format', 'json')) as {
+  const joinInfo = JSON.parse(await member.cli('pvecm', 'token', '--output-format', 'json')) as {
     readonly token: string;
     readonly hostname: string;
     readonly fingerprint: string;
@@ -73,10 +73,10 @@ export async function joinCluster(node: ClusterNode, member: ClusterNode): Promi
   await node.cli(
     'pvecm',
     'add',
-    made.hostname,
+    joinInfo.hostname,
     '--fingerprint',
-    made.fingerprint,
+    joinInfo.fingerprint,
     '--join-token',
-    made.token,
+    joinInfo.token,
   );
 }

@@ -3,15 +3,15 @@ import { readdirSync, readlinkSync } from 'node:fs';
 import type { Machine } from '@ryokan/admin/lab/lab-machine.ts';
 
 export function processesOf(machine: Machine): number[] {
-  const space = spaceOf(machine.process?.pid ?? 0);
-  if (space === undefined) return [];
+  const pidNamespace = pidNamespaceOf(machine.process?.pid ?? 0);
+  if (pidNamespace === undefined) return [];
   return readdirSync('/proc')
     .map(Number)
-    .filter((pid) => pid > 0 && spaceOf(pid) === space);
+    .filter((pid) => pid > 0 && pidNamespaceOf(pid) === pidNamespace);
 }
 
 /** Returns the PID namespace of a process, or undefined if the process has exited. */
-function spaceOf(pid: number): string | undefined {
+function pidNamespaceOf(pid: number): string | undefined {
   try {
     return readlinkSync(`/proc/${pid}/ns/pid`);
   } catch {

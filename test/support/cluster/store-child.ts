@@ -8,14 +8,14 @@ import { build } from 'esbuild';
 /**
  * Output directory for the bundle. It is inside the repository so that the bundle can resolve node_modules.
  */
-const outputs = fileURLToPath(new URL('../../../test-output/', import.meta.url));
+const outputDir = fileURLToPath(new URL('../../../test-output/', import.meta.url));
 
 export interface Writer {
   readonly pid: number;
   /** Returns the number of the last acknowledged commit, or 0 if there is none yet. */
   readonly acknowledged: () => number;
   /** Resolves once the commit with this number has been acknowledged. */
-  reached(number: number): Promise<void>;
+  waitForCommit(number: number): Promise<void>;
   /** Sends SIGKILL. Resolves once the process has exited and all of its output has been read. */
   kill(): Promise<void>;
 }
@@ -26,8 +26,8 @@ export interface WriterProgram {
 }
 
 export async function bundleWriter(): Promise<WriterProgram> {
-  mkdirSync(outputs, { recursive: true });
-  const folder = mkdtempSync(`${outputs}store-writer-`);
+  mkdirSync(outputDir, { recursive: true });
+  const folder = mkdtempSync(`${outputDir}store-writer-`);
   const program = `${folder}/writer.mjs`;
   await build({
     entryPoints: [fileURLToPath(new URL('store-writer.ts', import.meta.url))],
@@ -64,7 +64,7 @@ function startWriter(program: string, file: string, name: string): Writer {
   return {
     pid: child.pid ?? 0,
     acknowledged: () => acknowledged,
-    reached: async (number) => {
+    waitForCommit: async (number) => {
       while (acknowledged < number) {
         await Promise.race([once(child, 'acknowledged'), closed]);
         if (child.exitCode !== null) throw new Error(`the writer ended: ${errors}`);

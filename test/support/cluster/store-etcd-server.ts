@@ -127,9 +127,9 @@ class Member implements EtcdMember {
     child.stderr?.setEncoding('utf8').on('data', (text: string) => {
       this.#output = (this.#output + text).slice(-4000);
     });
-    const until = Date.now() + 20_000;
+    const deadline = Date.now() + 20_000;
     while (wait && !(await isHealthy(this.endpoint))) {
-      if (child.exitCode !== null || Date.now() > until)
+      if (child.exitCode !== null || Date.now() > deadline)
         throw new Error(`etcd did not start: ${this.#output}`);
       await sleep(20);
     }
@@ -138,8 +138,8 @@ class Member implements EtcdMember {
 
 async function isHealthy(endpoint: string): Promise<boolean> {
   try {
-    const answer = await fetch(`${endpoint}/health`, { signal: AbortSignal.timeout(1000) });
-    return ((await answer.json()) as { health?: string }).health === 'true';
+    const response = await fetch(`${endpoint}/health`, { signal: AbortSignal.timeout(1000) });
+    return ((await response.json()) as { health?: string }).health === 'true';
   } catch {
     return false;
   }

@@ -11,8 +11,8 @@ export interface ClusterNodeOptions extends EtcdOptions {
 }
 
 /** Opens a node's store. The first node creates the cluster and later nodes join it. */
-export async function openClusterNode(wanted: ClusterNodeOptions): Promise<NodeStore> {
-  const { endpoints, prefix, tls, before, ...options } = wanted;
+export async function openClusterNode(nodeOptions: ClusterNodeOptions): Promise<NodeStore> {
+  const { endpoints, prefix, tls, before, ...options } = nodeOptions;
   const folder = mkdtempSync(join(tmpdir(), 'ryokan-node-'));
   const store = openConfigStore(join(folder, 'config.db'), { ...options, follows: true, tls: () => tls });
   const close = store.close.bind(store);
@@ -22,7 +22,7 @@ export async function openClusterNode(wanted: ClusterNodeOptions): Promise<NodeS
   };
   try {
     await before?.(store);
-    await store.found({ endpoints, prefix }).catch((error: unknown) => {
+    await store.createCluster({ endpoints, prefix }).catch((error: unknown) => {
       if (!['exists', 'unavailable'].includes((error as { code?: string }).code ?? '')) throw error;
       return store.join({ endpoints, prefix });
     });

@@ -10,7 +10,7 @@ export interface FaultyRelay {
   /** Resumes relaying, to a different target if one is given. */
   restore(target?: string): void;
   /** Drops the response to the next request that contains `part` and closes its connection. */
-  loseAnswerTo(part: string): void;
+  dropResponseTo(part: string): void;
   /** Returns the number of dropped responses. */
   readonly lost: () => number;
   close(): void;
@@ -24,7 +24,7 @@ export async function startRelay(target: string): Promise<FaultyRelay> {
     endpoint: `http://127.0.0.1:${port}`,
     cut: () => relay.cut(),
     restore: (other) => relay.restore(other),
-    loseAnswerTo: (part) => relay.loseAnswerTo(part),
+    dropResponseTo: (part) => relay.dropResponseTo(part),
     lost: () => relay.lost,
     close: () => {
       relay.cut();
@@ -56,7 +56,7 @@ class Relay {
     this.#open = true;
   }
 
-  loseAnswerTo(part: string): void {
+  dropResponseTo(part: string): void {
     this.#losing = part;
   }
 

@@ -10,7 +10,7 @@ import { makeSigningKey } from './signing-key.ts';
 
 const port = 8099;
 
-export interface CatalogueServer {
+export interface CatalogServer {
   readonly url: string;
   /** Path of the keyring with the catalog's signing key. */
   readonly keyring: string;
@@ -18,10 +18,10 @@ export interface CatalogueServer {
 }
 
 /** Serves the file `template` as the package `busybox` in the section `system`. */
-export async function startCatalogue(
+export async function startCatalogServer(
   namespace: NetworkNamespace,
   template: string,
-): Promise<CatalogueServer> {
+): Promise<CatalogServer> {
   const folder = await mkdtemp(join(tmpdir(), 'ryokan-catalogue-'));
   const web = join(folder, 'web');
   await mkdir(web);
@@ -49,13 +49,13 @@ export async function startCatalogue(
     url: `http://127.0.0.1:${port}/aplinfo.dat.gz`,
     keyring,
     async stop() {
-      await ended(server);
+      await terminate(server);
       await rm(folder, { recursive: true, force: true });
     },
   };
 }
 
-async function ended(child: ChildProcess): Promise<void> {
+async function terminate(child: ChildProcess): Promise<void> {
   if (child.exitCode !== null || child.signalCode !== null) return;
   const end = new Promise((resolve) => child.once('exit', resolve));
   child.kill();

@@ -5,11 +5,11 @@
  */
 import { join } from 'node:path';
 import { projectRoot } from '../node/node.ts';
-import { askProxmoxer } from '../node/proxmoxer.ts';
-import { openTerminal, type ProxyAnswer, type Terminal } from '../vm/console-client.ts';
+import { runProxmoxerCheck } from '../node/proxmoxer.ts';
+import { type ConsoleProxyResponse, openTerminal, type Terminal } from '../vm/console-client.ts';
 import type { ContainerLab } from './containers.ts';
 
-export interface Wish {
+export interface ContainerCreateRequest {
   /** Storage for the root file system. */
   readonly storage: string;
   /** Size of the root file system in GiB. */
@@ -20,17 +20,17 @@ export interface Wish {
 }
 
 /** Container operations of one client. Each operation resolves when its task has succeeded. */
-export interface ContainerHand {
-  create(vmid: number, wish: Wish): Promise<void>;
+export interface ContainerDriver {
+  create(vmid: number, request: ContainerCreateRequest): Promise<void>;
   start(vmid: number): Promise<void>;
   stop(vmid: number): Promise<void>;
   /**
    * Runs a shell command as root in the container, using the shell access that this client offers. Waits
    * until the output matches `expected`.
    */
-  command(vmid: number, wish: Wish, command: string, answer: RegExp): Promise<void>;
+  command(vmid: number, request: ContainerCreateRequest, command: string, expected: RegExp): Promise<void>;
   /** Returns the error message that explains why the container does not support snapshots. */
-  whyNoSnapshot(vmid: number): Promise<string>;
+  snapshotError(vmid: number): Promise<string>;
   /** Moves the root file system to `storage` and deletes the old volume. */
   move(vmid: number, storage: string): Promise<void>;
   snapshot(vmid: number, name: string): Promise<void>;
@@ -43,61 +43,66 @@ export interface ContainerHand {
   remove(vmid: number): Promise<void>;
 }
 
-const createParams = (wish: Wish, template: string) => ({
+const createParams = (request: ContainerCreateRequest, template: string) => ({
   ostemplate: template,
-  rootfs: `${wish.storage}:${wish.size}`,
-  hostname: wish.hostname,
-  password: wish.password,
+  rootfs: `${request.storage}:${request.size}`,
+  hostname: request.hostname,
+  password: request.password,
   memory: 512,
   features: 'nesting=1',
   net0: 'name=eth0,bridge=vmbr0,ip=dhcp',
 });
 
 /** Returns the error message of a call that is expected to fail. Throws if the call succeeds. */
-async function refusal(call: Promise<unknown>): Promise<string> {
+async function expectFailure(call: Promise<unknown>): Promise<string> {
   return call.then(
-    (answer) => {
-      throw new Error(`it was accepted: ${JSON.stringify(answer)}`);
+    (expected) => {
+      throw new Error(`it was accepted: ${JSON.stringify(expected)}`);
     },
     (error: unknown) => (error as Error).message,
   );
 }
 
 /** Logs in as root on a container's terminal and runs a command. */
-async function typeInto(terminal: Terminal, wish: Wish, command: string, answer: RegExp): Promise<void> {
+async function runOnTerminal(
+  terminal: Terminal,
+  request: ContainerCreateRequest,
+  command: string,
+  expected: RegExp,
+): Promise<void> {
   terminal.type('\n');
-  const login = await terminal.shows(/login: /, 60);
+  const login = await terminal.waitForOutput(/login: /, 60);
   terminal.type('root\n');
-  const asked = await terminal.shows(/Password: /, 60, login);
-  terminal.type(`${wish.password}\n`);
-  const prompt = await terminal.shows(/:~# /, 60, asked);
+  const passwordPrompt = await terminal.waitForOutput(/Password: /, 60, login);
+  terminal.type(`${request.password}\n`);
+  const prompt = await terminal.waitForOutput(/:~# /, 60, passwordPrompt);
   terminal.type(`${command}\n`);
-  await terminal.shows(answer, 180, prompt);
+  await terminal.waitForOutput(expected, 180, prompt);
   terminal.type('exit\n');
   terminal.close();
 }
 
 /** Creates a driver that runs `pct` as root on the node. */
-export function pctHand({ node }: ContainerLab, template: string): ContainerHand {
+export function pctDriver({ node }: ContainerLab, template: string): ContainerDriver {
   const pct = async (...args: (string | number)[]) => {
     await node.cliWith({ timeout: 300_000 }, 'pct', ...args.map(String));
   };
   return {
-    create: (vmid, wish) => {
-      const { ostemplate, ...params } = createParams(wish, template);
+    create: (vmid, request) => {
+      const { ostemplate, ...params } = createParams(request, template);
       const options = Object.entries(params).flatMap(([key, value]) => [`--${key}`, value]);
       return pct('create', vmid, ostemplate, ...options);
     },
     start: (vmid) => pct('start', vmid),
     stop: (vmid) => pct('stop', vmid),
-    command: async (vmid, _wish, command, answer) => {
+    command: async (vmid, _request, command, expected) => {
       // Run `pct` in the node's network namespace, where LXC's sockets are.
       const client = ['env', `RYOKAN_DATA=${node.dataDir}`, join(projectRoot, 'ryokan'), 'pct'];
       const [program = '', ...words] = [...client, 'exec', String(vmid), '--', 'sh', '-c', command];
       const output = await node.namespace.run(program, ...words);
-      if (!answer.test(output)) throw new Error(`${command}: ${output}`);
+      if (!expected.test(output)) throw new Error(`${command}: ${output}`);
     },
-    whyNoSnapshot: (vmid) => refusal(pct('snapshot', vmid, 'no')),
+    snapshotError: (vmid) => expectFailure(pct('snapshot', vmid, 'no')),
     move: (vmid, storage) => pct('move-volume', vmid, 'rootfs', storage, '--delete', 1),
     snapshot: (vmid, name) => pct('snapshot', vmid, name),
     rollback: (vmid, name) => pct('rollback', vmid, name, '--start', 1),
@@ -109,17 +114,19 @@ export function pctHand({ node }: ContainerLab, template: string): ContainerHand
 }
 
 /** Creates a driver that uses the REST API with a ticket and CSRF token, and the terminal WebSocket. */
-export function restHand(lab: ContainerLab, template: string): ContainerHand {
+export function restDriver(lab: ContainerLab, template: string): ContainerDriver {
   const task = async (verb: 'POST' | 'PUT' | 'DELETE', path: string, params = {}) => {
     await lab.admin.run(verb, path, params, 240);
   };
   return {
-    create: (vmid, wish) => task('POST', `${lab.node.path}/lxc`, { vmid, ...createParams(wish, template) }),
+    create: (vmid, request) =>
+      task('POST', `${lab.node.path}/lxc`, { vmid, ...createParams(request, template) }),
     start: (vmid) => task('POST', lab.path(vmid, '/status/start')),
     stop: (vmid) => task('POST', lab.path(vmid, '/status/stop')),
-    command: async (vmid, wish, command, answer) =>
-      typeInto(await openTerminal(lab.admin, lab.path(vmid)), wish, command, answer),
-    whyNoSnapshot: (vmid) => refusal(lab.admin.call('POST', lab.path(vmid, '/snapshot'), { snapname: 'no' })),
+    command: async (vmid, request, command, expected) =>
+      runOnTerminal(await openTerminal(lab.admin, lab.path(vmid)), request, command, expected),
+    snapshotError: (vmid) =>
+      expectFailure(lab.admin.call('POST', lab.path(vmid, '/snapshot'), { snapname: 'no' })),
     move: (vmid, storage) =>
       task('POST', lab.path(vmid, '/move_volume'), { volume: 'rootfs', storage, delete: 1 }),
     snapshot: (vmid, snapname) => task('POST', lab.path(vmid, '/snapshot'), { snapname }),
@@ -135,24 +142,24 @@ export function restHand(lab: ContainerLab, template: string): ContainerHand {
  * Creates a driver that uses proxmoxer. It has no WebSocket support, so the test connects to the terminal
  * that proxmoxer requested.
  */
-export function proxmoxerHand(lab: ContainerLab, template: string): ContainerHand {
-  const ask = <T>(vmid: number, step: string, facts: object = {}) =>
-    askProxmoxer<T>(lab.node, 'container_step', { vmid, step, ...facts });
-  const task = async (vmid: number, step: string, params: object = {}, facts: object = {}) => {
-    const end = await ask<{ exitstatus: string; log: string[] }>(vmid, step, { params, ...facts });
+export function proxmoxerDriver(lab: ContainerLab, template: string): ContainerDriver {
+  const runStep = <T>(vmid: number, step: string, extraArgs: object = {}) =>
+    runProxmoxerCheck<T>(lab.node, 'container_step', { vmid, step, ...extraArgs });
+  const task = async (vmid: number, step: string, params: object = {}, extraArgs: object = {}) => {
+    const end = await runStep<{ exitstatus: string; log: string[] }>(vmid, step, { params, ...extraArgs });
     if (end.exitstatus !== 'OK') throw new Error(`${step}: ${end.exitstatus}\n${end.log.join('\n')}`);
   };
   return {
-    create: (vmid, wish) => task(vmid, 'create', createParams(wish, template)),
+    create: (vmid, request) => task(vmid, 'create', createParams(request, template)),
     start: (vmid) => task(vmid, 'start'),
     stop: (vmid) => task(vmid, 'stop'),
-    command: async (vmid, wish, command, answer) => {
-      const proxy = await ask<ProxyAnswer>(vmid, 'terminal');
-      await typeInto(await openTerminal(lab.admin, lab.path(vmid), proxy), wish, command, answer);
+    command: async (vmid, request, command, expected) => {
+      const proxy = await runStep<ConsoleProxyResponse>(vmid, 'terminal');
+      await runOnTerminal(await openTerminal(lab.admin, lab.path(vmid), proxy), request, command, expected);
     },
-    whyNoSnapshot: async (vmid) => {
-      const facts = { params: { snapname: 'no' }, refused: true };
-      return (await ask<{ reason: string }>(vmid, 'snapshot', facts)).reason;
+    snapshotError: async (vmid) => {
+      const extraArgs = { params: { snapname: 'no' }, refused: true };
+      return (await runStep<{ reason: string }>(vmid, 'snapshot', extraArgs)).reason;
     },
     move: (vmid, storage) => task(vmid, 'move', { volume: 'rootfs', storage, delete: 1 }),
     snapshot: (vmid, snapname) => task(vmid, 'snapshot', { snapname }),

@@ -96,13 +96,13 @@ export class ContainerLab {
    * Waits until the daemon has cleaned up a container whose monitor was killed. The daemon takes a few
    * seconds to notice.
    */
-  async cleanedUp(vmid: number): Promise<void> {
+  async waitForCleanup(vmid: number): Promise<void> {
     let left: string[] = [];
-    const look = async () => {
+    const isCleanedUp = async () => {
       left = await this.leftovers(vmid);
       return left.length === 0 && (await this.status(vmid)).status === 'stopped';
     };
-    await waitFor(look, { timeout: 60, what: () => `nothing left of it; now: ${left.join(', ')}` });
+    await waitFor(isCleanedUp, { timeout: 60, what: () => `nothing left of it; now: ${left.join(', ')}` });
   }
 
   /**

@@ -8,11 +8,11 @@ import { dirname, join } from 'node:path';
  */
 export async function makeTree(root: string, tree: Readonly<Record<string, string>>): Promise<void> {
   for (const [path, text] of Object.entries(tree)) {
-    const place = join(root, path);
-    await mkdir(path.endsWith('/') ? place : dirname(place), { recursive: true });
+    const fullPath = join(root, path);
+    await mkdir(path.endsWith('/') ? fullPath : dirname(fullPath), { recursive: true });
     if (path.endsWith('/')) continue;
-    if (text.startsWith('-> ')) await symlink(text.slice(3), place);
-    else await writeFile(place, text);
+    if (text.startsWith('-> ')) await symlink(text.slice(3), fullPath);
+    else await writeFile(fullPath, text);
   }
 }
 

@@ -25,11 +25,12 @@ export async function startRegistry(folder: string, name: string): Promise<Regis
   const { manifests } = JSON.parse(readFileSync(join(folder, 'index.json'), 'utf8')) as {
     manifests: Descriptor[];
   };
-  const tagOf = (one: Descriptor) => one.annotations?.['org.opencontainers.image.ref.name'] ?? '';
+  const tagOf = (descriptor: Descriptor) =>
+    descriptor.annotations?.['org.opencontainers.image.ref.name'] ?? '';
   const server = createServer((request, response) => {
     const path = new URL(request.url ?? '', 'http://x').pathname;
     const [, kind, rest = ''] = new RegExp(`^/v2/${name}/(tags|manifests|blobs)/(.+)$`).exec(path) ?? [];
-    const tagged = manifests.find((one) => [tagOf(one), one.digest].includes(rest));
+    const tagged = manifests.find((manifest) => [tagOf(manifest), manifest.digest].includes(rest));
     const send = (type: string, body: Buffer, digest?: string) => {
       response.writeHead(200, {
         'content-type': type,

@@ -44,7 +44,7 @@ const initrdModules = [
 const cloudPackages = ['cloud-init', 'systemd-resolved'];
 
 /** Units that tests do not need. They add seconds to an emulated boot or start in the middle of a test. */
-const disabled = [
+const disabledUnits = [
   'e2scrub_reap.service',
   'systemd-networkd-wait-online.service',
   ...['apt-daily', 'apt-daily-upgrade', 'dpkg-db-backup', 'e2scrub_all', 'fstrim'].map(
@@ -121,7 +121,7 @@ export async function buildDebianImage(
       kernel: kernel.version,
       suite,
       packages,
-      disabled,
+      disabled: disabledUnits,
       files: variant.files,
       commandLine,
       login,
@@ -136,7 +136,7 @@ export async function buildDebianImage(
 async function buildInto(directory: string, variant: Variant): Promise<void> {
   const root = join(directory, 'root');
   await debootstrap(root, suite, packages);
-  await changeDebian(root, {
+  await customizeDebian(root, {
     files: variant.files,
     packages: ['linux-image-cloud-amd64', ...variant.extra],
   });
@@ -186,18 +186,18 @@ export interface Changes {
  * Configures a bootstrapped Debian for booting: installs packages and files, sets the root password and
  * enables networking.
  */
-export async function changeDebian(root: string, { files, packages }: Changes): Promise<void> {
+export async function customizeDebian(root: string, { files, packages }: Changes): Promise<void> {
   for (const [path, text] of Object.entries(files)) {
     await mkdir(join(root, path, '..'), { recursive: true });
     await writeFile(join(root, path), text);
   }
   await writeFile(join(root, 'usr/sbin/policy-rc.d'), '#!/bin/sh\nexit 101\n');
   await chmod(join(root, 'usr/sbin/policy-rc.d'), 0o755);
-  await inside(root, 'apt-get', ['-y', '--no-install-recommends', 'install', ...packages]);
-  await inside(root, 'chpasswd', [], `${login.user}:${login.password}\n`);
-  await inside(root, 'systemctl', ['enable', 'systemd-networkd.service']);
-  await inside(root, 'systemctl', ['disable', ...disabled]);
-  await inside(root, 'apt-get', ['clean']);
+  await runInChroot(root, 'apt-get', ['-y', '--no-install-recommends', 'install', ...packages]);
+  await runInChroot(root, 'chpasswd', [], `${login.user}:${login.password}\n`);
+  await runInChroot(root, 'systemctl', ['enable', 'systemd-networkd.service']);
+  await runInChroot(root, 'systemctl', ['disable', ...disabledUnits]);
+  await runInChroot(root, 'apt-get', ['clean']);
   await rm(join(root, 'usr/sbin/policy-rc.d'));
   // debootstrap copied the host's resolv.conf for downloads in the chroot. Clear it, unless systemd-resolved
   // has replaced it with a symlink.
@@ -208,7 +208,12 @@ export async function changeDebian(root: string, { files, packages }: Changes): 
   }
 }
 
-function inside(root: string, program: string, args: readonly string[], input?: string): Promise<unknown> {
+function runInChroot(
+  root: string,
+  program: string,
+  args: readonly string[],
+  input?: string,
+): Promise<unknown> {
   return run('chroot', [root, program, ...args], {
     input,
     timeout: 1_800_000,

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { readPackageList } from '@ryokan/admin/debian.ts';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { cachedAsset } from '../images/asset-cache.ts';
-import { bootFile, type Changes, changeDebian, debootstrap } from '../images/debian-image.ts';
+import { bootFile, type Changes, customizeDebian, debootstrap } from '../images/debian-image.ts';
 import { freePort, projectRoot } from '../node/node.ts';
 import { waitFor } from '../node/wait.ts';
 import { guestAgent, runInGuest } from '../vm/guest-agent.ts';
@@ -44,7 +44,7 @@ async function machineDisk(cacheDir: string): Promise<string> {
     build: async (directory) => {
       const root = join(directory, 'root');
       await debootstrap(root, suite, basePackages);
-      await changeDebian(root, { ...changes, packages: [...morePackages, ...products] });
+      await customizeDebian(root, { ...changes, packages: [...morePackages, ...products] });
       await mkdir(join(root, 'opt/ryokan'), { recursive: true });
       const boot = join(root, 'boot');
       await rename(await bootFile(boot, 'vmlinuz-'), join(directory, 'kernel'));

@@ -69,9 +69,9 @@ export async function labImage(cacheDir: string): Promise<string> {
       await writeFile(join(root, 'usr/sbin/policy-rc.d'), '#!/bin/sh\nexit 101\n');
       await chmod(join(root, 'usr/sbin/policy-rc.d'), 0o755);
       const install = ['apt-get', '-y', '--no-install-recommends', 'install'];
-      await inside(root, [...install, ...packages]);
-      await inside(root, [...install, ...zfsPackages]);
-      await inside(root, ['apt-get', 'clean']);
+      await runInChroot(root, [...install, ...packages]);
+      await runInChroot(root, [...install, ...zfsPackages]);
+      await runInChroot(root, ['apt-get', 'clean']);
       await writeFile(join(root, 'lab-init'), init);
       await chmod(join(root, 'lab-init'), 0o755);
       await mkdir(join(root, 'host'));
@@ -85,7 +85,7 @@ export async function labImage(cacheDir: string): Promise<string> {
   });
 }
 
-function inside(root: string, command: readonly string[]): Promise<unknown> {
+function runInChroot(root: string, command: readonly string[]): Promise<unknown> {
   const env = {
     ...process.env,
     PATH: '/usr/sbin:/usr/bin:/sbin:/bin',
@@ -113,7 +113,7 @@ async function zfsModules(cacheDir: string, image: string): Promise<string> {
         const [release = ''] = await readdir(join(root, 'lib/modules'));
         const source = (await readdir(join(root, 'usr/src'))).find((name) => name.startsWith('zfs-')) ?? '';
         await run('mount', ['-t', 'proc', 'proc', join(root, 'proc')]);
-        await inside(root, ['dkms', 'install', '-k', release, source.replace('-', '/')]);
+        await runInChroot(root, ['dkms', 'install', '-k', release, source.replace('-', '/')]);
         const built = join(root, 'lib/modules', release, 'updates/dkms');
         await run('cp', ['-r', built, join(directory, 'modules')]);
       } finally {
@@ -126,7 +126,7 @@ async function zfsModules(cacheDir: string, image: string): Promise<string> {
 }
 
 /** Mount point in the lab VM of the root file system that `systemScript` sets up. */
-const system = '/system';
+const systemRoot = '/system';
 
 /**
  * Returns a shell script that prepares the host's root file system for running on the lab kernel. It mounts
@@ -136,22 +136,22 @@ const system = '/system';
 export const systemScript = (disk: string, packages?: string): string => `
 modprobe -a overlay 8021q bonding openvswitch bridge veth nf_tables nf_conntrack
 blkid ${disk} || mkfs.ext4 -q ${disk}
-mkdir -p /layer ${system}
+mkdir -p /layer ${systemRoot}
 mount ${disk} /layer
 mkdir -p /layer/upper /layer/work
 ${packages ? `tar -x -C /layer/upper -f /host${packages}` : ''}
-mount -t overlay overlay -o lowerdir=/host,upperdir=/layer/upper,workdir=/layer/work ${system}
-for name in proc sys dev; do mount --rbind /$name ${system}/$name; done
-mount -t tmpfs run ${system}/run
-mkdir -p ${system}/run/lock ${system}/lib/modules
-mount --bind /lib/modules ${system}/lib/modules`;
+mount -t overlay overlay -o lowerdir=/host,upperdir=/layer/upper,workdir=/layer/work ${systemRoot}
+for name in proc sys dev; do mount --rbind /$name ${systemRoot}/$name; done
+mount -t tmpfs run ${systemRoot}/run
+mkdir -p ${systemRoot}/run/lock ${systemRoot}/lib/modules
+mount --bind /lib/modules ${systemRoot}/lib/modules`;
 
 /**
  * Returns a shell command that runs a bundle from test/lab/inside, chrooted into the root that `systemScript`
  * sets up.
  */
 export const commandInSystem = (program: string, only: string): string =>
-  `chroot ${system} sh -c ${quoted(
+  `chroot ${systemRoot} sh -c ${quoted(
     `cd ${projectRoot} && RYOKAN_TEST_CHECKOUT=${projectRoot} ${process.execPath} ${program} '${only}'`,
   )}`;
 
@@ -261,12 +261,12 @@ export class KernelLab {
   }
 
   async #isUp(): Promise<void> {
-    const answers = () =>
+    const agentResponds = () =>
       guestAgent(this.qemu.agentPath, 'guest-ping').then(
         () => true,
         () => undefined,
       );
-    await waitFor(answers, { timeout: 600, every: 300, what: 'the agent of the lab' });
+    await waitFor(agentResponds, { timeout: 600, every: 300, what: 'the agent of the lab' });
   }
 
   /**

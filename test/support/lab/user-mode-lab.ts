@@ -32,7 +32,7 @@ async function userModeKernel(cacheDir: string): Promise<string> {
 }
 
 /** Marker printed just before the script's exit code. */
-const lastWords = 'The script ended with exit code ';
+const exitCodeMarker = 'The script ended with exit code ';
 
 /** Returns the init script of the system. It mounts the host's file system at /host. */
 const init = (kernel: string, script: string) => `
@@ -60,7 +60,7 @@ ip link set lo up
 cd '${projectRoot}'
 ${script}
 ) > /dev/console 2>&1
-echo "${lastWords}$?" > /dev/console
+echo "${exitCodeMarker}$?" > /dev/console
 echo o > /proc/sysrq-trigger
 sleep 60
 `;
@@ -125,17 +125,17 @@ async function runKernel(
     const env = { ...process.env, TMPDIR: '/dev/shm' };
     const program = join(kernel, 'usr/bin/linux.uml');
     const lines: string[] = [];
-    const take = (line: string) => {
+    const collectLine = (line: string) => {
       lines.push(line);
       onLine(line);
     };
-    const options = { timeout: timeout * 1000, env, onLine: take };
+    const options = { timeout: timeout * 1000, env, onLine: collectLine };
     // --pdeathsig kills the kernel when the test process exits for any reason.
     await run('setpriv', ['--pdeathsig', 'KILL', program, ...args], options).catch((error: unknown) => {
       // Some kernels abort after powering off.
-      if (!lines.some((line) => line.startsWith(lastWords))) throw error;
+      if (!lines.some((line) => line.startsWith(exitCodeMarker))) throw error;
     });
-    const [output = '', code] = lines.join('\n').split(lastWords);
+    const [output = '', code] = lines.join('\n').split(exitCodeMarker);
     if (!code?.startsWith('0')) throw new Error(output);
     return output;
   } finally {
@@ -147,7 +147,7 @@ async function runKernel(
  * Runs the test file `name` from test/lab/inside on User-Mode Linux, with the host's file system as a
  * read-only root. This boots in a second and needs no image. Used by a few LVM tests.
  */
-export async function runTestsOnOwnFiles(
+export async function runTestsOnHostRoot(
   cacheDir: string,
   name: string,
   options: UserModeOptions,
@@ -169,7 +169,7 @@ modprobe -d '${folder}' -a dm_mod dm_thin_pool dm_snapshot
 rm -f /dev/[pt]ty[a-z]?
 cd '${projectRoot}'
 LD_PRELOAD='${quickFork}' '${process.execPath}' '${program}' > /dev/console 2>&1
-echo "${lastWords}$?" > /dev/console
+echo "${exitCodeMarker}$?" > /dev/console
 echo o > /proc/sysrq-trigger
 sleep 60
 `;

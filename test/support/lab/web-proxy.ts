@@ -28,14 +28,14 @@ export interface WebProxy {
 export async function openWebProxy(namespace: NetworkNamespace, port = 3142): Promise<WebProxy> {
   const folder = await mkdtemp('/tmp/ryprx-');
   const path = join(folder, 'proxy');
-  const server = createServer((incoming, answer) => {
+  const server = createServer((incoming, response) => {
     const { url = '', method, headers } = incoming;
-    const onward = request(url, { method, headers }, (reply) => {
-      answer.writeHead(reply.statusCode ?? 502, reply.headers);
-      reply.pipe(answer);
+    const upstreamRequest = request(url, { method, headers }, (reply) => {
+      response.writeHead(reply.statusCode ?? 502, reply.headers);
+      reply.pipe(response);
     });
-    onward.on('error', (error) => answer.writeHead(502).end(String(error)));
-    incoming.pipe(onward);
+    upstreamRequest.on('error', (error) => response.writeHead(502).end(String(error)));
+    incoming.pipe(upstreamRequest);
   });
   server.listen(path);
   await once(server, 'listening');

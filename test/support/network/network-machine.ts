@@ -18,7 +18,7 @@ import { openPortRelay, type PortRelay } from './port-relay.ts';
  * Command prefix that bind-mounts the machine's private directories over those of the host, for one command
  * only.
  */
-const withOwnFiles = [
+const privateMountsPrefix = [
   'sh',
   '-ec',
   `mount --bind "$1/etc" /etc
@@ -42,7 +42,7 @@ export interface NetworkPlan {
   /** Ports connected to the external network. Their peers there are named out0, out1, … */
   readonly ports: readonly string[];
   /** `ip -batch` lines that configure the external network, whose gateway is 198.51.100.1. */
-  readonly around: readonly string[];
+  readonly externalSetup: readonly string[];
   /** Shell script that attaches the guest's device veth900i0, as Ryokan would. */
   readonly connectGuest: string;
   /** IP address of the guest. */
@@ -72,7 +72,7 @@ export const onePort: NetworkPlan = {
   ports: ['eno1', 'eno2'],
   // Leave the second port unplugged. Otherwise the machine and the external network could still reach each
   // other through it.
-  around: ['address add 198.51.100.1/24 dev out0', 'link set out1 down'],
+  externalSetup: ['address add 198.51.100.1/24 dev out0', 'link set out1 down'],
   connectGuest: 'ip link set veth900i0 master vmbr0 up',
   guest: '198.51.100.20/24',
 };
@@ -89,10 +89,10 @@ export async function packageFiles(names: readonly string[]): Promise<string> {
     inputs: { revision: 2, names, versions },
     async build(directory) {
       await run('apt-get', ['download', ...names], { cwd: directory, timeout: 120_000 });
-      for (const name of (await readdir(directory)).filter((one) => one.endsWith('.deb')))
+      for (const name of (await readdir(directory)).filter((file) => file.endsWith('.deb')))
         await run('dpkg-deb', ['--extract', join(directory, name), directory]);
       // On an installed system, these directories are symlinks into /usr.
-      for (const name of ['bin', 'sbin', 'lib'].filter((one) => existsSync(join(directory, one))))
+      for (const name of ['bin', 'sbin', 'lib'].filter((dir) => existsSync(join(directory, dir))))
         await cp(join(directory, name), join(directory, 'usr', name), { recursive: true });
       const script = join(directory, 'usr/share/ifupdown2/__main__.py');
       if (existsSync(script)) await chmod(script, 0o755);
@@ -104,7 +104,7 @@ export async function packageFiles(names: readonly string[]): Promise<string> {
  * Confirms the network change that is on trial. Like the Web UI, retries until the request uses a connection
  * that was opened after the change.
  */
-export async function keepNetwork(admin: ApiSession, code?: string): Promise<void> {
+export async function confirmNetworkChange(admin: ApiSession, code?: string): Promise<void> {
   const path = '/nodes/machine/network/pending-change';
   for (;;) {
     try {
@@ -183,7 +183,7 @@ export class NetworkMachine {
       await cable(port, outside, `out${at}`);
       await outside.run('ip', 'link', 'set', `out${at}`, 'up');
     }
-    for (const line of plan.around) await outside.run('ip', ...line.split(' '));
+    for (const line of plan.externalSetup) await outside.run('ip', ...line.split(' '));
     await this.run('ifreload', '-a');
     // Simulate the network device of a container.
     await cable('veth900i0', guest, 'eth0');
@@ -194,7 +194,7 @@ export class NetworkMachine {
 
   /** Runs a program on the machine, with the machine's own /etc. */
   run(program: string, ...args: string[]): Promise<string> {
-    const [first = '', ...own] = withOwnFiles;
+    const [first = '', ...own] = privateMountsPrefix;
     return this.inside.run(first, ...own, this.folder, program, ...args);
   }
 

@@ -18,7 +18,7 @@ function withControlGroups(): string[] {
   const script = mounts.map(([, path, type, options]) => {
     const own = (options ?? '')
       .split(',')
-      .filter((one) => type === 'cgroup' && !/^(rw|relatime|no)/.test(one));
+      .filter((option) => type === 'cgroup' && !/^(rw|relatime|no)/.test(option));
     return `mkdir -p ${path} && mount -t ${type} ${own.length > 0 ? `-o ${own.join(',')} ` : ''}${type} ${path}`;
   });
   return ['sh', '-c', [...script, 'exec "$@"'].join(' && '), 'sh'];

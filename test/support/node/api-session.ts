@@ -6,13 +6,13 @@ import { stat } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { Readable } from 'node:stream';
 import {
-  type Answer,
   type Envelope,
   formOf,
   HttpClient,
   jsonOf,
   multipartOf,
   type Parameters,
+  type TestResponse,
 } from './http-client.ts';
 import { waitFor } from './wait.ts';
 
@@ -21,12 +21,12 @@ export class CallError extends Error {
   readonly status: number;
   readonly reason: string;
   readonly errors: Readonly<Record<string, string>>;
-  constructor(call: string, answer: Answer, envelope: Partial<Envelope<unknown>>) {
+  constructor(call: string, response: TestResponse, envelope: Partial<Envelope<unknown>>) {
     const detail = envelope.errors ? ` ${JSON.stringify(envelope.errors)}` : '';
-    super(`${call}: ${answer.status} ${answer.reason}${detail}`);
+    super(`${call}: ${response.status} ${response.reason}${detail}`);
     this.name = 'CallError';
-    this.status = answer.status;
-    this.reason = answer.reason;
+    this.status = response.status;
+    this.reason = response.reason;
     this.errors = envelope.errors ?? {};
   }
 }
@@ -55,7 +55,7 @@ export class ApiSession {
   }
 
   /** Sends a request to `path` below /api2/json. Returns the response regardless of its status. */
-  answer(verb: Verb, path: string, parameters: Parameters = {}): Promise<Answer> {
+  request(verb: Verb, path: string, parameters: Parameters = {}): Promise<TestResponse> {
     const form = formOf(parameters);
     const inBody = verb === 'POST' || verb === 'PUT';
     return this.client.send(`/api2/json${path}${!inBody && form !== '' ? `?${form}` : ''}`, {
@@ -70,10 +70,10 @@ export class ApiSession {
 
   /** Calls `path` and returns the `data` field. Rejects with `CallError` unless the status is 200. */
   async call<T = unknown>(verb: Verb, path: string, parameters?: Parameters): Promise<T> {
-    const answer = await this.answer(verb, path, parameters);
-    if (answer.status === 200) return jsonOf<T>(answer).data;
-    const isJson = /json/.test(answer.headers['content-type'] ?? '');
-    throw new CallError(`${verb} ${path}`, answer, isJson ? jsonOf<T>(answer) : {});
+    const response = await this.request(verb, path, parameters);
+    if (response.status === 200) return jsonOf<T>(response).data;
+    const isJson = /json/.test(response.headers['content-type'] ?? '');
+    throw new CallError(`${verb} ${path}`, response, isJson ? jsonOf<T>(response) : {});
   }
 
   get<T = unknown>(path: string, parameters?: Parameters): Promise<T> {
@@ -82,7 +82,7 @@ export class ApiSession {
 
   /** Calls a method that returns a UPID and waits for the task. Rejects unless the task ends with OK. */
   async run(verb: Verb, path: string, parameters?: Parameters, timeout = 60): Promise<TaskEnd> {
-    const end = await this.taskEnd(await this.call<string>(verb, path, parameters), timeout);
+    const end = await this.waitForTask(await this.call<string>(verb, path, parameters), timeout);
     if (end.exitstatus !== 'OK') {
       throw new Error(`${verb} ${path}: task ended with '${end.exitstatus}':\n${end.log.join('\n')}`);
     }
@@ -90,7 +90,7 @@ export class ApiSession {
   }
 
   /** Waits until a task has finished, successfully or not. `timeout` is in seconds. */
-  async taskEnd(upid: string, timeout = 60): Promise<TaskEnd> {
+  async waitForTask(upid: string, timeout = 60): Promise<TaskEnd> {
     const node = upid.split(':')[1] ?? '';
     const path = `/nodes/${node}/tasks/${encodeURIComponent(upid)}`;
     const exitstatus = await waitFor(
@@ -110,7 +110,7 @@ export class ApiSession {
     fileName: string,
     content: Buffer,
     fields: Readonly<Record<string, string>>,
-  ): Promise<Answer> {
+  ): Promise<TestResponse> {
     const { contentType, body } = multipartOf(fields, { field: 'filename', fileName, content });
     return this.client.send(`/api2/json${path}`, {
       method: 'POST',
@@ -125,7 +125,7 @@ export class ApiSession {
     file: string,
     fields: Readonly<Record<string, string>>,
     fileName = basename(file),
-  ): Promise<Answer> {
+  ): Promise<TestResponse> {
     const mark = Buffer.from('content of the file');
     const { contentType, body } = multipartOf(fields, { field: 'filename', fileName, content: mark });
     const at = body.indexOf(mark);
@@ -138,7 +138,7 @@ export class ApiSession {
         'Content-Type': contentType,
         'Content-Length': String(head.length + size + tail.length),
       },
-      body: Readable.from(inOrder(head, createReadStream(file), tail)),
+      body: Readable.from(concatStream(head, createReadStream(file), tail)),
       timeout: 300_000,
     });
   }
@@ -148,7 +148,11 @@ export class ApiSession {
   }
 }
 
-async function* inOrder(head: Buffer, file: AsyncIterable<Buffer>, tail: Buffer): AsyncGenerator<Buffer> {
+async function* concatStream(
+  head: Buffer,
+  file: AsyncIterable<Buffer>,
+  tail: Buffer,
+): AsyncGenerator<Buffer> {
   yield head;
   yield* file;
   yield tail;

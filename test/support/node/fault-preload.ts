@@ -46,7 +46,7 @@ function faultAt(name: string): FaultAction | undefined {
   return action;
 }
 
-const stallTime = 1000;
+const stallMs = 1000;
 
 const die = () => process.kill(process.pid, 'SIGKILL');
 /** Simulates a user stopping the task. */
@@ -58,14 +58,14 @@ function watchQmp(socket: Socket): void {
   socket.write = ((text: string) => {
     const { execute, id } = JSON.parse(text) as { execute: string; id: number };
     const action = execute === 'qmp_capabilities' ? undefined : faultAt(`qmp ${execute}`);
-    const answer = (error: object) =>
+    const replyWithError = (error: object) =>
       setImmediate(() => socket.emit('data', Buffer.from(`${JSON.stringify({ id, error })}\n`)));
     if (action === 'kill') die();
-    else if (action === 'fail') answer({ class: 'GenericError', desc: 'injected' });
+    else if (action === 'fail') replyWithError({ class: 'GenericError', desc: 'injected' });
     else if (action === 'cut') socket.destroy();
     else if (action === 'stall') {
       cancel();
-      setTimeout(write, stallTime, text);
+      setTimeout(write, stallMs, text);
     } else {
       if (action === 'cancel') cancel();
       if (action === 'kill-after') {
@@ -159,9 +159,9 @@ function constructWatched(
   args: ArrayLike<unknown>,
   ...rest: [] | [new () => object]
 ): object {
-  const made = construct(target, args, ...(rest as [])) as object;
-  if (target.name === 'DatabaseSync') watchCommits(made as Database);
-  return made;
+  const instance = construct(target, args, ...(rest as [])) as object;
+  if (target.name === 'DatabaseSync') watchCommits(instance as Database);
+  return instance;
 }
 
 if (basename(process.argv[1] ?? '') === 'worker.js' && folder !== '') {

@@ -7,7 +7,7 @@ import { Agent, request } from 'node:https';
 import type { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 
-export interface Answer {
+export interface TestResponse {
   readonly status: number;
   /** Reason phrase of the status line. */
   readonly reason: string;
@@ -44,7 +44,7 @@ export class HttpClient {
   }
 
   /** Sends a request. Resolves for any status code, and rejects only if no response arrives. */
-  send(path: string, options: RequestOptions = {}): Promise<Answer> {
+  send(path: string, options: RequestOptions = {}): Promise<TestResponse> {
     return new Promise((resolve, reject) => {
       const message = request(
         new URL(path, this.url),
@@ -95,7 +95,7 @@ export function formOf(parameters: Parameters): string {
   const form = new URLSearchParams();
   for (const [name, value] of Object.entries(parameters)) {
     if (value === undefined) continue;
-    for (const one of Array.isArray(value) ? value : [value]) form.append(name, textOf(one));
+    for (const item of Array.isArray(value) ? value : [value]) form.append(name, textOf(item));
   }
   return form.toString();
 }
@@ -104,12 +104,14 @@ const textOf = (value: unknown): string =>
   typeof value === 'boolean' ? String(Number(value)) : String(value);
 
 /** Parses the response body as JSON. Throws a descriptive error if it is not valid JSON. */
-export function jsonOf<T>(answer: Answer): Envelope<T> {
-  const text = answer.body.toString('utf8');
+export function jsonOf<T>(httpResponse: TestResponse): Envelope<T> {
+  const text = httpResponse.body.toString('utf8');
   try {
     return JSON.parse(text) as Envelope<T>;
   } catch {
-    throw new Error(`${answer.status} ${answer.reason}: the body is no JSON: ${text.slice(0, 200)}`);
+    throw new Error(
+      `${httpResponse.status} ${httpResponse.reason}: the body is no JSON: ${text.slice(0, 200)}`,
+    );
   }
 }
 

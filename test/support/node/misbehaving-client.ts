@@ -64,11 +64,11 @@ export function requestHead(
  * number of bytes sent, which is more than the server has read because the kernel buffers some of them.
  */
 export async function sendZeros(connection: RawConnection, total: number): Promise<number> {
-  const piece = Buffer.alloc(1024 * 1024);
+  const zeros = Buffer.alloc(1024 * 1024);
   const { socket } = connection;
   let sent = 0;
   while (sent < total && socket.writable) {
-    const part = piece.subarray(0, Math.min(piece.length, total - sent));
+    const part = zeros.subarray(0, Math.min(zeros.length, total - sent));
     sent += part.length;
     // The callback runs when the chunk has been written, and also when the write fails because the server
     // closed the connection.

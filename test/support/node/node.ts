@@ -42,7 +42,7 @@ export interface NodeOptions {
 /**
  * Timeout for `./ryokan up`. It is long because the first run in a checkout installs dependencies and builds.
  */
-const startLimit = 600;
+const startTimeoutSeconds = 600;
 
 interface Parts {
   readonly name: string;
@@ -158,7 +158,10 @@ export class TestNode {
     ];
     // Redirect changes to host files (host names, name servers, interfaces) into a private directory.
     const own = { RYOKAN_ETC: join(dataDir, 'etc') };
-    return run(program, rest, { timeout: startLimit * 1000, env: { ...process.env, ...own, ...env } });
+    return run(program, rest, {
+      timeout: startTimeoutSeconds * 1000,
+      env: { ...process.env, ...own, ...env },
+    });
   }
 
   /** Stops the daemon and the gateway. Guests keep running. */
@@ -184,7 +187,7 @@ export class TestNode {
     if (existsSync(this.dataDir)) {
       await this.down().catch((error: unknown) => console.warn(`ryokan down: ${String(error)}`));
       await this.#killGuests();
-      await keepAccelerator(this.dataDir);
+      await saveAcceleratorCache(this.dataDir);
     }
     await this.#parts.relay?.close();
     if (this.#parts.namespace && existsSync(`/run/netns/${this.#parts.namespace.name}`)) {
@@ -247,7 +250,7 @@ export async function startNode(options: NodeOptions = {}): Promise<TestNode> {
     ...(namespace ? { namespace, relay: await openPortRelay(namespace, innerPort) } : {}),
   });
   try {
-    await lendAccelerator(node.dataDir);
+    await seedAcceleratorCache(node.dataDir);
     await node.up();
   } catch (error) {
     const output = error instanceof ExecError ? error.stderr : '';
@@ -257,25 +260,25 @@ export async function startNode(options: NodeOptions = {}): Promise<TestNode> {
   return node;
 }
 
-const knownAccelerator = () => join(testCacheDir(), 'accelerator.json');
-const ownAccelerator = (dataDir: string) => join(dataDir, 'run/accelerator.json');
+const sharedAcceleratorPath = () => join(testCacheDir(), 'accelerator.json');
+const nodeAcceleratorPath = (dataDir: string) => join(dataDir, 'run/accelerator.json');
 
 /**
  * Seeds a new node with the KVM probe result of an earlier test node, because probing takes several seconds
  * of CPU time. The node checks whether the cached result is still valid.
  */
-async function lendAccelerator(dataDir: string): Promise<void> {
-  if (!existsSync(knownAccelerator()) || existsSync(dataDir)) return;
+async function seedAcceleratorCache(dataDir: string): Promise<void> {
+  if (!existsSync(sharedAcceleratorPath()) || existsSync(dataDir)) return;
   await mkdir(join(dataDir, 'run'), { recursive: true });
-  await copyFile(knownAccelerator(), ownAccelerator(dataDir));
+  await copyFile(sharedAcceleratorPath(), nodeAcceleratorPath(dataDir));
 }
 
-async function keepAccelerator(dataDir: string): Promise<void> {
-  if (!existsSync(ownAccelerator(dataDir))) return;
+async function saveAcceleratorCache(dataDir: string): Promise<void> {
+  if (!existsSync(nodeAcceleratorPath(dataDir))) return;
   await mkdir(testCacheDir(), { recursive: true });
-  const staged = `${knownAccelerator()}.${process.pid}`;
-  await copyFile(ownAccelerator(dataDir), staged);
-  await rename(staged, knownAccelerator());
+  const staged = `${sharedAcceleratorPath()}.${process.pid}`;
+  await copyFile(nodeAcceleratorPath(dataDir), staged);
+  await rename(staged, sharedAcceleratorPath());
 }
 
 /** Returns a port that is currently free on 127.0.0.1. */

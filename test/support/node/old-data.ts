@@ -4,7 +4,7 @@ import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { ensureSystemUsers } from '../../../packages/server/src/host/process/users.ts';
-import type { Picture } from '../../fixtures/old-data/picture.ts';
+import type { ApiSnapshot } from '../../fixtures/old-data/picture.ts';
 import type { Logins } from '../../fixtures/old-data/record-access.ts';
 import { projectRoot } from './node.ts';
 
@@ -20,12 +20,12 @@ export const recordedRoot = '/tmp/ryn-01b17fb0';
 export const recordPath = join(projectRoot, 'test/fixtures/old-data/01b17fb.json');
 
 export interface Recorded {
-  readonly picture: Picture;
+  readonly picture: ApiSnapshot;
   readonly logins: Logins;
 }
 
 /** Files that contain `recordedRoot`. */
-const withPath = ['data/config.db', 'data/node.db'];
+const filesWithRecordedRoot = ['data/config.db', 'data/node.db'];
 
 /**
  * Unpacks the archive to a new directory and returns its path. The path has the same length as
@@ -38,7 +38,7 @@ export async function unpackOldData(): Promise<string> {
   await mkdir(root);
   const unpack = ['--use-compress-program', 'zstd -d --long=27', '-xpf', archivePath];
   await run('tar', [...unpack, '-C', root]);
-  for (const name of withPath) await replacePath(join(root, name), root);
+  for (const name of filesWithRecordedRoot) await replacePath(join(root, name), root);
   return root;
 }
 

@@ -43,7 +43,7 @@ async function buildOldRelease(folder: string, commit: string): Promise<void> {
   await run('tar', ['-xf', archive, '-C', folder]);
   await rm(archive);
   const modules = join(folder, 'node_modules');
-  await lendModules(modules);
+  await linkModules(modules);
   await markInstalled(folder);
   await run(join(folder, 'ryokan'), ['build'], { timeout: 300_000 });
   // Replace the symlinks with copies, because the cache may outlive the current checkout.
@@ -69,7 +69,7 @@ const markInstalled = (folder: string) =>
  * Symlinks the npm packages of the current checkout into `modules`, but points the @ryokan packages at the
  * old release.
  */
-async function lendModules(modules: string): Promise<void> {
+async function linkModules(modules: string): Promise<void> {
   await mkdir(join(modules, '@ryokan'), { recursive: true });
   for (const name of await readdir(join(projectRoot, 'node_modules'))) {
     if (name === '@ryokan' || name === '.ryokan-lock.json') continue;

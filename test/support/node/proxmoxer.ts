@@ -10,7 +10,7 @@ import { projectRoot, type TestNode } from './node.ts';
 const python = '/usr/bin/python3';
 
 /** Runs a check from proxmoxer_check.py and returns its result. */
-export async function askProxmoxer<T>(node: TestNode, check: string, facts: object = {}): Promise<T> {
+export async function runProxmoxerCheck<T>(node: TestNode, check: string, facts: object = {}): Promise<T> {
   const env: NodeJS.ProcessEnv = { ...process.env, LC_ALL: 'C.UTF-8' };
   // These variables would override verify_ssl=False, and test nodes use self-signed certificates.
   for (const name of ['REQUESTS_CA_BUNDLE', 'SSL_CERT_FILE', 'CURL_CA_BUNDLE']) delete env[name];

@@ -18,13 +18,13 @@ export interface Refusal {
  * Sends a request and expects an error status. Also checks the invariants of all error responses: `data` is
  * null and the HTTP reason phrase matches the message.
  */
-export async function refused(
+export async function expectRejected(
   session: ApiSession,
   verb: Verb,
   path: string,
   parameters?: Parameters,
 ): Promise<Refusal> {
-  const answer = await session.answer(verb, path, parameters);
+  const answer = await session.request(verb, path, parameters);
   expect(answer.status, `${verb} ${path} was accepted: ${answer.body.toString()}`).toBeGreaterThanOrEqual(
     400,
   );
@@ -45,10 +45,10 @@ export async function failureText(
   path: string,
   parameters?: Parameters,
 ): Promise<string> {
-  const answer = await session.answer(verb, path, parameters);
+  const answer = await session.request(verb, path, parameters);
   const { data, message = '', errors = {} } = jsonOf<string | null>(answer);
   if (answer.status !== 200) return describeErrors(message, errors);
-  const { exitstatus } = await session.taskEnd(data ?? '');
+  const { exitstatus } = await session.waitForTask(data ?? '');
   expect(exitstatus, `${verb} ${path} was done`).not.toBe('OK');
   return exitstatus;
 }
@@ -72,7 +72,7 @@ export async function storedFiles(node: TestNode): Promise<string[]> {
 }
 
 /** Waits until the stored files match `before` again, because cleanup is asynchronous. */
-export async function nothingLeft(node: TestNode, before: readonly string[]): Promise<void> {
+export async function waitForFileCleanup(node: TestNode, before: readonly string[]): Promise<void> {
   const expected = before.join('\n');
   let now = '';
   await waitFor(

@@ -17,12 +17,12 @@ export interface WaitOptions {
  * aborts the wait.
  */
 export async function waitFor<T>(
-  look: () => Promise<T | undefined | null | false> | T | undefined | null | false,
+  check: () => Promise<T | undefined | null | false> | T | undefined | null | false,
   options: WaitOptions,
 ): Promise<T> {
   const deadline = performance.now() + options.timeout * 1000;
   for (;;) {
-    const found = await look();
+    const found = await check();
     if (found !== undefined && found !== null && found !== false) return found;
     if (performance.now() > deadline) {
       const what = typeof options.what === 'string' ? options.what : options.what();

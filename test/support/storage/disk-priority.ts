@@ -9,14 +9,14 @@ import { waitFor } from '../node/wait.ts';
  * Asserts that each of `programs` runs in the idle I/O class (backup option `ionice` 8). Watches the backup
  * that is running or about to start.
  */
-export async function expectPolite(
+export async function expectIdleIoPriority(
   admin: ApiSession,
   nodePath: string,
   programs: readonly string[],
 ): Promise<void> {
   const seen = new Map<string, string>();
   let worker = 0;
-  const look = async () => {
+  const sample = async () => {
     // Look up the worker PID only once, to keep polling fast. Some of the programs are short-lived.
     if (!worker) {
       const tasks = await admin.get<{ upid: string }[]>(`${nodePath}/tasks?source=active&typefilter=vzdump`);
@@ -29,7 +29,7 @@ export async function expectPolite(
     }
     return programs.every((name) => seen.has(name));
   };
-  await waitFor(look, { timeout: 30, every: 10, what: () => `${programs}; seen: ${[...seen.keys()]}` });
+  await waitFor(sample, { timeout: 30, every: 10, what: () => `${programs}; seen: ${[...seen.keys()]}` });
   expect(Object.fromEntries(seen)).toEqual(Object.fromEntries(programs.map((name) => [name, 'idle'])));
 }
 

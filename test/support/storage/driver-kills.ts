@@ -22,12 +22,12 @@ export interface KilledSubject {
   readonly definition: DriverDefinition;
   readonly subject: ConformanceSubject;
   /** Lists all guest objects in the backend, including those that the driver hides. */
-  readonly everything?: () => Promise<string[]>;
+  readonly listBackendObjects?: () => Promise<string[]>;
 }
 
 const mib = 1024 ** 2;
 /** Points at which the process is killed, as fractions of the operation's full duration. */
-const moments = [0.1, 0.35, 0.6, 0.85];
+const killPoints = [0.1, 0.35, 0.6, 0.85];
 
 interface Operation {
   readonly method: keyof StorageDriver;
@@ -73,7 +73,7 @@ export function killChecks(name: string, make: () => Promise<KilledSubject>): vo
       const killed = await make();
       const { driver } = killed.subject;
       const format = driver.capabilities.imageFormats[0] as 'raw';
-      await atEachMoment(
+      await runAtEachKillPoint(
         killed,
         'allocate',
         async () => [{ vmid: 100, format, size: 4 * mib }],
@@ -97,7 +97,7 @@ export function killChecks(name: string, make: () => Promise<KilledSubject>): vo
             await subject.poke(volume, 0, 7);
             return prepare(subject, volume);
           };
-          await atEachMoment(killed, method, begin, async () => {
+          await runAtEachKillPoint(killed, method, begin, async () => {
             const volumes = await driver.list();
             if (bytes.length > 0) expect(volumes.length).toBeGreaterThan(0);
             for (const { name: volume } of volumes)
@@ -114,34 +114,34 @@ export function killChecks(name: string, make: () => Promise<KilledSubject>): vo
  * Runs an operation to completion once to measure its duration, and then once more for each kill point.
  * `check` verifies the storage after each run.
  */
-async function atEachMoment(
-  { program, definition, subject, everything }: KilledSubject,
+async function runAtEachKillPoint(
+  { program, definition, subject, listBackendObjects: everything }: KilledSubject,
   method: keyof StorageDriver,
   prepare: () => Promise<unknown[]>,
   check: () => Promise<void>,
 ): Promise<void> {
   const { driver } = subject;
   await driver.activate();
-  let whole = 0;
-  for (const moment of [undefined, ...moments]) {
+  let fullDurationMs = 0;
+  for (const killPoint of [undefined, ...killPoints]) {
     const args = await prepare();
     const child = spawn(process.execPath, [program, JSON.stringify(definition)], {
       stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
       detached: true,
     });
-    await says(child, 'ready');
+    await waitForMessage(child, 'ready');
     child.send([method, args]);
-    await says(child, 'begins');
-    const begun = performance.now();
-    if (moment === undefined) {
-      expect(await says(child, 'done')).toBe('done');
-      whole = performance.now() - begun;
-    } else await sleep(whole * moment);
+    await waitForMessage(child, 'begins');
+    const startedAt = performance.now();
+    if (killPoint === undefined) {
+      expect(await waitForMessage(child, 'done')).toBe('done');
+      fullDurationMs = performance.now() - startedAt;
+    } else await sleep(fullDurationMs * killPoint);
     const ended = new Promise((resolve) => child.on('exit', resolve));
     process.kill(-(child.pid ?? 0), 'SIGKILL');
     await ended;
     // LVM commands intentionally outlive the killed process, so wait for them to finish before checking.
-    if (everything) await sleep(whole);
+    if (everything) await sleep(fullDurationMs);
     await check();
     await clear(driver);
     expect(await everything?.()).toEqual(everything && []);
@@ -158,7 +158,7 @@ async function clear(driver: StorageDriver): Promise<void> {
 }
 
 /** Waits for the IPC message `wanted`. Resolves with a failure message instead if one arrives first. */
-function says(child: ChildProcess, wanted: string): Promise<string> {
+function waitForMessage(child: ChildProcess, wanted: string): Promise<string> {
   return new Promise((resolve, reject) => {
     const onMessage = (text: unknown) => {
       if (text !== wanted && !String(text).startsWith('failed')) return;

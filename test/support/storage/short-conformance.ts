@@ -11,7 +11,7 @@ const mib = 1024 ** 2;
  * Takes one disk from allocation to removal, using each feature that the storage supports, and checks that no
  * volume is left behind.
  */
-export async function keepsDisks({ driver, other, poke, peek }: ConformanceSubject): Promise<void> {
+export async function checkDiskLifecycle({ driver, other, poke, peek }: ConformanceSubject): Promise<void> {
   const { imageFormats, snapshot, linkedClone, independentClones } = driver.capabilities;
   const format = imageFormats[0] as 'raw' | 'qcow2';
   await driver.activate();
@@ -37,9 +37,9 @@ export async function keepsDisks({ driver, other, poke, peek }: ConformanceSubje
   const base = await driver.makeBase(moved);
   const clone = await driver.linkedClone(base, 102);
   expect(await peek(clone, mib)).toBe(1);
-  const isAlone = independentClones.includes(format);
-  expect(clone).toBe(isAlone ? 'vm-102-disk-0' : `${base}/vm-102-disk-0`);
-  if (!isAlone) await expect(driver.remove(base)).rejects.toMatchObject({ code: 'state' });
+  const isIndependent = independentClones.includes(format);
+  expect(clone).toBe(isIndependent ? 'vm-102-disk-0' : `${base}/vm-102-disk-0`);
+  if (!isIndependent) await expect(driver.remove(base)).rejects.toMatchObject({ code: 'state' });
   await driver.remove(clone);
   await driver.remove(base);
   expect(await driver.list()).toEqual([]);

@@ -31,7 +31,7 @@ const task = { signal: new AbortController().signal, undo: () => {}, progress: (
  * Runs the copies and returns one line for each, such as `one qcow2 -> two raw (raw+size)`. `text` is the
  * content of storage.cfg, `folder` is a scratch directory, and `documents` holds the storage secrets.
  */
-export async function copyAmongAll(
+export async function copyBetweenAllStorages(
   text: string,
   folder: string,
   documents: Readonly<Record<string, string>> = {},
@@ -55,12 +55,13 @@ export async function copyAmongAll(
   for (const { storage: source } of storages) {
     const { capabilities } = await storage.driver(source);
     const formats = capabilities.imageFormats.filter((format) => format !== 'subvol' && format !== 'vmdk');
-    for (const format of formats) done.push(...(await copiesOf(services, source, format, storages, folder)));
+    for (const format of formats)
+      done.push(...(await copyToAllTargets(services, source, format, storages, folder)));
   }
   return done;
 }
 
-async function copiesOf(
+async function copyToAllTargets(
   services: StreamServices,
   source: string,
   format: VolumeFormat,
@@ -93,8 +94,8 @@ async function copiesOf(
     await file.close();
     for (const { storage: target } of targets) {
       const { imageFormats } = (await storage.driver(target)).capabilities;
-      const kept = stream === 'zfs' ? format : stream === 'qcow2+size' ? 'qcow2' : undefined;
-      const volume = kept ?? (imageFormats[0] as VolumeFormat);
+      const requiredFormat = stream === 'zfs' ? format : stream === 'qcow2+size' ? 'qcow2' : undefined;
+      const volume = requiredFormat ?? (imageFormats[0] as VolumeFormat);
       if (!(await receiveFormats(services, target, volume)).includes(stream)) continue;
       const request = { storage: target, vmid: 200, format: stream, volume } as const;
       const copy = await receiveVolume(services, request, createReadStream(path), task);

@@ -17,11 +17,11 @@ import { waitFor } from '../node/wait.ts';
  * Each call to `createDriver` must return a new driver for the same backend, which simulates another process.
  */
 export function storageSubject(
-  make: () => StorageDriver,
+  createDriver: () => StorageDriver,
   cleanup: () => Promise<unknown>,
 ): ConformanceSubject {
-  const driver = make();
-  const place = async (name: string) => {
+  const driver = createDriver();
+  const prepareVolume = async (name: string) => {
     await driver.prepare?.(name);
     const { format } = await driver.info(name);
     return {
@@ -36,9 +36,9 @@ export function storageSubject(
   };
   return {
     driver,
-    other: make(),
+    other: createDriver(),
     async poke(name, offset, byte) {
-      const { format, file } = await place(name);
+      const { format, file } = await prepareVolume(name);
       if (file === undefined) return void (await io(name, format, `write -q -P ${byte} ${offset} 4k`));
       await writeFile(file, '', { flag: 'a' });
       const handle = await open(file, 'r+');
@@ -46,27 +46,27 @@ export function storageSubject(
       await handle.close();
     },
     async peek(name, offset) {
-      const { format, file } = await place(name);
+      const { format, file } = await prepareVolume(name);
       if (file !== undefined) return (await readFile(file).catch(() => Buffer.alloc(0)))[offset] ?? 0;
       const text = await io(name, format, `read -v ${offset} 512`, '-r');
       return Number.parseInt(/^[0-9a-f]+:\s+([0-9a-f]{2})/m.exec(text)?.[1] ?? '', 16);
     },
     async growOpen(name, size) {
-      const { format } = await place(name);
+      const { format } = await prepareVolume(name);
       const { format: own } = await driver.info(name);
       // The volume of an encrypted disk also has to hold the LUKS header.
       const bytes = volumeSizeFor(own, size);
       const image = imageOptions({ source: driver.blockSource(name), format });
       const qemu = spawn('qemu-io', ['--image-opts', image], { stdio: ['pipe', 'pipe', 'inherit'] });
-      let said = '';
+      let output = '';
       qemu.stdout.on('data', (text: Buffer) => {
-        said += text.toString();
+        output += text.toString();
       });
-      await waitFor(() => said.includes('qemu-io>'), { timeout: 60, every: 50, what: 'qemu-io' });
+      await waitFor(() => output.includes('qemu-io>'), { timeout: 60, every: 50, what: 'qemu-io' });
       await driver.resize(name, size, true);
       qemu.stdin.end(`truncate ${bytes}\nlength\nquit\n`);
       await once(qemu, 'close');
-      const mib = /([\d.]+) MiB/.exec(said)?.[1];
+      const mib = /([\d.]+) MiB/.exec(output)?.[1];
       return Number(mib) * 1024 ** 2 - (bytes - size);
     },
     cleanup: async () => void (await cleanup()),
@@ -76,7 +76,10 @@ export function storageSubject(
 const locks = new MemoryStore();
 
 /** Returns a minimal `DriverHost` for testing a driver without a node. */
-export const bareHost = (runFolder: string, secrets: Readonly<Record<string, string>> = {}): DriverHost => ({
+export const minimalDriverHost = (
+  runFolder: string,
+  secrets: Readonly<Record<string, string>> = {},
+): DriverHost => ({
   runFolder,
   exclusive: (name, work) => withClusterLock(locks, name, work, { node: 'test' }),
   secret: (name) => secrets[name],

@@ -5,7 +5,7 @@ import type { ApiSession } from '../node/api-session.ts';
 import { waitFor } from '../node/wait.ts';
 
 /** Response of `vncproxy` and `termproxy`. */
-export interface ProxyAnswer {
+export interface ConsoleProxyResponse {
   readonly user: string;
   readonly ticket: string;
   readonly port: number | string;
@@ -16,7 +16,11 @@ export interface ProxyAnswer {
 /**
  * Opens the WebSocket for a `vncproxy` or `termproxy` response. `path` is the API path of the guest or node.
  */
-async function openWebSocket(session: ApiSession, path: string, proxy: ProxyAnswer): Promise<WebSocket> {
+async function openWebSocket(
+  session: ApiSession,
+  path: string,
+  proxy: ConsoleProxyResponse,
+): Promise<WebSocket> {
   const query = new URLSearchParams({ port: String(proxy.port), vncticket: proxy.ticket });
   const url = `${session.client.url.replace(/^http/, 'ws')}/api2/json${path}/vncwebsocket?${query}`;
   const socket = new WebSocket(url, 'binary', { headers: { ...session.headers }, rejectUnauthorized: false });
@@ -55,7 +59,7 @@ export class Terminal {
   /**
    * Waits until the output after offset `from` matches `pattern`. Returns the offset of the end of the match.
    */
-  async shows(pattern: RegExp, timeout: number, from = 0): Promise<number> {
+  async waitForOutput(pattern: RegExp, timeout: number, from = 0): Promise<number> {
     return waitFor(
       () => {
         const match = pattern.exec(this.#output.slice(from));
@@ -69,10 +73,10 @@ export class Terminal {
    * Types a line and waits for `pattern` in the output that follows. Returns the output up to the end of the
    * match.
    */
-  async answers(line: string, pattern: RegExp, timeout = 30): Promise<string> {
+  async runCommand(line: string, pattern: RegExp, timeout = 30): Promise<string> {
     const from = this.#output.length;
     this.type(`${line}\r`);
-    const to = await this.shows(pattern, timeout, from);
+    const to = await this.waitForOutput(pattern, timeout, from);
     return this.#output.slice(from, to);
   }
 
@@ -89,13 +93,13 @@ export class Terminal {
 export async function openTerminal(
   session: ApiSession,
   path: string,
-  answer?: ProxyAnswer,
+  proxyResponse?: ConsoleProxyResponse,
 ): Promise<Terminal> {
-  const proxy = answer ?? (await session.call<ProxyAnswer>('POST', `${path}/termproxy`));
+  const proxy = proxyResponse ?? (await session.call<ConsoleProxyResponse>('POST', `${path}/termproxy`));
   const socket = await openWebSocket(session, path, proxy);
   const terminal = new Terminal(socket);
   socket.send(`${proxy.user}:${proxy.ticket}\n`);
-  await terminal.shows(/^OK/, 10);
+  await terminal.waitForOutput(/^OK/, 10);
   return terminal;
 }
 
@@ -104,7 +108,7 @@ export async function openTerminal(
  * newline.
  */
 export async function rfbGreeting(session: ApiSession, path: string): Promise<string> {
-  const proxy = await session.call<ProxyAnswer>('POST', `${path}/vncproxy`, { websocket: true });
+  const proxy = await session.call<ConsoleProxyResponse>('POST', `${path}/vncproxy`, { websocket: true });
   const socket = await openWebSocket(session, path, proxy);
   let greeting = '';
   socket.on('message', (data: RawData) => {

@@ -11,7 +11,7 @@ import { buildTinyGuest } from '../images/tiny-guest.ts';
 import type { ApiSession, TaskEnd } from '../node/api-session.ts';
 import { startNode, type TestNode } from '../node/node.ts';
 import { waitFor } from '../node/wait.ts';
-import { booted, inGuest } from './serial-shell.ts';
+import { inGuest, waitForTinyGuestBoot } from './serial-shell.ts';
 
 const vmid = 710;
 
@@ -52,7 +52,7 @@ export class FreezeGuest {
     await run('qemu-img', ['convert', '-n', '-f', 'raw', '-O', 'qcow2', raw, this.image]);
     await rm(raw);
     await this.admin.run('POST', this.path('/status/start'));
-    await booted(this.#port);
+    await waitForTinyGuestBoot(this.#port);
     await this.shell('mkdir /disk; mount -t ext4 /dev/sda /disk; sh /disk/start');
     await this.#answering();
   }
@@ -82,7 +82,7 @@ export class FreezeGuest {
   }
 
   async snapshot(name: string, timeout = 60): Promise<TaskEnd> {
-    return this.admin.taskEnd(await this.begin(name), timeout);
+    return this.admin.waitForTask(await this.begin(name), timeout);
   }
 
   async snapshots(): Promise<string[]> {
@@ -101,7 +101,7 @@ export class FreezeGuest {
   }
 
   /** Waits until the agent is running its freeze hook. */
-  async freezing(): Promise<void> {
+  async waitForFreezeHook(): Promise<void> {
     await waitFor(async () => /agent\/hook freeze/.test(await this.shell('ps')), {
       timeout: 60,
       what: 'the agent to freeze',
@@ -114,7 +114,7 @@ export class FreezeGuest {
   }
 
   /** Asserts that the file systems are thawed, both according to the agent and by completing a write. */
-  async demandThawed(): Promise<void> {
+  async assertThawed(): Promise<void> {
     await waitFor(async () => (await this.#agent('fsfreeze-status')) === 'thawed', {
       timeout: 30,
       what: 'thawed file systems',
@@ -130,7 +130,7 @@ export class FreezeGuest {
   }
 
   async #answering(): Promise<void> {
-    await waitFor(async () => (await this.admin.answer('POST', this.path('/agent/ping'))).status === 200, {
+    await waitFor(async () => (await this.admin.request('POST', this.path('/agent/ping'))).status === 200, {
       timeout: 60,
       what: 'the guest agent',
     });

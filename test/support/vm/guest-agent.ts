@@ -19,7 +19,7 @@ export async function guestAgent(
 ): Promise<unknown> {
   const socket = createConnection(path);
   const lines = createInterface({ input: socket });
-  const limit = setTimeout(
+  const timer = setTimeout(
     () => socket.destroy(new Error(`guest agent: no answer in ${timeout} s`)),
     timeout * 1000,
   );
@@ -31,21 +31,21 @@ export async function guestAgent(
     const id = Date.now();
     socket.write(`${JSON.stringify({ execute: 'guest-sync', arguments: { id } })}\n`);
     socket.write(`${JSON.stringify({ execute: command, arguments: args })}\n`);
-    return await Promise.race([answerAfter(lines, id), closed]);
+    return await Promise.race([readResponseAfterSync(lines, id), closed]);
   } finally {
-    clearTimeout(limit);
+    clearTimeout(timer);
     lines.close();
     socket.destroy();
   }
 }
 
-async function answerAfter(lines: AsyncIterable<string>, id: number): Promise<unknown> {
-  let inStep = false;
+async function readResponseAfterSync(lines: AsyncIterable<string>, id: number): Promise<unknown> {
+  let synced = false;
   for await (const line of lines) {
     const reply = JSON.parse(line) as { return?: unknown; error?: { desc: string } };
-    if (reply.return === id) inStep = true;
-    else if (inStep && reply.error) throw new Error(`guest agent: ${reply.error.desc}`);
-    else if (inStep) return reply.return;
+    if (reply.return === id) synced = true;
+    else if (synced && reply.error) throw new Error(`guest agent: ${reply.error.desc}`);
+    else if (synced) return reply.return;
   }
   throw new Error('guest agent: connection closed');
 }

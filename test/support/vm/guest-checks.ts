@@ -6,17 +6,17 @@ import type { ApiSession } from '../node/api-session.ts';
 import type { TestNode } from '../node/node.ts';
 import { waitFor } from '../node/wait.ts';
 import { openTerminal } from './console-client.ts';
-import { colourCount, type Picture } from './png.ts';
+import { countColors, type Picture } from './png.ts';
 
 /**
  * Waits until QEMU's screendump shows the installer menu. Its background is a photograph, which has far more
  * colors than a text screen.
  */
-export async function installerMenu(node: TestNode, vmid: number, keepAs?: string): Promise<Picture> {
+export async function waitForInstallerMenu(node: TestNode, vmid: number, keepAs?: string): Promise<Picture> {
   return waitFor(
     async () => {
       const picture = await guestPicture(node.guestSocket(vmid, 'qmp'), keepAs);
-      return colourCount(picture) > 1000 ? picture : undefined;
+      return countColors(picture) > 1000 ? picture : undefined;
     },
     { timeout: 60, every: 500, what: `the installer's menu on the screen of VM ${vmid}` },
   );
@@ -31,11 +31,11 @@ export async function serialLogin(
 ): Promise<string> {
   const terminal = await openTerminal(session, `${node.path}/qemu/${vmid}`);
   try {
-    await terminal.shows(debianLoginPrompt, 240);
-    await terminal.answers(login.user, /Password:/);
-    await terminal.answers(login.password, /# $/, 60);
+    await terminal.waitForOutput(debianLoginPrompt, 240);
+    await terminal.runCommand(login.user, /Password:/);
+    await terminal.runCommand(login.password, /# $/, 60);
     // The quotes split the end marker, so that the echoed command does not match the pattern.
-    const shown = await terminal.answers(
+    const shown = await terminal.runCommand(
       'until ip -4 -o address show scope global | grep inet; do sleep 1; done; echo en""d',
       /inet [\d.]+\/\d+[\s\S]*\bend\b/,
       60,

@@ -1,7 +1,7 @@
 /** Client for the root shell on the serial port of the tiny guest. */
 import { connect, type Socket } from 'node:net';
 import { waitFor } from '../node/wait.ts';
-import { withoutNews } from './serial-shell.ts';
+import { stripGuestStatusLines } from './serial-shell.ts';
 
 export class GuestShell {
   #text = '';
@@ -38,18 +38,18 @@ export class GuestShell {
       every: 20,
       what: () => `'${command}' to end: ${JSON.stringify(this.#text.slice(-300))}`,
     });
-    return withoutNews((found[1] ?? '').replaceAll('\r', ''));
+    return stripGuestStatusLines((found[1] ?? '').replaceAll('\r', ''));
   }
 
   /** Runs a command repeatedly until its output matches `wanted`. */
-  async sees(command: string, wanted: RegExp): Promise<void> {
-    let answer = '';
+  async waitForOutput(command: string, wanted: RegExp): Promise<void> {
+    let output = '';
     await waitFor(
       async () => {
-        answer = await this.run(command);
-        return wanted.test(answer);
+        output = await this.run(command);
+        return wanted.test(output);
       },
-      { timeout: 60, what: () => `${wanted} from '${command}': ${JSON.stringify(answer.slice(-300))}` },
+      { timeout: 60, what: () => `${wanted} from '${command}': ${JSON.stringify(output.slice(-300))}` },
     );
   }
 

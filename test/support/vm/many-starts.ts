@@ -9,7 +9,7 @@ export interface ManyStarts {
   /** Status of each VM afterward. */
   readonly states: readonly string[];
   /** Time in ms from the first start request until all VMs were running. */
-  readonly total: number;
+  readonly totalMs: number;
   /** Latencies in ms of the /version requests sent during the test, in ascending order. */
   readonly latencies: readonly number[];
 }
@@ -26,16 +26,16 @@ export async function startMany(
   const vmids = Array.from({ length: count }, (_, index) => first + index);
   const guest = (vmid: number, path: string) => `${node.path}/qemu/${vmid}/status/${path}`;
   for (const vmid of vmids) {
-    const made = { vmid, memory: 16, freeze: 1, vga: 'none', tablet: 0 };
-    await admin.run('POST', `${node.path}/qemu`, made, 120);
+    const vmConfig = { vmid, memory: 16, freeze: 1, vga: 'none', tablet: 0 };
+    await admin.run('POST', `${node.path}/qemu`, vmConfig, 120);
   }
   const watching = new AbortController();
   const watched = versionLatencies(await node.admin(), watching.signal);
-  const begun = performance.now();
+  const startedAt = performance.now();
   try {
     const upids = await Promise.all(vmids.map((vmid) => admin.call<string>('POST', guest(vmid, 'start'))));
-    const ends = await Promise.all(upids.map((upid) => admin.taskEnd(upid, 300)));
-    const total = performance.now() - begun;
+    const ends = await Promise.all(upids.map((upid) => admin.waitForTask(upid, 300)));
+    const total = performance.now() - startedAt;
     const states = await Promise.all(
       vmids.map((vmid) => admin.get<{ status: string }>(guest(vmid, 'current'))),
     );
@@ -43,7 +43,7 @@ export async function startMany(
     return {
       ends: ends.map((end) => end.exitstatus),
       states: states.map(({ status }) => status),
-      total,
+      totalMs: total,
       latencies: await watched,
     };
   } finally {
@@ -55,9 +55,9 @@ export async function startMany(
 async function versionLatencies(session: ApiSession, signal: AbortSignal): Promise<number[]> {
   const latencies: number[] = [];
   while (!signal.aborted) {
-    const begun = performance.now();
+    const startedAt = performance.now();
     await session.get('/version');
-    latencies.push(performance.now() - begun);
+    latencies.push(performance.now() - startedAt);
     await sleep(50);
   }
   return latencies.sort((a, b) => a - b);

@@ -20,11 +20,11 @@ export function decodePng(file: Buffer): Picture {
   if (!header) throw new Error('PNG without IHDR');
   const width = header.readUInt32BE(0);
   const height = header.readUInt32BE(4);
-  const [depth, colour, , , interlace] = header.subarray(8);
-  const channels = colour === 2 ? 3 : colour === 6 ? 4 : 0;
+  const [depth, color, , , interlace] = header.subarray(8);
+  const channels = color === 2 ? 3 : color === 6 ? 4 : 0;
   if (depth !== 8 || channels === 0 || interlace !== 0) {
     throw new Error(
-      `PNG of a kind not read here: depth ${depth}, colour type ${colour}, interlace ${interlace}`,
+      `PNG of a kind not read here: depth ${depth}, colour type ${color}, interlace ${interlace}`,
     );
   }
   const data = Buffer.concat(chunks.filter((chunk) => chunk.type === 'IDAT').map((chunk) => chunk.data));
@@ -102,9 +102,9 @@ export function resize(picture: Picture, width: number, height: number): Picture
   if (picture.width === width && picture.height === height) return picture;
   const pixels = new Uint8Array(width * height * 3);
   for (let y = 0; y < height; y++) {
-    const rows = covered(y, height, picture.height);
+    const rows = sourceRange(y, height, picture.height);
     for (let x = 0; x < width; x++) {
-      const columns = covered(x, width, picture.width);
+      const columns = sourceRange(x, width, picture.width);
       for (let channel = 0; channel < 3; channel++) {
         pixels[(y * width + x) * 3 + channel] = meanOf(picture, rows, columns, channel);
       }
@@ -118,7 +118,7 @@ type Range = readonly [from: number, to: number];
 /**
  * Returns the range [from, to) of source pixels that output pixel `index` covers. The range is never empty.
  */
-function covered(index: number, newSize: number, oldSize: number): Range {
+function sourceRange(index: number, newSize: number, oldSize: number): Range {
   const from = Math.floor((index * oldSize) / newSize);
   return [from, Math.max(from + 1, Math.floor(((index + 1) * oldSize) / newSize))];
 }
@@ -132,7 +132,7 @@ function meanOf(picture: Picture, rows: Range, columns: Range, channel: number):
   return Math.round(sum / ((rows[1] - rows[0]) * (columns[1] - columns[0])));
 }
 
-export interface Likeness {
+export interface PictureSimilarity {
   /** Fraction of pixels (0..1) in which no channel differs by more than `tolerance`. */
   readonly equal: number;
   /**
@@ -143,9 +143,9 @@ export interface Likeness {
 }
 
 /** Compares two pictures after scaling the second to the size of the first. */
-export function likeness(expected: Picture, actual: Picture, tolerance = 32): Likeness {
+export function comparePictures(expected: Picture, actual: Picture, tolerance = 32): PictureSimilarity {
   const other = resize(actual, expected.width, expected.height);
-  const background = commonColour(expected);
+  const background = mostCommonColor(expected);
   let equal = 0;
   let content = 0;
   let equalContent = 0;
@@ -153,7 +153,7 @@ export function likeness(expected: Picture, actual: Picture, tolerance = 32): Li
   for (let i = 0; i < count; i++) {
     const same = distance(expected.pixels, other.pixels, i) <= tolerance;
     if (same) equal++;
-    if (colourAt(expected, i) === background) continue;
+    if (colorAt(expected, i) === background) continue;
     content++;
     if (same) equalContent++;
   }
@@ -161,17 +161,17 @@ export function likeness(expected: Picture, actual: Picture, tolerance = 32): Li
 }
 
 /** Returns the number of distinct colors. A blank screen has exactly one. */
-export function colourCount(picture: Picture): number {
-  const colours = new Set<number>();
-  for (let i = 0; i < picture.width * picture.height; i++) colours.add(colourAt(picture, i));
-  return colours.size;
+export function countColors(picture: Picture): number {
+  const colors = new Set<number>();
+  for (let i = 0; i < picture.width * picture.height; i++) colors.add(colorAt(picture, i));
+  return colors.size;
 }
 
 /** Returns the fraction of pixels (0..1) that exactly match `color` (0xRRGGBB). */
-export function colourShare(picture: Picture, colour: number): number {
+export function colorFraction(picture: Picture, color: number): number {
   const count = picture.width * picture.height;
   let found = 0;
-  for (let i = 0; i < count; i++) if (colourAt(picture, i) === colour) found++;
+  for (let i = 0; i < count; i++) if (colorAt(picture, i) === color) found++;
   return found / count;
 }
 
@@ -183,16 +183,16 @@ function distance(a: Uint8Array, b: Uint8Array, index: number): number {
   return largest;
 }
 
-function colourAt(picture: Picture, index: number): number {
+function colorAt(picture: Picture, index: number): number {
   const [red = 0, green = 0, blue = 0] = picture.pixels.subarray(index * 3, index * 3 + 3);
   return (red << 16) | (green << 8) | blue;
 }
 
-function commonColour(picture: Picture): number {
+function mostCommonColor(picture: Picture): number {
   const counts = new Map<number, number>();
   for (let i = 0; i < picture.width * picture.height; i++) {
-    const colour = colourAt(picture, i);
-    counts.set(colour, (counts.get(colour) ?? 0) + 1);
+    const color = colorAt(picture, i);
+    counts.set(color, (counts.get(color) ?? 0) + 1);
   }
   return [...counts].reduce((best, next) => (next[1] > best[1] ? next : best), [0, 0])[0];
 }

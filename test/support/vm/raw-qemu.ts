@@ -49,7 +49,7 @@ export class RawQemu {
   }
 
   /** Throws an error containing QEMU's stderr if QEMU has exited. */
-  demandRunning(): void {
+  assertRunning(): void {
     if (!this.running) throw new Error(`QEMU has ended: ${this.#stderr}`);
   }
 
@@ -62,8 +62,8 @@ export class RawQemu {
    * Waits until the serial log matches `pattern` and returns the elapsed time in seconds. Fails immediately
    * if QEMU has exited.
    */
-  async serialShows(pattern: RegExp, timeout: number): Promise<number> {
-    const begun = performance.now();
+  async waitForSerial(pattern: RegExp, timeout: number): Promise<number> {
+    const startedAt = performance.now();
     let log = '';
     await waitFor(
       async () => {
@@ -75,7 +75,7 @@ export class RawQemu {
       },
       { timeout, what: () => `${pattern} on the serial port; its last lines:\n${log.slice(-2000)}` },
     );
-    return (performance.now() - begun) / 1000;
+    return (performance.now() - startedAt) / 1000;
   }
 
   command(name: string, args?: Record<string, unknown>): Promise<unknown> {
@@ -87,7 +87,7 @@ export class RawQemu {
   }
 
   /** Waits for the QEMU process to exit on its own. */
-  async ended(timeout: number): Promise<void> {
+  async waitForExit(timeout: number): Promise<void> {
     await waitFor(() => !this.running, { timeout, what: 'the end of the QEMU process' });
   }
 
@@ -119,6 +119,6 @@ export async function startRawQemu(options: RawQemuOptions): Promise<RawQemu> {
     every: 20,
     what: 'an answer on the QMP socket',
   });
-  qemu.demandRunning();
+  qemu.assertRunning();
   return qemu;
 }

@@ -55,7 +55,10 @@ export async function readReports(path: string): Promise<WrittenRecord[]> {
  * Checks the reports against the disk and describes each violation: a reported record that is missing from
  * the disk, a record that was written twice, or a boot that kept writing after the next boot started.
  */
-export async function recordFaults(image: string, reports: readonly WrittenRecord[]): Promise<string[]> {
+export async function findRecordViolations(
+  image: string,
+  reports: readonly WrittenRecord[],
+): Promise<string[]> {
   const faults: string[] = [];
   const ended = new Set<number>();
   let last: WrittenRecord = { number: 0, boot: 0 };

@@ -8,7 +8,7 @@ const font = Font.read();
  * Builds a map from glyph bitmap to character. Among characters with identical glyphs, the lowest code point
  * wins.
  */
-function shapes(): ReadonlyMap<string, string> {
+function buildGlyphMap(): ReadonlyMap<string, string> {
   const known = new Map<string, string>();
   for (let code = 0x20; code < 0x10000; code++) {
     const { width, rows } = font.glyph(code);
@@ -18,7 +18,7 @@ function shapes(): ReadonlyMap<string, string> {
   return known;
 }
 
-const known = shapes();
+const known = buildGlyphMap();
 
 /**
  * Returns the text on the screen with trailing spaces trimmed from each line. Unrecognized glyphs become `?`.
@@ -29,8 +29,8 @@ export function screenText(picture: Picture): string {
   for (let y = 0; y + cellHeight <= picture.height; y += cellHeight) {
     let line = '';
     for (let x = 0; x + cellWidth <= picture.width; ) {
-      const narrow = known.get(shapeAt(picture, x, y, 8));
-      const wide = x + 16 <= picture.width ? known.get(shapeAt(picture, x, y, 16)) : undefined;
+      const narrow = known.get(glyphAt(picture, x, y, 8));
+      const wide = x + 16 <= picture.width ? known.get(glyphAt(picture, x, y, 16)) : undefined;
       // Half of a wide character may look like a narrow one.
       const isWide = wide !== undefined && wide !== '\u3000';
       line += isWide ? wide : (narrow ?? '?');
@@ -41,13 +41,13 @@ export function screenText(picture: Picture): string {
   return lines.join('\n').trimEnd();
 }
 
-function shapeAt({ pixels, width }: Picture, left: number, top: number, size: 8 | 16): string {
+function glyphAt({ pixels, width }: Picture, left: number, top: number, size: 8 | 16): string {
   const rows = Array.from({ length: cellHeight }, (_, y) => {
     let bits = 0;
     for (let x = 0; x < size; x++) {
       const at = ((top + y) * width + left + x) * 3;
-      const isInk = pixels[at] !== 0 || pixels[at + 1] !== 0 || pixels[at + 2] !== 0;
-      bits = bits * 2 + (isInk ? 1 : 0);
+      const isForeground = pixels[at] !== 0 || pixels[at + 1] !== 0 || pixels[at + 2] !== 0;
+      bits = bits * 2 + (isForeground ? 1 : 0);
     }
     return bits;
   });

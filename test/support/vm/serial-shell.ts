@@ -9,7 +9,7 @@ import { waitFor } from '../node/wait.ts';
  * Connects to the serial port, types `send` if given, and waits until the output matches `pattern`. Returns
  * the match. `timeout` is in seconds.
  */
-export async function onSerial(
+export async function waitForSerialOutput(
   path: string,
   pattern: RegExp,
   { send, timeout = 90 }: { readonly send?: string; readonly timeout?: number } = {},
@@ -33,7 +33,8 @@ export async function onSerial(
 }
 
 /** Waits until the tiny guest has booted. */
-export const booted = (path: string): Promise<unknown> => onSerial(path, /ready boot=/);
+export const waitForTinyGuestBoot = (path: string): Promise<unknown> =>
+  waitForSerialOutput(path, /ready boot=/);
 
 let count = 0;
 
@@ -43,12 +44,12 @@ export async function inGuest(path: string, command: string): Promise<string> {
   // The markers are split with quotes so that the terminal's echo of the command does not match the pattern.
   const send = `echo "beg""in-${number}"; ${command}; echo "done""-${number}"\n`;
   const pattern = new RegExp(`begin-${number}\\r?\\n([^]*?)done-${number}\\r?\\n`);
-  const [, printed = ''] = await onSerial(path, pattern, { send, timeout: 30 });
-  return withoutNews(printed.replaceAll('\r', '')).trim();
+  const [, printed = ''] = await waitForSerialOutput(path, pattern, { send, timeout: 30 });
+  return stripGuestStatusLines(printed.replaceAll('\r', '')).trim();
 }
 
 /**
  * Removes the status lines that the tiny guest prints asynchronously, such as a new DHCP address, from a
  * command's output.
  */
-export const withoutNews = (text: string): string => text.replace(/^ryokan-guest: .*\n/gm, '');
+export const stripGuestStatusLines = (text: string): string => text.replace(/^ryokan-guest: .*\n/gm, '');

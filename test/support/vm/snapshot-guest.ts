@@ -16,7 +16,7 @@ import type { Parameters } from '../node/http-client.ts';
 import { startNode, type TestNode } from '../node/node.ts';
 import { waitFor } from '../node/wait.ts';
 import { QmpConnection } from './qmp.ts';
-import { booted, inGuest } from './serial-shell.ts';
+import { inGuest, waitForTinyGuestBoot } from './serial-shell.ts';
 
 const vmid = 700;
 /**
@@ -92,7 +92,7 @@ export class SnapshotGuest {
       virtio0: 'chain:1,format=qcow2',
     });
     await this.run('POST', '/status/start');
-    await booted(this.port);
+    await waitForTinyGuestBoot(this.port);
     for (const line of shellFunctions) await inGuest(this.port, line);
   }
 
@@ -115,7 +115,7 @@ export class SnapshotGuest {
 
   /** Like `run`, but does not require the task to succeed. */
   async attempt(verb: Verb, rest: string, parameters?: Parameters): Promise<TaskEnd> {
-    return this.admin.taskEnd(await this.admin.call<string>(verb, this.path(rest), parameters), 120);
+    return this.admin.waitForTask(await this.admin.call<string>(verb, this.path(rest), parameters), 120);
   }
 
   /** Deletes a volume with the same request that the storage page of the UI sends. */
@@ -160,7 +160,7 @@ export class SnapshotGuest {
    * Asserts all invariants that must hold between tasks. `after` describes the preceding action for failure
    * messages.
    */
-  async demandSound(after: string): Promise<void> {
+  async assertConsistent(after: string): Promise<void> {
     // If QEMU exited together with the task, wait for the daemon to clean up.
     await waitFor(() => this.#records().length === 0, {
       timeout: 30,
@@ -169,13 +169,13 @@ export class SnapshotGuest {
     const config = await this.config();
     const running = (await this.status()) !== 'stopped';
     expect(config.lock, after).toBe(config.vmstate === undefined ? undefined : 'suspended');
-    await this.#demandImages(after, config);
+    await this.#assertImagesConsistent(after, config);
     const sockets = (await readdir(join(this.node.dataDir, 'run/qemu'))).filter((name) =>
       name.startsWith(`${vmid}.`),
     );
     const all = ['event', 'pid', 'qmp', 'serial0', 'vnc'].map((name) => `${vmid}.${name}`);
     expect(sockets.sort(), `sockets ${after}`).toEqual(running ? all : []);
-    if (running) await this.#demandQemu(after);
+    if (running) await this.#assertQemuConsistent(after);
   }
 
   /** Returns the undo records in node.db and the locks held by live processes. */
@@ -195,15 +195,15 @@ export class SnapshotGuest {
   /**
    * Asserts that each image has the snapshots listed in the config and that no VM state volume is orphaned.
    */
-  async #demandImages(after: string, config: Record<string, string>): Promise<void> {
+  async #assertImagesConsistent(after: string, config: Record<string, string>): Promise<void> {
     const states = config.vmstate === undefined ? [] : [config.vmstate];
-    const kept: Record<keyof typeof disks, string[]> = { sda: [], vda: [] };
+    const expectedSnapshots: Record<keyof typeof disks, string[]> = { sda: [], vda: [] };
     for (const { name, snapstate } of await this.snapshots()) {
       expect([undefined, 'delete'], `state of ${name} ${after}`).toContain(snapstate);
       const section = await this.admin.get<Record<string, string>>(this.path(`/snapshot/${name}/config`));
       if (section.vmstate !== undefined) states.push(section.vmstate);
       for (const [disk, key] of Object.entries(disks)) {
-        if (section[key] !== undefined) kept[disk as keyof typeof disks].push(name);
+        if (section[key] !== undefined) expectedSnapshots[disk as keyof typeof disks].push(name);
       }
     }
     const inImage = await run('qemu-img', [
@@ -213,10 +213,13 @@ export class SnapshotGuest {
       join(this.#images, `vm-${vmid}-disk-0.qcow2`),
     ]);
     const names = [...inImage.stdout.matchAll(/^\d+\s+(\S+)/gm)].map((match) => match[1]);
-    expect(names, `snapshots in the image ${after}`).toEqual(kept.sda);
+    expect(names, `snapshots in the image ${after}`).toEqual(expectedSnapshots.sda);
     const layer = `vm-${vmid}-disk-0.qcow2`;
     const layers = (await readdir(join(this.chain, `images/${vmid}`))).sort();
-    expect(layers, `layers ${after}`).toEqual([...kept.vda.map((name) => `snap-${name}-${layer}`), layer]);
+    expect(layers, `layers ${after}`).toEqual([
+      ...expectedSnapshots.vda.map((name) => `snap-${name}-${layer}`),
+      layer,
+    ]);
     const volumes = [...states.map((volid) => volid.replace(/^.*\//, '')), layer];
     expect((await readdir(this.#images)).sort(), `volumes ${after}`).toEqual(volumes.sort());
   }
@@ -229,7 +232,7 @@ export class SnapshotGuest {
    * Asserts that the guest is running, that no job or migration is active, and that QEMU has exactly the
    * images of the backing chain open.
    */
-  async #demandQemu(after: string): Promise<void> {
+  async #assertQemuConsistent(after: string): Promise<void> {
     const qmp = await QmpConnection.open(this.node.guestSocket(vmid, 'qmp'));
     try {
       expect(await qmp.execute('query-status'), after).toMatchObject({ status: 'running' });

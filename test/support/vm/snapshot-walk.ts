@@ -17,83 +17,86 @@ export interface Operation {
    * The word saved in the snapshot. After the operation, the guest may hold this word instead of the most
    * recent one.
    */
-  readonly also?: string;
+  readonly snapshotWord?: string;
 }
 
 /**
  * Snapshot names. The tests create and delete the first snapshot and roll back to the second, which also
  * stores its own name as the word.
  */
-const made = 'made';
-const kept = 'kept';
+const temporarySnapshot = 'made';
+const rollbackSnapshot = 'kept';
 
 async function find(guest: SnapshotGuest, name: string) {
   return (await guest.snapshots()).find((row) => row.name === name);
 }
 
-async function without(guest: SnapshotGuest, name: string): Promise<void> {
+async function deleteSnapshotIfExists(guest: SnapshotGuest, name: string): Promise<void> {
   if (await find(guest, name)) await guest.run('DELETE', `/snapshot/${name}`);
 }
 
-async function withoutMade(guest: SnapshotGuest, word: string): Promise<void> {
-  await without(guest, made);
+async function prepareForSnapshot(guest: SnapshotGuest, word: string): Promise<void> {
+  await deleteSnapshotIfExists(guest, temporarySnapshot);
   await guest.remember(word);
 }
 
-const isMade = async (guest: SnapshotGuest) => (await find(guest, made)) !== undefined;
-const runs = async (guest: SnapshotGuest) => (await guest.status()) === 'running';
+const hasTemporarySnapshot = async (guest: SnapshotGuest) =>
+  (await find(guest, temporarySnapshot)) !== undefined;
+const isRunning = async (guest: SnapshotGuest) => (await guest.status()) === 'running';
 
 /**
  * Gets the guest running again. A suspended guest is resumed. A guest that stopped during a rollback has lost
  * its memory, so the rollback is repeated.
  */
-async function comeBack(guest: SnapshotGuest): Promise<void> {
-  if (await runs(guest)) return;
+async function ensureRunning(guest: SnapshotGuest): Promise<void> {
+  if (await isRunning(guest)) return;
   if ((await guest.config()).vmstate !== undefined) {
     await guest.run('POST', '/status/start');
     return;
   }
-  await guest.run('POST', `/snapshot/${kept}/rollback`);
-  expect(await guest.recall()).toBe(`${kept} ${kept} ${kept}`);
+  await guest.run('POST', `/snapshot/${rollbackSnapshot}/rollback`);
+  expect(await guest.recall()).toBe(`${rollbackSnapshot} ${rollbackSnapshot} ${rollbackSnapshot}`);
 }
 
 export const operations = {
   'a snapshot with memory': {
-    before: withoutMade,
-    act: (guest) => guest.attempt('POST', '/snapshot', { snapname: made, vmstate: 1 }),
-    isDone: isMade,
+    before: prepareForSnapshot,
+    act: (guest) => guest.attempt('POST', '/snapshot', { snapname: temporarySnapshot, vmstate: 1 }),
+    isDone: hasTemporarySnapshot,
   },
   'a snapshot of the disks': {
-    before: withoutMade,
-    act: (guest) => guest.attempt('POST', '/snapshot', { snapname: made }),
-    isDone: isMade,
+    before: prepareForSnapshot,
+    act: (guest) => guest.attempt('POST', '/snapshot', { snapname: temporarySnapshot }),
+    isDone: hasTemporarySnapshot,
   },
   'the removal of a snapshot': {
     async before(guest, word) {
-      if ((await find(guest, made))?.snapstate !== undefined) await without(guest, made);
-      if (!(await isMade(guest))) await guest.run('POST', '/snapshot', { snapname: made, vmstate: 1 });
+      if ((await find(guest, temporarySnapshot))?.snapstate !== undefined)
+        await deleteSnapshotIfExists(guest, temporarySnapshot);
+      if (!(await hasTemporarySnapshot(guest)))
+        await guest.run('POST', '/snapshot', { snapname: temporarySnapshot, vmstate: 1 });
       await guest.remember(word);
     },
-    act: (guest) => guest.attempt('DELETE', `/snapshot/${made}`),
-    isDone: async (guest) => !(await isMade(guest)),
+    act: (guest) => guest.attempt('DELETE', `/snapshot/${temporarySnapshot}`),
+    isDone: async (guest) => !(await hasTemporarySnapshot(guest)),
   },
   'a rollback to a snapshot with memory': {
     async before(guest, word) {
-      await without(guest, made);
-      if (!(await find(guest, kept))) {
-        await guest.remember(kept);
-        await guest.run('POST', '/snapshot', { snapname: kept, vmstate: 1 });
+      await deleteSnapshotIfExists(guest, temporarySnapshot);
+      if (!(await find(guest, rollbackSnapshot))) {
+        await guest.remember(rollbackSnapshot);
+        await guest.run('POST', '/snapshot', { snapname: rollbackSnapshot, vmstate: 1 });
       }
-      await comeBack(guest);
+      await ensureRunning(guest);
       await guest.remember(word);
     },
-    act: (guest) => guest.attempt('POST', `/snapshot/${kept}/rollback`),
-    isDone: async (guest) => (await runs(guest)) && (await guest.recall()).startsWith(kept),
-    also: kept,
+    act: (guest) => guest.attempt('POST', `/snapshot/${rollbackSnapshot}/rollback`),
+    isDone: async (guest) => (await isRunning(guest)) && (await guest.recall()).startsWith(rollbackSnapshot),
+    snapshotWord: rollbackSnapshot,
   },
   'suspending to disk': {
     async before(guest, word) {
-      await comeBack(guest);
+      await ensureRunning(guest);
       await guest.remember(word);
     },
     act: (guest) => guest.attempt('POST', '/status/suspend', { todisk: 1 }),
@@ -101,12 +104,12 @@ export const operations = {
   },
   waking: {
     async before(guest, word) {
-      if (!(await runs(guest))) return;
+      if (!(await isRunning(guest))) return;
       await guest.remember(word);
       await guest.run('POST', '/status/suspend', { todisk: 1 });
     },
     act: (guest) => guest.attempt('POST', '/status/start'),
-    isDone: runs,
+    isDone: isRunning,
   },
 } as const satisfies Readonly<Record<string, Operation>>;
 
@@ -117,7 +120,7 @@ export type OperationName = keyof typeof operations;
  * `broken`, the name of the step. `broken` is undefined if the operation has no such step and ran to
  * completion.
  */
-export async function breakAt(
+export async function injectFaultAtStep(
   guest: SnapshotGuest,
   faults: Faults,
   name: OperationName,
@@ -132,13 +135,13 @@ export async function breakAt(
   const after = `after ${name}, step ${step} (${broken}): ${action}, '${exitstatus}'\n${log.join('\n')}`;
   if (process.env.RYOKAN_TEST_VERBOSE) console.log(new Date().toISOString(), after);
   // Remove any volume that a warning tells the user to remove manually.
-  const [, useless] = /failed to remove the saved memory '(.*)', which/.exec(log.join('\n')) ?? [];
-  if (useless !== undefined) await guest.removeVolume(useless);
+  const [, orphanedVolume] = /failed to remove the saved memory '(.*)', which/.exec(log.join('\n')) ?? [];
+  if (orphanedVolume !== undefined) await guest.removeVolume(orphanedVolume);
   const failed = log.filter((line) => line.startsWith('failed to revert'));
   expect(failed, after).toEqual([]);
-  await guest.demandSound(after);
-  if (await runs(guest)) {
-    const words = [guest.word, ...(operation.also === undefined ? [] : [operation.also])];
+  await guest.assertConsistent(after);
+  if (await isRunning(guest)) {
+    const words = [guest.word, ...(operation.snapshotWord === undefined ? [] : [operation.snapshotWord])];
     const allowed = words.map((word) => `${word} ${word} ${word}`);
     expect(allowed, after).toContain(await guest.recall());
   }
@@ -149,11 +152,15 @@ export async function breakAt(
 }
 
 /** Repeats the operation, injecting a fault at each step in turn, until no steps remain. */
-export async function walk(
+export async function injectFaultAtEachStep(
   guest: SnapshotGuest,
   faults: Faults,
   name: OperationName,
   action: FaultAction,
 ): Promise<void> {
-  for (let step = 1; (await breakAt(guest, faults, name, step, action)).broken !== undefined; step++);
+  for (
+    let step = 1;
+    (await injectFaultAtStep(guest, faults, name, step, action)).broken !== undefined;
+    step++
+  );
 }

@@ -34,7 +34,7 @@ const mainChannel = 1;
  * rejects if the server certificate is not signed by `fields.ca`.
  */
 export async function linkSpice(fields: SpiceFields): Promise<SpiceLink> {
-  const proxied = await throughProxy(fields);
+  const proxied = await openSpiceProxyTunnel(fields);
   // Skip the host name check, because `host` contains a ticket. Viewers compare the certificate subject
   // instead.
   const socket = connectTls({ socket: proxied, ca: fields.ca, checkServerIdentity: () => undefined });
@@ -42,18 +42,18 @@ export async function linkSpice(fields: SpiceFields): Promise<SpiceLink> {
     await new Promise<void>((resolve, reject) => socket.once('secureConnect', resolve).once('error', reject));
     const { O, CN } = socket.getPeerCertificate().subject;
     const read = reader(socket);
-    const mess = Buffer.alloc(18);
-    mess.writeUInt8(mainChannel, 4);
-    mess.writeUInt32LE(18, 14);
-    socket.write(Buffer.concat([header(mess.length), mess]));
+    const linkMessage = Buffer.alloc(18);
+    linkMessage.writeUInt8(mainChannel, 4);
+    linkMessage.writeUInt32LE(18, 14);
+    socket.write(Buffer.concat([header(linkMessage.length), linkMessage]));
     const replyHeader = await read(16);
     if (replyHeader.readUInt32LE(0) !== magic)
       throw new Error(`no SPICE server: ${replyHeader.toString('latin1')}`);
     const reply = await read(replyHeader.readUInt32LE(12));
     const error = reply.readUInt32LE(0);
     const key = createPublicKey({ key: reply.subarray(4, 166), format: 'der', type: 'spki' });
-    const sealed = { key, padding: constants.RSA_PKCS1_OAEP_PADDING, oaepHash: 'sha1' };
-    socket.write(publicEncrypt(sealed, Buffer.from(`${fields.password}\0`)));
+    const encryptOptions = { key, padding: constants.RSA_PKCS1_OAEP_PADDING, oaepHash: 'sha1' };
+    socket.write(publicEncrypt(encryptOptions, Buffer.from(`${fields.password}\0`)));
     return { error, result: (await read(4)).readUInt32LE(0), subject: `O=${O},CN=${CN}` };
   } finally {
     socket.destroy();
@@ -70,7 +70,7 @@ function header(size: number): Buffer {
 }
 
 /** Opens a tunnel through the proxy with the same CONNECT request as GLib, which viewers use. */
-export async function throughProxy(fields: SpiceFields): Promise<Socket> {
+export async function openSpiceProxyTunnel(fields: SpiceFields): Promise<Socket> {
   const { hostname, port } = new URL(fields.proxy);
   const socket = connect(Number(port), hostname);
   const target = `${fields.host}:${fields['tls-port']}`;

@@ -11,51 +11,51 @@ import { run } from '@ryokan/server/host/process/exec.ts';
 import type { ProcessId } from '@ryokan/server/host/process/pidfile.ts';
 import { isAlive } from '@ryokan/server/host/process/procfs.ts';
 import { pathsOf, runningDaemon } from '../node-settings.ts';
-import { inProject, note, Problem, parseOptions, say } from '../terminal.ts';
+import { inProject, note, Problem, parseOptions, printLine } from '../terminal.ts';
 import { leaveHa, stopBackups } from './shutdown-guests.ts';
 
 /** Time for the daemon to exit gracefully, and for guests to shut down unless --timeout is given. */
-const daemonPatience = 30;
-const guestPatience = 120;
+const daemonTimeoutSeconds = 30;
+const guestTimeoutSeconds = 120;
 
 export const downOptions = (args: readonly string[]) =>
   parseOptions(args, {
     data: { type: 'string' },
     guests: { type: 'boolean' },
-    timeout: { type: 'string', default: String(guestPatience) },
+    timeout: { type: 'string', default: String(guestTimeoutSeconds) },
   }).values;
 
 export async function down(args: string[]): Promise<number> {
   const values = downOptions(args);
-  const patience = Number(values.timeout);
-  if (!Number.isInteger(patience) || patience < 0) {
+  const timeoutSeconds = Number(values.timeout);
+  if (!Number.isInteger(timeoutSeconds) || timeoutSeconds < 0) {
     throw new Problem(`--timeout takes seconds, not '${values.timeout}'`, 2);
   }
   const paths = pathsOf(values.data);
   const daemon = runningDaemon(paths);
-  if (values.guests) await shutDownGuests(paths, daemon, patience);
+  if (values.guests) await shutDownGuests(paths, daemon, timeoutSeconds);
   if (daemon) {
     await stop(daemon);
-    say(`the node at ${paths.root} is down`);
-  } else say(`no node runs at ${paths.root}`);
+    printLine(`the node at ${paths.root} is down`);
+  } else printLine(`no node runs at ${paths.root}`);
   const guests = runningVmids(paths);
   if (guests.length > 0) {
     const what = guests.length === 1 ? '1 guest goes' : `${guests.length} guests go`;
-    say(`${what} on running (${guests.join(' ')}); './ryokan down --guests' shuts guests down first`);
+    printLine(`${what} on running (${guests.join(' ')}); './ryokan down --guests' shuts guests down first`);
   }
   return 0;
 }
 
 async function stop(daemon: ProcessId): Promise<void> {
   process.kill(daemon.pid, 'SIGTERM');
-  if (await ended(daemon, daemonPatience)) return;
-  note(`the daemon did not end within ${daemonPatience} s; killing it (it loses no state by that)`);
+  if (await waitForProcessExit(daemon, daemonTimeoutSeconds)) return;
+  note(`the daemon did not end within ${daemonTimeoutSeconds} s; killing it (it loses no state by that)`);
   process.kill(daemon.pid, 'SIGKILL');
-  if (!(await ended(daemon, 5))) throw new Problem(`process ${daemon.pid} cannot be killed`);
+  if (!(await waitForProcessExit(daemon, 5))) throw new Problem(`process ${daemon.pid} cannot be killed`);
 }
 
 /** Polls until the process exits, because Node.js has no pidfd support. Returns false on timeout. */
-async function ended(id: ProcessId, seconds: number): Promise<boolean> {
+async function waitForProcessExit(id: ProcessId, seconds: number): Promise<boolean> {
   const end = Date.now() + seconds * 1000;
   while (isAlive(id.pid, id.startTime)) {
     if (Date.now() > end) return false;
@@ -71,7 +71,7 @@ async function ended(id: ProcessId, seconds: number): Promise<boolean> {
 async function shutDownGuests(
   paths: DataPaths,
   daemon: ProcessId | undefined,
-  patience: number,
+  timeoutSeconds: number,
 ): Promise<void> {
   const guests = runningVmids(paths);
   if (guests.length === 0) return;
@@ -82,8 +82,8 @@ async function shutDownGuests(
   }
   await stopBackups(paths);
   await leaveHa(paths, 'poweroff');
-  note(`shutting down guests: ${guests.join(' ')} (up to ${patience} s each)`);
-  const stopall = ['pvenode', 'stopall', '--timeout', String(patience), '--data', paths.root];
+  note(`shutting down guests: ${guests.join(' ')} (up to ${timeoutSeconds} s each)`);
+  const stopall = ['pvenode', 'stopall', '--timeout', String(timeoutSeconds), '--data', paths.root];
   await run(process.execPath, [inProject('dist', 'cli.cjs'), ...stopall]).catch((error: unknown) =>
     note(messageOf(error)),
   );

@@ -5,10 +5,10 @@
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { messageOf } from '@ryokan/api/errors.ts';
-import { play, textOfLine } from '@ryokan/server/ha/simulator/play.ts';
+import { formatLogLine, play } from '@ryokan/server/ha/simulator/play.ts';
 import { fileReader, readScenario } from '@ryokan/server/ha/simulator/scenario.ts';
 import { type TimingName, timings } from '@ryokan/server/ha/simulator/timing.ts';
-import { Problem, parseOptions, say } from '../terminal.ts';
+import { Problem, parseOptions, printLine } from '../terminal.ts';
 
 export async function ha(args: string[]): Promise<number> {
   const options = {
@@ -29,12 +29,12 @@ export async function ha(args: string[]): Promise<number> {
     const scenario = readScenario(fileReader(path));
     const services = await play(scenario, {
       timing,
-      log: (line) => (isJson ? lines.push(line) : say(textOfLine(line))),
+      log: (line) => (isJson ? lines.push(line) : printLine(formatLogLine(line))),
     });
-    if (isJson) say(JSON.stringify({ log: lines, services }));
+    if (isJson) printLine(JSON.stringify({ log: lines, services }));
     else
       for (const { sid, state, node, runs } of services)
-        say(`service ${sid} (${node}, ${state}${runs.length > 0 ? ', running' : ''})`);
+        printLine(`service ${sid} (${node}, ${state}${runs.length > 0 ? ', running' : ''})`);
     return 0;
   } catch (error) {
     throw new Problem(`cannot play ${path}: ${messageOf(error)}`);

@@ -8,7 +8,7 @@ import { writeFileAtomic } from '@ryokan/server/host/files.ts';
 import { run } from '@ryokan/server/host/process/exec.ts';
 import { linkCommands } from '../command-links.ts';
 import { pathsOf } from '../node-settings.ts';
-import { inProject, Problem, say } from '../terminal.ts';
+import { inProject, Problem, printLine } from '../terminal.ts';
 import { upOptions } from './up.ts';
 
 const unitFolder = '/etc/systemd/system';
@@ -31,7 +31,7 @@ export async function installService(args: string[]): Promise<number> {
   linkCommands(paths);
   await run('systemctl', ['daemon-reload']);
   await run('systemctl', ['enable', 'ryokan.service', 'ryokan-guests.service']);
-  say(
+  printLine(
     `wrote ${join(unitFolder, 'ryokan.service')} and ryokan-guests.service, which shuts guests down with the machine; 'systemctl start ryokan' starts it now, 'journalctl -u ryokan' shows its log`,
   );
   return 0;

@@ -10,7 +10,7 @@ import {
   timeText,
 } from '@ryokan/server/config-store/backup-files.ts';
 import { pathsOf, runningDaemon } from '../node-settings.ts';
-import { Problem, parseOptions, say } from '../terminal.ts';
+import { Problem, parseOptions, printLine } from '../terminal.ts';
 
 export async function restoreConfigCommand(args: string[]): Promise<number> {
   const { values, positionals } = parseOptions(
@@ -22,8 +22,8 @@ export async function restoreConfigCommand(args: string[]): Promise<number> {
   const paths = pathsOf(values.data);
   const backups = configBackups(paths.configBackups);
   if (values.list) {
-    for (const backup of backups) say(describe(backup));
-    if (backups.length === 0) say(`no backups in ${paths.configBackups}`);
+    for (const backup of backups) printLine(describe(backup));
+    if (backups.length === 0) printLine(`no backups in ${paths.configBackups}`);
     return 0;
   }
   const daemon = runningDaemon(paths);
@@ -34,22 +34,24 @@ export async function restoreConfigCommand(args: string[]): Promise<number> {
   const chosen = named === undefined ? backups[0]?.path : resolve(named);
   if (chosen === undefined) throw new Problem(`there are no backups in ${paths.configBackups}`);
   const replaced = await restoreConfig(paths, chosen);
-  say(`restored ${paths.configDb} from ${chosen}`);
-  if (replaced) say(`the file that was there is now ${replaced}`);
+  printLine(`restored ${paths.configDb} from ${chosen}`);
+  if (replaced) printLine(`the file that was there is now ${replaced}`);
   if (existsSync(clusterFiles(paths).cert) && !values.cluster) {
-    say(
+    printLine(
       'The node catches up with its cluster when it starts. To take the whole cluster back, add --cluster.',
     );
   } else {
     if (values.cluster) {
       await markForCluster(paths);
-      say(
+      printLine(
         'When this node starts, the other nodes of the cluster follow it and drop their own configuration.',
       );
     }
-    say('Changes since that backup are gone: guests made later have their disks, but no configuration.');
+    printLine(
+      'Changes since that backup are gone: guests made later have their disks, but no configuration.',
+    );
   }
-  say(`Start the node with './ryokan up --data ${paths.root}'.`);
+  printLine(`Start the node with './ryokan up --data ${paths.root}'.`);
   return 0;
 }
 

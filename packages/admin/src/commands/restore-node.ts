@@ -7,7 +7,7 @@ import { resolve } from 'node:path';
 import { createInterface } from 'node:readline/promises';
 import { restoreNodeCopy } from '@ryokan/server/backup/node-config/restore-copy.ts';
 import { pathsOf } from '../node-settings.ts';
-import { note, Problem, parseOptions, say } from '../terminal.ts';
+import { note, Problem, parseOptions, printLine } from '../terminal.ts';
 
 export async function restoreNode(args: string[]): Promise<number> {
   const { values, positionals } = parseOptions(args, { data: { type: 'string' } }, true);
@@ -23,9 +23,9 @@ export async function restoreNode(args: string[]): Promise<number> {
   const { value: key = '' } = await input[Symbol.asyncIterator]().next();
   input.close();
   await restoreNodeCopy(resolve(copy), String(key), root);
-  say(`restored the node's configuration and keys to ${root}`);
-  say(`Settings of the old machine, such as its network, are in ${root}/machine.`);
-  say(`Start the node with './ryokan up --data ${root}', then restore the guests from their backups.`);
+  printLine(`restored the node's configuration and keys to ${root}`);
+  printLine(`Settings of the old machine, such as its network, are in ${root}/machine.`);
+  printLine(`Start the node with './ryokan up --data ${root}', then restore the guests from their backups.`);
   return 0;
 }
 

@@ -9,9 +9,9 @@ import { pathsOf } from '../node-settings.ts';
 import { inProject, note, parseOptions } from '../terminal.ts';
 
 /** How long HA may take to move its guests off this node. */
-const haPatience = 15 * 60_000;
+const haTimeoutMs = 15 * 60_000;
 
-type Ending = 'reboot' | 'poweroff';
+type ShutdownKind = 'reboot' | 'poweroff';
 
 const client = (paths: DataPaths, words: readonly string[]) =>
   run(process.execPath, [inProject('dist', 'cli.cjs'), ...words, '--data', paths.root]);
@@ -19,7 +19,7 @@ const client = (paths: DataPaths, words: readonly string[]) =>
 export async function shutdownGuests(args: string[]): Promise<number> {
   const paths = pathsOf(parseOptions(args, { data: { type: 'string' } }).values.data);
   await stopBackups(paths);
-  await leaveHa(paths, await machineEnding());
+  await leaveHa(paths, await detectShutdownKind());
   await client(paths, ['pvenode', 'stopall']);
   return 0;
 }
@@ -30,10 +30,10 @@ export async function stopBackups(paths: DataPaths): Promise<void> {
 }
 
 /** Waits until HA no longer needs this node. Gives up on timeout or if the request fails. */
-export async function leaveHa(paths: DataPaths, ending: Ending): Promise<void> {
+export async function leaveHa(paths: DataPaths, kind: ShutdownKind): Promise<void> {
   try {
-    for (const end = Date.now() + haPatience; Date.now() < end; ) {
-      const { stdout } = await client(paths, ['pvenode', 'leave-ha', ending, '--output-format', 'json']);
+    for (const end = Date.now() + haTimeoutMs; Date.now() < end; ) {
+      const { stdout } = await client(paths, ['pvenode', 'leave-ha', kind, '--output-format', 'json']);
       if ((JSON.parse(stdout) as { done: number }).done === 1) return;
     }
     note('high availability still needs this node; its guests are shut down now');
@@ -43,7 +43,7 @@ export async function leaveHa(paths: DataPaths, ending: Ending): Promise<void> {
 }
 
 /** Returns whether systemd is about to reboot or power off the machine. */
-async function machineEnding(): Promise<Ending> {
+async function detectShutdownKind(): Promise<ShutdownKind> {
   const jobs = await run('systemctl', ['list-jobs', '--no-legend', '--plain']).catch(() => undefined);
   return /\b(?:reboot|kexec|soft-reboot)\.target\b/.test(jobs?.stdout ?? '') ? 'reboot' : 'poweroff';
 }

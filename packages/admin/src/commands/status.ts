@@ -4,7 +4,7 @@ import { runningVmids } from '@ryokan/server/guests/running.ts';
 import { errorCode } from '@ryokan/server/host/files.ts';
 import type { DataPaths } from '@ryokan/server/host/paths.ts';
 import { pathsOf, readReady, runningDaemon, storedSettings } from '../node-settings.ts';
-import { Problem, parseOptions, say } from '../terminal.ts';
+import { Problem, parseOptions, printLine } from '../terminal.ts';
 
 /** Exit code for "not running", following the init script convention. */
 const notRunning = 3;
@@ -25,7 +25,7 @@ export function status(args: string[]): number {
   const guests = mayCountGuests(paths) ? runningVmids(paths) : undefined;
   const node = storedSettings(paths)?.node;
   if (format === 'json') {
-    say(
+    printLine(
       JSON.stringify({
         running: daemon !== undefined,
         ready: ready !== undefined,
@@ -37,16 +37,16 @@ export function status(args: string[]): number {
       }),
     );
   } else if (daemon) {
-    say(`node ${String(node)} runs (pid ${daemon.pid}, data ${paths.root})`);
-    say(ready ? `URL: ${ready.url}` : 'it is still starting');
-    say(`running guests: ${guests?.length ?? 'only root can see them'}`);
+    printLine(`node ${String(node)} runs (pid ${daemon.pid}, data ${paths.root})`);
+    printLine(ready ? `URL: ${ready.url}` : 'it is still starting');
+    printLine(`running guests: ${guests?.length ?? 'only root can see them'}`);
   } else {
-    say(
+    printLine(
       node === undefined
         ? `no node at ${paths.root}`
         : `node ${String(node)} does not run (data ${paths.root})`,
     );
-    if (guests && guests.length > 0) say(`running guests: ${guests.length} (${guests.join(' ')})`);
+    if (guests && guests.length > 0) printLine(`running guests: ${guests.length} (${guests.join(' ')})`);
   }
   return daemon ? 0 : notRunning;
 }

@@ -5,11 +5,11 @@
 import { writeSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
-import { demandConfigDb } from '@ryokan/server/config-store/backup-files.ts';
+import { assertConfigDbIntact } from '@ryokan/server/config-store/backup-files.ts';
 import { makeDataFolders, removeFolders } from '@ryokan/server/host/data-folder.ts';
 import { ensureDir, readTextIfPresent, writeFileAtomic } from '@ryokan/server/host/files.ts';
 import type { DataPaths } from '@ryokan/server/host/paths.ts';
-import { claimPidFile, passPidFile, releasePidFile } from '@ryokan/server/host/process/pidfile.ts';
+import { claimPidFile, releasePidFile, transferPidFile } from '@ryokan/server/host/process/pidfile.ts';
 import { ensureSystemUsers, gatewayUser, guestUser, requireUser } from '@ryokan/server/host/process/users.ts';
 import { createNatBridge, removeNatBridge } from '@ryokan/server/network/nat-bridge.ts';
 import { build } from '../../../../scripts/build/build.ts';
@@ -25,7 +25,7 @@ import {
   storeSettings,
 } from '../node-settings.ts';
 import { checkDataFolder, checkListen, checkNodeProgram, checkSpace } from '../preconditions.ts';
-import { inProject, note, Problem, parseOptions, say } from '../terminal.ts';
+import { inProject, note, Problem, parseOptions, printLine } from '../terminal.ts';
 
 const bridgeName = 'vmbr0';
 
@@ -56,7 +56,7 @@ export async function up(args: string[]): Promise<number> {
     ...(configFolder === undefined ? {} : { configFolder }),
     ...(watchdog === undefined ? {} : { watchdog }),
   };
-  demandConfigDb(paths);
+  assertConfigDbIntact(paths);
   await checkListen(settings.listen, settings.port);
   await checkSpace(paths);
   const packages = ensurePackages(readPackageList(inProject('packaging', 'debian-packages.txt')));
@@ -82,14 +82,14 @@ export async function up(args: string[]): Promise<number> {
  * winner.
  */
 async function claim(paths: DataPaths, undos: Undos): Promise<void> {
-  const made = [
+  const created = [
     await ensureDir(paths.root, { mode: 0o711 }),
     await ensureDir(paths.run, { mode: 0o711 }),
   ].filter((path) => path !== undefined);
   const holder = claimPidFile(daemonPidFile(paths));
   if (holder) throw new Problem(`a node is already running on ${paths.root} (pid ${holder.pid})`);
   undos.push(
-    () => removeFolders(made),
+    () => removeFolders(created),
     async () => releasePidFile(daemonPidFile(paths)),
   );
 }
@@ -97,8 +97,8 @@ async function claim(paths: DataPaths, undos: Undos): Promise<void> {
 async function prepare(paths: DataPaths, settings: NodeSettings, undos: Undos): Promise<void> {
   for (const line of await ensureSystemUsers()) note(line);
   const users = { gateway: requireUser(gatewayUser), guest: requireUser(guestUser) };
-  const made = await makeDataFolders(paths.root, users);
-  undos.push(() => removeFolders(made));
+  const created = await makeDataFolders(paths.root, users);
+  undos.push(() => removeFolders(created));
   const written = await storeSettings(paths, settings);
   if (!written) return;
   undos.push(() =>
@@ -110,8 +110,8 @@ async function prepare(paths: DataPaths, settings: NodeSettings, undos: Undos): 
 
 async function ensureBridge(paths: DataPaths, undos: Undos): Promise<void> {
   try {
-    const { bridge, made, warnings } = await createNatBridge({ paths }, { name: bridgeName });
-    if (made) undos.push(() => removeNatBridge({ paths }));
+    const { bridge, made: created, warnings } = await createNatBridge({ paths }, { name: bridgeName });
+    if (created) undos.push(() => removeNatBridge({ paths }));
     note(`NAT bridge ${bridge.name}: guests get addresses of ${bridge.address}/${bridge.prefix} by DHCP`);
     for (const warning of warnings) note(`warning: ${warning}`);
   } catch (error) {
@@ -126,20 +126,22 @@ async function ensureBridge(paths: DataPaths, undos: Undos): Promise<void> {
  */
 async function start(paths: DataPaths, detach: boolean): Promise<boolean> {
   await rm(paths.ready, { force: true });
-  const pass = (pid: number) => passPidFile(daemonPidFile(paths), pid);
+  const handOverPidFile = (pid: number) => transferPidFile(daemonPidFile(paths), pid);
   if (!detach) {
-    pass(Number(process.env.RYOKAN_PID));
+    handOverPidFile(Number(process.env.RYOKAN_PID));
     writeSync(3, paths.root);
     return true;
   }
-  const ready = await startDetached(paths, pass);
+  const ready = await startDetached(paths, handOverPidFile);
   if (!ready) {
     note(`it goes on starting; './ryokan status --data ${paths.root}' says when it is ready`);
     return false;
   }
-  say(`URL:      ${ready.url}`);
-  say('User:     admin@pve (or root@pam with the password of root on this machine)');
-  const kept = readTextIfPresent(paths.initialPassword) !== undefined;
-  say(kept ? `Password: in the file ${paths.initialPassword}` : 'Password: the one you have set');
+  printLine(`URL:      ${ready.url}`);
+  printLine('User:     admin@pve (or root@pam with the password of root on this machine)');
+  const hasInitialPassword = readTextIfPresent(paths.initialPassword) !== undefined;
+  printLine(
+    hasInitialPassword ? `Password: in the file ${paths.initialPassword}` : 'Password: the one you have set',
+  );
   return true;
 }

@@ -9,7 +9,7 @@ import { run } from '@ryokan/server/host/process/exec.ts';
 import { bundle } from '../../../../scripts/build/build.ts';
 import { ensurePackages } from '../debian.ts';
 import { decideSettings, storedSettings, storeSettings } from '../node-settings.ts';
-import { inProject, Problem, parseOptions, say } from '../terminal.ts';
+import { inProject, Problem, parseOptions, printLine } from '../terminal.ts';
 import { unitText } from './install-service.ts';
 
 const unit = '/etc/systemd/system/ryokan-witness.service';
@@ -57,7 +57,7 @@ export async function witness(args: string[]): Promise<number> {
   if (!values.detach) return runToEnd(program, '');
   const log = openSync(join(paths.log, 'witness.log'), 'a', 0o640);
   spawn(process.execPath, program, { detached: true, cwd: '/', stdio: ['ignore', log, log] }).unref();
-  say(`the witness runs; its log is ${join(paths.log, 'witness.log')}`);
+  printLine(`the witness runs; its log is ${join(paths.log, 'witness.log')}`);
   return 0;
 }
 
@@ -77,7 +77,7 @@ async function installService(root: string): Promise<number> {
   await writeFileAtomic(unit, unitText(template, [inProject('ryokan'), 'witness', '--data', root]));
   await run('systemctl', ['daemon-reload']);
   await run('systemctl', ['enable', '--now', 'ryokan-witness.service']);
-  say(`wrote ${unit}: the witness runs, and starts with the machine`);
+  printLine(`wrote ${unit}: the witness runs, and starts with the machine`);
   return 0;
 }
 
@@ -85,7 +85,7 @@ async function installService(root: string): Promise<number> {
 function runToEnd(command: readonly string[], input: string): Promise<number> {
   const child = spawn(process.execPath, command, { stdio: ['pipe', 'inherit', 'inherit'] });
   child.stdin.end(input);
-  const pass = (signal: NodeJS.Signals) => child.kill(signal);
-  for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, pass);
+  const forwardSignal = (signal: NodeJS.Signals) => child.kill(signal);
+  for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, forwardSignal);
   return new Promise((resolve) => child.once('exit', (code) => resolve(code ?? 1)));
 }

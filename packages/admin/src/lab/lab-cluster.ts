@@ -15,9 +15,9 @@ import { inProject, Problem } from '../terminal.ts';
 import { removeControlGroups } from './lab-control-groups.ts';
 import { Machine } from './lab-machine.ts';
 
-export const usualCount = 3;
+export const defaultLabNodeCount = 3;
 /** Limited because each starting node needs several seconds of CPU time. */
-const startedAtOnce = 3;
+const maxConcurrentStarts = 3;
 export type NodeState = 'running' | 'cut' | 'off';
 
 /** The lab has its own network namespace, so these addresses cannot conflict with the host's. */
@@ -63,8 +63,8 @@ export class LabNode {
   async start(): Promise<void> {
     await this.machine.switchOn();
     await this.plugIn();
-    await this.openWay();
-    await this.openWatchdog();
+    await this.startRelay();
+    await this.startWatchdog();
     const settings = [
       ...['--node', this.name, '--listen', '0.0.0.0', '--port', String(apiPort)],
       ...['--watchdog', watchdogOf(this.folder, this.name)],
@@ -100,8 +100,8 @@ export class LabNode {
 
   /** Joins the cluster of `member`. `options` are additional arguments for `pvecm add`. */
   async join(member: LabNode, ...options: readonly string[]): Promise<void> {
-    const made = await member.cli(['pvecm', 'token', '--output-format', 'json']);
-    const { token, hostname, fingerprint } = JSON.parse(made) as Record<string, string>;
+    const output = await member.cli(['pvecm', 'token', '--output-format', 'json']);
+    const { token, hostname, fingerprint } = JSON.parse(output) as Record<string, string>;
     const words = ['pvecm', 'add', String(hostname), '--fingerprint', String(fingerprint)];
     await this.cli([...words, ...options, '--join-token'], `${token}\n`);
   }
@@ -127,7 +127,7 @@ export class LabNode {
    * Forwards a port on the host's loopback interface to the node. The port stays the same across restarts.
    * See lab-relay.ts.
    */
-  private async openWay(): Promise<void> {
+  private async startRelay(): Promise<void> {
     const server = createServer();
     server.listen(Number(readTextIfPresent(this.portFile) ?? 0), '127.0.0.1');
     await once(server, 'listening');
@@ -136,14 +136,14 @@ export class LabNode {
     const [first, ...rest] = this.machine.prefix;
     const relay = spawn(first, [...rest, process.execPath, helper('lab-relay')], helperOptions);
     relay.send({ host: addressOf(this.name), port: apiPort }, server);
-    await untilReady(relay, `the way to ${this.name} does not open`);
+    await waitForHelperReady(relay, `the way to ${this.name} does not open`);
     server.close();
   }
 
-  private async openWatchdog(): Promise<void> {
+  private async startWatchdog(): Promise<void> {
     const command = [helper('lab-watchdog'), this.folder, this.name];
     const watchdog = spawn(process.execPath, command, helperOptions);
-    await untilReady(watchdog, `the watchdog of ${this.name} does not start`);
+    await waitForHelperReady(watchdog, `the watchdog of ${this.name} does not start`);
   }
 }
 
@@ -154,9 +154,9 @@ const helperOptions = {
   stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
 } satisfies SpawnOptions;
 
-async function untilReady(child: ChildProcess, problem: string): Promise<void> {
-  const answer = await Promise.race([once(child, 'message'), once(child, 'exit')]);
-  if (answer[0] !== 'ready') throw new Problem(problem);
+async function waitForHelperReady(child: ChildProcess, problem: string): Promise<void> {
+  const result = await Promise.race([once(child, 'message'), once(child, 'exit')]);
+  if (result[0] !== 'ready') throw new Problem(problem);
   child.unref();
 }
 
@@ -168,7 +168,7 @@ export class LabCluster {
   /** `count` is the number of nodes for a new lab. An existing lab keeps its nodes. */
   constructor(
     readonly folder: string,
-    count = usualCount,
+    count = defaultLabNodeCount,
   ) {
     this.network = new Machine('switch', folder);
     const size = namesIn(folder).filter((name) => /^pve\d+$/.test(name)).length || count;
@@ -181,8 +181,8 @@ export class LabCluster {
   /** Starts all nodes and resolves when they are ready. */
   async start(): Promise<void> {
     await this.startNetwork();
-    for (let at = 0; at < this.nodes.length; at += startedAtOnce) {
-      const nodes = this.nodes.slice(at, at + startedAtOnce);
+    for (let at = 0; at < this.nodes.length; at += maxConcurrentStarts) {
+      const nodes = this.nodes.slice(at, at + maxConcurrentStarts);
       const starts = await Promise.allSettled(nodes.map((node) => node.start()));
       for (const start of starts) if (start.status === 'rejected') throw start.reason;
     }
@@ -204,7 +204,7 @@ export class LabCluster {
     if (!first) return;
     await first.cli(['pvecm', 'create', 'lab']);
     for (const node of others) await node.join(first);
-    await untilVoting(first);
+    await waitForVoters(first);
   }
 
   /** Initial password of admin@pve, or null if it has been changed. */
@@ -224,7 +224,7 @@ export class LabCluster {
  * Waits until all voters have been promoted, which happens one at a time in the background. Until then,
  * losing a node could stop the others.
  */
-async function untilVoting(node: LabNode): Promise<void> {
+async function waitForVoters(node: LabNode): Promise<void> {
   const rows = async (path: string) =>
     JSON.parse(await node.cli(['pvesh', 'get', path, '--output-format', 'json'])) as Record<
       string,

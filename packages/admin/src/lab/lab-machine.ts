@@ -22,7 +22,7 @@ import { Problem } from '../terminal.ts';
  * Script of the init process. It remounts /sys, which shows the network devices of the namespace that mounted
  * it, and binds the host's cgroups below it. It then reaps orphaned processes.
  */
-const firstProcess = `
+const initScript = `
 hostname "$1" &&
 mount -t sysfs sysfs "$2" &&
 mount --rbind /sys/fs/cgroup "$2/fs/cgroup" &&
@@ -52,8 +52,8 @@ export class Machine {
     const sys = join(this.folder, 'sys');
     await ensureDir(sys, { mode: 0o755 });
     const log = openSync(join(this.folder, `${this.name}.log`), 'a', 0o600);
-    const spaces = ['--net', '--pid', '--mount', '--uts', '--fork', '--kill-child', '--mount-proc'];
-    const holder = spawn('unshare', [...spaces, 'sh', '-c', firstProcess, 'sh', this.name, sys], {
+    const namespaces = ['--net', '--pid', '--mount', '--uts', '--fork', '--kill-child', '--mount-proc'];
+    const holder = spawn('unshare', [...namespaces, 'sh', '-c', initScript, 'sh', this.name, sys], {
       cwd: '/',
       detached: true,
       stdio: ['ignore', 'pipe', log],
@@ -75,9 +75,9 @@ export class Machine {
   async cutPower(): Promise<void> {
     const first = this.process;
     if (first) {
-      const space = processSpace(first.pid, 'pid');
+      const namespace = namespaceOf(first.pid, 'pid');
       signalProcess(first, 'SIGKILL');
-      wakeParents(space);
+      wakeParents(namespace);
       if (!(await waitForExit(first, 20_000)))
         throw new Problem(`processes of ${this.name} do not end; see 'ps -ef' for those in state D`);
     }
@@ -103,7 +103,7 @@ export class Machine {
   }
 }
 
-const processSpace = (pid: number, kind: 'pid' | 'pid_for_children'): string | undefined => {
+const namespaceOf = (pid: number, kind: 'pid' | 'pid_for_children'): string | undefined => {
   try {
     return readlinkSync(`/proc/${pid}/ns/${kind}`);
   } catch {
@@ -115,10 +115,10 @@ const processSpace = (pid: number, kind: 'pid' | 'pid_for_children'): string | u
  * Sends SIGCONT to the nsenter(1) processes of a machine. nsenter stops itself when its child is stopped, and
  * the kernel cannot tear down the PID namespace until every parent has reaped its child.
  */
-function wakeParents(space: string | undefined): void {
+function wakeParents(namespace: string | undefined): void {
   for (const pid of readdirSync('/proc').map(Number)) {
-    if (!(pid > 1) || space === undefined || processSpace(pid, 'pid') === space) continue;
-    if (processSpace(pid, 'pid_for_children') !== space) continue;
+    if (!(pid > 1) || namespace === undefined || namespaceOf(pid, 'pid') === namespace) continue;
+    if (namespaceOf(pid, 'pid_for_children') !== namespace) continue;
     const startTime = processStat(pid)?.startTime;
     if (startTime !== undefined) signalProcess({ pid, startTime }, 'SIGCONT');
   }

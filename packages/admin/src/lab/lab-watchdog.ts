@@ -15,18 +15,18 @@ const node = new LabNode(name, folder, new Machine('switch', folder));
 
 /** Timeout in ms, or 0 while the watchdog is disarmed. */
 let timeout = 0;
-let fed = 0;
-let isOver = false;
+let lastKeepalive = 0;
+let isResetting = false;
 
 async function reset(): Promise<void> {
-  if (isOver) return;
-  isOver = true;
+  if (isResetting) return;
+  isResetting = true;
   await node.cutPower();
   process.exit(0);
 }
 
 /** As with a real watchdog device, closing the connection does not disarm it. */
-function hear(socket: Socket): void {
+function handleConnection(socket: Socket): void {
   let isFirst = true;
   socket.on('error', () => {});
   socket.on('data', (bytes) => {
@@ -35,16 +35,16 @@ function hear(socket: Socket): void {
       else if (byte === 'V'.charCodeAt(0)) timeout = 0;
       else if (byte === 'R'.charCodeAt(0)) void reset();
       isFirst = false;
-      fed = performance.now();
+      lastKeepalive = performance.now();
     }
   });
 }
 
 const path = watchdogOf(folder, name);
 rmSync(path, { force: true });
-createServer(hear).listen(path, () => process.send?.('ready', () => process.disconnect()));
+createServer(handleConnection).listen(path, () => process.send?.('ready', () => process.disconnect()));
 
 setInterval(() => {
-  if (timeout > 0 && performance.now() - fed > timeout) void reset();
-  else if (!isOver && !node.isOn) process.exit(0);
+  if (timeout > 0 && performance.now() - lastKeepalive > timeout) void reset();
+  else if (!isResetting && !node.isOn) process.exit(0);
 }, 100);

@@ -10,13 +10,13 @@ import { build, bundle } from '../../../../scripts/build/build.ts';
 import { ensurePackages, readPackageList } from '../debian.ts';
 import { pathsOf } from '../node-settings.ts';
 import { checkDataFolder, checkNodeProgram } from '../preconditions.ts';
-import { inProject, note, Problem, parseOptions, say } from '../terminal.ts';
-import { LabCluster, type LabNode, usualCount } from './lab-cluster.ts';
+import { inProject, note, Problem, parseOptions, printLine } from '../terminal.ts';
+import { defaultLabNodeCount, LabCluster, type LabNode } from './lab-cluster.ts';
 
 const defaultFolder = '/var/lib/ryokan-lab';
-const mostNodes = 15;
+const maxNodes = 15;
 /** Marker file that identifies a lab directory, so that `down` never deletes any other directory. */
-const mark = 'lab';
+const markerFile = 'lab';
 
 type Action = (lab: LabCluster, format: string) => Promise<void>;
 type NodeAction = (node: LabNode, lab: LabCluster) => Promise<void>;
@@ -29,7 +29,7 @@ export const labOptions = (args: readonly string[]) =>
     args,
     {
       data: { type: 'string' },
-      nodes: { type: 'string', default: String(usualCount) },
+      nodes: { type: 'string', default: String(defaultLabNodeCount) },
       'output-format': { type: 'string', default: 'text' },
     },
     true,
@@ -41,8 +41,8 @@ export async function lab(args: string[]): Promise<number> {
   const format = values['output-format'];
   if (format !== 'text' && format !== 'json') throw new Problem('--output-format takes text or json', 2);
   const count = Number(values.nodes);
-  if (!Number.isInteger(count) || count < 1 || count > mostNodes)
-    throw new Problem(`--nodes takes a number from 1 to ${mostNodes}`, 2);
+  if (!Number.isInteger(count) || count < 1 || count > maxNodes)
+    throw new Problem(`--nodes takes a number from 1 to ${maxNodes}`, 2);
   const cluster = new LabCluster(resolve(values.data ?? defaultFolder), count);
   const action = Object.hasOwn(actions, word) ? actions[word] : undefined;
   const nodeAction = Object.hasOwn(nodeActions, word) ? nodeActions[word] : undefined;
@@ -50,25 +50,28 @@ export async function lab(args: string[]): Promise<number> {
     const known = [...Object.keys(actions), ...Object.keys(nodeActions)].join(', ');
     throw new Problem(`'lab' takes one of ${known}${word === '' ? '' : `, not '${word}'`}`, 2);
   }
-  const node = cluster.nodes.find((one) => one.name === name);
+  const node = cluster.nodes.find((candidate) => candidate.name === name);
   if (action && name !== undefined)
     throw new Problem(`'lab ${word}' takes no node: it is about the whole lab`, 2);
   if (nodeAction && (!node || more.length > 0))
-    throw new Problem(`'lab ${word}' takes one node: ${cluster.nodes.map((one) => one.name).join(', ')}`, 2);
-  if (word !== 'up') demandLab(cluster.folder);
+    throw new Problem(
+      `'lab ${word}' takes one node: ${cluster.nodes.map((candidate) => candidate.name).join(', ')}`,
+      2,
+    );
+  if (word !== 'up') assertLabExists(cluster.folder);
   await action?.(cluster, format);
   if (node) await nodeAction?.(node, cluster);
   return 0;
 }
 
-function demandLab(folder: string): void {
-  if (!existsSync(join(folder, mark)))
+function assertLabExists(folder: string): void {
+  if (!existsSync(join(folder, markerFile)))
     throw new Problem(`there is no lab at ${folder}; './ryokan lab up' makes one`);
 }
 
 async function up(cluster: LabCluster, format: string): Promise<void> {
   const { folder } = cluster;
-  if (existsSync(join(folder, mark)))
+  if (existsSync(join(folder, markerFile)))
     throw new Problem(`there is a lab at ${folder} already; './ryokan lab down' removes it`);
   if (existsSync(folder) && readdirSync(folder).length > 0)
     throw new Problem(`${folder} has other files in it; name an empty or new folder with --data`);
@@ -87,7 +90,7 @@ async function up(cluster: LabCluster, format: string): Promise<void> {
   // Create the users up front, so that nodes starting concurrently do not race to create them.
   await ensureSystemUsers();
   await ensureDir(folder, { mode: 0o711 });
-  await writeFileAtomic(join(folder, mark), '');
+  await writeFileAtomic(join(folder, markerFile), '');
   try {
     note(`starting ${cluster.nodes.map(({ name }) => name).join(', ')}`);
     await cluster.start();
@@ -102,7 +105,7 @@ async function up(cluster: LabCluster, format: string): Promise<void> {
 
 async function down(cluster: LabCluster): Promise<void> {
   await cluster.remove();
-  say(`the lab at ${cluster.folder} is removed`);
+  printLine(`the lab at ${cluster.folder} is removed`);
 }
 
 async function status(cluster: LabCluster, format: string): Promise<void> {
@@ -115,27 +118,27 @@ async function status(cluster: LabCluster, format: string): Promise<void> {
     })),
   );
   const { password } = cluster;
-  if (format === 'json') return say(JSON.stringify({ password, nodes }));
-  for (const { name, url, data, state } of nodes) say(`${name}  ${state.padEnd(7)}  ${url}  ${data}`);
-  say(`User: admin@pve, password: ${password ?? 'the one you have set'}`);
+  if (format === 'json') return printLine(JSON.stringify({ password, nodes }));
+  for (const { name, url, data, state } of nodes) printLine(`${name}  ${state.padEnd(7)}  ${url}  ${data}`);
+  printLine(`User: admin@pve, password: ${password ?? 'the one you have set'}`);
 }
 
 async function cut(node: LabNode): Promise<void> {
-  await demandOn(node);
+  await assertPoweredOn(node);
   await node.setCable('down');
-  say(`${node.name} is cut off from the others; './ryokan lab heal ${node.name}' connects it again`);
+  printLine(`${node.name} is cut off from the others; './ryokan lab heal ${node.name}' connects it again`);
 }
 
 async function heal(node: LabNode): Promise<void> {
-  await demandOn(node);
+  await assertPoweredOn(node);
   await node.setCable('up');
-  say(`${node.name} is connected`);
+  printLine(`${node.name} is connected`);
 }
 
 async function kill(node: LabNode): Promise<void> {
-  await demandOn(node);
+  await assertPoweredOn(node);
   await node.cutPower();
-  say(`${node.name} has lost its power; './ryokan lab start ${node.name}' starts it again`);
+  printLine(`${node.name} has lost its power; './ryokan lab start ${node.name}' starts it again`);
 }
 
 async function start(node: LabNode, cluster: LabCluster): Promise<void> {
@@ -147,10 +150,10 @@ async function start(node: LabNode, cluster: LabCluster): Promise<void> {
     await node.cutPower();
     throw error;
   }
-  say(`${node.name} runs`);
+  printLine(`${node.name} runs`);
 }
 
-async function demandOn(node: LabNode): Promise<void> {
+async function assertPoweredOn(node: LabNode): Promise<void> {
   if ((await node.state()) === 'off')
     throw new Problem(`${node.name} is off; './ryokan lab start ${node.name}' starts it`);
 }

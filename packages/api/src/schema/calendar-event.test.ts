@@ -4,7 +4,7 @@ import { calendarEventProblem, nextEvent, parseCalendarEvent } from './calendar-
 /** Parses a timestamp. Without an offset, it uses the time zone that the test sets. */
 const at = (text: string): number => new Date(text).getTime();
 
-function following(event: string, after: string, count = 3): string[] {
+function nextOccurrences(event: string, after: string, count = 3): string[] {
   const parsed = parseCalendarEvent(event);
   const found: string[] = [];
   let moment = at(after);
@@ -13,9 +13,9 @@ function following(event: string, after: string, count = 3): string[] {
     if (next === undefined) break;
     moment = next;
     const date = new Date(next);
-    const two = (value: number) => String(value).padStart(2, '0');
-    const day = `${date.getFullYear()}-${two(date.getMonth() + 1)}-${two(date.getDate())}`;
-    found.push(`${day}T${two(date.getHours())}:${two(date.getMinutes())}`);
+    const padTwoDigits = (value: number) => String(value).padStart(2, '0');
+    const day = `${date.getFullYear()}-${padTwoDigits(date.getMonth() + 1)}-${padTwoDigits(date.getDate())}`;
+    found.push(`${day}T${padTwoDigits(date.getHours())}:${padTwoDigits(date.getMinutes())}`);
   }
   return found;
 }
@@ -52,16 +52,16 @@ describe('calendar events', () => {
     ['2025-1-1', '2026-11-21T00:00', []],
     ['*-2-30', '2026-11-21T00:00', []],
   ])('computes the next occurrences of %s', (event, after, expected) => {
-    expect(following(event, after)).toEqual(expected);
+    expect(nextOccurrences(event, after)).toEqual(expected);
   });
 
   it('skips a time that DST omits and fires only once at a time that DST repeats', () => {
-    expect(following('2:30', '2027-03-27T00:00')).toEqual([
+    expect(nextOccurrences('2:30', '2027-03-27T00:00')).toEqual([
       '2027-03-27T02:30',
       '2027-03-29T02:30',
       '2027-03-30T02:30',
     ]);
-    expect(following('2:30', '2026-10-24T12:00', 2)).toEqual(['2026-10-25T02:30', '2026-10-26T02:30']);
+    expect(nextOccurrences('2:30', '2026-10-24T12:00', 2)).toEqual(['2026-10-25T02:30', '2026-10-26T02:30']);
   });
 
   it.each<[string, string, string]>([
@@ -78,7 +78,7 @@ describe('calendar events', () => {
 
   it('finds an occurrence decades ahead within two seconds', () => {
     const started = performance.now();
-    expect(following('sat *-2-29 4:00', '2026-11-21T00:00', 1)).toEqual(['2048-02-29T04:00']);
+    expect(nextOccurrences('sat *-2-29 4:00', '2026-11-21T00:00', 1)).toEqual(['2048-02-29T04:00']);
     expect(performance.now() - started).toBeLessThan(2000);
   });
 

@@ -24,10 +24,10 @@ export interface CalendarEvent {
   readonly utc: boolean;
 }
 
-const names = ['sun', 'mon', 'tue', 'wed', 'thu', 'fri', 'sat'];
+const weekdayNames = ['sun', 'mon', 'tue', 'wed', 'thu', 'fri', 'sat'];
 
 /** Shorthands defined by systemd. */
-const shortForms: Readonly<Record<string, string>> = {
+const shorthands: Readonly<Record<string, string>> = {
   minutely: '*:*',
   hourly: '*:00',
   daily: '0:00',
@@ -45,15 +45,20 @@ export function parseCalendarEvent(text: string): CalendarEvent {
   const plain = text.trim().toLowerCase();
   const utc = /\sutc$/.test(plain);
   const event = utc ? plain.slice(0, -3).trimEnd() : plain;
-  const parts = (shortForms[event] ?? event).split(/\s+/).filter(Boolean);
+  const parts = (shorthands[event] ?? event).split(/\s+/).filter(Boolean);
   if (parts.length === 0) throw new Error('an empty calendar event');
-  const weekdays = /^[a-z]/.test(parts[0] ?? '') ? weekdaysOf(parts.shift() ?? '') : undefined;
+  const weekdays = /^[a-z]/.test(parts[0] ?? '') ? parseWeekdays(parts.shift() ?? '') : undefined;
   const isDate = (part: string | undefined) => part !== undefined && /[\d*]-[\d*]/.test(part);
   const date = isDate(parts[0]) ? parts.shift() : undefined;
   const time = parts.shift();
   if (parts.length > 0) throw new Error(`'${parts.join(' ')}' follows after the time`);
   // The time defaults to midnight, and the date defaults to every day.
-  return { weekdays: weekdays ?? numbers('*', 0, 6), ...dateOf(date), ...timeOf(time ?? '0:00'), utc };
+  return {
+    weekdays: weekdays ?? parseNumberSet('*', 0, 6),
+    ...dateOf(date),
+    ...parseTime(time ?? '0:00'),
+    utc,
+  };
 }
 
 /** Returns an error message if `text` is not a valid calendar event, otherwise undefined. */
@@ -68,7 +73,7 @@ export function calendarEventProblem(text: string): string | undefined {
 
 defineFormat('pve-calendar-event', calendarEventProblem);
 
-function weekdaysOf(text: string): ReadonlySet<number> {
+function parseWeekdays(text: string): ReadonlySet<number> {
   const days = new Set<number>();
   for (const part of text.split(',').filter(Boolean)) {
     const [first = '', last = first, ...more] = part.split('..');
@@ -84,7 +89,7 @@ function weekdaysOf(text: string): ReadonlySet<number> {
 }
 
 function weekday(text: string): number {
-  const day = names.findIndex(
+  const day = weekdayNames.findIndex(
     (name) => text === name || (text.length > 2 && fullName(name).startsWith(text)),
   );
   if (day < 0) throw new Error(`'${text}' is no day of the week`);
@@ -99,21 +104,21 @@ function dateOf(text: string | undefined): Pick<CalendarEvent, 'years' | 'months
   if (parts.length > 3) throw new Error(`'${text}' is no date`);
   const [days = '*', months = '*', years = '*'] = parts.reverse();
   return {
-    years: years === '*' ? undefined : numbers(years, 1970, 9999),
-    months: numbers(months, 1, 12),
-    days: numbers(days, 1, 31),
+    years: years === '*' ? undefined : parseNumberSet(years, 1970, 9999),
+    months: parseNumberSet(months, 1, 12),
+    days: parseNumberSet(days, 1, 31),
   };
 }
 
 /** Parses a time such as `8..17:0/15`. A value without a colon specifies the minutes of every hour. */
-function timeOf(text: string): Pick<CalendarEvent, 'hours' | 'minutes' | 'seconds'> {
+function parseTime(text: string): Pick<CalendarEvent, 'hours' | 'minutes' | 'seconds'> {
   const parts = text.split(':');
   if (parts.length > 3) throw new Error(`'${text}' is no time`);
   const [hours = '', minutes = '', seconds = '0'] = parts.length === 1 ? ['*', text] : parts;
   return {
-    hours: sorted(numbers(hours, 0, 23)),
-    minutes: sorted(numbers(minutes, 0, 59)),
-    seconds: sorted(numbers(seconds, 0, 59)),
+    hours: sorted(parseNumberSet(hours, 0, 23)),
+    minutes: sorted(parseNumberSet(minutes, 0, 59)),
+    seconds: sorted(parseNumberSet(seconds, 0, 59)),
   };
 }
 
@@ -123,7 +128,7 @@ const sorted = (set: ReadonlySet<number>): number[] => [...set].sort((a, b) => a
  * Expands a comma-separated list of terms such as `*`, `5`, `1..5`, `0/15` and `1..30/5` into a set of
  * numbers.
  */
-function numbers(text: string, min: number, max: number): ReadonlySet<number> {
+function parseNumberSet(text: string, min: number, max: number): ReadonlySet<number> {
   const found = new Set<number>();
   for (const part of text.split(',')) {
     const match = /^(?:(\*)|(\d{1,4})(?:\.\.(\d{1,4}))?)(?:\/(\d{1,4}))?$/.exec(part);
@@ -142,7 +147,7 @@ function numbers(text: string, min: number, max: number): ReadonlySet<number> {
  * Maximum number of days to search ahead. February 29 falls on the same weekday every 28 years, or after 40
  * years across a century boundary.
  */
-const furthestDays = 41 * 366;
+const maxSearchDays = 41 * 366;
 
 /**
  * Returns the first occurrence later than `after`, or undefined if there is none. Both are in ms since the
@@ -152,11 +157,11 @@ const furthestDays = 41 * 366;
 export function nextEvent(event: CalendarEvent, after: number): number | undefined {
   const clock = event.utc ? utcClock : localClock;
   const [year, month, date] = clock.dateOf(after);
-  for (let offset = 0; offset < furthestDays; offset++) {
+  for (let offset = 0; offset < maxSearchDays; offset++) {
     // Use noon, which exists on every day because daylight saving changes happen at night.
-    const day = clock.moment(year, month, date + offset, 12, 0, 0);
-    if (!fits(event, clock, day)) continue;
-    const found = firstOn(event, clock, day, after);
+    const day = clock.toTimestamp(year, month, date + offset, 12, 0, 0);
+    if (!matchesDay(event, clock, day)) continue;
+    const found = firstOccurrenceOnDay(event, clock, day, after);
     if (found !== undefined) return found;
   }
   return undefined;
@@ -168,33 +173,33 @@ type DateParts = [year: number, month: number, date: number, weekday: number];
  * Converts between timestamps in ms and the wall-clock date and time of one time zone. Months are zero-based.
  */
 interface Clock {
-  readonly dateOf: (moment: number) => DateParts;
-  readonly moment: (...parts: [number, number, number, number, number, number]) => number;
-  readonly shows: (moment: number, hour: number, minute: number) => boolean;
+  readonly dateOf: (timestamp: number) => DateParts;
+  readonly toTimestamp: (...parts: [number, number, number, number, number, number]) => number;
+  readonly matchesTime: (timestamp: number, hour: number, minute: number) => boolean;
 }
 
 const localClock: Clock = {
-  dateOf: (moment) => {
-    const date = new Date(moment);
+  dateOf: (timestamp) => {
+    const date = new Date(timestamp);
     return [date.getFullYear(), date.getMonth(), date.getDate(), date.getDay()];
   },
-  moment: (...parts) => new Date(...parts).getTime(),
-  shows: (moment, hour, minute) => {
-    const date = new Date(moment);
+  toTimestamp: (...parts) => new Date(...parts).getTime(),
+  matchesTime: (timestamp, hour, minute) => {
+    const date = new Date(timestamp);
     return date.getHours() === hour && date.getMinutes() === minute;
   },
 };
 
 const utcClock: Clock = {
-  dateOf: (moment) => {
-    const date = new Date(moment);
+  dateOf: (timestamp) => {
+    const date = new Date(timestamp);
     return [date.getUTCFullYear(), date.getUTCMonth(), date.getUTCDate(), date.getUTCDay()];
   },
-  moment: Date.UTC,
-  shows: () => true,
+  toTimestamp: Date.UTC,
+  matchesTime: () => true,
 };
 
-function fits({ weekdays, years, months, days }: CalendarEvent, clock: Clock, day: number): boolean {
+function matchesDay({ weekdays, years, months, days }: CalendarEvent, clock: Clock, day: number): boolean {
   const [year, month, date, weekday] = clock.dateOf(day);
   return (
     weekdays.has(weekday) &&
@@ -204,13 +209,18 @@ function fits({ weekdays, years, months, days }: CalendarEvent, clock: Clock, da
   );
 }
 
-function firstOn(event: CalendarEvent, clock: Clock, day: number, after: number): number | undefined {
+function firstOccurrenceOnDay(
+  event: CalendarEvent,
+  clock: Clock,
+  day: number,
+  after: number,
+): number | undefined {
   const [year, month, date] = clock.dateOf(day);
   for (const hour of event.hours) {
     for (const minute of event.minutes) {
-      const start = clock.moment(year, month, date, hour, minute, 0);
-      if (start + 59_000 <= after || !clock.shows(start, hour, minute)) continue;
-      const second = event.seconds.find((one) => start + one * 1000 > after);
+      const start = clock.toTimestamp(year, month, date, hour, minute, 0);
+      if (start + 59_000 <= after || !clock.matchesTime(start, hour, minute)) continue;
+      const second = event.seconds.find((candidate) => start + candidate * 1000 > after);
       if (second !== undefined) return start + second * 1000;
     }
   }

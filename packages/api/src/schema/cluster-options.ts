@@ -4,7 +4,7 @@ import { Enum, Format, Type } from './types.ts';
 
 const Optional = Type.Optional;
 const tag = '[A-Za-z0-9_][A-Za-z0-9_\\-+.]*';
-const colour = '[0-9a-fA-F]{6}';
+const color = '[0-9a-fA-F]{6}';
 const limit = (description: string) =>
   Optional(Type.Number({ minimum: 0, description: `${description} (KiB/s; 0 for no limit).` }));
 
@@ -55,7 +55,7 @@ export const guestOptionFields = {
         'case-sensitive': Optional(Type.Boolean({ default: false, description: 'Tags are case-sensitive.' })),
         'color-map': Optional(
           Type.String({
-            pattern: `${tag}:${colour}(?::${colour})?(?:;${tag}:${colour}(?::${colour})?)*`,
+            pattern: `${tag}:${color}(?::${color})?(?:;${tag}:${color}(?::${color})?)*`,
             description: 'Colors by tag: tag:background:text, hexadecimal.',
           }),
         ),
@@ -109,7 +109,7 @@ export const webauthnFields = Type.Object({
  * Location of the container template catalog. This is a Ryokan extension, because Proxmox VE has a built-in
  * catalog.
  */
-export const templateCatalogueFields = Type.Object({
+export const templateCatalogFields = Type.Object({
   url: Type.String({
     defaultKey: true,
     pattern: 'https?://[^\\s,]+',
@@ -142,9 +142,9 @@ const maxAge = Optional(
   }),
 );
 export const replicationFields = Type.Object({ type: channel, network, 'max-age': maxAge });
-const notice = Optional(Enum(['always', 'never'], { description: 'When to send a notification.' }));
+const notifyPolicy = Optional(Enum(['always', 'never'], { description: 'When to send a notification.' }));
 const percent = (preset: number) => Optional(Type.Number({ minimum: 0, maximum: 100, default: preset }));
-const rebalances = { requires: 'ha-auto-rebalance' };
+const requiresAutoRebalance = { requires: 'ha-auto-rebalance' };
 
 /**
  * Datacenter options for clustering, login and the UI. Options of features that are not implemented yet are
@@ -160,12 +160,14 @@ export const clusterOptionFields = {
         ha: Optional(Enum(['basic', 'static', 'dynamic'], { default: 'basic' })),
         'ha-rebalance-on-start': Optional(Type.Boolean({ default: false })),
         'ha-auto-rebalance': Optional(Type.Boolean({ default: false })),
-        'ha-auto-rebalance-hold-duration': Optional(Type.Number({ minimum: 0, default: 3, ...rebalances })),
-        'ha-auto-rebalance-margin': { ...percent(10), ...rebalances },
-        'ha-auto-rebalance-method': Optional(
-          Enum(['bruteforce', 'topsis'], { default: 'bruteforce', ...rebalances }),
+        'ha-auto-rebalance-hold-duration': Optional(
+          Type.Number({ minimum: 0, default: 3, ...requiresAutoRebalance }),
         ),
-        'ha-auto-rebalance-threshold': { ...percent(30), ...rebalances },
+        'ha-auto-rebalance-margin': { ...percent(10), ...requiresAutoRebalance },
+        'ha-auto-rebalance-method': Optional(
+          Enum(['bruteforce', 'topsis'], { default: 'bruteforce', ...requiresAutoRebalance }),
+        ),
+        'ha-auto-rebalance-threshold': { ...percent(30), ...requiresAutoRebalance },
       }),
       { description: 'Scheduling of HA guests on the nodes.' },
     ),
@@ -200,9 +202,9 @@ export const clusterOptionFields = {
   notify: Optional(
     PropertyString(
       Type.Object({
-        fencing: notice,
+        fencing: notifyPolicy,
         'package-updates': Optional(Enum(['auto', 'always', 'never'], { default: 'auto' })),
-        replication: notice,
+        replication: notifyPolicy,
         'target-fencing': Optional(Type.String()),
         'target-package-updates': Optional(Type.String()),
         'target-replication': Optional(Type.String()),
@@ -216,7 +218,7 @@ export const clusterOptionFields = {
     }),
   ),
   'template-catalogue': Optional(
-    PropertyString(templateCatalogueFields, { description: 'Catalog of container templates.' }),
+    PropertyString(templateCatalogFields, { description: 'Catalog of container templates.' }),
   ),
   u2f: Optional(
     PropertyString(Type.Object({ appid: Optional(Type.String()), origin: Optional(Type.String()) }), {

@@ -171,7 +171,7 @@ export const referenceRow = Type.Object({
 export const policy = (description: string) => Optional(Enum(['ACCEPT', 'REJECT', 'DROP'], { description }));
 
 /** Descriptions of the boolean firewall options of a guest. */
-export const guestSwitches = {
+export const guestBooleanOptions = {
   enable: 'Filter the network devices that have firewall=1. Default: off.',
   dhcp: 'Allow DHCP. Default: on.',
   ipfilter:
@@ -190,7 +190,7 @@ export const logQuery = {
 export const logLines = Type.Array(Type.Object({ n: Type.Integer(), t: Type.String() }));
 
 /** Descriptions of the boolean firewall options of a node. */
-export const nodeSwitches = {
+export const nodeBooleanOptions = {
   enable:
     'Filter the traffic of the node itself, if the firewall is enabled for the datacenter. Default: on.',
   log_nf_conntrack:
@@ -206,7 +206,7 @@ export const nodeSwitches = {
 const conntrackHelpers = ['amanda', 'ftp', 'irc', 'netbios-ns', 'pptp', 'sane', 'sip', 'snmp', 'tftp'];
 
 /** Numeric and string firewall options of a node. */
-export const nodeTexts = {
+export const nodeValueOptions = {
   log_level_in: logLevel('Log level for packets that the default inbound policy drops or rejects.'),
   log_level_out: logLevel('Log level for packets that the default outbound policy drops or rejects.'),
   log_level_forward: logLevel('Log level for packets that the default forward policy drops.'),

@@ -12,7 +12,7 @@ type Check = (text: string) => AnyText | undefined;
 export const notValid = (what: Text): Text => msg('format.invalid')`value does not look like a valid ${what}`;
 
 /** Creates a validator from a pattern. `what` completes the message "value does not look like a valid …". */
-const like = (what: Text, pattern: RegExp): Check => {
+const patternCheck = (what: Text, pattern: RegExp): Check => {
   return (text) => (pattern.test(text) ? undefined : notValid(what));
 };
 
@@ -37,7 +37,7 @@ export function isIpv6(text: string): boolean {
       ? groups.length - 1 + tail
       : Number.NaN;
   };
-  const groups = halves.map(count).reduce((sum, one) => sum + one, 0);
+  const groups = halves.map(count).reduce((sum, groupCount) => sum + groupCount, 0);
   return halves.length === 2 ? groups <= 7 : groups === 8;
 }
 
@@ -51,7 +51,7 @@ export const isCidr = (text: string, version?: 4 | 6): boolean => {
   return version !== 4 && isIpv6(address) && Number(bits) <= 128;
 };
 
-const test = (what: Text, ok: (text: string) => boolean): Check => {
+const predicateCheck = (what: Text, ok: (text: string) => boolean): Check => {
   return (text) => (ok(text) ? undefined : notValid(what));
 };
 
@@ -62,46 +62,52 @@ const vmid: Check = (text) =>
 
 const formats = new Map<string, Check>([
   ['pve-vmid', vmid],
-  ['pve-node', like(msg('format.nodeName')`node name`, new RegExp(`^${dnsLabel}$`))],
+  ['pve-node', patternCheck(msg('format.nodeName')`node name`, new RegExp(`^${dnsLabel}$`))],
   [
     'pve-storage-id',
-    like(msg('format.storageIdentifier')`storage identifier`, /^[a-zA-Z][a-zA-Z0-9\-_.]*[a-zA-Z0-9]$/),
+    patternCheck(
+      msg('format.storageIdentifier')`storage identifier`,
+      /^[a-zA-Z][a-zA-Z0-9\-_.]*[a-zA-Z0-9]$/,
+    ),
   ],
   [
     'pve-volume-id',
-    like(msg('format.volumeIdentifier')`volume identifier`, /^[a-zA-Z][a-zA-Z0-9\-_.]*[a-zA-Z0-9]:.+$/),
+    patternCheck(
+      msg('format.volumeIdentifier')`volume identifier`,
+      /^[a-zA-Z][a-zA-Z0-9\-_.]*[a-zA-Z0-9]:.+$/,
+    ),
   ],
   [
     'pve-volume-id-or-none',
-    like(
+    patternCheck(
       msg('format.volumeIdentifier')`volume identifier`,
       /^(none|[a-zA-Z][a-zA-Z0-9\-_.]*[a-zA-Z0-9]:.+)$/,
     ),
   ],
   [
     'pve-volume-id-or-qm-path',
-    like(
+    patternCheck(
       msg('format.volumeIdentifier')`volume identifier`,
       /^(none|cdrom|\/.*|[a-zA-Z][a-zA-Z0-9\-_.]*[a-zA-Z0-9]:.+)$/,
     ),
   ],
   [
     'storage-pair-list',
-    like(
+    patternCheck(
       msg('format.storagePairs')`list of storages, such as pool or local:pool`,
       /^[a-zA-Z0-9][\w.-]*(:[a-zA-Z][\w.-]*)?([,; ]+[a-zA-Z][\w.-]*(:[a-zA-Z][\w.-]*)?)*$/,
     ),
   ],
   [
     'pve-storage-content',
-    like(
+    patternCheck(
       msg('format.contentType')`content type`,
       /^(images|rootdir|iso|vztmpl|backup|snippets|import|none)$/,
     ),
   ],
   [
     'pve-upid',
-    like(
+    patternCheck(
       msg('format.workerTaskId')`worker task ID`,
       /^UPID:[^:\s]+:[0-9A-F]{8}:[0-9A-F]{8,9}:[0-9A-F]{8}:[^:\s]+:[^:\s]*:[^:\s]+:$/,
     ),
@@ -110,94 +116,116 @@ const formats = new Map<string, Check>([
   // (`root@pam!ci`).
   [
     'pve-userid',
-    like(msg('format.userName')`user name`, /^[^\s:/,;!@][^\s:/,;!]*@[A-Za-z][A-Za-z0-9.\-_]+$/),
+    patternCheck(msg('format.userName')`user name`, /^[^\s:/,;!@][^\s:/,;!]*@[A-Za-z][A-Za-z0-9.\-_]+$/),
   ],
   [
     'pve-tokenid',
-    like(msg('format.tokenId')`token ID`, /^[^\s:/]+@[A-Za-z][A-Za-z0-9.\-_]+![A-Za-z][A-Za-z0-9.\-_]+$/),
+    patternCheck(
+      msg('format.tokenId')`token ID`,
+      /^[^\s:/]+@[A-Za-z][A-Za-z0-9.\-_]+![A-Za-z][A-Za-z0-9.\-_]+$/,
+    ),
   ],
-  ['pve-tokenid-name', like(msg('format.tokenName')`token name`, /^[A-Za-z][A-Za-z0-9.\-_]+$/)],
-  ['pve-groupid', like(msg('format.groupName')`group name`, /^[A-Za-z0-9.\-_]+$/)],
-  ['pve-roleid', like(msg('format.roleName')`role name`, /^[A-Za-z0-9.\-_]+$/)],
-  ['pve-realm', like(msg('format.realm')`realm`, /^[A-Za-z][A-Za-z0-9.\-_]+$/)],
-  ['pve-poolid', like(msg('format.poolName')`pool name`, /^[A-Za-z0-9.\-_]+(\/[A-Za-z0-9.\-_]+){0,2}$/)],
-  ['pve-priv', like(msg('format.privilege')`privilege`, /^[A-Za-z.]+$/)],
+  ['pve-tokenid-name', patternCheck(msg('format.tokenName')`token name`, /^[A-Za-z][A-Za-z0-9.\-_]+$/)],
+  ['pve-groupid', patternCheck(msg('format.groupName')`group name`, /^[A-Za-z0-9.\-_]+$/)],
+  ['pve-roleid', patternCheck(msg('format.roleName')`role name`, /^[A-Za-z0-9.\-_]+$/)],
+  ['pve-realm', patternCheck(msg('format.realm')`realm`, /^[A-Za-z][A-Za-z0-9.\-_]+$/)],
+  [
+    'pve-poolid',
+    patternCheck(msg('format.poolName')`pool name`, /^[A-Za-z0-9.\-_]+(\/[A-Za-z0-9.\-_]+){0,2}$/),
+  ],
+  ['pve-priv', patternCheck(msg('format.privilege')`privilege`, /^[A-Za-z.]+$/)],
   [
     'email-or-username',
-    like(
+    patternCheck(
       msg('format.emailOrUser')`email address or user name`,
       /^[\w+\-~]+(\.[\w+\-~]+)*(@[a-zA-Z0-9-]+(\.[a-zA-Z0-9-]+)*)?$/,
     ),
   ],
-  ['pve-day-of-week', like(msg('format.dayOfWeek')`day of the week`, /^(mon|tue|wed|thu|fri|sat|sun)$/)],
-  ['pve-configid', like(msg('format.configurationId')`configuration ID`, /^[a-zA-Z][a-zA-Z0-9_-]+$/)],
-  ['pve-bridge-id', like(msg('format.bridgeName')`bridge name`, /^[a-zA-Z][a-zA-Z0-9_.-]{0,14}$/)],
+  [
+    'pve-day-of-week',
+    patternCheck(msg('format.dayOfWeek')`day of the week`, /^(mon|tue|wed|thu|fri|sat|sun)$/),
+  ],
+  ['pve-configid', patternCheck(msg('format.configurationId')`configuration ID`, /^[a-zA-Z][a-zA-Z0-9_-]+$/)],
+  ['pve-bridge-id', patternCheck(msg('format.bridgeName')`bridge name`, /^[a-zA-Z][a-zA-Z0-9_.-]{0,14}$/)],
   [
     'pve-iface',
-    like(
+    patternCheck(
       msg('format.networkInterfaceName')`network interface name`,
       /^[a-zA-Z][a-zA-Z0-9_]{1,20}([:.]\d+)?$/,
     ),
   ],
-  ['pve-tag', like(msg('format.tag')`tag`, /^[a-zA-Z0-9_][a-zA-Z0-9_\-+.]*$/)],
+  ['pve-tag', patternCheck(msg('format.tag')`tag`, /^[a-zA-Z0-9_][a-zA-Z0-9_\-+.]*$/)],
   [
     'pve-startup-order',
-    like(
+    patternCheck(
       msg('format.startupOrder')`startup order`,
       /^(order=)?\d+(,up=\d+|,down=\d+)*$|^(up=\d+|down=\d+)(,(order=\d+|up=\d+|down=\d+))*$/,
     ),
   ],
-  ['pve-cpuset', like(msg('format.cpuSet')`CPU set`, /^\d+(-\d+)?(,\d+(-\d+)?)*$/)],
+  ['pve-cpuset', patternCheck(msg('format.cpuSet')`CPU set`, /^\d+(-\d+)?(,\d+(-\d+)?)*$/)],
   [
     'mac-addr',
-    like(
+    patternCheck(
       msg('format.unicastMacAddress')`unicast MAC address`,
       /^[0-9a-fA-F][02468aceACE](:[0-9a-fA-F]{2}){5}$/,
     ),
   ],
-  ['dns-name', like(msg('format.dnsName')`DNS name`, dnsName)],
+  ['dns-name', patternCheck(msg('format.dnsName')`DNS name`, dnsName)],
   [
     'email',
-    like(
+    patternCheck(
       msg('format.emailAddress')`email address`,
       /^[\w+\-~]+(\.[\w+\-~]+)*@[a-zA-Z0-9-]+(\.[a-zA-Z0-9-]+)*$/,
     ),
   ],
-  ['ipv4', test(msg('format.ipv4Address')`IPv4 address`, isIpv4)],
-  ['ipv6', test(msg('format.ipv6Address')`IPv6 address`, isIpv6)],
-  ['ip', test(msg('format.ipAddress')`IP address`, (text) => isIpv4(text) || isIpv6(text))],
+  ['ipv4', predicateCheck(msg('format.ipv4Address')`IPv4 address`, isIpv4)],
+  ['ipv6', predicateCheck(msg('format.ipv6Address')`IPv6 address`, isIpv6)],
+  ['ip', predicateCheck(msg('format.ipAddress')`IP address`, (text) => isIpv4(text) || isIpv6(text))],
   [
     'ipv4mask',
-    test(msg('format.netmask')`netmask`, (text) =>
-      /^([12]?\d|3[0-2])$/.test(text) ||
-      (isIpv4(text) && /^1*0*$/.test(text.split('.').map(binaryOctet).join('')))),
+    predicateCheck(
+      msg('format.netmask')`netmask`,
+      (text) =>
+        /^([12]?\d|3[0-2])$/.test(text) ||
+        (isIpv4(text) && /^1*0*$/.test(text.split('.').map(binaryOctet).join(''))),
+    ),
   ],
   [
     'pve-vlan-id-or-range',
-    test(msg('format.vlanRange')`VLAN ID or range of VLAN IDs`, (text) => {
+    predicateCheck(msg('format.vlanRange')`VLAN ID or range of VLAN IDs`, (text) => {
       const [, from, to = from] = /^(\d{1,4})(?:-(\d{1,4}))?$/.exec(text) ?? [];
       return Number(from) >= 1 && Number(from) <= Number(to) && Number(to) <= 4094;
     }),
   ],
   [
     'address',
-    test(msg('format.address')`address`, (text) => isIpv4(text) || isIpv6(text) || dnsName.test(text)),
+    predicateCheck(
+      msg('format.address')`address`,
+      (text) => isIpv4(text) || isIpv6(text) || dnsName.test(text),
+    ),
   ],
-  ['CIDR', test(msg('format.cidrNetwork')`CIDR network`, (text) => isCidr(text))],
-  ['CIDRv4', test(msg('format.cidrNetwork')`CIDR network`, (text) => isCidr(text, 4))],
-  ['CIDRv6', test(msg('format.cidrNetwork')`CIDR network`, (text) => isCidr(text, 6))],
+  ['CIDR', predicateCheck(msg('format.cidrNetwork')`CIDR network`, (text) => isCidr(text))],
+  ['CIDRv4', predicateCheck(msg('format.cidrNetwork')`CIDR network`, (text) => isCidr(text, 4))],
+  ['CIDRv6', predicateCheck(msg('format.cidrNetwork')`CIDR network`, (text) => isCidr(text, 6))],
   [
     'ipv4-config',
-    test(msg('format.ipv4NetworkConfiguration')`ipv4 network configuration`, (text) =>
-      text === 'dhcp' || text === 'manual' || isCidr(text, 4)),
+    predicateCheck(
+      msg('format.ipv4NetworkConfiguration')`ipv4 network configuration`,
+      (text) => text === 'dhcp' || text === 'manual' || isCidr(text, 4),
+    ),
   ],
   [
     'ipv6-config',
-    test(msg('format.ipv6NetworkConfiguration')`ipv6 network configuration`, (text) =>
-      ['dhcp', 'manual', 'auto'].includes(text) || isCidr(text, 6)),
+    predicateCheck(
+      msg('format.ipv6NetworkConfiguration')`ipv6 network configuration`,
+      (text) => ['dhcp', 'manual', 'auto'].includes(text) || isCidr(text, 6),
+    ),
   ],
-  ['disk-size', like(msg('format.diskSize')`disk size`, /^\d+(\.\d+)?[KMGT]?$/)],
-  ['urlencoded', like(msg('format.urlEncodedString')`URL-encoded string`, /^[-%a-zA-Z0-9_.!~*'()]*$/)],
+  ['disk-size', patternCheck(msg('format.diskSize')`disk size`, /^\d+(\.\d+)?[KMGT]?$/)],
+  [
+    'urlencoded',
+    patternCheck(msg('format.urlEncodedString')`URL-encoded string`, /^[-%a-zA-Z0-9_.!~*'()]*$/),
+  ],
 ]);
 
 /** Registers a format. Throws if the name is already registered. */

@@ -26,7 +26,7 @@ defineFormat('lxc-ip-with-ll-iface', (text) => {
 defineFormat('lxc-ip-with-ll-iface-list', (text) => {
   if (text === 'host') return undefined;
   return splitList(text)
-    .map((one) => checkFormat('lxc-ip-with-ll-iface', one))
+    .map((address) => checkFormat('lxc-ip-with-ll-iface', address))
     .find((problem) => problem !== undefined);
 });
 defineFormat('pve-ct-timezone', (text) =>

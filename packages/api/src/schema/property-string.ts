@@ -61,8 +61,8 @@ export function readPropertyString<T extends TObject>(fields: T, text: string): 
     }
   }
   const value: Record<string, unknown> = {};
-  for (const [key, one] of Object.entries(raw)) {
-    const checked = checkValue(properties[key] as TSchema, one, { inPropertyString: true });
+  for (const [key, rawValue] of Object.entries(raw)) {
+    const checked = checkValue(properties[key] as TSchema, rawValue, { inPropertyString: true });
     if (checked.error !== undefined) errors[key] = checked.error;
     else value[key] = checked.value;
   }
@@ -115,12 +115,14 @@ export function describeErrors(errors: Readonly<Record<string, AnyText>>): Text 
  */
 export function formatPropertyString<T extends TObject>(fields: T, value: Static<T>): string {
   const properties = fields.properties as Fields;
-  const entries = Object.entries(value as Record<string, unknown>).filter(([, one]) => one !== undefined);
+  const entries = Object.entries(value as Record<string, unknown>).filter(
+    ([, fieldValue]) => fieldValue !== undefined,
+  );
   const isDefault = (key: string) => properties[key]?.defaultKey === true;
   entries.sort(([a], [b]) => Number(isDefault(b)) - Number(isDefault(a)) || (a < b ? -1 : 1));
   return entries
-    .map(([key, one]) => {
-      const text = one === true ? '1' : one === false ? '0' : String(one);
+    .map(([key, fieldValue]) => {
+      const text = fieldValue === true ? '1' : fieldValue === false ? '0' : String(fieldValue);
       return isDefault(key) ? text : `${key}=${text}`;
     })
     .join(',');

@@ -2,7 +2,7 @@
 import { msg, type Text } from '../text.ts';
 import { checkFormat, defineFormat, notValid, splitList } from './formats.ts';
 
-const like = (what: Text, pattern: RegExp) => (text: string) =>
+const patternCheck = (what: Text, pattern: RegExp) => (text: string) =>
   pattern.test(text) ? undefined : notValid(what);
 
 const anyOf = (what: Text, words: RegExp, format: string) => (text: string) =>
@@ -25,15 +25,15 @@ defineFormat(
 );
 defineFormat(
   'pve-phys-bits',
-  like(
+  patternCheck(
     msg('format.numberOfAddressBits')`number of address bits ('host' or 8..64)`,
     /^(host|[89]|[1-5]\d|6[0-4])$/,
   ),
 );
-defineFormat('pve-qm-bootdisk', like(msg('format.bootDisk')`boot disk`, new RegExp(`^(?:${disk})$`)));
+defineFormat('pve-qm-bootdisk', patternCheck(msg('format.bootDisk')`boot disk`, new RegExp(`^(?:${disk})$`)));
 defineFormat(
   'pve-qm-bootdev',
-  like(
+  patternCheck(
     msg('format.bootDevice')`boot device`,
     new RegExp(`^(?:${disk}|net(?:\\d|[12]\\d|3[01])|usb(?:\\d|1[0-3])|hostpci(?:\\d|1[0-5]))$`),
   ),

@@ -12,7 +12,7 @@ const Optional = Type.Optional;
 export const RealmId = () => Format('pve-realm', { maxLength: 32, description: 'The realm.' });
 
 /** Permission required to sync a realm. A sync creates, updates and removes users and groups. */
-export const syncsRealm = {
+export const realmSyncPermission = {
   and: [
     { perm: '/access/realm/{realm}', privs: ['Realm.AllocateUser'] },
     { perm: '/access/groups', privs: ['User.Modify'] },
@@ -28,8 +28,8 @@ defineFormat('ldap-simple-attr', (text) =>
 
 const text = (maxLength: number, description: string, more: Record<string, unknown> = {}) =>
   Optional(Type.String({ maxLength, description, ...more }));
-const flag = (description: string, byDefault?: boolean) =>
-  Optional(Type.Boolean({ description, ...(byDefault === undefined ? {} : { default: byDefault }) }));
+const flag = (description: string, defaultValue?: boolean) =>
+  Optional(Type.Boolean({ description, ...(defaultValue === undefined ? {} : { default: defaultValue }) }));
 const plainWords = '[^\\x00-\\x1F\\x7F <>#"]*';
 
 /** Sync options, shared by sync requests, sync jobs and `sync-defaults-options`. */
@@ -202,7 +202,7 @@ const directory = [
 ] as const;
 
 /** Allowed and required settings for each realm type. */
-export const realmShapes: Readonly<
+export const realmFieldsByType: Readonly<
   Record<RealmType, { readonly fields: readonly RealmField[]; readonly required: readonly RealmField[] }>
 > = {
   pam: { fields: [...common, 'tfa'], required: [] },
@@ -220,4 +220,4 @@ export const realmShapes: Readonly<
   },
 };
 
-export const isRealmType = (type: string): type is RealmType => Object.hasOwn(realmShapes, type);
+export const isRealmType = (type: string): type is RealmType => Object.hasOwn(realmFieldsByType, type);

@@ -25,18 +25,18 @@ export function readSshKeys(text: string): SshKeys {
     .replace(/\r\n?/g, '\n')
     .replace(
       /^---- BEGIN SSH2 PUBLIC KEY ----$(.*?)^---- END SSH2 PUBLIC KEY ----$/gms,
-      (_block, body: string) => keyOfBlock(body),
+      (_block, body: string) => rfc4716BlockToLine(body),
     );
   const lines = plain
     .split('\n')
     .map((line) => line.trim())
     .filter((line) => line !== '');
-  const wrong = lines.findIndex((line) => !line.startsWith('#') && !isSshKey(line));
-  if (wrong < 0) return { lines };
+  const invalidIndex = lines.findIndex((line) => !line.startsWith('#') && !isSshKey(line));
+  if (invalidIndex < 0) return { lines };
   return {
     problem: msg(
       'sshKeys.noKey',
-    )`line ${String(wrong + 1)} is not an SSH public key; enter one key per line, such as 'ssh-ed25519 AAAA… name'`,
+    )`line ${String(invalidIndex + 1)} is not an SSH public key; enter one key per line, such as 'ssh-ed25519 AAAA… name'`,
   };
 }
 
@@ -58,7 +58,7 @@ export const isSshKey = (line: string): boolean =>
  * headers, which can be continued with a backslash, followed by the key. The key type is read from the first
  * field of the key data.
  */
-function keyOfBlock(body: string): string {
+function rfc4716BlockToLine(body: string): string {
   const joined = body.replace(/\\\s*\n/g, '');
   const comment = /^Comment:\s*"?(.*?)"?\s*$/im.exec(joined)?.[1] ?? '';
   const key = joined

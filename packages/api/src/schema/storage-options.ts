@@ -12,8 +12,8 @@ const Optional = Type.Optional;
  */
 function storagePathProblem(text: string): Text | undefined {
   // biome-ignore lint/suspicious/noControlCharactersInRegex: the pattern rejects control characters
-  const fits = /^\/[^;()\x00-\x1f]+$/.test(text) && !text.split('/').includes('..');
-  return fits ? undefined : notValid(msg('format.absolutePath')`absolute path`);
+  const isValid = /^\/[^;()\x00-\x1f]+$/.test(text) && !text.split('/').includes('..');
+  return isValid ? undefined : notValid(msg('format.absolutePath')`absolute path`);
 }
 
 /**
@@ -23,11 +23,11 @@ function folderOverrideProblem(text: string): Text | undefined {
   const match = /^(images|rootdir|iso|vztmpl|backup|snippets|import)=\/?([^/].*)$/.exec(text);
   const path = match?.[2];
   const parts = path?.split('/') ?? [];
-  const fits =
+  const isValid =
     path !== undefined &&
     path.length < 1023 &&
     parts.every((part) => /^[^\s/]{1,254}$/.test(part) && !part.startsWith('.'));
-  return fits ? undefined : notValid(msg('format.contentFolder')`folder for a content type (iso=path)`);
+  return isValid ? undefined : notValid(msg('format.contentFolder')`folder for a content type (iso=path)`);
 }
 
 /**
@@ -37,19 +37,19 @@ function folderOverrideProblem(text: string): Text | undefined {
 function portalProblem(text: string): Text | undefined {
   const [, bracketed, plain, port] = /^(?:\[([^\]]+)\]|([^:]+))(?::(\d{1,5}))?$/.exec(text) ?? [];
   const host = bracketed ?? plain ?? text;
-  const fits = checkFormat('address', host) === undefined && Number(port ?? 1) <= 65_535;
-  return fits ? undefined : notValid(msg('format.portal')`server address with an optional port`);
+  const isValid = checkFormat('address', host) === undefined && Number(port ?? 1) <= 65_535;
+  return isValid ? undefined : notValid(msg('format.portal')`server address with an optional port`);
 }
 
 /** Validates a block size such as `16k`. It must be a power of two from 512 bytes to 16 MiB. */
 function blockSizeProblem(text: string): Text | undefined {
   const [, digits, unit = ''] = /^([1-9]\d{0,7})([kKmM]?)$/.exec(text) ?? [];
   const bytes = Number(digits) * { '': 1, k: 1024, m: 1024 ** 2 }[unit.toLowerCase() as '' | 'k' | 'm'];
-  const fits = Number.isInteger(Math.log2(bytes)) && bytes >= 512 && bytes <= 16 * 1024 ** 2;
-  return fits ? undefined : notValid(msg('format.blockSize')`power of two from 512 to 16M`);
+  const isValid = Number.isInteger(Math.log2(bytes)) && bytes >= 512 && bytes <= 16 * 1024 ** 2;
+  return isValid ? undefined : notValid(msg('format.blockSize')`power of two from 512 to 16M`);
 }
 
-const like =
+const patternCheck =
   (pattern: RegExp, what: Text) =>
   (text: string): Text | undefined =>
     pattern.test(text) ? undefined : notValid(what);
@@ -57,10 +57,10 @@ const like =
 defineFormat('pve-storage-path', storagePathProblem);
 defineFormat('pve-storage-portal-dns', portalProblem);
 defineFormat('pve-storage-zfs-blocksize', blockSizeProblem);
-defineFormat('pve-storage-options', like(/^\S+$/, msg('format.mountOptions')`list of mount options`));
+defineFormat('pve-storage-options', patternCheck(/^\S+$/, msg('format.mountOptions')`list of mount options`));
 defineFormat(
   'pve-storage-vgname',
-  like(/^[a-zA-Z0-9][a-zA-Z0-9\-_.]*[a-zA-Z0-9]$/, msg('format.volumeGroup')`volume group name`),
+  patternCheck(/^[a-zA-Z0-9][a-zA-Z0-9\-_.]*[a-zA-Z0-9]$/, msg('format.volumeGroup')`volume group name`),
 );
 defineFormat('pve-storage-server', (text) =>
   checkFormat('address', text) === undefined

@@ -13,7 +13,7 @@ const files = ['iso', 'vztmpl', 'backup', 'snippets', 'import'] as const;
 const disks = ['images', 'rootdir'] as const;
 type Content = (typeof files)[number] | (typeof disks)[number];
 
-export interface StorageTypeFacts {
+export interface StorageTypeInfo {
   /** Display name. It is not translated. */
   readonly title: string;
   readonly content: readonly Content[];
@@ -142,31 +142,31 @@ export const storageTypes = {
     options: [],
     shared: true,
   },
-} as const satisfies Readonly<Record<string, StorageTypeFacts>>;
+} as const satisfies Readonly<Record<string, StorageTypeInfo>>;
 
 export type StorageTypeName = keyof typeof storageTypes;
 
 /** Storage types of third-party drivers. A node registers them at startup. */
-const otherTypes = new Map<string, StorageTypeFacts>();
+const externalTypes = new Map<string, StorageTypeInfo>();
 
-export const addStorageTypeFacts = (type: string, facts: StorageTypeFacts): void =>
-  void otherTypes.set(type, facts);
+export const registerStorageTypeInfo = (type: string, info: StorageTypeInfo): void =>
+  void externalTypes.set(type, info);
 
 /** Returns the description of a storage type, or undefined if the type is unknown. */
-export function storageTypeFacts(type: string): StorageTypeFacts | undefined {
-  return Object.hasOwn(storageTypes, type) ? storageTypes[type as StorageTypeName] : otherTypes.get(type);
+export function storageTypeInfo(type: string): StorageTypeInfo | undefined {
+  return Object.hasOwn(storageTypes, type) ? storageTypes[type as StorageTypeName] : externalTypes.get(type);
 }
 
 /** Returns all properties that a storage of the given type supports. */
-export function storageOptionsOf(facts: Omit<StorageTypeFacts, 'title' | 'defaultContent'>): StorageOption[] {
-  const { content, required, options, mounts } = facts;
-  const keeps = (wanted: Content) => content.includes(wanted);
+export function storageOptionsOf(info: Omit<StorageTypeInfo, 'title' | 'defaultContent'>): StorageOption[] {
+  const { content, required, options, mounts } = info;
+  const supports = (wanted: Content) => content.includes(wanted);
   return [
     ...required,
     ...options,
     ...(['content', 'nodes', 'disable', 'bwlimit'] as const),
-    ...(keeps('backup') ? (['prune-backups', 'max-protected-backups'] as const) : []),
-    ...(keeps('iso')
+    ...(supports('backup') ? (['prune-backups', 'max-protected-backups'] as const) : []),
+    ...(supports('iso')
       ? (['shared', 'content-dirs', 'create-base-path', 'create-subdirs', 'mkdir'] as const)
       : []),
     ...(mounts ? (['path'] as const) : []),

@@ -20,11 +20,11 @@ const hex = (value: number): string => value.toString(16).toUpperCase().padStart
  * Percent-encodes colons and whitespace, which the `id` field cannot contain, and slashes, which would break
  * request paths.
  */
-const clean = (text: string): string => text.replace(/[:/\s]/g, (c) => `%${c.charCodeAt(0).toString(16)}`);
+const escapeId = (text: string): string => text.replace(/[:/\s]/g, (c) => `%${c.charCodeAt(0).toString(16)}`);
 
 export function formatUpid(upid: Upid): string {
   const { node, pid, pstart, starttime, type, id, user } = upid;
-  return `UPID:${node}:${hex(pid)}:${hex(pstart)}:${hex(starttime)}:${type}:${clean(id)}:${user}:`;
+  return `UPID:${node}:${hex(pid)}:${hex(pstart)}:${hex(starttime)}:${type}:${escapeId(id)}:${user}:`;
 }
 
 /** Parses a UPID. Returns undefined if `text` is not a valid UPID. */

@@ -88,7 +88,7 @@ describe('volume names', () => {
   });
 
   /** Malicious or malformed names that must never be turned into a path. */
-  const attacks = [
+  const invalidNames = [
     '',
     '/',
     '.',
@@ -145,7 +145,7 @@ describe('volume names', () => {
     'a'.repeat(2000),
   ];
 
-  it.each(attacks.map((name) => [name]))('rejects %j', (name) => {
+  it.each(invalidNames.map((name) => [name]))('rejects %j', (name) => {
     expect(tryParseVolumeName(name)).toBeUndefined();
     expect(() => parseVolumeName(name)).toThrow(RyokanError);
     try {

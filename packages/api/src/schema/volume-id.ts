@@ -48,7 +48,7 @@ export type FileFormat =
   | 'pbs-ct';
 
 /** Location of a disk image within its storage: the owner and the file name. */
-export interface ImagePlace {
+export interface ImageLocation {
   /** VMID of the guest that owns the image. */
   readonly vmid: number;
   /** File name, such as `vm-100-disk-0.qcow2`. Flat names usually have no extension. */
@@ -58,12 +58,12 @@ export interface ImagePlace {
   readonly folder: boolean;
 }
 
-export interface ImageName extends ImagePlace {
+export interface ImageName extends ImageLocation {
   readonly kind: 'image';
   /** Whether this is a template image, which can back linked clones. */
   readonly isBase: boolean;
   /** Base image, if this image is a linked clone. */
-  readonly base?: ImagePlace;
+  readonly base?: ImageLocation;
 }
 
 export interface FileName {
@@ -140,18 +140,19 @@ export function tryParseVolumeName(name: string): VolumeName | undefined {
   const parts = name.split('/');
   const [first, second, third, fourth] = parts as [string, string?, string?, string?];
   if (parts.length === 4 && first === 'backup') return tryParseFileName('backup', name.slice(7));
-  if (parts.length === 4) return cloneName(place(second, first), place(fourth, third));
+  if (parts.length === 4)
+    return cloneName(parseDirectoryImage(second, first), parseDirectoryImage(fourth, third));
   if (parts.length === 2 && second !== undefined) {
     if ((fileContents as readonly string[]).includes(first)) {
       return tryParseFileName(first as FileContent, second);
     }
-    if (/^\d/.test(first)) return imageName(place(second, first));
-    return cloneName(flatPlace(first), flatPlace(second));
+    if (/^\d/.test(first)) return imageName(parseDirectoryImage(second, first));
+    return cloneName(parseFlatImage(first), parseFlatImage(second));
   }
   if (parts.length !== 1) return undefined;
   return lunPattern.test(first)
     ? { kind: 'lun', content: 'images', file: first, format: 'raw' }
-    : imageName(flatPlace(first));
+    : imageName(parseFlatImage(first));
 }
 
 /**
@@ -161,7 +162,7 @@ export function tryParseVolumeName(name: string): VolumeName | undefined {
 const lunPattern = /^(?:lun\d{1,5}|\d{1,5}\.\d{1,5}\.\d{1,5}\.[A-Za-z0-9][A-Za-z0-9_.:+=-]{0,200})$/;
 
 /** Formats the volume name of an image. This is the inverse of `parseVolumeName`. */
-export function formatImageName(image: ImagePlace, base?: ImagePlace): string {
+export function formatImageName(image: ImageLocation, base?: ImageLocation): string {
   const own = image.folder ? `${image.vmid}/${image.file}` : image.file;
   return base ? `${formatImageName(base)}/${own}` : own;
 }
@@ -176,12 +177,12 @@ export function withoutBase(volid: string): string {
   return image?.kind === 'image' && image.base ? formatVolumeId(storage, formatImageName(image)) : volid;
 }
 
-function imageName(image: ImagePlace | undefined): ImageName | undefined {
+function imageName(image: ImageLocation | undefined): ImageName | undefined {
   if (!image) return undefined;
   return { kind: 'image', isBase: /^base(vol)?-/.test(image.file), ...image };
 }
 
-function cloneName(base: ImagePlace | undefined, image: ImagePlace | undefined): ImageName | undefined {
+function cloneName(base: ImageLocation | undefined, image: ImageLocation | undefined): ImageName | undefined {
   if (!base || !image || !/^base(vol)?-/.test(base.file)) return undefined;
   const parsed = imageName(image);
   return parsed && { ...parsed, base };
@@ -190,7 +191,10 @@ function cloneName(base: ImagePlace | undefined, image: ImagePlace | undefined):
 const vmidPattern = /^[1-9][0-9]{2,8}$/;
 
 /** Parses an image in a VMID directory. Accepts any plain file name with a disk format extension. */
-function place(file: string | undefined, folder: string | undefined): ImagePlace | undefined {
+function parseDirectoryImage(
+  file: string | undefined,
+  folder: string | undefined,
+): ImageLocation | undefined {
   if (file === undefined || folder === undefined || !vmidPattern.test(folder)) return undefined;
   const match = /\.(raw|qcow2|vmdk|subvol|luks)$/.exec(file);
   if (!match || !isPlainFileName(file) || /\s/.test(file)) return undefined;
@@ -198,7 +202,7 @@ function place(file: string | undefined, folder: string | undefined): ImagePlace
 }
 
 /** Parses an image with a flat name, which contains the owner's VMID. */
-function flatPlace(file: string): ImagePlace | undefined {
+function parseFlatImage(file: string): ImageLocation | undefined {
   const match = /^(vm|base|subvol|basevol)-([1-9][0-9]{2,8})-[A-Za-z0-9_][A-Za-z0-9_.+-]*$/.exec(file);
   if (!match || file.length > 255) return undefined;
   const plain = (/\.(qcow2|luks)$/.exec(file)?.[1] ?? 'raw') as ImageFormat;
@@ -265,8 +269,8 @@ export function tryParseArchiveMember(volid: string): ArchiveMember | undefined 
 
 /** Returns the importable disk format that matches the extension of `file`, if any. */
 export function importableFormat(file: string): ImportableFormat | undefined {
-  const ending = /\.([a-z0-9]+)$/i.exec(file)?.[1]?.toLowerCase();
-  return ending === 'img' ? 'raw' : importableFormats.find((format) => format === ending);
+  const extension = /\.([a-z0-9]+)$/i.exec(file)?.[1]?.toLowerCase();
+  return extension === 'img' ? 'raw' : importableFormats.find((format) => format === extension);
 }
 
 /**
@@ -284,9 +288,9 @@ export function tryParseFileName(content: FileContent, file: string): FileName |
     return { kind: 'file', content, file, format };
   }
   if (content === 'snippets') return snippet(file);
-  const ending = content === 'import' ? match[1]?.toLowerCase() : match[1];
-  const format = ending === 'img' ? 'raw' : (ending as FileFormat);
-  return { kind: 'file', content, file, format, ...(content === 'backup' ? backupFacts(file) : {}) };
+  const extension = content === 'import' ? match[1]?.toLowerCase() : match[1];
+  const format = extension === 'img' ? 'raw' : (extension as FileFormat);
+  return { kind: 'file', content, file, format, ...(content === 'backup' ? parseBackupFileName(file) : {}) };
 }
 
 /**
@@ -323,7 +327,7 @@ function snippet(file: string): FileName {
 }
 
 /** Extracts the VMID and creation time from a name such as `vzdump-qemu-100-2026_01_31-23_59_59.vma.zst`. */
-function backupFacts(file: string): { vmid?: number; ctime?: number } {
+function parseBackupFileName(file: string): { vmid?: number; ctime?: number } {
   const match = /^vzdump-(?:qemu|lxc)-([1-9][0-9]{2,8})-(\d{4})_(\d\d)_(\d\d)-(\d\d)_(\d\d)_(\d\d)\./.exec(
     file,
   );

@@ -8,16 +8,16 @@ import { runTest } from '../test-support.ts';
 
 const daemon = fakeDaemon();
 const run = (words: string) => runTest(words.split(' '), { socket: daemon.socket });
-const answer = (data: unknown) => {
+const respondWith = (data: unknown) => {
   daemon.handle = () => ({ body: { data } });
 };
-const last = () => daemon.received.at(-1);
+const lastRequest = () => daemon.received.at(-1);
 
 it.each(['pveum acl delete', 'pveum acldel'])('%s revokes a role', async (words) => {
-  answer(null);
+  respondWith(null);
   expect((await run(`${words} /vms/100 --roles PVEVMUser --users ann@pve`)).code).toBe(0);
-  expect(`${last()?.verb} ${last()?.path}`).toBe('PUT /access/acl');
-  expect(Object.fromEntries(last()?.params ?? [])).toEqual({
+  expect(`${lastRequest()?.verb} ${lastRequest()?.path}`).toBe('PUT /access/acl');
+  expect(Object.fromEntries(lastRequest()?.params ?? [])).toEqual({
     path: '/vms/100',
     roles: 'PVEVMUser',
     users: 'ann@pve',
@@ -26,13 +26,13 @@ it.each(['pveum acl delete', 'pveum acldel'])('%s revokes a role', async (words)
 });
 
 it('pveum ticket prompts for the password and prints the ticket', async () => {
-  answer({ ticket: 'PVE:ann@pve:0::x', username: 'ann@pve' });
+  respondWith({ ticket: 'PVE:ann@pve:0::x', username: 'ann@pve' });
   expect((await run('pveum ticket ann@pve')).out).toBe('PVE:ann@pve:0::x\n');
-  expect(last()?.params.get('password')).toBe('secret');
+  expect(lastRequest()?.params.get('password')).toBe('secret');
 });
 
 it('lists the privileges of a token and marks the ones that propagate', async () => {
-  answer({ '/vms': { 'VM.Audit': 1, 'VM.Clone': 0 }, '/': { 'Sys.Audit': 1 } });
+  respondWith({ '/vms': { 'VM.Audit': 1, 'VM.Clone': 0 }, '/': { 'Sys.Audit': 1 } });
   const { out } = await run('pveum user token permissions ann@pve t1 --noborder');
   expect(out.split('\n').map((line) => line.trimEnd())).toEqual([
     'ACL path  Permissions',
@@ -42,7 +42,7 @@ it('lists the privileges of a token and marks the ones that propagate', async ()
     "Permissions marked with '(*)' have the 'propagate' flag set.",
     '',
   ]);
-  expect(last()?.params.get('userid')).toBe('ann@pve!t1');
+  expect(lastRequest()?.params.get('userid')).toBe('ann@pve!t1');
 });
 
 it('explains a denied privilege and suggests the command that grants it', () => {

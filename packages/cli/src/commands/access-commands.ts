@@ -2,9 +2,9 @@
 
 import type { ParsedArguments } from '../arguments.ts';
 import { exitCode } from '../errors.ts';
-import { type LocalCommand, single } from '../local-command.ts';
+import { type LocalCommand, singleParam } from '../local-command.ts';
 import { permissionTable } from '../output/access-presenters.ts';
-import { isRecord, machineText } from '../output/render.ts';
+import { isRecord, machineReadableText } from '../output/render.ts';
 import type { Session } from '../session.ts';
 
 const text = { type: 'string' } as const;
@@ -20,7 +20,7 @@ const aclParams = {
 
 async function deleteAcl(session: Session, parsed: ParsedArguments): Promise<number> {
   const given = Object.keys(aclParams).flatMap((name) => {
-    const value = single(parsed, name);
+    const value = singleParam(parsed, name);
     return value === undefined ? [] : [[name, value] as const];
   });
   await session.api.call('PUT', '/access/acl', { ...Object.fromEntries(given), delete: '1' });
@@ -58,11 +58,11 @@ const ticket: LocalCommand = {
   paramHelp: { username: { description: 'User name with realm, name@realm.' } },
   run: async (session, parsed) => {
     const password = await session.system.askSecret('password: ');
-    const username = single(parsed, 'username') ?? '';
+    const username = singleParam(parsed, 'username') ?? '';
     const { data } = await session.api.call('POST', '/access/ticket', { username, password });
     const { system, output } = session;
     const shown = isRecord(data) ? data : {};
-    const machine = await machineText(shown, output.format, system.loadYaml);
+    const machine = await machineReadableText(shown, output.format, system.loadYaml);
     system.out(machine ?? `${String(shown.ticket)}\n`);
     return exitCode.ok;
   },
@@ -83,12 +83,12 @@ const tokenPermissions: LocalCommand = {
     path: { description: 'Only this path.' },
   },
   run: async (session, parsed) => {
-    const path = single(parsed, 'path');
-    const userid = `${single(parsed, 'userid')}!${single(parsed, 'tokenid')}`;
+    const path = singleParam(parsed, 'path');
+    const userid = `${singleParam(parsed, 'userid')}!${singleParam(parsed, 'tokenid')}`;
     const params = { userid, ...(path === undefined ? {} : { path }) };
     const { data } = await session.api.call('GET', '/access/permissions', params);
     const { system, output } = session;
-    const machine = await machineText(data, output.format, system.loadYaml);
+    const machine = await machineReadableText(data, output.format, system.loadYaml);
     system.out(machine ?? permissionTable(data, { session }) ?? '');
     return exitCode.ok;
   },

@@ -18,7 +18,7 @@ const node = (id: number, online: boolean) => ({
   online: online ? 1 : 0,
 });
 
-function answer(quorate: number, present: readonly number[], standing: object = { state: 'member' }): void {
+function reply(quorate: number, present: readonly number[], standing: object = { state: 'member' }): void {
   const cluster = { type: 'cluster', name: 'home', version: 3, quorate, nodes: 3 };
   const nodes = [1, 2, 3].map((id) => node(id, present.includes(id)));
   daemon.handle = ({ path }) => ({
@@ -77,7 +77,7 @@ it('pvecm status prints the same fields as Proxmox VE', () => {
 });
 
 it('pvecm nodes lists the online nodes by name', async () => {
-  answer(1, [1, 3]);
+  reply(1, [1, 3]);
   expect((await run('pvecm nodes')).out.split('\n')).toEqual([
     '',
     'Membership information',
@@ -90,7 +90,7 @@ it('pvecm nodes lists the online nodes by name', async () => {
 });
 
 it('pvecm reports a lost quorum and refuses to lower the expected votes', async () => {
-  answer(0, [1]);
+  reply(0, [1]);
   const { out } = await run('pvecm status');
   expect(out).toMatch(/^Quorate: +No$/m);
   expect(out).toMatch(/^Quorum: +2 Activity blocked$/m);
@@ -108,7 +108,7 @@ it('pvecm status suggests pvecm create on a standalone node', async () => {
 });
 
 it('pvecm status shows a witness as a Qdevice, and qdevice remove deletes it', async () => {
-  answer(1, [1, 2, 3], { state: 'member', witness: { name: 'nas', votes: 1, online: 1 }, behind: ['pve3'] });
+  reply(1, [1, 2, 3], { state: 'member', witness: { name: 'nas', votes: 1, online: 1 }, behind: ['pve3'] });
   const { out } = await run('pvecm status');
   expect(out).toMatch(/^Expected votes: +4$/m);
   expect(out).toMatch(/^Flags: +Quorate Qdevice$/m);
@@ -147,15 +147,15 @@ it('pvecm delnode prints the preflight checks and then removes the node', async 
 it.each([
   ['pvecm keygen /root/key', 'pvecm updatecerts'],
   ['pvecm mtunnel --migration_network 10.0.0.0/24 --get_migration_ip', 'qm migrate'],
-])('%s fails and names its replacement', async (words, instead) => {
+])('%s fails and names its replacement', async (words, replacement) => {
   const { code, err } = await run(words);
   expect(code).not.toBe(0);
-  expect(err).toContain(instead);
+  expect(err).toContain(replacement);
   expect(daemon.received).toEqual([]);
 });
 
 it('pvecm status on a removed node reports the removal and suggests pvecm leave', async () => {
-  answer(0, [1], { state: 'removed', cluster: 'home', removed: 1 });
+  reply(0, [1], { state: 'removed', cluster: 'home', removed: 1 });
   const { code, out, err } = await run('pvecm status');
   expect(code).not.toBe(0);
   expect(out).toBe('');
@@ -165,9 +165,9 @@ it('pvecm status on a removed node reports the removal and suggests pvecm leave'
 
 it('pvecm add prompts for the password, or for the token with --join-token', async () => {
   const { manifest } = buildCliManifest([clusterJoin], '1.2.3');
-  const asked: string[] = [];
+  const prompts: string[] = [];
   const askSecret = async (prompt: string) => {
-    asked.push(prompt);
+    prompts.push(prompt);
     return 'typed';
   };
   daemon.handle = () => ({ body: { data: null } });
@@ -188,21 +188,21 @@ it('pvecm add prompts for the password, or for the token with --join-token', asy
     hostname: '10.0.0.1',
     'join-token': 'typed',
   });
-  expect(asked).toEqual(["Please enter superuser (root) password for '10.0.0.1': ", 'join-token: ']);
+  expect(prompts).toEqual(["Please enter superuser (root) password for '10.0.0.1': ", 'join-token: ']);
 });
 
 it('pvecm add asks the user to confirm the fingerprint of an untrusted host', async () => {
   const { manifest } = buildCliManifest([clusterJoin], '1.2.3');
-  const asked: string[] = [];
+  const prompts: string[] = [];
   daemon.handle = () => ({ body: { data: null } });
-  const add = (answer: string, isTrusted = false) =>
+  const add = (reply: string, isTrusted = false) =>
     runTest(['pvecm', 'add', '10.0.0.1'], {
       socket: daemon.socket,
       manifest: () => manifest,
       hostCertificate: async () => ({ fingerprint: 'AB:CD', isTrusted }),
       askLine: async (prompt) => {
-        asked.push(prompt);
-        return answer;
+        prompts.push(prompt);
+        return reply;
       },
     });
   const refused = await add('no');
@@ -210,9 +210,9 @@ it('pvecm add asks the user to confirm the fingerprint of an untrusted host', as
   expect(refused.err).toContain('Nothing was changed');
   expect(daemon.received).toEqual([]);
   await add('yes');
-  expect(asked[1]).toContain('fingerprint is AB:CD.');
+  expect(prompts[1]).toContain('fingerprint is AB:CD.');
   expect(Object.fromEntries(daemon.received.at(-1)?.params ?? [])).toMatchObject({ fingerprint: 'AB:CD' });
   await add('no', true);
-  expect(asked).toHaveLength(2);
+  expect(prompts).toHaveLength(2);
   expect(daemon.received.at(-1)?.params.has('fingerprint')).toBe(false);
 });

@@ -3,8 +3,8 @@
  * VE, which scripts and guides rely on. The data comes from the etcd members and the reachable nodes.
  */
 import { exitCode, LocalError } from '../errors.ts';
-import { type LocalCommand, single } from '../local-command.ts';
-import { isRecord, machineText } from '../output/render.ts';
+import { type LocalCommand, singleParam } from '../local-command.ts';
+import { isRecord, machineReadableText } from '../output/render.ts';
 import { printable } from '../output/width.ts';
 import type { Session } from '../session.ts';
 
@@ -45,7 +45,7 @@ async function readCluster(session: Session): Promise<Cluster> {
     throw new LocalError(
       `This node was removed from cluster '${printable(String(cluster.name))}'. Its guests keep running, but nothing can be changed. 'pvecm leave' lets it run alone with its guests; 'pvecm add ADDRESS' joins a cluster again`,
     );
-  const votesOf = (name: unknown) => Number(config.find((one) => one.name === name)?.quorum_votes ?? 0);
+  const votesOf = (name: unknown) => Number(config.find((entry) => entry.name === name)?.quorum_votes ?? 0);
   return {
     name: String(cluster.name),
     version: Number(cluster.version),
@@ -77,7 +77,7 @@ async function readCluster(session: Session): Promise<Cluster> {
 const heading = (title: string): string => `${title}\n${'-'.repeat(title.length)}\n`;
 const field = (name: string, value: string | number): string => `${`${name}:`.padEnd(18)}${value}\n`;
 const hex = (id: number): string => `0x${id.toString(16).padStart(8, '0')}`;
-const sum = (members: readonly Member[]): number => members.reduce((all, { votes }) => all + votes, 0);
+const totalVotes = (members: readonly Member[]): number => members.reduce((all, { votes }) => all + votes, 0);
 
 /** Returns the full output of `pvecm status`. */
 export function statusText(cluster: Cluster, now: Date): string {
@@ -101,18 +101,18 @@ export function statusText(cluster: Cluster, now: Date): string {
     votesText(cluster),
     '\n',
     membersText(present, (member) => [hex(member.id), member.address], cluster.witness),
-    behindText(cluster),
+    outdatedMembersText(cluster),
   ].join('');
 }
 
-const behindText = ({ behind = [] }: Cluster): string =>
+const outdatedMembersText = ({ behind = [] }: Cluster): string =>
   behind.length === 0
     ? ''
     : `\nNot up to date: ${behind.map(printable).join(', ')}. Until they are online, they may let in a node that was removed\n`;
 
 export function votesText({ quorate, members, witness }: Cluster): string {
-  const expected = sum(members) + (witness?.votes ?? 0);
-  const present = sum(members.filter(({ online }) => online)) + (witness?.online ? witness.votes : 0);
+  const expected = totalVotes(members) + (witness?.votes ?? 0);
+  const present = totalVotes(members.filter(({ online }) => online)) + (witness?.online ? witness.votes : 0);
   const flags = [...(quorate ? ['Quorate'] : []), ...(witness ? ['Qdevice'] : [])];
   return [
     heading('Votequorum information'),
@@ -146,7 +146,7 @@ export function membersText(
 }
 
 /** Creates a command that prints cluster state. `machine` selects the data for JSON and YAML output. */
-function show(
+function clusterInfoCommand(
   words: string,
   description: string,
   text: (cluster: Cluster) => string,
@@ -160,7 +160,9 @@ function show(
     run: async (session) => {
       const { system, output } = session;
       const cluster = await readCluster(session);
-      system.out((await machineText(machine(cluster), output.format, system.loadYaml)) ?? text(cluster));
+      system.out(
+        (await machineReadableText(machine(cluster), output.format, system.loadYaml)) ?? text(cluster),
+      );
       return exitCode.ok;
     },
   };
@@ -182,8 +184,8 @@ const expectedCommand: LocalCommand = {
   plain: true,
   run: async (session, parsed) => {
     const cluster = await readCluster(session);
-    const wanted = single(parsed, 'expected');
-    const votes = sum(cluster.members) + (cluster.witness?.votes ?? 0);
+    const wanted = singleParam(parsed, 'expected');
+    const votes = totalVotes(cluster.members) + (cluster.witness?.votes ?? 0);
     // Lowering the expected votes would allow split brain: a minority could write its own diverging config.
     if (wanted !== undefined && Number(wanted) !== votes)
       throw new LocalError(
@@ -194,7 +196,7 @@ const expectedCommand: LocalCommand = {
   },
 };
 
-const deviceSetup: LocalCommand = {
+const qdeviceSetup: LocalCommand = {
   spec: {
     words: 'pvecm qdevice setup',
     args: ['address'],
@@ -209,7 +211,7 @@ const deviceSetup: LocalCommand = {
   run: async ({ api, system }, parsed) => {
     const { data } = await api.call('POST', '/cluster/config/join-token', {});
     const { hostname, fingerprint, token } = isRecord(data) ? data : {};
-    const address = single(parsed, 'address');
+    const address = singleParam(parsed, 'address');
     const place = address === undefined ? 'any Debian machine that is not a node of the cluster' : address;
     system.out(
       `Run this with the files of Ryokan on ${printable(place)}:\n\n  sudo ./ryokan witness ${hostname} --fingerprint ${fingerprint}\n\nIt asks for this join token, which is valid for one hour:\n\n  ${token}\n`,
@@ -231,7 +233,7 @@ const removeNode: LocalCommand = {
   paramHelp: { node: { description: 'The node, which should be powered off.' } },
   plain: true,
   run: async ({ api, system, output }, parsed) => {
-    const node = single(parsed, 'node') ?? '';
+    const node = singleParam(parsed, 'node') ?? '';
     const { data } = await api.call('GET', '/cluster/config/check', { change: 'remove', node });
     const checks = isRecord(data) && Array.isArray(data.checks) ? data.checks.filter(isRecord) : [];
     if (!output.quiet)
@@ -246,7 +248,7 @@ const removeNode: LocalCommand = {
  * Creates a stub for a Proxmox VE command that does not apply to Ryokan. The stub fails with a message that
  * names the replacement.
  */
-function elsewhere(
+function unsupportedCommand(
   words: string,
   args: readonly string[],
   params: LocalCommand['spec']['params'],
@@ -264,14 +266,14 @@ function elsewhere(
   };
 }
 
-const keygen = elsewhere(
+const keygen = unsupportedCommand(
   'pvecm keygen',
   ['filename'],
   { filename: { type: 'string' } },
   "Each node creates its own keys when it creates or joins a cluster; 'pvecm updatecerts' renews its certificate",
 );
 
-const migrationTunnel = elsewhere(
+const migrationTunnel = unsupportedCommand(
   'pvecm mtunnel',
   ['extra-args'],
   {
@@ -283,7 +285,7 @@ const migrationTunnel = elsewhere(
   "Migrations open their own encrypted connection: use 'qm migrate', and the datacenter option 'migration' to choose the network",
 );
 
-const deviceRemove: LocalCommand = {
+const qdeviceRemove: LocalCommand = {
   spec: { words: 'pvecm qdevice remove', args: [], params: {}, required: [], implied: [] },
   description: 'Removes the witness from the cluster.',
   paramHelp: {},
@@ -297,10 +299,12 @@ const deviceRemove: LocalCommand = {
 };
 
 export const clusterCommands: readonly LocalCommand[] = [
-  show('pvecm status', 'Shows the cluster, its quorum and the nodes that are present.', (cluster) =>
-    statusText(cluster, new Date()),
+  clusterInfoCommand(
+    'pvecm status',
+    'Shows the cluster, its quorum and the nodes that are present.',
+    (cluster) => statusText(cluster, new Date()),
   ),
-  show(
+  clusterInfoCommand(
     'pvecm nodes',
     'Lists the nodes that are present, with their votes.',
     ({ members, witness }) =>
@@ -312,8 +316,8 @@ export const clusterCommands: readonly LocalCommand[] = [
     ({ members }) => members,
   ),
   expectedCommand,
-  deviceSetup,
-  deviceRemove,
+  qdeviceSetup,
+  qdeviceRemove,
   removeNode,
   keygen,
   migrationTunnel,

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ParsedArguments } from '../arguments.ts';
 import { exitCode, LocalError, UsageError } from '../errors.ts';
-import { type LocalCommand, single } from '../local-command.ts';
+import { type LocalCommand, singleParam } from '../local-command.ts';
 import type { Session } from '../session.ts';
 
 const vmid = { type: 'integer', format: 'pve-vmid' } as const;
@@ -63,7 +63,7 @@ const consoleCommand: LocalCommand = {
     escape: { description: 'Key to exit, followed by q.', default: '^A' },
   },
   run: (session, parsed) => {
-    const escapeKey = single(parsed, 'escape') ?? '^A';
+    const escapeKey = singleParam(parsed, 'escape') ?? '^A';
     return runTool(session, parsed, 'lxc-console', ['--escape', escapeKey]);
   },
 };
@@ -84,12 +84,12 @@ const pushCommand: LocalCommand = {
     perms: { description: 'File mode, such as 0644.' },
   },
   run: (session, parsed) => {
-    const perms = single(parsed, 'perms') ?? '';
+    const perms = singleParam(parsed, 'perms') ?? '';
     if (perms !== '' && !/^0?[0-7]{3,4}$/.test(perms))
       throw new UsageError(`--perms is a mode such as 0644, not '${perms}'`, 'pct push');
     const script = 'cat > "$1" && { [ -z "$2" ] || chmod "$2" "$1"; }';
-    const command = ['--', '/bin/sh', '-c', script, 'sh', single(parsed, 'destination') ?? '', perms];
-    return withFile(single(parsed, 'file') ?? '', 'r', (file) =>
+    const command = ['--', '/bin/sh', '-c', script, 'sh', singleParam(parsed, 'destination') ?? '', perms];
+    return withFile(singleParam(parsed, 'file') ?? '', 'r', (file) =>
       attach(session, parsed, command, [file, 'inherit', 'inherit']),
     );
   },
@@ -110,8 +110,8 @@ const pullCommand: LocalCommand = {
     destination: { description: 'Path on the node; an existing file is replaced.' },
   },
   run: (session, parsed) => {
-    const command = ['--', '/bin/cat', '--', single(parsed, 'path') ?? ''];
-    return withFile(single(parsed, 'destination') ?? '', 'w', (file) =>
+    const command = ['--', '/bin/cat', '--', singleParam(parsed, 'path') ?? ''];
+    return withFile(singleParam(parsed, 'destination') ?? '', 'w', (file) =>
       attach(session, parsed, command, ['ignore', file, 'inherit']),
     );
   },
@@ -127,7 +127,7 @@ const editCommand: LocalCommand = {
 };
 
 async function editConfig(session: Session, parsed: ParsedArguments): Promise<number> {
-  const id = encodeURIComponent(single(parsed, 'vmid') ?? '');
+  const id = encodeURIComponent(singleParam(parsed, 'vmid') ?? '');
   const path = `/nodes/${encodeURIComponent(session.localNode)}/lxc/${id}/document`;
   const { data } = await session.api.call('GET', path, {});
   const { text, digest } = data as { text: string; digest: string };
@@ -164,7 +164,7 @@ function attach(
   command: readonly string[],
   stdio?: StdioOptions,
 ): Promise<number> {
-  const environment = single(parsed, 'keep-env') === '1' ? '--keep-env' : '--clear-env';
+  const environment = singleParam(parsed, 'keep-env') === '1' ? '--keep-env' : '--clear-env';
   return runTool(session, parsed, 'lxc-attach', [environment, ...command], stdio);
 }
 
@@ -179,9 +179,9 @@ async function runTool(
   args: readonly string[],
   stdio: StdioOptions = 'inherit',
 ): Promise<number> {
-  const id = single(parsed, 'vmid') ?? '';
+  const id = singleParam(parsed, 'vmid') ?? '';
   if (!/^\d+$/.test(id)) throw new UsageError(`'${id}' is no VMID`);
-  await demandRunning(session, id);
+  await assertRunning(session, id);
   const name = ['--name', id, '--lxcpath', `${session.dataDir}/run/lxc`];
   return runProgram(program, [...name, ...args], stdio);
 }
@@ -201,7 +201,7 @@ function runProgram(
   });
 }
 
-async function demandRunning(session: Session, id: string): Promise<void> {
+async function assertRunning(session: Session, id: string): Promise<void> {
   const path = `/nodes/${encodeURIComponent(session.localNode)}/lxc/${id}/status/current`;
   const { data } = await session.api.call('GET', path, {});
   if ((data as { status?: string } | null)?.status === 'running') return;

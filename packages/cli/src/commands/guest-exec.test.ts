@@ -11,12 +11,12 @@ const run = (words: string, options: TestRun = {}) =>
 const agent = '/nodes/pve1/qemu/100/agent';
 
 /** Simulates a guest program that reports its exit on poll number `polls`. */
-function programEndsAfter(rounds: number): void {
-  let asked = 0;
+function programEndsAfter(polls: number): void {
+  let pollCount = 0;
   daemon.handle = ({ path }) => {
     if (path === `${agent}/exec`) return { body: { data: { pid: 7 } } };
-    asked++;
-    const ended = asked >= rounds;
+    pollCount++;
+    const ended = pollCount >= polls;
     return { body: { data: ended ? { exited: 1, exitcode: 3, 'out-data': 'a\n' } : { exited: 0 } } };
   };
 }
@@ -26,11 +26,11 @@ it('sends the arguments unchanged, polls until exit and prints the result', asyn
   const { code, out } = await run('qm guest exec 100 -- ls -l /');
   expect(code).toBe(0);
   expect(JSON.parse(out)).toEqual({ exited: 1, exitcode: 3, 'out-data': 'a\n' });
-  const [exec, ...questions] = daemon.received;
+  const [exec, ...statusRequests] = daemon.received;
   expect(exec?.params.getAll('command')).toEqual(['ls', '-l', '/']);
-  expect(questions.map((one) => `${one.verb} ${one.path} ${one.params.get('pid')}`)).toEqual(
-    Array.from({ length: 3 }, () => `GET ${agent}/exec-status 7`),
-  );
+  expect(
+    statusRequests.map((request) => `${request.verb} ${request.path} ${request.params.get('pid')}`),
+  ).toEqual(Array.from({ length: 3 }, () => `GET ${agent}/exec-status 7`));
 });
 
 it('prints the PID when it runs asynchronously or times out', async () => {

@@ -1,13 +1,13 @@
 /** `qm guest exec` runs a program in a VM through the guest agent and waits for it to exit. */
 import { exitCode, UsageError } from '../errors.ts';
-import { type LocalCommand, single } from '../local-command.ts';
+import { type LocalCommand, singleParam } from '../local-command.ts';
 import { isRecord } from '../output/render.ts';
 import type { Session } from '../session.ts';
 
-const defaultTimeout = 30;
+const defaultTimeoutSeconds = 30;
 /** Initial polling interval. It starts short because most programs exit quickly, and then backs off. */
-const firstPause = 100;
-const longestPause = 1000;
+const initialPollIntervalMs = 100;
+const maxPollIntervalMs = 1000;
 
 export const guestExecCommand: LocalCommand = {
   spec: {
@@ -29,27 +29,29 @@ export const guestExecCommand: LocalCommand = {
     vmid: { description: 'The unique ID of the guest.' },
     command: { description: 'Program and arguments. No shell is involved.' },
     synchronous: { description: 'Wait until the program has finished. Default: 1.' },
-    timeout: { description: `Timeout in seconds; 0: no timeout. Default: ${defaultTimeout}.` },
+    timeout: { description: `Timeout in seconds; 0: no timeout. Default: ${defaultTimeoutSeconds}.` },
     'pass-stdin': { description: 'Pass the standard input to the program, up to 64 KiB.' },
   },
   run: async (session, parsed) => {
-    const vmid = single(parsed, 'vmid') ?? '';
-    const wait = single(parsed, 'synchronous') !== '0';
-    const timeout = single(parsed, 'timeout');
+    const vmid = singleParam(parsed, 'vmid') ?? '';
+    const wait = singleParam(parsed, 'synchronous') !== '0';
+    const timeout = singleParam(parsed, 'timeout');
     if (timeout !== undefined && !wait) {
       throw new UsageError('--timeout needs --synchronous', 'qm guest exec');
     }
     const agent = `/nodes/${encodeURIComponent(session.localNode)}/qemu/${encodeURIComponent(vmid)}/agent`;
-    const input = single(parsed, 'pass-stdin') === '1' ? session.system.readText('/dev/stdin') : undefined;
+    const input =
+      singleParam(parsed, 'pass-stdin') === '1' ? session.system.readText('/dev/stdin') : undefined;
     const { data } = await session.api.call('POST', `${agent}/exec`, {
       command: [parsed.params.command ?? []].flat(),
       ...(input === undefined ? {} : { 'input-data': input }),
     });
     const pid = isRecord(data) ? String(data.pid) : '';
-    const limit = (timeout === undefined ? defaultTimeout : Number(timeout)) * 1000;
-    const ended = wait ? await waitForEnd(session, `${agent}/exec-status`, pid, limit) : undefined;
-    if (wait && !ended) session.system.err(`it still runs after ${limit / 1000} s; ask with exec-status\n`);
-    session.system.out(`${JSON.stringify(ended ?? data, null, 3)}\n`);
+    const timeoutMs = (timeout === undefined ? defaultTimeoutSeconds : Number(timeout)) * 1000;
+    const exitStatus = wait ? await waitForExit(session, `${agent}/exec-status`, pid, timeoutMs) : undefined;
+    if (wait && !exitStatus)
+      session.system.err(`it still runs after ${timeoutMs / 1000} s; ask with exec-status\n`);
+    session.system.out(`${JSON.stringify(exitStatus ?? data, null, 3)}\n`);
     return exitCode.ok;
   },
 };
@@ -58,12 +60,12 @@ export const guestExecCommand: LocalCommand = {
  * Polls until the program exits and returns its status. Returns undefined after `timeoutMs`, where 0 means no
  * timeout.
  */
-async function waitForEnd(session: Session, path: string, pid: string, limit: number): Promise<unknown> {
-  const until = limit === 0 ? Number.POSITIVE_INFINITY : Date.now() + limit;
-  for (let pause = firstPause; ; pause = Math.min(pause * 1.5, longestPause)) {
+async function waitForExit(session: Session, path: string, pid: string, timeoutMs: number): Promise<unknown> {
+  const deadline = timeoutMs === 0 ? Number.POSITIVE_INFINITY : Date.now() + timeoutMs;
+  for (let intervalMs = initialPollIntervalMs; ; intervalMs = Math.min(intervalMs * 1.5, maxPollIntervalMs)) {
     const { data } = await session.api.call('GET', path, { pid });
     if (isRecord(data) && data.exited === 1) return data;
-    if (Date.now() >= until) return undefined;
-    await session.system.sleep(pause);
+    if (Date.now() >= deadline) return undefined;
+    await session.system.sleep(intervalMs);
   }
 }

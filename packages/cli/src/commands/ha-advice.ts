@@ -4,7 +4,7 @@ import { isRecord } from '../output/render.ts';
 import { printable } from '../output/width.ts';
 import type { Session } from '../session.ts';
 
-export async function sayAdvice({ api, system, output }: Session, { sid }: ParamValues): Promise<void> {
+export async function printHaAdvice({ api, system, output }: Session, { sid }: ParamValues): Promise<void> {
   if (output.quiet) return;
   // Ignore errors, because the resource has already been added and the advice is optional.
   const { data } = await api

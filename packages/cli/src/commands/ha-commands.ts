@@ -3,8 +3,8 @@
  * `ha-manager what-if`.
  */
 import { exitCode } from '../errors.ts';
-import { type LocalCommand, single } from '../local-command.ts';
-import { isRecord, machineText, tableStyle } from '../output/render.ts';
+import { type LocalCommand, singleParam } from '../local-command.ts';
+import { isRecord, machineReadableText, tableStyle } from '../output/render.ts';
 import { type Column, table } from '../output/table.ts';
 import { printable } from '../output/width.ts';
 
@@ -23,7 +23,7 @@ const statusCommand: LocalCommand = {
   run: async ({ api, system, output }) => {
     const { data } = await api.call('GET', '/cluster/ha/status/current', {});
     const rows = Array.isArray(data) ? data.filter(isRecord) : [];
-    const machine = await machineText(rows, output.format, system.loadYaml);
+    const machine = await machineReadableText(rows, output.format, system.loadYaml);
     system.out(machine ?? rows.map(({ type, status }) => `${text(type)} ${text(status)}\n`).join(''));
     if (machine !== undefined || !output.verbose) return exitCode.ok;
     const all = await api.call('GET', '/cluster/ha/status/manager_status', {});
@@ -53,8 +53,10 @@ const whatIfCommand: LocalCommand = {
   paramHelp: { node: { description: 'The node that fails.' } },
   plain: true,
   run: async ({ api, system, output }, parsed) => {
-    const { data } = await api.call('GET', '/cluster/ha/what-if', { node: single(parsed, 'node') ?? '' });
-    const machine = await machineText(data, output.format, system.loadYaml);
+    const { data } = await api.call('GET', '/cluster/ha/what-if', {
+      node: singleParam(parsed, 'node') ?? '',
+    });
+    const machine = await machineReadableText(data, output.format, system.loadYaml);
     if (machine !== undefined) {
       system.out(machine);
       return exitCode.ok;
@@ -76,10 +78,10 @@ const whatIfCommand: LocalCommand = {
           tableStyle(output),
         ),
       );
-    const full = Array.isArray(nodes)
+    const overcommitted = Array.isArray(nodes)
       ? nodes.filter(isRecord).filter(({ memory }) => Number(memory) > 1)
       : [];
-    for (const { node, memory } of full)
+    for (const { node, memory } of overcommitted)
       system.out(
         `Node ${text(node)} would not have enough memory: its guests could use ${Math.round(Number(memory) * 100)} % of it.\n`,
       );

@@ -6,7 +6,7 @@ import { resolve } from 'node:path';
 import { type ImportMetadata, planImport } from '@ryokan/api/import-plan.ts';
 import type { ParsedArguments } from '../arguments.ts';
 import { exitCode, UsageError } from '../errors.ts';
-import { type LocalCommand, single } from '../local-command.ts';
+import { type LocalCommand, singleParam } from '../local-command.ts';
 import { isRecord } from '../output/render.ts';
 import type { Session } from '../session.ts';
 import { followAndReport, upidNode } from '../task-follow.ts';
@@ -21,33 +21,33 @@ const dryrunHelp = { description: 'Only show the new configuration.' };
 const nodePath = (session: Session): string => `/nodes/${encodeURIComponent(session.localNode)}`;
 
 /** Returns a volume ID unchanged, and resolves a file path against the current directory. */
-const sourceOf = (text: string): string => (/^[^/]+:/.test(text) ? text : resolve(text));
+const resolveSource = (text: string): string => (/^[^/]+:/.test(text) ? text : resolve(text));
 
 /** Follows the task if the response is a UPID. Returns the exit code. */
-async function finish(session: Session, answer: unknown): Promise<number> {
-  if (upidNode(answer) === undefined) return exitCode.ok;
-  return followAndReport(session, answer as string, session.output.quiet ? () => {} : session.system.out);
+async function followTaskIfAny(session: Session, response: unknown): Promise<number> {
+  if (upidNode(response) === undefined) return exitCode.ok;
+  return followAndReport(session, response as string, session.output.quiet ? () => {} : session.system.out);
 }
 
 async function importDisk(session: Session, parsed: ParsedArguments): Promise<number> {
   const words = 'qm disk import';
-  const path = `${nodePath(session)}/qemu/${encodeURIComponent(single(parsed, 'vmid') ?? '')}/config`;
+  const path = `${nodePath(session)}/qemu/${encodeURIComponent(singleParam(parsed, 'vmid') ?? '')}/config`;
   const { data } = await session.api.call('GET', path, {});
   const config = isRecord(data) ? data : {};
-  const key = single(parsed, 'target-disk') ?? freeKey(config);
+  const key = singleParam(parsed, 'target-disk') ?? firstFreeUnusedKey(config);
   if (key === undefined) throw new UsageError('all unusedN keys are taken; remove unused disks first', words);
   if (config[key] !== undefined) throw new UsageError(`the guest has a disk '${key}' already`, words);
-  const wanted = single(parsed, 'format');
+  const wanted = singleParam(parsed, 'format');
   const disk = [
-    `${single(parsed, 'storage')}:0`,
-    `import-from=${sourceOf(single(parsed, 'source') ?? '')}`,
+    `${singleParam(parsed, 'storage')}:0`,
+    `import-from=${resolveSource(singleParam(parsed, 'source') ?? '')}`,
     ...(wanted === undefined ? [] : [`format=${wanted}`]),
   ];
-  const answer = await session.api.call('POST', path, {
+  const response = await session.api.call('POST', path, {
     [key]: disk.join(','),
     digest: String(config.digest),
   });
-  const code = await finish(session, answer.data);
+  const code = await followTaskIfAny(session, response.data);
   if (code === exitCode.ok && !session.output.quiet) {
     const after = await session.api.call('GET', path, {});
     const volume = isRecord(after.data) ? String(after.data[key]).split(',')[0] : '';
@@ -57,7 +57,7 @@ async function importDisk(session: Session, parsed: ParsedArguments): Promise<nu
   return code;
 }
 
-function freeKey(config: Readonly<Record<string, unknown>>): string | undefined {
+function firstFreeUnusedKey(config: Readonly<Record<string, unknown>>): string | undefined {
   return Array.from({ length: 256 }, (_, index) => `unused${index}`).find((key) => config[key] === undefined);
 }
 
@@ -91,7 +91,7 @@ const options = [
 /** Creates the VM that `metadata` describes. With `--dryrun`, only prints its config. */
 async function create(session: Session, parsed: ParsedArguments, metadata: ImportMetadata): Promise<number> {
   const { system } = session;
-  const text = (name: string) => single(parsed, name);
+  const text = (name: string) => singleParam(parsed, name);
   const given = options.flatMap((name) => (text(name) === undefined ? [] : [[name, text(name) ?? '']]));
   const [wantedFormat, bridge] = [text('format'), text('bridge')];
   const params = planImport(metadata, {
@@ -103,24 +103,24 @@ async function create(session: Session, parsed: ParsedArguments, metadata: Impor
     options: Object.fromEntries(given),
   });
   for (const { type, key = '', value = '' } of metadata.warnings) {
-    system.err(`not kept: ${[type, key, value].filter((one) => one !== '').join(' ')}\n`);
+    system.err(`not kept: ${[type, key, value].filter((part) => part !== '').join(' ')}\n`);
   }
   if (text('dryrun') === '1') {
     system.out(`${JSON.stringify(params, null, 3)}\n`);
     return exitCode.ok;
   }
   const { data } = await session.api.call('POST', `${nodePath(session)}/qemu`, params);
-  return finish(session, data);
+  return followTaskIfAny(session, data);
 }
 
 async function importOvf(session: Session, parsed: ParsedArguments): Promise<number> {
-  const path = resolve(single(parsed, 'manifest') ?? '');
+  const path = resolve(singleParam(parsed, 'manifest') ?? '');
   const { data } = await session.api.call('GET', `${nodePath(session)}/import-metadata`, { path });
   return create(session, parsed, data as ImportMetadata);
 }
 
 async function importVolume(session: Session, parsed: ParsedArguments): Promise<number> {
-  const volume = single(parsed, 'source') ?? '';
+  const volume = singleParam(parsed, 'source') ?? '';
   const [owner = ''] = volume.split(':');
   if (!volume.includes(':')) {
     throw new UsageError(`'${volume}' is no volume id; 'qm importovf' takes a file`, 'qm import');
@@ -183,10 +183,10 @@ const volumeCommand: LocalCommand = {
 function configCommand(program: 'qm' | 'pct', kind: 'qemu' | 'lxc', folder: string): LocalCommand {
   const words = `${program} import-config`;
   const run = async (session: Session, parsed: ParsedArguments): Promise<number> => {
-    const file = resolve(single(parsed, 'file') ?? '');
+    const file = resolve(singleParam(parsed, 'file') ?? '');
     const config = session.system.readText(file);
     if (config === undefined) throw new UsageError(`cannot read '${file}'`, words);
-    const guest = encodeURIComponent(single(parsed, 'vmid') ?? '');
+    const guest = encodeURIComponent(singleParam(parsed, 'vmid') ?? '');
     const { data } = await session.api.call('POST', `${nodePath(session)}/${kind}/${guest}/import-config`, {
       config,
     });

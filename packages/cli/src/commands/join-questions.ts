@@ -16,7 +16,7 @@ export interface HostCertificate {
 }
 
 /** Timeout for connecting and completing the TLS handshake. */
-const patience = 5000;
+const handshakeTimeoutMs = 5000;
 
 /**
  * Fetches the API certificate of a host. Returns undefined if the host is unreachable, and leaves it to the
@@ -34,7 +34,7 @@ export async function hostCertificate(hostname: string): Promise<HostCertificate
       socket.destroy();
       resolve(found);
     };
-    const timer = setTimeout(end, patience);
+    const timer = setTimeout(end, handshakeTimeoutMs);
     socket.once('error', () => end());
     socket.once('secureConnect', () => {
       end({ fingerprint: socket.getPeerCertificate().fingerprint256, isTrusted: socket.authorized });
@@ -46,7 +46,7 @@ export async function hostCertificate(hostname: string): Promise<HostCertificate
  * Shows the same prompts as Proxmox VE. A join token skips the password prompt, and `--fingerprint` skips the
  * certificate confirmation.
  */
-export async function askForJoin(system: System, params: ParamValues): Promise<ParamValues> {
+export async function promptForJoin(system: System, params: ParamValues): Promise<ParamValues> {
   const host = String(params.hostname);
   const answers: ParamValues = {};
   if (params.password === undefined && params['join-token'] === undefined)

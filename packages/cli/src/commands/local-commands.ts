@@ -2,8 +2,8 @@
 import { release } from 'node:os';
 import { completionScript, shells } from '../completion-scripts.ts';
 import { ApiError, exitCode, UsageError } from '../errors.ts';
-import { type LocalCommand, single } from '../local-command.ts';
-import { isRecord, keyValueLines, machineText } from '../output/render.ts';
+import { type LocalCommand, singleParam } from '../local-command.ts';
+import { isRecord, keyValueLines, machineReadableText } from '../output/render.ts';
 import type { Session } from '../session.ts';
 import { followAndReport, upidNode } from '../task-follow.ts';
 import { uploadCommand } from '../upload.ts';
@@ -40,13 +40,13 @@ const waitCommand: LocalCommand = {
   description: 'Waits until the guest has stopped.',
   paramHelp: { ...guestHelp, timeout: { description: 'Timeout in seconds.' } },
   run: async (session, parsed) => {
-    const path = `${guestPath(session, single(parsed, 'vmid') ?? '')}/status/current`;
-    const timeout = single(parsed, 'timeout');
-    const until = timeout === undefined ? Number.POSITIVE_INFINITY : Date.now() + Number(timeout) * 1000;
+    const path = `${guestPath(session, singleParam(parsed, 'vmid') ?? '')}/status/current`;
+    const timeout = singleParam(parsed, 'timeout');
+    const deadline = timeout === undefined ? Number.POSITIVE_INFINITY : Date.now() + Number(timeout) * 1000;
     for (;;) {
       const { data } = await session.api.call('GET', path, {});
       if (isRecord(data) && data.status === 'stopped') return exitCode.ok;
-      if (Date.now() >= until) throw new ApiError(500, 'The guest has not stopped in time.');
+      if (Date.now() >= deadline) throw new ApiError(500, 'The guest has not stopped in time.');
       await session.system.sleep(1000);
     }
   },
@@ -57,7 +57,7 @@ const unlockCommand: LocalCommand = {
   description: 'Unlocks a guest after an interrupted operation such as a backup, snapshot or migration.',
   paramHelp: guestHelp,
   run: async (session, parsed) => {
-    const path = `${guestPath(session, single(parsed, 'vmid') ?? '')}/config`;
+    const path = `${guestPath(session, singleParam(parsed, 'vmid') ?? '')}/config`;
     await session.api.call('PUT', path, { delete: 'lock', skiplock: '1' });
     return exitCode.ok;
   },
@@ -75,7 +75,7 @@ const taskFollow: LocalCommand = {
     'Follows the log of a task until the task ends, and returns its exit code. Ctrl-C leaves the task running.',
   paramHelp: { upid: { description: "The task's unique ID." } },
   run: async (session, parsed) => {
-    const upid = single(parsed, 'upid') ?? '';
+    const upid = singleParam(parsed, 'upid') ?? '';
     if (upidNode(upid) === undefined) throw new UsageError(`'${upid}' is no task ID`, 'pvenode task follow');
     return followAndReport(session, upid, session.output.quiet ? () => {} : session.system.out, {
       watchOnly: true,
@@ -92,7 +92,7 @@ const versionCommand: LocalCommand = {
     const { data } = await session.api.call('GET', '/version', {});
     const version = isRecord(data) ? data : {};
     const { system, output } = session;
-    const machine = await machineText(version, output.format, system.loadYaml);
+    const machine = await machineReadableText(version, output.format, system.loadYaml);
     if (machine !== undefined) system.out(machine);
     else if (output.verbose) system.out(await versionDetails(session, version));
     else system.out(`pve-manager/${version.version}/${version.repoid} (running kernel: ${release()})\n`);
@@ -129,7 +129,7 @@ const apiInfoCommand: LocalCommand = {
     'Shows the version of the storage API of Proxmox VE that corresponds to this release. Plugins written for Proxmox VE cannot be used.',
   paramHelp: {},
   run: async ({ system, output }) => {
-    const machine = await machineText(pluginApi, output.format, system.loadYaml);
+    const machine = await machineReadableText(pluginApi, output.format, system.loadYaml);
     system.out(machine ?? `APIVER ${pluginApi.apiver}\nAPIAGE ${pluginApi.apiage}\n`);
     return exitCode.ok;
   },
@@ -148,14 +148,14 @@ const eventsCommand: LocalCommand = {
   run: async (session, parsed) => {
     const stop = new AbortController();
     const release = session.system.onInterrupt(() => stop.abort());
-    const task = single(parsed, 'task');
-    let left = session.output.limit ?? Number.POSITIVE_INFINITY;
+    const task = singleParam(parsed, 'task');
+    let remaining = session.output.limit ?? Number.POSITIVE_INFINITY;
     try {
       const events = session.api.events('/cluster/events', task === undefined ? {} : { task }, stop.signal);
       for await (const event of events) {
         if (event.type === 'hello') continue;
         session.system.out(`${JSON.stringify({ event: event.type, data: JSON.parse(event.data) })}\n`);
-        if (--left <= 0) stop.abort();
+        if (--remaining <= 0) stop.abort();
       }
     } catch (error) {
       if (!stop.signal.aborted) throw error;
@@ -178,7 +178,7 @@ const completionCommand: LocalCommand = {
     'Prints the completion script of a shell. For bash: eval "$(ryokan completion bash)" in ~/.bashrc.',
   paramHelp: {},
   run: async (session, parsed) => {
-    const shell = single(parsed, 'shell') ?? '';
+    const shell = singleParam(parsed, 'shell') ?? '';
     const script = completionScript(shell, commandGroups(session.manifest));
     if (script === undefined) {
       throw new UsageError(
@@ -223,8 +223,8 @@ export const localCommands: readonly LocalCommand[] = [
 export function commandGroups(manifest: Pick<Session['manifest'], 'methods'>): string[] {
   const words = [
     ...manifest.methods.flatMap((method) => (method.command === undefined ? [] : [method.command])),
-    ...localCommands.map((one) => one.spec.words),
+    ...localCommands.map((command) => command.spec.words),
     'pvesh',
   ];
-  return [...new Set(words.map((one) => one.split(' ')[0] as string))].sort();
+  return [...new Set(words.map((commandName) => commandName.split(' ')[0] as string))].sort();
 }

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { loginOverNetwork } from './login.ts';
+import { remoteSessionStart } from './login.ts';
 
 interface Process {
   readonly parent: number;
@@ -11,13 +11,13 @@ interface Process {
 }
 
 const login = (processes: Readonly<Record<number, Process>>) =>
-  loginOverNetwork(
+  remoteSessionStart(
     (path) => {
       if (path === '/data/run/daemon.pid') return '40 4000\n';
       const [, pid, file] = /^\/proc\/(\d+)\/(\w+)$/.exec(path) ?? [];
-      const one = processes[Number(pid)];
-      if (!one) return undefined;
-      const { parent, start, name = 'bash', title = '', environment = '' } = one;
+      const proc = processes[Number(pid)];
+      if (!proc) return undefined;
+      const { parent, start, name = 'bash', title = '', environment = '' } = proc;
       const before = Array.from({ length: 17 }, () => 0).join(' ');
       if (file === 'stat') return `${pid} (${name}) S ${parent} ${before} ${start * 100} 0 0`;
       return file === 'cmdline' ? title : environment;

@@ -12,7 +12,7 @@ const ticksPerSecond = 100;
  * `pid` runs. Returns 0 if the session is remote but its connection can no longer be found, as in tmux.
  * Returns undefined for a local login.
  */
-export function loginOverNetwork(
+export function remoteSessionStart(
   readText: System['readText'],
   pid: number,
   dataDir: string,
@@ -26,7 +26,7 @@ export function loginOverNetwork(
     }
   };
   const daemon = Number(read(`${dataDir}/run/daemon.pid`).split(' ')[0]);
-  let began: number | undefined;
+  let sessionStart: number | undefined;
   for (let current = pid; current > 1; ) {
     const stat = read(`/proc/${current}/stat`);
     // The process name can contain spaces and parentheses.
@@ -37,9 +37,10 @@ export function loginOverNetwork(
     if (parent === daemon && daemon > 0) return startedAt;
     // sshd runs nested processes for each connection. The outermost one started when the connection was
     // opened.
-    if (/^sshd/.test(name) && !read(`/proc/${current}/cmdline`).includes('[listener]')) began = startedAt;
-    else if (/(^|\0)SSH_CONNECTION=/.test(read(`/proc/${current}/environ`))) began ??= 0;
+    if (/^sshd/.test(name) && !read(`/proc/${current}/cmdline`).includes('[listener]'))
+      sessionStart = startedAt;
+    else if (/(^|\0)SSH_CONNECTION=/.test(read(`/proc/${current}/environ`))) sessionStart ??= 0;
     current = parent;
   }
-  return began;
+  return sessionStart;
 }

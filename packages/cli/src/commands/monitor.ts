@@ -1,6 +1,6 @@
 /** `qm monitor` is a line-based client for the QEMU human monitor (HMP). */
 import { errorText, exitCode } from '../errors.ts';
-import { type LocalCommand, single } from '../local-command.ts';
+import { type LocalCommand, singleParam } from '../local-command.ts';
 
 export const monitorCommand: LocalCommand = {
   spec: {
@@ -17,7 +17,7 @@ export const monitorCommand: LocalCommand = {
     // Imported lazily, so that other commands start faster.
     const { createInterface } = await import('node:readline/promises');
     const { system } = session;
-    const vmid = encodeURIComponent(single(parsed, 'vmid') ?? '');
+    const vmid = encodeURIComponent(singleParam(parsed, 'vmid') ?? '');
     const path = `/nodes/${encodeURIComponent(session.localNode)}/qemu/${vmid}/monitor`;
     const isTerminal = process.stdin.isTTY === true;
     const lines = createInterface({

@@ -35,12 +35,12 @@ it('prompts for confirmation on a local terminal', async () => {
 
 it('requires confirmation from a new login when run in a remote session', async () => {
   phases.splice(0, 9, 'waiting', 'waiting', 'kept');
-  const kept = await apply({ loginOverNetwork: () => 5 });
+  const kept = await apply({ remoteSessionStart: () => 5 });
   expect(kept.out).toContain("log in to the node again and run 'ryokan network keep' within 40 seconds");
   expect([kept.code, confirmations()]).toEqual([0, 0]);
 
   phases.splice(0, 9, 'waiting', 'reverting', 'reverted');
-  const reverted = await apply({ loginOverNetwork: () => 5 });
+  const reverted = await apply({ remoteSessionStart: () => 5 });
   expect(reverted.err).toContain('Not kept: reverting: not in time; as before');
   expect(reverted.code).not.toBe(0);
 });

@@ -21,36 +21,36 @@ async function readTrial(session: Session, path: string): Promise<Trial | undefi
 }
 
 /** Maximum time to wait for the node to start applying the change. */
-const startSeconds = 30;
+const startTimeoutSeconds = 30;
 
-const isOver = ({ phase }: Trial): boolean => /^(kept|reverted|failed)$/.test(phase);
+const isFinished = ({ phase }: Trial): boolean => /^(kept|reverted|failed)$/.test(phase);
 
 /**
  * Polls until the trial is waiting for confirmation, and returns it. Throws `LocalError` if the trial ends
  * first or never starts.
  */
-async function waitingTrial(session: Session, path: string): Promise<Trial> {
+async function waitForTrialStart(session: Session, path: string): Promise<Trial> {
   let begun = false;
-  for (let waited = 0; begun || waited < startSeconds; waited += 0.5) {
+  for (let waited = 0; begun || waited < startTimeoutSeconds; waited += 0.5) {
     const trial = await readTrial(session, path);
     if (trial?.phase === 'waiting') return trial;
     // Ignore a finished trial that is left over from an earlier change.
-    begun ||= trial !== undefined && !isOver(trial);
-    if (begun && trial && isOver(trial)) throw notKept('Not applied', trial);
+    begun ||= trial !== undefined && !isFinished(trial);
+    if (begun && trial && isFinished(trial)) throw trialError('Not applied', trial);
     await session.system.sleep(500);
   }
   throw new LocalError("The change was not applied. 'pvenode task list' shows why");
 }
 
-const notKept = (what: string, { log }: Trial): LocalError =>
+const trialError = (what: string, { log }: Trial): LocalError =>
   new LocalError(`${what}: ${printable(log.slice(-2).join('; '))}`);
 
 /** Polls until another session confirms the trial. Throws `LocalError` if the change is reverted or fails. */
-async function keptElsewhere(session: Session, path: string): Promise<void> {
+async function waitForConfirmation(session: Session, path: string): Promise<void> {
   for (;;) {
     const trial = await readTrial(session, path);
     if (!trial || trial.phase === 'kept') return;
-    if (isOver(trial)) throw notKept('Not kept', trial);
+    if (isFinished(trial)) throw trialError('Not kept', trial);
     await session.system.sleep(500);
   }
 }
@@ -64,9 +64,9 @@ const applyCommand: LocalCommand = {
     const network = `/nodes/${encodeURIComponent(session.localNode)}/network`;
     const path = `${network}/pending-change`;
     await session.api.call('PUT', network, {});
-    const { remaining } = await waitingTrial(session, path);
+    const { remaining } = await waitForTrialStart(session, path);
     const { system } = session;
-    const isRemote = system.loginOverNetwork(session.dataDir) !== undefined;
+    const isRemote = system.remoteSessionStart(session.dataDir) !== undefined;
     const effect = 'The new network configuration is in effect.';
     if (!isRemote && system.askLine) {
       await system.askLine(`${effect} Press Enter within ${remaining} seconds to keep it: `);
@@ -74,7 +74,7 @@ const applyCommand: LocalCommand = {
     } else {
       const where = isRemote ? 'log in to the node again and ' : '';
       system.out(`${effect} To keep it, ${where}run 'ryokan network keep' within ${remaining} seconds.\n`);
-      await keptElsewhere(session, path);
+      await waitForConfirmation(session, path);
     }
     system.out('The new network configuration is kept.\n');
     return exitCode.ok;

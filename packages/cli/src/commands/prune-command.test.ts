@@ -5,7 +5,7 @@ import { runTest } from '../test-support.ts';
 
 const daemon = fakeDaemon();
 const run = (words: string) => runTest(words.split(' '), { socket: daemon.socket });
-const asked = () =>
+const receivedRequests = () =>
   daemon.received.map(({ verb, path, params }) => [`${verb} ${path}`, Object.fromEntries(params)]);
 
 it('prints a preview sorted by guest and time with --dry-run', async () => {
@@ -25,7 +25,7 @@ it('prints a preview sorted by guest and time with --dry-run', async () => {
     'local:backup/100-5         qemu/100       keep',
     'local:backup/200-1         qemu/200     remove',
   ]);
-  expect(asked()).toEqual([
+  expect(receivedRequests()).toEqual([
     [
       'GET /nodes/pve1/storage/local/prunebackups',
       { vmid: '100', 'prune-backups': 'keep-last=1,keep-daily=7' },
@@ -36,5 +36,5 @@ it('prints a preview sorted by guest and time with --dry-run', async () => {
 it('sends no retention settings when no keep option is given', async () => {
   daemon.handle = () => ({ body: { data: null } });
   expect((await run('pvesm prune-backups local')).code).toBe(0);
-  expect(asked()).toEqual([['DELETE /nodes/pve1/storage/local/prunebackups', {}]]);
+  expect(receivedRequests()).toEqual([['DELETE /nodes/pve1/storage/local/prunebackups', {}]]);
 });

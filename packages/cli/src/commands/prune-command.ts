@@ -1,18 +1,20 @@
 /** Implements `pvesm prune-backups` with the same options and preview format as Proxmox VE. */
 import { exitCode } from '../errors.ts';
-import { type LocalCommand, single } from '../local-command.ts';
-import { isRecord, machineText } from '../output/render.ts';
+import { type LocalCommand, singleParam } from '../local-command.ts';
+import { isRecord, machineReadableText } from '../output/render.ts';
 import { printable } from '../output/width.ts';
 import { followAndReport, upidNode } from '../task-follow.ts';
 
 const periods = ['last', 'hourly', 'daily', 'weekly', 'monthly', 'yearly'] as const;
-const keeps = Object.fromEntries(periods.map((one) => [`keep-${one}`, { type: 'integer', minimum: 0 }]));
+const keepParams = Object.fromEntries(
+  periods.map((period) => [`keep-${period}`, { type: 'integer', minimum: 0 }]),
+);
 const keepHelp = Object.fromEntries(
-  periods.map((one) => [
-    `keep-${one}`,
+  periods.map((period) => [
+    `keep-${period}`,
     {
       description:
-        one === 'last' ? 'Keep this many of the newest backups.' : `Number of ${one} backups to keep.`,
+        period === 'last' ? 'Keep this many of the newest backups.' : `Number of ${period} backups to keep.`,
     },
   ]),
 );
@@ -44,7 +46,7 @@ export const pruneCommand: LocalCommand = {
       storage: { type: 'string', format: 'pve-storage-id' },
       'dry-run': { type: 'boolean' },
       'keep-all': { type: 'boolean' },
-      ...keeps,
+      ...keepParams,
       type: { type: 'string', enum: ['qemu', 'lxc'] },
       vmid: { type: 'integer', format: 'pve-vmid' },
     },
@@ -66,20 +68,20 @@ export const pruneCommand: LocalCommand = {
     const { api, system, output, localNode } = session;
     const given = (names: readonly string[]) =>
       names.flatMap((name) => {
-        const value = single(parsed, name);
+        const value = singleParam(parsed, name);
         return value === undefined ? [] : [[name, value] as const];
       });
-    const retention = given(['keep-all', ...Object.keys(keeps)]).map((pair) => pair.join('='));
+    const retention = given(['keep-all', ...Object.keys(keepParams)]).map((pair) => pair.join('='));
     const params = {
       ...Object.fromEntries(given(['type', 'vmid'])),
       ...(retention.length > 0 ? { 'prune-backups': retention.join(',') } : {}),
     };
-    const storage = encodeURIComponent(single(parsed, 'storage') ?? '');
+    const storage = encodeURIComponent(singleParam(parsed, 'storage') ?? '');
     const path = `/nodes/${encodeURIComponent(localNode)}/storage/${storage}/prunebackups`;
-    if (single(parsed, 'dry-run') === '1') {
+    if (singleParam(parsed, 'dry-run') === '1') {
       const { data } = await api.call('GET', path, params);
       const rows = Array.isArray(data) ? data.filter(isRecord) : [];
-      system.out((await machineText(rows, output.format, system.loadYaml)) ?? preview(rows));
+      system.out((await machineReadableText(rows, output.format, system.loadYaml)) ?? preview(rows));
       return exitCode.ok;
     }
     const { data } = await api.call('DELETE', path, params);

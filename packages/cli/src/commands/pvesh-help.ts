@@ -16,7 +16,7 @@ const verbSpec = (verb: string, open: boolean): CommandSpec => ({
   ...(open ? { open: true } : {}),
 });
 
-const described = (verb: string, open: boolean, description: string): DescribedCommand => ({
+const describeVerb = (verb: string, open: boolean, description: string): DescribedCommand => ({
   spec: verbSpec(verb, open),
   description,
   aliases: [],
@@ -26,16 +26,16 @@ const described = (verb: string, open: boolean, description: string): DescribedC
 });
 
 export const pveshCommands: readonly DescribedCommand[] = [
-  described('get', true, 'Calls GET on a path. Options are the parameters of the method.'),
-  described('create', true, 'Calls POST on a path, to create or start an object.'),
-  described('set', true, 'Calls PUT on a path, to change an object.'),
-  described('delete', true, 'Calls DELETE on a path.'),
-  described(
+  describeVerb('get', true, 'Calls GET on a path. Options are the parameters of the method.'),
+  describeVerb('create', true, 'Calls POST on a path, to create or start an object.'),
+  describeVerb('set', true, 'Calls PUT on a path, to change an object.'),
+  describeVerb('delete', true, 'Calls DELETE on a path.'),
+  describeVerb(
     'ls',
     false,
     'Lists the entries below a path. D: directory, r: get, w: set, c: create, d: delete.',
   ),
-  described('usage', false, 'Shows the methods of a path. With --verbose, also shows all parameters.'),
+  describeVerb('usage', false, 'Shows the methods of a path. With --verbose, also shows all parameters.'),
 ];
 
 export interface UsageOptions {
@@ -60,7 +60,7 @@ export function pveshUsage(
   const matches = methodsAt(manifest, path);
   if (matches.length === 0) throw new UsageError(`there is no path '${path}' in the API`);
   const texts = verbs.flatMap((verb) => {
-    const match = matches.find((one) => one.method.verb === pveshVerbs[verb]);
+    const match = matches.find((candidate) => candidate.method.verb === pveshVerbs[verb]);
     if (!match) return [];
     const spec = pathSpec(session, verb, path, match);
     if (!options.verbose) return [`USAGE: ${synopsis(spec)}\n`];

@@ -1,13 +1,13 @@
 /** `pvesh` calls any API path from the command line. */
 
 import { nearest } from '@ryokan/api/nearest.ts';
-import { type ParsedArguments, parseArguments, requireAll } from '../arguments.ts';
+import { assertRequiredParams, type ParsedArguments, parseArguments } from '../arguments.ts';
 import { type CommandSpec, commandOf } from '../command.ts';
 import { ApiError, exitCode, UsageError } from '../errors.ts';
 import { type CliMethod, methodsAt, type PathMatch, pathSegments, type Verb } from '../manifest.ts';
-import { isRecord, machineText } from '../output/render.ts';
+import { isRecord, machineReadableText } from '../output/render.ts';
 import { pad } from '../output/width.ts';
-import { readParams, showAnswer } from '../run-method.ts';
+import { readParams, showResponse } from '../run-method.ts';
 import type { Session } from '../session.ts';
 
 export const pveshVerbs = { get: 'GET', create: 'POST', set: 'PUT', delete: 'DELETE' } as const;
@@ -40,14 +40,14 @@ export function pathSpec(
 /** Returns the method for a verb and path. Throws `UsageError` with suggestions if there is none. */
 export function methodAt(session: Pick<Session, 'manifest'>, word: PveshVerb, path: string): PathMatch {
   const matches = methodsAt(session.manifest, path);
-  const match = matches.find((one) => one.method.verb === pveshVerbs[word]);
+  const match = matches.find((candidate) => candidate.method.verb === pveshVerbs[word]);
   if (match) return match;
   if (matches.length === 0) {
-    const near = nearest(path, templatesNear(session, path), 2);
-    const hint = near.length > 0 ? ` Near it: ${near.join(', ')}` : '';
+    const suggestions = nearest(path, templatesNear(session, path), 2);
+    const hint = suggestions.length > 0 ? ` Near it: ${suggestions.join(', ')}` : '';
     throw new UsageError(`there is no path '${path}' in the API.${hint}`);
   }
-  const others = wordsOf(matches.map((one) => one.method.verb));
+  const others = wordsOf(matches.map((other) => other.method.verb));
   throw new UsageError(`no '${word}' on '${path}'; there is: ${others.join(', ')}`);
 }
 
@@ -81,12 +81,12 @@ export async function runPvesh(
   if (transport === 'websocket')
     throw new UsageError(`'${path}' is a WebSocket: use the Web UI or 'qm terminal'`);
   const spec = pathSpec(session, word, path, match);
-  requireAll(spec, parsed);
+  assertRequiredParams(spec, parsed);
   const params = await readParams(session, spec, parsed);
   const { data } = await session.api.call(match.method.verb, encodedPath(session, match), params);
   // Render the result from its schema, ignoring the output format of the method's own CLI command.
   const { command: _command, columns: _columns, ...method } = match.method;
-  return showAnswer(session, method, data, undefined, { ...params, ...match.values });
+  return showResponse(session, method, data, undefined, { ...params, ...match.values });
 }
 
 /** Parses the options that follow the path. */
@@ -118,12 +118,12 @@ export interface Child {
  */
 export async function childrenOf(session: Session, path: string, signal?: AbortSignal): Promise<Child[]> {
   const segments = pathSegments(path);
-  const below = session.manifest.methods.filter((method) => isBelow(method, segments));
-  const next = new Set(below.map((method) => pathSegments(method.path)[segments.length] as string));
+  const descendants = session.manifest.methods.filter((method) => isBelow(method, segments));
+  const next = new Set(descendants.map((method) => pathSegments(method.path)[segments.length] as string));
   const names = new Set<string>();
   for (const part of next) {
     if (!part.startsWith('{')) names.add(part);
-    else for (const name of await listed(session, path, part.slice(1, -1), signal)) names.add(name);
+    else for (const name of await listParamValues(session, path, part.slice(1, -1), signal)) names.add(name);
   }
   return [...names]
     .sort()
@@ -140,30 +140,30 @@ function isBelow(method: CliMethod, segments: readonly string[]): boolean {
 }
 
 /** Alternative property names under which list entries contain the value of a path parameter. */
-const otherNames: Readonly<Record<string, readonly string[]>> = {
+const paramAliases: Readonly<Record<string, readonly string[]>> = {
   volume: ['volid'],
   userid: ['userid'],
   snapname: ['name'],
 };
 
-async function listed(
+async function listParamValues(
   session: Session,
   path: string,
   param: string,
   signal?: AbortSignal,
 ): Promise<string[]> {
-  const match = methodsAt(session.manifest, path).find((one) => one.method.verb === 'GET');
+  const match = methodsAt(session.manifest, path).find((candidate) => candidate.method.verb === 'GET');
   if (match?.method.result.kind !== 'list') return [];
   const { data } = await session.api.call('GET', encodedPath(session, match), {}, signal ? { signal } : {});
-  const keys = [param, ...(otherNames[param] ?? []), 'id', 'name', 'subdir'];
+  const keys = [param, ...(paramAliases[param] ?? []), 'id', 'name', 'subdir'];
   return (Array.isArray(data) ? data : []).filter(isRecord).flatMap((row) => {
-    const key = keys.find((one) => row[one] !== undefined);
+    const key = keys.find((candidate) => row[candidate] !== undefined);
     return key === undefined ? [] : [String(row[key])];
   });
 }
 
 function capabilities(session: Session, segments: readonly string[]): string {
-  const verbs = methodsAt(session.manifest, segments.join('/')).map((one) => one.method.verb);
+  const verbs = methodsAt(session.manifest, segments.join('/')).map((match) => match.method.verb);
   const isFolder = session.manifest.methods.some((method) => isBelow(method, segments));
   const flag = (verb: Verb, letter: string) => (verbs.includes(verb) ? letter : '-');
   return `${isFolder ? 'D' : '-'}${flag('GET', 'r')}${flag('PUT', 'w')}${flag('POST', 'c')}${flag('DELETE', 'd')}`;
@@ -176,7 +176,7 @@ export async function runLs(session: Session, path: string): Promise<number> {
   const children = await childrenOf(session, path);
   if (!known && children.length === 0) throw new ApiError(501, `there is no path '${path}' in the API`);
   const rows = output.limit === undefined ? children : children.slice(0, output.limit);
-  const machine = await machineText(rows, output.format, system.loadYaml);
+  const machine = await machineReadableText(rows, output.format, system.loadYaml);
   system.out(machine ?? rows.map((row) => `${pad(row.capabilities, 10)} ${row.name}\n`).join(''));
   return exitCode.ok;
 }

@@ -3,21 +3,21 @@
  * scripts and guides rely on.
  */
 import { exitCode } from '../errors.ts';
-import { type LocalCommand, single } from '../local-command.ts';
-import { isRecord, machineText } from '../output/render.ts';
+import { type LocalCommand, singleParam } from '../local-command.ts';
+import { isRecord, machineReadableText } from '../output/render.ts';
 import { printable } from '../output/width.ts';
 
-const text = (value: unknown, otherwise = '-'): string =>
-  value === undefined || value === null ? otherwise : printable(String(value));
+const text = (value: unknown, fallback = '-'): string =>
+  value === undefined || value === null ? fallback : printable(String(value));
 
-const two = (value: number): string => String(value).padStart(2, '0');
+const padTwoDigits = (value: number): string => String(value).padStart(2, '0');
 
 /** Formats a timestamp in local time, such as `2026-01-31_17:33:12`. Returns `-` if it is unset or 0. */
 function time(seconds: unknown): string {
   if (!Number(seconds)) return '-';
   const date = new Date(Number(seconds) * 1000);
-  const day = [date.getFullYear(), two(date.getMonth() + 1), two(date.getDate())].join('-');
-  return `${day}_${[date.getHours(), date.getMinutes(), date.getSeconds()].map(two).join(':')}`;
+  const day = [date.getFullYear(), padTwoDigits(date.getMonth() + 1), padTwoDigits(date.getDate())].join('-');
+  return `${day}_${[date.getHours(), date.getMinutes(), date.getSeconds()].map(padTwoDigits).join(':')}`;
 }
 
 /** Formats a row of fixed-width columns. A positive width aligns left, and a negative width aligns right. */
@@ -41,7 +41,7 @@ const listCommand: LocalCommand = {
   run: async ({ api, system, output }) => {
     const { data } = await api.call('GET', '/cluster/replication', {});
     const jobs = Array.isArray(data) ? data.filter(isRecord) : [];
-    const machine = await machineText(jobs, output.format, system.loadYaml);
+    const machine = await machineReadableText(jobs, output.format, system.loadYaml);
     const lines = jobs.map(({ id, type, target, schedule, rate, disable }) =>
       row(listWidths, [
         text(id),
@@ -70,11 +70,11 @@ const statusCommand: LocalCommand = {
   paramHelp: { guest: { description: 'Only jobs of this guest.' } },
   plain: true,
   run: async ({ api, system, output, localNode }, parsed) => {
-    const guest = single(parsed, 'guest');
+    const guest = singleParam(parsed, 'guest');
     const path = `/nodes/${encodeURIComponent(localNode)}/replication`;
     const { data } = await api.call('GET', path, guest === undefined ? {} : { guest });
     const jobs = Array.isArray(data) ? data.filter(isRecord) : [];
-    const machine = await machineText(jobs, output.format, system.loadYaml);
+    const machine = await machineReadableText(jobs, output.format, system.loadYaml);
     const head = ['JobID', 'Enabled', 'Target', 'LastSync', 'NextSync', 'Duration', 'FailCount', 'State'];
     const lines = jobs.map((job) =>
       row(statusWidths, [
@@ -97,7 +97,7 @@ const statusCommand: LocalCommand = {
   },
 };
 
-const switchCommand = (word: 'enable' | 'disable'): LocalCommand => ({
+const toggleCommand = (word: 'enable' | 'disable'): LocalCommand => ({
   spec: {
     words: `pvesr ${word}`,
     args: ['id'],
@@ -109,7 +109,7 @@ const switchCommand = (word: 'enable' | 'disable'): LocalCommand => ({
   paramHelp: { id: { description: 'Job ID.' } },
   plain: true,
   run: async ({ api }, parsed) => {
-    const path = `/cluster/replication/${encodeURIComponent(single(parsed, 'id') ?? '')}`;
+    const path = `/cluster/replication/${encodeURIComponent(singleParam(parsed, 'id') ?? '')}`;
     await api.call('PUT', path, { disable: word === 'disable' ? '1' : '0' });
     return exitCode.ok;
   },
@@ -118,6 +118,6 @@ const switchCommand = (word: 'enable' | 'disable'): LocalCommand => ({
 export const replicationCommands: readonly LocalCommand[] = [
   listCommand,
   statusCommand,
-  switchCommand('enable'),
-  switchCommand('disable'),
+  toggleCommand('enable'),
+  toggleCommand('disable'),
 ];

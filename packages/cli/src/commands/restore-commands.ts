@@ -2,7 +2,7 @@
 import { resolve } from 'node:path';
 import type { ParsedArguments } from '../arguments.ts';
 import { exitCode } from '../errors.ts';
-import { type LocalCommand, single } from '../local-command.ts';
+import { type LocalCommand, singleParam } from '../local-command.ts';
 import type { Session } from '../session.ts';
 import { followAndReport, upidNode } from '../task-follow.ts';
 
@@ -31,13 +31,14 @@ const paramHelp = {
 };
 
 /** Returns a volume ID or `-` unchanged, and resolves a file path against the current directory. */
-const archiveOf = (text: string): string => (/^[^/]+:/.test(text) || text === '-' ? text : resolve(text));
+const resolveArchive = (text: string): string =>
+  /^[^/]+:/.test(text) || text === '-' ? text : resolve(text);
 
 async function restore(session: Session, parsed: ParsedArguments, kind: 'qemu' | 'lxc'): Promise<number> {
-  const archive = archiveOf(single(parsed, 'archive') ?? '');
+  const archive = resolveArchive(singleParam(parsed, 'archive') ?? '');
   const given = ['vmid', 'storage', 'pool', 'force', 'unique', 'start', 'live-restore', 'bwlimit'].flatMap(
     (name) => {
-      const value = single(parsed, name);
+      const value = singleParam(parsed, name);
       return value === undefined ? [] : [[name, value]];
     },
   );

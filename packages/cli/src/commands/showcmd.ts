@@ -2,7 +2,7 @@
  * `qm showcmd` prints the QEMU command line for the next start, quoted so that it can be pasted into a shell.
  */
 import { exitCode } from '../errors.ts';
-import { type LocalCommand, single } from '../local-command.ts';
+import { type LocalCommand, singleParam } from '../local-command.ts';
 
 export const showCommand: LocalCommand = {
   spec: {
@@ -23,12 +23,12 @@ export const showCommand: LocalCommand = {
     snapshot: { description: 'Use the configuration of this snapshot.' },
   },
   run: async (session, parsed) => {
-    const vmid = encodeURIComponent(single(parsed, 'vmid') ?? '');
+    const vmid = encodeURIComponent(singleParam(parsed, 'vmid') ?? '');
     const path = `/nodes/${encodeURIComponent(session.localNode)}/qemu/${vmid}/command-line`;
-    const snapshot = single(parsed, 'snapshot');
+    const snapshot = singleParam(parsed, 'snapshot');
     const { data } = await session.api.call('GET', path, snapshot === undefined ? {} : { snapshot });
     const words = Array.isArray(data) ? data.map(String) : [];
-    session.system.out(`${shellLine(words, single(parsed, 'pretty') === '1')}\n`);
+    session.system.out(`${shellLine(words, singleParam(parsed, 'pretty') === '1')}\n`);
     return exitCode.ok;
   },
 };

@@ -31,8 +31,8 @@ it('lists the templates of a storage', async () => {
 it('removes a template and rejects volumes of other content types', async () => {
   daemon.handle = () => ({ body: { data: null } });
   expect((await run('pveam remove local:vztmpl/a.tar.zst')).code).toBe(0);
-  const [asked] = daemon.received;
-  expect(`${asked?.verb} ${decodeURIComponent(asked?.path ?? '')}`).toBe(
+  const [request] = daemon.received;
+  expect(`${request?.verb} ${decodeURIComponent(request?.path ?? '')}`).toBe(
     'DELETE /nodes/pve1/storage/local/content/local:vztmpl/a.tar.zst',
   );
   expect((await run('pveam remove local:iso/a.iso')).code).toBe(2);

@@ -3,8 +3,8 @@
  * and `pveam download` are not here because they map directly to API methods.
  */
 import { exitCode, UsageError } from '../errors.ts';
-import { type LocalCommand, single } from '../local-command.ts';
-import { isRecord, machineText, tableStyle } from '../output/render.ts';
+import { type LocalCommand, singleParam } from '../local-command.ts';
+import { isRecord, machineReadableText, tableStyle } from '../output/render.ts';
 import { table } from '../output/table.ts';
 import type { Session } from '../session.ts';
 import { followAndReport, upidNode } from '../task-follow.ts';
@@ -17,14 +17,14 @@ const nodePath = (session: Session): string => `/nodes/${encodeURIComponent(sess
  * Prints rows as JSON or YAML if requested, and otherwise as unwrapped columns that scripts can parse. The
  * header is omitted if all titles are empty.
  */
-async function show(
+async function printRows(
   session: Session,
   rows: readonly Record<string, unknown>[],
   titles: readonly string[],
   lineOf: (row: Record<string, unknown>) => string[],
 ): Promise<number> {
   const { system, output } = session;
-  const machine = await machineText(rows, output.format, system.loadYaml);
+  const machine = await machineReadableText(rows, output.format, system.loadYaml);
   const plain = { ...tableStyle(output), border: false, width: undefined };
   const style = { ...plain, header: plain.header && titles.some((title) => title !== '') };
   const columns = titles.map((title) => ({ title }));
@@ -50,12 +50,12 @@ const available: LocalCommand = {
   paramHelp: { section: { description: 'Only templates of this section.' } },
   plain: true,
   run: async (session, parsed) => {
-    const section = single(parsed, 'section');
+    const section = singleParam(parsed, 'section');
     const offered = await rowsOf(session, `${nodePath(session)}/aplinfo`);
     const rows = offered
       .filter((row) => section === undefined || row.section === section)
       .sort((a, b) => (`${a.section} ${a.template}` < `${b.section} ${b.template}` ? -1 : 1));
-    return show(session, rows, ['', ''], (row) => [String(row.section), String(row.template)]);
+    return printRows(session, rows, ['', ''], (row) => [String(row.section), String(row.template)]);
   },
 };
 
@@ -71,10 +71,10 @@ const list: LocalCommand = {
   paramHelp: { storage: { description: 'The storage identifier.' } },
   plain: true,
   run: async (session, parsed) => {
-    const path = `${nodePath(session)}/storage/${encodeURIComponent(single(parsed, 'storage') ?? '')}/content`;
+    const path = `${nodePath(session)}/storage/${encodeURIComponent(singleParam(parsed, 'storage') ?? '')}/content`;
     const rows = await rowsOf(session, path, { content: 'vztmpl' });
     const megabytes = (size: unknown) => `${(Number(size) / 1024 ** 2).toFixed(2)}MB`;
-    return show(session, rows, ['NAME', 'SIZE'], (row) => [String(row.volid), megabytes(row.size)]);
+    return printRows(session, rows, ['NAME', 'SIZE'], (row) => [String(row.volid), megabytes(row.size)]);
   },
 };
 
@@ -89,7 +89,7 @@ const remove: LocalCommand = {
   description: 'Removes a container template.',
   paramHelp: { template_path: { description: 'Volume ID: local:vztmpl/debian-12.tar.zst.' } },
   run: async (session, parsed) => {
-    const volid = single(parsed, 'template_path') ?? '';
+    const volid = singleParam(parsed, 'template_path') ?? '';
     const [, storage] = /^([^/:]+):vztmpl\/[^/]+$/.exec(volid) ?? [];
     if (storage === undefined)
       throw new UsageError(`'${volid}' is no volume id of a template`, 'pveam remove');
@@ -123,9 +123,9 @@ const build: LocalCommand = {
     filename: { description: 'Name of the template, ending with .tar.zst.' },
   },
   run: async (session, parsed) => {
-    const path = `${nodePath(session)}/storage/${encodeURIComponent(single(parsed, 'storage') ?? 'local')}/build-template`;
+    const path = `${nodePath(session)}/storage/${encodeURIComponent(singleParam(parsed, 'storage') ?? 'local')}/build-template`;
     const given = ['distribution', ...buildOptions].flatMap((name) => {
-      const value = single(parsed, name);
+      const value = singleParam(parsed, name);
       return value === undefined ? [] : [[name, value] as const];
     });
     const { data } = await session.api.call('POST', path, Object.fromEntries(given));

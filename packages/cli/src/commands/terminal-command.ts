@@ -1,7 +1,7 @@
 /** `qm terminal` connects the current terminal to a serial port of a VM. */
 import type { Socket } from 'node:net';
 import { exitCode, LocalError, UsageError } from '../errors.ts';
-import { type LocalCommand, single } from '../local-command.ts';
+import { type LocalCommand, singleParam } from '../local-command.ts';
 
 const words = 'qm terminal';
 
@@ -24,12 +24,12 @@ export const terminalCommand: LocalCommand = {
     escape: { description: 'Key to exit. Use ^A to ^_ for control characters.', default: '^O' },
   },
   run: async (session, parsed) => {
-    const vmid = single(parsed, 'vmid') ?? '';
-    const iface = single(parsed, 'iface') ?? 'serial0';
+    const vmid = singleParam(parsed, 'vmid') ?? '';
+    const iface = singleParam(parsed, 'iface') ?? 'serial0';
     if (!/^\d+$/.test(vmid)) throw new UsageError(`'${vmid}' is no VMID`, words);
     if (!/^serial[0-3]$/.test(iface))
       throw new UsageError(`--iface is serial0 to serial3, not '${iface}'`, words);
-    const escapeText = single(parsed, 'escape') ?? '^O';
+    const escapeText = singleParam(parsed, 'escape') ?? '^O';
     const escapeKey = escapeCode(escapeText);
     const socket = await openSocket(`${session.dataDir}/run/qemu/${vmid}.${iface}`, vmid, iface);
     if (process.stdin.isTTY) {
@@ -70,7 +70,7 @@ async function openSocket(path: string, vmid: string, iface: string): Promise<So
 }
 
 /** Signals that must be handled, because they would otherwise leave the terminal in raw mode. */
-const endings = ['SIGTERM', 'SIGHUP', 'SIGINT', 'SIGQUIT'] as const;
+const exitSignals = ['SIGTERM', 'SIGHUP', 'SIGINT', 'SIGQUIT'] as const;
 
 /**
  * Relays data between the terminal and the socket until the escape key is pressed, the guest disconnects or a
@@ -88,7 +88,7 @@ function bridge(socket: Socket, escapeKey: number): Promise<void> {
       stdin.pause();
       restore();
       process.off('exit', restore);
-      for (const signal of endings) process.off(signal, onSignal);
+      for (const signal of exitSignals) process.off(signal, onSignal);
       socket.destroy();
       if (stdin.isTTY) process.stderr.write('\r\n');
       if (error) reject(error);
@@ -101,7 +101,7 @@ function bridge(socket: Socket, escapeKey: number): Promise<void> {
       if (at >= 0) finish();
     };
     process.on('exit', restore);
-    for (const signal of endings) process.on(signal, onSignal);
+    for (const signal of exitSignals) process.on(signal, onSignal);
     if (stdin.isTTY) stdin.setRawMode(true);
     stdin.on('data', onInput);
     socket.on('data', (data) => stdout.write(data));

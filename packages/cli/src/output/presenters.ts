@@ -12,14 +12,14 @@ import { cell, isRecord, keyValueLines, resultText, tableStyle } from './render.
 import { type Column, table } from './table.ts';
 import { printable } from './width.ts';
 
-export interface Shown {
+export interface PresenterContext {
   readonly session: Session;
   readonly params: ParamValues;
   readonly method: CliMethod;
 }
 
 /** Formats a result as text. Returns undefined to fall back to the generic renderer. */
-export type Presenter<S = Shown> = (data: unknown, shown: S) => string | undefined;
+export type Presenter<S = PresenterContext> = (data: unknown, context: S) => string | undefined;
 
 type Row = Readonly<Record<string, unknown>>;
 
@@ -28,7 +28,7 @@ interface ListColumn extends Column {
 }
 
 const text = (value: unknown): string => (value === undefined || value === null ? '' : String(value));
-const count = (value: unknown): number => (typeof value === 'number' ? value : Number(value ?? 0) || 0);
+const toNumber = (value: unknown): number => (typeof value === 'number' ? value : Number(value ?? 0) || 0);
 const MiB = 1024 ** 2;
 const GiB = 1024 ** 3;
 
@@ -49,8 +49,8 @@ const guestColumns: readonly ListColumn[] = [
   { title: 'VMID', align: 'right', value: (row) => text(row.vmid) },
   { title: 'NAME', value: (row) => text(row.name) || '-' },
   { title: 'STATUS', value: (row) => text(row.status) },
-  { title: 'MEM(MB)', align: 'right', value: (row) => String(Math.round(count(row.maxmem) / MiB)) },
-  { title: 'BOOTDISK(GB)', align: 'right', value: (row) => (count(row.maxdisk) / GiB).toFixed(2) },
+  { title: 'MEM(MB)', align: 'right', value: (row) => String(Math.round(toNumber(row.maxmem) / MiB)) },
+  { title: 'BOOTDISK(GB)', align: 'right', value: (row) => (toNumber(row.maxdisk) / GiB).toFixed(2) },
   { title: 'PID', align: 'right', value: (row) => text(row.pid ?? 0) },
 ];
 
@@ -61,7 +61,7 @@ const containerColumns: readonly ListColumn[] = [
   { title: 'Name', value: (row) => text(row.name) },
 ];
 
-const kib = (value: unknown): string => String(Math.floor(count(value) / 1024));
+const kib = (value: unknown): string => String(Math.floor(toNumber(value) / 1024));
 
 const storageColumns: readonly ListColumn[] = [
   { title: 'Name', value: (row) => text(row.storage) },
@@ -74,13 +74,13 @@ const storageColumns: readonly ListColumn[] = [
     title: '%',
     align: 'right',
     value: (row) =>
-      count(row.total) > 0 ? `${((count(row.used) * 100) / count(row.total)).toFixed(2)}%` : 'N/A',
+      toNumber(row.total) > 0 ? `${((toNumber(row.used) * 100) / toNumber(row.total)).toFixed(2)}%` : 'N/A',
   },
 ];
 
 function storageState(row: Row): string {
-  if (count(row.enabled ?? 1) === 0) return 'disabled';
-  return count(row.active) === 1 ? 'active' : 'inactive';
+  if (toNumber(row.enabled ?? 1) === 0) return 'disabled';
+  return toNumber(row.active) === 1 ? 'active' : 'inactive';
 }
 
 const volumeColumns: readonly ListColumn[] = [
@@ -111,7 +111,7 @@ const pendingLines: Presenter = (data) => {
       lines.push(`${kind} ${key}: ${printable(text(value).replaceAll('\n', '%0A'))}\n`);
     if (row.value !== undefined) line('cur', row.value);
     if (row.pending !== undefined) line('new', row.pending);
-    if (count(row.delete) > 0) lines.push(`del ${key}${count(row.delete) === 2 ? ' (force)' : ''}\n`);
+    if (toNumber(row.delete) > 0) lines.push(`del ${key}${toNumber(row.delete) === 2 ? ' (force)' : ''}\n`);
     if (row.reason !== undefined) line('why', row.reason);
   }
   return lines.join('');
@@ -148,7 +148,7 @@ const snapshotTree: Presenter = (data) => {
 };
 
 const snapshotAge = (row: Row): number =>
-  row.snaptime === undefined ? Number.MAX_VALUE : count(row.snaptime);
+  row.snaptime === undefined ? Number.MAX_VALUE : toNumber(row.snaptime);
 
 /**
  * Formats a timestamp in local time, such as `2026-11-22 05:11:00`. Returns '' for the `current` entry, which
@@ -156,7 +156,7 @@ const snapshotAge = (row: Row): number =>
  */
 function localTime(seconds: unknown): string {
   // The Swedish locale formats dates and times in ISO 8601 style.
-  return seconds === undefined ? '' : new Date(count(seconds) * 1000).toLocaleString('sv-SE');
+  return seconds === undefined ? '' : new Date(toNumber(seconds) * 1000).toLocaleString('sv-SE');
 }
 
 const logLines: Presenter = (data) =>
@@ -168,7 +168,7 @@ const logLines: Presenter = (data) =>
     : undefined;
 
 /** Prints the `result` field of a guest agent response as JSON, or nothing if the result is empty. */
-const agentAnswer: Presenter = (data) => {
+const agentResponse: Presenter = (data) => {
   if (!isRecord(data) || !('result' in data)) return undefined;
   const { result } = data;
   const isEmpty = result === null || (isRecord(result) && Object.keys(result).length === 0);
@@ -207,15 +207,15 @@ const sectionLines =
 
 const asJson: Presenter = (data) => `${JSON.stringify(data, null, 3)}\n`;
 
-const known: Readonly<Record<string, Presenter>> = {
-  'qm list': plainList(guestColumns, (row) => count(row.vmid)),
+const presentersByCommand: Readonly<Record<string, Presenter>> = {
+  'qm list': plainList(guestColumns, (row) => toNumber(row.vmid)),
   'qm config': configLines,
   'qm pending': pendingLines,
   'qm status': guestStatus,
   'qm listsnapshot': snapshotTree,
   'qm guest exec-status': asJson,
-  'qm guest passwd': agentAnswer,
-  'pct list': plainList(containerColumns, (row) => count(row.vmid)),
+  'qm guest passwd': agentResponse,
+  'pct list': plainList(containerColumns, (row) => toNumber(row.vmid)),
   'pct config': configLines,
   'pct pending': pendingLines,
   'pct status': guestStatus,
@@ -239,6 +239,6 @@ const known: Readonly<Record<string, Presenter>> = {
 
 /** Returns the presenter for a command, if it has one. All guest agent commands share the same presenter. */
 export function presenterOf(command: string): Presenter | undefined {
-  if (Object.hasOwn(known, command)) return known[command];
-  return command.startsWith('qm agent ') ? agentAnswer : undefined;
+  if (Object.hasOwn(presentersByCommand, command)) return presentersByCommand[command];
+  return command.startsWith('qm agent ') ? agentResponse : undefined;
 }

@@ -53,7 +53,7 @@ export function outputOptions(
 }
 
 /** Default renderers for field names that have the same meaning throughout the API. */
-const wellKnown: Readonly<Record<string, string>> = {
+const defaultRenderers: Readonly<Record<string, string>> = {
   uptime: 'duration',
   starttime: 'timestamp',
   endtime: 'timestamp',
@@ -68,7 +68,7 @@ export function cell(value: unknown, field: ResultField | undefined, human: bool
   if (typeof value === 'object') return JSON.stringify(value);
   if (typeof value === 'boolean') return value ? '1' : '0';
   if (human && typeof value === 'number')
-    return number(value, field?.renderer ?? wellKnown[field?.name ?? '']);
+    return number(value, field?.renderer ?? defaultRenderers[field?.name ?? '']);
   return String(value);
 }
 
@@ -102,9 +102,9 @@ export function bytes(value: number): string {
 /** Formats seconds since the epoch as local time, such as `2026-01-31 09:05:00`. */
 export function timestamp(seconds: number): string {
   const date = new Date(seconds * 1000);
-  const two = (part: number) => String(part).padStart(2, '0');
-  const day = `${date.getFullYear()}-${two(date.getMonth() + 1)}-${two(date.getDate())}`;
-  return `${day} ${two(date.getHours())}:${two(date.getMinutes())}:${two(date.getSeconds())}`;
+  const padTwoDigits = (part: number) => String(part).padStart(2, '0');
+  const day = `${date.getFullYear()}-${padTwoDigits(date.getMonth() + 1)}-${padTwoDigits(date.getDate())}`;
+  return `${day} ${padTwoDigits(date.getHours())}:${padTwoDigits(date.getMinutes())}:${padTwoDigits(date.getSeconds())}`;
 }
 
 /** Formats a duration, such as `3d 4h 5m 6s`. Leading units that are zero are omitted. */
@@ -123,7 +123,7 @@ export function duration(seconds: number): string {
 }
 
 /** Serializes a result as JSON or YAML. Returns undefined if the format is `text`. */
-export async function machineText(
+export async function machineReadableText(
   data: unknown,
   format: OutputFormat,
   loadYaml: () => Promise<(value: unknown) => string>,

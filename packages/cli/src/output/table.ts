@@ -16,7 +16,7 @@ export interface TableStyle {
   readonly width?: number | undefined;
 }
 
-interface Lines {
+interface BorderChars {
   readonly horizontal: string;
   readonly vertical: string;
   readonly top: readonly [string, string, string];
@@ -27,7 +27,7 @@ interface Lines {
   readonly headLine: string;
 }
 
-const unicodeLines: Lines = {
+const unicodeLines: BorderChars = {
   horizontal: '─',
   vertical: '│',
   top: ['┌', '┬', '┐'],
@@ -37,7 +37,7 @@ const unicodeLines: Lines = {
   headLine: '═',
 };
 
-const asciiLines: Lines = {
+const asciiLines: BorderChars = {
   horizontal: '-',
   vertical: '|',
   top: ['+', '+', '+'],
@@ -47,7 +47,7 @@ const asciiLines: Lines = {
   headLine: '=',
 };
 
-const narrowest = 8;
+const minColumnWidth = 8;
 
 /** Renders a table. Every line ends with a newline. */
 export function table(
@@ -76,9 +76,9 @@ function shrink(widths: number[], limit: number, border: boolean): void {
   const between = border ? 3 * widths.length + 1 : 2 * (widths.length - 1);
   let excess = widths.reduce((sum, width) => sum + width, between) - limit;
   while (excess > 0) {
-    const most = Math.max(...widths);
-    if (most <= narrowest) return;
-    widths[widths.indexOf(most)] = most - 1;
+    const maxWidth = Math.max(...widths);
+    if (maxWidth <= minColumnWidth) return;
+    widths[widths.indexOf(maxWidth)] = maxWidth - 1;
     excess--;
   }
 }
@@ -105,15 +105,15 @@ function bordered(
   const lines = style.unicode ? unicodeLines : asciiLines;
   const rule = ([left, cross, right]: readonly [string, string, string], line: string) =>
     `${left}${widths.map((width) => line.repeat(width + 2)).join(cross)}${right}\n`;
-  const drawn = (row: readonly (readonly string[])[]) =>
+  const renderRow = (row: readonly (readonly string[])[]) =>
     rowLines(columns, row, widths)
       .map((parts) => `${lines.vertical} ${parts.join(` ${lines.vertical} `)} ${lines.vertical}\n`)
       .join('');
   let text = rule(lines.top, lines.horizontal);
   if (style.header) {
-    text += drawn(columns.map((column) => [column.title])) + rule(lines.head, lines.headLine);
+    text += renderRow(columns.map((column) => [column.title])) + rule(lines.head, lines.headLine);
   }
-  text += cells.map(drawn).join(rule(lines.middle, lines.horizontal));
+  text += cells.map(renderRow).join(rule(lines.middle, lines.horizontal));
   return text + rule(lines.bottom, lines.horizontal);
 }
 
@@ -123,10 +123,10 @@ function plain(
   widths: readonly number[],
   style: TableStyle,
 ): string {
-  const drawn = (row: readonly (readonly string[])[]) =>
+  const renderRow = (row: readonly (readonly string[])[]) =>
     rowLines(columns, row, widths)
       .map((parts) => `${parts.join('  ').trimEnd()}\n`)
       .join('');
-  const header = style.header ? drawn(columns.map((column) => [column.title])) : '';
-  return header + cells.map(drawn).join('');
+  const header = style.header ? renderRow(columns.map((column) => [column.title])) : '';
+  return header + cells.map(renderRow).join('');
 }

@@ -24,8 +24,8 @@ export function textWidth(text: string): number {
 
 /** Pads `text` with spaces to `width` columns. */
 export function pad(text: string, width: number, align: 'left' | 'right' = 'left'): string {
-  const blanks = ' '.repeat(Math.max(0, width - textWidth(text)));
-  return align === 'left' ? text + blanks : blanks + text;
+  const padding = ' '.repeat(Math.max(0, width - textWidth(text)));
+  return align === 'left' ? text + padding : padding + text;
 }
 
 /** Splits `text` into pieces of at most `width` columns. Each piece has at least one character. */
@@ -35,14 +35,14 @@ export function chunks(text: string, width: number): string[] {
   let piece = '';
   let used = 0;
   for (const char of text) {
-    const more = charWidth(char);
-    if (used + more > width && piece !== '') {
+    const charColumns = charWidth(char);
+    if (used + charColumns > width && piece !== '') {
       pieces.push(piece);
       piece = '';
       used = 0;
     }
     piece += char;
-    used += more;
+    used += charColumns;
   }
   pieces.push(piece);
   return pieces;

@@ -2,13 +2,13 @@
  * Provides cached reads of the access control documents in the config store, and atomic updates across
  * several of them.
  */
-import { isRehearsal } from '../config-store/dry-run.ts';
+import { isInDryRun } from '../config-store/dry-run.ts';
 import { type ConfigStore, ConflictError } from '../config-store/store.ts';
 import { formatTokenSecrets, parseTokenSecrets, type TokenSecrets } from './auth/token-secrets.ts';
 import { formatTfaConfig, parseTfaConfig, type TfaConfig } from './second-factor/tfa-config.ts';
 import {
   type EndedSessions,
-  endAllOf,
+  endUserSessions,
   formatEndedSessions,
   parseEndedSessions,
   sessionsCfg,
@@ -26,15 +26,15 @@ export { sessionsCfg };
 export type Shadow = Map<string, string>;
 
 /** The text of a document together with its parsed value. */
-interface Known<T> {
+interface ParsedDocument<T> {
   readonly text: string;
   readonly value: T;
 }
 
 interface Cache<T> {
-  known?: Known<T>;
+  known?: ParsedDocument<T>;
   /** The document as modified by the most recent dry run. */
-  tried?: Known<T>;
+  dryRun?: ParsedDocument<T>;
 }
 
 type Caches<T> = WeakMap<ConfigStore, Cache<T>>;
@@ -62,12 +62,12 @@ function cachedReader<T>(
       caches.set(store, fresh);
       cache = fresh;
     }
-    if (isRehearsal()) {
+    if (isInDryRun()) {
       // Changes in a dry run do not trigger the watch, so compare the text instead.
       const text = store.get(path)?.text ?? '';
       if (cache.known?.text === text) return cache.known.value;
-      if (cache.tried?.text !== text) cache.tried = { text, value: parse(text) };
-      return cache.tried.value;
+      if (cache.dryRun?.text !== text) cache.dryRun = { text, value: parse(text) };
+      return cache.dryRun.value;
     }
     if (!cache.known) {
       const text = store.get(path)?.text ?? '';
@@ -126,7 +126,7 @@ export interface AccessState {
 const documents = [userCfg, shadowCfg, tokenCfg, tfaCfg, sessionsCfg];
 
 /** The texts that this process last wrote. They are cached because formatting thousands of users is slow. */
-const ownTexts = new WeakMap<ConfigStore, readonly string[]>();
+const lastWrittenTexts = new WeakMap<ConfigStore, readonly string[]>();
 
 /** Maximum number of attempts when an edit conflicts with concurrent writes. */
 const maxAttempts = 20;
@@ -146,7 +146,7 @@ export async function editAccess<T>(
     const texts = docs.map(({ doc }) => doc?.text ?? '');
     const state = parseState(store, texts);
     const shadow = new Map(state.shadow);
-    const own = ownTexts.get(store);
+    const own = lastWrittenTexts.get(store);
     // Normalize texts written by another program, so that formatting differences do not count as changes.
     const before = texts.every((text, i) => text === own?.[i]) ? texts : textsOf(state);
     const result = edit(state);
@@ -159,7 +159,7 @@ export async function editAccess<T>(
     try {
       const conditions = docs.map(({ path, doc }) => ({ path, revision: doc?.revision ?? 0 }));
       await store.commit(conditions, writes, { author });
-      if (!isRehearsal()) ownTexts.set(store, after);
+      if (!isInDryRun()) lastWrittenTexts.set(store, after);
       return result;
     } catch (error) {
       if (!(error instanceof ConflictError) || attempt >= maxAttempts) throw error;
@@ -204,9 +204,9 @@ function textsOf(state: AccessState): string[] {
 function logOut(before: UserConfigView, shadow: Shadow, after: AccessState): void {
   for (const [id, user] of before.users) {
     const name = id.endsWith('@pve') ? id.slice(0, -'@pve'.length) : undefined;
-    const isOut = user.enable && !after.config.users.get(id)?.enable;
-    const hasOtherPassword = name !== undefined && shadow.get(name) !== after.shadow.get(name);
-    if (isOut || hasOtherPassword) endAllOf(after.sessions, id);
+    const lostAccess = user.enable && !after.config.users.get(id)?.enable;
+    const passwordChanged = name !== undefined && shadow.get(name) !== after.shadow.get(name);
+    if (lostAccess || passwordChanged) endUserSessions(after.sessions, id);
   }
 }
 

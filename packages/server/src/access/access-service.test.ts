@@ -148,7 +148,7 @@ describe('password login', () => {
   ])(
     'rejects user %j in realm %j with password %j using the same generic message',
     async (user, realm, given) => {
-      await expect(access.login({ username: user, realm: realm, password: given })).rejects.toMatchObject({
+      await expect(access.login({ username: user, realm, password: given })).rejects.toMatchObject({
         code: 'unauthenticated',
         message: 'authentication failure',
       });
@@ -241,16 +241,18 @@ describe('request authentication', () => {
     const ticket = await logIn();
     const { secret } = await createToken(store, 'admin@pve', 'ci', {}, 'root@pam');
     const both = [{ ticket }, { apiToken: `admin@pve!ci=${secret}` }];
-    for (const one of both) access.authenticate(one, false);
+    for (const credentials of both) access.authenticate(credentials, false);
     await changeUser(store, 'admin@pve', { enable: false }, 'root@pam');
-    for (const one of both) expect(() => access.authenticate(one, false)).toThrow('user is disabled');
+    for (const credentials of both)
+      expect(() => access.authenticate(credentials, false)).toThrow('user is disabled');
     await changeUser(store, 'admin@pve', { enable: true, expire: seconds() + 60 }, 'root@pam');
     // Re-enabling a user does not revive the user's old tickets.
     expect(() => access.authenticate({ ticket }, false)).toThrow('invalid PVE ticket');
     both[0] = { ticket: await logIn() };
-    for (const one of both) access.authenticate(one, false);
+    for (const credentials of both) access.authenticate(credentials, false);
     now += 60_000;
-    for (const one of both) expect(() => access.authenticate(one, false)).toThrow('user account expired');
+    for (const credentials of both)
+      expect(() => access.authenticate(credentials, false)).toThrow('user account expired');
     await removeUser(store, 'admin@pve', 'root@pam');
     expect(() => access.authenticate({ ticket }, false)).toThrow('no such user');
     expect(() => access.authenticate(both[1] as { apiToken: string }, false)).toThrow('invalid token value!');

@@ -17,20 +17,20 @@ import type {
   LoginResult,
 } from './access-control.ts';
 import { readTfaConfig, readTokenSecrets, readUserConfig, userCfg } from './access-documents.ts';
-import { obstacleOf } from './auth/account-status.ts';
+import { loginBlockingReason } from './auth/account-status.ts';
 import { currentKeys, signingKeyPath } from './auth/cluster-keys.ts';
 import { LoginLimit } from './auth/login-limit.ts';
 import { type Clock, type TicketContent, Tickets } from './auth/ticket.ts';
 import { readApiToken, secretMatches } from './auth/token-secrets.ts';
 import { capabilities } from './capabilities.ts';
-import { groupsOf, heldEverywhere, heldOn } from './permissions.ts';
-import { knownSpelling, realmDriver, splitUserId, type Verdict } from './realms/realm.ts';
+import { groupsOf, privilegesOnAllPaths, privilegesOnPath } from './permissions.ts';
+import { canonicalUserId, realmDriver, splitUserId, type Verdict } from './realms/realm.ts';
 import { findRealm } from './realms/realm-config.ts';
-import { FactorChanges, keysElsewhere } from './second-factor/factor-changes.ts';
+import { FactorChanges, tfaConfigMarker } from './second-factor/factor-changes.ts';
 import {
-  asQuestion,
   type FactorVerdict,
-  type Question,
+  parseSecondFactorChallenge,
+  type SecondFactorChallenge,
   SecondFactors,
 } from './second-factor/second-factors.ts';
 import { factorsOf } from './second-factor/tfa-config.ts';
@@ -99,7 +99,8 @@ export class AccessService implements AccessControl {
     const isToken = user.includes('!');
     if (session === undefined && !isToken) return () => true;
     const content = { user, session: session ?? '', generation: this.sessions.generation(user) };
-    const isStillValid = () => this.obstacle(user) === undefined && (isToken || this.sessions.isOn(content));
+    const isStillValid = () =>
+      this.blockingReason(user) === undefined && (isToken || this.sessions.isActive(content));
     if (!isStillValid()) throw unauthenticated('invalid PVE ticket');
     return isStillValid;
   }
@@ -107,13 +108,13 @@ export class AccessService implements AccessControl {
   async login(request: LoginRequest, client: Client = unknownClient): Promise<LoginResult> {
     const { username, realm, password, challenge, otp } = request;
     const typed = realm === undefined ? username : `${username}@${realm}`;
-    const user = knownSpelling(this.store, this.config, typed);
+    const user = canonicalUserId(this.store, this.config, typed);
     if (challenge !== undefined) return this.secondStep(user, challenge, password, client);
     if (looksLikeTicket(password)) return this.renew(user, password, client);
     await this.verifyPassword(user, password, client.remote);
-    const question = this.secondFactors.ask(user, client.host);
+    const question = this.secondFactors.createChallenge(user, client.host);
     if (!question) return this.withoutFactor(user, client);
-    if (otp !== undefined) return this.answered(user, `totp:${otp}`, question, client);
+    if (otp !== undefined) return this.verifySecondFactor(user, `totp:${otp}`, question, client);
     return {
       username: user,
       ticket: this.tickets.challenge(user, this.sessions.generation(user), question),
@@ -123,8 +124,8 @@ export class AccessService implements AccessControl {
   }
 
   loginVouched(user: string, client: Origin = unknownClient, factor = ''): LoginResult {
-    const obstacle = this.obstacle(user);
-    if (obstacle !== undefined) throw this.refused(user, client.remote, obstacle);
+    const blockingReason = this.blockingReason(user);
+    if (blockingReason !== undefined) throw this.refused(user, client.remote, blockingReason);
     const { remote, agent } = client;
     return this.loggedIn(this.sessions.begin(user, { remote, agent }, factor));
   }
@@ -134,22 +135,22 @@ export class AccessService implements AccessControl {
   }
 
   async verifyPassword(user: string, password: string, remote = ''): Promise<void> {
-    const wait = this.limit.wait(user, remote);
+    const wait = this.limit.retryAfterSeconds(user, remote);
     if (wait > 0) {
       throw unauthenticated(`authentication failure - too many failed logins, try again in ${wait} s`);
     }
-    const verdict = await this.judge(user, password, remote);
-    if (verdict.ok) return this.limit.succeeded(user, remote);
-    this.limit.failed(user, remote);
+    const verdict = await this.checkPassword(user, password, remote);
+    if (verdict.ok) return this.limit.recordSuccess(user, remote);
+    this.limit.recordFailure(user, remote);
     throw this.refused(user, remote, verdict.refusal);
   }
 
   privileges(user: string, path: string): ReadonlySet<Privilege> {
-    return heldOn(this.config, user, path).set;
+    return privilegesOnPath(this.config, user, path).set;
   }
 
   privilegesEverywhere(user: string): ReadonlySet<Privilege> {
-    return heldEverywhere(this.config, user);
+    return privilegesOnAllPaths(this.config, user);
   }
 
   userExists(user: string): boolean {
@@ -165,7 +166,7 @@ export class AccessService implements AccessControl {
   }
 
   checkConsoleTicket(ticket: string, user: string, path: string, port: number, keep = false): boolean {
-    return this.tickets.consoleFits(ticket, user, path, port, !keep);
+    return this.tickets.verifyConsole(ticket, user, path, port, !keep);
   }
 
   /** Stops the store watches and closes the session list. */
@@ -182,38 +183,43 @@ export class AccessService implements AccessControl {
     const content = this.tickets.readLogin(ticket);
     if (!content) throw unauthenticated('invalid PVE ticket');
     const { user, session } = content;
-    const obstacle = this.obstacle(user);
-    if (obstacle !== undefined) throw unauthenticated(obstacle);
-    if (!this.sessions.isOn(content)) throw unauthenticated('invalid PVE ticket');
-    if (needCsrf && (csrfToken === undefined || !this.tickets.csrfFits(csrfToken, user))) {
+    const blockingReason = this.blockingReason(user);
+    if (blockingReason !== undefined) throw unauthenticated(blockingReason);
+    if (!this.sessions.isActive(content)) throw unauthenticated('invalid PVE ticket');
+    if (needCsrf && (csrfToken === undefined || !this.tickets.verifyCsrf(csrfToken, user))) {
       throw unauthenticated('Permission denied - invalid csrf token');
     }
     this.sessions.used(content);
-    const isStillValid = () => this.obstacle(user) === undefined && this.sessions.isOn(content);
+    const isStillValid = () => this.blockingReason(user) === undefined && this.sessions.isActive(content);
     return { user, isToken: false, session, isStillValid };
   }
 
   private byToken(text: string): Identity {
     const given = readApiToken(text);
-    const obstacle = this.tokenObstacle(given);
-    if (given === undefined || obstacle === 'no such token') throw unauthenticated('invalid token value!');
-    if (obstacle !== undefined) throw unauthenticated(obstacle);
-    return { user: given.id, isToken: true, isStillValid: () => this.tokenObstacle(given) === undefined };
+    const blockingReason = this.tokenBlockingReason(given);
+    if (given === undefined || blockingReason === 'no such token')
+      throw unauthenticated('invalid token value!');
+    if (blockingReason !== undefined) throw unauthenticated(blockingReason);
+    return {
+      user: given.id,
+      isToken: true,
+      isStillValid: () => this.tokenBlockingReason(given) === undefined,
+    };
   }
 
-  private tokenObstacle(given: ReturnType<typeof readApiToken>): string | undefined {
+  private tokenBlockingReason(given: ReturnType<typeof readApiToken>): string | undefined {
     if (!given || !secretMatches(readTokenSecrets(this.store), given)) return 'no such token';
-    return obstacleOf(this.config, given.id, this.clock())?.text;
+    return loginBlockingReason(this.config, given.id, this.clock())?.text;
   }
 
   /** Returns why the user may not log in at the moment, or undefined if nothing prevents it. */
-  private obstacle(user: string): string | undefined {
-    return obstacleOf(this.config, user, this.clock())?.text;
+  private blockingReason(user: string): string | undefined {
+    return loginBlockingReason(this.config, user, this.clock())?.text;
   }
 
   private renew(user: string, ticket: string, client: Client): LoginResult {
     const content = this.tickets.readLogin(ticket);
-    if (content?.user !== user || !this.sessions.isOn(content) || this.obstacle(user) !== undefined)
+    if (content?.user !== user || !this.sessions.isActive(content) || this.blockingReason(user) !== undefined)
       throw unauthenticated('authentication failure');
     return this.renewed(content, client);
   }
@@ -238,12 +244,12 @@ export class AccessService implements AccessControl {
    * always be used for recovery.
    */
   private withoutFactor(user: string, client: Client): LoginResult {
-    const demanded = findRealm(this.store, splitUserId(user).realm)?.options.get('tfa');
-    if (demanded !== undefined && user !== rootUser)
+    const requiredFactor = findRealm(this.store, splitUserId(user).realm)?.options.get('tfa');
+    if (requiredFactor !== undefined && user !== rootUser)
       throw this.refused(
         user,
         client.remote,
-        `the realm demands a second factor (${demanded}), and the user has none`,
+        `the realm demands a second factor (${requiredFactor}), and the user has none`,
       );
     return this.loginVouched(user, client);
   }
@@ -251,25 +257,26 @@ export class AccessService implements AccessControl {
   private async secondStep(
     user: string,
     ticket: string,
-    answer: string,
+    response: string,
     client: Client,
   ): Promise<LoginResult> {
-    const asked = this.tickets.readChallenge(ticket, user, this.sessions.generation(user));
-    if (asked === undefined) throw this.refused(user, client.remote, 'invalid or expired tfa challenge');
-    return this.answered(user, answer, asQuestion(asked), client);
+    const challengeData = this.tickets.readChallenge(ticket, user, this.sessions.generation(user));
+    if (challengeData === undefined)
+      throw this.refused(user, client.remote, 'invalid or expired tfa challenge');
+    return this.verifySecondFactor(user, response, parseSecondFactorChallenge(challengeData), client);
   }
 
-  private async answered(
+  private async verifySecondFactor(
     user: string,
-    answer: string,
-    question: Question,
+    response: string,
+    question: SecondFactorChallenge,
     client: Client,
   ): Promise<LoginResult> {
-    const obstacle = this.obstacle(user);
+    const blockingReason = this.blockingReason(user);
     const verdict: FactorVerdict =
-      obstacle === undefined
-        ? await this.secondFactors.judge(user, answer, question, client.host)
-        : { ok: false, refusal: obstacle };
+      blockingReason === undefined
+        ? await this.secondFactors.verify(user, response, question, client.host)
+        : { ok: false, refusal: blockingReason };
     if (!verdict.ok) throw this.refused(user, client.remote, verdict.refusal);
     return this.loginVouched(user, client, verdict.factor);
   }
@@ -284,15 +291,15 @@ export class AccessService implements AccessControl {
     });
   }
 
-  private async judge(user: string, password: string, remote: string): Promise<Verdict> {
+  private async checkPassword(user: string, password: string, remote: string): Promise<Verdict> {
     const refuse = (refusal: string): Verdict => ({ ok: false, refusal });
     if (checkFormat('pve-userid', user) !== undefined) return refuse('no user id');
-    const obstacle = this.obstacle(user);
-    if (obstacle !== undefined) return refuse(obstacle);
+    const blockingReason = this.blockingReason(user);
+    if (blockingReason !== undefined) return refuse(blockingReason);
     if (password === '') return refuse('empty password');
     // A user who set up a second factor on another system must not be able to log in without it.
     const { keys = '' } = this.config.users.get(user) ?? {};
-    if (keys.split('!')[0] === keysElsewhere && !factorsOf(readTfaConfig(this.store), user))
+    if (keys.split('!')[0] === tfaConfigMarker && !factorsOf(readTfaConfig(this.store), user))
       return refuse(`user.cfg says that the user has a second factor, and priv/tfa.cfg has none`);
     const { name, realm } = splitUserId(user);
     const config = findRealm(this.store, realm);

@@ -4,8 +4,8 @@ import { msg } from '@ryokan/api/text.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import { editAccess, readUserConfig } from './access-documents.ts';
 import { normalizeAclPath } from './acl-path.ts';
-import { demandRightsChange } from './delegation.ts';
-import { type Held, heldOn } from './permissions.ts';
+import { authorizePrivilegeChange } from './delegation.ts';
+import { type HeldPrivileges, privilegesOnPath } from './permissions.ts';
 import {
   type AclNode,
   aclNode,
@@ -73,8 +73,8 @@ export async function changeAcl(store: ConfigStore, change: AclChange, author: s
     throw new ParameterError({ users: msg('access.noSubject')`specify at least one user, group or token` });
   }
   await editAccess(store, author, ({ config, before }) => {
-    const held = heldOn(before, author, path);
-    for (const role of change.roles) demandRole(config, role, held, change);
+    const held = privilegesOnPath(before, author, path);
+    for (const role of change.roles) authorizeRoleChange(config, role, held, change);
     const targets = findTargets(config, path, change);
     for (const flags of targets) {
       for (const role of change.roles) {
@@ -86,7 +86,7 @@ export async function changeAcl(store: ConfigStore, change: AclChange, author: s
     // the role contains.
     const subjects = [...change.users, ...change.tokens, ...change.groups.map((group) => `@${group}`)];
     const after = { ...config };
-    for (const subject of subjects) demandRightsChange(before, after, author, subject, path);
+    for (const subject of subjects) authorizePrivilegeChange(before, after, author, subject, path);
   });
 }
 
@@ -104,7 +104,12 @@ export async function forgetGuest(store: ConfigStore, vmid: number, author: stri
   });
 }
 
-function demandRole(config: UserConfig, role: string, held: Held, change: AclChange): void {
+function authorizeRoleChange(
+  config: UserConfig,
+  role: string,
+  held: HeldPrivileges,
+  change: AclChange,
+): void {
   const privs = rolePrivileges(config, role);
   // An entry that refers to a nonexistent role can still be removed.
   if (!privs && !(change.remove && held.set.has('Permissions.Modify'))) {
@@ -113,11 +118,13 @@ function demandRole(config: UserConfig, role: string, held: Held, change: AclCha
   if (!privs || held.set.has('Permissions.Modify')) return;
   // NoAccess contains no privileges but revokes all others, so assigning it requires Permissions.Modify.
   const lacking = role === 'NoAccess' ? 'Permissions.Modify' : [...privs].find((priv) => !held.set.has(priv));
-  const tooFar = change.propagate ? [...privs].find((priv) => held.propagate.get(priv) === false) : undefined;
+  const nonPropagating = change.propagate
+    ? [...privs].find((priv) => held.propagate.get(priv) === false)
+    : undefined;
   const reason =
     lacking !== undefined
       ? msg('access.youLack')`you lack '${lacking}'`
-      : tooFar && msg('access.doesNotPropagate')`'${tooFar}' does not propagate to you`;
+      : nonPropagating && msg('access.doesNotPropagate')`'${nonPropagating}' does not propagate to you`;
   if (!reason) return;
   throw new ParameterError({
     roles: msg(
@@ -132,19 +139,19 @@ function demandRole(config: UserConfig, role: string, held: Held, change: AclCha
  */
 function findTargets(config: UserConfig, path: string, change: AclChange): RoleFlags[] {
   const node = aclNode(config, path);
-  const isLeft = (key: keyof AclNode, name: string) => change.remove && node[key].has(name);
+  const isRemovingExisting = (key: keyof AclNode, name: string) => change.remove && node[key].has(name);
   for (const group of change.groups) {
-    if (!config.groups.has(group) && !isLeft('groups', group))
+    if (!config.groups.has(group) && !isRemovingExisting('groups', group))
       throw new RyokanError('not-found', msg('access.noGroup')`group '${group}' does not exist`);
   }
   for (const user of change.users) {
-    if (!config.users.has(user) && !isLeft('users', user))
+    if (!config.users.has(user) && !isRemovingExisting('users', user))
       throw new RyokanError('not-found', msg('access.userMissing')`user '${user}' does not exist`);
   }
   for (const token of change.tokens) {
     const parts = splitTokenId(token);
     const exists = parts && config.users.get(parts.user)?.tokens.has(parts.token);
-    if (!exists && !isLeft('tokens', token))
+    if (!exists && !isRemovingExisting('tokens', token))
       throw new RyokanError('not-found', msg('access.tokenMissing')`no such token '${token}'`);
   }
   return kinds.flatMap(([, key]) => change[key].map((name) => entriesOf(node[key], name)));

@@ -1,7 +1,7 @@
 /** Computes the privilege summaries that the login response and GET /access/permissions return. */
 import type { Privilege } from '@ryokan/api/privileges.ts';
 import type { LoginResult } from './access-control.ts';
-import { heldOn } from './permissions.ts';
+import { privilegesOnPath } from './permissions.ts';
 import type { UserConfigView } from './user-config.ts';
 
 type Capabilities = LoginResult['cap'];
@@ -18,7 +18,7 @@ const areas: Readonly<Record<string, readonly string[]>> = {
 };
 
 /** A privilege on a pool applies to the pool's guests and storages. */
-const inPool: Readonly<Record<string, readonly string[]>> = {
+const poolAreas: Readonly<Record<string, readonly string[]>> = {
   vms: ['VM.', 'Permissions.Modify'],
   storage: ['Datastore.', 'Permissions.Modify'],
 };
@@ -43,11 +43,11 @@ export function capabilities(config: UserConfigView, user: string): Capabilities
   const result = new Map(Object.keys(areas).map((area) => [area, {} as Record<string, 1>]));
   for (const path of new Set([...basePaths, ...config.acl.keys()])) {
     const top = path === '/' ? 'dc' : (path.split('/')[1] ?? '');
-    const targets = top === 'pool' ? Object.entries(inPool) : [[top, areas[top] ?? []] as const];
-    for (const priv of heldOn(config, user, path).set) {
-      for (const [area, starts] of targets) {
+    const targets = top === 'pool' ? Object.entries(poolAreas) : [[top, areas[top] ?? []] as const];
+    for (const priv of privilegesOnPath(config, user, path).set) {
+      for (const [area, prefixes] of targets) {
         const found = result.get(area);
-        if (found && starts.some((start) => priv.startsWith(start))) found[priv] = 1;
+        if (found && prefixes.some((prefix) => priv.startsWith(prefix))) found[priv] = 1;
       }
     }
   }
@@ -68,7 +68,7 @@ export function effectivePermissions(
   ]);
   const result: Record<string, ReadonlyMap<Privilege, boolean>> = {};
   for (const path of [...new Set([...basePaths, ...config.acl.keys(), ...pooled])].sort()) {
-    const { propagate } = heldOn(config, user, path);
+    const { propagate } = privilegesOnPath(config, user, path);
     if (propagate.size > 0) result[path] = propagate;
   }
   return result;

@@ -14,10 +14,10 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { builtinRoles, type Privilege } from '@ryokan/api/privileges.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { effectivePermissions } from './capabilities.ts';
-import { heldEverywhere, heldOn } from './permissions.ts';
+import { privilegesOnAllPaths, privilegesOnPath } from './permissions.ts';
 import { rootUser, type UserConfigView } from './user-config.ts';
 
-const ordinary: ReadonlySet<Privilege> = new Set(
+const ordinaryPrivileges: ReadonlySet<Privilege> = new Set(
   ['PVEVMUser', 'PVETemplateUser', 'PVEDatastoreUser', 'PVEPoolUser', 'PVESDNUser', 'PVEMappingUser'].flatMap(
     (role) => builtinRoles[role] ?? [],
   ),
@@ -27,26 +27,30 @@ const ordinary: ReadonlySet<Privilege> = new Set(
  * Privilege name prefixes that have an effect under each top-level path. Roles such as PVEAuditor also
  * contain privileges that have no effect there, and those must not cause a rejection.
  */
-const meaningful: Readonly<Record<string, readonly string[]>> = {
+const relevantPrefixes: Readonly<Record<string, readonly string[]>> = {
   vms: ['VM.', 'Sys.Modify', 'Permissions.Modify'],
   storage: ['Datastore.', 'Permissions.Modify'],
   pool: ['VM.', 'Datastore.', 'Pool.', 'Sys.Modify', 'Permissions.Modify'],
 };
 
-function counts(path: string, privilege: Privilege): boolean {
-  const starts = meaningful[path.split('/')[1] ?? ''];
-  return starts?.some((start) => privilege.startsWith(start)) ?? true;
+function isRelevant(path: string, privilege: Privilege): boolean {
+  const prefixes = relevantPrefixes[path.split('/')[1] ?? ''];
+  return prefixes?.some((prefix) => privilege.startsWith(prefix)) ?? true;
 }
 
 /** A privilege on a path, with its propagate flag. */
-type Right = readonly [path: string, privilege: Privilege, propagate: boolean];
+type PathPrivilege = readonly [path: string, privilege: Privilege, propagate: boolean];
 
 /** Returns whether `actor` (a user or token) could grant this privilege to others. */
-function canGiveOut(config: UserConfigView, actor: string, [path, privilege, propagate]: Right): boolean {
+function canGrant(
+  config: UserConfigView,
+  actor: string,
+  [path, privilege, propagate]: PathPrivilege,
+): boolean {
   if (actor === rootUser) return true;
-  const held = heldOn(config, actor, path).propagate;
+  const held = privilegesOnPath(config, actor, path).propagate;
   return (['Permissions.Modify', privilege] as const).some(
-    (one) => held.get(one) === true || (held.has(one) && !propagate),
+    (candidate) => held.get(candidate) === true || (held.has(candidate) && !propagate),
   );
 }
 
@@ -54,25 +58,30 @@ function canGiveOut(config: UserConfigView, actor: string, [path, privilege, pro
  * Returns a predicate that tests whether a privilege is covered by the User.Modify privilege that `actor` has
  * on groups.
  */
-function includedRights(config: UserConfigView, actor: string): (right: Right) => boolean {
-  const manages = (groups: string) => heldOn(config, actor, groups).set.has('User.Modify');
-  if (manages('/access/groups')) return ([, privilege]) => ordinary.has(privilege);
+function coveredByUserModify(
+  config: UserConfigView,
+  actor: string,
+): (pathPrivilege: PathPrivilege) => boolean {
+  const manages = (groups: string) => privilegesOnPath(config, actor, groups).set.has('User.Modify');
+  if (manages('/access/groups')) return ([, privilege]) => ordinaryPrivileges.has(privilege);
   const groups = [...config.groups.keys()]
     .filter((group) => manages(`/access/groups/${group}`))
     .map((group) => `@${group}`)
-    .filter((group) => rightsOf(config, group).every(([, privilege]) => ordinary.has(privilege)));
+    .filter((group) =>
+      relevantPrivilegesOf(config, group).every(([, privilege]) => ordinaryPrivileges.has(privilege)),
+    );
   return ([path, privilege, propagate]) =>
     groups.some((group) => {
-      const flag = heldOn(config, group, path).propagate.get(privilege);
+      const flag = privilegesOnPath(config, group, path).propagate.get(privilege);
       return flag === true || (flag === false && !propagate);
     });
 }
 
 /** Returns all privileges of a user or group that have an effect on their path. */
-const rightsOf = (config: UserConfigView, subject: string): Right[] =>
+const relevantPrivilegesOf = (config: UserConfigView, subject: string): PathPrivilege[] =>
   Object.entries(effectivePermissions(config, subject)).flatMap(([path, held]) =>
     [...held]
-      .filter(([privilege]) => counts(path, privilege))
+      .filter(([privilege]) => isRelevant(path, privilege))
       .map(([privilege, propagate]) => [path, privilege, propagate] as const),
   );
 
@@ -84,24 +93,26 @@ export function mayManage(
   config: UserConfigView,
   actor: string,
   subject: string,
-  as: UserConfigView = config,
+  subjectConfig: UserConfigView = config,
 ): boolean {
   if (actor === rootUser) return true;
-  if (heldEverywhere(config, actor).has('Permissions.Modify')) return true;
-  const excess = rightsOf(as, subject).filter((right) => !canGiveOut(config, actor, right));
-  return excess.length === 0 || excess.every(includedRights(config, actor));
+  if (privilegesOnAllPaths(config, actor).has('Permissions.Modify')) return true;
+  const excess = relevantPrivilegesOf(subjectConfig, subject).filter(
+    (pathPrivilege) => !canGrant(config, actor, pathPrivilege),
+  );
+  return excess.length === 0 || excess.every(coveredByUserModify(config, actor));
 }
 
 /** Throws RyokanError 'forbidden' if `mayManage` returns false. */
-export function demandManage(
+export function authorizeManageSubject(
   config: UserConfigView,
   actor: string,
   subject: string,
-  as: UserConfigView = config,
+  subjectConfig: UserConfigView = config,
 ): void {
-  if (mayManage(config, actor, subject, as)) return;
-  throw refused(
-    msg('access.beyondOwnRights')`${shown(subject)} has privileges that you cannot grant yourself`,
+  if (mayManage(config, actor, subject, subjectConfig)) return;
+  throw forbiddenError(
+    msg('access.beyondOwnRights')`${describeSubject(subject)} has privileges that you cannot grant yourself`,
   );
 }
 
@@ -109,10 +120,11 @@ export function demandManage(
  * Throws unless `actor` may manage all users of the realm and all groups synced from it (`<name>-<realm>`). A
  * user who controls authentication for a realm can act as any of them.
  */
-export function demandManageRealm(config: UserConfigView, actor: string, realm: string): void {
+export function authorizeManageRealm(config: UserConfigView, actor: string, realm: string): void {
   const users = [...config.users.keys()].filter((id) => id.endsWith(`@${realm}`));
   const groups = [...config.groups.keys()].filter((id) => id.endsWith(`-${realm}`));
-  for (const subject of [...users, ...groups.map((id) => `@${id}`)]) demandManage(config, actor, subject);
+  for (const subject of [...users, ...groups.map((id) => `@${id}`)])
+    authorizeManageSubject(config, actor, subject);
 }
 
 /**
@@ -120,37 +132,40 @@ export function demandManageRealm(config: UserConfigView, actor: string, realm: 
  * on `path` that `actor` could not grant, or loses Permissions.Modify on `path` when `actor` does not have it
  * there.
  */
-export function demandRightsChange(
+export function authorizePrivilegeChange(
   before: UserConfigView,
   after: UserConfigView,
   actor: string,
   subject: string,
   path: string,
 ): void {
-  const [had, has] = [heldOn(before, subject, path).propagate, heldOn(after, subject, path).propagate];
+  const [had, has] = [
+    privilegesOnPath(before, subject, path).propagate,
+    privilegesOnPath(after, subject, path).propagate,
+  ];
   const gained = [...has].filter(([privilege, propagate]) => {
     const flag = had.get(privilege);
-    return counts(path, privilege) && (flag === undefined || (propagate && !flag));
+    return isRelevant(path, privilege) && (flag === undefined || (propagate && !flag));
   });
   const excess = gained.find(
-    ([privilege, propagate]) => !canGiveOut(before, actor, [path, privilege, propagate]),
+    ([privilege, propagate]) => !canGrant(before, actor, [path, privilege, propagate]),
   );
   // The message omits the user's name because the caller may not be allowed to know that the user exists.
   if (excess)
-    throw refused(
+    throw forbiddenError(
       msg('access.wouldGrant')`this change grants ${excess[0]}, which you cannot grant there yourself`,
     );
   const loses = had.has('Permissions.Modify') && !has.has('Permissions.Modify');
-  if (loses && !canGiveOut(before, actor, [path, 'Permissions.Modify', false]))
-    throw refused(
+  if (loses && !canGrant(before, actor, [path, 'Permissions.Modify', false]))
+    throw forbiddenError(
       msg('access.wouldRevoke')`this change revokes Permissions.Modify, which you do not have there yourself`,
     );
 }
 
-const shown = (subject: string): Text =>
+const describeSubject = (subject: string): Text =>
   subject.startsWith('@')
     ? msg('access.theGroup')`group '${subject.slice(1)}'`
     : msg('access.theUser')`user '${subject}'`;
 
-const refused = (reason: Text): RyokanError =>
+const forbiddenError = (reason: Text): RyokanError =>
   new RyokanError('forbidden', msg('access.refused')`Permission check failed (${reason})`);

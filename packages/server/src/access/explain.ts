@@ -8,8 +8,8 @@ import type { Privilege } from '@ryokan/api/privileges.ts';
 import { builtinRoles } from '@ryokan/api/privileges.ts';
 import { joinTexts, msg, type Text } from '@ryokan/api/text.ts';
 import type { AclEntry } from './acl.ts';
-import { groupsOf, heldOn, levels } from './permissions.ts';
-import { poolsAround } from './pools.ts';
+import { aclPathLevels, groupsOf, privilegesOnPath } from './permissions.ts';
+import { poolsContaining } from './pools.ts';
 import { rolePrivileges, rootUser, splitTokenId, type UserConfigView } from './user-config.ts';
 
 /**
@@ -37,7 +37,7 @@ export interface Check {
 }
 
 /** An ACL change that is needed to grant the privilege. */
-export interface Need {
+export interface RequiredChange {
   /** Whether to assign one of `roles` or to remove the rules that assign them. */
   readonly action: 'give' | 'remove';
   readonly subject: string;
@@ -53,7 +53,7 @@ export interface Explanation {
   readonly propagate: boolean;
   readonly reason: Text;
   readonly checks: readonly Check[];
-  readonly needed: readonly Need[];
+  readonly needed: readonly RequiredChange[];
 }
 
 /** `user` must be an existing user or token, and `path` must be normalized. */
@@ -63,15 +63,15 @@ export function explain(
   path: string,
   privilege: Privilege,
 ): Explanation {
-  const flag = heldOn(config, user, path).propagate.get(privilege);
+  const flag = privilegesOnPath(config, user, path).propagate.get(privilege);
   const checks = subjectsOf(config, user).map((subject) => check(config, subject, path, privilege));
   const failed = checks.filter(({ granted }) => !granted);
   return {
     granted: flag !== undefined,
     propagate: flag === true,
-    reason: failed[0] ? refusal(failed[0], path, privilege) : grant(user, checks, privilege),
+    reason: failed[0] ? describeDenial(failed[0], path, privilege) : describeGrant(user, checks, privilege),
     checks,
-    needed: failed.map((one) => needOf(config, one, path, privilege)),
+    needed: failed.map((failedCheck) => requiredChangeFor(config, failedCheck, path, privilege)),
   };
 }
 
@@ -82,9 +82,9 @@ export function explain(
 export function subjectsOf(config: UserConfigView, user: string): string[] {
   const token = splitTokenId(user);
   const owner = token?.user ?? user;
-  const asked = owner === rootUser ? [] : [owner];
+  const ownerSubjects = owner === rootUser ? [] : [owner];
   const privsep = token && config.users.get(owner)?.tokens.get(token.token)?.privsep;
-  return privsep ? [user, ...asked] : asked;
+  return privsep ? [user, ...ownerSubjects] : ownerSubjects;
 }
 
 function check(config: UserConfigView, subject: string, path: string, privilege: Privilege): Check {
@@ -100,9 +100,9 @@ function check(config: UserConfigView, subject: string, path: string, privilege:
  * Returns all rules for a user or token on the path, its ancestors and its pools, ordered from the root down.
  */
 export function considerRules(config: UserConfigView, subject: string, path: string): ConsideredRule[] {
-  const own = judge(rulesTowards(config, subject, path));
-  const pools = poolsAround(config, path).flatMap((pool) =>
-    judge(rulesTowards(config, subject, `/pool/${pool}`)).map((rule) => ({ ...rule, pool })),
+  const own = assignEffects(rulesAlongPath(config, subject, path));
+  const pools = poolsContaining(config, path).flatMap((pool) =>
+    assignEffects(rulesAlongPath(config, subject, `/pool/${pool}`)).map((rule) => ({ ...rule, pool })),
   );
   const all = [...own, ...pools];
   if (!all.some(({ effect }) => effect === 'denies')) return all;
@@ -110,54 +110,54 @@ export function considerRules(config: UserConfigView, subject: string, path: str
 }
 
 /** An ACL rule with its depth in the path and whether it reaches the requested path. */
-interface Met {
+interface MatchedRule {
   readonly rule: AclEntry;
   readonly depth: number;
-  readonly holds: boolean;
+  readonly reachesPath: boolean;
 }
 
-function rulesTowards(config: UserConfigView, subject: string, path: string): Met[] {
+function rulesAlongPath(config: UserConfigView, subject: string, path: string): MatchedRule[] {
   const type = splitTokenId(subject) ? 'token' : 'user';
   const groups = groupsOf(config, subject);
-  return levels(path).flatMap((level, depth) => {
+  return aclPathLevels(path).flatMap((level, depth) => {
     const node = config.acl.get(level);
     if (!node) return [];
-    const met = (kind: AclEntry['type'], ugid: string): Met[] => {
+    const matchRules = (kind: AclEntry['type'], ugid: string): MatchedRule[] => {
       const flags = node[`${kind}s`].get(ugid) ?? new Map<string, boolean>();
       return [...flags].map(([roleid, propagate]) => ({
         rule: { path: level, type: kind, ugid, roleid, propagate },
         depth,
-        holds: level === path || propagate,
+        reachesPath: level === path || propagate,
       }));
     };
-    return [...met(type, subject), ...groups.flatMap((group) => met('group', group))];
+    return [...matchRules(type, subject), ...groups.flatMap((group) => matchRules('group', group))];
   });
 }
 
-function judge(all: readonly Met[]): ConsideredRule[] {
-  const visible = all.filter((one) => one.holds && !isHidden(one, all));
+function assignEffects(all: readonly MatchedRule[]): ConsideredRule[] {
+  const visible = all.filter((match) => match.reachesPath && !isHidden(match, all));
   const deepest = Math.max(-1, ...visible.map(({ depth }) => depth));
   const winners = new Set(visible.filter(({ depth }) => depth === deepest));
   const denied = [...winners].some(({ rule }) => rule.roleid === 'NoAccess');
-  const effectOf = (one: Met): RuleEffect => {
-    if (!one.holds) return 'not-propagated';
-    if (isHidden(one, all)) return 'hidden';
-    if (!winners.has(one)) return 'replaced';
-    if (one.rule.roleid === 'NoAccess') return 'denies';
+  const effectOf = (match: MatchedRule): RuleEffect => {
+    if (!match.reachesPath) return 'not-propagated';
+    if (isHidden(match, all)) return 'hidden';
+    if (!winners.has(match)) return 'replaced';
+    if (match.rule.roleid === 'NoAccess') return 'denies';
     return denied ? 'cancelled' : 'applies';
   };
-  return all.map((one) => ({ ...one.rule, effect: effectOf(one) }));
+  return all.map((match) => ({ ...match.rule, effect: effectOf(match) }));
 }
 
 /** Returns whether a group rule is overridden by the user's own rule on the same path. */
-const isHidden = ({ rule, depth }: Met, all: readonly Met[]): boolean =>
+const isHidden = ({ rule, depth }: MatchedRule, all: readonly MatchedRule[]): boolean =>
   rule.type === 'group' &&
-  all.some((other) => other.depth === depth && other.holds && other.rule.type !== 'group');
+  all.some((other) => other.depth === depth && other.reachesPath && other.rule.type !== 'group');
 
 const ruleText = ({ type, ugid, roleid, path }: ConsideredRule): Text =>
   msg('access.ruleText')`role ${roleid} for ${type} '${ugid}' on ${path}`;
 
-function grant(user: string, checks: readonly Check[], privilege: Privilege): Text {
+function describeGrant(user: string, checks: readonly Check[], privilege: Privilege): Text {
   if (checks.length === 0)
     return msg('access.hasAll')`'${user}' has all privileges on all paths; no rules apply`;
   const by = checks.map(({ rules }) => {
@@ -170,7 +170,7 @@ function grant(user: string, checks: readonly Check[], privilege: Privilege): Te
   return msg('access.grantedBy')`${privilege} is granted by ${joinTexts(by, ', and ')}`;
 }
 
-function refusal({ subject, rules }: Check, path: string, privilege: Privilege): Text {
+function describeDenial({ subject, rules }: Check, path: string, privilege: Privilege): Text {
   const denied = rules.find(({ effect }) => effect === 'denies');
   if (denied)
     return msg('access.deniedBy')`${ruleText(denied)} revokes all privileges of '${subject}' on ${path}`;
@@ -192,7 +192,12 @@ function refusal({ subject, rules }: Check, path: string, privilege: Privilege):
   return msg('access.noRule')`no rule grants '${subject}' anything on ${path}`;
 }
 
-function needOf(config: UserConfigView, { subject, rules }: Check, path: string, privilege: Privilege): Need {
+function requiredChangeFor(
+  config: UserConfigView,
+  { subject, rules }: Check,
+  path: string,
+  privilege: Privilege,
+): RequiredChange {
   const denying = rules.find(({ effect }) => effect === 'denies');
   if (denying) {
     const { ugid, path: where } = denying;

@@ -36,9 +36,9 @@ export async function initializeAccess(store: ConfigStore, paths: DataPaths): Pr
     await store.commit(
       [{ path: userCfg, revision: 0 }],
       [
-        { path: userCfg, text: firstUsers() },
+        { path: userCfg, text: initialUserConfig() },
         { path: shadowCfg, text: shadow },
-        { path: domainsCfg, text: firstRealms },
+        { path: domainsCfg, text: initialRealms },
       ],
       { author: 'first start' },
     );
@@ -52,9 +52,9 @@ export async function initializeAccess(store: ConfigStore, paths: DataPaths): Pr
 /**
  * Makes `pve` the default realm on the login page, because new users tend to type just `admin` for admin@pve.
  */
-const firstRealms = 'pve: pve\n\tcomment Ryokan authentication server\n\tdefault 1\n';
+const initialRealms = 'pve: pve\n\tcomment Ryokan authentication server\n\tdefault 1\n';
 
-function firstUsers(): string {
+function initialUserConfig(): string {
   const config = parseUserConfig('');
   config.users.set(adminUser, newUser({ comment: 'Created at first start' }));
   entriesOf(aclNode(config, '/').users, adminUser).set('Administrator', true);

@@ -1,7 +1,7 @@
 import { builtinRoles, privileges } from '@ryokan/api/privileges.ts';
 import { describe, expect, it } from 'vitest';
 import { explain } from './explain.ts';
-import { heldEverywhere, heldOn, levels } from './permissions.ts';
+import { aclPathLevels, privilegesOnAllPaths, privilegesOnPath } from './permissions.ts';
 import { parseUserConfig } from './user-config.ts';
 
 /** The user.cfg that all test cases below are evaluated against. */
@@ -134,27 +134,27 @@ function union(...names: string[]): readonly string[] {
 
 describe('privileges', () => {
   it.each(rows)('computes the privileges of %s on %s', (user, path, expected, why) => {
-    expect([...heldOn(config, user, path).set].sort(), why).toEqual([...expected].sort());
+    expect([...privilegesOnPath(config, user, path).set].sort(), why).toEqual([...expected].sort());
   });
 
   it('explain agrees with the evaluator for every user, token and path', () => {
-    const asked = [
+    const queriedPaths = [
       ...new Set(rows.map(([, path]) => path)),
       '/pool/web',
       '/pool/web/inner',
       '/access/groups/x',
     ];
     const tokens = [...config.users].flatMap(([id, user]) =>
-      [...user.tokens.keys()].map((one) => `${id}!${one}`),
+      [...user.tokens.keys()].map((token) => `${id}!${token}`),
     );
-    const telling = privileges.filter((one) =>
-      /^VM.(Audit|Clone|PowerMgmt)$|^(Sys|Datastore).Audit$|^Permissions/.test(one),
+    const samplePrivileges = privileges.filter((privilege) =>
+      /^VM.(Audit|Clone|PowerMgmt)$|^(Sys|Datastore).Audit$|^Permissions/.test(privilege),
     );
     const wrong: string[] = [];
     for (const user of [...config.users.keys(), ...tokens]) {
-      for (const path of asked) {
-        const held = heldOn(config, user, path).propagate;
-        for (const privilege of telling) {
+      for (const path of queriedPaths) {
+        const held = privilegesOnPath(config, user, path).propagate;
+        for (const privilege of samplePrivileges) {
           const { granted, propagate, checks } = explain(config, user, path, privilege);
           const same = granted === held.has(privilege) && propagate === (held.get(privilege) === true);
           if (!same || checks.every((check) => check.granted) !== granted)
@@ -167,7 +167,7 @@ describe('privileges', () => {
 
   it('reports whether a privilege propagates', () => {
     const flag = (user: string, path: string, priv: 'VM.Audit' | 'VM.Clone') =>
-      heldOn(config, user, path).propagate.get(priv);
+      privilegesOnPath(config, user, path).propagate.get(priv);
     expect(flag('ann@pve', '/vms', 'VM.Audit')).toBe(true);
     expect(flag('ann@pve', '/vms/100', 'VM.Clone')).toBe(false);
     // Two groups grant the same role, but only one of them propagates it.
@@ -178,12 +178,16 @@ describe('privileges', () => {
   });
 
   it('returns the same cached object for repeated queries and for equal role sets', () => {
-    expect(heldOn(config, 'ann@pve', '/vms/150')).toBe(heldOn(config, 'ann@pve', '/vms/150'));
-    expect(heldOn(config, 'ann@pve', '/vms/151')).toBe(heldOn(config, 'ann@pve', '/vms/150'));
+    expect(privilegesOnPath(config, 'ann@pve', '/vms/150')).toBe(
+      privilegesOnPath(config, 'ann@pve', '/vms/150'),
+    );
+    expect(privilegesOnPath(config, 'ann@pve', '/vms/151')).toBe(
+      privilegesOnPath(config, 'ann@pve', '/vms/150'),
+    );
   });
 
   it('reports the privileges held on all paths, taking deeper rules into account', () => {
-    const everywhere = (user: string) => [...heldEverywhere(config, user)].sort();
+    const everywhere = (user: string) => [...privilegesOnAllPaths(config, user)].sort();
     expect(everywhere('root@pam')).toEqual([...all].sort());
     expect(everywhere('root@pam!full')).toEqual([...all].sort());
     expect(everywhere('adm@pve')).toEqual([...all].sort());
@@ -210,25 +214,25 @@ acl:1:/:@ops:PVEVMUser,PVEAuditor:
 acl:1:/pool/web:@ops:PVEVMAdmin:
 acl:1:/sdn:@ops:PVESDNUser:
 `);
-    expect([...heldEverywhere(deeper, 'ann@pve')].sort()).toEqual(
+    expect([...privilegesOnAllPaths(deeper, 'ann@pve')].sort()).toEqual(
       role('PVEVMUser')
         .filter((priv) => role('PVEAdmin').includes(priv))
         .sort(),
     );
     const paths = ['/', '/vms', '/vms/100', '/vms/200', '/storage/fast', '/pool/web', '/sdn/zones/a', '/x'];
     for (const user of ['ann@pve', 'bob@pve']) {
-      const common = [...heldEverywhere(deeper, user)];
+      const common = [...privilegesOnAllPaths(deeper, user)];
       for (const path of paths) {
-        expect([...heldOn(deeper, user, path).set], `${user} ${path}`).toEqual(
+        expect([...privilegesOnPath(deeper, user, path).set], `${user} ${path}`).toEqual(
           expect.arrayContaining(common),
         );
       }
     }
-    expect([...heldEverywhere(deeper, 'bob@pve')]).toEqual([]);
+    expect([...privilegesOnAllPaths(deeper, 'bob@pve')]).toEqual([]);
   });
 
   it('splits a path into its levels', () => {
-    expect(levels('/')).toEqual(['/']);
-    expect(levels('/sdn/zones/a')).toEqual(['/', '/sdn', '/sdn/zones', '/sdn/zones/a']);
+    expect(aclPathLevels('/')).toEqual(['/']);
+    expect(aclPathLevels('/sdn/zones/a')).toEqual(['/', '/sdn', '/sdn/zones', '/sdn/zones/a']);
   });
 });

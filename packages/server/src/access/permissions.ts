@@ -23,7 +23,7 @@ import {
 } from './user-config.ts';
 
 /** The privileges that a user, token or group has on a path. */
-export interface Held {
+export interface HeldPrivileges {
   readonly set: ReadonlySet<Privilege>;
   /** Maps each privilege to whether it propagates to subpaths. */
   readonly propagate: ReadonlyMap<Privilege, boolean>;
@@ -39,7 +39,7 @@ const evaluators = new WeakMap<UserConfigView, Evaluator>();
  * (`@name`), returns the privileges that it grants to its members. A call costs only a few lookups because
  * intermediate results are cached per version of user.cfg. Equal results share one object.
  */
-export function heldOn(config: UserConfigView, user: string, path: string): Held {
+export function privilegesOnPath(config: UserConfigView, user: string, path: string): HeldPrivileges {
   return evaluatorOf(config).held(user, path);
 }
 
@@ -56,7 +56,7 @@ function evaluatorOf(config: UserConfigView): Evaluator {
  * Returns the privileges that `user` has on every path, so callers can skip per-path checks for them. Deeper
  * rules can revoke privileges, so a privilege is included only if all of the user's rules grant it.
  */
-export function heldEverywhere(config: UserConfigView, user: string): ReadonlySet<Privilege> {
+export function privilegesOnAllPaths(config: UserConfigView, user: string): ReadonlySet<Privilege> {
   return evaluatorOf(config).everywhere(user);
 }
 
@@ -65,14 +65,14 @@ export function groupsOf(config: UserConfigView, user: string): readonly string[
   return evaluatorOf(config).groups(user);
 }
 
-function held(propagate: ReadonlyMap<Privilege, boolean>): Held {
+function held(propagate: ReadonlyMap<Privilege, boolean>): HeldPrivileges {
   return { set: new Set(propagate.keys()), propagate };
 }
 
 /** A set of roles on a path and the resulting privileges. */
 interface Grant {
   readonly roles: View<RoleFlags>;
-  readonly held: Held;
+  readonly held: HeldPrivileges;
   /** True if the roles include NoAccess. */
   readonly denies: boolean;
 }
@@ -96,7 +96,7 @@ interface Subject {
   readonly onPool: Map<string, Grant>;
 }
 
-const nothing: Grant = { roles: new Map(), held: none, denies: false };
+const emptyGrant: Grant = { roles: new Map(), held: none, denies: false };
 
 const newSubject = (rules: Subject['rules'], everywhere: Subject['everywhere']): Subject => ({
   rules,
@@ -110,10 +110,10 @@ class Evaluator {
   private readonly subjects = new Map<string, Subject>();
   private readonly poolsByPath: ReadonlyMap<string, readonly string[]>;
   /** Cache that lets equal role sets share one result. */
-  private readonly byRoles = new Map<string, Held>();
+  private readonly byRoles = new Map<string, HeldPrivileges>();
   /** Memoized so that a pool of 1,000 guests needs one merge instead of 1,000. */
   private readonly withPool = new PairMemo<Grant, Grant, Grant>((grant, pool) => this.mergePool(grant, pool));
-  private readonly cut = new PairMemo(both);
+  private readonly intersections = new PairMemo(intersectPrivileges);
   /** Maps each user to their groups. */
   private readonly memberships = new Map<string, string[]>();
   /**
@@ -136,7 +136,7 @@ class Evaluator {
     return this.memberships.get(user) ?? [];
   }
 
-  held(user: string, path: string): Held {
+  held(user: string, path: string): HeldPrivileges {
     if (user === rootUser) return all;
     const token = splitTokenId(user);
     if (!token) return this.grant(user, path).held;
@@ -145,7 +145,7 @@ class Evaluator {
     const owner = this.held(token.user, path);
     if (!info.privsep) return owner;
     const own = this.grant(user, path).held;
-    return token.user === rootUser ? own : this.cut.of(own, owner);
+    return token.user === rootUser ? own : this.intersections.of(own, owner);
   }
 
   everywhere(user: string): ReadonlySet<Privilege> {
@@ -228,7 +228,7 @@ class Evaluator {
     return { roles, denies, held: denies ? none : this.heldBy(roles) };
   }
 
-  private heldBy(roles: View<RoleFlags>): Held {
+  private heldBy(roles: View<RoleFlags>): HeldPrivileges {
     const key = [...roles]
       .map(([role, propagate]) => `${role}:${propagate}`)
       .sort()
@@ -266,7 +266,7 @@ function grantOnPool(subject: Subject, pool: string): Grant {
 }
 
 function grantOnPath(subject: Subject, path: string): Grant {
-  return subject.rules.get(path)?.here ?? (path === '/' ? nothing : grantBelow(subject, parentOf(path)));
+  return subject.rules.get(path)?.here ?? (path === '/' ? emptyGrant : grantBelow(subject, parentOf(path)));
 }
 
 /**
@@ -277,7 +277,7 @@ function grantBelow(subject: Subject, path: string): Grant {
   const isBranch = path.lastIndexOf('/') === 0;
   const known = isBranch ? subject.belowBranch.get(path) : undefined;
   if (known) return known;
-  const inherited = () => (path === '/' ? nothing : grantBelow(subject, parentOf(path)));
+  const inherited = () => (path === '/' ? emptyGrant : grantBelow(subject, parentOf(path)));
   const grant = subject.rules.get(path)?.below ?? inherited();
   if (isBranch) subject.belowBranch.set(path, grant);
   return grant;
@@ -287,12 +287,12 @@ const parentOf = (path: string): string => path.slice(0, Math.max(1, path.lastIn
 
 /** Returns the privileges that propagate from `/` and that every other rule also grants. */
 function grantedEverywhere(rules: Subject['rules']): ReadonlySet<Privilege> {
-  const handedDown = rules.get('/')?.below;
-  if (!handedDown) return none.set;
+  const rootGrant = rules.get('/')?.below;
+  if (!rootGrant) return none.set;
   const sets = [...rules.values()].flatMap(({ here, below }) =>
     [here, below].flatMap((grant) => (grant ? [grant.held.set] : [])),
   );
-  return new Set([...handedDown.held.set].filter((priv) => sets.every((set) => set.has(priv))));
+  return new Set([...rootGrant.held.set].filter((priv) => sets.every((set) => set.has(priv))));
 }
 
 const noRoles: View<RoleFlags> = new Map();
@@ -311,7 +311,7 @@ function mergeGroups(node: View<AclNode>, groups: ReadonlySet<string>): View<Rol
 }
 
 /** Returns a path and its ancestors. For example, `/vms/100` yields `/`, `/vms` and `/vms/100`. */
-export function levels(path: string): string[] {
+export function aclPathLevels(path: string): string[] {
   const result = ['/'];
   if (path === '/') return result;
   for (let at = path.indexOf('/', 1); at > 0; at = path.indexOf('/', at + 1)) result.push(path.slice(0, at));
@@ -319,7 +319,7 @@ export function levels(path: string): string[] {
   return result;
 }
 
-function both(a: Held, b: Held): Held {
+function intersectPrivileges(a: HeldPrivileges, b: HeldPrivileges): HeldPrivileges {
   const result = new Map<Privilege, boolean>();
   for (const [priv, propagate] of a.propagate) {
     const other = b.propagate.get(priv);

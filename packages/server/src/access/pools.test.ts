@@ -1,13 +1,13 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { MemoryStore } from '../config-store/memory-store.ts';
 import { readUserConfig, userCfg } from './access-documents.ts';
-import { heldOn } from './permissions.ts';
+import { privilegesOnPath } from './permissions.ts';
 import { addToPool, changePool, createPool, type PoolChange, poolOf, removePool } from './pools.ts';
 
 const author = 'root@pam';
-const nothing: PoolChange = { vms: [], storages: [], remove: false, allowMove: false };
-const everything = { guest: () => true, storage: () => true };
-const free = () => undefined;
+const emptyChange: PoolChange = { vms: [], storages: [], remove: false, allowMove: false };
+const allExist = { guest: () => true, storage: () => true };
+const allowAll = () => undefined;
 let store: MemoryStore;
 
 beforeEach(async () => {
@@ -20,8 +20,11 @@ beforeEach(async () => {
 });
 
 const config = () => readUserConfig(store);
-const change = (pool: string, fields: Partial<PoolChange>, demandTake: (pool: string) => void = free) =>
-  changePool(store, pool, { ...nothing, ...fields }, author, demandTake);
+const change = (
+  pool: string,
+  fields: Partial<PoolChange>,
+  authorizeMoveFrom: (pool: string) => void = allowAll,
+) => changePool(store, pool, { ...emptyChange, ...fields }, author, authorizeMoveFrom);
 
 describe('pools', () => {
   it('stores a pool as a line in user.cfg', async () => {
@@ -44,7 +47,8 @@ describe('pools', () => {
     await change('web', { vms: [100] });
     await change('web/a', { vms: [101] });
     await change('web/b', { vms: [102] });
-    const sees = (vmid: number) => heldOn(config(), 'ann@pve', `/vms/${vmid}`).set.has('VM.Console');
+    const sees = (vmid: number) =>
+      privilegesOnPath(config(), 'ann@pve', `/vms/${vmid}`).set.has('VM.Console');
     expect([100, 101, 102, 103].map(sees)).toEqual([true, false, true, false]);
   });
 
@@ -78,11 +82,11 @@ describe('pools', () => {
   it('deletes only an empty pool, with its ACL rules, ignoring members that no longer exist', async () => {
     await createPool(store, 'web/a', '', author);
     await change('web', { vms: [100], storages: ['fast'] });
-    const remove = (existing = everything) => removePool(store, 'web', existing, author);
+    const remove = (existing = allExist) => removePool(store, 'web', existing, author);
     await expect(remove()).rejects.toThrow("pool 'web' is not empty (contains pool 'web/a')");
-    await removePool(store, 'web/a', everything, author);
+    await removePool(store, 'web/a', allExist, author);
     await expect(remove()).rejects.toThrow("pool 'web' is not empty (contains VM 100)");
-    await expect(remove({ ...everything, guest: () => false })).rejects.toThrow("(contains storage 'fast')");
+    await expect(remove({ ...allExist, guest: () => false })).rejects.toThrow("(contains storage 'fast')");
     await remove({ guest: () => false, storage: () => false });
     expect([...config().pools.keys()]).toEqual(['db']);
     expect([...config().acl.keys()]).toEqual([]);

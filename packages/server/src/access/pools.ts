@@ -7,8 +7,8 @@ import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import { editAccess, readUserConfig } from './access-documents.ts';
-import { demandRightsChange } from './delegation.ts';
-import { heldOn } from './permissions.ts';
+import { authorizePrivilegeChange } from './delegation.ts';
+import { privilegesOnPath } from './permissions.ts';
 import type { Pool, UserConfig, UserConfigView } from './user-config.ts';
 
 export interface PoolChange {
@@ -25,7 +25,7 @@ export interface PoolChange {
  * Predicates that report whether a pool member still exists. Deleted members do not block removal of the
  * pool.
  */
-export interface Existing {
+export interface MemberExistenceChecks {
   readonly guest: (vmid: number) => boolean;
   readonly storage: (storage: string) => boolean;
 }
@@ -40,11 +40,11 @@ export async function createPool(
   await editAccess(store, author, ({ config }) => {
     if (config.pools.has(id))
       throw new RyokanError('exists', msg('access.poolExists')`pool '${id}' already exists`);
-    const around = id.slice(0, Math.max(0, id.lastIndexOf('/')));
-    if (around !== '' && !config.pools.has(around)) {
+    const parent = id.slice(0, Math.max(0, id.lastIndexOf('/')));
+    if (parent !== '' && !config.pools.has(parent)) {
       throw new RyokanError(
         'not-found',
-        msg('access.noParentPool')`parent '${around}' of pool '${id}' does not exist`,
+        msg('access.noParentPool')`parent '${parent}' of pool '${id}' does not exist`,
       );
     }
     config.pools.set(id, { comment, vms: new Set(), storages: new Set() });
@@ -60,14 +60,14 @@ export async function changePool(
   id: string,
   change: PoolChange,
   author: string,
-  demandTake: (pool: string) => void,
+  authorizeMoveFrom: (pool: string) => void,
 ): Promise<void> {
   await editAccess(store, author, ({ config, before }) => {
     const pool = requirePool(config, id);
     if (change.comment !== undefined) pool.comment = change.comment;
-    if (change.remove) takeOut(pool, id, change);
-    else putIn(config, id, change, demandTake);
-    demandMembers(before, { ...config }, author, change);
+    if (change.remove) removeMembers(pool, id, change);
+    else addMembers(config, id, change, authorizeMoveFrom);
+    authorizeMemberChange(before, { ...config }, author, change);
   });
 }
 
@@ -75,24 +75,26 @@ export async function changePool(
  * Throws unless `author` could grant the permissions that users of the pool gain on its new members. This
  * includes permissions that `author` gains.
  */
-function demandMembers(
+function authorizeMemberChange(
   before: UserConfigView,
   after: UserConfigView,
   author: string,
   { vms, storages }: PoolChange,
 ): void {
   const paths = [...vms.map((vmid) => `/vms/${vmid}`), ...storages.map((storage) => `/storage/${storage}`)];
-  const open = paths.filter((path) => !heldOn(before, author, path).set.has('Permissions.Modify'));
-  if (open.length === 0) return;
+  const pathsToCheck = paths.filter(
+    (path) => !privilegesOnPath(before, author, path).set.has('Permissions.Modify'),
+  );
+  if (pathsToCheck.length === 0) return;
   const subjects = [...before.users].flatMap(([user, { tokens }]) => [
     user,
     ...[...tokens.keys()].map((token) => `${user}!${token}`),
   ]);
-  for (const path of open)
-    for (const subject of subjects) demandRightsChange(before, after, author, subject, path);
+  for (const path of pathsToCheck)
+    for (const subject of subjects) authorizePrivilegeChange(before, after, author, subject, path);
 }
 
-function takeOut(pool: Pool, id: string, { vms, storages }: PoolChange): void {
+function removeMembers(pool: Pool, id: string, { vms, storages }: PoolChange): void {
   for (const vmid of vms) {
     if (!pool.vms.delete(vmid))
       throw new ParameterError({ vms: msg('access.guestNotInPool')`VM ${vmid} is not in pool '${id}'` });
@@ -106,11 +108,11 @@ function takeOut(pool: Pool, id: string, { vms, storages }: PoolChange): void {
   }
 }
 
-function putIn(
+function addMembers(
   config: UserConfig,
   id: string,
   { vms, storages, allowMove }: PoolChange,
-  demandTake: (pool: string) => void,
+  authorizeMoveFrom: (pool: string) => void,
 ): void {
   const pool = requirePool(config, id);
   for (const vmid of vms) {
@@ -124,7 +126,7 @@ function putIn(
         )`VM ${vmid} belongs already to pool '${before}'; set allow-move to move it`;
         throw new ParameterError({ vms: text });
       }
-      demandTake(before);
+      authorizeMoveFrom(before);
       config.pools.get(before)?.vms.delete(vmid);
     }
     pool.vms.add(vmid);
@@ -143,11 +145,11 @@ function putIn(
 export async function removePool(
   store: ConfigStore,
   id: string,
-  existing: Existing,
+  existing: MemberExistenceChecks,
   author: string,
 ): Promise<void> {
   await editAccess(store, author, ({ config }) => {
-    const content = firstInside(config, id, requirePool(config, id), existing);
+    const content = describeFirstMember(config, id, requirePool(config, id), existing);
     if (content !== undefined) {
       throw new RyokanError(
         'state',
@@ -159,7 +161,12 @@ export async function removePool(
   });
 }
 
-function firstInside(config: UserConfig, id: string, pool: Pool, existing: Existing): string | undefined {
+function describeFirstMember(
+  config: UserConfig,
+  id: string,
+  pool: Pool,
+  existing: MemberExistenceChecks,
+): string | undefined {
   const nested = [...config.pools.keys()].find((other) => other.startsWith(`${id}/`));
   if (nested !== undefined) return `pool '${nested}'`;
   const vmid = [...pool.vms].find(existing.guest);
@@ -181,7 +188,7 @@ export async function addToPool(
 }
 
 /** Throws 'not-found' if the pool does not exist. */
-export function demandPool(store: ConfigStore, pool: string): void {
+export function assertPoolExists(store: ConfigStore, pool: string): void {
   requirePool(readUserConfig(store), pool);
 }
 
@@ -192,7 +199,7 @@ export function poolOf(config: UserConfigView, vmid: number): string | undefined
 }
 
 /** Returns the pools that contain the guest or storage at the given ACL path. */
-export function poolsAround(config: UserConfigView, path: string): string[] {
+export function poolsContaining(config: UserConfigView, path: string): string[] {
   const [, kind, id] = path.split('/');
   if (id === undefined || (kind !== 'vms' && kind !== 'storage')) return [];
   return [...config.pools]

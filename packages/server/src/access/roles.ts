@@ -4,7 +4,7 @@ import type { Privilege } from '@ryokan/api/privileges.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import { editAccess } from './access-documents.ts';
-import { demandRightsChange } from './delegation.ts';
+import { authorizePrivilegeChange } from './delegation.ts';
 import { isBuiltinRole, type UserConfig, type UserConfigView } from './user-config.ts';
 
 export async function createRole(
@@ -38,10 +38,10 @@ export async function changeRole(
   author: string,
 ): Promise<void> {
   await editAccess(store, author, ({ config, before }) => {
-    const role = requireOwnRole(config, id);
+    const role = requireCustomRole(config, id);
     if (!append) role.clear();
     for (const priv of privs) role.add(priv);
-    demandRoleChange(before, { ...config }, author, id);
+    authorizeRoleChange(before, { ...config }, author, id);
   });
 }
 
@@ -49,29 +49,34 @@ export async function changeRole(
  * A role change affects every subject that has the role, so authorize it for each subject and path where the
  * role is assigned.
  */
-function demandRoleChange(before: UserConfigView, after: UserConfigView, author: string, role: string): void {
+function authorizeRoleChange(
+  before: UserConfigView,
+  after: UserConfigView,
+  author: string,
+  role: string,
+): void {
   for (const [path, node] of before.acl) {
     const groups = [...node.groups].map(([group, flags]) => [`@${group}`, flags] as const);
     for (const [subject, flags] of [...node.users, ...node.tokens, ...groups])
-      if (flags.has(role)) demandRightsChange(before, after, author, subject, path);
+      if (flags.has(role)) authorizePrivilegeChange(before, after, author, subject, path);
   }
 }
 
 /** Removes a role and the ACL rules that assign it. */
 export async function removeRole(store: ConfigStore, id: string, author: string): Promise<void> {
   await editAccess(store, author, ({ config, before }) => {
-    requireOwnRole(config, id);
+    requireCustomRole(config, id);
     for (const node of config.acl.values()) {
       for (const entries of [node.users, node.groups, node.tokens]) {
         for (const flags of entries.values()) flags.delete(id);
       }
     }
     config.roles.delete(id);
-    demandRoleChange(before, { ...config }, author, id);
+    authorizeRoleChange(before, { ...config }, author, id);
   });
 }
 
-function requireOwnRole(config: UserConfig, id: string): Set<Privilege> {
+function requireCustomRole(config: UserConfig, id: string): Set<Privilege> {
   if (isBuiltinRole(id)) {
     throw new RyokanError(
       'state',

@@ -16,7 +16,7 @@ export function formatUserConfig(config: UserConfigView): string {
     sorted(config.acl).flatMap(([path, node]) => aclLines(path, node)),
     config.unknown,
   ];
-  return sections.map((lines) => lines.map((one) => `${one}\n`).join('')).join('\n');
+  return sections.map((lines) => lines.map((text) => `${text}\n`).join('')).join('\n');
 }
 
 function* userLines(config: UserConfigView): Iterable<string> {
@@ -53,7 +53,7 @@ function aclLines(path: string, node: View<AclNode>): string[] {
 }
 
 function rolesWith(flags: View<RoleFlags>, propagate: boolean): string {
-  return list([...flags].filter(([, one]) => one === propagate).map(([role]) => role));
+  return list([...flags].filter(([, propagates]) => propagates === propagate).map(([role]) => role));
 }
 
 function sorted<V>(map: ReadonlyMap<string, V>): [string, V][] {

@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import { normalizeAclPath } from './acl-path.ts';
-import { heldOn } from './permissions.ts';
+import { privilegesOnPath } from './permissions.ts';
 import { copyUserConfig, parseUserConfig, rolePrivileges } from './user-config.ts';
 import { formatUserConfig } from './user-config-text.ts';
 
 /** A user.cfg as written by Proxmox VE. */
-const foreign = `user:admin@pve:1:1893456000:Ada:Lovelace:ada@example.com:on call%3A day:x:
+const pveUserCfg = `user:admin@pve:1:1893456000:Ada:Lovelace:ada@example.com:on call%3A day:x:
 token:admin@pve!ci:0:1:builds:
 token:admin@pve!mon:1893456000:0::
 user:root@pam:1:0:::root@example.com:::
@@ -24,7 +24,7 @@ acl:1:/vms/100:admin@pve!ci:PVEAuditor:
 
 describe('user.cfg', () => {
   it('parses the Proxmox VE format', () => {
-    const config = parseUserConfig(foreign);
+    const config = parseUserConfig(pveUserCfg);
     expect(config.problems).toEqual([]);
     const admin = config.users.get('admin@pve');
     expect(admin).toMatchObject({
@@ -55,10 +55,10 @@ describe('user.cfg', () => {
   });
 
   it('round-trips without changing content and formats idempotently', () => {
-    const once = formatUserConfig(parseUserConfig(foreign));
-    expect(parseUserConfig(once)).toEqual(parseUserConfig(foreign));
+    const once = formatUserConfig(parseUserConfig(pveUserCfg));
+    expect(parseUserConfig(once)).toEqual(parseUserConfig(pveUserCfg));
     expect(formatUserConfig(parseUserConfig(once))).toBe(once);
-    for (const line of foreign.split('\n').filter(Boolean)) {
+    for (const line of pveUserCfg.split('\n').filter(Boolean)) {
       if (!line.startsWith('acl:')) expect(once).toContain(`${line}\n`);
     }
   });
@@ -111,8 +111,8 @@ describe('user.cfg', () => {
     );
     expect([...(config.roles.get('R') ?? [])]).toEqual(['VM.Audit']);
     expect(config.problems).toHaveLength(2);
-    expect(heldOn(config, 'gone@pve', '/').set.size).toBe(0);
-    expect(heldOn(config, 'root@pam!gone', '/').set.size).toBe(0);
+    expect(privilegesOnPath(config, 'gone@pve', '/').set.size).toBe(0);
+    expect(privilegesOnPath(config, 'root@pam!gone', '/').set.size).toBe(0);
     // Dropping the rule for a missing role would let a broader rule on a parent path apply again.
     expect(formatUserConfig(config).match(/acl:.*/g)).toEqual([
       'acl:1:/:@gone:PVEAdmin:',
@@ -139,7 +139,7 @@ describe('ACL paths', () => {
     ['/sdn/zones/z/v/100', '/sdn/zones/z/v/100'],
     ['/sdn/zones/localnetwork/vmbr0', '/sdn/zones/localnetwork/vmbr0'],
     ['/mapping/pci/gpu', '/mapping/pci/gpu'],
-  ])('normalizes %j to %s', (given, path) => expect(normalizeAclPath(given)).toBe(path));
+  ])('normalizes %j to %s', (input, path) => expect(normalizeAclPath(input)).toBe(path));
 
   it.each([
     '/vms/1',
@@ -151,7 +151,7 @@ describe('ACL paths', () => {
     '/etc',
     '/nodes/a:b',
     '/\n',
-  ])('rejects %j', (given) => expect(normalizeAclPath(given)).toBeUndefined());
+  ])('rejects %j', (input) => expect(normalizeAclPath(input)).toBeUndefined());
 });
 
 it('copyUserConfig returns an equal copy that shares no state with the original', () => {

@@ -167,7 +167,8 @@ export function copyUserConfig(config: UserConfigView): UserConfig {
     for (const [key, value] of map) result.set(key, copy(value));
     return result;
   };
-  const flags = (entries: ReadonlyMap<string, View<RoleFlags>>) => copyOf(entries, (one) => new Map(one));
+  const flags = (entries: ReadonlyMap<string, View<RoleFlags>>) =>
+    copyOf(entries, (roleFlags) => new Map(roleFlags));
   return {
     users: copyOf(config.users, (user) => ({
       ...user,
@@ -260,7 +261,7 @@ const readers: Readonly<Record<'user' | 'token' | 'role' | 'group' | 'pool' | 'a
     return undefined;
   },
 
-  acl(config, [propagate, pathText = '', who = '', roles = '']) {
+  acl(config, [propagate, pathText = '', subjects = '', roles = '']) {
     const path = normalizeAclPath(pathText);
     if (path === undefined) return 'invalid path';
     if (propagate !== '0' && propagate !== '1') return 'invalid propagate flag';
@@ -269,7 +270,7 @@ const readers: Readonly<Record<'user' | 'token' | 'role' | 'group' | 'pool' | 'a
       if (rolePrivileges(config, role) === undefined) {
         config.problems.push(`user.cfg: access rule on ${path}: there is no role '${role}'`);
       }
-      for (const name of splitList(who)) {
+      for (const name of splitList(subjects)) {
         aclEntries(config, path, name).set(role, propagate === '1');
       }
     }

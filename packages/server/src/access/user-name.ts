@@ -3,7 +3,7 @@ import { checkFormat } from '@ryokan/api/schema/formats.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 
 /** Same limit as in the parameters of /access/users. */
-const longestUserId = 64;
+const maxUserIdLength = 64;
 
 /**
  * Returns the ID `name@realm`, or the reason why the name is invalid. In user.cfg, colons and commas are
@@ -16,11 +16,11 @@ export function userIdOf(name: string, realm: string): { readonly id: string } |
     return { problem: msg('access.nameCharacters')`characters that a user name cannot have` };
   if (name.startsWith('@')) return { problem: msg('access.nameStart')`the name starts with '@'` };
   const id = `${name}@${realm}`;
-  if (id.length > longestUserId)
+  if (id.length > maxUserIdLength)
     return {
       problem: msg(
         'access.nameLong',
-      )`the name is too long (at most ${longestUserId} characters with the realm)`,
+      )`the name is too long (at most ${maxUserIdLength} characters with the realm)`,
     };
   return checkFormat('pve-userid', id) === undefined
     ? { id }
@@ -34,4 +34,4 @@ export function groupIdOf(name: string, realm: string): string | undefined {
 }
 
 /** Sanitizes an untrusted name for logging by replacing control characters and truncating it. */
-export const shownName = (name: string): string => name.replace(/[\p{C}]/gu, '?').slice(0, 80);
+export const sanitizeNameForLog = (name: string): string => name.replace(/[\p{C}]/gu, '?').slice(0, 80);

@@ -4,10 +4,10 @@ import { msg } from '@ryokan/api/text.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import { type AccessState, editAccess, readUserConfig } from './access-documents.ts';
 import { hashPassword } from './auth/password.ts';
-import { demandManage, demandRightsChange } from './delegation.ts';
+import { authorizeManageSubject, authorizePrivilegeChange } from './delegation.ts';
 import { realmDriver, splitUserId } from './realms/realm.ts';
 import { requireRealm } from './realms/realm-config.ts';
-import { endAllOf } from './sessions/ended-sessions.ts';
+import { endUserSessions } from './sessions/ended-sessions.ts';
 import {
   type Group,
   newUser,
@@ -49,9 +49,9 @@ export async function createUser(
       throw new RyokanError('exists', msg('access.userExists')`user '${id}' already exists`);
     config.users.set(id, newUser());
     setFields(requireUser(config, id), user);
-    for (const group of user.groups ?? []) join(config, before, author, id, group);
+    for (const group of user.groups ?? []) addToGroup(config, before, author, id, group);
     // ACL rules for this ID may already exist, left by an earlier user of the same name or written by hand.
-    demandManage(before, author, id, { ...config });
+    authorizeManageSubject(before, author, id, { ...config });
     // Do not let the new user inherit a password hash left by an earlier user of the same name.
     if (type === 'pve') shadow.delete(name);
     if (hash !== undefined) shadow.set(name, hash);
@@ -74,7 +74,7 @@ export async function changeUser(
 ): Promise<void> {
   await editAccess(store, author, ({ config, before }) => {
     const user = requireUser(config, id);
-    demandManage(before, author, id);
+    authorizeManageSubject(before, author, id);
     const disables = fields.enable === false && user.enable;
     const expires = (fields.expire ?? 0) > 0 && fields.expire !== user.expire;
     if (id === rootUser && (disables || expires)) {
@@ -88,8 +88,8 @@ export async function changeUser(
     setFields(user, fields);
     if (!fields.groups) return;
     if (!fields.append) for (const group of config.groups.values()) group.users.delete(id);
-    for (const group of fields.groups) join(config, before, author, id, group);
-    demandManage(before, author, id, { ...config });
+    for (const group of fields.groups) addToGroup(config, before, author, id, group);
+    authorizeManageSubject(before, author, id, { ...config });
   });
 }
 
@@ -97,9 +97,15 @@ export async function changeUser(
  * Adds a user to a group. Throws RyokanError 'forbidden' if the group has privileges that `author` may not
  * grant.
  */
-function join(config: UserConfig, before: UserConfigView, author: string, user: string, id: string): void {
+function addToGroup(
+  config: UserConfig,
+  before: UserConfigView,
+  author: string,
+  user: string,
+  id: string,
+): void {
   const group = requireGroup(config, id);
-  if (!before.groups.get(id)?.users.has(user)) demandManage(before, author, `@${id}`);
+  if (!before.groups.get(id)?.users.has(user)) authorizeManageSubject(before, author, `@${id}`);
   group.users.add(user);
 }
 
@@ -110,7 +116,7 @@ function join(config: UserConfig, before: UserConfigView, author: string, user: 
 export async function removeUser(store: ConfigStore, id: string, author: string): Promise<void> {
   await editAccess(store, author, (state) => {
     requireUser(state.config, id);
-    demandManage(state.before, author, id);
+    authorizeManageSubject(state.before, author, id);
     if (id === rootUser)
       throw new RyokanError('state', msg('access.rootNotRemovable')`user '${rootUser}' cannot be removed`);
     removeUserFrom(state, id);
@@ -155,10 +161,10 @@ export async function setPassword(
 ): Promise<void> {
   const { name, realm } = splitUserId(id);
   const { type } = requireRealm(store, realm);
-  demandManage(readUserConfig(store), author, id);
+  authorizeManageSubject(readUserConfig(store), author, id);
   await realmDriver(type).setPassword(store, name, password, author);
   // In the pve realm, writing the new hash has already ended the sessions.
-  if (type !== 'pve') await editAccess(store, author, ({ sessions }) => endAllOf(sessions, id));
+  if (type !== 'pve') await editAccess(store, author, ({ sessions }) => endUserSessions(sessions, id));
 }
 
 function setFields(user: User, fields: UserFields): void {
@@ -187,7 +193,7 @@ export async function createGroup(
     if (config.groups.has(id))
       throw new RyokanError('exists', msg('access.groupExists')`group '${id}' already exists`);
     config.groups.set(id, { users: new Set(), comment });
-    demandManage(before, author, `@${id}`, { ...config });
+    authorizeManageSubject(before, author, `@${id}`, { ...config });
   });
 }
 
@@ -199,7 +205,7 @@ export async function changeGroup(
 ): Promise<void> {
   await editAccess(store, author, ({ config, before }) => {
     const group = requireGroup(config, id);
-    demandManage(before, author, `@${id}`);
+    authorizeManageSubject(before, author, `@${id}`);
     if (comment !== undefined) group.comment = comment;
   });
 }
@@ -208,12 +214,13 @@ export async function changeGroup(
 export async function removeGroup(store: ConfigStore, id: string, author: string): Promise<void> {
   await editAccess(store, author, ({ config, before }) => {
     const { users } = requireGroup(config, id);
-    demandManage(before, author, `@${id}`);
+    authorizeManageSubject(before, author, `@${id}`);
     const paths = [...config.acl].filter(([, node]) => node.groups.delete(id)).map(([path]) => path);
     config.groups.delete(id);
     // Removing a rule can grant privileges, because it may have overridden a broader rule.
     const after = { ...config };
-    for (const path of paths) for (const user of users) demandRightsChange(before, after, author, user, path);
+    for (const path of paths)
+      for (const user of users) authorizePrivilegeChange(before, after, author, user, path);
   });
 }
 

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
-import { AnonymousLimit } from './anonymous-rate-limit.ts';
+import { AnonymousRateLimiter } from './anonymous-rate-limit.ts';
 
 function limited(address: string, now = { time: 0 }) {
-  const limit = new AnonymousLimit(() => now.time);
+  const limit = new AnonymousRateLimiter(() => now.time);
   let calls = 0;
   while (limit.take(address) === 0 && calls < 1000) calls++;
   return { limit, now, calls };

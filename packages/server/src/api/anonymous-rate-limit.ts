@@ -17,7 +17,7 @@ interface Bucket {
   time: number;
 }
 
-export class AnonymousLimit {
+export class AnonymousRateLimiter {
   private readonly buckets = new Map<string, Bucket>();
 
   constructor(private readonly clock: () => number = Date.now) {}
@@ -34,9 +34,9 @@ export class AnonymousLimit {
     const left = known ? Math.min(burst, known.left + ((now - known.time) / 1000) * perSecond) : burst;
     this.buckets.delete(name);
     if (this.buckets.size >= maxAddresses) this.forgetOldest();
-    const isFree = left >= 1;
-    this.buckets.set(name, { left: isFree ? left - 1 : left, time: now });
-    return isFree ? 0 : Math.ceil((1 - left) / perSecond);
+    const isAllowed = left >= 1;
+    this.buckets.set(name, { left: isAllowed ? left - 1 : left, time: now });
+    return isAllowed ? 0 : Math.ceil((1 - left) / perSecond);
   }
 
   private forgetOldest(): void {

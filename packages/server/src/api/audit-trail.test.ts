@@ -15,7 +15,7 @@ beforeEach(() => {
 });
 
 const methodOf = (id: string): Method => {
-  const method = allMethods().find((one) => one.id === id);
+  const method = allMethods().find((candidate) => candidate.id === id);
   if (!method) throw new Error(`no method ${id}`);
   return method;
 };

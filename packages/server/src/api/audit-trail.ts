@@ -4,14 +4,14 @@
  */
 import { createHmac } from 'node:crypto';
 import { auditedAs } from '@ryokan/api/audited.ts';
-import { isTooEarly, messageOf, RyokanError } from '@ryokan/api/errors.ts';
+import { isPrematureConfirmation, messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import type { Method } from '@ryokan/api/method.ts';
 import type { TSchema } from '@ryokan/api/schema/types.ts';
 import type { AuditEvent, AuditResult } from '../access/audit/audit-record.ts';
 import type { RequestHead } from './request.ts';
 
 /** Details that the dispatcher collects while it handles a call. */
-export interface Trail {
+export interface CallAuditInfo {
   user?: string;
   session?: string | undefined;
   /** Address of the client. */
@@ -30,8 +30,8 @@ export interface Trail {
  */
 const refusalsPerMinute = 30;
 const maxAddresses = 1000;
-const longestValue = 200;
-const longestReason = 500;
+const maxValueLength = 200;
+const maxReasonLength = 500;
 
 export class AuditTrail {
   private readonly refusals = new Map<string, { since: number; count: number; skipped: number }>();
@@ -46,23 +46,23 @@ export class AuditTrail {
   ) {}
 
   /** Records mutating calls and refusals. Successful reads are not recorded. */
-  record(head: RequestHead, remote: string, trail: Trail): void {
+  record(head: RequestHead, remote: string, trail: CallAuditInfo): void {
     const { user = '', session, method, params, upid, error } = trail;
     const result = resultOf(error);
-    if ((trail.isDryRun && result !== 'refused') || isTooEarly(error)) return;
-    if (!isWorthARecord(head, method, result, user)) return;
+    if ((trail.isDryRun && result !== 'refused') || isPrematureConfirmation(error)) return;
+    if (!shouldRecord(head, method, result, user)) return;
     const skipped = result === 'refused' && !session ? this.countRefusal(remote) : 0;
     if (skipped === undefined) return;
     const by = user || claimedUser(method, params);
     this.add({
       user: by,
       from: remote,
-      agent: head.agent?.slice(0, longestValue),
+      agent: head.agent?.slice(0, maxValueLength),
       session,
       method: head.method,
       path: pathOf(head.url),
       operation: method?.id,
-      params: method && params && by !== nameless ? withoutSecrets(method, params, this.key) : undefined,
+      params: method && params && by !== unknownUser ? withoutSecrets(method, params, this.key) : undefined,
       result,
       reason: reasonOf(error),
       upid,
@@ -96,7 +96,7 @@ function resultOf(error: unknown): AuditResult {
   return isRefusal ? 'refused' : 'failed';
 }
 
-function isWorthARecord(
+function shouldRecord(
   head: RequestHead,
   method: Method | undefined,
   result: AuditResult,
@@ -114,7 +114,7 @@ const hasCredentials = (head: RequestHead): boolean =>
   head.authorization !== undefined || /PVEAuthCookie=[^;\s]/.test(head.cookie ?? '');
 
 /** Placeholder for a login name that is not a valid user ID. */
-const nameless = '?';
+const unknownUser = '?';
 
 /**
  * Returns the user named in a login request, which has no authenticated caller yet. Only valid user IDs are
@@ -124,14 +124,14 @@ function claimedUser(method: Method | undefined, params: Readonly<Record<string,
   if (method?.id !== 'access.login') return '';
   const { username, realm } = params;
   const name = typeof realm === 'string' ? `${String(username)}@${realm}` : String(username);
-  return /^[^\s:/]{1,60}@[A-Za-z][\w.-]{1,31}$/.test(name) ? name : nameless;
+  return /^[^\s:/]{1,60}@[A-Za-z][\w.-]{1,31}$/.test(name) ? name : unknownUser;
 }
 
 /**
  * Replaces newlines and other control characters with spaces and truncates the string, so that it is safe to
  * log.
  */
-const plain = (text: string, length: number): string =>
+const sanitize = (text: string, length: number): string =>
   text
     .replace(/\p{Cc}+/gu, ' ')
     .trim()
@@ -140,11 +140,11 @@ const plain = (text: string, length: number): string =>
 function reasonOf(error: unknown): string | undefined {
   if (error === undefined) return undefined;
   const reason = error instanceof RyokanError ? error.context.reason : undefined;
-  return plain(typeof reason === 'string' ? reason : messageOf(error), longestReason);
+  return sanitize(typeof reason === 'string' ? reason : messageOf(error), maxReasonLength);
 }
 
 function pathOf(url: string): string {
-  const path = plain(url.split('?')[0] ?? '', 1024);
+  const path = sanitize(url.split('?')[0] ?? '', 1024);
   return path.replace(/^\/api2\/\w+/, '') || '/';
 }
 
@@ -170,7 +170,7 @@ export function withoutSecrets(
       const schema = Object.hasOwn(properties, name) ? properties[name] : undefined;
       const kind = !schema || isSecretParameter(name, schema) ? 'hidden' : auditedAs(name, schema);
       const shown = kind === 'hidden' ? hidden : kind === 'digest' ? digestOf(value, key) : shortened(value);
-      return [plain(name, 64), shown] as const;
+      return [sanitize(name, 64), shown] as const;
     });
   return shown.length > 0 ? Object.fromEntries(shown) : undefined;
 }
@@ -193,5 +193,7 @@ function shortened(value: unknown): unknown {
   const safe = textOf(value)
     .replace(/:\/\/[^/\s@]+@/g, `://${hidden}@`)
     .replace(/(:\/\/[^\s?]+\?)\S+/g, `$1${hidden}`);
-  return safe.length > longestValue ? `${safe.slice(0, longestValue)}… (${safe.length} characters)` : safe;
+  return safe.length > maxValueLength
+    ? `${safe.slice(0, maxValueLength)}… (${safe.length} characters)`
+    : safe;
 }

@@ -1,7 +1,7 @@
 import type { Permission } from '@ryokan/api/method.ts';
 import type { Privilege } from '@ryokan/api/privileges.ts';
 import { describe, expect, it } from 'vitest';
-import { groupsOf, heldOn } from '../access/permissions.ts';
+import { groupsOf, privilegesOnPath } from '../access/permissions.ts';
 import { parseUserConfig } from '../access/user-config.ts';
 import { authorize, type Caller } from './authorize.ts';
 
@@ -31,19 +31,19 @@ const users = {
 
 function caller(user: string): Caller {
   const can = (path: string, privs: readonly Privilege[], any = false) => {
-    const { set } = heldOn(config, user, path);
+    const { set } = privilegesOnPath(config, user, path);
     return any ? privs.some((priv) => set.has(priv)) : privs.every((priv) => set.has(priv));
   };
-  const demand = (path: string, privs: readonly Privilege[], any = false) => {
-    if (!can(path, privs, any)) throw new Error(`demand ${path} ${privs.join('|')}`);
+  const authorizePath = (path: string, privs: readonly Privilege[], any = false) => {
+    if (!can(path, privs, any)) throw new Error(`authorize ${path} ${privs.join('|')}`);
   };
-  return { user, isRoot: user === 'root@pam', can, demand };
+  return { user, isRoot: user === 'root@pam', can, authorize: authorizePath };
 }
 
 /**
  * Returns '' if the call is allowed. Otherwise returns the parameter errors as JSON, or the error message.
  */
-function answer(user: string, permission: Permission, params: Record<string, unknown> = {}): string {
+function denialMessage(user: string, permission: Permission, params: Record<string, unknown> = {}): string {
   try {
     authorize(permission, params, caller(user), users);
     return '';
@@ -176,7 +176,7 @@ describe('authorize', () => {
       'lead@pve',
       allocates,
       { userid: 'new@pam' },
-      'demand /access/realm/pam Realm.AllocateUser',
+      'authorize /access/realm/pam Realm.AllocateUser',
     ],
     ['all users', 'chief@pve', manages, { userid: 'free@pve' }, ''],
     [
@@ -247,6 +247,6 @@ describe('authorize', () => {
       `{"groups":"invalid group 'devs/../ops'"}`,
     ],
   ])('%s', (_, user, permission, params, expected) => {
-    expect(answer(user, permission, params)).toBe(expected);
+    expect(denialMessage(user, permission, params)).toBe(expected);
   });
 });

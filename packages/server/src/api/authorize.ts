@@ -15,7 +15,7 @@ import type { Call } from './handler-table.ts';
 type Params = Readonly<Record<string, unknown>>;
 
 /** The subset of `Call` that permission rules need. */
-export type Caller = Pick<Call, 'user' | 'isRoot' | 'can' | 'demand'>;
+export type Caller = Pick<Call, 'user' | 'isRoot' | 'can' | 'authorize'>;
 
 /**
  * Checks that the caller satisfies the rule. Throws RyokanError 'forbidden' with the message that clients
@@ -29,26 +29,27 @@ export function authorize(
   users: UserDirectory,
 ): void {
   if (caller.isRoot) return;
-  if ('user' in permission) demandKind(permission.user);
-  else if ('perm' in permission) demandPrivileges(permission, params, caller);
-  else if ('modifyPath' in permission) demandModify(fillPath(permission.modifyPath, params), caller);
-  else if ('self' in permission) demandSelf(userParam(permission.self, params), caller, users);
+  if ('user' in permission) authorizeUserKind(permission.user);
+  else if ('perm' in permission) authorizePrivileges(permission, params, caller);
+  else if ('modifyPath' in permission)
+    authorizePermissionChange(fillPath(permission.modifyPath, params), caller);
+  else if ('self' in permission) authorizeSelf(userParam(permission.self, params), caller, users);
   else if ('realmOf' in permission) {
     const user = userParam(permission.realmOf, params);
-    caller.demand(`/access/realm/${user.slice(user.lastIndexOf('@') + 1)}`, permission.privs);
-  } else if ('userGroup' in permission) demandUserGroup(permission, params, caller, users);
+    caller.authorize(`/access/realm/${user.slice(user.lastIndexOf('@') + 1)}`, permission.privs);
+  } else if ('userGroup' in permission) authorizeUserGroup(permission, params, caller, users);
   else if ('and' in permission) for (const part of permission.and) authorize(part, params, caller, users);
-  else demandOne(permission.or, params, caller, users);
+  else authorizeAny(permission.or, params, caller, users);
 }
 
-function demandKind(kind: 'world' | 'all' | 'root'): void {
+function authorizeUserKind(kind: 'world' | 'all' | 'root'): void {
   if (kind === 'root')
     throw new RyokanError('forbidden', msg('access.rootOnly')`Permission check failed (user != root@pam)`);
 }
 
 type Perm = Extract<Permission, { readonly perm: string }>;
 
-function demandPrivileges(rule: Perm, params: Params, caller: Caller): void {
+function authorizePrivileges(rule: Perm, params: Params, caller: Caller): void {
   if (rule.ifParam !== undefined && isMissing(params[rule.ifParam])) throw refused();
   const path = fillPath(rule.perm, params);
   if (rule.any) {
@@ -60,7 +61,7 @@ function demandPrivileges(rule: Perm, params: Params, caller: Caller): void {
 }
 
 /** Under these path prefixes, the allocate privilege also allows granting permissions. */
-const allocating: readonly (readonly [start: string, priv: Privilege])[] = [
+const allocatePrivileges: readonly (readonly [start: string, priv: Privilege])[] = [
   ['/storage/', 'Datastore.Allocate'],
   ['/vms/', 'VM.Allocate'],
   ['/pool/', 'Pool.Allocate'],
@@ -72,12 +73,12 @@ export function canModifyPath(path: string, caller: Pick<Caller, 'can'>): boolea
 }
 
 function modifyPrivileges(path: string): Privilege[] {
-  const own = allocating.filter(([start]) => path.startsWith(start)).map(([, priv]) => priv);
+  const own = allocatePrivileges.filter(([start]) => path.startsWith(start)).map(([, priv]) => priv);
   return ['Permissions.Modify', ...own];
 }
 
 /** Throws unless the caller may grant permissions on this path. */
-export function demandModify(path: string, caller: Pick<Caller, 'can'>): void {
+export function authorizePermissionChange(path: string, caller: Pick<Caller, 'can'>): void {
   if (!canModifyPath(path, caller)) throw forbidden(path, modifyPrivileges(path));
 }
 
@@ -85,8 +86,8 @@ export function demandModify(path: string, caller: Pick<Caller, 'can'>): void {
  * Throws unless the caller is `user`. An API token does not count as its owner, so it cannot act on the
  * owner's account.
  */
-function demandSelf(user: string, caller: Caller, users: UserDirectory): void {
-  demandUser(user, users);
+function authorizeSelf(user: string, caller: Caller, users: UserDirectory): void {
+  assertUserExists(user, users);
   if (caller.user !== user) throw refused();
 }
 
@@ -96,10 +97,10 @@ type UserGroup = Extract<Permission, { readonly userGroup: string }>;
  * Privileges on `/access/groups` apply to all users. A caller with privileges on specific groups may only
  * manage the members of those groups and may only add users to those groups.
  */
-function demandUserGroup(rule: UserGroup, params: Params, caller: Caller, users: UserDirectory): void {
+function authorizeUserGroup(rule: UserGroup, params: Params, caller: Caller, users: UserDirectory): void {
   const user = userParam(rule.userGroup, params);
   const isNew = rule.groups === 'create';
-  if (!isNew) demandUser(user, users);
+  if (!isNew) assertUserExists(user, users);
   if (caller.can('/access/groups', rule.privs, true)) return;
   const manages = (group: string) => caller.can(`/access/groups/${group}`, rule.privs, true);
   if (rule.groups !== undefined) {
@@ -126,7 +127,12 @@ function groupsParam(params: Params): string[] {
  * Succeeds if at least one rule is satisfied. A rule that cannot be evaluated (missing parameter) counts as
  * not satisfied.
  */
-function demandOne(parts: readonly Permission[], params: Params, caller: Caller, users: UserDirectory): void {
+function authorizeAny(
+  parts: readonly Permission[],
+  params: Params,
+  caller: Caller,
+  users: UserDirectory,
+): void {
   for (const part of parts) {
     try {
       return authorize(part, params, caller, users);
@@ -142,7 +148,7 @@ function demandOne(parts: readonly Permission[], params: Params, caller: Caller,
 const refused = (): RyokanError =>
   new RyokanError('forbidden', msg('access.permissionCheckFailed')`Permission check failed`);
 
-function demandUser(user: string, users: UserDirectory): void {
+function assertUserExists(user: string, users: UserDirectory): void {
   if (!users.userExists(user))
     throw new RyokanError('not-found', msg('access.noUser')`no such user ('${user}')`);
 }

@@ -37,7 +37,9 @@ export function createCall(services: Services, from: CallSource): Call {
   const { user, source, isLoggedIn = always, isStillValid = always, ...rest } = from;
   const isRoot = user === rootUser;
   const holds = (held: ReadonlySet<Privilege>, privileges: readonly Privilege[], any: boolean) =>
-    any ? privileges.some((one) => held.has(one)) : privileges.every((one) => held.has(one));
+    any
+      ? privileges.some((privilege) => held.has(privilege))
+      : privileges.every((privilege) => held.has(privilege));
   const can = (path: string, privileges: readonly Privilege[], any = false): boolean =>
     isRoot || holds(access.privileges(user, path), privileges, any);
   return {
@@ -50,7 +52,7 @@ export function createCall(services: Services, from: CallSource): Call {
     isLoggedIn,
     isStillValid,
     can,
-    demand(path, privileges, any = false) {
+    authorize(path, privileges, any = false) {
       if (can(path, privileges, any)) return;
       throw new RyokanError('forbidden', `Permission check failed (${path}, ${privileges.join('|')})`);
     },

@@ -4,7 +4,7 @@
  */
 
 import type { AuditLog } from '../access/audit/audit-log.ts';
-import type { ClusterCare } from '../cluster/etcd/maintenance.ts';
+import type { EtcdMaintenance } from '../cluster/etcd/maintenance.ts';
 import type { QuorumWatch } from '../cluster/quorum.ts';
 import type { ConsoleSessions } from '../console/sessions.ts';
 import type { Services } from '../guests/core/services.ts';
@@ -31,7 +31,7 @@ export interface DaemonServices extends Services {
   readonly audit: AuditLog;
   readonly resources: ResourceTable;
   /** etcd maintenance and health checks. */
-  readonly care: ClusterCare;
+  readonly etcdMaintenance: EtcdMaintenance;
   /** The other nodes of the cluster. */
   readonly peers: Peers;
   readonly quorum: QuorumWatch;

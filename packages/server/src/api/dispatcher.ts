@@ -8,23 +8,23 @@ import { msg } from '@ryokan/api/text.ts';
 import { requireValid } from '@ryokan/api/validate.ts';
 import type { Identity } from '../access/access-control.ts';
 import { rootUser } from '../access/user-config.ts';
-import type { Passes } from '../cluster/rpc/forwarding-token.ts';
+import type { ForwardingTokens } from '../cluster/rpc/forwarding-token.ts';
 import { VmidAssigner } from '../guests/core/next-vmid.ts';
 import type { Services } from '../guests/core/services.ts';
-import { AnonymousLimit } from './anonymous-rate-limit.ts';
-import type { AuditTrail, Trail } from './audit-trail.ts';
+import { AnonymousRateLimiter } from './anonymous-rate-limit.ts';
+import type { AuditTrail, CallAuditInfo } from './audit-trail.ts';
 import { authorize } from './authorize.ts';
 import { createCall } from './call.ts';
 import { dryRun, takeDryRun } from './dry-run.ts';
 import type { Forwarder } from './forward.ts';
-import { type Call, demandThisNode, type Entry, type HandlerTable, Reply } from './handler-table.ts';
+import { assertLocalNode, type Call, type Entry, type HandlerTable, Reply } from './handler-table.ts';
 import type { Redirection } from './handlers/ha/ha-redirect.ts';
 import type { IdempotentCalls } from './idempotency.ts';
 import { failure, type HttpReply, jsonType, type StreamSource, success } from './reply.ts';
 import { credentialsOf, mergeParams, parseBody, parseUrl, type RequestHead } from './request.ts';
 import { Router } from './router.ts';
 import { clearedCookie, wantsCookie } from './session-cookie.ts';
-import { instead } from './unsupported-operations.ts';
+import { suggestAlternative } from './unsupported-operations.ts';
 
 /** Streaming handlers return a `StreamReply`, and console handlers return a `RelayReply`. */
 export class StreamReply {
@@ -72,7 +72,7 @@ export interface DispatchOptions {
 
 const formats = new Set(['json', 'extjs', 'spiceconfig']);
 /** The PNG format is available only for RRD graphs. */
-const isPicture = (url: { readonly format: string; readonly fragments: readonly string[] }): boolean =>
+const isGraphRequest = (url: { readonly format: string; readonly fragments: readonly string[] }): boolean =>
   url.format === 'png' && url.fragments.at(-1) === 'rrd';
 const verbs = new Set(['GET', 'POST', 'PUT', 'DELETE']);
 
@@ -80,13 +80,13 @@ const verbs = new Set(['GET', 'POST', 'PUT', 'DELETE']);
 type Caller = Pick<Identity, 'user' | 'session' | 'isStillValid'> & { readonly remote?: string };
 const always = () => true;
 /** The caller used for methods that require no login. */
-const anybody: Caller = { user: '', isStillValid: always };
+const anonymousCaller: Caller = { user: '', isStillValid: always };
 
 /** State of a request in progress. */
 interface Exchange {
   readonly head: RequestHead;
   readonly format: string;
-  readonly trail: Trail;
+  readonly trail: CallAuditInfo;
 }
 
 export interface DispatcherParts {
@@ -97,9 +97,9 @@ export interface DispatcherParts {
   readonly tunnel?: (target: string) => string;
   readonly audit?: AuditTrail;
   /** Handles calls with an Idempotency-Key header. If unset, the header is ignored. */
-  readonly keyed?: IdempotentCalls;
+  readonly idempotentCalls?: IdempotentCalls;
   readonly forwarder?: Forwarder;
-  readonly passes?: Passes;
+  readonly forwardingTokens?: ForwardingTokens;
   /** Returns the method to run in place of an authorized call, or undefined to run the call as requested. */
   readonly redirect?: (method: Method, params: Record<string, unknown>) => Redirection | undefined;
 }
@@ -107,7 +107,7 @@ export interface DispatcherParts {
 export class Dispatcher {
   private readonly router: Router;
   private readonly vmids: VmidAssigner;
-  private readonly anonymous = new AnonymousLimit();
+  private readonly anonymous = new AnonymousRateLimiter();
 
   constructor(
     private readonly table: HandlerTable,
@@ -119,19 +119,19 @@ export class Dispatcher {
   }
 
   async dispatch(head: RequestHead, body: Buffer, options: DispatchOptions): Promise<HttpReply> {
-    const trail: Trail = {};
-    const reply = await this.answer(head, body, options, trail);
+    const trail: CallAuditInfo = {};
+    const reply = await this.handleRequest(head, body, options, trail);
     // A forwarded call is audited by the node that executes it.
     if (reply.forward === undefined)
       this.parts.audit?.record(head, trail.remote ?? (options.trusted ? 'local' : head.remote), trail);
     return reply;
   }
 
-  private async answer(
+  private async handleRequest(
     head: RequestHead,
     body: Buffer,
     options: DispatchOptions,
-    trail: Trail,
+    trail: CallAuditInfo,
   ): Promise<HttpReply> {
     let format = 'json';
     const { tunnel } = this.parts;
@@ -140,7 +140,7 @@ export class Dispatcher {
         return { ...success(null, format), relay: tunnel(head.url) };
       const url = parseUrl(head.url);
       if (url?.format === 'openapi.json' && head.method === 'GET') return await openApiReply();
-      if (!url || !(formats.has(url.format) || isPicture(url))) {
+      if (!url || !(formats.has(url.format) || isGraphRequest(url))) {
         throw notImplemented(head.method, withoutQuery(head.url));
       }
       format = url.format;
@@ -152,7 +152,7 @@ export class Dispatcher {
       const route = this.router.find(head.method, url.fragments);
       if (route) trail.method = route.method;
       const world = route && 'user' in route.method.permission && route.method.permission.user === 'world';
-      const identify = () => (world ? anybody : this.identify(head, options, route?.method));
+      const identify = () => (world ? anonymousCaller : this.identify(head, options, route?.method));
       if (world && !options.trusted) this.limitRate(head.remote);
       const { user, session, isStillValid, remote = options.trusted ? 'local' : head.remote } = identify();
       Object.assign(trail, { user, session, remote });
@@ -223,8 +223,8 @@ export class Dispatcher {
 
   private identify(head: RequestHead, options: DispatchOptions, method: Method | undefined): Caller {
     if (options.trusted) return { user: rootUser, isStillValid: always };
-    if (head.pass !== undefined && this.parts.passes)
-      return this.acceptPass(head.pass, head, this.parts.passes);
+    if (head.pass !== undefined && this.parts.forwardingTokens)
+      return this.acceptForwardingToken(head.pass, head, this.parts.forwardingTokens);
     const needCsrf = head.method !== 'GET' && method?.transport !== 'upload';
     try {
       const identity = this.services.access.authenticate(credentialsOf(head), needCsrf);
@@ -241,10 +241,10 @@ export class Dispatcher {
     }
   }
 
-  private acceptPass(pass: string, head: RequestHead, passes: Passes): Caller {
+  private acceptForwardingToken(pass: string, head: RequestHead, tokens: ForwardingTokens): Caller {
     try {
       const { method, url, certificate, upload } = head;
-      const holder = passes.accept({ pass, method, url, certificate, upload: upload?.phase });
+      const holder = tokens.accept({ pass, method, url, certificate, upload: upload?.phase });
       const isStillValid = this.services.access.loginOf(holder.user, holder.session);
       return { ...holder, isStillValid };
     } catch (error) {
@@ -287,10 +287,10 @@ export class Dispatcher {
       method.verb !== 'POST' ||
       head.upload ||
       call.user === '' ||
-      !this.parts.keyed
+      !this.parts.idempotentCalls
     )
       return actOnce();
-    return this.parts.keyed.run({ key, user: call.user, method, raw, format }, actOnce);
+    return this.parts.idempotentCalls.run({ key, user: call.user, method, raw, format }, actOnce);
   }
 
   private async act(
@@ -303,15 +303,15 @@ export class Dispatcher {
     const { method } = entry;
     authorize(method.permission, raw, call, this.services.access);
     const params = requireValid(method.params, raw, method.openParams === true) as Record<string, unknown>;
-    demandThisNode(method, params, this.services.settings.node);
+    assertLocalNode(method, params, this.services.settings.node);
     const redirection = this.parts.redirect?.(method, params);
-    if (redirection) return this.startInstead(redirection, call, { head, format, trail }, extra);
+    if (redirection) return this.startRedirectedTask(redirection, call, { head, format, trail }, extra);
     if (entry.kind === 'task') {
       const undo = (await entry.handler.check?.(params, call)) ?? [];
       if (head.upload?.phase === 'begin') return success(null, format);
       const upid = await this.services.tasks.start(method, params, call.user, undo);
       trail.upid = upid;
-      const { answer } = entry.handler;
+      const { buildResponse: answer } = entry.handler;
       const data = answer ? await answer(upid, params, call) : upid;
       return success(new Reply(data, extra), format);
     }
@@ -336,7 +336,7 @@ export class Dispatcher {
     return success(result, format);
   }
 
-  private async startInstead(
+  private async startRedirectedTask(
     { method, params }: Redirection,
     call: Call,
     { format, trail }: Exchange,
@@ -387,7 +387,7 @@ class Unauthenticated extends Error {
 }
 
 const notImplemented = (verb: string, path: string) => {
-  const hint = instead(path);
+  const hint = suggestAlternative(path);
   return new RyokanError(
     'not-implemented',
     hint === undefined

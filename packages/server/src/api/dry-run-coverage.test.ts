@@ -42,7 +42,7 @@ const exceptions: Readonly<Record<string, string>> = {
   'access.checkConsoleTicket': 'changes nothing: it asks whether a ticket is good',
 };
 
-const isTried = (entry: Entry): boolean =>
+const supportsDryRun = (entry: Entry): boolean =>
   entry.kind === 'task'
     ? entry.handler.check !== undefined || entry.handler.plan !== undefined
     : entry.method.dryRun === 'documents' || entry.plan !== undefined;
@@ -51,10 +51,10 @@ test('every mutating method supports dry runs, apart from the listed exceptions'
   const table = new HandlerTable();
   sharedHandlers(table, anything as DaemonServices);
   daemonHandlers(table, anything as DaemonServices);
-  const changing = table
+  const mutating = table
     .all()
     .filter(({ method }) => method.verb !== 'GET' && !('dry-run' in method.params.properties));
-  expect(changing.length).toBeGreaterThan(150);
-  const untried = changing.filter((entry) => !isTried(entry)).map(({ method }) => method.id);
-  expect(untried.sort()).toEqual(Object.keys(exceptions).sort());
+  expect(mutating.length).toBeGreaterThan(150);
+  const unsupported = mutating.filter((entry) => !supportsDryRun(entry)).map(({ method }) => method.id);
+  expect(unsupported.sort()).toEqual(Object.keys(exceptions).sort());
 });

@@ -8,7 +8,7 @@ import { userCfg } from '../access/access-documents.ts';
 import { ensureTicketKeys } from '../access/auth/keys.ts';
 import { parseUserConfig } from '../access/user-config.ts';
 import { formatUserConfig } from '../access/user-config-text.ts';
-import { rehearsable } from '../config-store/dry-run.ts';
+import { withDryRunSupport } from '../config-store/dry-run.ts';
 import { MemoryStore } from '../config-store/memory-store.ts';
 import { dataPaths } from '../host/paths.ts';
 import { createCall } from './call.ts';
@@ -37,8 +37,8 @@ beforeAll(async () => {
 });
 afterAll(() => rmSync(folder, { recursive: true }));
 
-async function tryOut(user: string, method: Method, raw: Record<string, unknown>) {
-  const store = rehearsable(new MemoryStore());
+async function runDryRun(user: string, method: Method, raw: Record<string, unknown>) {
+  const store = withDryRunSupport(new MemoryStore());
   await store.commit([], [{ path: userCfg, text: formatUserConfig(parseUserConfig(users)) }]);
   const api = accessApi(folder, undefined, store);
   const call = createCall(api.services, { user, remote: '192.0.2.1', source: new AbortController() });
@@ -51,7 +51,7 @@ it.each([
   ['removing a user', userDelete, { userid: 'com@pve' }],
   ['changing the groups of a user', userUpdate, { userid: 'com@pve', groups: 'team' }],
 ])('hides lines about other users in a dry run of %s', async (_, method, raw) => {
-  const report = await tryOut('lead@pve', method, raw);
+  const report = await runDryRun('lead@pve', method, raw);
   expect(report.accepted).toBe(1);
   expect(JSON.stringify(report)).not.toContain('hidden@pve');
   expect(JSON.stringify(report)).not.toContain('hidden comment');
@@ -59,13 +59,13 @@ it.each([
 });
 
 it('shows the diff lines that the caller may read', async () => {
-  const removed = await tryOut('lead@pve', userDelete, { userid: 'com@pve' });
+  const removed = await runDryRun('lead@pve', userDelete, { userid: 'com@pve' });
   expect(removed.changes[0]?.diff).toEqual([
     '-user:com@pve:1:0::::::',
     '-group:team:com@pve:the team:',
     '+group:team::the team:',
   ]);
-  const all = await tryOut('root@pam', groupDelete, { groupid: 'secret' });
+  const all = await runDryRun('root@pam', groupDelete, { groupid: 'secret' });
   expect(all.changes).toEqual([
     { document: userCfg, change: 'modify', diff: ['-group:secret:com@pve,hidden@pve:hidden comment:'] },
   ]);

@@ -13,11 +13,11 @@ import type { Privilege } from '@ryokan/api/privileges.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { requireValid } from '@ryokan/api/validate.ts';
 import { readUserConfig } from '../access/access-documents.ts';
-import { type DocumentChange, type Rehearsed, rehearse } from '../config-store/dry-run.ts';
+import { type DocumentChange, runDryRun, type StoreDryRunResult } from '../config-store/dry-run.ts';
 import type { Services } from '../guests/core/services.ts';
 import { changedLines } from '../util/line-diff.ts';
 import { authorize } from './authorize.ts';
-import { type Call, demandThisNode, type Entry } from './handler-table.ts';
+import { assertLocalNode, type Call, type Entry } from './handler-table.ts';
 import { readableLines } from './policy/readable-lines.ts';
 
 const parameter = 'dry-run';
@@ -33,7 +33,7 @@ export interface DryRunReport {
   readonly accepted: 0 | 1;
   readonly blocked: readonly ErrorBody[];
   /** Privilege checks in the order they were made, up to the first missing privilege. */
-  readonly needs: readonly Need[];
+  readonly needs: readonly PrivilegeCheck[];
   readonly changes: readonly ShownChange[];
   /**
    * Side effects other than config changes, one sentence each. Falls back to the method's description if no
@@ -47,7 +47,7 @@ export interface DryRunReport {
   readonly complete: 0 | 1;
 }
 
-interface Need {
+interface PrivilegeCheck {
   readonly path: string;
   readonly privileges: readonly Privilege[];
   /** 1 if any one of the privileges is sufficient. */
@@ -92,19 +92,19 @@ export async function dryRun(
   call: Call,
 ): Promise<DryRunReport> {
   const { method } = entry;
-  const { caller, needs } = recording(call);
+  const { caller, needs } = recordPrivilegeChecks(call);
   const blocked: ErrorBody[] = [];
-  let outcome: Rehearsed = { changes: [], effects: [] };
+  let outcome: StoreDryRunResult = { changes: [], effects: [] };
   try {
     if (method.transport === 'upload')
       throw new RyokanError('unsupported', msg('api.noDryRunOfUpload')`uploads do not support dry-run`);
     authorize(method.permission, raw, caller, services.access);
     const params = requireValid(method.params, raw, method.openParams === true) as Record<string, unknown>;
-    demandThisNode(method, params, services.settings.node);
-    outcome = await rehearse(services.store, () => rehearseEntry(entry, params, caller));
+    assertLocalNode(method, params, services.settings.node);
+    outcome = await runDryRun(services.store, () => dryRunEntry(entry, params, caller));
   } catch (error) {
     if (!(error instanceof RyokanError)) throw error;
-    blocked.push(blockOf(error));
+    blocked.push(blockingError(error));
   }
   const accepted = blocked.length === 0;
   const complete = accepted && isComplete(entry);
@@ -118,12 +118,12 @@ export async function dryRun(
     changes: shownChanges(entry, outcome.changes, (path) =>
       readableLines(path, readUserConfig(services.store), call),
     ),
-    effects: accepted && !complete ? [...outcome.effects, described(method, raw)] : outcome.effects,
+    effects: accepted && !complete ? [...outcome.effects, describeMethod(method, raw)] : outcome.effects,
     complete: complete ? 1 : 0,
   };
 }
 
-async function rehearseEntry(entry: Entry, params: Record<string, unknown>, caller: Call): Promise<void> {
+async function dryRunEntry(entry: Entry, params: Record<string, unknown>, caller: Call): Promise<void> {
   if (entry.kind === 'task') await entry.handler.check?.(params, caller);
   else if (entry.method.dryRun === 'documents') await entry.handle(params, caller);
   await planOf(entry)?.(params, caller);
@@ -132,7 +132,7 @@ async function rehearseEntry(entry: Entry, params: Record<string, unknown>, call
 /**
  * Returns the first sentence of the method's description, followed by the HTTP verb and the resolved path.
  */
-function described({ description, verb, path }: Method, raw: Readonly<Record<string, unknown>>): string {
+function describeMethod({ description, verb, path }: Method, raw: Readonly<Record<string, unknown>>): string {
   const target = path.replace(/\{([^}]+)\}/g, (_, name: string) => String(raw[name]));
   const [sentence = description] = /^.*?[.:](?=\s|$)/s.exec(description) ?? [];
   return `${sentence.slice(0, -1)} (${verb} ${target})`;
@@ -143,30 +143,30 @@ const planOf = (entry: Entry) => (entry.kind === 'task' ? entry.handler.plan : e
 const isComplete = (entry: Entry): boolean =>
   (entry.kind === 'call' && entry.method.dryRun === 'documents') || planOf(entry) !== undefined;
 
-function blockOf(error: RyokanError): ErrorBody {
+function blockingError(error: RyokanError): ErrorBody {
   const body = errorBody(error);
   return { ...body, message: body.message.trimEnd() };
 }
 
 /** Wraps the caller to record its privilege checks. `needs` returns the recorded checks. */
-function recording(call: Call): { caller: Call; needs: (accepted: boolean) => Need[] } {
-  const asked: Need[] = [];
+function recordPrivilegeChecks(call: Call): { caller: Call; needs: (accepted: boolean) => PrivilegeCheck[] } {
+  const checks: PrivilegeCheck[] = [];
   const can = (path: string, privileges: readonly Privilege[], any = false): boolean => {
     const held = call.can(path, privileges, any);
-    asked.push({ path, privileges, ...(any ? { any: 1 as const } : {}), held: held ? 1 : 0 });
+    checks.push({ path, privileges, ...(any ? { any: 1 as const } : {}), held: held ? 1 : 0 });
     return held;
   };
   const caller: Call = Object.assign(Object.create(call), {
     can,
-    demand(path: string, privileges: readonly Privilege[], any = false) {
-      if (!can(path, privileges, any)) call.demand(path, privileges, any);
+    authorize(path: string, privileges: readonly Privilege[], any = false) {
+      if (!can(path, privileges, any)) call.authorize(path, privileges, any);
     },
   });
   // If the call was accepted, omit the failed checks, because other privileges were sufficient.
-  return { caller, needs: (accepted) => unique(asked.filter((need) => !accepted || need.held === 1)) };
+  return { caller, needs: (accepted) => unique(checks.filter((need) => !accepted || need.held === 1)) };
 }
 
-function unique(needs: readonly Need[]): Need[] {
+function unique(needs: readonly PrivilegeCheck[]): PrivilegeCheck[] {
   return [...new Map(needs.map((need) => [JSON.stringify(need), need])).values()];
 }
 

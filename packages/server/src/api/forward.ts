@@ -6,20 +6,20 @@
  */
 import type { Method } from '@ryokan/api/method.ts';
 import type { Membership } from '../cluster/membership.ts';
-import type { Passes, PassHolder } from '../cluster/rpc/forwarding-token.ts';
-import { askNode, connectTimeout } from '../cluster/rpc/node-request.ts';
-import { type Destination, type NodeIdentity, passHeader } from '../host/net/peer-https-agent.ts';
+import type { ForwardedCaller, ForwardingTokens } from '../cluster/rpc/forwarding-token.ts';
+import { nodeConnectTimeoutMs, requestNode } from '../cluster/rpc/node-request.ts';
+import { type Destination, forwardingTokenHeader, type NodeIdentity } from '../host/net/peer-https-agent.ts';
 import type { HttpReply } from './reply.ts';
 import type { RequestHead } from './request.ts';
 
 /** Response timeout in ms. Clients of the public API also time out after 30 s. */
-const timeout = 30_000;
+const responseTimeoutMs = 30_000;
 /** Connect timeout in ms for a node that is known to be offline. */
-const offlineTimeout = 1000;
+const offlineTimeoutMs = 1000;
 
 export interface ForwarderParts {
   readonly membership: Membership;
-  readonly passes: Passes;
+  readonly forwardingTokens: ForwardingTokens;
   readonly node: string;
   readonly identity: NodeIdentity;
   readonly isOnline: (node: string) => boolean;
@@ -36,7 +36,7 @@ export class Forwarder {
   }
 
   /** Returns the address and forwarding token that the gateway needs to relay the call. */
-  destination(target: string, holder: PassHolder, head: RequestHead): Destination {
+  destination(target: string, holder: ForwardedCaller, head: RequestHead): Destination {
     const node = this.parts.membership.members?.nodes[target];
     if (!node) throw new Error(`${target} is not a node of the cluster`);
     return {
@@ -44,8 +44,8 @@ export class Forwarder {
       address1: node.address1,
       port: node.port,
       fingerprint: node.fingerprint,
-      pass: this.parts.passes.issue(target, holder, head.method, head.url),
-      connectTimeout: this.parts.isOnline(target) ? connectTimeout : offlineTimeout,
+      pass: this.parts.forwardingTokens.issue(target, holder, head.method, head.url),
+      connectTimeout: this.parts.isOnline(target) ? nodeConnectTimeoutMs : offlineTimeoutMs,
     };
   }
 
@@ -54,21 +54,21 @@ export class Forwarder {
       status,
       reason,
       headers,
-      body: answer,
-    } = await askNode(to, {
+      body: responseBody,
+    } = await requestNode(to, {
       method: head.method,
       url: head.url,
       headers: {
-        [passHeader]: to.pass,
+        [forwardingTokenHeader]: to.pass,
         ...(head.contentType === undefined ? {} : { 'Content-Type': head.contentType }),
         ...(head.idempotencyKey === undefined ? {} : { 'Idempotency-Key': head.idempotencyKey }),
       },
       body,
-      timeout,
+      timeout: responseTimeoutMs,
       signal,
       identity: this.parts.identity,
     });
     const contentType = headers['content-type'];
-    return { status, reason, body: answer, ...(contentType === undefined ? {} : { contentType }) };
+    return { status, reason, body: responseBody, ...(contentType === undefined ? {} : { contentType }) };
   }
 }

@@ -48,7 +48,7 @@ export interface Call {
    */
   can(path: string, privileges: readonly Privilege[], any?: boolean): boolean;
   /** Like `can`, but throws the 403 that clients expect. */
-  demand(path: string, privileges: readonly Privilege[], any?: boolean): void;
+  authorize(path: string, privileges: readonly Privilege[], any?: boolean): void;
   /**
    * Returns whether the caller has all of `privileges` on every ACL path, or at least one of them if `any` is
    * set.
@@ -81,7 +81,7 @@ export class Reply {
  * A pre-serialized response containing the whole JSON envelope, `{"data":…}`. If `name` is set, the same
  * buffer is reused until the data changes. See the response cache in host/ipc/response-cache.ts.
  */
-export class ReadyReply {
+export class SerializedReply {
   readonly body: Buffer;
   readonly name: string | undefined;
   constructor(body: Buffer, name?: string) {
@@ -102,12 +102,12 @@ export class PictureReply {
   }
 }
 
-type Answer<M extends Method> = ResultOf<M> | Reply | ReadyReply | PictureReply;
+type HandlerResult<M extends Method> = ResultOf<M> | Reply | SerializedReply | PictureReply;
 
 export type CallHandler<M extends Method> = (
   params: ParamsOf<M>,
   call: Call,
-) => Answer<M> | Promise<Answer<M>>;
+) => HandlerResult<M> | Promise<HandlerResult<M>>;
 
 // biome-ignore lint/suspicious/noConfusingVoidType: most checks change nothing and return nothing
 export type TaskPreparation = readonly UndoRecord[] | void;
@@ -129,11 +129,11 @@ export interface TaskHandler<M extends Method> {
   /** Runs in a worker process. An error that it throws becomes the task's exit status. */
   readonly run: (params: ParamsOf<M>, task: TaskContext) => Promise<void>;
   /** Builds the response once the task is visible. By default the response is the UPID. */
-  readonly answer?: (upid: string, params: ParamsOf<M>, call: Call) => Promise<ResultOf<M>>;
+  readonly buildResponse?: (upid: string, params: ParamsOf<M>, call: Call) => Promise<ResultOf<M>>;
 }
 
 /** Throws 'not-found' if a node-specific method is addressed to a node other than this one. */
-export function demandThisNode(
+export function assertLocalNode(
   method: Method,
   params: Readonly<Record<string, unknown>>,
   node: string,

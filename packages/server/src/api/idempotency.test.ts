@@ -13,13 +13,13 @@ let folder: string;
 let db: NodeDb;
 let time: number;
 let calls: IdempotentCalls;
-let acted: number;
+let executions: number;
 
 beforeEach(() => {
   folder = mkdtempSync(join(tmpdir(), 'ryokan-keys-'));
   db = new NodeDb(join(folder, 'node.db'));
   time = 1_000_000;
-  acted = 0;
+  executions = 0;
   restart();
 });
 afterEach(() => {
@@ -29,7 +29,7 @@ afterEach(() => {
 
 /** Simulates a daemon restart with the same database. */
 function restart(): void {
-  calls = new IdempotentCalls(db.answers, () => time);
+  calls = new IdempotentCalls(db.idempotency, () => time);
 }
 
 const call = (more: Partial<KeyedCall> = {}): KeyedCall => ({
@@ -43,9 +43,9 @@ const call = (more: Partial<KeyedCall> = {}): KeyedCall => ({
 
 const upid = 'UPID:n:00000001:00000002:00000003:qmcreate:100:a@pve:';
 
-async function act(answer: unknown = upid): Promise<HttpReply> {
-  acted++;
-  return success(answer, 'json');
+async function act(result: unknown = upid): Promise<HttpReply> {
+  executions++;
+  return success(result, 'json');
 }
 
 const data = async (reply: Promise<HttpReply>) => JSON.parse((await reply).body.toString()).data;
@@ -57,16 +57,16 @@ test('replays the first response for concurrent and later retries, also after a 
   expect(await data(calls.run(call({ raw: { vmid: '100', node: 'n' } }), act))).toBe(upid);
   restart();
   expect(await data(calls.run(call(), act))).toBe(upid);
-  expect(acted).toBe(1);
+  expect(executions).toBe(1);
 });
 
 test('scopes keys to the caller and expires them after a day', async () => {
   await calls.run(call(), act);
   await calls.run(call({ user: 'b@pve' }), act);
-  expect(acted).toBe(2);
+  expect(executions).toBe(2);
   time += 24 * 3600 + 1;
   await calls.run(call(), act);
-  expect(acted).toBe(3);
+  expect(executions).toBe(3);
 });
 
 test('rejects a different request with the same key, before and after a restart', async () => {
@@ -79,7 +79,7 @@ test('rejects a different request with the same key, before and after a restart'
   for (const other of others) await expect(calls.run(other, act)).rejects.toThrow('different call');
   restart();
   for (const other of others) await expect(calls.run(other, act)).rejects.toThrow('different call');
-  expect(acted).toBe(1);
+  expect(executions).toBe(1);
 });
 
 test('allows a retry after a failure', async () => {
@@ -90,19 +90,19 @@ test('allows a retry after a failure', async () => {
 
 test('never persists a response that may contain a secret', async () => {
   const secret = { value: 'top-secret' };
-  const made = call({ method: clusterOptionsSet });
-  expect(await data(calls.run(made, () => act(secret)))).toEqual(secret);
-  expect(await data(calls.run(made, act))).toEqual(secret);
+  const request = call({ method: clusterOptionsSet });
+  expect(await data(calls.run(request, () => act(secret)))).toEqual(secret);
+  expect(await data(calls.run(request, act))).toEqual(secret);
   restart();
-  await expect(calls.run(made, act)).rejects.toThrow('succeeded');
-  expect(acted).toBe(1);
+  await expect(calls.run(request, act)).rejects.toThrow('succeeded');
+  expect(executions).toBe(1);
 });
 
 test('does not repeat a call that was interrupted by a restart', async () => {
   void calls.run(call(), () => new Promise<HttpReply>(() => {}));
   restart();
   await expect(calls.run(call(), act)).rejects.toThrow('server was stopped');
-  expect(acted).toBe(0);
+  expect(executions).toBe(0);
 });
 
 test.each(['', ' ', 'a b', 'x'.repeat(256), 'ü', 'a\n'])('rejects the invalid key %j', async (key) => {
@@ -111,9 +111,9 @@ test.each(['', ' ', 'a b', 'x'.repeat(256), 'ü', 'a\n'])('rejects the invalid k
 
 test('evicts the oldest keys beyond 1000', async () => {
   for (let i = 0; i < 1005; i++) {
-    db.answers.begin('a@pve', `k${i}`, 'f', i, 0);
+    db.idempotency.begin('a@pve', `k${i}`, 'f', i, 0);
   }
-  expect(db.answers.find('a@pve', 'k4', 0)).toBeUndefined();
-  expect(db.answers.find('a@pve', 'k5', 0)).toBeDefined();
-  expect(db.answers.find('a@pve', 'k1004', 0)).toBeDefined();
+  expect(db.idempotency.find('a@pve', 'k4', 0)).toBeUndefined();
+  expect(db.idempotency.find('a@pve', 'k5', 0)).toBeDefined();
+  expect(db.idempotency.find('a@pve', 'k1004', 0)).toBeDefined();
 });

@@ -7,19 +7,19 @@ import { createHash } from 'node:crypto';
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import type { Method } from '@ryokan/api/method.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { KeptAnswers } from '../tasks/idempotency-store.ts';
+import type { IdempotencyStore } from '../tasks/idempotency-store.ts';
 import { type HttpReply, jsonType } from './reply.ts';
 
-const lifetime = 24 * 3600;
+const keyTtlSeconds = 24 * 3600;
 /**
  * Maximum number of responses cached in memory, across all users. An evicted call is still recorded as
  * completed in the database.
  */
-const rememberedAnswers = 2000;
+const maxCachedResponses = 2000;
 /** Larger responses are not cached. No POST method of the API returns this much. */
-const longestAnswer = 64 * 1024;
+const maxResponseBytes = 64 * 1024;
 
-interface Remembered {
+interface CachedResponse {
   readonly fingerprint: string;
   readonly until: number;
   readonly reply: Promise<HttpReply>;
@@ -29,7 +29,7 @@ interface Remembered {
  * Matches a response that contains only null or a UPID, and optionally the assigned VMID. Such a response has
  * no secrets and is safe to persist.
  */
-const harmlessAnswer = /^\{"data":(null|"UPID:[^"]{1,200}")(,"assigned":\{"\w{1,20}":\d{1,10}\})?\}$/;
+const persistableResponse = /^\{"data":(null|"UPID:[^"]{1,200}")(,"assigned":\{"\w{1,20}":\d{1,10}\})?\}$/;
 
 export interface KeyedCall {
   readonly key: string;
@@ -41,10 +41,10 @@ export interface KeyedCall {
 }
 
 export class IdempotentCalls {
-  readonly #remembered = new Map<string, Remembered>();
+  readonly #remembered = new Map<string, CachedResponse>();
 
   constructor(
-    private readonly kept: KeptAnswers,
+    private readonly kept: IdempotencyStore,
     private readonly now: () => number = () => Math.floor(Date.now() / 1000),
   ) {}
 
@@ -59,21 +59,21 @@ export class IdempotentCalls {
     );
     const present = this.#remembered.get(id);
     if (present && present.until > this.now()) {
-      demandSame(present.fingerprint, fingerprint);
+      assertSameRequest(present.fingerprint, fingerprint);
       return present.reply;
     }
-    const oldest = this.now() - lifetime;
+    const oldest = this.now() - keyTtlSeconds;
     const stored = this.kept.find(call.user, key, oldest);
     if (stored) {
-      demandSame(stored.fingerprint, fingerprint);
+      assertSameRequest(stored.fingerprint, fingerprint);
       return storedReply(stored.state, stored.body);
     }
     this.kept.begin(call.user, key, fingerprint, this.now(), oldest);
     const reply = this.#first(call.user, key, act);
-    this.#remember(id, { fingerprint, until: this.now() + lifetime, reply });
+    this.#remember(id, { fingerprint, until: this.now() + keyTtlSeconds, reply });
     try {
       const { body } = await reply;
-      if (body.length > longestAnswer) this.#remembered.delete(id);
+      if (body.length > maxResponseBytes) this.#remembered.delete(id);
     } catch (error) {
       this.#remembered.delete(id);
       throw error;
@@ -90,14 +90,14 @@ export class IdempotentCalls {
       throw error;
     }
     const text = reply.body.length > 500 ? '' : reply.body.toString('utf8');
-    this.kept.answered(user, key, harmlessAnswer.test(text) ? text : undefined);
+    this.kept.complete(user, key, persistableResponse.test(text) ? text : undefined);
     return reply;
   }
 
-  #remember(id: string, entry: Remembered): void {
+  #remember(id: string, entry: CachedResponse): void {
     this.#remembered.set(id, entry);
     const oldest = this.#remembered.keys().next().value;
-    if (this.#remembered.size > rememberedAnswers && oldest !== undefined) this.#remembered.delete(oldest);
+    if (this.#remembered.size > maxCachedResponses && oldest !== undefined) this.#remembered.delete(oldest);
   }
 }
 
@@ -116,7 +116,7 @@ function storedReply(state: 'begun' | 'answered', body: string | undefined): Htt
   );
 }
 
-function demandSame(first: string, now: string): void {
+function assertSameRequest(first: string, now: string): void {
   if (first === now) return;
   throw new RyokanError(
     'parameter',

@@ -5,7 +5,7 @@
 
 import { ParameterError } from '@ryokan/api/errors.ts';
 import type { AnyText } from '@ryokan/api/text.ts';
-import { hotplugProblem, type Problems } from '../guests/core/config/hotplug-result.ts';
+import { type HotplugProblems, hotplugProblem } from '../guests/core/config/hotplug-result.ts';
 import type { ChangeContext } from '../guests/core/guest-services.ts';
 import type { Services } from '../guests/core/services.ts';
 import type { UndoRecord } from '../tasks/node-db.ts';
@@ -42,7 +42,7 @@ export async function withUndo(
  * Throws if any change could not be hotplugged. The config is already saved, but the caller must be told that
  * the running guest was not updated.
  */
-export function demandHotplugged(problems: Problems): void {
+export function assertHotplugged(problems: HotplugProblems): void {
   const errors = Object.entries(problems).map(([key, problem]) => [key, hotplugProblem(problem)] as const);
   if (errors.length > 0) throw new ParameterError(Object.fromEntries(errors));
 }

@@ -5,7 +5,7 @@ import { errorBody } from '@ryokan/api/error-body.ts';
 import { httpStatus, RyokanError } from '@ryokan/api/errors.ts';
 import { viewerFile } from '@ryokan/api/schema/viewer-file.ts';
 import type { Destination } from '../host/net/peer-https-agent.ts';
-import { PictureReply, ReadyReply, Reply, type ReplyHeaders } from './handler-table.ts';
+import { PictureReply, Reply, type ReplyHeaders, SerializedReply } from './handler-table.ts';
 
 /** Streams a response body in chunks until the client disconnects or the source ends. */
 export type StreamSource = (send: (chunk: string) => void, signal: AbortSignal) => Promise<void>;
@@ -51,7 +51,7 @@ export function success(result: unknown, format: string): HttpReply {
     const { data, extra, headers } = result;
     return { ...success(new Reply(data, extra), format), ...headers };
   }
-  if (!(result instanceof ReadyReply)) return ok(Buffer.from(JSON.stringify(envelope(result, format))));
+  if (!(result instanceof SerializedReply)) return ok(Buffer.from(JSON.stringify(envelope(result, format))));
   if (format === 'json') return { ...ok(result.body), keepAs: result.name };
   const { data } = JSON.parse(result.body.toString('utf8')) as { data: unknown };
   return ok(Buffer.from(JSON.stringify(envelope(data, format))));
@@ -89,6 +89,6 @@ const retryAfter = (error: unknown): Pick<HttpReply, 'retryAfter'> =>
 
 /** Returns the first non-empty line of a message, sanitized and truncated for the HTTP status line. */
 export function reasonPhrase(message: string): string {
-  const line = message.split('\n').find((one) => one.trim() !== '') ?? 'Error';
+  const line = message.split('\n').find((candidate) => candidate.trim() !== '') ?? 'Error';
   return line.replace(/[^\x20-\x7e]/g, '?').slice(0, 512);
 }

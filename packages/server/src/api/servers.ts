@@ -4,10 +4,10 @@ import { createServer as createHttpServer, type IncomingMessage, type ServerResp
 import { createServer, type Socket } from 'node:net';
 import { loginHeader } from '@ryokan/api/method.ts';
 import { type Frame, FrameConnection, FrameType } from '../host/ipc/frames.ts';
-import { type KeptMark, SentBodies } from '../host/ipc/response-cache.ts';
+import { type CachedBodyRef, SentBodyCache } from '../host/ipc/response-cache.ts';
 import { sendFile } from '../host/ipc/spooled-file.ts';
 import { findUser, gatewayUser } from '../host/process/users.ts';
-import { recordUnexpected, untilFailure } from '../host/unexpected-errors.ts';
+import { recordUnexpected, rejectOnCallbackError } from '../host/unexpected-errors.ts';
 import type { Dispatcher } from './dispatcher.ts';
 import { failure, type HttpReply } from './reply.ts';
 import { parseForm, type RequestHead, type UploadHead } from './request.ts';
@@ -16,7 +16,7 @@ import { parseForm, type RequestHead, type UploadHead } from './request.ts';
  * A stream client that falls this many bytes behind is disconnected. It then reconnects and reloads the full
  * state.
  */
-const maxBehind = 1024 * 1024;
+const maxBufferedBytes = 1024 * 1024;
 
 export interface CallServer {
   close(): void;
@@ -29,10 +29,11 @@ export async function serveGateway(path: string, dispatcher: Dispatcher): Promis
     sockets.add(socket);
     socket.on('error', () => socket.destroy());
     const calls = new Map<number, Cancellation>();
-    const bodies = new SentBodies();
+    const bodies = new SentBodyCache();
     const frames = new FrameConnection(socket, (frame) => {
       if (frame.type === FrameType.cancel) calls.get(frame.channel)?.abort();
-      else if (frame.type === FrameType.request) void answer({ frames, calls, bodies }, frame, dispatcher);
+      else if (frame.type === FrameType.request)
+        void handleGatewayCall({ frames, calls, bodies }, frame, dispatcher);
     });
     socket.on('close', () => {
       sockets.delete(socket);
@@ -77,22 +78,22 @@ class Cancellation {
 interface GatewayLink {
   readonly frames: FrameConnection;
   readonly calls: Map<number, Cancellation>;
-  readonly bodies: SentBodies;
+  readonly bodies: SentBodyCache;
 }
 
 /** The response metadata that is sent to the gateway, without the body. */
-type ReplyHead = Omit<HttpReply, 'body' | 'stream' | 'keepAs'> & { readonly kept?: KeptMark };
+type ReplyHead = Omit<HttpReply, 'body' | 'stream' | 'keepAs'> & { readonly kept?: CachedBodyRef };
 
 /**
  * Handles one call on the gateway connection. Never rejects, because all users share the connection and a
  * failure must affect only this call.
  */
-async function answer(link: GatewayLink, request: Frame, dispatcher: Dispatcher): Promise<void> {
+async function handleGatewayCall(link: GatewayLink, request: Frame, dispatcher: Dispatcher): Promise<void> {
   const cancellation = new Cancellation();
   const { channel } = request;
   link.calls.set(channel, cancellation);
   try {
-    await untilFailure(() => sendAnswer(link, request, dispatcher, cancellation));
+    await rejectOnCallbackError(() => sendResponse(link, request, dispatcher, cancellation));
   } catch (error) {
     recordUnexpected(error, 'a call');
     const { body, ...head } = failure(error, 'json');
@@ -103,7 +104,7 @@ async function answer(link: GatewayLink, request: Frame, dispatcher: Dispatcher)
   }
 }
 
-async function sendAnswer(
+async function sendResponse(
   { frames, bodies }: GatewayLink,
   { channel, head, body }: Frame,
   dispatcher: Dispatcher,
@@ -131,10 +132,12 @@ export async function serveLocal(path: string, dispatcher: Dispatcher, spool: st
     request.on('data', (chunk: Buffer) => chunks.push(chunk));
     request.on('end', () => {
       const body = Buffer.concat(chunks);
-      untilFailure(() => answerHttp(request, response, body, dispatcher, spool)).catch((error: unknown) => {
-        recordUnexpected(error, 'a call of the command line');
-        response.destroy();
-      });
+      rejectOnCallbackError(() => handleHttpRequest(request, response, body, dispatcher, spool)).catch(
+        (error: unknown) => {
+          recordUnexpected(error, 'a call of the command line');
+          response.destroy();
+        },
+      );
     });
   });
   await listenOn(server, path);
@@ -162,12 +165,12 @@ function localUpload(request: IncomingMessage, body: Buffer): UploadHead | undef
 /**
  * Returns the start time of the remote login session in which the CLI runs, or undefined for a local console.
  */
-function loginOf({ headers }: IncomingMessage): number | undefined {
+function loginStartOf({ headers }: IncomingMessage): number | undefined {
   const login = headers[loginHeader.toLowerCase()];
   return login === undefined ? undefined : Number(login) || 0;
 }
 
-async function answerHttp(
+async function handleHttpRequest(
   request: IncomingMessage,
   response: ServerResponse,
   body: Buffer,
@@ -182,7 +185,7 @@ async function answerHttp(
     url: request.url ?? '/',
     contentType: request.headers['content-type'],
     idempotencyKey: request.headers['idempotency-key'] as string | undefined,
-    connectedAt: loginOf(request),
+    connectedAt: loginStartOf(request),
     remote: 'local',
     upload: localUpload(request, body),
   };
@@ -202,7 +205,7 @@ async function answerHttp(
   response.writeHead(reply.status, reply.reason, { 'Content-Type': type });
   const send = (chunk: string) => {
     response.write(chunk);
-    if (response.writableLength > maxBehind) response.destroy();
+    if (response.writableLength > maxBufferedBytes) response.destroy();
   };
   await reply.stream(send, abort.signal);
   response.end();

@@ -11,6 +11,6 @@ const alternatives: ReadonlyArray<readonly [RegExp, string]> = [
  * Returns the suggested alternative to the operation at `path` (without `/api2/json`), or undefined if there
  * is none.
  */
-export function instead(path: string): string | undefined {
+export function suggestAlternative(path: string): string | undefined {
   return alternatives.find(([pattern]) => pattern.test(path))?.[1];
 }

@@ -13,7 +13,7 @@ import type { Services } from '../guests/core/services.ts';
 import { guestsByType } from '../guests/guest.ts';
 import { writeFileAtomic } from '../host/files.ts';
 import { backupLogOf } from '../storage/backup-log.ts';
-import { demandProtectable } from '../storage/protection-limit.ts';
+import { assertBelowProtectedBackupLimit } from '../storage/protection-limit.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import { whileLocked } from './guest-lock.ts';
 import { GuestLog, guestLogFolder } from './guest-log.ts';
@@ -22,9 +22,9 @@ import { notesFrom } from './notes.ts';
 import type { BackupSettings } from './options.ts';
 import { markedBackups, pruneBackups } from './prune.ts';
 import type { GuestResult } from './report.ts';
-import { startAgain, startAgainUndo } from './restart-guest.ts';
+import { restartAfterBackup, restartAfterBackupUndo } from './restart-guest.ts';
 import type { BackupGuest } from './run.ts';
-import { type BackupWish, two, writeArchive, writeSnapshot } from './write-backup.ts';
+import { type GuestBackupRequest, padTwoDigits, writeArchive, writeSnapshot } from './write-backup.ts';
 
 export async function backupGuest(
   services: Services,
@@ -37,14 +37,14 @@ export async function backupGuest(
   const { label } = guestsByType[type];
   const begin = new Date();
   const own = new GuestLog(guestLogFolder(services.paths), type, vmid);
-  const log = own.taking(task);
+  const log = own.wrapTask(task);
   const { properties } = readGuest(services.store, type, services.settings.node, vmid).file;
   const name = (type === 'qemu' ? properties.name : properties.hostname) ?? `${label}${vmid}`;
   const facts = { type, vmid, name };
   log.log(msg('backup.guestStarts')`Starting Backup of ${label} ${vmid} (${type})`);
   log.log(msg('backup.guestName')`${label} Name: ${name}`);
-  await demandRoomForOneMore(services, guest, settings);
-  if (settings.protected) await demandProtectable(services.storage, settings.storage, [vmid]);
+  await assertBelowRetentionLimit(services, guest, settings);
+  if (settings.protected) await assertBelowProtectedBackupLimit(services.storage, settings.storage, [vmid]);
   await hook('backup-start', facts);
   let volid: string;
   try {
@@ -69,15 +69,15 @@ export async function backupGuest(
   log.log(
     msg('backup.guestDone')`Finished Backup of ${label} ${vmid} (${duration(Date.now() - begin.getTime())})`,
   );
-  const besides = target && !isDeduplicated(volid) ? backupLogOf(target) : undefined;
-  if (besides) await writeFileAtomic(besides, own.text, { mode: 0o600 });
+  const logFilePath = target && !isDeduplicated(volid) ? backupLogOf(target) : undefined;
+  if (logFilePath) await writeFileAtomic(logFilePath, own.text, { mode: 0o600 });
   else await saveLog(services, volid, own.text).catch((error: unknown) => log.warn(textOf(error)));
-  await hook('log-end', { ...facts, target, log: besides ?? own.path });
+  await hook('log-end', { ...facts, target, log: logFilePath ?? own.path });
   return { name, volid, size: (await services.storage.info(volid)).size };
 }
 
 /** Minimum time in ms to wait for the guest lock, so that a short config change can always finish first. */
-const shortTask = 10_000;
+const minLockTimeoutMs = 10_000;
 
 /** Creates the backup and returns its volume ID. */
 async function makeBackup(
@@ -95,21 +95,21 @@ async function makeBackup(
   const { isRunning, shutDown } = guestsByType[type];
   let hasStopped = false;
   try {
-    const patience = Math.max(shortTask, settings.lockWait * 60_000);
-    return await whileLocked(services, guest, patience, task, async () => {
+    const lockTimeoutMs = Math.max(minLockTimeoutMs, settings.lockWait * 60_000);
+    return await whileLocked(services, guest, lockTimeoutMs, task, async () => {
       const isUp = isRunning(services.paths, vmid);
       task.log(msg('backup.guestStatus')`status = ${isUp ? 'running' : 'stopped'}`);
       task.log(msg('backup.mode')`backup mode: ${mode}`);
       if (isUp && mode === 'stop') {
         await hook('pre-stop', facts);
-        task.undo(startAgainUndo, { vmid });
+        task.undo(restartAfterBackupUndo, { vmid });
         hasStopped = true;
         await shutDown(services, vmid, { timeout: settings.stopWait * 60 }, task);
       }
-      const wish: BackupWish = { guest, settings, begin, restart: hasStopped };
+      const request: GuestBackupRequest = { guest, settings, begin, restart: hasStopped };
       return datastore?.isTarget
-        ? writeSnapshot(services, datastore, wish, task)
-        : writeArchive(services, wish, task);
+        ? writeSnapshot(services, datastore, request, task)
+        : writeArchive(services, request, task);
     });
   } finally {
     if (hasStopped) await restart(services, guest, hook, facts, task);
@@ -130,7 +130,7 @@ async function restart(
   if (guestsByType[type].isRunning(services.paths, vmid)) return;
   await hook('pre-restart', facts).catch((error) => task.warn(textOf(error)));
   task.log(msg('backup.startsAgain')`starting the guest again`);
-  await startAgain(services, vmid, task);
+  await restartAfterBackup(services, vmid, task);
   await hook('post-restart', facts).catch((error) => task.warn(textOf(error)));
 }
 
@@ -138,7 +138,7 @@ async function restart(
  * Throws before any work is done if a new backup would exceed the retention limit while `remove=0` prevents
  * pruning.
  */
-async function demandRoomForOneMore(
+async function assertBelowRetentionLimit(
   { storage }: GuestServices,
   { type, vmid }: BackupGuest,
   settings: BackupSettings,
@@ -146,20 +146,22 @@ async function demandRoomForOneMore(
   const { retention, remove } = settings;
   if (remove || keepsAll(retention)) return;
   const { 'keep-all': _all, ...counts } = retention;
-  const most = Object.values(counts).reduce<number>((sum, count) => sum + Number(count ?? 0), 0);
+  const maxBackups = Object.values(counts).reduce<number>((sum, count) => sum + Number(count ?? 0), 0);
   const present = await markedBackups(storage, settings.storage, {}, { type, vmid });
-  if (present.filter(({ mark }) => mark !== 'protected').length < most) return;
+  if (present.filter(({ mark }) => mark !== 'protected').length < maxBackups) return;
   throw new RyokanError(
     'state',
     msg(
       'backup.tooMany',
-    )`There is a max backup limit of ${most} enforced by the retention settings, and remove=0 keeps older backups from being removed. Remove one, or back up without remove=0`,
+    )`There is a max backup limit of ${maxBackups} enforced by the retention settings, and remove=0 keeps older backups from being removed. Remove one, or back up without remove=0`,
   );
 }
 
 function duration(milliseconds: number): string {
   const seconds = Math.round(milliseconds / 1000);
-  return [Math.floor(seconds / 3600), Math.floor(seconds / 60) % 60, seconds % 60].map(two).join(':');
+  return [Math.floor(seconds / 3600), Math.floor(seconds / 60) % 60, seconds % 60]
+    .map(padTwoDigits)
+    .join(':');
 }
 
 async function saveLog({ storage }: GuestServices, volid: string, text: string): Promise<void> {

@@ -1,13 +1,13 @@
 /** Undo steps that revert a backup's changes to a guest if its task fails or dies. See tasks/undo.ts. */
 import type { AnyText } from '@ryokan/api/text.ts';
-import { whileUndisturbed } from '../guests/core/copy/copy-undos.ts';
+import { withGuestLockForUndo } from '../guests/core/copy/copy-undos.ts';
 import { guestOwner } from '../guests/core/guest-store.ts';
 import type { Services } from '../guests/core/services.ts';
-import { endMoment, endMomentUndo } from '../guests/qemu/point-in-time/fleecing.ts';
+import { stopFleecing, stopFleecingUndo } from '../guests/qemu/point-in-time/fleecing.ts';
 import { dropUnfinished } from '../storage/datastore/snapshots.ts';
 import type { UndoTable } from '../tasks/undo.ts';
 import { releaseGuest, unlockUndo } from './guest-lock.ts';
-import { startAgain, startAgainUndo } from './restart-guest.ts';
+import { restartAfterBackup, restartAfterBackupUndo } from './restart-guest.ts';
 import { dropGuest, dropGuestUndo } from './restore/temporary-guest.ts';
 import { snapshotUndo } from './write-backup.ts';
 
@@ -21,9 +21,9 @@ export function backupUndos(undos: UndoTable, services: Services): void {
     const vmid = Number(args.vmid);
     if (guestOwner(store, vmid)) await releaseGuest(services, vmid);
   });
-  undos.onLocal(endMomentUndo, (args) => {
+  undos.onLocal(stopFleecingUndo, (args) => {
     const vmid = Number(args.vmid);
-    return whileUndisturbed(services, vmid, () => endMoment(services, vmid, toLog(vmid)));
+    return withGuestLockForUndo(services, vmid, () => stopFleecing(services, vmid, toLog(vmid)));
   });
   undos.on(dropGuestUndo, (args, context) =>
     dropGuest(services, Number(args.vmid), toLog(Number(args.vmid)), context),
@@ -34,5 +34,7 @@ export function backupUndos(undos: UndoTable, services: Services): void {
     const { datastore } = await services.storage.driver(String(storage));
     await datastore?.dropUnfinished(String(name));
   });
-  undos.on(startAgainUndo, (args) => startAgain(services, Number(args.vmid), toLog(Number(args.vmid))));
+  undos.on(restartAfterBackupUndo, (args) =>
+    restartAfterBackup(services, Number(args.vmid), toLog(Number(args.vmid))),
+  );
 }

@@ -5,19 +5,19 @@ import { type FileHandle, open } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { politely } from '../host/process/ionice.ts';
+import { ioniceCommand } from '../host/process/ionice.ts';
 
 export type Compression = 'zstd' | 'gzip' | 'lzo' | 'none';
 
 /** File name suffix that follows `.vma` or `.tar`. */
-export const endings: Readonly<Record<Compression, string>> = {
+export const compressionSuffixes: Readonly<Record<Compression, string>> = {
   zstd: '.zst',
   gzip: '.gz',
   lzo: '.lzo',
   none: '',
 };
 
-export interface PackOptions {
+export interface CompressOptions {
   readonly compression: Compression;
   /** Number of zstd threads, or 0 for half of the CPUs. */
   readonly threads: number;
@@ -25,16 +25,16 @@ export interface PackOptions {
   readonly ionice: number;
 }
 
-function packer({ compression, threads }: PackOptions): string[] {
+function compressorCommand({ compression, threads }: CompressOptions): string[] {
   const half = Math.max(1, Math.floor(availableParallelism() / 2));
   if (compression === 'zstd') return ['zstd', '-1', '--quiet', `--threads=${threads || half}`, '--stdout'];
   return compression === 'gzip' ? ['gzip', '--fast', '--stdout'] : ['lzop', '--fast', '--stdout'];
 }
 
-export class PackedFile {
+export class CompressedFile {
   /** Number of uncompressed bytes written so far. */
   taken = 0;
-  private complaints = '';
+  private stderr = '';
   private readonly ended: Promise<unknown> | undefined;
 
   private constructor(
@@ -42,7 +42,7 @@ export class PackedFile {
     private readonly program: ChildProcess | undefined,
   ) {
     program?.stderr?.on('data', (data) => {
-      if (this.complaints.length < 4000) this.complaints += String(data);
+      if (this.stderr.length < 4000) this.stderr += String(data);
     });
     program?.stdin?.on('error', () => {});
     this.ended =
@@ -50,18 +50,18 @@ export class PackedFile {
       once(program, 'close').then(
         ([code]) => code,
         (error: unknown) => {
-          this.complaints = messageOf(error);
+          this.stderr = messageOf(error);
           return -1;
         },
       );
   }
 
   /** Creates a new file. Rejects if it already exists. */
-  static async create(path: string, options: PackOptions): Promise<PackedFile> {
+  static async create(path: string, options: CompressOptions): Promise<CompressedFile> {
     const file = await open(path, 'wx', 0o600);
-    if (options.compression === 'none') return new PackedFile(file, undefined);
-    const [program, args] = politely(options.ionice, packer(options));
-    return new PackedFile(file, spawn(program, args, { stdio: ['pipe', file.fd, 'pipe'] }));
+    if (options.compression === 'none') return new CompressedFile(file, undefined);
+    const [program, args] = ioniceCommand(options.ionice, compressorCommand(options));
+    return new CompressedFile(file, spawn(program, args, { stdio: ['pipe', file.fd, 'pipe'] }));
   }
 
   /**
@@ -84,14 +84,14 @@ export class PackedFile {
       program.stdin?.write(bytes, (error) => (error ? reject(error) : resolve()));
     }).catch(async (error: unknown) => {
       await this.ended;
-      throw this.failure(this.complaints || messageOf(error), error);
+      throw this.failure(this.stderr || messageOf(error), error);
     });
   }
 
   /** Waits until all data is written and returns the file size. */
   async finish(): Promise<number> {
     this.program?.stdin?.end();
-    if ((await this.ended) !== undefined && (await this.ended) !== 0) throw this.failure(this.complaints);
+    if ((await this.ended) !== undefined && (await this.ended) !== 0) throw this.failure(this.stderr);
     return (await this.file.stat()).size;
   }
 

@@ -6,8 +6,8 @@ import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { copyBackup } from '../storage/datastore/copy.ts';
 import type { Datastore, StoredBackup } from '../storage/datastore/datastore.ts';
-import { freeSpace } from '../storage/datastore/free-space.ts';
-import { partsOfName, type SnapshotInfo } from '../storage/datastore/snapshots.ts';
+import { collectStorageGarbage } from '../storage/datastore/free-space.ts';
+import { parseSnapshotName, type SnapshotInfo } from '../storage/datastore/snapshots.ts';
 import { readableSize } from '../storage/images/image-names.ts';
 import type { Volume } from '../storage/manager.ts';
 import type { TaskContext } from '../tasks/task.ts';
@@ -16,7 +16,7 @@ import { pruneBackups } from './prune.ts';
 import { otherNodeOf, sendBackups } from './send-backups.ts';
 import { snapshotUndo } from './write-backup.ts';
 
-export interface CopyWish {
+export interface BackupCopyRequest {
   readonly from: string;
   readonly to: string;
   /** Guests whose backups are copied. Defaults to all guests. */
@@ -30,19 +30,19 @@ export interface CopySource {
 }
 
 /** Throws unless source and target are different storages that both support deduplicated backups. */
-export async function demandCopyable(
+export async function assertBackupsCopyable(
   services: Pick<GuestServices, 'storage' | 'store' | 'settings'>,
-  { from, to }: CopyWish,
+  { from, to }: BackupCopyRequest,
 ): Promise<void> {
   const { storage } = services;
   const source = (await storage.driver(from)).datastore;
   if (from === to || !source) throw notCopyable(to);
   // The target is only available on another node, which validates it itself.
   if (otherNodeOf(services, to)) return;
-  await targetOn(storage, to);
+  await requireTargetDatastore(storage, to);
 }
 
-async function targetOn(storage: GuestServices['storage'], to: string): Promise<Datastore> {
+async function requireTargetDatastore(storage: GuestServices['storage'], to: string): Promise<Datastore> {
   const { datastore } = await storage.driver(to);
   if (!datastore?.isTarget) throw notCopyable(to);
   return datastore;
@@ -59,19 +59,23 @@ const notCopyable = (to: string) =>
 /**
  * Copies the backups that are newer than each guest's latest copy. The target storage may be on another node.
  */
-export async function copyBackups(services: GuestServices, wish: CopyWish, task: TaskContext): Promise<void> {
+export async function copyBackups(
+  services: GuestServices,
+  request: BackupCopyRequest,
+  task: TaskContext,
+): Promise<void> {
   const { storage } = services;
-  const node = otherNodeOf(services, wish.to);
-  if (node) return sendBackups(services, wish, node, task);
-  const { datastore } = await storage.driver(wish.from);
-  if (!datastore) throw notCopyable(wish.to);
+  const node = otherNodeOf(services, request.to);
+  if (node) return sendBackups(services, request, node, task);
+  const { datastore } = await storage.driver(request.from);
+  if (!datastore) throw notCopyable(request.to);
   await copyFrom(
     services,
     {
-      list: async () => (await storage.list(wish.from, { content: 'backup' })).flatMap(factsOf),
+      list: async () => (await storage.list(request.from, { content: 'backup' })).flatMap(snapshotInfoOf),
       open: (name) => datastore.open(name),
     },
-    wish,
+    request,
     task,
   );
 }
@@ -83,17 +87,20 @@ export async function copyBackups(services: GuestServices, wish: CopyWish, task:
 export async function copyFrom(
   services: GuestServices,
   source: CopySource,
-  { from, to, vmids }: CopyWish,
+  { from, to, vmids }: BackupCopyRequest,
   task: TaskContext,
 ): Promise<void> {
   const { storage: storages } = services;
-  const target = await targetOn(storages, to);
+  const target = await requireTargetDatastore(storages, to);
   const newest = new Map<string, number>();
   const guestOf = ({ type, vmid }: Pick<SnapshotInfo, 'type' | 'vmid'>) => `${type}/${vmid}`;
-  for (const one of (await storages.list(to, { content: 'backup' })).flatMap(factsOf))
-    newest.set(guestOf(one), Math.max(one.time, newest.get(guestOf(one)) ?? 0));
+  for (const existing of (await storages.list(to, { content: 'backup' })).flatMap(snapshotInfoOf))
+    newest.set(guestOf(existing), Math.max(existing.time, newest.get(guestOf(existing)) ?? 0));
   const missing = (await source.list())
-    .filter((one) => one.time > (newest.get(guestOf(one)) ?? 0) && (!vmids || vmids.has(one.vmid)))
+    .filter(
+      (candidate) =>
+        candidate.time > (newest.get(guestOf(candidate)) ?? 0) && (!vmids || vmids.has(candidate.vmid)),
+    )
     .sort((a, b) => a.time - b.time);
   const problems: string[] = [];
   for (const [number, backup] of missing.entries()) {
@@ -107,7 +114,7 @@ export async function copyFrom(
       task.log(msg('backup.copied')`copied '${volid}' to storage '${to}': ${readableSize(stored)} new`);
     } catch (error) {
       task.signal.throwIfAborted();
-      await task.takeBack();
+      await task.rollBack();
       problems.push(volid);
       task.warn(msg('backup.volumeNotCopied')`'${volid}' could not be copied: ${textOf(error)}`);
     }
@@ -115,7 +122,7 @@ export async function copyFrom(
   const retention = retentionOf(storages, to, undefined);
   if (!keepsAll(retention) && problems.length === 0) {
     await pruneBackups(storages, to, retention, {}, task);
-    await freeSpace(storages, to, task);
+    await collectStorageGarbage(storages, to, task);
   }
   if (problems.length === 0) return;
   throw new RyokanError(
@@ -124,24 +131,24 @@ export async function copyFrom(
   );
 }
 
-function factsOf({ volid, notes }: Volume) {
+function snapshotInfoOf({ volid, notes }: Volume) {
   const { name } = parseVolumeId(volid);
   const own = isDeduplicated(name) ? name.slice('backup/'.length) : '';
-  const parts = partsOfName(own);
+  const parts = parseSnapshotName(own);
   return parts ? [{ ...parts, name: own, ...(notes === undefined ? {} : { notes }) }] : [];
 }
 
 /** Copies a single backup and returns the number of bytes that were new to the target. */
 async function copyOne(
   source: CopySource,
-  wish: Pick<SnapshotInfo, 'name' | 'type' | 'vmid' | 'time'>,
+  request: Pick<SnapshotInfo, 'name' | 'type' | 'vmid' | 'time'>,
   to: string,
   target: Datastore,
   task: TaskContext,
 ): Promise<number> {
-  const stored = await source.open(wish.name);
+  const stored = await source.open(request.name);
   try {
-    const backup = await target.begin(wish, (name) => task.undo(snapshotUndo, { storage: to, name }));
+    const backup = await target.begin(request, (name) => task.undo(snapshotUndo, { storage: to, name }));
     try {
       const { signal } = task;
       return await copyBackup(stored, backup, { signal, onProgress: (part) => task.progress(part) });

@@ -6,7 +6,12 @@
 import { msg } from '@ryokan/api/text.ts';
 import { guestLock } from '../guests/core/guest-lock.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
-import { changeFile, demandUnlocked, readGuest, unlocked } from '../guests/core/guest-store.ts';
+import {
+  assertGuestUnlocked,
+  readGuest,
+  updateGuestConfigFile,
+  withoutConfigLock,
+} from '../guests/core/guest-store.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import type { BackupGuest } from './run.ts';
 
@@ -20,19 +25,19 @@ export const unlockUndo = 'backup.unlock';
 export async function whileLocked<T>(
   services: GuestServices,
   { type, vmid }: BackupGuest,
-  patience: number,
+  lockTimeoutMs: number,
   task: TaskContext,
   work: () => Promise<T>,
 ): Promise<T> {
   const { file } = readGuest(services.store, type, services.settings.node, vmid);
-  demandUnlocked(file.properties, type);
+  assertGuestUnlocked(file.properties, type);
   const holder = services.locks.holder(`${type}-${vmid}`);
   if (holder !== undefined)
     task.log(msg('backup.waitsForTask')`waiting for another task of the guest to end (${holder})`);
-  return guestLock(services, type, vmid, { signal: task.signal, patience }, async () => {
+  return guestLock(services, type, vmid, { signal: task.signal, lockTimeoutMs }, async () => {
     task.undo(unlockUndo, { vmid });
-    await changeFile(services, vmid, task.user, (present) => {
-      demandUnlocked(present.properties, type);
+    await updateGuestConfigFile(services, vmid, task.user, (present) => {
+      assertGuestUnlocked(present.properties, type);
       return { ...present, properties: { ...present.properties, lock: 'backup' } };
     });
     try {
@@ -45,7 +50,7 @@ export async function whileLocked<T>(
 
 /** Removes the `backup` lock. Does nothing if the guest is unlocked or has a different lock. */
 export async function releaseGuest(services: GuestServices, vmid: number): Promise<void> {
-  await changeFile(services, vmid, 'backup', (file) =>
-    file.properties.lock === 'backup' ? unlocked(file) : file,
+  await updateGuestConfigFile(services, vmid, 'backup', (file) =>
+    file.properties.lock === 'backup' ? withoutConfigLock(file) : file,
   );
 }

@@ -10,14 +10,14 @@ import { ownsMachine } from '../host/node-settings.ts';
 import type { DataPaths } from '../host/paths.ts';
 import type { TaskContext } from '../tasks/task.ts';
 
-const usualFolder = '/var/log/vzdump';
+const defaultFolder = '/var/log/vzdump';
 
 /**
  * Returns the directory for guest logs. A node that shares its machine with other nodes uses its own log
  * directory.
  */
 export const guestLogFolder = (paths: DataPaths): string =>
-  ownsMachine(paths) ? usualFolder : join(paths.log, 'vzdump');
+  ownsMachine(paths) ? defaultFolder : join(paths.log, 'vzdump');
 
 export class GuestLog {
   readonly path: string;
@@ -42,7 +42,7 @@ export class GuestLog {
   }
 
   /** Wraps a task so that its messages are also written to this log. */
-  taking(task: TaskContext): TaskContext {
+  wrapTask(task: TaskContext): TaskContext {
     return {
       ...task,
       log: (text) => {

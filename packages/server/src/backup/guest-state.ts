@@ -6,7 +6,7 @@ import type { TextsByProperty } from '@ryokan/api/text.ts';
 import { type ConfigStore, update } from '../config-store/store.ts';
 import { backupStatePath } from '../guests/core/guest-store.ts';
 
-export interface BackupFact {
+export interface BackupRecord {
   /** Seconds since the epoch. */
   readonly time: number;
   /** Volume ID of the backup. Absent if the backup failed. */
@@ -17,14 +17,14 @@ export interface BackupFact {
   readonly texts?: TextsByProperty;
 }
 
-export interface BootTestFact extends BackupFact {
+export interface BootTestRecord extends BackupRecord {
   /** Time the guest took to boot. */
   readonly seconds?: number;
 }
 
 export interface BackupState {
-  readonly backup?: BackupFact;
-  readonly test?: BootTestFact;
+  readonly backup?: BackupRecord;
+  readonly test?: BootTestRecord;
   /** True if the backup is on the same disk as the guest, so a disk failure would destroy both. */
   readonly sameDisk?: boolean;
   /** Disks replaced by a restore, with the time at which they will be removed (seconds since the epoch). */
@@ -39,7 +39,11 @@ export function backupState(store: ConfigStore, vmid: number): BackupState {
   }
 }
 
-export async function noteState(store: ConfigStore, vmid: number, change: BackupState): Promise<void> {
+export async function updateBackupState(
+  store: ConfigStore,
+  vmid: number,
+  change: BackupState,
+): Promise<void> {
   await update(
     store,
     backupStatePath(vmid),

@@ -1,14 +1,14 @@
 import { expect, it } from 'vitest';
-import { demandNotesTemplate, notesFrom } from './notes.ts';
+import { assertValidNotesTemplate, notesFrom } from './notes.ts';
 
 const values = { cluster: 'home', guestname: 'web {{node}}', node: 'pve1', vmid: '100' };
 
 it('expands variables and escapes without expanding the substituted values again', () => {
   const template = '{{guestname}}, {{vmid}}\\n{{node}} of {{cluster}} C:\\\\new';
-  demandNotesTemplate(template);
+  assertValidNotesTemplate(template);
   expect(notesFrom(template, values)).toBe('web {{node}}, 100\npve1 of home C:\\new');
 });
 
 it.each(['{{user}}', 'a\\tb', 'two\nlines', '{{}}'])('rejects the invalid template %j', (template) => {
-  expect(() => demandNotesTemplate(template)).toThrow('Parameter verification failed');
+  expect(() => assertValidNotesTemplate(template)).toThrow('Parameter verification failed');
 });

@@ -17,17 +17,17 @@ const variable = /\{\{([^}]*)\}\}/g;
  * Throws if the template contains an unknown variable, a literal line break, or an escape other than those
  * for a newline and a backslash.
  */
-export function demandNotesTemplate(template: string): void {
-  const wrong = (problem: ReturnType<ReturnType<typeof msg>>) =>
+export function assertValidNotesTemplate(template: string): void {
+  const templateError = (problem: ReturnType<ReturnType<typeof msg>>) =>
     new ParameterError({ 'notes-template': problem });
-  if (/[\r\n]/.test(template)) throw wrong(msg('backup.notesLines')`use \\n for a line break`);
+  if (/[\r\n]/.test(template)) throw templateError(msg('backup.notesLines')`use \\n for a line break`);
   const [unknown] = /\\(?![n\\]).?/.exec(template.replace(/\\[n\\]/g, '')) ?? [];
   if (unknown !== undefined)
-    throw wrong(msg('backup.notesEscape')`unknown escape '${unknown}'; possible: \\n and \\\\`);
+    throw templateError(msg('backup.notesEscape')`unknown escape '${unknown}'; possible: \\n and \\\\`);
   for (const [, name = ''] of template.matchAll(variable)) {
     if ((noteVariables as readonly string[]).includes(name)) continue;
     const known = noteVariables.join(', ');
-    throw wrong(msg('backup.notesVariable')`unknown variable '${name}'; possible: ${known}`);
+    throw templateError(msg('backup.notesVariable')`unknown variable '${name}'; possible: ${known}`);
   }
 }
 

@@ -13,7 +13,7 @@ import type { BackupMode } from '../guests/qemu/point-in-time/read-vm.ts';
 import type { StorageManager } from '../storage/manager.ts';
 import type { Compression } from './compress.ts';
 import { standardExcludes } from './container/excludes.ts';
-import { demandNotesTemplate } from './notes.ts';
+import { assertValidNotesTemplate } from './notes.ts';
 
 export interface BackupSettings {
   readonly storage: string;
@@ -47,9 +47,9 @@ export interface BackupSettings {
 }
 
 /** Enough workers to keep two CPUs busy. */
-const usualWorkers = 6;
+const defaultWorkers = 6;
 /** Each worker uses about 10 MB of memory. */
-const mostWorkers = 16;
+const maxWorkers = 16;
 
 const compressionNames: Readonly<Record<string, Compression>> = {
   '0': 'none',
@@ -70,20 +70,20 @@ export function backupSettings(options: BackupOptions, storages: StorageManager)
   }
   if (options.tmpdir !== undefined && !statSync(options.tmpdir, { throwIfNoEntry: false })?.isDirectory())
     throw new ParameterError({ tmpdir: msg('backup.noTmpdir')`this folder does not exist on the node` });
-  storages.demandContent(storage, 'backup');
-  if (notes !== undefined) demandNotesTemplate(notes);
+  storages.assertContentAllowed(storage, 'backup');
+  if (notes !== undefined) assertValidNotesTemplate(notes);
   const excludes = options.stdexcludes === false ? [] : standardExcludes;
   const fleecing = options.fleecing === undefined ? {} : parsePropertyString(Fleecing, options.fleecing);
   const performance =
     options.performance === undefined ? {} : parsePropertyString(Performance, options.performance);
-  if (fleecing.storage !== undefined) storages.demandContent(fleecing.storage, 'images');
+  if (fleecing.storage !== undefined) storages.assertContentAllowed(fleecing.storage, 'images');
   return {
     storage,
     mode: options.mode ?? 'snapshot',
     compression: compressionNames[options.compress ?? 'zstd'] ?? 'zstd',
     threads: options.zstd ?? 0,
     ionice: options.ionice ?? 7,
-    workers: Math.min(performance['max-workers'] ?? usualWorkers, mostWorkers),
+    workers: Math.min(performance['max-workers'] ?? defaultWorkers, maxWorkers),
     rate: bwlimit ? bwlimit * 1024 : undefined,
     lockWait: options.lockwait ?? 180,
     stopWait: options.stopwait ?? 10,
@@ -103,8 +103,12 @@ export function backupSettings(options: BackupOptions, storages: StorageManager)
  * Returns the requested retention, falling back to the storage's setting. If neither is set, all backups are
  * kept.
  */
-export function retentionOf(storages: StorageManager, storage: string, asked: string | undefined): Retention {
-  const text = asked ?? storages.config(storage).properties['prune-backups'];
+export function retentionOf(
+  storages: StorageManager,
+  storage: string,
+  requested: string | undefined,
+): Retention {
+  const text = requested ?? storages.config(storage).properties['prune-backups'];
   const retention = text === undefined ? {} : parsePropertyString(PruneBackups, text);
   const others = Object.entries(retention).filter(([key, value]) => key !== 'keep-all' && value !== 0);
   if (retention['keep-all'] && others.length > 0) {

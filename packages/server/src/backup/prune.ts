@@ -1,6 +1,6 @@
 /** Applies retention rules to the backups on a storage and removes the expired ones. */
 import { textOf } from '@ryokan/api/errors.ts';
-import { type KeptBackup, type Mark, markBackups, type Retention } from '@ryokan/api/retention.ts';
+import { type Mark, markBackups, type Retention, type RetentionCandidate } from '@ryokan/api/retention.ts';
 import { isDeduplicated, isVmBackup, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestType } from '../guests/core/guest-store.ts';
@@ -12,7 +12,7 @@ export interface PruneFilter {
   readonly vmid?: number | undefined;
 }
 
-export interface MarkedBackup extends KeptBackup {
+export interface MarkedBackup extends RetentionCandidate {
   readonly mark: Mark;
 }
 
@@ -25,7 +25,8 @@ export async function markedBackups(
 ): Promise<MarkedBackup[]> {
   const all = (await storages.list(storage, { content: 'backup' })).map(backupOf);
   const wanted = all.filter(
-    (one) => (type === undefined || one.type === type) && (vmid === undefined || one.vmid === vmid),
+    (candidate) =>
+      (type === undefined || candidate.type === type) && (vmid === undefined || candidate.vmid === vmid),
   );
   wanted.sort((a, b) => b.ctime - a.ctime);
   const marks = markBackups(wanted, retention);
@@ -59,7 +60,13 @@ export async function pruneBackups(
  * Derives a backup's guest and creation time from its name. Neither is available if the backup has been
  * renamed.
  */
-export function backupOf({ volid, vmid, ctime = 0, immutableUntil = 0, ...volume }: Volume): KeptBackup {
+export function backupOf({
+  volid,
+  vmid,
+  ctime = 0,
+  immutableUntil = 0,
+  ...volume
+}: Volume): RetentionCandidate {
   const isProtected = volume.protected || immutableUntil * 1000 > Date.now();
   const { name } = parseVolumeId(volid);
   const named = /^backup\/vzdump-(qemu|lxc)-/.exec(name)?.[1] as GuestType | undefined;

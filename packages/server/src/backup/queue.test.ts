@@ -7,12 +7,12 @@ import { MemoryStore } from '../config-store/memory-store.ts';
 import { guestLock } from '../guests/core/guest-lock.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import {
-  changeFile,
   type GuestType,
   guestOwner,
-  placeGuest,
   readGuest,
-  unlocked,
+  registerGuest,
+  updateGuestConfigFile,
+  withoutConfigLock,
 } from '../guests/core/guest-store.ts';
 import { handOver } from '../guests/core/ownership.ts';
 import { lockForMigration } from '../migration/handover.ts';
@@ -20,7 +20,7 @@ import { NodeDb } from '../tasks/node-db.ts';
 import { NodeLocks } from '../tasks/node-locks.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import { whileLocked } from './guest-lock.ts';
-import { inTurns, isGone } from './queue.ts';
+import { dequeueGuests, isMigratedOrMigrating } from './queue.ts';
 
 let folder: string;
 let db: NodeDb;
@@ -39,8 +39,8 @@ beforeEach(async () => {
   const store = new MemoryStore();
   const settings = { node: 'pve1' };
   services = { store, settings, locks: new NodeLocks(db, () => 'test') } as unknown as GuestServices;
-  await placeGuest(store, 'qemu', 'pve1', 100, 'memory: 64\n', 'test');
-  await placeGuest(store, 'lxc', 'pve1', 101, 'memory: 64\n', 'test');
+  await registerGuest(store, 'qemu', 'pve1', 100, 'memory: 64\n', 'test');
+  await registerGuest(store, 'lxc', 'pve1', 101, 'memory: 64\n', 'test');
   lines.length = 0;
 });
 afterEach(() => {
@@ -48,8 +48,8 @@ afterEach(() => {
   rmSync(folder, { recursive: true });
 });
 
-const arrive = (type: GuestType, vmid: number) =>
-  handOver(services.store, { type, vmid, from: 'pve1', to: 'pve2' }, 'test', unlocked);
+const completeMigration = (type: GuestType, vmid: number) =>
+  handOver(services.store, { type, vmid, from: 'pve1', to: 'pve2' }, 'test', withoutConfigLock);
 
 describe.each([
   ['qemu', 100, 'VM'],
@@ -69,7 +69,7 @@ describe.each([
       Promise.reject(new Error('not reached')),
     );
     await expect(backup).rejects.toThrow(`${label} is locked (migrate)`);
-    expect(isGone(services, vmid)).toBe(true);
+    expect(isMigratedOrMigrating(services, vmid)).toBe(true);
   });
 });
 
@@ -94,10 +94,10 @@ test('queues a migrating guest last and waits for its migration to finish', asyn
     { type: 'qemu', vmid: 100 },
     { type: 'lxc', vmid: 101 },
   ] as const;
-  const turns = inTurns(services, [...guests], 60_000, task);
+  const turns = dequeueGuests(services, [...guests], 60_000, task);
   expect((await turns.next()).value).toBe(guests[1]);
   const last = turns.next();
-  await arrive('qemu', 100);
+  await completeMigration('qemu', 100);
   expect((await last).value).toBe(guests[0]);
   expect(guestOwner(services.store, 100)?.node).toBe('pve2');
   expect(lines).toEqual([expect.stringContaining('guest 100 is being migrated')]);
@@ -105,12 +105,12 @@ test('queues a migrating guest last and waits for its migration to finish', asyn
 });
 
 test('stops waiting for a migration when it times out or is canceled', async () => {
-  const turnOf = (patience: number) =>
-    inTurns(services, [{ type: 'qemu', vmid: 100 }], patience, task).next();
+  const nextGuest = (timeoutMs: number) =>
+    dequeueGuests(services, [{ type: 'qemu', vmid: 100 }], timeoutMs, task).next();
   await lockForMigration(services, 'qemu', 100, 'test');
-  expect((await turnOf(0)).value?.vmid).toBe(100);
-  const turn = turnOf(60_000);
-  await changeFile(services, 100, 'test', unlocked);
+  expect((await nextGuest(0)).value?.vmid).toBe(100);
+  const turn = nextGuest(60_000);
+  await updateGuestConfigFile(services, 100, 'test', withoutConfigLock);
   expect((await turn).value?.vmid).toBe(100);
-  expect(isGone(services, 100)).toBe(false);
+  expect(isMigratedOrMigrating(services, 100)).toBe(false);
 });

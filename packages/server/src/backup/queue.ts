@@ -12,42 +12,43 @@ import type { BackupGuest } from './run.ts';
 type Cluster = Pick<GuestServices, 'store' | 'settings'>;
 
 /** Polling interval for a running migration. */
-const every = 500;
+const pollIntervalMs = 500;
 
 /**
  * Yields and removes guests from `waiting`. The caller may push guests back onto it. `migrationTimeoutMs`
  * limits how long to wait for a migration to finish.
  */
-export async function* inTurns(
+export async function* dequeueGuests(
   cluster: Cluster,
   waiting: BackupGuest[],
-  patience: number,
+  migrationTimeoutMs: number,
   task: Pick<TaskContext, 'log' | 'signal'>,
 ): AsyncGenerator<BackupGuest> {
   while (waiting.length > 0) {
-    const ready = waiting.findIndex(({ vmid }) => !isLeaving(cluster, vmid));
+    const ready = waiting.findIndex(({ vmid }) => !isMigrating(cluster, vmid));
     const [guest] = waiting.splice(Math.max(0, ready), 1);
     if (!guest) return;
-    if (ready < 0) await untilArrived(cluster, guest.vmid, patience, task);
+    if (ready < 0) await waitForMigration(cluster, guest.vmid, migrationTimeoutMs, task);
     yield guest;
   }
 }
 
 /** Returns whether a guest is on another node or is being migrated, so that this node cannot back it up. */
-export function isGone(cluster: Cluster, vmid: number): boolean {
+export function isMigratedOrMigrating(cluster: Cluster, vmid: number): boolean {
   const owner = guestOwner(cluster.store, vmid);
-  return owner !== undefined && (owner.node !== cluster.settings.node || isLeaving(cluster, vmid));
+  return owner !== undefined && (owner.node !== cluster.settings.node || isMigrating(cluster, vmid));
 }
 
-const isLeaving = (cluster: Cluster, vmid: number): boolean => lockOf(cluster, vmid) === 'migrate';
+const isMigrating = (cluster: Cluster, vmid: number): boolean => lockOf(cluster, vmid) === 'migrate';
 
-async function untilArrived(
+async function waitForMigration(
   cluster: Cluster,
   vmid: number,
-  patience: number,
+  migrationTimeoutMs: number,
   { log, signal }: Pick<TaskContext, 'log' | 'signal'>,
 ): Promise<void> {
   log(msg('backup.waitsForMigration')`INFO: guest ${vmid} is being migrated; its backup waits for the end`);
-  const end = performance.now() + patience;
-  while (isLeaving(cluster, vmid) && performance.now() < end) await sleep(every, undefined, { signal });
+  const end = performance.now() + migrationTimeoutMs;
+  while (isMigrating(cluster, vmid) && performance.now() < end)
+    await sleep(pollIntervalMs, undefined, { signal });
 }

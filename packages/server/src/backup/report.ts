@@ -41,7 +41,7 @@ export async function reportRun(
     time: Date.now(),
     fields: fieldsOf(node, options['job-id']),
     subject: `Backup on ${node} ${isFailed ? 'failed' : 'successful'}`,
-    text: textOf(node, results, problem),
+    text: formatRunReport(node, results, problem),
   };
   const { mailto, mailnotification = 'always', 'notification-mode': mode = 'auto' } = options;
   if (mode === 'notification-system' || (mode === 'auto' && !mailto)) return notify(services, event);
@@ -70,15 +70,23 @@ const fieldsOf = (node: string, job: string | undefined) => ({
   ...(job === undefined ? {} : { 'job-id': job }),
 });
 
-export function textOf(node: string, results: readonly GuestResult[], problem: string | undefined): string {
-  const rows = results.map((one) => {
-    if (one.node !== undefined) return `${one.vmid}: migrated to node '${one.node}', which backs it up`;
-    const name = one.name === undefined ? '' : ` (${one.name})`;
-    const size = one.size === undefined ? '' : `, ${readableSize(one.size)}`;
+export function formatRunReport(
+  node: string,
+  results: readonly GuestResult[],
+  problem: string | undefined,
+): string {
+  const rows = results.map((result) => {
+    if (result.node !== undefined)
+      return `${result.vmid}: migrated to node '${result.node}', which backs it up`;
+    const name = result.name === undefined ? '' : ` (${result.name})`;
+    const size = result.size === undefined ? '' : `, ${readableSize(result.size)}`;
     const end =
-      one.problem === undefined ? `ok, ${Math.round(one.duration)} s${size}` : `FAILED: ${one.problem}`;
-    const test = one.test === undefined ? '' : one.test === 'ok' ? ', boots' : `, DOES NOT BOOT: ${one.test}`;
-    return `${one.vmid}${name}: ${end}${test}${one.volid === undefined ? '' : `\n    ${one.volid}`}`;
+      result.problem === undefined
+        ? `ok, ${Math.round(result.duration)} s${size}`
+        : `FAILED: ${result.problem}`;
+    const test =
+      result.test === undefined ? '' : result.test === 'ok' ? ', boots' : `, DOES NOT BOOT: ${result.test}`;
+    return `${result.vmid}${name}: ${end}${test}${result.volid === undefined ? '' : `\n    ${result.volid}`}`;
   });
   const head = problem === undefined ? [] : [`The run ended early: ${problem}`, ''];
   return `${[...head, `Node: ${node}`, '', ...rows, '', 'The log is in the task list of the node.'].join('\n')}\n`;

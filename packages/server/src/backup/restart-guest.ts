@@ -7,13 +7,13 @@ import { guestsByType } from '../guests/guest.ts';
 import { releaseGuest } from './guest-lock.ts';
 
 /** Undo step that starts a guest if the backup crashed after shutting it down. Arguments: `{ vmid }`. */
-export const startAgainUndo = 'backup.start-again';
+export const restartAfterBackupUndo = 'backup.start-again';
 
 /**
  * Starts the guest, even if the task has been aborted. Does nothing if the guest is already running or no
  * longer exists.
  */
-export async function startAgain(
+export async function restartAfterBackup(
   services: GuestServices,
   vmid: number,
   log: Pick<ChangeContext, 'log' | 'warn'>,

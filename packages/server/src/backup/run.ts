@@ -7,17 +7,17 @@ import { poolOf } from '../access/pools.ts';
 import { callNode } from '../cluster/rpc/node-calls.ts';
 import { type GuestType, guestOwner, salvageGuest, usedVmids } from '../guests/core/guest-store.ts';
 import type { Services } from '../guests/core/services.ts';
-import { freeSpace } from '../storage/datastore/free-space.ts';
+import { collectStorageGarbage } from '../storage/datastore/free-space.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import { backupGuest } from './backup-guest.ts';
 import { testBackups, testNewest } from './boot-test/run-tests.ts';
 import { copyBackups } from './copy-backups.ts';
-import { type BackupState, noteState } from './guest-state.ts';
+import { type BackupState, updateBackupState } from './guest-state.ts';
 import { type HookPhase, hookOf } from './hook.ts';
 import { selectionOf, vmidsIn } from './job-selection.ts';
-import { keepNodeCopy } from './node-config/node-copy.ts';
+import { storeNodeCopy } from './node-config/node-copy.ts';
 import { backupSettings } from './options.ts';
-import { inTurns, isGone } from './queue.ts';
+import { dequeueGuests, isMigratedOrMigrating } from './queue.ts';
 import { type GuestResult, reportRun } from './report.ts';
 import { isOnDiskOf } from './same-disk.ts';
 
@@ -26,10 +26,10 @@ export interface BackupGuest {
   readonly vmid: number;
 }
 
-type Wish = BackupOptions & { readonly 'job-id'?: string | undefined };
+type BackupRunRequest = BackupOptions & { readonly 'job-id'?: string | undefined };
 
 /** Returns the selected guests on this node. Throws if the request has no selection at all. */
-export function guestsToBackUp(services: Services, options: Wish): BackupGuest[] {
+export function guestsToBackUp(services: Services, options: BackupRunRequest): BackupGuest[] {
   const { store, settings } = services;
   const { vmid, pool, tags, all, exclude } = options;
   if (!vmid && pool === undefined && !tags && !all && !exclude) {
@@ -38,14 +38,14 @@ export function guestsToBackUp(services: Services, options: Wish): BackupGuest[]
       msg('backup.noGuests')`No guests are selected. Specify their IDs, a pool, tags, or all`,
     );
   }
-  const isMeant = selectionOf({ vmid, pool, tags, all, exclude });
+  const isSelected = selectionOf({ vmid, pool, tags, all, exclude });
   const config = readUserConfig(store);
   const guests: BackupGuest[] = [];
   for (const id of [...usedVmids(store)].sort((a, b) => a - b)) {
     const owner = guestOwner(store, id);
     if (owner?.node !== settings.node) continue;
-    const own = tags ? salvageGuest(store, owner.type, owner.node, id).file.properties.tags : undefined;
-    if (isMeant({ vmid: id, node: owner.node, pool: poolOf(config, id), tags: own }))
+    const guestTags = tags ? salvageGuest(store, owner.type, owner.node, id).file.properties.tags : undefined;
+    if (isSelected({ vmid: id, node: owner.node, pool: poolOf(config, id), tags: guestTags }))
       guests.push({ type: owner.type, vmid: id });
   }
   return guests;
@@ -55,11 +55,15 @@ export function guestsToBackUp(services: Services, options: Wish): BackupGuest[]
  * Returns the selected VMIDs that do not exist on any node. The run fails for them so that the administrator
  * notices.
  */
-function missingGuests({ store }: Services, { vmid, pool }: Wish): number[] {
+function missingGuests({ store }: Services, { vmid, pool }: BackupRunRequest): number[] {
   return pool === undefined ? [...vmidsIn(vmid)].filter((id) => !guestOwner(store, id)) : [];
 }
 
-export async function runBackup(services: Services, options: Wish, task: TaskContext): Promise<void> {
+export async function runBackup(
+  services: Services,
+  options: BackupRunRequest,
+  task: TaskContext,
+): Promise<void> {
   const settings = backupSettings(options, services.storage);
   const guests = guestsToBackUp(services, options).filter(
     // Keep only the guests that the caller is allowed to back up.
@@ -89,27 +93,27 @@ export async function runBackup(services: Services, options: Wish, task: TaskCon
     }
     const waiting = [...guests];
     const triedAgain = new Set<BackupGuest>();
-    for await (const guest of inTurns(services, waiting, settings.lockWait * 60_000, task)) {
+    for await (const guest of dequeueGuests(services, waiting, settings.lockWait * 60_000, task)) {
       const label = `${guest.type === 'qemu' ? 'VM' : 'CT'} ${guest.vmid}`;
-      const part = partOf(task, guests.length - waiting.length - 1, guests.length);
+      const part = withScaledProgress(task, guests.length - waiting.length - 1, guests.length);
       const begin = performance.now();
       const { vmid } = guest;
       const duration = () => (performance.now() - begin) / 1000;
       try {
         const node = guestOwner(services.store, vmid)?.node;
         if (node !== undefined && node !== services.settings.node) {
-          await backUpThere(services, node, vmid, options, task);
+          await startBackupOnNode(services, node, vmid, options, task);
           results.push({ vmid, duration: duration(), node });
           continue;
         }
-        const made = await backupGuest(services, guest, settings, hook, part);
-        results.push({ vmid, duration: duration(), ...made });
+        const created = await backupGuest(services, guest, settings, hook, part);
+        results.push({ vmid, duration: duration(), ...created });
         // Commit the finished backup, so that a later failure does not roll it back.
         task.keep();
-        await noteBackup(services, vmid, settings.storage, made.volid, task);
+        await recordBackup(services, vmid, settings.storage, created.volid, task);
       } catch (error) {
-        await task.takeBack();
-        if (!task.signal.aborted && isGone(services, vmid) && !triedAgain.has(guest)) {
+        await task.rollBack();
+        if (!task.signal.aborted && isMigratedOrMigrating(services, vmid) && !triedAgain.has(guest)) {
           // A migration started just before the backup, so queue the guest again.
           triedAgain.add(guest);
           waiting.push(guest);
@@ -126,14 +130,14 @@ export async function runBackup(services: Services, options: Wish, task: TaskCon
         fail(label, textOf(error));
       }
     }
-    await keepNodeCopy(services, settings.storage, task);
-    await freeSpace(services.storage, settings.storage, task);
+    await storeNodeCopy(services, settings.storage, task);
+    await collectStorageGarbage(services.storage, settings.storage, task);
   };
   const report = (problem?: string) =>
     reportRun(services, options, results, problem).catch((error: unknown) =>
       task.warn(msg('backup.notNotified')`the notification could not be sent: ${textOf(error)}`),
     );
-  const phase = await inTurn(services, settings.lockWait, task, work).then(
+  const phase = await withNodeBackupLock(services, settings.lockWait, task, work).then(
     (): HookPhase => (failures.length === 0 ? 'job-end' : 'job-abort'),
     async (error: unknown) => {
       await hook('job-abort').catch((problem) => task.warn(textOf(problem)));
@@ -166,11 +170,11 @@ export async function runBackup(services: Services, options: Wish, task: TaskCon
  * Starts the backup of a guest that was migrated while it was queued. The other node runs and reports the job
  * on its own. This function does not wait for it, because two runs that wait for each other would deadlock.
  */
-async function backUpThere(
+async function startBackupOnNode(
   services: Services,
   node: string,
   vmid: number,
-  { all: _all, pool: _pool, tags: _tags, exclude: _exclude, ...options }: Wish,
+  { all: _all, pool: _pool, tags: _tags, exclude: _exclude, ...options }: BackupRunRequest,
   task: TaskContext,
 ): Promise<void> {
   const params = { ...options, node, vmid: String(vmid) };
@@ -189,7 +193,7 @@ async function backUpThere(
  */
 async function copyTo(
   services: Services,
-  { 'copy-to': to }: Wish,
+  { 'copy-to': to }: BackupRunRequest,
   from: string,
   results: readonly GuestResult[],
   task: TaskContext,
@@ -207,7 +211,7 @@ async function copyTo(
 
 const now = (): number => Math.floor(Date.now() / 1000);
 
-async function noteBackup(
+async function recordBackup(
   services: Services,
   vmid: number,
   storage: string,
@@ -229,7 +233,7 @@ async function note(
   state: BackupState,
   task: Pick<TaskContext, 'warn'>,
 ): Promise<void> {
-  await noteState(store, vmid, state).catch((error: unknown) =>
+  await updateBackupState(store, vmid, state).catch((error: unknown) =>
     task.warn(
       msg(
         'backup.stateNotStored',
@@ -239,7 +243,7 @@ async function note(
 }
 
 /** Allows only one run at a time per node, because concurrent runs would just compete for disk I/O. */
-function inTurn(
+function withNodeBackupLock(
   { locks }: Services,
   minutes: number,
   task: TaskContext,
@@ -252,7 +256,7 @@ function inTurn(
 }
 
 /** Returns a task that scales the progress of one guest to its share of the run. */
-function partOf(task: TaskContext, index: number, count: number): TaskContext {
+function withScaledProgress(task: TaskContext, index: number, count: number): TaskContext {
   return {
     ...task,
     progress: (fraction, note) => task.progress((index + fraction) / count, note),

@@ -11,9 +11,9 @@ import type { GuestServices } from '../guests/core/guest-services.ts';
 import { FolderDatastore } from '../storage/datastore/folder-datastore.ts';
 import { serveFolder } from '../storage/datastore/node-folder.ts';
 import { isForNode } from '../storage/storage-config.ts';
-import { untilEnded } from '../storage/streams/node-copy.ts';
+import { waitForRemoteTask } from '../storage/streams/node-copy.ts';
 import type { TaskContext } from '../tasks/task.ts';
-import type { CopyWish } from './copy-backups.ts';
+import type { BackupCopyRequest } from './copy-backups.ts';
 
 /** Returns a node on which the storage is available, or undefined if it is available on this node. */
 export function otherNodeOf(
@@ -28,7 +28,7 @@ export function otherNodeOf(
 
 export async function sendBackups(
   services: GuestServices,
-  { from, to, vmids }: CopyWish,
+  { from, to, vmids }: BackupCopyRequest,
   node: string,
   task: TaskContext,
 ): Promise<void> {
@@ -45,7 +45,7 @@ export async function sendBackups(
     const path = `/nodes/${node}/storage/${to}/fetch-backups`;
     const upid = await callNode<string>(services, node, { method: 'POST', path, params }, task.signal);
     task.log(msg('backup.nodeFetches')`node '${node}' fetches the backups: ${upid}`);
-    await untilEnded(services, node, upid, task.signal);
+    await waitForRemoteTask(services, node, upid, task.signal);
   } finally {
     served.close();
   }

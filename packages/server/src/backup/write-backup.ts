@@ -13,8 +13,8 @@ import { readableSize } from '../storage/images/image-names.ts';
 import { stagingPath } from '../storage/uploads/staging.ts';
 import { stagedFileUndo } from '../storage/uploads/undos.ts';
 import type { TaskContext } from '../tasks/task.ts';
-import { RateLimit, type ReadPace } from '../util/rate-limit.ts';
-import { endings, PackedFile, storageFull } from './compress.ts';
+import { RateLimit, type ReadLimits } from '../util/rate-limit.ts';
+import { CompressedFile, compressionSuffixes, storageFull } from './compress.ts';
 import { archiveContainer } from './container/archive-container.ts';
 import { storeContainer } from './container/store-container.ts';
 import type { BackupSettings } from './options.ts';
@@ -23,7 +23,7 @@ import type { BackupGuest } from './run.ts';
 import { archiveVm } from './vm/archive-vm.ts';
 import { lastDisks, storeVm } from './vm/store-vm.ts';
 
-export interface BackupWish {
+export interface GuestBackupRequest {
   readonly guest: BackupGuest;
   readonly settings: BackupSettings;
   readonly begin: Date;
@@ -34,25 +34,25 @@ export interface BackupWish {
 /** Writes the backup as an archive and returns its volume ID. The caller must hold the guest lock. */
 export async function writeArchive(
   services: GuestServices,
-  wish: BackupWish,
+  request: GuestBackupRequest,
   task: TaskContext,
 ): Promise<string> {
-  const { type, vmid } = wish.guest;
-  const { storage, compression, threads, ionice, mode, exclude, tmpdir: scratch } = wish.settings;
+  const { type, vmid } = request.guest;
+  const { storage, compression, threads, ionice, mode, exclude, tmpdir: scratch } = request.settings;
   const kind = type === 'qemu' ? 'vma' : 'tar';
-  const time = timeName(await timeAfterLast(services, wish));
-  const file = `vzdump-${type}-${vmid}-${time}.${kind}${endings[compression]}`;
+  const time = timeName(await timeAfterLast(services, request));
+  const file = `vzdump-${type}-${vmid}-${time}.${kind}${compressionSuffixes[compression]}`;
   const folder = await archiveFolder(services, storage);
   const staged = stagingPath(folder, '.dat');
   task.undo(stagedFileUndo, { path: staged });
   task.log(msg('backup.archiveStarts')`creating vzdump archive '${folder}/${file}'`);
-  const output = await PackedFile.create(staged, { compression, threads, ionice });
+  const output = await CompressedFile.create(staged, { compression, threads, ionice });
   try {
-    const pace = paceOf(wish.settings);
+    const pace = readLimitsOf(request.settings);
     await withDiskPriority(ionice, { children: type === 'lxc' }, () =>
       type === 'lxc'
         ? archiveContainer(services, vmid, output, { mode, limit: pace.limit, exclude, scratch }, task)
-        : readVm(services, vmid, readOptions(services, wish), task, (content) =>
+        : readVm(services, vmid, readOptions(services, request), task, (content) =>
             archiveVm(vmid, content, output, pace, task),
           ),
     );
@@ -67,9 +67,9 @@ export async function writeArchive(
  * Returns a timestamp later than that of the last backup. If the clock was set back, retention would
  * otherwise remove the new backup immediately.
  */
-async function timeAfterLast({ storage }: GuestServices, wish: BackupWish): Promise<Date> {
-  const [last] = await markedBackups(storage, wish.settings.storage, {}, wish.guest);
-  return new Date(Math.max(wish.begin.getTime(), ((last?.ctime ?? 0) + 1) * 1000));
+async function timeAfterLast({ storage }: GuestServices, request: GuestBackupRequest): Promise<Date> {
+  const [last] = await markedBackups(storage, request.settings.storage, {}, request.guest);
+  return new Date(Math.max(request.begin.getTime(), ((last?.ctime ?? 0) + 1) * 1000));
 }
 
 /**
@@ -90,12 +90,12 @@ export const snapshotUndo = 'backup.snapshot';
 export async function writeSnapshot(
   services: GuestServices,
   datastore: Datastore,
-  wish: BackupWish,
+  request: GuestBackupRequest,
   task: TaskContext,
 ): Promise<string> {
-  const { type, vmid } = wish.guest;
-  const { storage } = wish.settings;
-  const time = Math.floor(wish.begin.getTime() / 1000);
+  const { type, vmid } = request.guest;
+  const { storage } = request.settings;
+  const time = Math.floor(request.begin.getTime() / 1000);
   const kind = type === 'qemu' ? 'vm' : 'ct';
   const backup = await datastore.begin({ type: kind, vmid, time }, (name) =>
     task.undo(snapshotUndo, { storage, name }),
@@ -104,8 +104,8 @@ export async function writeSnapshot(
     task.log(
       msg('backup.snapshotStarts')`creating deduplicated backup '${backup.name}' in '${datastore.place}'`,
     );
-    await withDiskPriority(wish.settings.ionice, { children: type === 'lxc' }, () =>
-      fillBackup(services, datastore, backup, wish, task),
+    await withDiskPriority(request.settings.ionice, { children: type === 'lxc' }, () =>
+      fillBackup(services, datastore, backup, request, task),
     );
   } catch (error) {
     throw ['ENOSPC', 'EDQUOT'].includes(errorCode(error)) ? storageFull(error) : error;
@@ -119,12 +119,12 @@ async function fillBackup(
   services: GuestServices,
   datastore: Datastore,
   backup: NewBackup,
-  wish: BackupWish,
+  request: GuestBackupRequest,
   task: TaskContext,
 ): Promise<void> {
-  const { type, vmid } = wish.guest;
-  const { storage, mode, exclude, findsChanges, tmpdir: scratch } = wish.settings;
-  const pace = paceOf(wish.settings);
+  const { type, vmid } = request.guest;
+  const { storage, mode, exclude, findsChanges, tmpdir: scratch } = request.settings;
+  const pace = readLimitsOf(request.settings);
   if (type === 'lxc') {
     const { lastName } = backup;
     const last =
@@ -143,15 +143,21 @@ async function fillBackup(
   const last = await lastDisks(backup, keys);
   const since = new Map([...last].map(([key, { uuid }]) => [key, uuid]));
   const tracking = { storage, uuid: backup.uuid, since };
-  await readVm(services, vmid, { ...readOptions(services, wish), tracking }, task, async (content) => {
+  await readVm(services, vmid, { ...readOptions(services, request), tracking }, task, async (content) => {
     await storeVm(content, backup, last, pace, task);
     await backup.finish();
   });
 }
 
-const paceOf = ({ rate, workers }: BackupSettings): ReadPace => ({ limit: new RateLimit(rate), workers });
+const readLimitsOf = ({ rate, workers }: BackupSettings): ReadLimits => ({
+  limit: new RateLimit(rate),
+  workers,
+});
 
-const readOptions = (services: GuestServices, { guest, settings, restart }: BackupWish): ReadVmOptions => ({
+const readOptions = (
+  services: GuestServices,
+  { guest, settings, restart }: GuestBackupRequest,
+): ReadVmOptions => ({
   mode: settings.mode,
   restart,
   ionice: settings.ionice,
@@ -168,10 +174,10 @@ function scratchStorage(services: GuestServices, vmid: number): string {
   return first ? parseVolumeId(first.volid).storage : 'local';
 }
 
-export const two = (value: number): string => String(value).padStart(2, '0');
+export const padTwoDigits = (value: number): string => String(value).padStart(2, '0');
 
 /** Formats a time as `2026_01_31-23_59_59` in the node's time zone. */
 export function timeName(time: Date): string {
-  const date = [time.getFullYear(), two(time.getMonth() + 1), two(time.getDate())];
-  return `${date.join('_')}-${[time.getHours(), time.getMinutes(), time.getSeconds()].map(two).join('_')}`;
+  const date = [time.getFullYear(), padTwoDigits(time.getMonth() + 1), padTwoDigits(time.getDate())];
+  return `${date.join('_')}-${[time.getHours(), time.getMinutes(), time.getSeconds()].map(padTwoDigits).join('_')}`;
 }

@@ -10,7 +10,7 @@ import { clusterTls } from '../cluster/pki/cluster-certificates.ts';
 import { quorumLoss } from '../cluster/quorum.ts';
 import { ConfigTree } from '../config-files/config-tree.ts';
 import { FileSystem } from '../config-files/file-system.ts';
-import { answer, readRequest, requestSize } from '../config-files/fuse-wire.ts';
+import { encodeFuseResponse, readRequest, requestSize } from '../config-files/fuse-wire.ts';
 import { openConfigStore } from '../config-store/config-store.ts';
 import { errorCode } from '../host/files.ts';
 import { readSettings } from '../host/node-settings.ts';
@@ -65,7 +65,7 @@ async function serve(bytes: Buffer): Promise<void> {
   const result = await files.serve(request);
   if (!result) return;
   try {
-    writeSync(device, answer(request.id, result.error, result.body));
+    writeSync(device, encodeFuseResponse(request.id, result.error, result.body));
   } catch (error) {
     // ENOENT means that the caller was interrupted and is no longer waiting.
     if (errorCode(error) !== 'ENOENT') process.stderr.write(`/dev/fuse: ${messageOf(error)}\n`);

@@ -6,12 +6,12 @@ import { parseArgs } from 'node:util';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { startNode } from '../daemon/start.ts';
 import { createLogger } from '../host/log.ts';
-import { collectAfterStart, keepMemorySettings } from '../host/process/heap-tuning.ts';
+import { collectAfterStart, unsetMallocTrimEnv } from '../host/process/heap-tuning.ts';
 import { keepServing } from '../host/unexpected-errors.ts';
 
 const { values } = parseArgs({ options: { data: { type: 'string', default: '/var/lib/ryokan' } } });
 process.title = 'ryokan-daemon';
-keepMemorySettings();
+unsetMallocTrimEnv();
 
 const log = createLogger('daemon');
 // An uncaught exception from a single console, guest or timer must not take down the node for all users.

@@ -10,9 +10,9 @@ import { createInterface } from 'node:readline';
 import { messageOf } from '@ryokan/api/errors.ts';
 import { consoleUpgrades } from '../gateway/console.ts';
 import { DaemonLink } from '../gateway/daemon-link.ts';
-import { handleRequest, maxHeaderSize, noteConnection, refuseMalformed } from '../gateway/http.ts';
+import { handleRequest, maxHeaderSize, recordConnectionStart, refuseMalformed } from '../gateway/http.ts';
 import { NodeRelay } from '../gateway/node-relay.ts';
-import type { GatewayChange, GatewaySettings, GatewayWord } from '../gateway/settings.ts';
+import type { GatewayDynamicSettings, GatewayMessage, GatewaySettings } from '../gateway/settings.ts';
 import { spiceProxy } from '../gateway/spice-proxy.ts';
 import { StaticFiles } from '../gateway/static-files.ts';
 import { tlsRules } from '../gateway/tls-rules.ts';
@@ -20,17 +20,18 @@ import { nodeServerName } from '../host/net/peer-https-agent.ts';
 import { keepServing, reportUnexpected } from '../host/unexpected-errors.ts';
 
 /** Timeout for the request headers and for the TLS handshake, in ms. */
-const headerTimeout = 10_000;
+const headerTimeoutMs = 10_000;
 
 /** Sends a one-line JSON message to the daemon, which does the logging. */
-const say = (message: GatewayWord): void => void process.stdout.write(`${JSON.stringify(message)}\n`);
+const sendToDaemon = (message: GatewayMessage): void =>
+  void process.stdout.write(`${JSON.stringify(message)}\n`);
 
 async function main(): Promise<void> {
   // A write error means that the daemon has exited. This process exits as soon as the daemon link closes.
   process.stdout.on('error', () => {});
   keepServing();
   reportUnexpected((error, where) =>
-    say({
+    sendToDaemon({
       unexpected: {
         where,
         message: messageOf(error),
@@ -40,14 +41,14 @@ async function main(): Promise<void> {
   );
   const lines = createInterface(process.stdin)[Symbol.asyncIterator]();
   const settings = JSON.parse((await lines.next()).value ?? '') as GatewaySettings;
-  let now: GatewayChange = settings;
+  let dynamicSettings: GatewayDynamicSettings = settings;
   const link = await DaemonLink.open(settings.socket, () => process.exit(0));
   const files = new StaticFiles(settings.webRoot);
   const relay = new NodeRelay(settings);
   const context = { link, files, relay, spool: settings.spool, node: settings.node };
   const limits = {
     maxHeaderSize,
-    headersTimeout: headerTimeout,
+    headersTimeout: headerTimeoutMs,
     // Uploads can take hours. Other request bodies have a separate timeout.
     requestTimeout: 0,
     connectionsCheckingInterval: 5_000,
@@ -59,10 +60,10 @@ async function main(): Promise<void> {
     key: settings.key,
     ...tlsRules,
     ALPNProtocols: ['http/1.1'],
-    handshakeTimeout: headerTimeout,
+    handshakeTimeout: headerTimeoutMs,
   };
   const serve = (request: IncomingMessage, response: ServerResponse) => {
-    const { hsts } = now;
+    const { hsts } = dynamicSettings;
     if (hsts !== undefined) response.setHeader('Strict-Transport-Security', `max-age=${hsts}`);
     handleRequest(context, request, response);
   };
@@ -83,7 +84,8 @@ async function main(): Promise<void> {
   plain.on('connect', spiceProxy({ link, ...settings }));
   plain.on('clientError', refuseMalformed);
   listen(settings, { tls, nodes, plain });
-  for await (const line of { [Symbol.asyncIterator]: () => lines }) now = JSON.parse(line) as GatewayChange;
+  for await (const line of { [Symbol.asyncIterator]: () => lines })
+    dynamicSettings = JSON.parse(line) as GatewayDynamicSettings;
 }
 
 interface Servers {
@@ -100,9 +102,9 @@ interface Servers {
 function listen(settings: GatewaySettings, { tls, nodes, plain }: Servers): void {
   const front = createServer({ noDelay: true }, (socket) => {
     socket.on('error', () => socket.destroy());
-    noteConnection(socket);
+    recordConnectionStart(socket);
     // Close connections that send no data.
-    const timer = setTimeout(() => socket.destroy(), headerTimeout);
+    const timer = setTimeout(() => socket.destroy(), headerTimeoutMs);
     socket.once('close', () => clearTimeout(timer));
     socket.once('readable', () => {
       clearTimeout(timer);
@@ -114,14 +116,14 @@ function listen(settings: GatewaySettings, { tls, nodes, plain }: Servers): void
     });
   });
   front.on('error', (error: NodeJS.ErrnoException) => {
-    say({ error: error.code ?? error.message });
+    sendToDaemon({ error: error.code ?? error.message });
     process.exit(1);
   });
   front.listen({ port: settings.port, host: settings.listen }, () => {
     // Node.js enforces headersTimeout only after the 'listening' event. These servers never listen
     // themselves, so emit the event manually.
     for (const server of [tls, nodes, plain]) server.emit('listening');
-    say({ listening: true });
+    sendToDaemon({ listening: true });
   });
 }
 

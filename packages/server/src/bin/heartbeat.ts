@@ -8,7 +8,7 @@ import { uptime } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { Heartbeat } from '../cluster/fencing/heartbeat.ts';
-import { HeartbeatSight } from '../cluster/fencing/peer-liveness.ts';
+import { PeerLiveness } from '../cluster/fencing/peer-liveness.ts';
 import { type HeartbeatSettings, heartbeatSettings } from '../cluster/fencing/settings.ts';
 import { clusterTls } from '../cluster/pki/cluster-certificates.ts';
 import { EtcdClient } from '../config-store/etcd/client.ts';
@@ -20,24 +20,24 @@ process.title = 'ryokan-heartbeat';
 const paths = dataPaths(data);
 const logFile = join(paths.log, 'guard.log');
 /** Size in bytes above which the log is truncated. */
-const longestLog = 1024 * 1024;
-const every = 1000;
+const maxLogBytes = 1024 * 1024;
+const intervalMs = 1000;
 
-let repeated = '';
+let lastLogLine = '';
 /** Logs a line without awaiting the write, so that a stalled disk cannot delay heartbeats. */
 const log = (line: string): void => {
-  if (line === repeated) return;
-  repeated = line;
+  if (line === lastLogLine) return;
+  lastLogLine = line;
   void write(`${new Date().toISOString()} ${line}\n`).catch(() => {});
 };
 async function write(line: string): Promise<void> {
   const { size } = await stat(logFile).catch(() => ({ size: 0 }));
-  if (size > longestLog) await truncate(logFile);
+  if (size > maxLogBytes) await truncate(logFile);
   await appendFile(logFile, line, { mode: 0o640 });
 }
 reportUnexpected((error, where) => log(`unexpected error in ${where}: ${String(error)}`));
 keepServing();
-const say = (line: string): void => void process.stdout.write(`${line}\n`);
+const sendToGuard = (line: string): void => void process.stdout.write(`${line}\n`);
 
 let settings: HeartbeatSettings | undefined;
 let settingsText = '';
@@ -56,12 +56,12 @@ async function refresh(): Promise<void> {
   if (text === settingsText || text === '') return;
   const next = JSON.parse(text) as HeartbeatSettings;
   const tls = clusterTls(paths);
-  const former = clients;
+  const previous = clients;
   clients = { beat: new EtcdClient(next.endpoints, tls), watch: new EtcdClient(next.endpoints, tls) };
   settings = next;
   settingsText = text;
-  former?.beat.close();
-  former?.watch.close();
+  previous?.beat.close();
+  previous?.watch.close();
 }
 
 await refresh();
@@ -70,7 +70,7 @@ if (!settings) {
   process.exit(1);
 }
 
-const sight = new HeartbeatSight();
+const sight = new PeerLiveness();
 const heartbeat = new Heartbeat({
   node: settings.node,
   beat: settings.beat,
@@ -79,30 +79,30 @@ const heartbeat = new Heartbeat({
   clock: () => process.hrtime.bigint(),
   uptime: () => uptime() * 1000,
   guard: {
-    sent: (at) => say(`sent ${at}`),
-    fenced: (guests) => say(['fenced', ...guests].join(' ')),
+    sent: (at) => sendToGuard(`sent ${at}`),
+    fenced: (guests) => sendToGuard(['fenced', ...guests].join(' ')),
     log,
   },
 });
 
 createInterface(process.stdin)
   .on('line', (line) => {
-    const [word = '', rest = ''] = /^(\w+) ?(.*)$/.exec(line)?.slice(1) ?? [];
-    if (word === 'log') log(rest);
-    else if (word === 'guests') heartbeat.guard(rest);
-    else if (word === 'gone') void heartbeat.rejoin();
-    else if (word === 'end')
-      void heartbeat.end(rest === 'open' ? 'open' : 'fenced').then((isTold) => {
-        if (isTold) say('ended');
+    const [command = '', rest = ''] = /^(\w+) ?(.*)$/.exec(line)?.slice(1) ?? [];
+    if (command === 'log') log(rest);
+    else if (command === 'guests') heartbeat.guard(rest);
+    else if (command === 'gone') void heartbeat.rejoin();
+    else if (command === 'end')
+      void heartbeat.end(rest === 'open' ? 'open' : 'fenced').then((isRecorded) => {
+        if (isRecorded) sendToGuard('ended');
       });
   })
   .on('close', () => process.exit(0));
 
 void sight.follow(() => clients?.watch);
-const round = (): void => {
+const tick = (): void => {
   void refresh();
   void heartbeat.beat();
   void heartbeat.fenceSilent();
 };
-setInterval(round, every);
-round();
+setInterval(tick, intervalMs);
+tick();

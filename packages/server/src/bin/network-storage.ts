@@ -6,7 +6,7 @@
 import { RemoteCalls } from '../host/ipc/remote-calls.ts';
 import type { StorageConfig } from '../storage/driver.ts';
 import { createDirDriver } from '../storage/drivers/dir/dir.ts';
-import { demandMounted } from '../storage/drivers/mount-point.ts';
+import { assertStorageMounted } from '../storage/drivers/mount-point.ts';
 import { remoteLayerMethods, remoteMethods } from '../storage/drivers/network/network-process.ts';
 
 const config = JSON.parse(process.argv[2] ?? '') as StorageConfig;
@@ -20,7 +20,7 @@ type Work = (...args: unknown[]) => Promise<unknown>;
 const mounted =
   (work: Work): Work =>
   async (...args) => {
-    await demandMounted(config.storage, config.properties.path ?? '', 'yes');
+    await assertStorageMounted(config.storage, config.properties.path ?? '', 'yes');
     return work(...args);
   };
 

@@ -31,7 +31,7 @@ const settings = readSettings(paths);
 const log = createLogger('witness');
 const pidFile = join(paths.run, 'witness.pid');
 
-function say(line: string): void {
+function print(line: string): void {
   process.stdout.write(`${line}\n`);
 }
 
@@ -42,7 +42,7 @@ async function joinCluster(membership: Membership, hostname: string): Promise<vo
   const results: Check[] = [];
   const report = (result: Check) => {
     results.push(result);
-    say(`${result.state === 'ok' ? '' : `${result.state}: `}${result.text}`);
+    print(`${result.state === 'ok' ? '' : `${result.state}: `}${result.text}`);
   };
   const { members } = await checkCluster(
     client,
@@ -55,7 +55,7 @@ async function joinCluster(membership: Membership, hostname: string): Promise<vo
     throw new RyokanError('state', 'nothing was changed; correct the errors above and try again');
   const admission = await membership.apply(self, (applicant) => client.admit(applicant), true);
   await membership.enter(admission.endpoints, async () => {});
-  say(`'${settings.node}' is a witness of the cluster '${admission.cluster}'`);
+  print(`'${settings.node}' is a witness of the cluster '${admission.cluster}'`);
 }
 
 async function main(): Promise<void> {
@@ -65,7 +65,7 @@ async function main(): Promise<void> {
   const membership = new Membership({ store, paths, settings, log });
   if (values.join !== undefined) {
     await joinCluster(membership, values.join).catch(async (error: unknown) => {
-      await membership.forget();
+      await membership.discardClusterState();
       throw error;
     });
     releasePidFile(pidFile);

@@ -6,16 +6,16 @@
 import { connect, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Core, createCore } from '../daemon/composition.ts';
-import { rehearseStart } from '../guests/qemu/lifecycle/warm-up.ts';
+import { warmUpVmStart } from '../guests/qemu/lifecycle/warm-up.ts';
 import { dataPaths } from '../host/paths.ts';
-import { collectAfterStart, keepMemorySettings } from '../host/process/heap-tuning.ts';
+import { collectAfterStart, unsetMallocTrimEnv } from '../host/process/heap-tuning.ts';
 import { processStat } from '../host/process/procfs.ts';
 import { type Job, jsonLines, type ToDaemon, type ToWorker } from '../tasks/messages.ts';
 import { runTask } from '../tasks/run-task.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import type { Tasks } from '../tasks/tasks.ts';
 
-keepMemorySettings();
+unsetMallocTrimEnv();
 const dataDir = process.argv[2] ?? '';
 const paths = dataPaths(dataDir);
 let abort = new AbortController();
@@ -39,11 +39,11 @@ const core: Core = await createCore({
   dataDir,
   role: 'worker',
   lockOwner: () => job?.upid ?? 'worker',
-  tellTask: (line) => running?.log(line),
+  logToTask: (line) => running?.log(line),
   tasks: () => noTasks,
 });
 
-function tell(message: ToDaemon): void {
+function send(message: ToDaemon): void {
   if (socket?.writable) socket.write(`${JSON.stringify(message)}\n`);
 }
 
@@ -54,7 +54,7 @@ function connectDaemon(): Promise<boolean> {
     attempt.once('connect', () => {
       socket = attempt;
       const pstart = processStat(process.pid)?.startTime ?? 0;
-      tell({ type: 'hello', pid: process.pid, pstart, ...(job ? { upid: job.upid } : {}) });
+      send({ type: 'hello', pid: process.pid, pstart, ...(job ? { upid: job.upid } : {}) });
       attempt.on('data', jsonLines<ToWorker>(receive));
       attempt.once('close', () => void lostDaemon());
       resolve(true);
@@ -81,20 +81,20 @@ function receive(message: ToWorker): void {
 async function work(current: Job): Promise<void> {
   const { table, undos, db } = core;
   const entry = table.get(current.method);
-  const good = await runTask(
+  const succeeded = await runTask(
     current,
     async (task) => {
       if (entry?.kind !== 'task') throw new Error(`'${current.method}' is not a task`);
       running = task;
       await entry.handler.run(current.params as never, task);
     },
-    { db, logFolder: paths.taskLogs, undos, signal: abort.signal, tell },
+    { db, logFolder: paths.taskLogs, undos, signal: abort.signal, send },
   );
   // Reuse the process only after a success, because a failed task may leave it in an unknown state.
-  if (good && !abort.signal.aborted && socket?.writable) {
+  if (succeeded && !abort.signal.aborted && socket?.writable) {
     job = undefined;
     abort = new AbortController();
-    tell({ type: 'idle' });
+    send({ type: 'idle' });
     return;
   }
   socket?.removeAllListeners('close');
@@ -112,7 +112,7 @@ process.title = 'ryokan-worker';
 
 if (!(await connectDaemon())) process.exit(1);
 if (!job) {
-  await rehearseStart(core.services).catch((error: unknown) =>
+  await warmUpVmStart(core.services).catch((error: unknown) =>
     core.services.log.warn({ err: error }, 'the rehearsal of a start failed'),
   );
 }

@@ -45,7 +45,7 @@ export async function withClusterLock<T>(
   const path = pathOf(name);
   const started = processStat(process.pid)?.startTime ?? 0;
   const me: Holder = { node, pid: process.pid, started, id: randomUUID(), renewed: 0 };
-  let revision = await take(store, name, me, { signal, timeout, expiry });
+  let revision = await acquire(store, name, me, { signal, timeout, expiry });
   let renewed = 0;
   let renewal = Promise.resolve();
   const timer = setInterval(() => {
@@ -66,7 +66,7 @@ export async function withClusterLock<T>(
   }
 }
 
-async function take(
+async function acquire(
   store: ConfigStore,
   name: string,
   me: Holder,

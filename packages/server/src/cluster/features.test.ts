@@ -6,7 +6,7 @@ const node: Member = { id: 1, address: '10.0.0.1', port: 8006, fingerprint: '', 
 const cluster = (...nodes: Member[]): Members => ({
   name: 'home',
   version: 1,
-  nodes: Object.fromEntries(nodes.map((one, index) => [`pve${index}`, one])),
+  nodes: Object.fromEntries(nodes.map((member, index) => [`pve${index}`, member])),
 });
 
 test('a feature is available only when every node lists it', () => {

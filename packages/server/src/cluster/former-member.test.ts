@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { dataPaths } from '../host/paths.ts';
-import { isFormer, wasRemoved } from './former-member.ts';
+import { isFormerMember, wasRemoved } from './former-member.ts';
 import { authorityDigest, clusterFiles, makeIdentity } from './pki/cluster-certificates.ts';
 
 const paths = dataPaths(mkdtempSync(join(tmpdir(), 'ryokan-former-')));
@@ -26,8 +26,8 @@ beforeAll(async () => {
   };
   const { cert, key } = clusterFiles(paths);
   const server = createServer({ cert: readFileSync(cert), key: readFileSync(key) }, (request, response) => {
-    const asked = new URL(request.url ?? '', 'https://node').searchParams.get('authority') ?? '';
-    response.end(JSON.stringify({ data: isFormer(members, asked) ? 1 : 0 }));
+    const queriedAuthority = new URL(request.url ?? '', 'https://node').searchParams.get('authority') ?? '';
+    response.end(JSON.stringify({ data: isFormerMember(members, queriedAuthority) ? 1 : 0 }));
   });
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   const { fingerprint256 } = new X509Certificate(readFileSync(cert));

@@ -8,13 +8,13 @@ import type { NodeAddress } from '../host/net/peer-https-agent.ts';
 import type { DataPaths } from '../host/paths.ts';
 import type { Members } from './members-document.ts';
 import { authorityDigest, clusterFiles } from './pki/cluster-certificates.ts';
-import { askNode } from './rpc/node-request.ts';
+import { requestNode } from './rpc/node-request.ts';
 
 const timeout = 2000;
 
 /** Returns whether the node with this CA digest was removed. A node that rejoins gets a new CA. */
-export const isFormer = ({ removed = {} }: Members, authority: string): boolean =>
-  Object.values(removed).some((one) => one.authority === authority);
+export const isFormerMember = ({ removed = {} }: Members, authority: string): boolean =>
+  Object.values(removed).some((formerMember) => formerMember.authority === authority);
 
 /** Asks the other nodes whether this node was removed. Returns false if none of them responds. */
 export async function wasRemoved(
@@ -25,15 +25,15 @@ export async function wasRemoved(
   if (authority === undefined) return false;
   const url = `/api2/json/cluster/config/former?authority=${authorityDigest(authority)}`;
   const others = Object.entries(nodes).filter(([name]) => name !== settings.node);
-  const answers = await Promise.all(
+  const results = await Promise.all(
     others.map(async ([, node]) => {
       try {
-        const { status, body } = await askNode(node, { method: 'GET', url, timeout });
+        const { status, body } = await requestNode(node, { method: 'GET', url, timeout });
         return status === 200 && (JSON.parse(body.toString('utf8')) as { data?: unknown }).data === 1;
       } catch {
         return false;
       }
     }),
   );
-  return answers.includes(true);
+  return results.includes(true);
 }

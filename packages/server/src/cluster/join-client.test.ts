@@ -19,7 +19,7 @@ let secondFactor: string | undefined;
 let isOld = false;
 
 /** Simulates a cluster member on which root@pam has the password `right` and optionally a second factor. */
-function answer(path: string, form: Readonly<Record<string, string>>): object | undefined {
+function respond(path: string, form: Readonly<Record<string, string>>): object | undefined {
   if (path === '/cluster/config/join-token') return { token: 'made' };
   if (path !== '/access/ticket') return {};
   if (form['tfa-challenge'] === 'asked')
@@ -40,7 +40,7 @@ beforeAll(async () => {
       const path = (request.url ?? '').replace('/api2/json', '');
       const form = Object.fromEntries(new URLSearchParams(await text(request)));
       calls.push([path, form]);
-      const data = answer(path, form);
+      const data = respond(path, form);
       if (isOld && path.endsWith('/preview')) response.writeHead(401, 'No ticket').end();
       else if (data) response.end(JSON.stringify({ data }));
       else response.writeHead(401, 'authentication failure').end();
@@ -93,8 +93,8 @@ it('explains how to proceed when the second factor is missing', async () => {
 it('sends no further request after a wrong password or a fingerprint mismatch', async () => {
   await expect(JoinClient.open({ ...target, password: 'wrong' })).rejects.toThrow('authentication failure');
   expect(calls).toHaveLength(1);
-  const stranger = { ...target, fingerprint: 'AB:CD', password: 'right' };
-  await expect(JoinClient.open(stranger)).rejects.toThrow();
+  const wrongFingerprint = { ...target, fingerprint: 'AB:CD', password: 'right' };
+  await expect(JoinClient.open(wrongFingerprint)).rejects.toThrow();
   // The password was not sent.
   expect(calls).toHaveLength(1);
 });

@@ -13,7 +13,7 @@ import type { clusterPreview } from '@ryokan/api/methods/cluster/cluster-config.
 import { msg } from '@ryokan/api/text.ts';
 import { type NodeAddress, unreachableText } from '../host/net/peer-https-agent.ts';
 import type { Admission, Applicant } from './membership.ts';
-import { askNode, connectTimeout } from './rpc/node-request.ts';
+import { nodeConnectTimeoutMs, requestNode } from './rpc/node-request.ts';
 
 export interface JoinTarget {
   /** Host name or address, with `:PORT` unless the port is 8006. */
@@ -61,8 +61,8 @@ export class JoinClient {
     });
   }
 
-  private post<Answer>(what: string, fields: Readonly<Record<string, string>>): Promise<Answer> {
-    return post(this.member, `/cluster/config/${what}`, { ...fields, 'join-token': this.token });
+  private post<Answer>(endpoint: string, fields: Readonly<Record<string, string>>): Promise<Answer> {
+    return post(this.member, `/cluster/config/${endpoint}`, { ...fields, 'join-token': this.token });
   }
 }
 
@@ -97,19 +97,19 @@ async function tokenFor(member: NodeAddress, { password = '', otp }: JoinTarget)
 
 async function addressOf({ hostname, fingerprint }: JoinTarget): Promise<NodeAddress> {
   const { address, port } = splitHostPort(hostname);
-  return { address, port, fingerprint: fingerprint ?? (await vouchedFingerprint(address, port)) };
+  return { address, port, fingerprint: fingerprint ?? (await fetchTrustedFingerprint(address, port)) };
 }
 
 /**
  * Returns the server's fingerprint if this host's CA store trusts its certificate. Used when the user gave no
  * fingerprint.
  */
-export function vouchedFingerprint(host: string, port: number): Promise<string> {
+export function fetchTrustedFingerprint(host: string, port: number): Promise<string> {
   return new Promise((resolve, reject) => {
     const socket = connect({ host, port, servername: isIP(host) ? '' : host });
     let isConnected = false;
-    socket.setTimeout(connectTimeout, () =>
-      socket.destroy(new Error(`no answer within ${connectTimeout / 1000} s`)),
+    socket.setTimeout(nodeConnectTimeoutMs, () =>
+      socket.destroy(new Error(`no answer within ${nodeConnectTimeoutMs / 1000} s`)),
     );
     socket.once('connect', () => {
       isConnected = true;
@@ -141,26 +141,26 @@ async function post<Answer>(
   fields: Readonly<Record<string, string>>,
   headers: Readonly<Record<string, string>> = {},
 ): Promise<Answer> {
-  const answer = await askNode(node, {
+  const response = await requestNode(node, {
     method: 'POST',
     url: `/api2/json${path}`,
     headers: { ...headers, 'Content-Type': 'application/x-www-form-urlencoded' },
     body: Buffer.from(new URLSearchParams(fields).toString()),
     timeout,
   });
-  const text = answer.body.toString('utf8');
+  const text = response.body.toString('utf8');
   const body: { data?: Answer } & Partial<ErrorBody> =
     text === '' ? {} : (JSON.parse(text) as { data?: Answer } & Partial<ErrorBody>);
-  if (answer.status === 200 && body.data) return body.data;
+  if (response.status === 200 && body.data) return body.data;
   // The first release with cluster support lacks this endpoint. It responds with 401 instead of 501 to an
   // unauthenticated request.
-  if (answer.status === 501 || (answer.status === 401 && answer.reason === 'No ticket'))
+  if (response.status === 501 || (response.status === 401 && response.reason === 'No ticket'))
     throw new RyokanError(
       'unsupported',
       msg(
         'cluster.olderCluster',
       )`The cluster runs an older release of Ryokan that cannot admit this node. Upgrade its nodes first, one at a time, then join`,
     );
-  const reason = textsOfBody(body).message ?? answer.reason;
+  const reason = textsOfBody(body).message ?? response.reason;
   throw new RyokanError('failed', msg('cluster.joinRefused')`The cluster refused this node: ${reason}`);
 }

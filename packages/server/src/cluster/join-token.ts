@@ -8,10 +8,10 @@ import { msg } from '@ryokan/api/text.ts';
 import { type ConfigStore, update } from '../config-store/store.ts';
 
 const path = 'priv/join-token.json';
-const validFor = 3600_000;
+const tokenLifetimeMs = 3600_000;
 
 /** Maximum number of valid tokens. The oldest is dropped first. */
-const mostTokens = 5;
+const maxTokens = 5;
 
 interface Stored {
   readonly digest: string;
@@ -30,17 +30,17 @@ function readTokens(text = '[]'): readonly Stored[] {
 export async function makeJoinToken(store: ConfigStore): Promise<string> {
   // Use hex because a token that starts with a hyphen would be parsed as a command-line option.
   const token = randomBytes(24).toString('hex');
-  const stored: Stored = { digest: digestOf(token), until: Date.now() + validFor };
-  await update(store, path, (text) => JSON.stringify([...readTokens(text), stored].slice(-mostTokens)));
+  const stored: Stored = { digest: digestOf(token), until: Date.now() + tokenLifetimeMs };
+  await update(store, path, (text) => JSON.stringify([...readTokens(text), stored].slice(-maxTokens)));
   return token;
 }
 
-export function demandJoinToken(store: ConfigStore, token: string): void {
+export function assertValidJoinToken(store: ConfigStore, token: string): void {
   const digest = Buffer.from(digestOf(token));
-  const isGood = readTokens(store.get(path)?.text).some((one) =>
-    timingSafeEqual(Buffer.from(one.digest), digest),
+  const isValid = readTokens(store.get(path)?.text).some((entry) =>
+    timingSafeEqual(Buffer.from(entry.digest), digest),
   );
-  if (isGood) return;
+  if (isValid) return;
   throw new RyokanError(
     'unauthenticated',
     msg(

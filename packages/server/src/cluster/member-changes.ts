@@ -13,7 +13,7 @@ import { authorityDigest } from './pki/cluster-certificates.ts';
 import { forgetTrust } from './pki/trust.ts';
 
 /** Maximum number of removed nodes to remember. */
-const mostFormer = 30;
+const maxFormerMembers = 30;
 /** Number of documents per transaction. etcd's operation limit allows at most 64. */
 export const batchSize = 40;
 
@@ -56,13 +56,13 @@ export async function forgetMembers(store: ConfigStore, names: readonly string[]
       { authority: authority === undefined ? '' : authorityDigest(authority), time },
     ]);
     // Another node may have recorded the removal already.
-    const kept = Object.entries(removed).filter(([name]) => !added.some(([one]) => one === name));
+    const kept = Object.entries(removed).filter(([name]) => !added.some(([addedName]) => addedName === name));
     const isGone = (name: string) => names.includes(name) && nodes[name]?.leaving !== undefined;
     return {
       ...rest,
       nodes: Object.fromEntries(Object.entries(nodes).filter(([name]) => !isGone(name))),
       ...(witness && !(names.includes(witness.name) && witness.leaving) ? { witness } : {}),
-      removed: Object.fromEntries([...kept, ...added].slice(-mostFormer)),
+      removed: Object.fromEntries([...kept, ...added].slice(-maxFormerMembers)),
     };
   });
   await store.commit([], names.map(forgetTrust));

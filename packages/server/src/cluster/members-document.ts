@@ -61,14 +61,14 @@ export interface Members {
 }
 
 /** Cache of the parsed document, which is read on every request for another node. */
-let last: { readonly text: string; readonly members: Members } | undefined;
+let cached: { readonly text: string; readonly members: Members } | undefined;
 
 /** Returns undefined on a standalone node. */
 export function readMembers(store: Pick<ConfigStore, 'get'>): Members | undefined {
   const text = store.get(membersPath)?.text;
   if (text === undefined) return undefined;
-  if (last?.text !== text) last = { text, members: JSON.parse(text) as Members };
-  return last.members;
+  if (cached?.text !== text) cached = { text, members: JSON.parse(text) as Members };
+  return cached.members;
 }
 
 export const membersText = (members: Members): string => `${JSON.stringify(members, null, 2)}\n`;
@@ -78,7 +78,7 @@ export const allMembers = ({ nodes, witness }: Members): ReadonlyMap<string, Mem
   new Map([...Object.entries(nodes), ...(witness ? [[witness.name, witness] as const] : [])]);
 
 /** Maximum number of voting nodes. Additional nodes are only etcd clients. */
-const mostVoters = 5;
+const maxVoters = 5;
 
 /**
  * Returns the voting members: an odd number of them, chosen in join order. Two voters tolerate no more
@@ -89,7 +89,7 @@ export function votersOf({ nodes, witness }: Members): string[] {
   const names = Object.keys(nodes)
     .filter((name) => !nodes[name]?.leaving)
     .sort((a, b) => (nodes[a]?.id ?? 0) - (nodes[b]?.id ?? 0))
-    .slice(0, mostVoters);
+    .slice(0, maxVoters);
   if (names.length % 2 === 1) return names;
   return witness && !witness.leaving && names.length > 0 ? [...names, witness.name] : names.slice(0, -1);
 }
@@ -107,7 +107,7 @@ export function isNextVoter(
   const voters = votersOf(members);
   return voters
     .slice(0, Math.max(0, voters.indexOf(node)))
-    .every((name) => etcd.some((one) => one.name === name));
+    .every((name) => etcd.some((etcdMember) => etcdMember.name === name));
 }
 
 /** Formats a node's API address for display, omitting the default port. */

@@ -11,13 +11,13 @@ import { EtcdClient } from '../config-store/etcd/client.ts';
 import { generationKey } from '../config-store/etcd/follower.ts';
 import { ownConnection, prefix } from '../config-store/etcd-connection.ts';
 import type { ConfigStore } from '../config-store/store.ts';
-import { type NodeAddress, passHeader } from '../host/net/peer-https-agent.ts';
+import { forwardingTokenHeader, type NodeAddress } from '../host/net/peer-https-agent.ts';
 import type { MemberAddress } from './etcd/health.ts';
 import { memberAddresses } from './etcd/maintenance.ts';
 import type { EtcdMember } from './etcd/members.ts';
 import { EtcdProcess, type Links } from './etcd/process.ts';
-import { EtcdRounds, type RoundParts } from './etcd/reconciler.ts';
-import { isFormer, wasRemoved } from './former-member.ts';
+import { EtcdReconciler, type EtcdReconcilerOptions } from './etcd/reconciler.ts';
+import { isFormerMember, wasRemoved } from './former-member.ts';
 import { withCluster } from './join-documents.ts';
 import { changeMembers, markLeaving, setMember } from './member-changes.ts';
 import {
@@ -33,18 +33,18 @@ import {
   votersOf,
 } from './members-document.ts';
 import {
-  certify,
   clusterFiles,
   clusterTls,
+  issueNodeCertificate,
   makeIdentity,
   ownAddresses,
   removeIdentity,
   storeTrusted,
 } from './pki/cluster-certificates.ts';
 import { readNodeIdentity } from './pki/node-certificate.ts';
-import { hasReported, notUpToDate } from './pki/trust.ts';
-import { Passes } from './rpc/forwarding-token.ts';
-import { askNode } from './rpc/node-request.ts';
+import { hasReported, membersWithStaleTrust } from './pki/trust.ts';
+import { ForwardingTokens } from './rpc/forwarding-token.ts';
+import { requestNode } from './rpc/node-request.ts';
 
 /** The information that a node submits when it asks to join. */
 export interface Applicant extends Omit<Member, 'id' | 'leaving' | 'authority'> {
@@ -65,7 +65,7 @@ export interface Admission {
 }
 
 /** The identity that the node uses for its own calls to other nodes. Users are defined in access/. */
-const itself = { user: 'root@pam', remote: 'local' };
+const nodeCaller = { user: 'root@pam', remote: 'local' };
 
 /** The addresses, port and fingerprint that a node advertises. */
 export type Self = Links & Pick<Member, 'port' | 'fingerprint'>;
@@ -74,18 +74,18 @@ export type Self = Links & Pick<Member, 'port' | 'fingerprint'>;
  * How long a newly admitted member waits to be trusted. The other members must first restart etcd, one at a
  * time.
  */
-const admissionTime = 60_000;
+const admissionTimeoutMs = 60_000;
 /** How long the caller waits for a removal. The removal continues after the timeout. */
-const removalTime = 25_000;
+const removalTimeoutMs = 25_000;
 
 export class Membership {
   private readonly etcd: EtcdProcess;
-  private readonly rounds: EtcdRounds;
-  private asked: { readonly client: EtcdClient; readonly connection: string } | undefined;
+  private readonly reconciler: EtcdReconciler;
+  private quorumProbe: { readonly client: EtcdClient; readonly connection: string } | undefined;
 
-  constructor(private readonly parts: RoundParts) {
+  constructor(private readonly parts: EtcdReconcilerOptions) {
     this.etcd = new EtcdProcess(parts.paths);
-    this.rounds = new EtcdRounds(parts, this.etcd);
+    this.reconciler = new EtcdReconciler(parts, this.etcd);
   }
 
   get members(): Members | undefined {
@@ -99,13 +99,13 @@ export class Membership {
 
   /** Starts reconciling the etcd membership with cluster.json. */
   open(): void {
-    this.rounds.open();
+    this.reconciler.open();
   }
 
   close(): void {
-    this.rounds.close();
-    this.asked?.client.close();
-    this.asked = undefined;
+    this.reconciler.close();
+    this.quorumProbe?.client.close();
+    this.quorumProbe = undefined;
   }
 
   /** True if etcd is running, even if it was left over from an interrupted attempt. */
@@ -118,31 +118,31 @@ export class Membership {
    */
   async setLinks(links: Links): Promise<void> {
     const { node } = this.parts.settings;
-    this.demandMembers();
+    this.requireMembers();
     await changeMembers(this.parts.store, (now) => {
       const { address1: _former, ...self } = now.nodes[node] ?? {};
       return 'id' in self ? setMember(now, node, { ...self, ...links }) : now;
     });
-    await this.rounds.run();
+    await this.reconciler.run();
   }
 
   /** Turns this node into a single-node cluster. Guests and running tasks are unaffected. */
-  async found(name: string, self: Self): Promise<void> {
+  async createCluster(name: string, self: Self): Promise<void> {
     const { store, paths, settings } = this.parts;
     const { node } = settings;
-    this.demandAlone();
+    this.assertStandalone();
     await this.etcd.discard();
     const identity = await makeIdentity(paths, node, [...addressesOf(self), ...ownAddresses()]);
     try {
       const initialCluster = peerUrls(self).map((url) => `${node}=${url}`);
       await this.etcd.start({ node, member: self, initialCluster: initialCluster.join(','), isNew: true });
-      await this.rounds.untilServing(clientUrls(self));
+      await this.reconciler.waitForServing(clientUrls(self));
       // Write cluster.json before uploading the config, so that the cluster never exists without members.
       const nodes = { [node]: { ...self, ...identity, id: 1 } };
       await store.commit([], [{ path: membersPath, text: membersText({ name, version: 1, nodes }) }]);
-      await store.found(ownConnection(paths, clientUrls(self)));
+      await store.createCluster(ownConnection(paths, clientUrls(self)));
     } catch (error) {
-      if (!store.isClustered) await this.forget();
+      if (!store.isClustered) await this.discardClusterState();
       throw error;
     }
   }
@@ -150,8 +150,8 @@ export class Membership {
   /** Adds a node or witness to the cluster. It can be called again to retry an interrupted join. */
   async admit({ name, isWitness, ...applicant }: Applicant): Promise<Admission> {
     const { store } = this.parts;
-    const members = this.demandMembers();
-    demandAuthorities(members);
+    const members = this.requireMembers();
+    assertAllMembersHaveCa(members);
     const present = allMembers(members).get(name);
     if (present && present.authority !== applicant.authority && hasReported(store, name))
       throw new RyokanError(
@@ -176,11 +176,11 @@ export class Membership {
         : { nodes: { ...now.nodes, [name]: member } };
       return { ...now, ...added, lastId: Math.max(id, now.lastId ?? 0) };
     });
-    void this.rounds.run();
+    void this.reconciler.run();
     const voters = votersOf(members).flatMap((voter) => allMembers(members).get(voter) ?? []);
     return {
       cluster: members.name,
-      authorities: [...allMembers(this.demandMembers()).values()]
+      authorities: [...allMembers(this.requireMembers()).values()]
         .flatMap(({ authority = '' }) => authority)
         .join(''),
       endpoints: voters.flatMap(clientUrls),
@@ -193,15 +193,15 @@ export class Membership {
    */
   async apply(
     self: Self,
-    ask: (applicant: Applicant) => Promise<Admission>,
+    requestAdmission: (applicant: Applicant) => Promise<Admission>,
     isWitness = false,
   ): Promise<Admission> {
     const { paths, settings } = this.parts;
-    this.demandAlone();
+    this.assertStandalone();
     await this.etcd.discard();
     const addresses = [...addressesOf(self), ...ownAddresses()];
     const identity = await makeIdentity(paths, settings.node, addresses);
-    const admission = await ask({
+    const admission = await requestAdmission({
       ...self,
       ...identity,
       name: settings.node,
@@ -215,11 +215,14 @@ export class Membership {
    * Second phase of a join. `uploadOwnData` copies this node's data into the cluster while the node still has
    * its own config. The cluster's config then replaces it atomically.
    */
-  async enter(endpoints: readonly string[], bring: (cluster: ConfigStore) => Promise<void>): Promise<void> {
+  async enter(
+    endpoints: readonly string[],
+    uploadOwnData: (cluster: ConfigStore) => Promise<void>,
+  ): Promise<void> {
     const { store, paths } = this.parts;
-    await this.untilTrusted(endpoints);
+    await this.waitForTrust(endpoints);
     const connection = ownConnection(paths, endpoints);
-    await withCluster(connection, clusterTls(paths), bring);
+    await withCluster(connection, clusterTls(paths), uploadOwnData);
     await store.join(connection);
   }
 
@@ -230,7 +233,7 @@ export class Membership {
   async withdraw(name: string, member: NodeAddress): Promise<void> {
     if (this.parts.store.isClustered) return;
     await this.askToRemove({ [name]: member }).catch(() => undefined);
-    await this.forget();
+    await this.discardClusterState();
   }
 
   /**
@@ -240,18 +243,18 @@ export class Membership {
    */
   async remove(
     name: string,
-    how: 'removed' | 'left' = 'removed',
-    awaits: (member: string) => boolean = () => true,
+    mode: 'removed' | 'left' = 'removed',
+    shouldWaitFor: (member: string) => boolean = () => true,
   ): Promise<string[]> {
     const { store } = this.parts;
-    this.demandRemovable(name);
-    await changeMembers(store, (now) => markLeaving(now, name, how));
-    for (const end = Date.now() + removalTime; ; await sleep(200)) {
-      await this.rounds.run();
-      const members = this.demandMembers();
+    this.assertRemovable(name);
+    await changeMembers(store, (now) => markLeaving(now, name, mode));
+    for (const end = Date.now() + removalTimeoutMs; ; await sleep(200)) {
+      await this.reconciler.run();
+      const members = this.requireMembers();
       const isGone = !allMembers(members).has(name);
-      const behind = notUpToDate(store, members);
-      if (isGone && (!behind.some(awaits) || Date.now() > end)) return behind;
+      const behind = membersWithStaleTrust(store, members);
+      if (isGone && (!behind.some(shouldWaitFor) || Date.now() > end)) return behind;
       if (Date.now() > end)
         throw new RyokanError(
           'unavailable',
@@ -262,8 +265,8 @@ export class Membership {
     }
   }
 
-  demandRemovable(name: string): void {
-    const members = this.demandMembers();
+  assertRemovable(name: string): void {
+    const members = this.requireMembers();
     if (!allMembers(members).has(name))
       throw new RyokanError('not-found', msg('cluster.noSuchNode')`no such node '${name}'`);
     if (name === this.parts.settings.node)
@@ -282,7 +285,7 @@ export class Membership {
    */
   async leave(force: boolean, recoverable: ReadonlySet<number> = new Set()): Promise<string> {
     const { store, settings } = this.parts;
-    const members = this.demandMembers();
+    const members = this.requireMembers();
     const { [settings.node]: _self, ...others } = members.nodes;
     const backup = await backUp(this.parts.paths, 'leave');
     const isMember = Object.keys(others).length > 0 && !force && !(await wasRemoved(this.parts, others));
@@ -299,23 +302,29 @@ export class Membership {
       }
     }
     await store.leave((path) => isOwn(path, store, settings.node) || recoverable.has(guestOfDocument(path)));
-    await this.forget();
+    await this.discardClusterState();
     return backup;
   }
 
   /** Asks each of the given nodes in turn to remove this node, until one succeeds. */
   private async askToRemove(nodes: Readonly<Record<string, NodeAddress>>): Promise<void> {
     const { paths, store, settings } = this.parts;
-    const passes = new Passes(store, paths, settings.node);
+    const forwardingTokens = new ForwardingTokens(store, paths, settings.node);
     const url = `/api2/json/cluster/config/nodes/${settings.node}?with-guests=1`;
     let reason = '';
     for (const [name, node] of Array.from({ length: 4 }, () => Object.entries(nodes)).flat()) {
       try {
-        const headers = { [passHeader]: passes.issue(name, itself, 'DELETE', url) };
+        const headers = { [forwardingTokenHeader]: forwardingTokens.issue(name, nodeCaller, 'DELETE', url) };
         const identity = readNodeIdentity(paths.pki);
-        const answer = await askNode(node, { method: 'DELETE', url, headers, identity, timeout: 30_000 });
-        if (answer.status === 200) return;
-        reason = answer.reason;
+        const response = await requestNode(node, {
+          method: 'DELETE',
+          url,
+          headers,
+          identity,
+          timeout: 30_000,
+        });
+        if (response.status === 200) return;
+        reason = response.reason;
       } catch (error) {
         reason = messageOf(error);
       }
@@ -334,12 +343,12 @@ export class Membership {
    * Deletes the cluster state that a standalone node does not need: cluster documents, etcd data and
    * certificates.
    */
-  async forget(): Promise<void> {
+  async discardClusterState(): Promise<void> {
     const { store, paths } = this.parts;
     const shared = store.list('cluster').concat(store.list('priv/cluster-ca'));
     await store.commit(
       [],
-      shared.filter(({ path }) => isOfCluster(path)).map(({ path }) => ({ path, text: null })),
+      shared.filter(({ path }) => isClusterDocument(path)).map(({ path }) => ({ path, text: null })),
     );
     await this.etcd.discard();
     await removeIdentity(paths);
@@ -348,26 +357,26 @@ export class Membership {
   /** Reissues this node's certificate. etcd reloads it for each new connection. */
   async renewCertificate(): Promise<void> {
     const { paths, settings } = this.parts;
-    const self = this.demandMembers().nodes[settings.node];
+    const self = this.requireMembers().nodes[settings.node];
     const addresses = [...(self ? addressesOf(self) : []), ...ownAddresses()];
-    await certify(paths, settings.node, addresses, clusterFiles(paths).cert);
+    await issueNodeCertificate(paths, settings.node, addresses, clusterFiles(paths).cert);
   }
 
   /** Returns whether the node with this CA digest was removed from the cluster. */
   hasRemoved(authority: string): boolean {
     const { members } = this;
-    return members !== undefined && isFormer(members, authority);
+    return members !== undefined && isFormerMember(members, authority);
   }
 
   /** Members that may still trust a removed node because they were offline during its removal. */
   get notUpToDate(): string[] {
     const { members } = this;
-    return members ? notUpToDate(this.parts.store, members) : [];
+    return members ? membersWithStaleTrust(this.parts.store, members) : [];
   }
 
   /** Returns the current etcd members. Rejects with 'unavailable' without quorum. */
   etcdMembers(): Promise<EtcdMember[]> {
-    return this.rounds.list();
+    return this.reconciler.list();
   }
 
   /** This node's etcd endpoints. `connection` changes whenever the members or certificates change. */
@@ -386,23 +395,23 @@ export class Membership {
 
   /** Switches to a config that was restored on another node. Resolves once this node has received it. */
   async follow(node: string, time: number): Promise<void> {
-    if (!this.demandMembers().nodes[node])
+    if (!this.requireMembers().nodes[node])
       throw new RyokanError('not-found', msg('cluster.noSuchNode')`no such node '${node}'`);
-    this.rounds.restored.announce(node, time);
-    await this.rounds.run();
+    this.reconciler.restored.announce(node, time);
+    await this.reconciler.run();
   }
 
   /** Checks for quorum with a linearizable read from etcd. quorum.ts caches the result. */
   async hasQuorum(): Promise<boolean> {
     const { endpoints, connection } = this.parts.store;
     // This runs every second, so reuse the connection until the members or their certificates change.
-    if (this.asked?.connection !== connection) {
-      this.asked?.client.close();
-      this.asked = { client: new EtcdClient(endpoints, clusterTls(this.parts.paths)), connection };
+    if (this.quorumProbe?.connection !== connection) {
+      this.quorumProbe?.client.close();
+      this.quorumProbe = { client: new EtcdClient(endpoints, clusterTls(this.parts.paths)), connection };
     }
     const key = { key: generationKey(prefix), keys_only: true };
     try {
-      await this.asked.client.request('/v3/kv/range', key, Date.now() + 1500);
+      await this.quorumProbe.client.request('/v3/kv/range', key, Date.now() + 1500);
       return true;
     } catch {
       return false;
@@ -410,16 +419,16 @@ export class Membership {
   }
 
   /** Waits until an etcd member accepts this node's certificate. */
-  private async untilTrusted(endpoints: readonly string[]): Promise<void> {
+  private async waitForTrust(endpoints: readonly string[]): Promise<void> {
     const client = new EtcdClient(endpoints, clusterTls(this.parts.paths));
     try {
-      await client.request('/v3/kv/range', { key: generationKey(prefix) }, Date.now() + admissionTime);
+      await client.request('/v3/kv/range', { key: generationKey(prefix) }, Date.now() + admissionTimeoutMs);
     } finally {
       client.close();
     }
   }
 
-  demandAlone(): void {
+  assertStandalone(): void {
     if (this.parts.store.isClustered)
       throw new RyokanError('state', msg('cluster.alreadyMember')`This node is already part of a cluster`);
   }
@@ -428,16 +437,16 @@ export class Membership {
    * Returns whether a member with this name exists with a different CA, which indicates a reinstalled
    * machine.
    */
-  hasOther(name: string, authority: string): boolean {
+  hasConflictingMember(name: string, authority: string): boolean {
     const present = this.members && allMembers(this.members).get(name);
     return present !== undefined && present.authority !== authority;
   }
 
-  demandMember(): void {
-    this.demandMembers();
+  assertMember(): void {
+    this.requireMembers();
   }
 
-  private demandMembers(): Members {
+  private requireMembers(): Members {
     const { members } = this;
     if (!members)
       throw new RyokanError(
@@ -449,7 +458,7 @@ export class Membership {
 }
 
 /** Returns true for documents that describe the cluster itself. */
-const isOfCluster = (path: string): boolean =>
+const isClusterDocument = (path: string): boolean =>
   /^(cluster\.json|cluster-turn|cluster-ca\.pem|cluster-trust\/.*|priv\/cluster-ca\.key|priv\/join-token\.json)$/.test(
     path,
   );
@@ -463,7 +472,7 @@ const guestOfDocument = (path: string): number =>
  * their guests.
  */
 function isOwn(path: string, store: Pick<ConfigStore, 'get'>, node: string): boolean {
-  if (isOfCluster(path)) return false;
+  if (isClusterDocument(path)) return false;
   const vmid = /^(?:vmlist\/|firewall\/)(\d+)(?:\.fw)?$/.exec(path)?.[1];
   if (vmid !== undefined) return store.get(`vmlist/${vmid}`)?.text.trim().endsWith(` ${node}`) ?? false;
   return !path.startsWith('nodes/') || path.startsWith(`nodes/${node}/`);
@@ -473,7 +482,7 @@ function isOwn(path: string, store: Pick<ConfigStore, 'get'>, node: string): boo
  * Throws if any member lacks its own CA. Such a member runs an earlier version and would not trust the new
  * node.
  */
-function demandAuthorities(members: Members): void {
+function assertAllMembersHaveCa(members: Members): void {
   const old = [...allMembers(members)].filter(([, { authority }]) => authority === undefined);
   if (old.length > 0) throw new RyokanError('unsupported', upgradeFirst(old.map(([name]) => name)));
 }

@@ -12,14 +12,14 @@ import type { DataPaths } from '../host/paths.ts';
 import { recordUnexpected } from '../host/unexpected-errors.ts';
 import type { Membership } from './membership.ts';
 
-const every = 1000;
+const pollIntervalMs = 1000;
 /**
  * Grace period during which changes wait instead of failing. It covers a leader election, or a member
  * restarting to trust a new node. A cluster with two voters has no quorum during such a restart.
  */
-const electionTime = 6000;
+const electionGraceMs = 6000;
 /** An older marker file is ignored, because the daemon that wrote it may have exited. */
-const countsFor = 10_000;
+const markerMaxAgeMs = 10_000;
 
 interface Loss {
   /** Milliseconds since the epoch. */
@@ -33,7 +33,7 @@ const lossFile = (paths: DataPaths): string => join(paths.run, 'no-quorum');
 /** Returns an error if quorum is known to be lost, or undefined otherwise. */
 export function quorumLoss(paths: DataPaths): RyokanError | undefined {
   const loss = readLoss(paths);
-  if (!loss || Date.now() - loss.time > countsFor) return undefined;
+  if (!loss || Date.now() - loss.time > markerMaxAgeMs) return undefined;
   const missing = loss.missing.join(', ');
   const text =
     missing === ''
@@ -54,7 +54,7 @@ function readLoss(paths: DataPaths): Loss | undefined {
   }
 }
 
-export interface QuorumWatchParts {
+export interface QuorumWatchOptions {
   readonly membership: Pick<Membership, 'members' | 'hasQuorum'>;
   readonly paths: DataPaths;
   /** Returns the names of the unreachable nodes. */
@@ -72,17 +72,17 @@ export class QuorumWatch {
   /** True while changes are being rejected. */
   private lost = false;
 
-  constructor(private readonly parts: QuorumWatchParts) {}
+  constructor(private readonly parts: QuorumWatchOptions) {}
 
   open(): void {
-    this.forget();
-    this.first = this.round();
+    this.removeMarker();
+    this.first = this.poll();
   }
 
   close(): void {
     this.closed = true;
     clearTimeout(this.timer);
-    this.forget();
+    this.removeMarker();
   }
 
   /** Result of the last check. Unlike `hasQuorum`, it does not wait for the first check. */
@@ -97,29 +97,29 @@ export class QuorumWatch {
   }
 
   /** Waits up to `timeoutMs` for quorum and returns whether it was reached. */
-  async untilQuorum(patience: number): Promise<boolean> {
-    const end = Date.now() + patience;
-    while (!(await this.hasQuorum()) && !this.closed && Date.now() < end) await sleep(every / 2);
+  async waitForQuorum(timeoutMs: number): Promise<boolean> {
+    const end = Date.now() + timeoutMs;
+    while (!(await this.hasQuorum()) && !this.closed && Date.now() < end) await sleep(pollIntervalMs / 2);
     return this.good;
   }
 
-  private async round(): Promise<void> {
+  private async poll(): Promise<void> {
     try {
       this.good = !this.parts.membership.members || (await this.parts.membership.hasQuorum());
       if (this.closed) return;
       if (this.good) this.regain();
-      else if (Date.now() - this.lastGood > electionTime) this.lose();
+      else if (Date.now() - this.lastGood > electionGraceMs) this.lose();
     } catch (error) {
       recordUnexpected(error, 'the watch on the quorum');
     }
-    this.timer = setTimeout(() => void this.round(), every).unref();
+    this.timer = setTimeout(() => void this.poll(), pollIntervalMs).unref();
   }
 
   private regain(): void {
     this.lastGood = Date.now();
     if (!this.lost) return;
     this.lost = false;
-    this.forget();
+    this.removeMarker();
     this.parts.log.info('the cluster has a quorum again');
   }
 
@@ -130,7 +130,7 @@ export class QuorumWatch {
     writeFileSync(lossFile(this.parts.paths), JSON.stringify(loss));
   }
 
-  private forget(): void {
+  private removeMarker(): void {
     rmSync(lossFile(this.parts.paths), { force: true });
   }
 }

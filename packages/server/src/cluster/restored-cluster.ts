@@ -8,10 +8,10 @@ import { messageOf } from '@ryokan/api/errors.ts';
 import { isForCluster, removeClusterMark } from '../config-store/backup-files.ts';
 import { ownConnection } from '../config-store/etcd-connection.ts';
 import { openSqliteStore } from '../config-store/sqlite/store.ts';
-import { passHeader } from '../host/net/peer-https-agent.ts';
+import { forwardingTokenHeader } from '../host/net/peer-https-agent.ts';
 import type { DataPaths } from '../host/paths.ts';
 import type { EtcdProcess } from './etcd/process.ts';
-import type { RoundParts } from './etcd/reconciler.ts';
+import type { EtcdReconcilerOptions } from './etcd/reconciler.ts';
 import {
   clientUrls,
   type Members,
@@ -21,8 +21,8 @@ import {
   readMembers,
 } from './members-document.ts';
 import { readNodeIdentity } from './pki/node-certificate.ts';
-import { Passes } from './rpc/forwarding-token.ts';
-import { askNode } from './rpc/node-request.ts';
+import { ForwardingTokens } from './rpc/forwarding-token.ts';
+import { requestNode } from './rpc/node-request.ts';
 
 /**
  * Detaches a restored store from the cluster. Must run before the store is opened, because replicating from
@@ -40,34 +40,34 @@ export async function detachRestored(paths: DataPaths): Promise<void> {
 
 const path = '/cluster/config/follow';
 /** The timeout is long because the other node stops its etcd before it responds. */
-const patience = 20_000;
+const responseTimeoutMs = 20_000;
 
 export class RestoredCluster {
   /** Nodes that have already switched to the restored config. */
-  private readonly told = new Set<string>();
+  private readonly notified = new Set<string>();
   /** Source node and time of an announced restore. This node switches to it in the next reconciler run. */
-  private news: { readonly node: string; readonly time: number } | undefined;
+  private pendingRestore: { readonly node: string; readonly time: number } | undefined;
 
   constructor(
-    private readonly parts: RoundParts,
+    private readonly parts: EtcdReconcilerOptions,
     private readonly etcd: EtcdProcess,
-    private readonly untilServing: (endpoints: readonly string[]) => Promise<void>,
+    private readonly waitForServing: (endpoints: readonly string[]) => Promise<void>,
   ) {}
 
   announce(node: string, time: number): void {
-    this.news = { node, time };
+    this.pendingRestore = { node, time };
   }
 
   /** Performs any pending restore step. Returns false if there is none. */
   async step(): Promise<boolean> {
-    if (isForCluster(this.parts.paths)) await this.found();
-    else if (this.news) await this.follow(this.news.node, this.news.time);
+    if (isForCluster(this.parts.paths)) await this.createCluster();
+    else if (this.pendingRestore) await this.follow(this.pendingRestore.node, this.pendingRestore.time);
     else return false;
     return true;
   }
 
   /** Creates a new etcd cluster from the config that was restored on this node. */
-  private async found(): Promise<void> {
+  private async createCluster(): Promise<void> {
     const { store, paths, settings, log } = this.parts;
     const { node } = settings;
     const members = store.isClustered ? undefined : readMembers(store);
@@ -76,11 +76,11 @@ export class RestoredCluster {
       await this.etcd.discard();
       const initialCluster = peerUrls(self).map((url) => `${node}=${url}`);
       await this.etcd.start({ node, member: self, initialCluster: initialCluster.join(','), isNew: true });
-      await this.untilServing(clientUrls(self));
+      await this.waitForServing(clientUrls(self));
       const restored = { node, time: Date.now() };
       const text = membersText({ ...members, version: members.version + 1, restored });
       await store.commit([], [{ path: membersPath, text }]);
-      await store.found(ownConnection(paths, clientUrls(self)));
+      await store.createCluster(ownConnection(paths, clientUrls(self)));
       log.info('the restored configuration is now that of the cluster');
     }
     await removeClusterMark(paths);
@@ -96,33 +96,40 @@ export class RestoredCluster {
       await this.etcd.discard();
       await store.join(ownConnection(paths, clientUrls(source)));
     }
-    this.news = undefined;
+    this.pendingRestore = undefined;
   }
 
   /** Notifies each node that has not yet switched to the restored config. */
-  async tell({ restored, nodes }: Members): Promise<void> {
+  async notifyNodes({ restored, nodes }: Members): Promise<void> {
     const { store, paths, settings, log } = this.parts;
     if (restored?.node !== settings.node) return;
-    const passes = new Passes(store, paths, settings.node);
-    const others = Object.entries(nodes).filter(([name]) => name !== settings.node && !this.told.has(name));
+    const forwardingTokens = new ForwardingTokens(store, paths, settings.node);
+    const others = Object.entries(nodes).filter(
+      ([name]) => name !== settings.node && !this.notified.has(name),
+    );
     await Promise.all(
       others.map(async ([name, member]) => {
         const body = new URLSearchParams({ node: settings.node, time: String(restored.time) });
         const url = `/api2/json${path}`;
         try {
-          const { status, reason } = await askNode(member, {
+          const { status, reason } = await requestNode(member, {
             method: 'POST',
             url,
-            timeout: patience,
+            timeout: responseTimeoutMs,
             body: Buffer.from(body.toString()),
             identity: readNodeIdentity(paths.pki),
             headers: {
-              [passHeader]: passes.issue(name, { user: 'root@pam', remote: '' }, 'POST', url),
+              [forwardingTokenHeader]: forwardingTokens.issue(
+                name,
+                { user: 'root@pam', remote: '' },
+                'POST',
+                url,
+              ),
               'Content-Type': 'application/x-www-form-urlencoded',
             },
           });
           if (status !== 200) throw new Error(`it answered ${status} ${reason}`);
-          this.told.add(name);
+          this.notified.add(name);
         } catch (error) {
           log.warn(
             { node: name, reason: messageOf(error) },

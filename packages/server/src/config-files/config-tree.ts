@@ -9,7 +9,7 @@ import { membersPath, readMembers } from '../cluster/members-document.ts';
 import { sharedAuthorityKeyPath, sharedAuthorityPath } from '../cluster/pki/trust.ts';
 import { type Condition, type ConfigStore, ConflictError, type Write } from '../config-store/store.ts';
 import { claimPath, guestOwner, parseGuestPath } from '../guests/core/guest-store.ts';
-import { demandValid } from './validate.ts';
+import { assertValidDocument } from './validate.ts';
 
 export type Entry =
   | { readonly kind: 'file'; readonly text: string; readonly revision: number; readonly isFixed?: true }
@@ -17,9 +17,9 @@ export type Entry =
   | { readonly kind: 'link'; readonly target: string };
 
 /** Maximum file size in bytes, chosen to fit etcd's request limit. */
-export const longestFile = 512 * 1024;
+export const maxConfigFileBytes = 512 * 1024;
 /** Read-only documents that describe the cluster itself. Only cluster operations may change them. */
-const fixed: ReadonlySet<string> = new Set([
+const readOnlyPaths: ReadonlySet<string> = new Set([
   ...[membersPath, sharedAuthorityPath, sharedAuthorityKeyPath, signingKeyPath, secretPath],
 ]);
 const author = 'config-files';
@@ -48,7 +48,7 @@ export class ConfigTree {
     if (path === refusals) return { kind: 'file', text: this.lastRefusal, revision: 0, isFixed: true };
     if (isHidden(path)) return undefined;
     const doc = this.document(path);
-    if (doc) return { kind: 'file', ...doc, ...(fixed.has(path) ? { isFixed: true } : {}) };
+    if (doc) return { kind: 'file', ...doc, ...(readOnlyPaths.has(path) ? { isFixed: true } : {}) };
     return this.isFolder(path) ? { kind: 'folder' } : undefined;
   }
 
@@ -56,28 +56,30 @@ export class ConfigTree {
   list(path: string): string[] {
     const prefix = path === '' ? '' : `${path}/`;
     const found = new Set<string>();
-    const add = (one: string) => {
-      const name = one.startsWith(prefix) && !isHidden(one) && one.slice(prefix.length).split('/')[0];
+    const add = (entryPath: string) => {
+      const name =
+        entryPath.startsWith(prefix) && !isHidden(entryPath) && entryPath.slice(prefix.length).split('/')[0];
       if (name) found.add(name);
     };
     for (const doc of this.store.list(prefix)) add(doc.path);
-    for (const one of [...this.folders(), ...Object.keys({ ...this.links(), ...this.defaults })]) add(one);
+    for (const entryPath of [...this.folders(), ...Object.keys({ ...this.links(), ...this.defaults })])
+      add(entryPath);
     if (path === '') for (const name of [vmlist, refusals]) found.add(name);
     return [...found].sort();
   }
 
   /** Throws if the path cannot be changed, regardless of the new content. */
-  demandChangeable(path: string): void {
+  assertWritable(path: string): void {
     const lost = this.refusal();
     if (lost) throw lost;
-    if (this.entry(path)?.kind === 'link' || fixed.has(path) || [vmlist, refusals].includes(path))
+    if (this.entry(path)?.kind === 'link' || readOnlyPaths.has(path) || [vmlist, refusals].includes(path))
       throw new RyokanError('forbidden', `${path} is changed by the cluster itself`);
   }
 
   /** Writes a document that was read at `revision` (0 for a new document). Returns its new revision. */
   write(path: string, text: string, revision: number): Promise<number> {
     return this.change(path, () => {
-      demandValid(path, text);
+      assertValidDocument(path, text);
       const isNewGuest = revision === 0 && parseGuestPath(path) !== undefined;
       return {
         conditions: [{ path, revision }, ...(isNewGuest ? [this.claim(path)] : [])],
@@ -98,11 +100,11 @@ export class ConfigTree {
    * Implements `mv`. Moving a guest's config into another node's directory transfers the guest to that node.
    */
   async rename(from: string, to: string): Promise<void> {
-    this.demandChangeable(to);
+    this.assertWritable(to);
     await this.change(from, () => {
       const doc = this.document(from);
       if (!doc) throw new RyokanError('not-found', `${from} does not exist`);
-      demandValid(to, doc.text);
+      assertValidDocument(to, doc.text);
       const [old, next] = [parseGuestPath(from), parseGuestPath(to)];
       const isGone = old && old.vmid !== next?.vmid;
       // An editor may rename a temporary file over a guest's config, but one guest's config must not replace
@@ -125,12 +127,12 @@ export class ConfigTree {
   }
 
   makeFolder(path: string): void {
-    this.demandChangeable(path);
+    this.assertWritable(path);
     this.emptyFolders.add(path);
   }
 
   removeFolder(path: string): boolean {
-    this.demandChangeable(path);
+    this.assertWritable(path);
     return this.list(path).length === 0 && this.emptyFolders.delete(path);
   }
 
@@ -144,7 +146,7 @@ export class ConfigTree {
     plan: () => { readonly conditions: readonly Condition[]; readonly writes: readonly Write[] },
   ): Promise<number> {
     try {
-      this.demandChangeable(path);
+      this.assertWritable(path);
       const { conditions, writes } = plan();
       return await this.store.commit(conditions, writes, { author });
     } catch (cause) {
@@ -186,7 +188,7 @@ export class ConfigTree {
     if (path === '') return true;
     const prefix = `${path}/`;
     return (
-      this.folders().some((one) => one === path || one.startsWith(prefix)) ||
+      this.folders().some((folder) => folder === path || folder.startsWith(prefix)) ||
       this.store.list(prefix).length > 0
     );
   }

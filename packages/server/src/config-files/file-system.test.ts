@@ -10,12 +10,12 @@ const guest = 'nodes/one/qemu-server/100.conf';
 let store: MemoryStore;
 let tree: ConfigTree;
 let files: FileSystem;
-let isLost: boolean;
+let isQuorumLost: boolean;
 
 beforeEach(async () => {
   store = new MemoryStore();
-  isLost = false;
-  const refusal = () => (isLost ? new RyokanError('unavailable', 'no quorum') : undefined);
+  isQuorumLost = false;
+  const refusal = () => (isQuorumLost ? new RyokanError('unavailable', 'no quorum') : undefined);
   tree = new ConfigTree(store, 'one', refusal, { 'storage.cfg': 'dir: local\n\tpath storage\n' });
   files = new FileSystem(tree);
   await store.commit(
@@ -28,7 +28,7 @@ beforeEach(async () => {
   );
 });
 
-async function ask(operation: number, node: number, body: Buffer = Buffer.alloc(0)): Promise<Buffer> {
+async function fuseRequest(operation: number, node: number, body: Buffer = Buffer.alloc(0)): Promise<Buffer> {
   const result = await files.serve({ operation, id: 1n, node, body });
   if (result?.error !== 0) throw new Error(`errno ${result?.error}`);
   return result.body ?? Buffer.alloc(0);
@@ -36,20 +36,20 @@ async function ask(operation: number, node: number, body: Buffer = Buffer.alloc(
 const numbers = (...values: readonly (readonly [value: number, bytes: 4 | 8])[]): Buffer =>
   Buffer.concat(
     values.map(([value, bytes]) => {
-      const one = Buffer.alloc(bytes);
-      one.writeUInt32LE(value);
-      return one;
+      const buffer = Buffer.alloc(bytes);
+      buffer.writeUInt32LE(value);
+      return buffer;
     }),
   );
 const nodeOf = async (name: string): Promise<number> =>
-  Number((await ask(Operation.lookup, root, Buffer.from(`${name}\0`))).readBigUInt64LE(0));
+  Number((await fuseRequest(Operation.lookup, root, Buffer.from(`${name}\0`))).readBigUInt64LE(0));
 const open = async (node: number, flags: number): Promise<Buffer> =>
-  (await ask(Operation.open, node, numbers([flags, 4], [0, 4]))).subarray(0, 8);
+  (await fuseRequest(Operation.open, node, numbers([flags, 4], [0, 4]))).subarray(0, 8);
 const write = (node: number, handle: Buffer, text: string): Promise<Buffer> => {
   const head = numbers([0, 8], [Buffer.byteLength(text), 4], [0, 4], [0, 8], [0, 4], [0, 4]);
-  return ask(Operation.write, node, Buffer.concat([handle, head, Buffer.from(text)]));
+  return fuseRequest(Operation.write, node, Buffer.concat([handle, head, Buffer.from(text)]));
 };
-const writeAndEmpty = 0o1001;
+const writeTruncateFlags = 0o1001;
 
 test('stores a written file on close, or rejects it and records the reason', async () => {
   const node = await nodeOf('datacenter.cfg');
@@ -57,15 +57,15 @@ test('stores a written file on close, or rejects it and records the reason', asy
     ['nonsense\n', `errno ${errno.EINVAL}`],
     ['keyboard: de\n', undefined],
   ] as const) {
-    const handle = await open(node, writeAndEmpty);
+    const handle = await open(node, writeTruncateFlags);
     // Shells close a duplicate of the descriptor before they write.
-    await ask(Operation.flush, node, handle);
+    await fuseRequest(Operation.flush, node, handle);
     expect(store.get('datacenter.cfg')?.text).toBe('keyboard: ja\n');
     await write(node, handle, text);
-    const closed = ask(Operation.flush, node, handle);
+    const closed = fuseRequest(Operation.flush, node, handle);
     if (error) await expect(closed).rejects.toThrow(error);
     else await closed;
-    await ask(Operation.release, node, handle);
+    await fuseRequest(Operation.release, node, handle);
   }
   expect(store.get('datacenter.cfg')?.text).toBe('keyboard: de\n');
   expect(tree.entry('.refused')).toMatchObject({ text: expect.stringContaining("not 'option: value'") });
@@ -73,10 +73,10 @@ test('stores a written file on close, or rejects it and records the reason', asy
 
 test('does not overwrite a concurrent change', async () => {
   const node = await nodeOf('datacenter.cfg');
-  const handle = await open(node, writeAndEmpty);
+  const handle = await open(node, writeTruncateFlags);
   await store.commit([], [{ path: 'datacenter.cfg', text: 'keyboard: fr\n' }]);
   await write(node, handle, 'keyboard: de\n');
-  await expect(ask(Operation.flush, node, handle)).rejects.toThrow(`errno ${errno.EBUSY}`);
+  await expect(fuseRequest(Operation.flush, node, handle)).rejects.toThrow(`errno ${errno.EBUSY}`);
   expect(store.get('datacenter.cfg')?.text).toBe('keyboard: fr\n');
 });
 
@@ -112,12 +112,12 @@ test('shows the default storage.cfg and lets the user extend it', async () => {
 });
 
 test('allows reads but rejects changes without quorum', async () => {
-  isLost = true;
+  isQuorumLost = true;
   const node = await nodeOf('datacenter.cfg');
   const read = Buffer.concat([await open(node, 0), numbers([0, 8], [4096, 4], [0, 4])]);
-  expect((await ask(Operation.read, node, read)).toString()).toBe('keyboard: ja\n');
-  await expect(open(node, writeAndEmpty)).rejects.toThrow(`errno ${errno.EROFS}`);
-  await expect(ask(Operation.unlink, root, Buffer.from('datacenter.cfg\0'))).rejects.toThrow(
+  expect((await fuseRequest(Operation.read, node, read)).toString()).toBe('keyboard: ja\n');
+  await expect(open(node, writeTruncateFlags)).rejects.toThrow(`errno ${errno.EROFS}`);
+  await expect(fuseRequest(Operation.unlink, root, Buffer.from('datacenter.cfg\0'))).rejects.toThrow(
     `errno ${errno.EROFS}`,
   );
 });

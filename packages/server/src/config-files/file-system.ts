@@ -3,30 +3,30 @@
  * close, so the result of `close` tells an editor whether the change was accepted.
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
-import { type ConfigTree, type Entry, longestFile } from './config-tree.ts';
+import { type ConfigTree, type Entry, maxConfigFileBytes } from './config-tree.ts';
 import {
   type Attributes,
-  attributesAnswer,
-  entryAnswer,
+  attributesResponse,
+  entryResponse,
   errno,
   type FuseRequest,
-  folderAnswer,
-  initAnswer,
-  names,
+  initResponse,
   Operation,
-  openAnswer,
-  statfsAnswer,
-  writeAnswer,
+  openResponse,
+  parseFuseNames,
+  readdirResponse,
+  statfsResponse,
+  writeResponse,
 } from './fuse-wire.ts';
 
-const folder = 0o040000;
-const link = 0o120000;
-const file = 0o100000;
+const directoryType = 0o040000;
+const symlinkType = 0o120000;
+const regularFileType = 0o100000;
 const root = 1;
-const truncates = 0o1000;
+const truncateFlag = 0o1000;
 /** Mask of the open(2) flags that request write access (O_WRONLY and O_RDWR). */
-const writes = 0o3;
-const setsSize = 1 << 3;
+const writeAccessMask = 0o3;
+const setSizeFlag = 1 << 3;
 
 /** An open file. */
 interface Handle {
@@ -62,41 +62,45 @@ export class FileSystem {
   /** Returns the errno and body of the response, or undefined for operations that take no response. */
   async serve(request: FuseRequest): Promise<{ error: number; body?: Buffer } | undefined> {
     const { operation } = request;
-    if ([Operation.forget, Operation.batchForget, Operation.interrupt].some((one) => one === operation))
+    if (
+      [Operation.forget, Operation.batchForget, Operation.interrupt].some(
+        (candidate) => candidate === operation,
+      )
+    )
       return undefined;
     try {
       return { error: 0, body: await this.perform(request) };
     } catch (error) {
-      return { error: numberOf(error) };
+      return { error: toErrno(error) };
     }
   }
 
   private async perform({ operation, node, body }: FuseRequest): Promise<Buffer> {
-    const nothing = Buffer.alloc(0);
+    const emptyBody = Buffer.alloc(0);
     // The init request does not refer to a file.
-    if (operation === Operation.init) return initAnswer();
+    if (operation === Operation.init) return initResponse();
     const path = this.paths.get(node);
     if (path === undefined) throw new FileError(errno.ENOENT);
     const child = (name = '') => (path === '' ? name : `${path}/${name}`);
     switch (operation) {
       case Operation.lookup:
-        return entryAnswer(this.attributes(child(names(body, 0)[0])));
+        return entryResponse(this.attributes(child(parseFuseNames(body, 0)[0])));
       case Operation.getattr:
-        return attributesAnswer(this.attributes(path));
+        return attributesResponse(this.attributes(path));
       case Operation.setattr:
         return this.setAttributes(path, body);
       case Operation.readlink:
         return Buffer.from(this.linkTarget(path));
       case Operation.opendir:
-        return openAnswer(0);
+        return openResponse(0);
       case Operation.readdir:
         return this.readFolder(path, Number(body.readBigUInt64LE(8)), body.readUInt32LE(16));
       case Operation.open:
-        return openAnswer(this.open(path, body.readUInt32LE(0)));
+        return openResponse(this.open(path, body.readUInt32LE(0)));
       case Operation.create: {
-        const made = child(names(body, 16)[0]);
-        const handle = this.create(made);
-        return Buffer.concat([entryAnswer(this.attributes(made)), openAnswer(handle)]);
+        const created = child(parseFuseNames(body, 16)[0]);
+        const handle = this.create(created);
+        return Buffer.concat([entryResponse(this.attributes(created)), openResponse(handle)]);
       }
       case Operation.read:
         return this.read(body);
@@ -105,50 +109,51 @@ export class FileSystem {
       case Operation.flush:
       case Operation.fsync:
         if (this.handle(body).state === 'written') await this.store(this.handle(body));
-        return nothing;
+        return emptyBody;
       case Operation.release:
         await this.release(body);
-        return nothing;
+        return emptyBody;
       case Operation.mkdir: {
-        const made = child(names(body, 8)[0]);
-        this.tree.makeFolder(made);
-        return entryAnswer(this.attributes(made));
+        const created = child(parseFuseNames(body, 8)[0]);
+        this.tree.makeFolder(created);
+        return entryResponse(this.attributes(created));
       }
       case Operation.rmdir:
-        if (!this.tree.removeFolder(child(names(body, 0)[0]))) throw new FileError(errno.ENOTEMPTY);
-        return nothing;
+        if (!this.tree.removeFolder(child(parseFuseNames(body, 0)[0]))) throw new FileError(errno.ENOTEMPTY);
+        return emptyBody;
       case Operation.unlink:
-        await this.tree.remove(child(names(body, 0)[0]));
-        return nothing;
+        await this.tree.remove(child(parseFuseNames(body, 0)[0]));
+        return emptyBody;
       case Operation.rename:
       case Operation.rename2: {
-        const [from, to] = names(body, operation === Operation.rename ? 8 : 16);
+        const [from, to] = parseFuseNames(body, operation === Operation.rename ? 8 : 16);
         await this.rename(child(from), Number(body.readBigUInt64LE(0)), to ?? '');
-        return nothing;
+        return emptyBody;
       }
       case Operation.statfs:
-        return statfsAnswer();
+        return statfsResponse();
       case Operation.releasedir:
       case Operation.destroy:
-        return nothing;
+        return emptyBody;
       default:
         throw new FileError(errno.ENOSYS);
     }
   }
 
   private attributes(path: string): Attributes {
-    const made = [...this.handles.values()].find((one) => one.isNew && one.path === path);
-    const entry: Entry | undefined = made
-      ? { kind: 'file', text: made.data.toString(), revision: 0 }
+    const created = [...this.handles.values()].find((handle) => handle.isNew && handle.path === path);
+    const entry: Entry | undefined = created
+      ? { kind: 'file', text: created.data.toString(), revision: 0 }
       : this.tree.entry(path);
     if (!entry) throw new FileError(errno.ENOENT);
     const isPrivate = path === 'priv' || path.startsWith('priv/');
     const node = this.nodeOf(path);
     const time = this.started;
-    if (entry.kind === 'folder') return { node, size: 0, mode: folder | (isPrivate ? 0o700 : 0o755), time };
-    if (entry.kind === 'link') return { node, size: entry.target.length, mode: link | 0o777, time };
+    if (entry.kind === 'folder')
+      return { node, size: 0, mode: directoryType | (isPrivate ? 0o700 : 0o755), time };
+    if (entry.kind === 'link') return { node, size: entry.target.length, mode: symlinkType | 0o777, time };
     const permissions = entry.isFixed ? 0o400 : isPrivate ? 0o600 : 0o640;
-    return { node, size: Buffer.byteLength(entry.text), mode: file | permissions, time };
+    return { node, size: Buffer.byteLength(entry.text), mode: regularFileType | permissions, time };
   }
 
   private nodeOf(path: string): number {
@@ -168,21 +173,22 @@ export class FileSystem {
 
   private readFolder(path: string, offset: number, size: number): Buffer {
     const children = this.tree.list(path).flatMap((name) => {
-      const one = path === '' ? name : `${path}/${name}`;
-      const entry = this.tree.entry(one);
+      const childPath = path === '' ? name : `${path}/${name}`;
+      const entry = this.tree.entry(childPath);
       if (!entry) return [];
-      const mode = entry.kind === 'folder' ? folder : entry.kind === 'link' ? link : file;
-      return [{ name, node: this.nodeOf(one), mode }];
+      const mode =
+        entry.kind === 'folder' ? directoryType : entry.kind === 'link' ? symlinkType : regularFileType;
+      return [{ name, node: this.nodeOf(childPath), mode }];
     });
-    const own = ['.', '..'].map((name) => ({ name, node: this.nodeOf(path), mode: folder }));
-    return folderAnswer([...own, ...children], offset, size);
+    const dotEntries = ['.', '..'].map((name) => ({ name, node: this.nodeOf(path), mode: directoryType }));
+    return readdirResponse([...dotEntries, ...children], offset, size);
   }
 
   private open(path: string, flags: number): number {
     const entry = this.tree.entry(path);
     if (entry?.kind !== 'file') throw new FileError(entry ? errno.EISDIR : errno.ENOENT);
-    if ((flags & writes) !== 0) this.tree.demandChangeable(path);
-    const isEmptied = (flags & truncates) !== 0;
+    if ((flags & writeAccessMask) !== 0) this.tree.assertWritable(path);
+    const isEmptied = (flags & truncateFlag) !== 0;
     const data = isEmptied ? Buffer.alloc(0) : Buffer.from(entry.text);
     return this.add({
       path,
@@ -194,7 +200,7 @@ export class FileSystem {
   }
 
   private create(path: string): number {
-    this.tree.demandChangeable(path);
+    this.tree.assertWritable(path);
     return this.add({ path, data: Buffer.alloc(0), revision: 0, state: 'emptied', isNew: true });
   }
 
@@ -222,7 +228,7 @@ export class FileSystem {
     resize(handle, Math.max(handle.data.length, offset + text.length));
     text.copy(handle.data, offset);
     handle.state = 'written';
-    return writeAnswer(text.length);
+    return writeResponse(text.length);
   }
 
   /**
@@ -230,10 +236,10 @@ export class FileSystem {
    * attributes are fixed.
    */
   private async setAttributes(path: string, body: Buffer): Promise<Buffer> {
-    if ((body.readUInt32LE(0) & setsSize) !== 0) {
+    if ((body.readUInt32LE(0) & setSizeFlag) !== 0) {
       const size = Number(body.readBigUInt64LE(16));
-      const opened = [...this.handles.values()].filter((one) => one.path === path);
-      const number = opened.length === 0 ? this.open(path, writes) : undefined;
+      const opened = [...this.handles.values()].filter((openHandle) => openHandle.path === path);
+      const number = opened.length === 0 ? this.open(path, writeAccessMask) : undefined;
       const handle = opened.at(-1) ?? this.handles.get(number ?? 0);
       if (handle) {
         resize(handle, size);
@@ -241,7 +247,7 @@ export class FileSystem {
       }
       if (handle && number !== undefined) await this.store(handle).finally(() => this.handles.delete(number));
     }
-    return attributesAnswer(this.attributes(path));
+    return attributesResponse(this.attributes(path));
   }
 
   /** Handles the last close of a file. Data that an earlier flush rejected is discarded. */
@@ -267,12 +273,12 @@ export class FileSystem {
 }
 
 function resize(handle: Handle, size: number): void {
-  if (size > longestFile) throw new FileError(errno.EFBIG);
+  if (size > maxConfigFileBytes) throw new FileError(errno.EFBIG);
   if (size <= handle.data.length) handle.data = handle.data.subarray(0, size);
   else handle.data = Buffer.concat([handle.data], size);
 }
 
-const numbers: Readonly<Partial<Record<RyokanError['code'], number>>> = {
+const errnoByCode: Readonly<Partial<Record<RyokanError['code'], number>>> = {
   'not-found': errno.ENOENT,
   exists: errno.EEXIST,
   conflict: errno.EBUSY,
@@ -282,8 +288,8 @@ const numbers: Readonly<Partial<Record<RyokanError['code'], number>>> = {
   'no-space': errno.ENOSPC,
 };
 
-function numberOf(error: unknown): number {
+function toErrno(error: unknown): number {
   if (error instanceof FileError) return error.number;
-  if (error instanceof RyokanError) return numbers[error.code] ?? errno.EINVAL;
+  if (error instanceof RyokanError) return errnoByCode[error.code] ?? errno.EINVAL;
   return errno.EIO;
 }

@@ -58,24 +58,24 @@ export interface FuseRequest {
   readonly body: Buffer;
 }
 
-const requestHead = 40;
-const answerHead = 16;
+const requestHeaderBytes = 40;
+const responseHeaderBytes = 16;
 /** Maximum payload of a write request, in bytes. */
-export const maxWrite = 128 * 1024;
-export const requestSize = maxWrite + 4096;
+export const maxWriteBytes = 128 * 1024;
+export const requestSize = maxWriteBytes + 4096;
 
 export function readRequest(bytes: Buffer): FuseRequest {
   return {
     operation: bytes.readUInt32LE(4),
     id: bytes.readBigUInt64LE(8),
     node: Number(bytes.readBigUInt64LE(16)),
-    body: bytes.subarray(requestHead, bytes.readUInt32LE(0)),
+    body: bytes.subarray(requestHeaderBytes, bytes.readUInt32LE(0)),
   };
 }
 
-export function answer(id: bigint, error: number, body: Buffer = Buffer.alloc(0)): Buffer {
-  const head = Buffer.alloc(answerHead);
-  head.writeUInt32LE(answerHead + body.length, 0);
+export function encodeFuseResponse(id: bigint, error: number, body: Buffer = Buffer.alloc(0)): Buffer {
+  const head = Buffer.alloc(responseHeaderBytes);
+  head.writeUInt32LE(responseHeaderBytes + body.length, 0);
   head.writeInt32LE(-error, 4);
   head.writeBigUInt64LE(id, 8);
   return Buffer.concat([head, body]);
@@ -85,17 +85,17 @@ export function answer(id: bigint, error: number, body: Buffer = Buffer.alloc(0)
  * Builds the response to `init`. Enables FUSE_ATOMIC_O_TRUNC, so the kernel passes O_TRUNC to `open` instead
  * of truncating the file in a separate request.
  */
-export function initAnswer(): Buffer {
+export function initResponse(): Buffer {
   const atomicTruncate = 1 << 3;
   const bigWrites = 1 << 5;
   const body = Buffer.alloc(64);
   body.writeUInt32LE(7, 0);
   body.writeUInt32LE(31, 4);
-  body.writeUInt32LE(maxWrite, 8);
+  body.writeUInt32LE(maxWriteBytes, 8);
   body.writeUInt32LE(atomicTruncate | bigWrites, 12);
   body.writeUInt16LE(16, 16);
   body.writeUInt16LE(12, 18);
-  body.writeUInt32LE(maxWrite, 20);
+  body.writeUInt32LE(maxWriteBytes, 20);
   body.writeUInt32LE(1, 24);
   return body;
 }
@@ -126,19 +126,19 @@ function attributes({ node, size, mode, time }: Attributes): Buffer {
  * Builds the response to `lookup`, `create` and `mkdir`. The cache timeouts are 0 because other nodes can
  * change the tree at any time.
  */
-export function entryAnswer(found: Attributes): Buffer {
+export function entryResponse(found: Attributes): Buffer {
   const head = Buffer.alloc(40);
   head.writeBigUInt64LE(BigInt(found.node), 0);
   return Buffer.concat([head, attributes(found)]);
 }
 
-export const attributesAnswer = (found: Attributes): Buffer =>
+export const attributesResponse = (found: Attributes): Buffer =>
   Buffer.concat([Buffer.alloc(16), attributes(found)]);
 
 /**
  * Builds the response to `open`. Direct I/O bypasses the page cache, so readers see writes from other nodes.
  */
-export function openAnswer(handle: number): Buffer {
+export function openResponse(handle: number): Buffer {
   const directIo = 1;
   const body = Buffer.alloc(16);
   body.writeBigUInt64LE(BigInt(handle), 0);
@@ -146,13 +146,13 @@ export function openAnswer(handle: number): Buffer {
   return body;
 }
 
-export function writeAnswer(size: number): Buffer {
+export function writeResponse(size: number): Buffer {
   const body = Buffer.alloc(8);
   body.writeUInt32LE(size, 0);
   return body;
 }
 
-export function statfsAnswer(): Buffer {
+export function statfsResponse(): Buffer {
   const body = Buffer.alloc(80);
   body.writeUInt32LE(4096, 40);
   body.writeUInt32LE(255, 44);
@@ -169,7 +169,7 @@ export interface FolderEntry {
 /**
  * Builds the response to `readdir` with as many entries as fit in `size` bytes, starting at index `offset`.
  */
-export function folderAnswer(entries: readonly FolderEntry[], offset: number, size: number): Buffer {
+export function readdirResponse(entries: readonly FolderEntry[], offset: number, size: number): Buffer {
   const pieces: Buffer[] = [];
   let length = 0;
   for (const [index, { name, node, mode }] of entries.entries()) {
@@ -189,5 +189,5 @@ export function folderAnswer(entries: readonly FolderEntry[], offset: number, si
 }
 
 /** Parses NUL-terminated strings, starting at byte offset `start`. */
-export const names = (body: Buffer, start: number): string[] =>
+export const parseFuseNames = (body: Buffer, start: number): string[] =>
   body.subarray(start).toString('utf8').split('\0').slice(0, -1);

@@ -12,7 +12,7 @@ import { requireQemuConfig } from '../guests/qemu/config.ts';
 import { parseStorageConfig, storageConfigPath } from '../storage/storage-config.ts';
 
 /** Throws if the document is invalid. The error describes each problem and its location. */
-export function demandValid(path: string, text: string): void {
+export function assertValidDocument(path: string, text: string): void {
   const guest = parseGuestPath(path);
   if (guest) {
     const { properties } = parseConfigFile(text, path);

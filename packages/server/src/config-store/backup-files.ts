@@ -34,7 +34,7 @@ export function configBackups(folder: string): ConfigBackup[] {
       const time = new Date(`${year}-${month}-${day}T${hour}:${minute}:${second}Z`);
       return [{ path: join(folder, name), time, reason }];
     })
-    .sort((one, other) => other.time.getTime() - one.time.getTime());
+    .sort((backup, other) => other.time.getTime() - backup.time.getTime());
 }
 
 /**
@@ -42,31 +42,34 @@ export function configBackups(folder: string): ConfigBackup[] {
  * Opening a missing file would create an empty store, and the node would start without its guests, users and
  * passwords.
  */
-export function demandConfigDb(paths: DataPaths): void {
+export function assertConfigDbIntact(paths: DataPaths): void {
   const size = statSync(paths.configDb, { throwIfNoEntry: false })?.size;
   if (size === undefined || size === 0)
-    return demandNew(
+    return assertNewNode(
       paths,
       size === 0 ? msg('config.isEmpty')`is empty` : msg('config.isMissing')`is missing`,
     );
   if (!isSqliteFile(paths.configDb))
-    throw lostConfig(paths, msg('config.isNotSqlite')`${paths.configDb} is damaged: not a SQLite database`);
+    throw lostConfigError(
+      paths,
+      msg('config.isNotSqlite')`${paths.configDb} is damaged: not a SQLite database`,
+    );
 }
 
 /**
  * Throws if the node has run before. Called when the store has no content. `problem` describes the store's
  * state for the error message.
  */
-export function demandNew(paths: DataPaths, what: AnyText): void {
-  const rest = otherState(paths);
-  if (rest !== undefined)
-    throw lostConfig(paths, msg('config.lostBut')`${paths.configDb} ${what}, but ${rest}`);
+export function assertNewNode(paths: DataPaths, problem: AnyText): void {
+  const evidence = priorUseEvidence(paths);
+  if (evidence !== undefined)
+    throw lostConfigError(paths, msg('config.lostBut')`${paths.configDb} ${problem}, but ${evidence}`);
 }
 
 /**
  * Describes evidence that a node has already used this data directory, or returns undefined if there is none.
  */
-function otherState(paths: DataPaths): AnyText | undefined {
+function priorUseEvidence(paths: DataPaths): AnyText | undefined {
   if (configBackups(paths.configBackups).length > 0) return msg('config.hasBackups')`there are backups of it`;
   if ((statSync(paths.nodeDb, { throwIfNoEntry: false })?.size ?? 0) > 0)
     return msg('config.hasRun')`a node has already used this folder`;
@@ -75,7 +78,7 @@ function otherState(paths: DataPaths): AnyText | undefined {
 }
 
 /** Builds the error for a missing or corrupt store, including recovery instructions. */
-export function lostConfig(paths: DataPaths, what: AnyText, cause?: unknown): RyokanError {
+export function lostConfigError(paths: DataPaths, problem: AnyText, cause?: unknown): RyokanError {
   const [newest] = configBackups(paths.configBackups);
   const advice = newest
     ? msg(
@@ -86,7 +89,7 @@ export function lostConfig(paths: DataPaths, what: AnyText, cause?: unknown): Ry
       )`There is no backup in ${paths.configBackups}. Restore a copy of config.db from elsewhere, or choose another --data folder for a new node`;
   return new RyokanError(
     'failed',
-    msg('config.lost')`${what}. The node does not start, so that nothing is overwritten. ${advice}`,
+    msg('config.lost')`${problem}. The node does not start, so that nothing is overwritten. ${advice}`,
     {
       context: { file: paths.configDb },
       cause,

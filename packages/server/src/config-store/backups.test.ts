@@ -17,7 +17,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { createLogger } from '../host/log.ts';
 import { type DataPaths, dataPaths } from '../host/paths.ts';
-import { backupName, configBackups, demandConfigDb, restoreConfig } from './backup-files.ts';
+import { assertConfigDbIntact, backupName, configBackups, restoreConfig } from './backup-files.ts';
 import { backUp, backUpDaily, prepareConfigDb } from './backups.ts';
 import { openSqliteStore } from './sqlite/store.ts';
 
@@ -47,9 +47,9 @@ const hasRun = () => writeFileSync(paths.nodeDb, 'x');
 
 describe('missing or corrupt config store', () => {
   test('treats an empty directory or an interrupted first start as a new node', () => {
-    demandConfigDb(paths);
+    assertConfigDbIntact(paths);
     writeFileSync(paths.configDb, '');
-    demandConfigDb(paths);
+    assertConfigDbIntact(paths);
   });
 
   test.each(['missing', 'empty'])(
@@ -74,7 +74,7 @@ describe('missing or corrupt config store', () => {
 
   test('refuses to start if guest disks exist without a store, even with no backup', () => {
     mkdirSync(join(paths.storage, 'images', '100'), { recursive: true });
-    expect(() => demandConfigDb(paths)).toThrow(/disk images of guests.*There is no backup/);
+    expect(() => assertConfigDbIntact(paths)).toThrow(/disk images of guests.*There is no backup/);
   });
 
   test('refuses to start with a database that was copied without its write-ahead log', async () => {

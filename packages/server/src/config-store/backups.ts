@@ -9,28 +9,34 @@ import { ensureDir, readTextIfPresent, writeFileAtomic } from '../host/files.ts'
 import type { Logger } from '../host/log.ts';
 import type { DataPaths } from '../host/paths.ts';
 import { openSqlite, sqliteCode } from '../host/sqlite.ts';
-import { backupName, configBackups, demandConfigDb, demandNew, lostConfig } from './backup-files.ts';
+import {
+  assertConfigDbIntact,
+  assertNewNode,
+  backupName,
+  configBackups,
+  lostConfigError,
+} from './backup-files.ts';
 
 /** Number of backups to keep for each reason. */
-const kept: Readonly<Record<string, number>> = { daily: 14, upgrade: 6 };
+const retainedBackups: Readonly<Record<string, number>> = { daily: 14, upgrade: 6 };
 const day = 24 * 3600 * 1000;
 /** Interval for checking whether a daily backup is due. */
-const lookEvery = 3600 * 1000;
+const checkIntervalMs = 3600 * 1000;
 
 /**
  * Checks the store before the daemon opens it. Throws with recovery advice if it is missing or corrupt. Takes
  * a backup if it was last opened by a version other than `build`.
  */
 export async function prepareConfigDb(paths: DataPaths, build: string, log: Logger): Promise<void> {
-  demandConfigDb(paths);
+  assertConfigDbIntact(paths);
   const isNew = !existsSync(paths.configDb);
-  if (!isNew) checkWhole(paths);
-  const mark = join(paths.configBackups, 'version');
-  if (readTextIfPresent(mark) === build) return;
+  if (!isNew) checkIntegrity(paths);
+  const versionFile = join(paths.configBackups, 'version');
+  if (readTextIfPresent(versionFile) === build) return;
   try {
     await ensureDir(paths.configBackups, { mode: 0o700 });
     if (!isNew) await backUp(paths, 'upgrade');
-    await writeFileAtomic(mark, build, { mode: 0o600 });
+    await writeFileAtomic(versionFile, build, { mode: 0o600 });
   } catch (err) {
     // Start anyway, so that users can still log in when the disk is full.
     log.error({ err }, 'the configuration could not be backed up before the upgrade');
@@ -38,7 +44,7 @@ export async function prepareConfigDb(paths: DataPaths, build: string, log: Logg
 }
 
 /** Checks the whole file. Corruption would otherwise go unnoticed until the affected data is read. */
-function checkWhole(paths: DataPaths): void {
+function checkIntegrity(paths: DataPaths): void {
   let verdict: string | undefined;
   let tables = 0;
   try {
@@ -52,15 +58,15 @@ function checkWhole(paths: DataPaths): void {
   } catch (error) {
     // Lock and permission errors do not indicate corruption.
     if (!isDamage(error)) throw error;
-    throw lostConfig(paths, msg('config.databaseIsDamaged')`${paths.configDb} is damaged`, error);
+    throw lostConfigError(paths, msg('config.databaseIsDamaged')`${paths.configDb} is damaged`, error);
   }
   if (verdict !== 'ok')
-    throw lostConfig(
+    throw lostConfigError(
       paths,
       msg('config.damagedBecause')`${paths.configDb} is damaged (${verdict?.replace(/\s+/g, ' ') ?? ''})`,
     );
   // This happens, for example, if the file was copied without its write-ahead log.
-  if (tables === 0) demandNew(paths, 'has no content');
+  if (tables === 0) assertNewNode(paths, 'has no content');
 }
 
 const isDamage = (error: unknown): boolean => {
@@ -70,15 +76,17 @@ const isDamage = (error: unknown): boolean => {
 
 /** Takes a backup once a day while the node runs. Returns a function that stops the timer. */
 export function backUpDaily(paths: DataPaths, log: Logger): () => void {
-  const look = async () => {
+  const backUpIfDue = async () => {
     const newest = configBackups(paths.configBackups)[0];
     if (newest && Date.now() - newest.time.getTime() < day) return;
     await backUp(paths, 'daily');
   };
-  const lookNow = () =>
-    void look().catch((err: unknown) => log.error({ err }, 'the configuration could not be backed up'));
-  lookNow();
-  const timer = setInterval(lookNow, lookEvery);
+  const checkNow = () =>
+    void backUpIfDue().catch((err: unknown) =>
+      log.error({ err }, 'the configuration could not be backed up'),
+    );
+  checkNow();
+  const timer = setInterval(checkNow, checkIntervalMs);
   return () => clearInterval(timer);
 }
 
@@ -98,7 +106,7 @@ export async function backUp(paths: DataPaths, reason: string): Promise<string> 
     database.close();
     await rm(unfinished, { force: true });
   }
-  const old = configBackups(folder).filter((one) => one.reason === reason);
-  for (const one of old.slice(kept[reason] ?? 1)) await rm(one.path, { force: true });
+  const old = configBackups(folder).filter((backup) => backup.reason === reason);
+  for (const backup of old.slice(retainedBackups[reason] ?? 1)) await rm(backup.path, { force: true });
   return path;
 }

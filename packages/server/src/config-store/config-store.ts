@@ -156,23 +156,23 @@ export class NodeStore implements ConfigStore {
    * Creates a new cluster by uploading this node's documents to an empty etcd. Commits from all processes
    * block during the upload and go to etcd afterward.
    */
-  async found(connection: Connection): Promise<void> {
+  async createCluster(connection: Connection): Promise<void> {
     await this.#copy.exclusively(() => this.#copy.replica.freeze(true));
     const client = new EtcdClient(connection.endpoints, this.#options.tls?.());
-    const time = this.#options.timeout ?? 10_000;
+    const timeoutMs = this.#options.timeout ?? 10_000;
     try {
-      await demandEmpty(client, connection.prefix, time);
+      await assertEtcdEmpty(client, connection.prefix, timeoutMs);
       const documents = this.#copy.list('');
       const base = this.#copy.lastRevision;
       const rings = new HistoryRings(`${connection.prefix}/history/`);
       const generation = generationText(randomBytes(12).toString('base64url'), base);
-      await uploadDocuments(client, connection.prefix, rings, documents, time);
+      await uploadDocuments(client, connection.prefix, rings, documents, timeoutMs);
       // Write the generation key last, because its presence signals that the upload is complete.
       const put = {
         key: generationKey(connection.prefix),
         value: Buffer.from(generation).toString('base64'),
       };
-      await client.request('/v3/kv/put', put, Date.now() + time);
+      await client.request('/v3/kv/put', put, Date.now() + timeoutMs);
       await this.join(connection);
     } finally {
       client.close();
@@ -246,9 +246,9 @@ const removedError = (): RyokanError =>
     )`This node was removed from its cluster, so nothing can be changed. 'pvecm leave' lets it run alone with its guests; 'pvecm add ADDRESS' joins a cluster again`,
   );
 
-async function demandEmpty(client: EtcdClient, prefix: string, time: number): Promise<void> {
+async function assertEtcdEmpty(client: EtcdClient, prefix: string, timeoutMs: number): Promise<void> {
   const request = { ...keysUnder(`${prefix}/`), count_only: true };
-  const { count } = await client.request<RangeResponse>('/v3/kv/range', request, Date.now() + time);
+  const { count } = await client.request<RangeResponse>('/v3/kv/range', request, Date.now() + timeoutMs);
   if (toNumber(count) > 0)
     throw new RyokanError(
       'exists',

@@ -1,20 +1,24 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { expect, test } from 'vitest';
-import { demandReal, rehearsable, rehearse, rehearsed } from './dry-run.ts';
+import { assertNotDryRun, runDryRun, skipInDryRun, withDryRunSupport } from './dry-run.ts';
 import { MemoryStore } from './memory-store.ts';
 import { update } from './store.ts';
 import { storeConformance } from './store-conformance.ts';
 
 storeConformance('dry-run wrapper outside a dry run', async () => {
   const store = new MemoryStore();
-  return { store: rehearsable(store), second: async () => new MemoryStore(store), dispose: async () => {} };
+  return {
+    store: withDryRunSupport(store),
+    second: async () => new MemoryStore(store),
+    dispose: async () => {},
+  };
 });
 
 test('writes in a dry run are visible only inside that dry run', async () => {
-  const store = rehearsable(new MemoryStore());
+  const store = withDryRunSupport(new MemoryStore());
   await store.commit([], [{ path: 'a/1', text: 'one' }]);
   await store.commit([], [{ path: 'a/2', text: 'two' }]);
-  const outcome = await rehearse(store, async () => {
+  const outcome = await runDryRun(store, async () => {
     await update(store, 'a/1', () => 'changed');
     await store.commit([{ path: 'a/3', revision: 0 }], [{ path: 'a/3', text: 'three' }]);
     await store.commit([], [{ path: 'a/2', text: null }]);
@@ -24,8 +28,8 @@ test('writes in a dry run are visible only inside that dry run', async () => {
     await expect(
       store.commit([{ path: 'a/3', revision: 0 }], [{ path: 'a/3', text: 'again' }]),
     ).rejects.toThrow();
-    expect(rehearsed('removes a volume')).toBe(true);
-    expect(() => demandReal('the volume')).toThrow();
+    expect(skipInDryRun('removes a volume')).toBe(true);
+    expect(() => assertNotDryRun('the volume')).toThrow();
   });
   expect(outcome).toEqual({
     changes: [
@@ -39,18 +43,18 @@ test('writes in a dry run are visible only inside that dry run', async () => {
     ['a/1', 'one'],
     ['a/2', 'two'],
   ]);
-  expect(rehearsed('really')).toBe(false);
-  demandReal('the volume');
+  expect(skipInDryRun('really')).toBe(false);
+  assertNotDryRun('the volume');
 });
 
 test('concurrent dry runs do not affect real updates of the same document', async () => {
-  const store = rehearsable(new MemoryStore());
+  const store = withDryRunSupport(new MemoryStore());
   await store.commit([], [{ path: 'n', text: '0' }]);
   const add = (amount: number) => update(store, 'n', (text) => String(Number(text) + amount));
   const [first, , second] = await Promise.all([
-    rehearse(store, () => add(10)),
+    runDryRun(store, () => add(10)),
     add(1),
-    rehearse(store, () => add(100)),
+    runDryRun(store, () => add(100)),
     add(2),
   ]);
   expect(store.get('n')?.text).toBe('3');
@@ -58,12 +62,12 @@ test('concurrent dry runs do not affect real updates of the same document', asyn
 });
 
 test('a dry run rejects with the error from its work and leaves no changes', async () => {
-  const store = rehearsable(new MemoryStore());
-  const failing = rehearse(store, async () => {
+  const store = withDryRunSupport(new MemoryStore());
+  const failing = runDryRun(store, async () => {
     await store.commit([], [{ path: 'a', text: 'x' }]);
     throw new RyokanError('state', 'not now');
   });
   await expect(failing).rejects.toThrow('not now');
   expect(store.get('a')).toBeUndefined();
-  await expect(rehearse(new MemoryStore(), async () => {})).rejects.toThrow();
+  await expect(runDryRun(new MemoryStore(), async () => {})).rejects.toThrow();
 });

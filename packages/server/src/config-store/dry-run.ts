@@ -14,7 +14,7 @@ export interface DocumentChange {
   readonly after: string | null;
 }
 
-export interface Rehearsed {
+export interface StoreDryRunResult {
   readonly changes: readonly DocumentChange[];
   /** Skipped side effects outside the store, one sentence each. */
   readonly effects: readonly string[];
@@ -65,7 +65,7 @@ const stages = new AsyncLocalStorage<Stage>();
 const engines = new WeakMap<ConfigStore, ConfigStore>();
 
 /** Wraps `engine` so that it supports dry runs. Outside a dry run, all calls pass through. */
-export function rehearsable(engine: ConfigStore): ConfigStore {
+export function withDryRunSupport(engine: ConfigStore): ConfigStore {
   const handle: ConfigStore = {
     get(path: string): Doc | undefined {
       const stage = stages.getStore();
@@ -91,7 +91,10 @@ export function rehearsable(engine: ConfigStore): ConfigStore {
  * Runs `work` as a dry run on `store`, which must come from `withDryRunSupport`. Rejects if `work` throws.
  * Async work that outlives the promise stays in dry-run mode permanently.
  */
-export async function rehearse(store: ConfigStore, work: () => Promise<unknown>): Promise<Rehearsed> {
+export async function runDryRun(
+  store: ConfigStore,
+  work: () => Promise<unknown>,
+): Promise<StoreDryRunResult> {
   const engine = engines.get(store);
   if (!engine) throw new Error('this handle of the store cannot be rehearsed on');
   const stage = new Stage();
@@ -103,7 +106,7 @@ export async function rehearse(store: ConfigStore, work: () => Promise<unknown>)
  * In a dry run, records `effect` and returns true so that the caller skips it. Returns false otherwise. All
  * code that has side effects outside the store and is reachable from a dry run must call this first.
  */
-export function rehearsed(effect: string): boolean {
+export function skipInDryRun(effect: string): boolean {
   const stage = stages.getStore();
   stage?.effects.push(effect);
   return stage !== undefined;
@@ -113,9 +116,9 @@ export function rehearsed(effect: string): boolean {
  * Returns whether the current code runs in a dry run. Caches use this to avoid leaking staged documents to
  * other callers.
  */
-export const isRehearsal = (): boolean => stages.getStore() !== undefined;
+export const isInDryRun = (): boolean => stages.getStore() !== undefined;
 
 /** Throws in a dry run. This is a safety check for irreversible operations. */
-export function demandReal(what: string): void {
-  if (stages.getStore()) throw new Error(`a rehearsal came to ${what}`);
+export function assertNotDryRun(operation: string): void {
+  if (stages.getStore()) throw new Error(`a rehearsal came to ${operation}`);
 }

@@ -24,17 +24,17 @@ export async function raiseRevisions(
   own: number,
   timeout: number,
 ): Promise<void> {
-  const ask = <Answer>(path: string, body: object) =>
+  const etcdRequest = <Answer>(path: string, body: object) =>
     client.request<Answer>(path, body, Date.now() + timeout);
   const key = generationKey(prefix);
   const oldest = { keys_only: true, limit: '1', sort_target: 'MOD', sort_order: 'ASCEND' };
   for (;;) {
-    const { kvs } = await ask<RangeResponse>('/v3/kv/range', { key });
+    const { kvs } = await etcdRequest<RangeResponse>('/v3/kv/range', { key });
     const documents = { ...keysUnder(`${prefix}/doc/`), ...oldest };
-    const first = (await ask<RangeResponse>('/v3/kv/range', documents)).kvs?.[0];
+    const first = (await etcdRequest<RangeResponse>('/v3/kv/range', documents)).kvs?.[0];
     const generation = decode(kvs?.[0]?.value);
     if (generation === '' || !first || baseOf(generation) + toNumber(first.mod_revision) > own) return;
-    const { succeeded } = await ask<TransactionResponse>('/v3/kv/txn', {
+    const { succeeded } = await etcdRequest<TransactionResponse>('/v3/kv/txn', {
       compare: [{ key, target: 'VALUE', result: 'EQUAL', value: encode(generation) }],
       success: [{ request_put: { key, value: encode(withBase(generation, own)) } }],
       failure: [],

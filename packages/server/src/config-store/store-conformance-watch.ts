@@ -1,7 +1,7 @@
 /** The watch tests of store-conformance.ts. */
 import { expect, test, vi } from 'vitest';
 import type { Change, ConfigStore } from './store.ts';
-import { type Ground, put } from './store-conformance.ts';
+import { put, type StoreFixture } from './store-conformance.ts';
 
 /** Starts a watch and records the changes passed to each callback. */
 function record(
@@ -16,17 +16,17 @@ function record(
 }
 
 /** Waits for a change made through another handle to become visible. */
-function arrived(check: () => void): Promise<void> {
+function waitForChange(check: () => void): Promise<void> {
   return vi.waitFor(check, { timeout: 5000, interval: 2 });
 }
 
-export function watchConformance(ground: Ground): void {
-  ownCommits(ground);
-  otherHandles(ground);
-  callbacks(ground);
+export function watchConformance(fixture: StoreFixture): void {
+  ownCommits(fixture);
+  otherHandles(fixture);
+  callbacks(fixture);
 }
 
-function ownCommits({ store }: Ground): void {
+function ownCommits({ store }: StoreFixture): void {
   test('delivers the changed document before the commit resolves', async () => {
     const { calls } = record(store(), '');
     const revision = await put(store(), 'a', '1');
@@ -92,14 +92,14 @@ function ownCommits({ store }: Ground): void {
   });
 }
 
-function otherHandles({ store, second }: Ground): void {
+function otherHandles({ store, second }: StoreFixture): void {
   test('reports commits made through another handle', async () => {
     const other = await second();
     const { texts } = record(store(), 'nodes/');
     await put(other, 'nodes/a', '1');
     await put(other, 'storage.cfg', '1');
     await put(other, 'nodes/a', null);
-    await arrived(() => expect(texts()).toEqual(['nodes/a=1', 'nodes/a=(removed)']));
+    await waitForChange(() => expect(texts()).toEqual(['nodes/a=1', 'nodes/a=(removed)']));
     expect(store().get('storage.cfg')?.text).toBe('1');
   });
 
@@ -118,7 +118,7 @@ function otherHandles({ store, second }: Ground): void {
     );
     const revisions = (await Promise.all(commits)).toSorted((a, b) => a - b);
     for (const { calls } of [here, there]) {
-      await arrived(() => expect(calls.length).toBe(60));
+      await waitForChange(() => expect(calls.length).toBe(60));
       expect(calls.map((call) => call[0]?.revision)).toEqual(revisions);
       for (const call of calls) {
         expect(call.length).toBe(2);
@@ -132,7 +132,7 @@ function otherHandles({ store, second }: Ground): void {
     const { texts } = record(store(), '');
     for (const text of ['1', '2', '3']) {
       await put(other, 'a', text);
-      await arrived(() => expect(texts().at(-1)).toBe(`a=${text}`));
+      await waitForChange(() => expect(texts().at(-1)).toBe(`a=${text}`));
       await new Promise((resolve) => setTimeout(resolve, 30));
     }
     expect(texts()).toEqual(['a=1', 'a=2', 'a=3']);
@@ -142,16 +142,16 @@ function otherHandles({ store, second }: Ground): void {
     const other = await second();
     const first = record(store(), '');
     await put(other, 'a', '1');
-    await arrived(() => expect(store().get('a')?.text).toBe('1'));
+    await waitForChange(() => expect(store().get('a')?.text).toBe('1'));
     const late = record(store(), '');
     await put(other, 'b', '2');
-    await arrived(() => expect(late.texts().at(-1)).toBe('b=2'));
+    await waitForChange(() => expect(late.texts().at(-1)).toBe('b=2'));
     expect(late.texts()).toEqual(['b=2']);
     expect(first.texts()).toEqual(['a=1', 'b=2']);
   });
 }
 
-function callbacks({ store, second }: Ground): void {
+function callbacks({ store, second }: StoreFixture): void {
   test('stops when canceled and can be canceled twice', async () => {
     const { calls, end } = record(store(), '');
     const stays = record(store(), '');
@@ -167,10 +167,10 @@ function callbacks({ store, second }: Ground): void {
     const other = await second();
     record(store(), '').end();
     await put(other, 'a', '1');
-    await arrived(() => expect(store().get('a')?.text).toBe('1'));
+    await waitForChange(() => expect(store().get('a')?.text).toBe('1'));
     const { texts } = record(store(), '');
     await put(other, 'a', '2');
-    await arrived(() => expect(texts()).toEqual(['a=2']));
+    await waitForChange(() => expect(texts()).toEqual(['a=2']));
   });
 
   test('does not call a watch that an earlier callback canceled', async () => {

@@ -16,7 +16,7 @@ export interface FreshStore {
 }
 
 /** The store handles available to a test. */
-export interface Ground {
+export interface StoreFixture {
   readonly store: () => ConfigStore;
   /** Opens a second handle, which is closed after the test. */
   readonly second: () => Promise<ConfigStore>;
@@ -37,7 +37,7 @@ export function storeConformance(name: string, openFresh: () => Promise<FreshSto
       await fresh.dispose();
     });
 
-    const ground: Ground = {
+    const fixture: StoreFixture = {
       store: () => fresh.store,
       second: async () => {
         if (!fresh.second) throw new Error(`${name} has no second handle`);
@@ -46,12 +46,12 @@ export function storeConformance(name: string, openFresh: () => Promise<FreshSto
         return store;
       },
     };
-    describe('documents', () => documentChecks(ground));
-    describe('list', () => listChecks(ground));
-    describe('transactions', () => transactionChecks(ground));
-    describe('history', () => historyChecks(ground));
-    describe('watch', () => watchConformance(ground));
-    describe('close', () => closeChecks(ground));
+    describe('documents', () => documentChecks(fixture));
+    describe('list', () => listChecks(fixture));
+    describe('transactions', () => transactionChecks(fixture));
+    describe('history', () => historyChecks(fixture));
+    describe('watch', () => watchConformance(fixture));
+    describe('close', () => closeChecks(fixture));
   });
 }
 
@@ -60,7 +60,7 @@ export function put(store: ConfigStore, path: string, text: string | null): Prom
   return store.commit([], [{ path, text }]);
 }
 
-function documentChecks({ store, second }: Ground): void {
+function documentChecks({ store, second }: StoreFixture): void {
   test('returns nothing for a document that was never written', () => {
     expect(store().get('storage.cfg')).toBeUndefined();
     expect(store().list('')).toEqual([]);
@@ -118,7 +118,7 @@ function documentChecks({ store, second }: Ground): void {
   });
 }
 
-function listChecks({ store }: Ground): void {
+function listChecks({ store }: StoreFixture): void {
   const paths = async (...written: string[]): Promise<(prefix: string) => string[]> => {
     await store().commit(
       [],
@@ -194,7 +194,7 @@ function listChecks({ store }: Ground): void {
   });
 }
 
-function transactionChecks({ store, second }: Ground): void {
+function transactionChecks({ store, second }: StoreFixture): void {
   test('assigns one increasing revision to all documents of a transaction', async () => {
     const first = await store().commit(
       [],
@@ -364,7 +364,7 @@ function transactionChecks({ store, second }: Ground): void {
   });
 }
 
-function historyChecks({ store, second }: Ground): void {
+function historyChecks({ store, second }: StoreFixture): void {
   test('is empty for a document that never existed', async () => {
     expect(await store().history('a')).toEqual([]);
   });
@@ -410,7 +410,7 @@ function historyChecks({ store, second }: Ground): void {
   });
 }
 
-function closeChecks({ store, second }: Ground): void {
+function closeChecks({ store, second }: StoreFixture): void {
   test('is idempotent and makes all later operations fail', async () => {
     await put(store(), 'a', '1');
     await store().close();

@@ -26,7 +26,7 @@ afterEach(async () => {
 });
 
 /** Connects a client and sends its token. `ended` resolves when the console closes. */
-async function opened(target: ConsoleTarget): Promise<{ client: Socket; ended: Promise<void> }> {
+async function openConsole(target: ConsoleTarget): Promise<{ client: Socket; ended: Promise<void> }> {
   let end = () => {};
   const ended = new Promise<void>((resolve) => {
     end = resolve;
@@ -42,37 +42,37 @@ async function opened(target: ConsoleTarget): Promise<{ client: Socket; ended: P
 test.each([true, false])(
   'closes the console if the client disconnects while it is opening (terminal: %s)',
   async (terminal) => {
-    const far = new PassThrough();
+    const backend = new PassThrough();
     let begin = () => {};
     const begun = new Promise<void>((resolve) => {
       begin = resolve;
     });
     let socketClosed: Promise<unknown> = Promise.resolve();
-    const { client, ended } = await opened({
+    const { client, ended } = await openConsole({
       terminal,
       open: async (session) => {
         if (session.socket) socketClosed = once(session.socket, 'close');
         session.socket?.resume();
         begin();
         await socketClosed;
-        return far;
+        return backend;
       },
     });
     await begun;
     client.destroy();
     await ended;
-    expect(far.destroyed).toBe(true);
+    expect(backend.destroyed).toBe(true);
   },
 );
 
 test('closes the console if the backend stream is already closed when it opens', async () => {
-  const { client, ended } = await opened({
+  const { client, ended } = await openConsole({
     terminal: false,
     open: async () => {
-      const far = new PassThrough();
-      far.destroy();
-      await once(far, 'close');
-      return far;
+      const backend = new PassThrough();
+      backend.destroy();
+      await once(backend, 'close');
+      return backend;
     },
   });
   await Promise.all([ended, once(client.resume(), 'close')]);

@@ -40,7 +40,7 @@ export interface ConsoleSession {
    * Returns whether the owner may still use the console. The owner is initially the caller that requested the
    * console, and later the caller that connected to it.
    */
-  mayStay: () => boolean;
+  isStillAuthorized: () => boolean;
   /** The relay connection attached to this session. */
   socket?: Socket;
 }
@@ -48,13 +48,13 @@ export interface ConsoleSession {
 /** The subset of `Call` needed to recheck the console owner's session and permissions. */
 export type ConsoleCaller = Pick<Call, 'user' | 'isStillValid' | 'can'>;
 
-const stay = (call: ConsoleCaller, path: string) => () =>
+const authorizationCheck = (call: ConsoleCaller, path: string) => () =>
   call.isStillValid() && call.can(path, [path.startsWith('/nodes/') ? 'Sys.Console' : 'VM.Console']);
 
 const firstPort = 5900;
 const lastPort = 5999;
 /** Time in ms after which a console is closed if no client has connected. */
-const unusedTimeout = 40_000;
+const unusedTimeoutMs = 40_000;
 
 export class ConsoleSessions {
   readonly spice = new SpiceTickets();
@@ -83,8 +83,16 @@ export class ConsoleSessions {
     const { user } = call;
     const port = this.freePort();
     const ticket = this.access.consoleTicket(user, path, port);
-    const session: ConsoleSession = { port, user, path, target, onEnd, ticket, mayStay: stay(call, path) };
-    const timer = setTimeout(() => this.drop(port), unusedTimeout);
+    const session: ConsoleSession = {
+      port,
+      user,
+      path,
+      target,
+      onEnd,
+      ticket,
+      isStillAuthorized: authorizationCheck(call, path),
+    };
+    const timer = setTimeout(() => this.drop(port), unusedTimeoutMs);
     timer.unref();
     this.sessions.set(port, { session, timer });
     return session;
@@ -112,7 +120,7 @@ export class ConsoleSessions {
     }
     clearTimeout(entry.timer);
     this.sessions.delete(port);
-    entry.session.mayStay = stay(call, path);
+    entry.session.isStillAuthorized = authorizationCheck(call, path);
     return this.tokenFor(entry.session);
   }
 
@@ -121,22 +129,30 @@ export class ConsoleSessions {
    * ended or the console permission was revoked.
    */
   tunnel(caller: ConsoleCaller, path: string, target: ConsoleTarget): string {
-    const mayStay = stay(caller, path);
-    if (!mayStay())
+    const isStillAuthorized = authorizationCheck(caller, path);
+    if (!isStillAuthorized())
       throw new RyokanError(
         'forbidden',
         msg('console.sessionEnded')`The session that opened this console has ended. Log in again`,
       );
     const { user } = caller;
-    return this.tokenFor({ port: 0, user, path, ticket: '', target, onEnd: () => {}, mayStay });
+    return this.tokenFor({ port: 0, user, path, ticket: '', target, onEnd: () => {}, isStillAuthorized });
   }
 
   /**
    * Returns a relay token for a socket of a cross-cluster tunnel. No permission is checked here, because the
    * tunnel's own ticket has already authorized the caller.
    */
-  tunnelBetween({ user, isStillValid }: ConsoleCaller, target: ConsoleTarget): string {
-    const session = { port: 0, user, path: '', ticket: '', target, onEnd: () => {}, mayStay: isStillValid };
+  crossClusterTunnel({ user, isStillValid }: ConsoleCaller, target: ConsoleTarget): string {
+    const session = {
+      port: 0,
+      user,
+      path: '',
+      ticket: '',
+      target,
+      onEnd: () => {},
+      isStillAuthorized: isStillValid,
+    };
     return this.tokenFor(session);
   }
 
@@ -156,7 +172,7 @@ export class ConsoleSessions {
       clearTimeout(waiting.timer);
       this.drop(session.port);
     }
-    for (const [token, one] of this.tokens) if (one === session) this.tokens.delete(token);
+    for (const [token, tokenSession] of this.tokens) if (tokenSession === session) this.tokens.delete(token);
     session.socket?.destroy();
   }
 
@@ -166,9 +182,9 @@ export class ConsoleSessions {
    */
   checkLogins(): void {
     const waiting = [...this.sessions.values()].map(({ session }) => session);
-    for (const session of [...waiting, ...this.open]) if (!session.mayStay()) this.end(session);
+    for (const session of [...waiting, ...this.open]) if (!session.isStillAuthorized()) this.end(session);
     for (const [token, session] of this.tokens) {
-      if (!session.mayStay() && this.tokens.delete(token)) session.onEnd();
+      if (!session.isStillAuthorized() && this.tokens.delete(token)) session.onEnd();
     }
   }
 
@@ -240,32 +256,32 @@ export class ConsoleSessions {
     this.open.add(session);
     socket.once('close', () => this.open.delete(session));
     this.takeOver(session);
-    let far: Duplex;
+    let backend: Duplex;
     try {
       if (target.terminal) {
         const { joinTerminal } = await import('./term-protocol.ts');
         await joinTerminal(socket, session);
         return session.onEnd();
       }
-      far = await target.open(session);
+      backend = await target.open(session);
     } catch {
       socket.destroy();
       return session.onEnd();
     }
     // Either side may have closed before the listeners below are attached.
-    if (socket.destroyed || far.destroyed) {
+    if (socket.destroyed || backend.destroyed) {
       socket.destroy();
-      far.destroy();
+      backend.destroy();
       return session.onEnd();
     }
-    far.on('error', () => socket.destroy());
-    far.on('close', () => socket.destroy());
+    backend.on('error', () => socket.destroy());
+    backend.on('close', () => socket.destroy());
     socket.on('close', () => {
-      far.destroy();
+      backend.destroy();
       session.onEnd();
     });
-    socket.pipe(far);
-    far.pipe(socket);
+    socket.pipe(backend);
+    backend.pipe(socket);
     socket.resume();
   }
 }

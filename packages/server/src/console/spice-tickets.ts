@@ -15,7 +15,7 @@ import type { ConsoleCaller } from './sessions.ts';
  * ticket.
  */
 export const spicePort = 61000;
-const life = 30_000;
+const ticketLifetimeMs = 30_000;
 
 export interface SpiceTicket {
   readonly vmid: number;
@@ -32,7 +32,7 @@ export class SpiceTickets {
     for (const [ticket, { end }] of this.tickets) if (end <= now) this.tickets.delete(ticket);
     const seconds = Math.floor(now / 1000).toString(16);
     const ticket = `pvespiceproxy:${seconds}:${vmid}:${node}:${spicePort}::${randomBytes(20).toString('hex')}`;
-    this.tickets.set(ticket.toLowerCase(), { vmid, caller, end: now + life });
+    this.tickets.set(ticket.toLowerCase(), { vmid, caller, end: now + ticketLifetimeMs });
     return ticket.toLowerCase();
   }
 

@@ -25,9 +25,9 @@ export async function joinTerminal(socket: Socket, session: ConsoleSession): Pro
     socket.destroy();
     return;
   }
-  const far = await session.target.open(session);
+  const backend = await session.target.open(session);
   socket.write('OK');
-  await relayTerminal(socket, far, parser);
+  await relayTerminal(socket, backend, parser);
 }
 
 /**
@@ -36,27 +36,27 @@ export async function joinTerminal(socket: Socket, session: ConsoleSession): Pro
  */
 export async function relayTerminal(
   client: Duplex,
-  far: Duplex & Partial<Resizable>,
+  backend: Duplex & Partial<Resizable>,
   parser: TerminalParser,
 ): Promise<void> {
   parser.onData = (data) => {
-    if (far.write(data)) return;
+    if (backend.write(data)) return;
     // The guest is not reading, so apply backpressure to the client.
     client.pause();
-    far.once('drain', () => client.resume());
+    backend.once('drain', () => client.resume());
   };
-  parser.onResize = (columns, rows) => far.resize?.(columns, rows);
-  far.pipe(client);
+  parser.onResize = (columns, rows) => backend.resize?.(columns, rows);
+  backend.pipe(client);
   await new Promise<void>((resolve) => {
     const end = () => {
-      far.destroy();
+      backend.destroy();
       client.destroy();
       resolve();
     };
     // Either side may have closed while the backend was being opened, before any listeners were attached.
-    if (client.destroyed || far.destroyed) return end();
-    far.on('error', end);
-    far.on('close', end);
+    if (client.destroyed || backend.destroyed) return end();
+    backend.on('error', end);
+    backend.on('close', end);
     client.on('close', end);
     const take = (chunk: Buffer) => {
       if (!parser.push(chunk)) end();

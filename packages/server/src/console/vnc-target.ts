@@ -14,8 +14,8 @@ import { sandboxed } from '../host/process/sandbox.ts';
 import {
   type ConsoleSettings,
   clientDescriptor,
+  encodeSettings,
   terminalDescriptor,
-  writeSettings,
 } from './screen/console-link.ts';
 import { fontPath } from './screen/font.ts';
 import type { ConsoleTarget } from './sessions.ts';
@@ -25,10 +25,10 @@ import { relayTerminal, TerminalParser } from './term-protocol.ts';
 const script = fileURLToPath(new URL('./vnc-console.js', import.meta.url));
 
 /** Maximum number of characters of the renderer's stderr to log. */
-const keptWords = 2000;
+const maxStderrLength = 2000;
 
 /** Throws 'unsupported' if the console font is not installed. */
-export function demandConsoleFont(): void {
+export function assertConsoleFontInstalled(): void {
   if (existsSync(fontPath)) return;
   throw new RyokanError(
     'unsupported',
@@ -41,14 +41,14 @@ export function demandConsoleFont(): void {
 /** Exposes `terminal` as a VNC server. The VNC password is the session's ticket. */
 export function vncTarget(
   terminal: ConsoleTarget,
-  look: Omit<ConsoleSettings, 'password'>,
+  appearance: Omit<ConsoleSettings, 'password'>,
   log: Logger,
 ): ConsoleTarget {
   return {
     terminal: false,
     async open(session) {
-      const { client, link } = await startDrawing(log);
-      link.write(writeSettings({ ...look, password: session.ticket }));
+      const { client, link } = await startRenderer(log);
+      link.write(encodeSettings({ ...appearance, password: session.ticket }));
       try {
         void relayTerminal(link, await terminal.open(session), new TerminalParser());
       } catch (error) {
@@ -64,7 +64,7 @@ export function vncTarget(
  * Starts the renderer process. Both streams close when the process exits, and the process exits when either
  * stream closes.
  */
-async function startDrawing(log: Logger): Promise<{ client: Duplex; link: Duplex }> {
+async function startRenderer(log: Logger): Promise<{ client: Duplex; link: Duplex }> {
   const read = { '/program/node': process.execPath, '/program/console.mjs': script };
   const { program, args } = await sandboxed({ read }, '/program/node', [
     ...['--max-old-space-size=128', '/program/console.mjs'],
@@ -72,13 +72,13 @@ async function startDrawing(log: Logger): Promise<{ client: Duplex; link: Duplex
   const child = spawn(program, args, { stdio: ['ignore', 'ignore', 'pipe', 'pipe', 'pipe'], cwd: '/' });
   const client = streamOf(child, clientDescriptor);
   const link = streamOf(child, terminalDescriptor);
-  let said = '';
+  let stderrText = '';
   child.stderr?.setEncoding('utf8').on('data', (text: string) => {
-    said = (said + text).slice(0, keptWords);
+    stderrText = (stderrText + text).slice(0, maxStderrLength);
   });
   child.once('error', (err) => log.error({ err }, 'the VNC console could not be started'));
   child.once('close', (code) => {
-    if (code) log.warn({ code, said: said.trim() }, 'the VNC console has ended');
+    if (code) log.warn({ code, said: stderrText.trim() }, 'the VNC console has ended');
     client.destroy();
     link.destroy();
   });

@@ -30,7 +30,7 @@ import { Membership } from '../cluster/membership.ts';
 import { clusterTls } from '../cluster/pki/cluster-certificates.ts';
 import { quorumLoss } from '../cluster/quorum.ts';
 import { openConfigStore } from '../config-store/config-store.ts';
-import { rehearsable } from '../config-store/dry-run.ts';
+import { withDryRunSupport } from '../config-store/dry-run.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import { copyUndos } from '../guests/core/copy/copy-undos.ts';
 import { templateUndos } from '../guests/core/copy/template.ts';
@@ -49,7 +49,7 @@ import { joinUndos } from '../node/join/join-task.ts';
 import { diskUndos } from '../storage/disks/prepare.ts';
 import { loadExternalDrivers } from '../storage/external-drivers.ts';
 import { createStorageManager } from '../storage/storage-manager.ts';
-import { storageUndos } from '../storage/uploads/undos.ts';
+import { registerStorageUndos } from '../storage/uploads/undos.ts';
 import { ClusterLog } from '../tasks/cluster-log.ts';
 import { NodeDb } from '../tasks/node-db.ts';
 import { NodeLocks } from '../tasks/node-locks.ts';
@@ -79,7 +79,7 @@ export interface CoreOptions {
   /** Returns the owner ID for locks taken by this process. */
   readonly lockOwner: () => string;
   /** Writes a line to the log of the task that this process runs. */
-  readonly tellTask?: (line: AnyText) => void;
+  readonly logToTask?: (line: AnyText) => void;
   /** Runs before anything reads the store. The daemon creates the initial users and keys here. */
   readonly prepare?: (store: ConfigStore, paths: DataPaths) => Promise<unknown>;
   readonly tasks: (parts: TaskParts) => Tasks;
@@ -98,7 +98,7 @@ export async function createCore(options: CoreOptions): Promise<Core> {
     tls: () => clusterTls(paths),
     refusal: () => quorumLoss(paths),
   });
-  const store = rehearsable(engine);
+  const store = withDryRunSupport(engine);
   const membership = new Membership({ store: engine, paths, settings, log });
   await options.prepare?.(store, paths);
   const db = new NodeDb(paths.nodeDb);
@@ -117,7 +117,7 @@ export async function createCore(options: CoreOptions): Promise<Core> {
     paths,
     node: settings.node,
     log,
-    tellTask: options.tellTask,
+    logToTask: options.logToTask,
   });
   const tasks = options.tasks({ db, clusterLog, undos, paths, settings, log });
   const services: Services = {
@@ -140,7 +140,7 @@ export async function createCore(options: CoreOptions): Promise<Core> {
   mirrorUndos(undos, services);
   migrationUndos(undos, services);
   networkUndos(undos, services);
-  storageUndos(undos, paths.spool);
+  registerStorageUndos(undos, paths.spool);
   diskUndos(undos);
   backupUndos(undos, services);
   const table = new HandlerTable();

@@ -16,19 +16,19 @@ export interface ConfigFilesOptions {
   readonly log: Logger;
 }
 
-const restartDelay = 5000;
+const restartDelayMs = 5000;
 
 /** Returns a function that stops the process. */
 export function showConfigFiles({ program, data, folder, log }: ConfigFilesOptions): () => void {
   if (folder === undefined) return () => {};
   let child: ChildProcess | undefined;
   let timer: NodeJS.Timeout | undefined;
-  let isOver = false;
+  let isStopped = false;
   const start = async () => {
-    const obstacle = await makeReady(folder);
-    if (isOver) return;
-    if (obstacle !== undefined)
-      return log.warn({ folder, reason: obstacle }, 'the configuration is not shown as files');
+    const blockingReason = await prepareMountPoint(folder);
+    if (isStopped) return;
+    if (blockingReason !== undefined)
+      return log.warn({ folder, reason: blockingReason }, 'the configuration is not shown as files');
     // The child detects that the daemon has exited when its stdin closes.
     child = spawn(process.execPath, ['--max-semi-space-size=2', program, data, folder], {
       stdio: ['pipe', 'ignore', 'pipe'],
@@ -38,13 +38,13 @@ export function showConfigFiles({ program, data, folder, log }: ConfigFilesOptio
     if (child.stderr) createInterface(child.stderr).on('line', (line) => log.warn({ line }, 'config files'));
     child.once('error', (err) => log.error({ err }, 'the configuration is not shown as files'));
     child.once('exit', () => {
-      timer = setTimeout(begin, restartDelay);
+      timer = setTimeout(begin, restartDelayMs);
     });
   };
   const begin = () => void start().catch((error: unknown) => recordUnexpected(error, 'the config files'));
   begin();
   return () => {
-    isOver = true;
+    isStopped = true;
     clearTimeout(timer);
     child?.removeAllListeners('exit');
     child?.stdin?.end();
@@ -55,10 +55,12 @@ export function showConfigFiles({ program, data, folder, log }: ConfigFilesOptio
  * Prepares the mount point and returns the reason if it is unusable. Unmounts any stale mount left by an
  * earlier process.
  */
-async function makeReady(folder: string): Promise<string | undefined> {
+async function prepareMountPoint(folder: string): Promise<string | undefined> {
   if (!existsSync('/dev/fuse')) return 'this machine has no /dev/fuse';
-  const left = (await readMounts()).filter(({ point, source }) => point === folder && source === 'ryokan');
-  for (const { point } of left) await run('umount', ['-l', point]);
+  const staleMounts = (await readMounts()).filter(
+    ({ point, source }) => point === folder && source === 'ryokan',
+  );
+  for (const { point } of staleMounts) await run('umount', ['-l', point]);
   try {
     mkdirSync(folder, { recursive: true });
     return readdirSync(folder).length === 0 ? undefined : 'the folder is not empty';

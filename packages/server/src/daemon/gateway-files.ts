@@ -17,7 +17,7 @@ export interface GatewayFiles {
  * world-readable and writable only by root, regardless of the umask. Rebuilding the checkout while the node
  * is running does not affect them, so a restarted gateway stays compatible with its daemon.
  */
-export async function placeGatewayFiles(dist: string, folder: string): Promise<GatewayFiles> {
+export async function installGatewayFiles(dist: string, folder: string): Promise<GatewayFiles> {
   // The .mjs extension marks the file as an ES module, because the package.json that does this for dist/ is
   // not copied.
   const placed = { program: join(folder, 'gateway.mjs'), webRoot: join(folder, 'web') };
@@ -26,7 +26,7 @@ export async function placeGatewayFiles(dist: string, folder: string): Promise<G
   await copy(join(dist, 'gateway.js'), placed.program);
   await makeFolder(placed.webRoot);
   const source = join(dist, 'web');
-  for (const path of await filesBelow(source)) {
+  for (const path of await listFilesRecursively(source)) {
     const target = join(placed.webRoot, relative(source, path));
     await makeFolder(dirname(target));
     await copy(path, target);
@@ -44,7 +44,7 @@ async function makeFolder(path: string): Promise<void> {
   await chmod(path, 0o755);
 }
 
-async function filesBelow(folder: string): Promise<string[]> {
+async function listFilesRecursively(folder: string): Promise<string[]> {
   const entries = await readdir(folder, { withFileTypes: true, recursive: true }).catch(() => []);
   return entries
     .filter((entry) => entry.isFile())

@@ -6,11 +6,11 @@ import { createInterface } from 'node:readline';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { NodeCertificate } from '../cluster/pki/node-certificate.ts';
-import type { GatewayChange, GatewaySettings, GatewayWord } from '../gateway/settings.ts';
+import type { GatewayDynamicSettings, GatewayMessage, GatewaySettings } from '../gateway/settings.ts';
 import type { Logger } from '../host/log.ts';
 import { type NodeSettings, nodeAddress, urlHost } from '../host/node-settings.ts';
 import type { DataPaths } from '../host/paths.ts';
-import { returnsMemory } from '../host/process/heap-tuning.ts';
+import { mallocTrimEnv } from '../host/process/heap-tuning.ts';
 import { gatewayUser, requireUser } from '../host/process/users.ts';
 import { recordUnexpected } from '../host/unexpected-errors.ts';
 import type { GatewayFiles } from './gateway-files.ts';
@@ -21,7 +21,7 @@ export interface GatewayOptions {
   readonly certificate: NodeCertificate;
   readonly files: GatewayFiles;
   /** Returns the current dynamic settings. Called on every gateway start. */
-  readonly change: () => GatewayChange;
+  readonly dynamicSettings: () => GatewayDynamicSettings;
   /** Cleans up after a crashed gateway. */
   readonly cleanUp: () => Promise<void>;
   readonly log: Logger;
@@ -35,16 +35,16 @@ export interface GatewayProcess {
 }
 
 /** Delay before a crashed gateway is restarted, in ms. */
-const restartDelay = 500;
+const restartDelayMs = 500;
 
 export async function startGateway(options: GatewayOptions): Promise<GatewayProcess> {
   let stopped = false;
   let child = await launch(options);
-  const follow = () => {
+  const restartOnExit = () => {
     child.once('exit', (code, signal) => {
       if (stopped) return;
       options.log.error({ code, signal }, 'the gateway ended; starting it again');
-      setTimeout(() => void relaunch(), restartDelay);
+      setTimeout(() => void relaunch(), restartDelayMs);
     });
   };
   const relaunch = async () => {
@@ -52,16 +52,16 @@ export async function startGateway(options: GatewayOptions): Promise<GatewayProc
     try {
       await options.cleanUp();
       child = await launch(options);
-      follow();
+      restartOnExit();
     } catch (error) {
       options.log.error({ err: error }, 'the gateway could not be started');
-      setTimeout(() => void relaunch(), restartDelay * 10);
+      setTimeout(() => void relaunch(), restartDelayMs * 10);
     }
   };
-  follow();
+  restartOnExit();
   return {
     url: `https://${urlHost(nodeAddress(options.settings))}:${options.settings.port}/`,
-    update: () => tell(child, options.change()),
+    update: () => sendToGateway(child, options.dynamicSettings()),
     stop: () =>
       new Promise((resolve) => {
         stopped = true;
@@ -76,7 +76,7 @@ export async function startGateway(options: GatewayOptions): Promise<GatewayProc
  * Returns setpriv arguments that switch to the given user and group, drop supplementary groups and
  * capabilities, and prevent privilege gain through setuid programs.
  */
-const withoutRights = ({ uid, gid }: { readonly uid: number; readonly gid: number }): string[] => [
+const dropPrivilegesArgs = ({ uid, gid }: { readonly uid: number; readonly gid: number }): string[] => [
   ...['--reuid', String(uid), '--regid', String(gid), '--clear-groups'],
   ...['--inh-caps=-all', '--bounding-set=-all', '--no-new-privs'],
 ];
@@ -85,10 +85,10 @@ function launch(options: GatewayOptions): Promise<ChildProcess> {
   const { settings, paths, certificate } = options;
   const user = requireUser(gatewayUser);
   const program = [process.execPath, '--max-semi-space-size=8', options.files.program];
-  const child = spawn('/usr/bin/setpriv', [...withoutRights(user), '--', ...program], {
+  const child = spawn('/usr/bin/setpriv', [...dropPrivilegesArgs(user), '--', ...program], {
     stdio: ['pipe', 'pipe', 'inherit'],
     cwd: '/',
-    env: { ...returnsMemory, NODE_ENV: 'production', LANG: 'C.UTF-8' },
+    env: { ...mallocTrimEnv, NODE_ENV: 'production', LANG: 'C.UTF-8' },
   });
   const input: GatewaySettings = {
     node: settings.node,
@@ -100,10 +100,10 @@ function launch(options: GatewayOptions): Promise<ChildProcess> {
     relaySocket: join(paths.run, 'relay.sock'),
     spool: paths.spool,
     webRoot: options.files.webRoot,
-    ...options.change(),
+    ...options.dynamicSettings(),
   };
   child.stdin?.on('error', () => {});
-  tell(child, input);
+  sendToGateway(child, input);
   return new Promise((resolve, reject) => {
     child.once('error', reject);
     child.once('exit', (code) =>
@@ -113,30 +113,34 @@ function launch(options: GatewayOptions): Promise<ChildProcess> {
     );
     if (!child.stdout) return;
     createInterface(child.stdout).on('line', (line) => {
-      const word = readWord(line);
-      if (word.unexpected)
-        recordUnexpected(gatewayError(word.unexpected), `gateway: ${word.unexpected.where}`);
-      else if (word.listening) {
+      const gatewayMessage = parseGatewayMessage(line);
+      if (gatewayMessage.unexpected)
+        recordUnexpected(
+          gatewayError(gatewayMessage.unexpected),
+          `gateway: ${gatewayMessage.unexpected.where}`,
+        );
+      else if (gatewayMessage.listening) {
         child.removeAllListeners('exit');
         resolve(child);
-      } else reject(listenError(settings, word.error ?? 'the gateway says nothing that can be read'));
+      } else
+        reject(listenError(settings, gatewayMessage.error ?? 'the gateway says nothing that can be read'));
     });
   });
 }
 
-const tell = (child: ChildProcess, line: GatewaySettings | GatewayChange): void =>
+const sendToGateway = (child: ChildProcess, line: GatewaySettings | GatewayDynamicSettings): void =>
   void child.stdin?.write(`${JSON.stringify(line)}\n`);
 
-function readWord(line: string): GatewayWord {
+function parseGatewayMessage(line: string): GatewayMessage {
   try {
-    return JSON.parse(line) as GatewayWord;
+    return JSON.parse(line) as GatewayMessage;
   } catch {
     return {};
   }
 }
 
 /** Reconstructs an error reported by the gateway, including its original stack trace. */
-function gatewayError({ message, stack }: NonNullable<GatewayWord['unexpected']>): Error {
+function gatewayError({ message, stack }: NonNullable<GatewayMessage['unexpected']>): Error {
   return Object.assign(new Error(message), { stack: stack ?? message });
 }
 

@@ -114,10 +114,10 @@ export function createLiveState(services: Services, events: EventHub): LiveState
       await refreshStorages();
       let samples = 0;
       const onSample = () => {
-        resources.updateMeasured();
+        resources.updateMetrics();
         if (samples++ % samplesPerRound > 0) return;
         void balancer.round();
-        if (events.active) void addresses.round();
+        if (events.active) void addresses.refreshStale();
         void refreshStorages();
       };
       // Errors such as running out of file descriptors may be transient, so keep sampling.
@@ -146,7 +146,7 @@ function agentInterfaces(
     vmid,
     (agent) =>
       agent.call<readonly InterfaceAddresses[]>('guest-network-get-interfaces', {}, { timeout: 2_000 }),
-    { patience: 100, qmp: () => monitor.connection(vmid) },
+    { lockTimeoutMs: 100, qmp: () => monitor.connection(vmid) },
   );
 }
 
@@ -166,10 +166,10 @@ function storageRefresher(
       const found = await Promise.all(
         names.map((name) => services.storage.summary(name).catch(() => undefined)),
       );
-      const known = found.filter((one) => one !== undefined);
-      resources.setStorages(known);
+      const summaries = found.filter((summary) => summary !== undefined);
+      resources.setStorages(summaries);
       const time = Math.floor(Date.now() / 1000);
-      for (const { config, active, total, used, metadata } of known)
+      for (const { config, active, total, used, metadata } of summaries)
         if (active)
           sampler.storage(config.storage).add(time, {
             total,

@@ -27,15 +27,15 @@ import { spiceTunnel } from '../api/handlers/qemu/spice.ts';
 import { IdempotentCalls } from '../api/idempotency.ts';
 import { maySeeTask } from '../api/policy/task-access.ts';
 import { serveGateway, serveLocal } from '../api/servers.ts';
-import { tidyUnpacked } from '../backup/files/unpacked-disk.ts';
-import { expireReplaced } from '../backup/restore/replaced-guest.ts';
-import { ClusterCare } from '../cluster/etcd/maintenance.ts';
+import { startUnpackedDiskCleanup } from '../backup/files/unpacked-disk.ts';
+import { startReplacedDiskExpiry } from '../backup/restore/replaced-guest.ts';
+import { EtcdMaintenance } from '../cluster/etcd/maintenance.ts';
 import { membersPath } from '../cluster/members-document.ts';
 import { clusterTls } from '../cluster/pki/cluster-certificates.ts';
 import { loadCertificate } from '../cluster/pki/node-certificate.ts';
 import { QuorumWatch } from '../cluster/quorum.ts';
 import { detachRestored } from '../cluster/restored-cluster.ts';
-import { Passes } from '../cluster/rpc/forwarding-token.ts';
+import { ForwardingTokens } from '../cluster/rpc/forwarding-token.ts';
 import { backUpDaily, prepareConfigDb } from '../config-store/backups.ts';
 import {
   datacenterOption,
@@ -54,7 +54,7 @@ import { dataPaths } from '../host/paths.ts';
 import { chooseControlGroup } from '../host/process/cgroup-name.ts';
 import { workerFlags } from '../host/process/heap-tuning.ts';
 import { claimPidFile, releasePidFile } from '../host/process/pidfile.ts';
-import { makeRoom, SpaceWatch } from '../host/space-reserve.ts';
+import { releaseReserveIfFull, SpaceWatch } from '../host/space-reserve.ts';
 import { recordUnexpected } from '../host/unexpected-errors.ts';
 import { apiVersion } from '../host/version.ts';
 import { FirewallWatch } from '../network/firewall/watch.ts';
@@ -66,14 +66,14 @@ import { ReplicationScheduler } from '../replication/scheduler.ts';
 import { EventHub, taskEvent } from '../status/events.ts';
 import { Peers } from '../status/peers.ts';
 import { sweepLeftovers } from '../storage/leftovers.ts';
-import { takeOverPaths } from '../storage/relative-paths.ts';
+import { migrateToRelativePaths } from '../storage/relative-paths.ts';
 import { stagedFileUndo } from '../storage/uploads/undos.ts';
 import { JobScheduler } from '../tasks/job-scheduler.ts';
 import { TaskManager } from '../tasks/task-manager.ts';
 import type { UndoCluster } from '../tasks/undo.ts';
 import { type Core, createCore, type TaskParts } from './composition.ts';
 import { showConfigFiles } from './config-files-process.ts';
-import { placeGatewayFiles } from './gateway-files.ts';
+import { installGatewayFiles } from './gateway-files.ts';
 import { type GatewayProcess, startGateway } from './gateway-process.ts';
 import { createLiveState, type LiveState } from './live-state.ts';
 
@@ -81,11 +81,11 @@ export interface RunningNode {
   stop(): Promise<void>;
 }
 
-const here = dirname(fileURLToPath(import.meta.url));
+const moduleDir = dirname(fileURLToPath(import.meta.url));
 
 export async function startNode(dataDir: string): Promise<RunningNode> {
   const paths = dataPaths(dataDir);
-  makeRoom(paths.root, paths.reserve);
+  releaseReserveIfFull(paths.root, paths.reserve);
   const pidFile = join(paths.run, 'daemon.pid');
   const holder = claimPidFile(pidFile);
   if (holder)
@@ -110,7 +110,7 @@ export async function startNode(dataDir: string): Promise<RunningNode> {
   );
   await space.open();
   const stopBackups = backUpDaily(paths, log);
-  const stopExpiry = expireReplaced(core.services);
+  const stopExpiry = startReplacedDiskExpiry(core.services);
   const stopArming = keepHaArmed(core.services, log);
   const live = createLiveState(core.services, events);
   const firewall = new FirewallWatch(core.services, log, () =>
@@ -118,8 +118,8 @@ export async function startNode(dataDir: string): Promise<RunningNode> {
   );
   const certificate = await loadCertificate(paths.pki, settings.node);
   const audit = await AuditLog.open({ folder: paths.auditLog, store, node: settings.node, log });
-  const passes = new Passes(store, paths, settings.node);
-  const care = new ClusterCare({
+  const forwardingTokens = new ForwardingTokens(store, paths, settings.node);
+  const etcdMaintenance = new EtcdMaintenance({
     node: settings.node,
     members: () => core.services.membership.etcdAddresses,
     tls: () => clusterTls(paths),
@@ -128,7 +128,7 @@ export async function startNode(dataDir: string): Promise<RunningNode> {
   });
   const peers = new Peers({
     membership: core.services.membership,
-    passes,
+    forwardingTokens,
     resources: live.resources,
     events,
     node: settings.node,
@@ -155,25 +155,25 @@ export async function startNode(dataDir: string): Promise<RunningNode> {
     containers: live.containers,
     sampler: live.sampler,
     resources: live.resources,
-    care,
+    etcdMaintenance,
     peers,
     balancer: live.balancer,
     tasks,
     events,
     audit,
     consoles: new ConsoleSessions(core.services.access),
-    runUndos: (undos) => tasks.takeBack(undos),
+    runUndos: (undos) => tasks.rollBack(undos),
     accelerator: () => accelerator.current,
     space: () => space.current,
     setAccelerator: (setting) => accelerator.set(setting),
     certificate: { pem: certificate.cert, fingerprint: certificate.fingerprint },
   };
   daemonHandlers(core.table, services);
-  endWithLogins(services);
+  closeStreamsOnRevocation(services);
 
   services.membership.open();
   peers.open();
-  care.open();
+  etcdMaintenance.open();
   quorum.open();
   shareTicketKeys(services);
   await recover(services, live, core.undos.cluster);
@@ -182,18 +182,18 @@ export async function startNode(dataDir: string): Promise<RunningNode> {
   await sweepDataFolder(core, services);
   const forwarder = new Forwarder({
     membership: services.membership,
-    passes,
+    forwardingTokens,
     node: settings.node,
     identity: certificate,
     isOnline: (node) => peers.isOnline(node),
   });
-  const servers = await openDoors(core, services, passes, forwarder);
+  const servers = await startListeners(core, services, forwardingTokens, forwarder);
   const gateway = await startGateway({
     settings,
     paths,
     certificate,
-    files: await placeGatewayFiles(here, paths.gatewayFiles),
-    change: () => {
+    files: await installGatewayFiles(moduleDir, paths.gatewayFiles),
+    dynamicSettings: () => {
       const hsts = datacenterOption(store, 'hsts');
       return hsts === undefined ? {} : { hsts: Number(hsts) };
     },
@@ -213,12 +213,12 @@ export async function startNode(dataDir: string): Promise<RunningNode> {
   });
   const outbox = new Outbox(store, paths.root, log);
   const hideConfigFiles = showConfigFiles({
-    program: join(here, 'config-files.js'),
+    program: join(moduleDir, 'config-files.js'),
     data: paths.root,
     folder: settings.configFolder,
     log,
   });
-  const stopTidying = tidyUnpacked(paths.run);
+  const stopTidying = startUnpackedDiskCleanup(paths.run);
   scheduler.open();
   replication.open();
   await ha.open();
@@ -252,7 +252,7 @@ export async function startNode(dataDir: string): Promise<RunningNode> {
       services.access.close();
       services.membership.close();
       peers.close();
-      await care.close();
+      await etcdMaintenance.close();
       quorum.close();
       await audit.close();
       await store.close();
@@ -264,7 +264,7 @@ export async function startNode(dataDir: string): Promise<RunningNode> {
 
 /** Returns a string that identifies this build of Ryokan. */
 const buildName = (): string =>
-  `${apiVersion.product} ${readTextIfPresent(join(here, '.server-stamp')) ?? ''}`.trim();
+  `${apiVersion.product} ${readTextIfPresent(join(moduleDir, '.server-stamp')) ?? ''}`.trim();
 
 async function openCore(dataDir: string, events: EventHub): Promise<{ core: Core; tasks: TaskManager }> {
   let tasks: TaskManager | undefined;
@@ -274,7 +274,7 @@ async function openCore(dataDir: string, events: EventHub): Promise<{ core: Core
     lockOwner: () => 'daemon',
     listsSessions: true,
     async prepare(store, paths) {
-      await takeOverPaths(store, paths);
+      await migrateToRelativePaths(store, paths);
       await initializeAccess(store, paths);
     },
     tasks: (parts) => {
@@ -295,7 +295,7 @@ function shareTicketKeys({ store, paths }: DaemonServices): void {
 }
 
 /** Closes event streams and consoles when the session, user or token that opened them is revoked. */
-function endWithLogins({ store, events, consoles }: DaemonServices): void {
+function closeStreamsOnRevocation({ store, events, consoles }: DaemonServices): void {
   watchLogins(store, () => {
     events.checkLogins();
     consoles.checkLogins();
@@ -309,7 +309,7 @@ function createTaskManager(parts: TaskParts, dataDir: string, events: EventHub):
     db,
     logFolder: paths.taskLogs,
     socket: paths.workerSocket,
-    workerCommand: [process.execPath, ...workerFlags, join(here, 'worker.js'), dataDir],
+    workerCommand: [process.execPath, ...workerFlags, join(moduleDir, 'worker.js'), dataDir],
     undos,
     log,
     onBeginOrEnd: (row) => clusterLog.addTask(row),
@@ -373,7 +373,7 @@ async function sweepSpool({ db }: Core, spool: string): Promise<void> {
 /** Removes files that other killed processes left in the data directory. */
 async function sweepDataFolder({ db }: Core, { paths, log }: DaemonServices): Promise<void> {
   const running = db.running().map(({ starttime }) => starttime * 1000);
-  const gone = await sweepLeftovers({
+  const removed = await sweepLeftovers({
     paths,
     inUse: new Set(db.undosNamed(stagedFileUndo).map((args) => String(args.path))),
     oldestTask: Math.min(...running),
@@ -381,22 +381,22 @@ async function sweepDataFolder({ db }: Core, { paths, log }: DaemonServices): Pr
     log.error({ err: error }, 'leftovers of killed processes could not be removed');
     return [];
   });
-  if (gone.length > 0) log.info({ gone }, 'removed leftovers of killed processes');
+  if (removed.length > 0) log.info({ gone: removed }, 'removed leftovers of killed processes');
 }
 
 /** Starts listening on the sockets for the CLI and the gateway. */
-async function openDoors(
+async function startListeners(
   core: Core,
   services: DaemonServices,
-  passes: Passes,
+  forwardingTokens: ForwardingTokens,
   forwarder: Forwarder,
 ): Promise<{ close(): void }[]> {
   const { paths, consoles } = services;
   const dispatcher = new Dispatcher(core.table, services, {
     tunnel: spiceTunnel(services),
     audit: new AuditTrail((event) => services.audit.add(event), loadTicketKeys(paths).secret),
-    keyed: new IdempotentCalls(core.db.answers),
-    passes,
+    idempotentCalls: new IdempotentCalls(core.db.idempotency),
+    forwardingTokens,
     forwarder,
     redirect: (method, params) => haRedirection(services, method, params),
   });
@@ -438,10 +438,10 @@ async function startGuestsAfterBoot(services: DaemonServices): Promise<void> {
   const start = () => services.tasks.start(nodeStartall, { node: services.settings.node }, 'root@pam');
   // The other nodes may still be booting. Without quorum, only guests that cannot run on any other node are
   // started (see guests/core/start-without-quorum.ts).
-  const isComplete = await services.quorum.untilQuorum(bootPatience);
+  const hasQuorum = await services.quorum.waitForQuorum(bootQuorumTimeoutMs);
   await start();
-  if (!isComplete && (await services.quorum.untilQuorum(Number.POSITIVE_INFINITY))) await start();
+  if (!hasQuorum && (await services.quorum.waitForQuorum(Number.POSITIVE_INFINITY))) await start();
 }
 
 /** How long a booting node waits for quorum before it starts guests, in ms. */
-const bootPatience = 60_000;
+const bootQuorumTimeoutMs = 60_000;

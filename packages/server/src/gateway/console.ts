@@ -9,7 +9,7 @@ import type { Duplex } from 'node:stream';
 import { type WebSocket, WebSocketServer } from 'ws';
 import { recordUnexpected } from '../host/unexpected-errors.ts';
 import type { DaemonLink } from './daemon-link.ts';
-import { headOf } from './http.ts';
+import { requestHeadOf } from './http.ts';
 import type { NodeRelay } from './node-relay.ts';
 
 export interface ConsoleContext {
@@ -19,10 +19,10 @@ export interface ConsoleContext {
 }
 
 /** WebSocket ping interval in ms. A dead connection is detected within two intervals. */
-const pingEvery = 30_000;
+const pingIntervalMs = 30_000;
 
 /** Number of bytes buffered for a slow browser above which the source is paused. */
-const highWater = 1024 * 1024;
+const highWaterBytes = 1024 * 1024;
 
 export function consoleUpgrades(
   context: ConsoleContext,
@@ -38,11 +38,11 @@ export function consoleUpgrades(
     if (request.method !== 'GET' || request.headers.upgrade?.toLowerCase() !== 'websocket') {
       return refuseUpgrade(socket, 501, 'only WebSockets are possible here', Buffer.alloc(0));
     }
-    if (!isOwnOrigin(request)) {
+    if (!isSameOrigin(request)) {
       return refuseUpgrade(socket, 403, 'this page may not open consoles here', Buffer.alloc(0));
     }
     context.link
-      .ask(headOf(request), Buffer.alloc(0))
+      .request(requestHeadOf(request), Buffer.alloc(0))
       .then(({ head: reply, body }) => {
         if (reply.forward)
           return context.nodes.upgrade(reply.forward, request, socket, head, (status, reason) =>
@@ -66,7 +66,7 @@ export function consoleUpgrades(
  * Returns false for cross-origin requests. Browsers attach this site's cookie to WebSockets opened by any
  * page, so the Origin header must be checked. Non-browser clients send no Origin header and are allowed.
  */
-function isOwnOrigin({ headers }: IncomingMessage): boolean {
+function isSameOrigin({ headers }: IncomingMessage): boolean {
   const { origin, host } = headers;
   if (origin === undefined) return true;
   return URL.canParse(origin) && new URL(origin).host === host;
@@ -84,9 +84,9 @@ function relay(path: string, token: string, webSocket: WebSocket): void {
   target.write(`${token}\n`);
   target.on('data', (chunk: Buffer) => {
     webSocket.send(chunk, { binary: true }, () => {
-      if (target.isPaused() && webSocket.bufferedAmount < highWater / 2) target.resume();
+      if (target.isPaused() && webSocket.bufferedAmount < highWaterBytes / 2) target.resume();
     });
-    if (webSocket.bufferedAmount > highWater) target.pause();
+    if (webSocket.bufferedAmount > highWaterBytes) target.pause();
   });
   target.on('error', () => webSocket.close(1011, 'console is gone'));
   target.on('close', () => webSocket.close(1000));
@@ -96,7 +96,7 @@ function relay(path: string, token: string, webSocket: WebSocket): void {
       target.once('drain', () => webSocket.resume());
     }
   });
-  endWhenSilent(webSocket);
+  terminateWhenUnresponsive(webSocket);
   webSocket.on('close', () => target.destroy());
   webSocket.on('error', () => target.destroy());
 }
@@ -105,13 +105,13 @@ function relay(path: string, token: string, webSocket: WebSocket): void {
  * Terminates the WebSocket if a ping goes unanswered. A serial port supports only one console at a time, so a
  * dead connection must not keep holding it.
  */
-function endWhenSilent(webSocket: WebSocket): void {
+function terminateWhenUnresponsive(webSocket: WebSocket): void {
   let alive = true;
   const timer = setInterval(() => {
     if (!alive) return webSocket.terminate();
     alive = false;
     webSocket.ping();
-  }, pingEvery);
+  }, pingIntervalMs);
   webSocket.on('pong', () => {
     alive = true;
   });

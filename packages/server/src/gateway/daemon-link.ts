@@ -5,7 +5,7 @@
 import { connect, type Socket } from 'node:net';
 import type { RequestHead } from '../api/request.ts';
 import { type Frame, FrameConnection, FrameType } from '../host/ipc/frames.ts';
-import { type KeptMark, ReceivedBodies } from '../host/ipc/response-cache.ts';
+import { type CachedBodyRef, ReceivedBodyCache } from '../host/ipc/response-cache.ts';
 import type { Destination } from '../host/net/peer-https-agent.ts';
 import { recordUnexpected } from '../host/unexpected-errors.ts';
 
@@ -26,7 +26,7 @@ export interface ReplyHead {
   /** Close the client's connection after this response. */
   readonly close?: boolean;
   /** Set if the body is cached. Responses with the same cached body share one buffer. */
-  readonly kept?: KeptMark;
+  readonly kept?: CachedBodyRef;
 }
 
 export interface PendingCall {
@@ -44,7 +44,7 @@ export interface PendingCall {
 export class DaemonLink {
   private readonly frames: FrameConnection;
   private readonly calls = new Map<number, PendingCall>();
-  private readonly bodies = new ReceivedBodies();
+  private readonly bodies = new ReceivedBodyCache();
   private nextChannel = 1;
 
   private constructor(socket: Socket) {
@@ -80,7 +80,7 @@ export class DaemonLink {
    * Makes a call and resolves with the complete response. A streaming response is canceled after its first
    * part.
    */
-  ask(head: RequestHead, body: Buffer): Promise<{ head: ReplyHead; body: Buffer }> {
+  request(head: RequestHead, body: Buffer): Promise<{ head: ReplyHead; body: Buffer }> {
     return new Promise((resolve, reject) => {
       const cancel = this.call(head, body, {
         onReply(reply, bytes, more) {
@@ -101,7 +101,7 @@ export class DaemonLink {
   private receive(frame: Frame): void {
     const call = this.calls.get(frame.channel);
     try {
-      this.pass(frame);
+      this.dispatch(frame);
     } catch (error) {
       recordUnexpected(error, 'an answer');
       if (this.calls.delete(frame.channel)) this.frames.send(frame.channel, FrameType.cancel);
@@ -109,7 +109,7 @@ export class DaemonLink {
     }
   }
 
-  private pass(frame: Frame): void {
+  private dispatch(frame: Frame): void {
     const head = frame.head as ReplyHead | undefined;
     // Resolve the body even if the call was canceled, because later responses may refer to the cached copy.
     const body = head?.kept ? this.bodies.resolve(head.kept, frame.body) : frame.body;

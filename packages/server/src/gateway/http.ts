@@ -14,7 +14,7 @@ import type { RequestHead } from '../api/request.ts';
 import { sendFile } from '../host/ipc/spooled-file.ts';
 import type { Destination } from '../host/net/peer-https-agent.ts';
 import { uptime } from '../host/process/procfs.ts';
-import { recordUnexpected, servingCall } from '../host/unexpected-errors.ts';
+import { recordUnexpected, runInCallContext } from '../host/unexpected-errors.ts';
 import type { DaemonLink, ReplyHead } from './daemon-link.ts';
 import type { NodeRelay } from './node-relay.ts';
 import type { StaticFiles } from './static-files.ts';
@@ -23,18 +23,18 @@ import { isUpload, receiveUpload, type UploadContext } from './upload.ts';
 /** Maximum combined size of a request's URL and headers, in bytes. */
 export const maxHeaderSize = 16 * 1024;
 /** Maximum request body size in bytes, except for uploads. */
-export const maxBody = 512 * 1024;
+export const maxBodyBytes = 512 * 1024;
 /** Timeout for receiving a request body in ms, except for uploads. */
-const bodyTimeout = 30_000;
+const bodyTimeoutMs = 30_000;
 /**
  * Maximum number of bytes buffered for an event stream client. A slower client is disconnected, then
  * reconnects and fetches the full state.
  */
-const maxBehind = 1024 * 1024;
+const maxStreamBacklogBytes = 1024 * 1024;
 /** Response bodies up to this size in bytes are sent in the same write as the headers. */
-const shortBody = 8 * 1024;
+const smallBodyBytes = 8 * 1024;
 /** Delay before responding to a failed login, in ms. Clients time out after 5 s. */
-const refusalDelay = 3000;
+const failedLoginDelayMs = 3000;
 
 export interface HttpContext extends UploadContext {
   readonly link: DaemonLink;
@@ -53,7 +53,7 @@ export function handleRequest(
   const fail = (error: unknown) => {
     recordUnexpected(error, 'a request');
     if (response.headersSent) response.destroy();
-    sendRefusal(
+    sendErrorResponse(
       response,
       500,
       msg(
@@ -61,7 +61,7 @@ export function handleRequest(
       )`The gateway could not process this request. See the log of the node for the error.`,
     );
   };
-  servingCall(fail, () => {
+  runInCallContext(fail, () => {
     try {
       serve(context, request, response);
     } catch (error) {
@@ -80,7 +80,7 @@ const parserRefusals: Readonly<Record<string, readonly [status: number, reason: 
  * Time in ms to keep reading from a rejected client. Closing immediately would reset the connection before
  * the client reads the response.
  */
-const refusedReadsFor = 1000;
+const lingerMs = 1000;
 
 /** Responds to a request that the HTTP parser rejected and closes the connection. */
 export function refuseMalformed(error: NodeJS.ErrnoException, socket: Duplex): void {
@@ -96,16 +96,16 @@ export function refuseMalformed(error: NodeJS.ErrnoException, socket: Duplex): v
     `HTTP/1.1 ${status} ${reason}\r\nContent-Type: application/json;charset=UTF-8\r\nContent-Length: ${body.length}\r\nConnection: close\r\n\r\n${body}`,
   );
   socket.resume();
-  setTimeout(() => socket.destroy(), refusedReadsFor).unref();
+  setTimeout(() => socket.destroy(), lingerMs).unref();
 }
 
 function serve(context: HttpContext, request: IncomingMessage, response: ServerResponse): void {
-  const refusal = refuse(request);
-  if (refusal) return sendRefusal(response, 501, refusal);
+  const refusal = rejectionReason(request);
+  if (refusal) return sendErrorResponse(response, 501, refusal);
   const url = request.url ?? '/';
   if (!url.startsWith('/api2/') && !/^\/+api2(\/|%2f)/i.test(url)) {
     if (request.method !== 'GET')
-      return sendRefusal(
+      return sendErrorResponse(
         response,
         501,
         msg('api.notImplemented')`Method '${`${request.method} ${url}`}' not implemented`,
@@ -123,7 +123,7 @@ function serve(context: HttpContext, request: IncomingMessage, response: ServerR
 }
 
 /** Returns the reason to reject a request outright, or undefined if it is acceptable. */
-function refuse(request: IncomingMessage): Text | undefined {
+function rejectionReason(request: IncomingMessage): Text | undefined {
   const method = request.method ?? '';
   if (!['GET', 'POST', 'PUT', 'DELETE'].includes(method))
     return msg('api.verbNotAvailable')`method '${method}' not available`;
@@ -132,7 +132,7 @@ function refuse(request: IncomingMessage): Text | undefined {
   const length = Number(request.headers['content-length'] ?? 0);
   if (length > 0 && (method === 'GET' || method === 'DELETE'))
     return msg('api.unexpectedContent')`Unexpected content for method '${method}'`;
-  if (length > maxBody && !isUpload(request)) return msg('api.tooLarge')`for data too large`;
+  if (length > maxBodyBytes && !isUpload(request)) return msg('api.tooLarge')`for data too large`;
   return undefined;
 }
 
@@ -145,9 +145,13 @@ function readBody(
   const chunks: Buffer[] = [];
   let received = 0;
   const timer = setTimeout(() => {
-    sendRefusal(response, 408, msg('api.bodyTimeout')`The request timed out before its body was complete.`);
+    sendErrorResponse(
+      response,
+      408,
+      msg('api.bodyTimeout')`The request timed out before its body was complete.`,
+    );
     request.destroy();
-  }, bodyTimeout);
+  }, bodyTimeoutMs);
   request.on('data', (chunk: Buffer) => {
     chunks.push(chunk);
     received += chunk.length;
@@ -174,14 +178,14 @@ const clientOf = ({ remoteAddress, remotePort }: Socket): string => `${remoteAdd
  * Records when a connection was opened. Must be called before the TLS handshake, because firewall rules may
  * change before the handshake completes.
  */
-export function noteConnection(socket: Socket): void {
+export function recordConnectionStart(socket: Socket): void {
   const client = clientOf(socket);
   connections.set(client, uptime());
   socket.once('close', () => connections.delete(client));
 }
 
 /** Extracts the request metadata that the daemon needs. */
-export function headOf(request: IncomingMessage): RequestHead {
+export function requestHeadOf(request: IncomingMessage): RequestHead {
   const { headers } = request;
   return {
     method: request.method ?? 'GET',
@@ -208,7 +212,7 @@ function forward(
   response: ServerResponse,
   body: Buffer,
 ): void {
-  const cancel = context.link.call(headOf(request), body, {
+  const cancel = context.link.call(requestHeadOf(request), body, {
     onReply(head, bytes, more) {
       if (head.forward) relayCall(context, head.forward, request, response, body);
       else if (more) startStream(response, head, bytes);
@@ -217,7 +221,7 @@ function forward(
     },
     onData(chunk) {
       response.write(chunk);
-      if (response.writableLength > maxBehind) response.destroy();
+      if (response.writableLength > maxStreamBacklogBytes) response.destroy();
     },
     onEnd: () => void response.end(),
     onFailure: () => void response.destroy(),
@@ -236,7 +240,7 @@ export function relayCall(
   response: ServerResponse,
   body?: Buffer,
 ): void {
-  relay.call(to, request, response, (status, text) => sendRefusal(response, status, text), body);
+  relay.call(to, request, response, (status, text) => sendErrorResponse(response, status, text), body);
 }
 
 let date = { second: 0, text: '' };
@@ -275,7 +279,7 @@ export function sendReply(
   body: Buffer,
 ): void {
   if (head.delayed) {
-    setTimeout(() => sendReply(request, response, { ...head, delayed: false }, body), refusalDelay);
+    setTimeout(() => sendReply(request, response, { ...head, delayed: false }, body), failedLoginDelayMs);
     return;
   }
   if (response.destroyed) return;
@@ -290,7 +294,7 @@ export function sendReply(
     response.writeHead(head.status, head.reason, headers);
     // Node.js combines the headers with a string body in one write, but needs two writes for a Buffer. latin1
     // maps bytes to characters losslessly.
-    if (bytes.length <= shortBody) response.end(bytes.toString('latin1'), 'latin1');
+    if (bytes.length <= smallBodyBytes) response.end(bytes.toString('latin1'), 'latin1');
     else response.end(bytes);
   };
   if (body.length > 1024 && /\bgzip\b/.test(request.headers['accept-encoding'] ?? '')) {
@@ -309,11 +313,11 @@ const compress = promisify<Buffer, ZlibOptions, Buffer>(gzip);
 /** Cache of the gzipped form of bodies that are sent more than once. */
 const compressedForms = new WeakMap<Buffer, Promise<Buffer>>();
 
-function gzipOf(body: Buffer, again: boolean): Promise<Buffer> {
-  const known = compressedForms.get(body);
-  if (known) return known;
+function gzipOf(body: Buffer, shouldCache: boolean): Promise<Buffer> {
+  const cached = compressedForms.get(body);
+  if (cached) return cached;
   const fresh = compress(body, { level: 1 });
-  if (again) compressedForms.set(body, fresh);
+  if (shouldCache) compressedForms.set(body, fresh);
   return fresh;
 }
 
@@ -328,7 +332,7 @@ function startStream(response: ServerResponse, head: ReplyHead, first: Buffer): 
 }
 
 /** Sends an error response without involving the daemon, then closes the connection. */
-export function sendRefusal(response: ServerResponse, status: number, reason: AnyText): void {
+export function sendErrorResponse(response: ServerResponse, status: number, reason: AnyText): void {
   if (response.headersSent || response.destroyed) return;
   const text = reason instanceof Text ? { text: reason.toJSON() } : {};
   const body = Buffer.from(JSON.stringify({ data: null, message: `${reason}\n`, ...text }));

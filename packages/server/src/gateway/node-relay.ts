@@ -10,22 +10,22 @@ import type { AnyText } from '@ryokan/api/text.ts';
 import {
   ConnectError,
   type Destination,
-  NodeAgent,
+  forwardingTokenHeader,
   type NodeIdentity,
-  passHeader,
+  PeerHttpsAgent,
   unreachableText,
 } from '../host/net/peer-https-agent.ts';
 
 /**
  * Response timeout in ms, counted from the end of the request. Matches the timeout of Proxmox VE API clients.
  */
-const answerTimeout = 30_000;
+const responseTimeoutMs = 30_000;
 /** Idle timeout in ms while streaming a file to a node. */
-const idleTimeout = 120_000;
+const idleTimeoutMs = 120_000;
 /**
  * Time in ms that a client may keep sending after its upload is rejected, so that it can read the response.
  */
-const refusedReadsFor = 2000;
+const lingerMs = 2000;
 
 /**
  * Request headers that are forwarded to the target node. Cookies and API tokens are left out because the
@@ -57,7 +57,7 @@ const droppedHeaders = new Set([
 export type Refuse = (status: number, text: AnyText) => void;
 
 export class NodeRelay {
-  private readonly agents = new Map<string, NodeAgent>();
+  private readonly agents = new Map<string, PeerHttpsAgent>();
 
   constructor(private readonly identity: NodeIdentity) {}
 
@@ -71,45 +71,51 @@ export class NodeRelay {
   ): void {
     // With keep-alive, a node that rejects an upload midway responds and keeps reading briefly instead of
     // closing at once.
-    const sent = this.open(to, request, body !== undefined, { connection: 'keep-alive' });
-    const timer = new AnswerTimer(sent);
+    const upstreamRequest = this.open(to, request, body !== undefined, { connection: 'keep-alive' });
+    const timer = new ResponseTimer(upstreamRequest);
     response.once('close', () => {
-      if (!response.writableFinished) sent.destroy();
+      if (!response.writableFinished) upstreamRequest.destroy();
     });
-    sent.once('close', () => timer.clear());
-    sent.on('error', (error) => {
+    upstreamRequest.once('close', () => timer.clear());
+    upstreamRequest.on('error', (error) => {
       // The node may have closed an idle keep-alive connection. Retrying is safe because the forwarding token
       // is single-use.
-      const isStale = sent.reusedSocket && (error as NodeJS.ErrnoException).code === 'ECONNRESET';
+      const isStale = upstreamRequest.reusedSocket && (error as NodeJS.ErrnoException).code === 'ECONNRESET';
       if (isStale && body && !response.headersSent) this.call(to, request, response, refuse, body);
       // The node responded before the upload finished and stopped reading. Discard the rest.
       else if (response.headersSent) request.resume();
       else refuse(statusOf(error), unreachableText(to, error));
     });
-    sent.on('response', (answer) => {
+    upstreamRequest.on('response', (upstreamResponse) => {
       timer.clear();
-      if (response.headersSent || response.destroyed) return void answer.destroy();
-      response.writeHead(answer.statusCode ?? 502, answer.statusMessage, kept(answer.headers));
+      if (response.headersSent || response.destroyed) return void upstreamResponse.destroy();
+      response.writeHead(
+        upstreamResponse.statusCode ?? 502,
+        upstreamResponse.statusMessage,
+        forwardedHeaders(upstreamResponse.headers),
+      );
       // Send the headers right away, because an event stream can be idle for a long time.
       response.flushHeaders();
-      answer.on('error', () => response.destroy());
-      answer.pipe(response);
+      upstreamResponse.on('error', () => response.destroy());
+      upstreamResponse.pipe(response);
       response.once('finish', () => {
-        if (!request.complete) setTimeout(() => request.destroy(), refusedReadsFor).unref();
+        if (!request.complete) setTimeout(() => request.destroy(), lingerMs).unref();
       });
     });
     if (body) {
-      sent.end(body);
-      timer.start(answerTimeout);
+      upstreamRequest.end(body);
+      timer.start(responseTimeoutMs);
       return;
     }
-    sent.on('socket', (socket) => socket.setTimeout(idleTimeout, () => sent.destroy(new Error('no answer'))));
-    request.once('end', () => timer.start(answerTimeout));
+    upstreamRequest.on('socket', (socket) =>
+      socket.setTimeout(idleTimeoutMs, () => upstreamRequest.destroy(new Error('no answer'))),
+    );
+    request.once('end', () => timer.start(responseTimeoutMs));
     // The client aborted the upload. Close the connection so that the node discards the partial file.
     request.once('close', () => {
-      if (!request.complete) sent.destroy();
+      if (!request.complete) upstreamRequest.destroy();
     });
-    request.pipe(sent);
+    request.pipe(upstreamRequest);
   }
 
   /** Forwards a console WebSocket. Once the node accepts the upgrade, bytes are relayed unchanged. */
@@ -120,36 +126,36 @@ export class NodeRelay {
     head: Buffer,
     refuse: (status: number, reason: string) => void,
   ): void {
-    const sent = this.open(to, request, false, { connection: 'Upgrade', upgrade: 'websocket' });
-    const timer = new AnswerTimer(sent);
-    timer.start(answerTimeout);
+    const upstreamRequest = this.open(to, request, false, { connection: 'Upgrade', upgrade: 'websocket' });
+    const timer = new ResponseTimer(upstreamRequest);
+    timer.start(responseTimeoutMs);
     // The client may disconnect before the node responds.
-    client.on('error', () => sent.destroy());
-    client.once('close', () => sent.destroy());
-    sent.on('error', (error) => refuse(statusOf(error), String(unreachableText(to, error))));
-    sent.on('response', (answer) => {
+    client.on('error', () => upstreamRequest.destroy());
+    client.once('close', () => upstreamRequest.destroy());
+    upstreamRequest.on('error', (error) => refuse(statusOf(error), String(unreachableText(to, error))));
+    upstreamRequest.on('response', (upstreamResponse) => {
       timer.clear();
-      answer.resume();
-      refuse(answer.statusCode ?? 502, answer.statusMessage ?? '');
+      upstreamResponse.resume();
+      refuse(upstreamResponse.statusCode ?? 502, upstreamResponse.statusMessage ?? '');
     });
-    sent.on('upgrade', (answer, node, first) => {
+    upstreamRequest.on('upgrade', (upstreamResponse, node, first) => {
       timer.clear();
-      const lines = Object.entries(answer.headers).map(([name, value]) => `${name}: ${value}\r\n`);
-      client.write(`HTTP/1.1 101 ${answer.statusMessage}\r\n${lines.join('')}\r\n`);
+      const lines = Object.entries(upstreamResponse.headers).map(([name, value]) => `${name}: ${value}\r\n`);
+      client.write(`HTTP/1.1 101 ${upstreamResponse.statusMessage}\r\n${lines.join('')}\r\n`);
       if (first.length > 0) node.unshift(first);
       if (head.length > 0) client.unshift(head);
-      join(client, node);
+      pipeBothWays(client, node);
     });
-    sent.end();
+    upstreamRequest.end();
   }
 
   private open(
     to: Destination,
     request: IncomingMessage,
-    again: boolean,
-    more: Readonly<Record<string, string>> = {},
+    reuseConnection: boolean,
+    extraHeaders: Readonly<Record<string, string>> = {},
   ): ClientRequest {
-    const headers: Record<string, string> = { [passHeader]: to.pass, ...more };
+    const headers: Record<string, string> = { [forwardingTokenHeader]: to.pass, ...extraHeaders };
     for (const name of requestHeaders) {
       const value = request.headers[name];
       if (typeof value === 'string') headers[name] = value;
@@ -160,15 +166,15 @@ export class NodeRelay {
       method: request.method,
       path: request.url,
       headers,
-      agent: again ? this.agent(to) : this.newAgent(to, false),
+      agent: reuseConnection ? this.agent(to) : this.newAgent(to, false),
     });
   }
 
   /** Returns the cached keep-alive agent for a destination. */
-  private agent(to: Destination): NodeAgent {
+  private agent(to: Destination): PeerHttpsAgent {
     const name = `${to.address} ${to.address1} ${to.port} ${to.fingerprint} ${to.connectTimeout}`;
-    const known = this.agents.get(name);
-    if (known) return known;
+    const cached = this.agents.get(name);
+    if (cached) return cached;
     // Certificate changes leave stale agents behind, so cap the cache. Connections of dropped agents close
     // when idle.
     if (this.agents.size >= 64) this.agents.clear();
@@ -177,8 +183,8 @@ export class NodeRelay {
     return fresh;
   }
 
-  private newAgent(to: Destination, keepAlive: boolean): NodeAgent {
-    return new NodeAgent(to, { identity: this.identity, connectTimeout: to.connectTimeout, keepAlive });
+  private newAgent(to: Destination, keepAlive: boolean): PeerHttpsAgent {
+    return new PeerHttpsAgent(to, { identity: this.identity, connectTimeout: to.connectTimeout, keepAlive });
   }
 }
 
@@ -188,7 +194,7 @@ export class NodeRelay {
  */
 const statusOf = (error: Error): number => (error instanceof ConnectError ? 595 : 596);
 
-class AnswerTimer {
+class ResponseTimer {
   private timer: NodeJS.Timeout | undefined;
   constructor(private readonly request: ClientRequest) {}
 
@@ -204,7 +210,7 @@ class AnswerTimer {
   }
 }
 
-function kept(headers: IncomingHttpHeaders): Record<string, string | string[]> {
+function forwardedHeaders(headers: IncomingHttpHeaders): Record<string, string | string[]> {
   return Object.fromEntries(
     Object.entries(headers).flatMap(([name, value]) =>
       value === undefined || droppedHeaders.has(name) ? [] : [[name, value]],
@@ -213,10 +219,10 @@ function kept(headers: IncomingHttpHeaders): Record<string, string | string[]> {
 }
 
 /** Pipes two streams into each other and destroys both when either closes. */
-function join(one: Duplex, other: Duplex): void {
+function pipeBothWays(first: Duplex, second: Duplex): void {
   for (const [from, to] of [
-    [one, other],
-    [other, one],
+    [first, second],
+    [second, first],
   ] as const) {
     from.on('error', () => from.destroy());
     from.on('close', () => to.destroy());

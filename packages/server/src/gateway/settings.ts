@@ -1,5 +1,5 @@
 /** Settings that the daemon sends to the gateway as the first JSON line on stdin. */
-export interface GatewaySettings extends GatewayChange {
+export interface GatewaySettings extends GatewayDynamicSettings {
   readonly node: string;
   readonly listen: string;
   readonly port: number;
@@ -15,7 +15,7 @@ export interface GatewaySettings extends GatewayChange {
 }
 
 /** Settings that can change while the gateway runs. Each further line on stdin is an update. */
-export interface GatewayChange {
+export interface GatewayDynamicSettings {
   /**
    * HSTS max-age in seconds (RFC 6797). 0 makes browsers drop the policy. If undefined, no header is sent.
    */
@@ -26,7 +26,7 @@ export interface GatewayChange {
  * A message from the gateway to the daemon, sent as one JSON line on stdout. The first message reports
  * whether the gateway is listening.
  */
-export interface GatewayWord {
+export interface GatewayMessage {
   readonly listening?: true;
   /** System error code if listening failed, such as EADDRINUSE. */
   readonly error?: string;

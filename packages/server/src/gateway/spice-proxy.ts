@@ -9,7 +9,7 @@ import type { Duplex } from 'node:stream';
 import { createSecureContext, TLSSocket } from 'node:tls';
 import { recordUnexpected } from '../host/unexpected-errors.ts';
 import type { DaemonLink, ReplyHead } from './daemon-link.ts';
-import { headOf } from './http.ts';
+import { requestHeadOf } from './http.ts';
 
 export interface SpiceProxyContext {
   readonly link: DaemonLink;
@@ -19,9 +19,9 @@ export interface SpiceProxyContext {
 }
 
 /** Idle time in ms before TCP keep-alive starts probing for a dead viewer. */
-const keepAliveAfter = 30_000;
+const keepAliveDelayMs = 30_000;
 /** TLS handshake timeout in ms. */
-const handshakeTimeout = 10_000;
+const handshakeTimeoutMs = 10_000;
 
 export function spiceProxy(
   context: SpiceProxyContext,
@@ -38,17 +38,17 @@ export function spiceProxy(
         );
         return;
       }
-      (socket as Socket).setKeepAlive(true, keepAliveAfter);
+      (socket as Socket).setKeepAlive(true, keepAliveDelayMs);
       socket.write('HTTP/1.1 200 OK\r\n\r\n');
       if (head.length > 0) socket.unshift(head);
       const viewer = new TLSSocket(socket as Socket, { isServer: true, secureContext });
-      const timer = setTimeout(() => viewer.destroy(), handshakeTimeout);
+      const timer = setTimeout(() => viewer.destroy(), handshakeTimeoutMs);
       viewer.once('secure', () => clearTimeout(timer));
       viewer.once('close', () => clearTimeout(timer));
-      join(viewer, context.relaySocket, reply.relay);
+      connectToDisplay(viewer, context.relaySocket, reply.relay);
     };
     context.link
-      .ask(headOf(request), Buffer.alloc(0))
+      .request(requestHeadOf(request), Buffer.alloc(0))
       .then(openTunnel)
       .catch((error: unknown) => {
         recordUnexpected(error, 'a SPICE connection');
@@ -58,15 +58,15 @@ export function spiceProxy(
 }
 
 /** Pipes the viewer to the relay socket in both directions and destroys both sockets when either closes. */
-function join(viewer: TLSSocket, relaySocket: string, token: string): void {
+function connectToDisplay(viewer: TLSSocket, relaySocket: string, token: string): void {
   const display = connect(relaySocket);
   display.write(`${token}\n`);
-  for (const [one, other] of [
+  for (const [socket, other] of [
     [viewer, display],
     [display, viewer],
   ] as const) {
-    one.on('error', () => one.destroy());
-    one.on('close', () => other.destroy());
+    socket.on('error', () => socket.destroy());
+    socket.on('close', () => other.destroy());
   }
   viewer.pipe(display);
   display.pipe(viewer);

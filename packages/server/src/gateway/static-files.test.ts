@@ -30,13 +30,13 @@ afterAll(() => {
   rmSync(folder, { recursive: true });
 });
 
-interface Got {
+interface HttpResult {
   readonly status: number;
   readonly headers: IncomingHttpHeaders;
   readonly body: Buffer;
 }
 
-function get(path: string, headers: Record<string, string> = {}): Promise<Got> {
+function get(path: string, headers: Record<string, string> = {}): Promise<HttpResult> {
   const { port } = server.address() as AddressInfo;
   return new Promise((resolve, reject) => {
     const message = request({ host: '127.0.0.1', port, path, headers }, (response) => {

@@ -10,7 +10,7 @@ import { extname, join, relative } from 'node:path';
 import { gzipSync } from 'node:zlib';
 
 /** Minimum file size for compression, in bytes. Smaller files already fit in one packet. */
-const worthCompressing = 1024;
+const minCompressBytes = 1024;
 
 type Encoding = 'br' | 'gzip';
 
@@ -26,7 +26,7 @@ interface StaticFile {
   readonly path: string;
   readonly bytes: Buffer;
   /** Compressed variants by content encoding. The value is undefined if a variant is unavailable. */
-  readonly forms: Map<Encoding, Buffer | undefined>;
+  readonly variants: Map<Encoding, Buffer | undefined>;
   readonly type: string;
   readonly etag: string;
 }
@@ -58,11 +58,11 @@ export class StaticFiles {
 
   /** If `folder` does not exist, the server responds with a hint on how to build the Web UI. */
   constructor(folder: string) {
-    for (const path of filesBelow(folder)) {
+    for (const path of listFilesRecursively(folder)) {
       const bytes = readFileSync(path);
       const type = types[extname(path)] ?? 'application/octet-stream';
       const etag = `"${createHash('sha256').update(bytes).digest('base64url').slice(0, 22)}"`;
-      this.files.set(`/${relative(folder, path)}`, { path, bytes, forms: new Map(), type, etag });
+      this.files.set(`/${relative(folder, path)}`, { path, bytes, variants: new Map(), type, etag });
     }
   }
 
@@ -89,28 +89,30 @@ export class StaticFiles {
 
   /** Returns the smallest variant that the browser accepts and sets Content-Encoding in `headers`. */
   private encoded(file: StaticFile, request: IncomingMessage, headers: Record<string, string>): Buffer {
-    if (file.bytes.length < worthCompressing) return file.bytes;
+    if (file.bytes.length < minCompressBytes) return file.bytes;
     const accepted = request.headers['accept-encoding'] ?? '';
-    for (const [name, ending] of encodings) {
-      const form = new RegExp(`\\b${name}\\b`).test(accepted) ? formOf(file, name, ending) : undefined;
-      if (!form) continue;
+    for (const [name, extension] of encodings) {
+      const variant = new RegExp(`\\b${name}\\b`).test(accepted)
+        ? compressedVariant(file, name, extension)
+        : undefined;
+      if (!variant) continue;
       headers['Content-Encoding'] = name;
-      return form;
+      return variant;
     }
     return file.bytes;
   }
 }
 
-function formOf(file: StaticFile, name: Encoding, ending: string): Buffer | undefined {
-  if (!file.forms.has(name)) {
-    const built = readIfPresent(file.path + ending);
-    const now = name === 'gzip' && file.type.startsWith('text/');
-    file.forms.set(name, built ?? (now ? gzipSync(file.bytes, { level: 9 }) : undefined));
+function compressedVariant(file: StaticFile, name: Encoding, extension: string): Buffer | undefined {
+  if (!file.variants.has(name)) {
+    const built = readIfPresent(file.path + extension);
+    const canCompress = name === 'gzip' && file.type.startsWith('text/');
+    file.variants.set(name, built ?? (canCompress ? gzipSync(file.bytes, { level: 9 }) : undefined));
   }
-  return file.forms.get(name);
+  return file.variants.get(name);
 }
 
-function filesBelow(folder: string): string[] {
+function listFilesRecursively(folder: string): string[] {
   try {
     return readdirSync(folder, { withFileTypes: true, recursive: true })
       .filter((entry) => entry.isFile() && !/\.(gz|br)$/.test(entry.name))

@@ -15,7 +15,7 @@ import busboy from 'busboy';
 import type { UploadHead } from '../api/request.ts';
 import { recordUnexpected } from '../host/unexpected-errors.ts';
 import type { DaemonLink, ReplyHead } from './daemon-link.ts';
-import { headOf, relayCall, sendRefusal, sendReply } from './http.ts';
+import { relayCall, requestHeadOf, sendErrorResponse, sendReply } from './http.ts';
 import type { NodeRelay } from './node-relay.ts';
 
 export interface UploadContext {
@@ -28,12 +28,12 @@ export interface UploadContext {
 
 const uploadPath = /^\/api2\/(?:json|extjs)\/nodes\/([^/?]+)\/storage\/[^/?]+\/upload\/?(?:\?|$)/;
 /** Idle timeout for an uploading client, in ms. */
-const idleTimeout = 120_000;
+const idleTimeoutMs = 120_000;
 /**
  * Time in ms within which the file part must start. The preceding fields are small, and the client is not yet
  * authenticated.
  */
-const fieldsTimeout = 30_000;
+const fieldsTimeoutMs = 30_000;
 
 export function isUpload(request: IncomingMessage): boolean {
   return (
@@ -49,36 +49,44 @@ export function receiveUpload(
   response: ServerResponse,
 ): void {
   const node = uploadPath.exec(request.url ?? '')?.[1];
-  if (node === context.node || node === 'localhost') return keepUpload(context, request, response);
+  if (node === context.node || node === 'localhost') return receiveLocalUpload(context, request, response);
   // Ask the daemon to authenticate the caller and resolve the target node.
-  context.link.ask(headOf(request), Buffer.alloc(0)).then(
+  context.link.request(requestHeadOf(request), Buffer.alloc(0)).then(
     ({ head }) => {
       if (head.forward) relayCall(context, head.forward, request, response);
-      else keepUpload(context, request, response);
+      else receiveLocalUpload(context, request, response);
     },
     () => response.destroy(),
   );
 }
 
 /** Receives an upload for a storage on this node. */
-function keepUpload(context: UploadContext, request: IncomingMessage, response: ServerResponse): void {
+function receiveLocalUpload(
+  context: UploadContext,
+  request: IncomingMessage,
+  response: ServerResponse,
+): void {
   const fields: Record<string, string> = {};
   const size = Number(request.headers['content-length'] ?? 0);
   let file: Promise<void> | undefined;
-  let answered = false;
-  const answer = (head: ReplyHead, body: Buffer) => {
-    if (answered) return;
-    answered = true;
+  let responded = false;
+  const respond = (head: ReplyHead, body: Buffer) => {
+    if (responded) return;
+    responded = true;
     sendReply(request, response, head, body);
   };
   const refuse = (status: number, text: AnyText) => {
-    if (answered) return;
-    answered = true;
-    sendRefusal(response, status, text);
+    if (responded) return;
+    responded = true;
+    sendErrorResponse(response, status, text);
   };
   const ask = (phase: UploadHead['phase'], more: Record<string, string>) =>
-    context.link.ask(
-      { ...headOf(request), contentType: undefined, upload: { phase, fields: { ...fields, ...more }, size } },
+    context.link.request(
+      {
+        ...requestHeadOf(request),
+        contentType: undefined,
+        upload: { phase, fields: { ...fields, ...more }, size },
+      },
       Buffer.alloc(0),
     );
 
@@ -91,10 +99,10 @@ function keepUpload(context: UploadContext, request: IncomingMessage, response: 
   } catch {
     return refuse(400, msg('upload.malformed')`The upload is not valid multipart/form-data.`);
   }
-  request.setTimeout(idleTimeout, () => request.destroy());
+  request.setTimeout(idleTimeoutMs, () => request.destroy());
   const fieldsTimer = setTimeout(
     () => refuse(408, msg('upload.timeout')`The upload timed out before the file was sent. Try again.`),
-    fieldsTimeout,
+    fieldsTimeoutMs,
   );
   request.once('close', () => clearTimeout(fieldsTimer));
   parser.on('field', (name, value) => {
@@ -103,7 +111,7 @@ function keepUpload(context: UploadContext, request: IncomingMessage, response: 
   });
   parser.on('file', (_name, stream, info) => {
     clearTimeout(fieldsTimer);
-    file = takeFile(stream, info.filename ?? '').catch((error: unknown) => {
+    file = receiveFile(stream, info.filename ?? '').catch((error: unknown) => {
       recordUnexpected(error, 'an upload');
       response.destroy();
     });
@@ -116,13 +124,13 @@ function keepUpload(context: UploadContext, request: IncomingMessage, response: 
   });
   request.pipe(parser);
 
-  async function takeFile(stream: Readable, fileName: string): Promise<void> {
+  async function receiveFile(stream: Readable, fileName: string): Promise<void> {
     stream.pause();
     stream.on('error', () => {});
     fields.filename ??= fileName;
     const begin = await ask('begin', {});
     if (begin.head.status !== 200 || isFailure(begin.body)) {
-      answer(begin.head, begin.body);
+      respond(begin.head, begin.body);
       // Keep reading until shortly after the response is sent (it is delayed for a failed login), so that the
       // client sees the response instead of a connection reset.
       stream.resume();
@@ -139,7 +147,7 @@ function keepUpload(context: UploadContext, request: IncomingMessage, response: 
     }
     const commit = await ask('commit', { tmpfilename: path });
     if (commit.head.status !== 200 || isFailure(commit.body)) await unlink(path).catch(() => {});
-    answer(commit.head, commit.body);
+    respond(commit.head, commit.body);
   }
 }
 
@@ -147,7 +155,7 @@ function keepUpload(context: UploadContext, request: IncomingMessage, response: 
  * Write buffer size in bytes. Data arrives in 16 KiB chunks, which the buffer batches into larger disk
  * writes.
  */
-const waitingForDisk = 1024 ** 2;
+const writeBufferBytes = 1024 ** 2;
 
 /** Detects an error in an extjs response, whose HTTP status is always 200. */
 const isFailure = (body: Buffer): boolean => body.subarray(0, 12).toString() === '{"success":0';
@@ -158,7 +166,7 @@ const aborted = () =>
 /** Streams a file part to disk. Rejects if the client aborts the upload. */
 function store(stream: Readable, request: IncomingMessage, path: string): Promise<void> {
   return new Promise((resolve, reject) => {
-    const out = createWriteStream(path, { flags: 'wx', mode: 0o600, highWaterMark: waitingForDisk });
+    const out = createWriteStream(path, { flags: 'wx', mode: 0o600, highWaterMark: writeBufferBytes });
     const fail = (error: Error) => {
       stream.unpipe(out);
       stream.resume();

@@ -21,7 +21,7 @@ export interface BulkAction {
   /** Maximum number of guests to process concurrently. */
   readonly workers: number;
   /** Returns whether the action applies to a guest in this run state. */
-  readonly concerns: (isRunning: boolean) => boolean;
+  readonly appliesTo: (isRunning: boolean) => boolean;
   /**
    * Returns the API request for the guest, with a path relative to `/nodes/NODE/qemu/VMID/`. Returns
    * undefined if the guest type does not support the action.
@@ -35,7 +35,7 @@ interface Request {
 }
 
 /** Interval between polls of a task's status. */
-const every = 1000;
+const pollIntervalMs = 1000;
 
 export async function actOnGuests(
   services: GuestServices,
@@ -43,10 +43,10 @@ export async function actOnGuests(
   action: BulkAction,
   task: TaskContext,
 ): Promise<void> {
-  const waiting = vmids.values();
+  const queue = vmids.values();
   let done = 0;
   const work = async () => {
-    for (const vmid of waiting) {
+    for (const vmid of queue) {
       task.signal.throwIfAborted();
       try {
         await actOn(services, vmid, action, task);
@@ -63,30 +63,34 @@ export async function actOnGuests(
 async function actOn(
   services: GuestServices,
   vmid: number,
-  { concerns, request }: BulkAction,
+  { appliesTo: concerns, request }: BulkAction,
   task: TaskContext,
 ): Promise<void> {
   const owner = guestOwner(services.store, vmid);
   if (!owner) return task.warn(msg('guest.bulkGone')`Guest ${vmid} no longer exists`);
   const guest = { vmid, ...owner };
-  const place = placeOf(services, guest, task);
-  const isRunning = await place.isRunning();
+  const client = guestClientFor(services, guest, task);
+  const isRunning = await client.isRunning();
   if (!concerns(isRunning)) return;
-  const wanted = request(guest, isRunning);
-  if (!wanted) return task.warn(msg('guest.bulkNotPossible')`Guest ${vmid}: containers cannot do this`);
-  const status = await place.run(wanted);
+  const apiRequest = request(guest, isRunning);
+  if (!apiRequest) return task.warn(msg('guest.bulkNotPossible')`Guest ${vmid}: containers cannot do this`);
+  const status = await client.run(apiRequest);
   if (status === 'OK' || status.startsWith('WARNINGS')) task.log(msg('guest.bulkDone')`Guest ${vmid}: done`);
   else task.warn(msg('guest.bulkFailed')`Guest ${vmid}: ${status}`);
 }
 
 /** Queries and controls a guest through the API of the node that owns it. */
-interface Place {
+interface GuestClient {
   isRunning(): Promise<boolean>;
   /** Resolves to the exit status of the guest's task. */
   run(request: Request): Promise<string>;
 }
 
-function placeOf(services: GuestServices, { vmid, type, node }: BulkGuest, task: TaskContext): Place {
+function guestClientFor(
+  services: GuestServices,
+  { vmid, type, node }: BulkGuest,
+  task: TaskContext,
+): GuestClient {
   const base = `/nodes/${node}/${type}/${vmid}`;
   const call = <T>(method: 'GET' | 'POST', path: string, params?: Request['params']) =>
     node === services.settings.node
@@ -101,7 +105,7 @@ function placeOf(services: GuestServices, { vmid, type, node }: BulkGuest, task:
       for (;;) {
         const { status, exitstatus = '' } = await call<{ status: string; exitstatus?: string }>('GET', state);
         if (status === 'stopped') return exitstatus;
-        await sleep(every, undefined, { signal: task.signal });
+        await sleep(pollIntervalMs, undefined, { signal: task.signal });
       }
     },
   };

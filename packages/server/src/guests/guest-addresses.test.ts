@@ -21,7 +21,7 @@ describe('GuestAddresses', () => {
       [100, { vmid: 100, process: { pid: 7, startTime: 1 } } as unknown as RunningGuest],
       [101, { vmid: 101, process: { pid: 8, startTime: 1 } } as unknown as RunningGuest],
     ]);
-    const asked: number[] = [];
+    const queried: number[] = [];
     const changed: number[] = [];
     const monitor = {
       get: (vmid: number) => running.get(vmid),
@@ -31,34 +31,34 @@ describe('GuestAddresses', () => {
     const table = new GuestAddresses(
       () => monitor,
       (vmid) => {
-        asked.push(vmid);
+        queried.push(vmid);
         return vmid === 100 ? Promise.resolve(addresses('192.0.2.7')) : Promise.reject(new Error('no agent'));
       },
       (vmid) => changed.push(vmid),
     );
-    return { running, asked, changed, table };
+    return { running, asked: queried, changed, table };
   };
 
   it('refreshes stale addresses and retries sooner for guests without an address', async () => {
-    const { asked, changed, table } = setUp();
-    await table.round(1_000);
+    const { asked: queried, changed, table } = setUp();
+    await table.refreshStale(1_000);
     expect(table.get(100)).toBe('192.0.2.7');
     expect(table.get(101)).toBeUndefined();
     expect(changed).toEqual([100]);
-    await table.round(20_000);
-    expect(asked).toHaveLength(2);
-    await table.round(40_000);
-    expect(asked.slice(2)).toEqual([101]);
-    await table.round(130_000);
-    expect(asked.slice(3).sort()).toEqual([100, 101]);
+    await table.refreshStale(20_000);
+    expect(queried).toHaveLength(2);
+    await table.refreshStale(40_000);
+    expect(queried.slice(2)).toEqual([101]);
+    await table.refreshStale(130_000);
+    expect(queried.slice(3).sort()).toEqual([100, 101]);
   });
 
   it('drops the cached address when a guest is stopped or restarted', async () => {
     const { running, table } = setUp();
-    await table.round(1_000);
+    await table.refreshStale(1_000);
     running.set(100, { vmid: 100, process: { pid: 9, startTime: 2 } } as unknown as RunningGuest);
     expect(table.get(100)).toBeUndefined();
-    await table.round(2_000);
+    await table.refreshStale(2_000);
     expect(table.get(100)).toBe('192.0.2.7');
     running.delete(100);
     expect(table.get(100)).toBeUndefined();

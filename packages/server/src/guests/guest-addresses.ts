@@ -9,7 +9,7 @@ export interface InterfaceAddresses {
   readonly 'ip-addresses'?: readonly { readonly 'ip-address': string }[];
 }
 
-interface Known {
+interface CachedAddress {
   readonly pid: number;
   readonly address: string | undefined;
   /** Time of the lookup, in milliseconds since the epoch. */
@@ -23,7 +23,7 @@ const retryMs = 30_000;
 const concurrency = 4;
 
 export class GuestAddresses {
-  private readonly known = new Map<number, Known>();
+  private readonly known = new Map<number, CachedAddress>();
   private busy = false;
 
   constructor(
@@ -39,7 +39,7 @@ export class GuestAddresses {
   }
 
   /** Looks up missing and stale addresses. Does nothing if the previous call is still running. */
-  async round(now = Date.now()): Promise<void> {
+  async refreshStale(now = Date.now()): Promise<void> {
     if (this.busy) return;
     this.busy = true;
     try {
@@ -75,8 +75,8 @@ export class GuestAddresses {
  */
 export function mainAddress(interfaces: readonly InterfaceAddresses[]): string | undefined {
   const addresses = interfaces
-    .flatMap((one) => one['ip-addresses'] ?? [])
-    .map((one) => one['ip-address'])
+    .flatMap((iface) => iface['ip-addresses'] ?? [])
+    .map((entry) => entry['ip-address'])
     .filter((address) => !/^(127\.|169\.254\.|::1$|fe80:)/i.test(address));
   return addresses.find((address) => !address.includes(':')) ?? addresses[0];
 }

@@ -2,32 +2,32 @@
 import { textArg, type UndoTable } from '../tasks/undo.ts';
 import type { GuestServices } from './core/guest-services.ts';
 import { guestOwner, lockOf, removeGuest } from './core/guest-store.ts';
-import { endedOutsideTask } from './core/on-exit.ts';
+import { handleExitOutsideTask } from './core/on-exit.ts';
 import { volumeExists } from './core/owned-volumes.ts';
 import type { SnapshotOperations } from './core/snapshots/operations.ts';
-import { endRemoval } from './core/snapshots/removal.ts';
+import { recoverSnapshotRemoval } from './core/snapshots/removal.ts';
 import { finishRollback } from './core/snapshots/rollback.ts';
 import { abandonSnapshot } from './core/snapshots/snapshot.ts';
 import { assertNotMoved, removeUnusedVolume } from './core/undo-volume.ts';
 import { containerCgroup } from './lxc/cgroup.ts';
-import { dropMoment, dropMomentUndo } from './lxc/copy/point-in-time.ts';
+import { dropPointInTime, dropPointInTimeUndo } from './lxc/copy/point-in-time.ts';
 import { lxcKind } from './lxc/kind.ts';
 import { thawContainerUndo } from './lxc/lifecycle/freeze.ts';
-import { endOrphanedMonitor } from './lxc/lifecycle/process.ts';
-import { release, releaseUndo } from './lxc/snapshot/hold.ts';
+import { killOrphanedLxcMonitor } from './lxc/lifecycle/process.ts';
+import { thawAfterSnapshot, thawAfterSnapshotUndo } from './lxc/snapshot/hold.ts';
 import { containerSnapshots } from './lxc/snapshot/operations.ts';
 import { unmountAll, unmountUndo } from './lxc/volumes/task-mount.ts';
-import { thawGuest, thawUndo } from './qemu/agent/fsfreeze.ts';
+import { thawUndo, thawVm } from './qemu/agent/fsfreeze.ts';
 import { undoPlug } from './qemu/hotplug/unplug-undo.ts';
 import { qemuKind } from './qemu/kind.ts';
-import { endOrphans, signalProcess, waitForExit } from './qemu/lifecycle/process.ts';
+import { killOrphanedProcesses, signalProcess, waitForExit } from './qemu/lifecycle/process.ts';
 import { settleSuspend } from './qemu/saved-state/suspend.ts';
 import { settleWake } from './qemu/saved-state/wake.ts';
 import { vmSnapshots } from './qemu/snapshot/operations.ts';
 import { abandonMemory, abandonSaving } from './qemu/snapshot/snapshot.ts';
 
 /** Maximum time an undo waits for the guest lock, which another task may have acquired first. */
-const lockPatience = 60_000;
+const lockTimeoutMs = 60_000;
 
 export function guestUndos(undos: UndoTable, services: GuestServices): void {
   const { node, controlGroup } = services.settings;
@@ -35,7 +35,7 @@ export function guestUndos(undos: UndoTable, services: GuestServices): void {
     const volid = textArg(args, 'volid');
     if (!(await volumeExists(services, volid))) return;
     const { vmid } = await services.storage.info(volid);
-    const discarded = vmid !== undefined && isBeingMade(services, vmid) ? { vmid } : undefined;
+    const discarded = vmid !== undefined && isBeingCreated(services, vmid) ? { vmid } : undefined;
     await removeUnusedVolume(services, volid, context, discarded);
   });
   undos.on('guest.remove-claim', async (args) => {
@@ -44,7 +44,7 @@ export function guestUndos(undos: UndoTable, services: GuestServices): void {
     assertNotMoved(services, vmid);
     // If the config lock is gone, creation had completed. Keep the guest, just as the undo above kept its
     // volumes.
-    if (owner && isBeingMade(services, vmid))
+    if (owner && isBeingCreated(services, vmid))
       await removeGuest(services.store, owner.type, node, vmid, 'undo');
   });
   snapshotUndos(undos, services);
@@ -60,19 +60,25 @@ export function guestUndos(undos: UndoTable, services: GuestServices): void {
   undos.onLocal('suspend.settle-wake', (args, context) =>
     settleWake(services, Number(args.vmid), textArg(args, 'volid'), context),
   );
-  undos.onLocal(thawUndo, (args) => thawGuest(services, Number(args.vmid)));
+  undos.onLocal(thawUndo, (args) => thawVm(services, Number(args.vmid)));
   undos.onLocal('guest.clean-up', async (args) => {
     const vmid = Number(args.vmid);
-    await endedOutsideTask(services, qemuKind, vmid, lockPatience, () => endOrphans(services.paths, vmid));
+    await handleExitOutsideTask(services, qemuKind, vmid, lockTimeoutMs, () =>
+      killOrphanedProcesses(services.paths, vmid),
+    );
   });
-  undos.on(dropMomentUndo, (args) => dropMoment(services, Number(args.vmid), textArg(args, 'name')));
-  undos.onLocal(releaseUndo, (args) => release(services, Number(args.vmid), args.processes === 1));
+  undos.on(dropPointInTimeUndo, (args) =>
+    dropPointInTime(services, Number(args.vmid), textArg(args, 'name')),
+  );
+  undos.onLocal(thawAfterSnapshotUndo, (args) =>
+    thawAfterSnapshot(services, Number(args.vmid), args.processes === 1),
+  );
   undos.onLocal(unmountUndo, (args) => unmountAll(services.paths, Number(args.vmid)));
   undos.onLocal(thawContainerUndo, async (args) => containerCgroup(Number(args.vmid), controlGroup).thaw());
   undos.onLocal('lxc.clean-up', async (args) => {
     const vmid = Number(args.vmid);
-    await endedOutsideTask(services, lxcKind, vmid, lockPatience, () =>
-      endOrphanedMonitor(services.paths, vmid),
+    await handleExitOutsideTask(services, lxcKind, vmid, lockTimeoutMs, () =>
+      killOrphanedLxcMonitor(services.paths, vmid),
     );
   });
   undos.onLocal('guest.unplug', (args) => undoPlug(services, Number(args.vmid), textArg(args, 'key')));
@@ -87,7 +93,7 @@ export function guestUndos(undos: UndoTable, services: GuestServices): void {
   });
 }
 
-function isBeingMade(services: GuestServices, vmid: number): boolean {
+function isBeingCreated(services: GuestServices, vmid: number): boolean {
   return ['create', 'clone'].includes(lockOf(services, vmid) ?? '');
 }
 
@@ -111,7 +117,10 @@ function snapshotUndos(undos: UndoTable, services: GuestServices): void {
   on('snapshot.abandon', (operations, vmid, name) => abandonSnapshot(services, operations, vmid, name));
   on('snapshot.end-removal', (operations, vmid, name, { parts }) =>
     // Undo records written by older versions have no `parts` count.
-    endRemoval(services, operations, vmid, { name, parts: typeof parts === 'number' ? parts : -1 }),
+    recoverSnapshotRemoval(services, operations, vmid, {
+      name,
+      parts: typeof parts === 'number' ? parts : -1,
+    }),
   );
   on('snapshot.finish-rollback', (operations, vmid, name) =>
     finishRollback(services, operations.kind, vmid, name),

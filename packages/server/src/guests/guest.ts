@@ -10,7 +10,7 @@ import { shutDown as shutDownContainer } from './lxc/lifecycle/power.ts';
 import { startContainer } from './lxc/lifecycle/start.ts';
 import { qemuKind } from './qemu/kind.ts';
 import { shutDown as shutDownVm } from './qemu/lifecycle/shutdown.ts';
-import { startGuest } from './qemu/lifecycle/start.ts';
+import { startVm } from './qemu/lifecycle/start.ts';
 
 /** Shutdown timeout, and whether to force a stop when it expires. */
 export interface ShutdownLimits {
@@ -28,7 +28,7 @@ export interface Guest extends GuestKind {
 export const guestsByType: Readonly<Record<GuestType, Guest>> = {
   qemu: {
     ...qemuKind,
-    start: (services, vmid, context) => startGuest(services, vmid, {}, context),
+    start: (services, vmid, context) => startVm(services, vmid, {}, context),
     shutDown: shutDownVm,
   },
   lxc: {

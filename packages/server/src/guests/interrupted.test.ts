@@ -11,7 +11,7 @@ import { dataPaths } from '../host/paths.ts';
 import { createStorageManager } from '../storage/storage-manager.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import { UndoTable, undoRecords } from '../tasks/undo.ts';
-import { demandNoBase } from './core/copy/base-volume.ts';
+import { assertNoBaseVolume } from './core/copy/base-volume.ts';
 import { copyUndos } from './core/copy/copy-undos.ts';
 import { makeTemplate, templateUndos } from './core/copy/template.ts';
 import type { GuestServices } from './core/guest-services.ts';
@@ -76,12 +76,12 @@ const config = () => readGuest(services.store, 'qemu', 'test1', 100).file.proper
  */
 async function killedAfter(count: number, method: 'remove' | 'makeBase', work: () => Promise<void>) {
   const { storage } = services;
-  const whole = storage[method].bind(storage) as (volid: string) => Promise<never>;
+  const original = storage[method].bind(storage) as (volid: string) => Promise<never>;
   let done = 0;
-  const dying = (volid: string) => (done++ < count ? whole(volid) : Promise.reject(new Error('killed')));
-  Object.assign(storage, { [method]: dying });
+  const failing = (volid: string) => (done++ < count ? original(volid) : Promise.reject(new Error('killed')));
+  Object.assign(storage, { [method]: failing });
   await expect(work()).rejects.toThrow('killed');
-  Object.assign(storage, { [method]: whole });
+  Object.assign(storage, { [method]: original });
   await undos.runAll(undoRecords(records), 'UPID', (line) => lines.push(String(line)));
 }
 
@@ -110,9 +110,9 @@ describe('guest removal', () => {
   test('keeps the remaining disks in the config when removal fails partway', async () => {
     await services.storage.remove(volumes[0] ?? '');
     const { storage } = services;
-    const whole = storage.remove.bind(storage);
+    const original = storage.remove.bind(storage);
     storage.remove = (volid) =>
-      volid === volumes[2] ? Promise.reject(new Error('the storage is offline')) : whole(volid);
+      volid === volumes[2] ? Promise.reject(new Error('the storage is offline')) : original(volid);
     await expect(remove()).rejects.toThrow('offline');
     await undos.runAll(undoRecords(records), 'UPID', (line) => lines.push(String(line)));
     expect(Object.keys(config())).toEqual(['scsi2']);
@@ -147,15 +147,15 @@ describe('template conversion', () => {
     await killedAfter(0, 'makeBase', convert);
     expect(config().template).toBeUndefined();
     await access(join(folder, 'storage/images/100/vm-100-disk-0.raw'));
-    expect(() => demandNoBase(qemuKind, 100, config())).not.toThrow();
+    expect(() => assertNoBaseVolume(qemuKind, 100, config())).not.toThrow();
   });
 
   test('refuses to start a partly converted guest and names the command that completes it', () => {
     const base = (text: string) => text.replace('vm-', 'base-');
-    expect(() => demandNoBase(qemuKind, 100, { scsi0: base(config().scsi0 ?? '') })).toThrow(
+    expect(() => assertNoBaseVolume(qemuKind, 100, { scsi0: base(config().scsi0 ?? '') })).toThrow(
       /'scsi0' of VM 100 is already a base image, .* 'qm template 100'/,
     );
-    expect(() => demandNoBase(lxcKind, 101, { rootfs: 'local:101/basevol-101-disk-0.subvol' })).toThrow(
+    expect(() => assertNoBaseVolume(lxcKind, 101, { rootfs: 'local:101/basevol-101-disk-0.subvol' })).toThrow(
       /'pct template 101'/,
     );
   });
@@ -164,14 +164,14 @@ describe('template conversion', () => {
 test('undo keeps a completed guest and its volumes, but removes a guest that is still being created', async () => {
   const table = new UndoTable();
   guestUndos(table, services);
-  const made = { name: 'volume.remove', args: { volid: volumes[0] ?? '' } };
-  const claimed = { name: 'guest.remove-claim', args: { vmid: 100 } };
-  await table.runAll(undoRecords([claimed, made]), 'UPID', (line) => lines.push(String(line)));
+  const volumeUndo = { name: 'volume.remove', args: { volid: volumes[0] ?? '' } };
+  const claimUndo = { name: 'guest.remove-claim', args: { vmid: 100 } };
+  await table.runAll(undoRecords([claimUndo, volumeUndo]), 'UPID', (line) => lines.push(String(line)));
   expect(await images()).toHaveLength(3);
   expect(Object.keys(config())).toHaveLength(3);
   const guest = readGuest(services.store, 'qemu', 'test1', 100);
   await writeGuest(services.store, guest, { ...guest.file, properties: { lock: 'create' } }, 'test');
-  await table.runAll(undoRecords([claimed, made]), 'UPID', (line) => lines.push(String(line)));
+  await table.runAll(undoRecords([claimUndo, volumeUndo]), 'UPID', (line) => lines.push(String(line)));
   expect(await images()).toHaveLength(2);
   expect(() => config()).toThrow(/does not exist/);
 });

@@ -6,7 +6,7 @@ import { readApprovals } from '../config-store/documents/approvals.ts';
 import { MemoryStore } from '../config-store/memory-store.ts';
 import { createLogger } from '../host/log.ts';
 import { dataPaths } from '../host/paths.ts';
-import { demandGuestFolder } from '../storage/allowed-directories.ts';
+import { requireAllowedGuestFolder } from '../storage/allowed-directories.ts';
 import { updateDefinition } from '../storage/definitions.ts';
 import { defaultStorageConfig } from '../storage/storage-config.ts';
 import { createStorageManager } from '../storage/storage-manager.ts';
@@ -55,8 +55,10 @@ afterEach(() => rm(folder, { recursive: true }));
 test("approves existing directories and hook scripts, except paths inside the node's state directory", async () => {
   expect((await services.storage.summary('pool')).active).toBe(true);
   expect((await services.storage.summary('keys')).active).toBe(false);
-  for (const name of ['shared', 'mounted']) await demandGuestFolder(services, join(folder, name));
-  await expect(demandGuestFolder(services, join(folder, 'other'))).rejects.toThrow(/Guests cannot use/);
+  for (const name of ['shared', 'mounted']) await requireAllowedGuestFolder(services, join(folder, name));
+  await expect(requireAllowedGuestFolder(services, join(folder, 'other'))).rejects.toThrow(
+    /Guests cannot use/,
+  );
   expect(readApprovals(services.store)?.hookscripts).toEqual({
     'local:snippets/hook.sh': { review: true, sha256: expect.stringMatching(/^[0-9a-f]{64}$/) },
     'local:snippets/gone.sh': { review: true },

@@ -13,12 +13,12 @@ import {
   type ScriptApproval,
 } from '../config-store/documents/approvals.ts';
 import {
-  closedFolders,
-  demandStorageFolders,
+  assertStorageFoldersAllowed,
   type Folder,
-  realFolder,
+  foldersNeedingApproval,
+  outermostPaths,
+  resolveRealPath,
   storageFolders,
-  topmost,
 } from '../storage/allowed-directories.ts';
 import { isWithin } from '../storage/relative-paths.ts';
 import type { GuestServices } from './core/guest-services.ts';
@@ -26,7 +26,7 @@ import { scriptDigest } from './core/hookscript.ts';
 import { dirEntries, mappings } from './core/mappings.ts';
 
 /** Timeout for storage access, so that an unresponsive server cannot block node startup. */
-const storagePatience = 5000;
+const storageTimeoutMs = 5000;
 
 export async function recordExistingUses(services: GuestServices): Promise<void> {
   const { store } = services;
@@ -42,21 +42,21 @@ export async function recordExistingUses(services: GuestServices): Promise<void>
 type FolderApprovals = Record<string, FolderApproval>;
 
 const approvalsOf = (folders: readonly Folder[], approval: FolderApproval): FolderApprovals =>
-  Object.fromEntries(topmost(folders).map((real) => [real, approval]));
+  Object.fromEntries(outermostPaths(folders).map((real) => [real, approval]));
 
 async function storagesInUse(services: GuestServices): Promise<FolderApprovals> {
   const found: FolderApprovals = {};
   for (const config of services.storage.configs()) {
     // Paths inside the node's own state directory are not approved and stop working after the upgrade.
-    const judged = demandStorageFolders(services, config).then(
+    const validated = assertStorageFoldersAllowed(services, config).then(
       () => storageFolders(config),
       () => [],
     );
     const { path } = config.properties;
-    const folders = await inTime(judged, path === undefined ? [] : [{ path, real: path }]);
+    const folders = await withTimeoutFallback(validated, path === undefined ? [] : [{ path, real: path }]);
     Object.assign(
       found,
-      approvalsOf(await closedFolders(services, 'storageFolders', folders), { review: true }),
+      approvalsOf(await foldersNeedingApproval(services, 'storageFolders', folders), { review: true }),
     );
   }
   return found;
@@ -65,9 +65,12 @@ async function storagesInUse(services: GuestServices): Promise<FolderApprovals> 
 async function foldersOfGuests(services: GuestServices): Promise<FolderApprovals> {
   const { store, settings } = services;
   const closed = async (paths: readonly string[], approval: FolderApproval) => {
-    return approvalsOf(await closedFolders(services, 'guestFolders', await foldersAt(paths)), approval);
+    return approvalsOf(
+      await foldersNeedingApproval(services, 'guestFolders', await foldersAt(paths)),
+      approval,
+    );
   };
-  const mapped = mappings(store, 'dir').flatMap((one) => dirEntries(one, settings.node));
+  const mapped = mappings(store, 'dir').flatMap((mapping) => dirEntries(mapping, settings.node));
   const mounted = configTexts(services).flatMap((text) =>
     [...text.matchAll(/^(?:rootfs|mp\d+):\s*(?:volume=)?(\/[^,\s]+)/gm)].map((match) => match[1] ?? ''),
   );
@@ -87,24 +90,24 @@ const foldersAt = (paths: readonly string[]): Promise<Folder[]> =>
   Promise.all(
     paths.map(async (path) => ({
       path,
-      real: await inTime(
-        realFolder(path).catch(() => path),
+      real: await withTimeoutFallback(
+        resolveRealPath(path).catch(() => path),
         path,
       ),
     })),
   );
 
 /** Resolves to `fallback` on timeout. Calls to a network file system hang forever if its server is down. */
-const inTime = <T>(answer: Promise<T>, otherwise: T): Promise<T> =>
-  Promise.race([answer, sleep(storagePatience, otherwise, { ref: false })]);
+const withTimeoutFallback = <T>(promise: Promise<T>, fallback: T): Promise<T> =>
+  Promise.race([promise, sleep(storageTimeoutMs, fallback, { ref: false })]);
 
 async function scriptsInUse(services: GuestServices): Promise<Record<string, ScriptApproval>> {
   const named = configTexts(services).flatMap((text) =>
     [...text.matchAll(/^hookscript:\s*(\S+)/gm)].map((match) => match[1] ?? ''),
   );
   const found: Record<string, ScriptApproval> = {};
-  for (const volid of new Set([...named, ...(await scriptsOwed(services))])) {
-    const sha256 = await inTime(scriptDigest(services, volid), undefined);
+  for (const volid of new Set([...named, ...(await scheduledStopScripts(services))])) {
+    const sha256 = await withTimeoutFallback(scriptDigest(services, volid), undefined);
     found[volid] = { review: true, ...(sha256 === undefined ? {} : { sha256 }) };
   }
   return found;
@@ -114,7 +117,7 @@ async function scriptsInUse(services: GuestServices): Promise<Record<string, Scr
  * Returns the post-stop scripts scheduled for running guests. The guest config may no longer contain the
  * `hookscript` option.
  */
-async function scriptsOwed({ paths }: GuestServices): Promise<string[]> {
+async function scheduledStopScripts({ paths }: GuestServices): Promise<string[]> {
   const found: string[] = [];
   for (const folder of [paths.qemuRun, paths.lxcRun]) {
     for (const name of await readdir(folder).catch(() => []))
@@ -145,7 +148,7 @@ export async function usesToReview(services: GuestServices): Promise<UseToReview
   ];
   if (!recorded.some(({ review }) => review)) return [];
   const marked = async (use: 'storageFolders' | 'guestFolders', folders: readonly Folder[]) => {
-    const closed = await closedFolders(services, use, folders);
+    const closed = await foldersNeedingApproval(services, use, folders);
     const reviews = Object.entries(approvals?.[use] ?? {}).filter(([, { review }]) => review);
     return reviews.map(([path]) => path).filter((path) => closed.some(({ real }) => isWithin(real, path)));
   };

@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from 'vitest';
 import { parseConfigFile, serializeConfigFile } from './core/config/config-file.ts';
 import { readQemuConfig } from './qemu/config.ts';
-import { changeOf, mergeChange } from './qemu/config-change.ts';
+import { mergeChange, parseVmConfigChange } from './qemu/config-change.ts';
 
 const folder = fileURLToPath(new URL('../../../../test/fixtures/pve-config', import.meta.url));
 const files = readdirSync(folder);
@@ -31,7 +31,7 @@ describe.each(files)('%s', (name) => {
   });
 
   it('keeps all other lines when one option is changed', () => {
-    const changed = mergeChange(file, changeOf({ onboot: true }), false);
+    const changed = mergeChange(file, parseVmConfigChange({ onboot: true }), false);
     const lines = serializeConfigFile(changed).split('\n');
     const missing = text.split('\n').filter((line) => line !== 'onboot: 0' && !lines.includes(line));
     expect(missing).toEqual([]);

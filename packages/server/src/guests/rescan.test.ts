@@ -12,7 +12,7 @@ import { createStorageManager } from '../storage/storage-manager.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import { newConfigFile } from './core/config/config-file.ts';
 import type { GuestServices } from './core/guest-services.ts';
-import { placeGuest, readGuest } from './core/guest-store.ts';
+import { readGuest, registerGuest } from './core/guest-store.ts';
 import { lxcKind } from './lxc/kind.ts';
 import { qemuKind } from './qemu/kind.ts';
 import { rescanDisks, rescanned } from './rescan.ts';
@@ -115,7 +115,7 @@ test('adds disks left by an earlier guest with the same VMID only for a storage 
   try {
     const old = await make();
     await sleep(1100);
-    await placeGuest(store, 'qemu', 'pve1', 100, '', 'test');
+    await registerGuest(store, 'qemu', 'pve1', 100, '', 'test');
     const own = await make();
     const disks = async (administers: boolean) => {
       await rescanDisks(qemuKind, services, { vmid: 100, administers: () => administers }, task);

@@ -18,8 +18,8 @@ import type { GuestKind } from './core/guest-kind.ts';
 import { guestLock } from './core/guest-lock.ts';
 import type { GuestServices } from './core/guest-services.ts';
 import {
+  assertGuestUnlocked,
   claimPath,
-  demandUnlocked,
   guestPrefix,
   parseGuestPath,
   readGuest,
@@ -48,12 +48,12 @@ export async function rescanDisks(
   const { store, settings } = services;
   for (const { path } of store.list(guestPrefix(kind.type, settings.node))) {
     task.signal.throwIfAborted();
-    const one = parseGuestPath(path)?.vmid;
-    if (one === undefined) continue;
+    const guestId = parseGuestPath(path)?.vmid;
+    if (guestId === undefined) continue;
     // A locked or damaged guest must not stop the rescan of the others.
-    await rescanGuest(kind, services, one, { dryrun, administers: () => false }, task).catch((error) => {
+    await rescanGuest(kind, services, guestId, { dryrun, administers: () => false }, task).catch((error) => {
       if (task.signal.aborted) throw error;
-      task.warn(msg('guest.skipped')`${kind.label} ${one} was skipped: ${textOf(error)}`);
+      task.warn(msg('guest.skipped')`${kind.label} ${guestId} was skipped: ${textOf(error)}`);
     });
   }
 }
@@ -72,11 +72,11 @@ function rescanGuest(
   const { type } = kind;
   return guestLock(services, type, vmid, task, async () => {
     const guest = readGuest(services.store, type, services.settings.node, vmid);
-    demandUnlocked(guest.file.properties, type);
+    assertGuestUnlocked(guest.file.properties, type);
     const volumes = await volumesOfGuest(services, kind, vmid, task);
     const own = await ownVolumes(kind, services, guest.file, volumes, { vmid, administers, task });
-    const apart = await withoutAliases(kind, services, guest.file, own);
-    const { file, changes } = rescanned(kind, guest.file, apart);
+    const distinct = await withoutAliases(kind, services, guest.file, own);
+    const { file, changes } = rescanned(kind, guest.file, distinct);
     for (const change of changes) task.log(msg('guest.rescanned')`${kind.label} ${vmid}: ${change}`);
     if (!dryrun && changes.length > 0) await writeGuest(services.store, guest, file, task.user);
   });
@@ -93,13 +93,14 @@ async function ownVolumes(
   volumes: readonly Volume[],
   { vmid, administers, task }: { vmid: number; administers: (storage: string) => boolean; task: TaskContext },
 ): Promise<Volume[]> {
-  const made = (await store.history(claimPath(vmid), 1))[0]?.time;
+  const createdAt = (await store.history(claimPath(vmid), 1))[0]?.time;
   return volumes.filter((volume) => {
     const { volid, ctime } = volume;
     // `ctime` has a resolution of one second, so a volume created in the same second as the guest counts as
     // its own.
-    const older = made !== undefined && ctime !== undefined && (ctime + 1) * 1000 <= made;
-    if (!older || kind.namesAnywhere(file, volid) || administers(parseVolumeId(volid).storage)) return true;
+    const older = createdAt !== undefined && ctime !== undefined && (ctime + 1) * 1000 <= createdAt;
+    if (!older || kind.referencesVolume(file, volid) || administers(parseVolumeId(volid).storage))
+      return true;
     task.log(
       msg(
         'guest.olderVolume',
@@ -120,21 +121,21 @@ async function withoutAliases(
   file: GuestConfigFile,
   volumes: readonly Volume[],
 ): Promise<Volume[]> {
-  const place = async (volid: string) => {
+  const locationOf = async (volid: string) => {
     const { capabilities } = await storage.driver(parseVolumeId(volid).storage);
     return capabilities.localPath ? realpath(await storage.path(volid)) : volid;
   };
   const named = new Set(allProperties(file).flatMap((properties) => volumesIn(kind, properties)));
   const taken = new Set<string>();
   // A missing volume has no path that another volume could share.
-  for (const volid of named) taken.add(await place(volid).catch(() => volid));
-  const left: Volume[] = [];
+  for (const volid of named) taken.add(await locationOf(volid).catch(() => volid));
+  const remaining: Volume[] = [];
   for (const volume of volumes) {
-    const where = await place(volume.volid);
-    if (named.has(volume.volid) || !taken.has(where)) left.push(volume);
+    const where = await locationOf(volume.volid);
+    if (named.has(volume.volid) || !taken.has(where)) remaining.push(volume);
     taken.add(where);
   }
-  return left;
+  return remaining;
 }
 
 function volumesIn(kind: GuestKind, properties: ConfigProperties): string[] {
@@ -161,22 +162,22 @@ export function rescanned(
   });
   const used = named.filter(({ unused }) => !unused);
   for (const { key, text, volid } of used) {
-    const volume = volumes.find((one) => one.volid === volid);
+    const volume = volumes.find((candidate) => candidate.volid === volid);
     if (!volume) continue;
     const size = formatSize(volume.size);
-    const sized = kind.onVolume(key, text, volid, size);
-    if (sized === kind.onVolume(key, text, volid)) continue;
+    const sized = kind.withVolume(key, text, volid, size);
+    if (sized === kind.withVolume(key, text, volid)) continue;
     properties[key] = sized;
     changes.push(msg('guest.rescanSize')`size of '${key}' is ${size}`);
   }
   for (const { key, volid, unused } of named) {
-    if (!unused || !used.some((one) => one.volid === volid)) continue;
+    if (!unused || !used.some((disk) => disk.volid === volid)) continue;
     delete properties[key];
     changes.push(msg('guest.rescanInUse')`'${key}' was removed: '${volid}' is in use`);
   }
   let result: GuestConfigFile = { ...file, properties };
   for (const { volid } of volumes) {
-    if (!isDisk(volid) || kind.namesAnywhere(result, volid)) continue;
+    if (!isDisk(volid) || kind.referencesVolume(result, volid)) continue;
     result = addUnused(kind, result, volid);
     changes.push(msg('guest.rescanAdded')`'${volid}' was added as an unused disk`);
   }

@@ -12,7 +12,7 @@ import { type GuestType, guestPrefix, parseGuestPath } from './core/guest-store.
 import { haGuests } from './core/ha-start.ts';
 import { guestsByType } from './guest.ts';
 
-interface Ordered {
+interface OrderedGuest {
   readonly vmid: number;
   readonly type: GuestType;
   /** Guests without an order come last. */
@@ -71,7 +71,7 @@ export async function startInOrder(
         await sleep(guest.up * 1000, undefined, { signal: task.signal });
     } catch (error) {
       task.warn(msg('guest.notStartedInBulk')`${label} ${guest.vmid} failed to start: ${textOf(error)}`);
-      await task.takeBack();
+      await task.rollBack();
     }
   }
 }
@@ -89,14 +89,14 @@ export async function stopInOrder(
   options: BulkStop,
   task: TaskContext,
 ): Promise<void> {
-  const guests = guestsInOrder(services, options.only, task, () => true).filter((one) =>
-    guestsByType[one.type].isRunning(services.paths, one.vmid),
+  const guests = guestsInOrder(services, options.only, task, () => true).filter((guest) =>
+    guestsByType[guest.type].isRunning(services.paths, guest.vmid),
   );
-  const groups = new Map<number, Ordered[]>();
+  const groups = new Map<number, OrderedGuest[]>();
   for (const guest of guests.reverse()) groups.set(guest.order, [...(groups.get(guest.order) ?? []), guest]);
   let done = 0;
   for (const group of groups.values()) {
-    const stop = async ({ vmid, type, down }: Ordered): Promise<void> => {
+    const stop = async ({ vmid, type, down }: OrderedGuest): Promise<void> => {
       const { label, shutDown } = guestsByType[type];
       try {
         const limits = { timeout: down ?? options.timeout, forceStop: options.forceStop };
@@ -107,11 +107,11 @@ export async function stopInOrder(
       }
       task.progress(++done / guests.length, msg('guest.named')`${label} ${vmid}`);
     };
-    const waiting = group.values();
+    const queue = group.values();
     const workers = Number(datacenterOption(services.store, 'max_workers') ?? group.length);
     await Promise.all(
       Array.from({ length: workers }, async () => {
-        for (const guest of waiting) await stop(guest);
+        for (const guest of queue) await stop(guest);
       }),
     );
   }
@@ -122,8 +122,8 @@ function guestsInOrder(
   only: ReadonlySet<number> | undefined,
   task: TaskContext,
   wanted: (properties: Readonly<Record<string, string>>) => boolean,
-): Ordered[] {
-  const found: Ordered[] = [];
+): OrderedGuest[] {
+  const found: OrderedGuest[] = [];
   const types = Object.keys(guestsByType) as GuestType[];
   for (const doc of types.flatMap((type) => services.store.list(guestPrefix(type, services.settings.node)))) {
     const { vmid, type } = parseGuestPath(doc.path) ?? {};

@@ -13,17 +13,17 @@ import { kindOf } from './guest-kinds.ts';
  * that no other node is entitled to have the disks open. For storages without fencing, safety relies on the
  * watchdog timeout alone.
  */
-export async function seizeDisks(services: GuestServices, type: GuestType, vmid: number): Promise<void> {
+export async function fenceDisks(services: GuestServices, type: GuestType, vmid: number): Promise<void> {
   const { store, settings, storage, log } = services;
   const { properties } = readGuest(store, type, settings.node, vmid).file;
-  const seize = async (volid: string) => {
-    const { storage: place, name } = parseVolumeId(volid);
-    await (await storage.driver(place)).seize?.(name);
+  const fence = async (volid: string) => {
+    const { storage: storageId, name } = parseVolumeId(volid);
+    await (await storage.driver(storageId)).seize?.(name);
   };
   const disks = kindOf(services, vmid).disksOf(properties);
   await Promise.all(
     disks.map(({ volid }) =>
-      seize(volid).catch((error: unknown) =>
+      fence(volid).catch((error: unknown) =>
         log.warn({ vmid, volid, reason: messageOf(error) }, 'other nodes may still have a disk open'),
       ),
     ),

@@ -3,7 +3,7 @@ import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { readMembers } from '../cluster/members-document.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { guestOwner } from '../guests/core/guest-store.ts';
-import { nodeObstacle } from './runtime/node-eligibility.ts';
+import { nodeBlockingReason } from './runtime/node-eligibility.ts';
 import { resetReason } from './runtime/reset-reason.ts';
 import { hasOneLink } from './single-link.ts';
 
@@ -13,13 +13,15 @@ export function adviceFor(services: GuestServices, vmid: number): AnyText[] {
     return [msg('ha.adviceNoCluster')`This node is not in a cluster, so no other node can start the guest`];
   const reset = resetReason(services, vmid);
   const others = Object.keys(members.nodes).filter((node) => node !== guestOwner(services.store, vmid)?.node);
-  const obstacles = others.map((node) => nodeObstacle(services, vmid, node));
-  const isAlone = others.length > 0 && obstacles.every((one) => one !== undefined);
+  const blockingReasons = others.map((node) => nodeBlockingReason(services, vmid, node));
+  const hasNoTarget = others.length > 0 && blockingReasons.every((reason) => reason !== undefined);
   return [
     ...(others.length === 0
       ? [msg('ha.adviceOnlyNode')`The cluster has no other node that could run the guest`]
       : []),
-    ...(isAlone ? [msg('ha.adviceNoTarget')`No other node can run the guest: ${obstacles[0] ?? ''}`] : []),
+    ...(hasNoTarget
+      ? [msg('ha.adviceNoTarget')`No other node can run the guest: ${blockingReasons[0] ?? ''}`]
+      : []),
     ...(reset ? [reset] : []),
     ...(hasOneLink(services.store)
       ? [

@@ -29,7 +29,7 @@ export const defaultAgentOptions: AgentOptions = {
 };
 
 /** Interval at which an unchanged status is rewritten to show that the agent is alive. */
-const signOfLife = 10;
+const statusIntervalSeconds = 10;
 
 /** The agent's progress on one order from the manager. */
 interface Order {
@@ -45,7 +45,7 @@ interface Order {
   notBefore: number;
   readonly since: number;
   /** True while the order is waiting for a backup of its guest. */
-  isHeldUp?: boolean;
+  isWaitingForBackup?: boolean;
 }
 
 export class Agent {
@@ -54,8 +54,8 @@ export class Agent {
   private readonly results = new Map<string, AgentResult>();
   private written: AgentStatus | undefined;
   /** True if this process has released the protection and not reacquired it. */
-  private hasLetGo = false;
-  private works = 0;
+  private hasReleasedProtection = false;
+  private workCounter = 0;
   private lastBusy: number;
 
   constructor(
@@ -100,31 +100,31 @@ export class Agent {
   /** Holds the node's protection while services need it, and releases it otherwise. */
   private async protect(services: readonly (readonly [string, ServiceStatus])[]): Promise<void> {
     const { env, options } = this;
-    if (this.canLetGo(services)) {
-      const guestsStay = services.some(([sid]) => env.isRunning(sid)) || this.isDisarmed();
-      if (!this.hasLetGo) await env.releaseProtection(guestsStay);
-      this.hasLetGo = true;
-      return this.take(this.mode() === 'maintenance' ? 'maintenance' : 'wait_for_agent_lock');
+    if (this.canReleaseProtection(services)) {
+      const keepGuestsRunning = services.some(([sid]) => env.isRunning(sid)) || this.isDisarmed();
+      if (!this.hasReleasedProtection) await env.releaseProtection(keepGuestsRunning);
+      this.hasReleasedProtection = true;
+      return this.setState(this.mode() === 'maintenance' ? 'maintenance' : 'wait_for_agent_lock');
     }
-    if (this.isAwaited() || services.some(([sid, status]) => this.isBusy(sid, status)))
+    if (this.hasIncomingService() || services.some(([sid, status]) => this.isBusy(sid, status)))
       this.lastBusy = env.now();
     const isIdle = env.now() - this.lastBusy >= options.idleTime;
     if (isIdle && this.state !== 'active') return;
     if (isIdle) {
       await env.releaseProtection(false);
-      this.hasLetGo = true;
-      return this.take('wait_for_agent_lock');
+      this.hasReleasedProtection = true;
+      return this.setState('wait_for_agent_lock');
     }
-    this.hasLetGo = false;
-    if (await env.holdProtection()) this.take('active');
-    else if (this.state === 'active') this.take('lost_agent_lock');
+    this.hasReleasedProtection = false;
+    if (await env.holdProtection()) this.setState('active');
+    else if (this.state === 'active') this.setState('lost_agent_lock');
   }
 
   /**
    * Returns whether the protection can be released, because the manager has frozen or moved all services or
    * HA is disarmed.
    */
-  private canLetGo(services: readonly (readonly [string, ServiceStatus])[]): boolean {
+  private canReleaseProtection(services: readonly (readonly [string, ServiceStatus])[]): boolean {
     const isFrozen = services.every(([, { state }]) => state === 'freeze' || state === 'error');
     if (this.env.managerStatus()?.value.disarm) return isFrozen;
     const mode = this.mode();
@@ -136,7 +136,7 @@ export class Agent {
   }
 
   /** Returns whether a service is being moved to this node. */
-  private isAwaited(): boolean {
+  private hasIncomingService(): boolean {
     const all = Object.values(this.env.managerStatus()?.value.service_status ?? {});
     return all.some(({ target }) => target === this.env.node);
   }
@@ -187,10 +187,10 @@ export class Agent {
         return this.finish(sid, status, exit.tryElsewhere);
       }
     }
-    const isGivenUp = this.results.get(status.uid)?.exit_code === exit.tryElsewhere;
+    const hasGivenUp = this.results.get(status.uid)?.exit_code === exit.tryElsewhere;
     const mayStart = this.state === 'active' && this.mode() === 'active' && env.isGuarded(sid);
-    if (!mayStart || isGivenUp || env.now() < order.notBefore) return;
-    this.begin(order, { kind: 'start', ...this.basics(sid) }, `starting service ${sid}`);
+    if (!mayStart || hasGivenUp || env.now() < order.notBefore) return;
+    this.begin(order, { kind: 'start', ...this.commonWorkFields(sid) }, `starting service ${sid}`);
   }
 
   private stop(sid: string, status: ServiceStatus, order: Order, outcome: Outcome | undefined): void {
@@ -203,12 +203,12 @@ export class Agent {
     if (outcome === 'failed' && isOrdered) return this.finish(sid, status, exit.failed);
     if (outcome === 'failed') order.notBefore = env.now() + this.options.restartDelay;
     const { timeout } = status;
-    const isOvertaken = order.kind === 'stop' && timeout !== undefined && timeout !== order.timeout;
-    if (order.work !== undefined && !isOvertaken) return;
+    const hasNewTimeout = order.kind === 'stop' && timeout !== undefined && timeout !== order.timeout;
+    if (order.work !== undefined && !hasNewTimeout) return;
     if ((isOrdered && this.results.has(status.uid)) || env.now() < order.notBefore) return;
     const work = {
       kind: 'stop',
-      ...this.basics(sid),
+      ...this.commonWorkFields(sid),
       ...(timeout === undefined ? {} : { timeout }),
     } as const;
     this.begin(order, work, `stopping service ${sid}`);
@@ -217,8 +217,8 @@ export class Agent {
   private move(sid: string, status: ServiceStatus, order: Order, outcome: Outcome | undefined): void {
     const { env } = this;
     const { target = '' } = status;
-    const isThere = env.configuration().services.get(sid)?.node === target;
-    if (isThere || outcome === 'done') return this.finish(sid, status, exit.done);
+    const isOnTarget = env.configuration().services.get(sid)?.node === target;
+    if (isOnTarget || outcome === 'done') return this.finish(sid, status, exit.done);
     if (outcome === 'failed' || outcome === 'stale') return this.finish(sid, status, exit.failed);
     if (this.results.has(status.uid)) return;
     // The manager issued this order assuming that the guest is stopped.
@@ -232,7 +232,7 @@ export class Agent {
     }
     const work = {
       kind: 'migrate',
-      ...this.basics(sid),
+      ...this.commonWorkFields(sid),
       target,
       online: status.state === 'migrate',
     } as const;
@@ -243,19 +243,23 @@ export class Agent {
     );
   }
 
-  private basics(sid: string): Pick<Work, 'id' | 'sid' | 'epoch'> {
-    return { id: `${this.env.node}.${this.env.now()}.${this.works++}`, sid, epoch: this.env.epoch(sid) };
+  private commonWorkFields(sid: string): Pick<Work, 'id' | 'sid' | 'epoch'> {
+    return {
+      id: `${this.env.node}.${this.env.now()}.${this.workCounter++}`,
+      sid,
+      epoch: this.env.epoch(sid),
+    };
   }
 
   private begin(order: Order, work: Work, text: string): void {
-    const running = [...this.orders.values()].filter((one) => one.work !== undefined && one !== order);
+    const running = [...this.orders.values()].filter((other) => other.work !== undefined && other !== order);
     if (running.length >= this.options.maxWorkers) return;
     if (this.env.isBackedUp(work.sid)) {
-      if (!order.isHeldUp) this.env.log('info', `${text}: waits for the end of its backup`);
-      order.isHeldUp = true;
+      if (!order.isWaitingForBackup) this.env.log('info', `${text}: waits for the end of its backup`);
+      order.isWaitingForBackup = true;
       return;
     }
-    order.isHeldUp = false;
+    order.isWaitingForBackup = false;
     this.env.log('info', text);
     order.work = work.id;
     order.kind = work.kind;
@@ -269,7 +273,7 @@ export class Agent {
     this.results.set(uid, { sid, state, exit_code: code });
     // A start that failed on this node has already been logged.
     if (code !== exit.tryElsewhere)
-      this.env.log(code === exit.done ? 'info' : 'error', textOf(sid, state, code));
+      this.env.log(code === exit.done ? 'info' : 'error', resultMessage(sid, state, code));
   }
 
   /**
@@ -316,13 +320,13 @@ export class Agent {
       timestamp: env.date(),
       results: Object.fromEntries(this.results),
     };
-    const isOld = !written || status.timestamp - written.timestamp >= signOfLife;
-    const textOfStatus = (one: AgentStatus) => JSON.stringify({ ...one, timestamp: 0 });
+    const isOld = !written || status.timestamp - written.timestamp >= statusIntervalSeconds;
+    const textOfStatus = (value: AgentStatus) => JSON.stringify({ ...value, timestamp: 0 });
     if (!isOld && textOfStatus(status) === textOfStatus(written)) return;
     if (await env.writeAgentStatus(status)) this.written = status;
   }
 
-  private take(state: AgentState): void {
+  private setState(state: AgentState): void {
     if (state === this.state) return;
     this.env.log('info', `status change ${this.state} => ${state}`);
     this.state = state;
@@ -333,7 +337,7 @@ export class Agent {
  * Returns the log message for a result. The wording matches Proxmox VE, because administrators search the
  * logs for it.
  */
-function textOf(sid: string, state: ServiceStatus['state'], code: number): string {
+function resultMessage(sid: string, state: ServiceStatus['state'], code: number): string {
   if (code !== exit.done)
     return state === 'request_stop'
       ? `unable to stop service ${sid} (still running)`

@@ -90,7 +90,7 @@ export function readConfiguration(
   });
   services.sort((a, b) => vmidOf(a.sid) - vmidOf(b.sid));
   return {
-    services: new Map(services.map((one) => [one.sid, one])),
+    services: new Map(services.map((service) => [service.sid, service])),
     rules: [...parseRules(documents.rules ?? ''), ...groupsAsRules(groups, services)],
     scheduling: readScheduling(documents.crs),
     shutdownPolicy: readShutdownPolicy(documents.ha),
@@ -115,12 +115,12 @@ function serviceFrom(
     return Number.isNaN(number) || number < 0 ? 1 : number;
   };
   const [group, comment] = [value('group'), value('comment')];
-  const staysAway = groups.some((one) => one.id === group && isSet(one, 'nofailback'));
+  const hasNoFailback = groups.some((candidate) => candidate.id === group && isSet(candidate, 'nofailback'));
   return {
     sid,
     state: requestedState(value('state')),
     node,
-    failback: isOn(value('failback') ?? (staysAway ? '0' : '1')),
+    failback: isOn(value('failback') ?? (hasNoFailback ? '0' : '1')),
     maxRestart: count('max_restart'),
     maxRelocate: count('max_relocate'),
     autoRebalance: isOn(value('auto-rebalance') ?? '1'),
@@ -145,8 +145,8 @@ export function readScheduling(text: string | undefined): Scheduling {
 
 /** Builds the scheduling options from the keys of `crs`. Percentages may also be given as fractions. */
 export function schedulingOf(given: Readonly<Record<string, unknown>>): Scheduling {
-  const fraction = (key: string, otherwise: number) => {
-    const number = Number(given[key] ?? otherwise);
+  const fraction = (key: string, fallback: number) => {
+    const number = Number(given[key] ?? fallback);
     return number < 1 ? number : number / 100;
   };
   const has = (key: string) => given[key] === true || isOn(String(given[key] ?? '0'));

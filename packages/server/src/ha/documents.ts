@@ -36,22 +36,24 @@ export function existingSid(store: ConfigStore, text: string): string {
 
 /** Resolves the service ID of a configured resource, even if its guest no longer exists. */
 export function configuredSid(store: ConfigStore, text: string): string {
-  const sids = parseSections(store.get(haPaths.resources)?.text ?? '').flatMap((one) => sidOf(one) ?? []);
-  const sid = sids.find((one) => one === text || one.endsWith(`:${text}`));
+  const sids = parseSections(store.get(haPaths.resources)?.text ?? '').flatMap(
+    (section) => sidOf(section) ?? [],
+  );
+  const sid = sids.find((candidate) => candidate === text || candidate.endsWith(`:${text}`));
   if (sid === undefined) throw noResource(text);
   return sid;
 }
 
 const resourceOf = (store: ConfigStore, vmid: number): string | undefined =>
   parseSections(store.get(haPaths.resources)?.text ?? '')
-    .flatMap((one) => sidOf(one) ?? [])
+    .flatMap((section) => sidOf(section) ?? [])
     .find((sid) => vmidOf(sid) === vmid);
 
 /**
  * Throws if the guest is an HA resource and `purge` is not set. This prevents accidentally destroying a guest
  * that HA would restart.
  */
-export function demandUnmanaged(store: ConfigStore, vmid: number, purge: boolean): void {
+export function assertNotHaManaged(store: ConfigStore, vmid: number, purge: boolean): void {
   if (purge || resourceOf(store, vmid) === undefined) return;
   throw new RyokanError(
     'state',
@@ -97,7 +99,7 @@ export async function addResource(
   edit: Edit,
 ): Promise<void> {
   await changeSections(store, haPaths.resources, edit, (sections) => {
-    if (sections.some((one) => sidOf(one) === sid))
+    if (sections.some((section) => sidOf(section) === sid))
       throw new RyokanError('exists', msg('ha.resourceExists')`resource ID '${sid}' already defined`);
     const [type = '', id = ''] = sid.split(':');
     return [...sections, edited({ type, id, lines: [] }, values)];
@@ -113,9 +115,9 @@ export async function changeResource(
   await changeSections(store, haPaths.resources, edit, (sections) =>
     replaced(
       sections,
-      (one) => sidOf(one) === sid,
+      (section) => sidOf(section) === sid,
       noResource(sid),
-      (one) => edited(one, values, edit.removed),
+      (section) => edited(section, values, edit.removed),
     ),
   );
 }
@@ -145,16 +147,16 @@ export async function removeResource(
   author: string,
 ): Promise<void> {
   await changeSections(store, haPaths.resources, { author }, (sections) =>
-    sections.filter((one) => sidOf(one) !== sid),
+    sections.filter((section) => sidOf(section) !== sid),
   );
   if (!purge || !store.get(haPaths.rules)) return;
   await changeSections(store, haPaths.rules, { author }, (sections) =>
     sections.flatMap((rule) => {
       const all = resourcesOf(rule);
       if (!all.includes(sid)) return [rule];
-      const rest = all.filter((one) => one !== sid);
-      const least = rule.type === 'resource-affinity' ? 2 : 1;
-      return rest.length < least ? [] : [withValues(rule, { resources: [rest.join(',')] })];
+      const rest = all.filter((other) => other !== sid);
+      const minResources = rule.type === 'resource-affinity' ? 2 : 1;
+      return rest.length < minResources ? [] : [withValues(rule, { resources: [rest.join(',')] })];
     }),
   );
 }
@@ -166,7 +168,7 @@ export async function addRule(
   edit: Edit,
 ): Promise<void> {
   await changeSections(store, haPaths.rules, edit, (sections) => {
-    if (sections.some((one) => one.id === id))
+    if (sections.some((section) => section.id === id))
       throw new RyokanError('exists', msg('ha.ruleExists')`HA rule '${id}' already defined`);
     return [...sections, edited({ type, id, lines: [] }, values)];
   });
@@ -182,17 +184,17 @@ export async function changeRule(
   await changeSections(store, haPaths.rules, edit, (sections) =>
     replaced(
       sections,
-      (one) => one.id === id && one.type === type,
+      (section) => section.id === id && section.type === type,
       noRule(id),
-      (one) => edited(one, values, edit.removed),
+      (section) => edited(section, values, edit.removed),
     ),
   );
 }
 
 export async function removeRule(store: ConfigStore, id: string, author: string): Promise<void> {
   await changeSections(store, haPaths.rules, { author }, (sections) => {
-    if (!sections.some((one) => one.id === id)) throw noRule(id);
-    return sections.filter((one) => one.id !== id);
+    if (!sections.some((section) => section.id === id)) throw noRule(id);
+    return sections.filter((section) => section.id !== id);
   });
 }
 
@@ -201,14 +203,14 @@ export const noRule = (id: string): RyokanError =>
 
 export async function removeGroup(store: ConfigStore, id: string, author: string): Promise<void> {
   const resources = parseSections(store.get(haPaths.resources)?.text ?? '');
-  const user = resources.find((one) => sectionValue(one, 'group') === id);
+  const user = resources.find((section) => sectionValue(section, 'group') === id);
   if (user)
     throw new RyokanError(
       'state',
       msg('ha.groupInUse')`ha group '${id}' is used by resource '${sidOf(user) ?? user.id}'`,
     );
   await changeSections(store, haPaths.groups, { author }, (sections) =>
-    sections.filter((one) => one.id !== id),
+    sections.filter((section) => section.id !== id),
   );
 }
 
@@ -224,10 +226,10 @@ export async function queueCommands(
 
 function replaced(
   sections: readonly Section[],
-  isMeant: (section: Section) => boolean,
+  matches: (section: Section) => boolean,
   missing: RyokanError,
   edit: (section: Section) => Section,
 ): Section[] {
-  if (!sections.some(isMeant)) throw missing;
-  return sections.map((one) => (isMeant(one) ? edit(one) : one));
+  if (!sections.some(matches)) throw missing;
+  return sections.map((candidate) => (matches(candidate) ? edit(candidate) : candidate));
 }

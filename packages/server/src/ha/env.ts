@@ -59,7 +59,7 @@ export interface Revised<T> {
 
 export interface ManagerEnv extends CommonEnv {
   /** Returns all cluster nodes. `online` is true if this node sees their heartbeats. */
-  nodes(): readonly NodeSight[];
+  nodes(): readonly NodeLiveness[];
   /**
    * Acquires or renews the manager lock. Only one node holds it at a time, but only the transactions below
    * rely on that.
@@ -109,10 +109,10 @@ export interface ManagerEnv extends CommonEnv {
    * reason is known. It is called before a guest is assigned to a node and must not block, so it uses only
    * the config and what the nodes have already reported.
    */
-  obstacle(sid: Sid, node: string): string | undefined;
+  blockingReason(sid: Sid, node: string): string | undefined;
 }
 
-export interface NodeSight {
+export interface NodeLiveness {
   readonly name: string;
   readonly online: boolean;
 }
@@ -138,7 +138,7 @@ export interface AgentEnv extends CommonEnv {
    * the daemon is restarting. The node then never counts as fenced, however long it is silent, until it is
    * protected again. If it is false, no HA guest runs here, and `isFenced` is immediately true for this node.
    */
-  releaseProtection(guestsStay: boolean): Promise<void>;
+  releaseProtection(keepGuestsRunning: boolean): Promise<void>;
   /** Returns the pending shutdown or restart of this node or its daemon, or undefined in normal operation. */
   ending(): Ending | undefined;
   /**

@@ -1,24 +1,27 @@
 import { expect, it } from 'vitest';
 import { type Documents, readConfiguration } from './configuration.ts';
-import { forecast, type Present } from './forecast.ts';
+import { forecast, type HaClusterState } from './forecast.ts';
 import { balancePlan } from './placement/balance-plan.ts';
 
 const GiB = 2 ** 30;
-const places: Readonly<Record<string, string>> = {
+const guestNodes: Readonly<Record<string, string>> = {
   'vm:100': 'n1',
   'vm:101': 'n1',
   'vm:102': 'n1',
   'vm:103': 'n2',
 };
 
-function present(documents: Documents, obstacle: Present['obstacle'] = () => undefined): Present {
+function clusterState(
+  documents: Documents,
+  blockingReason: HaClusterState['blockingReason'] = () => undefined,
+): HaClusterState {
   const names = ['n1', 'n2', 'n3'];
   return {
-    configuration: readConfiguration(documents, (sid) => places[sid]),
+    configuration: readConfiguration(documents, (sid) => guestNodes[sid]),
     load: {
       nodes: new Map(names.map((name) => [name, { size: { cpu: 8, memory: 16 * GiB } }])),
       guests: new Map(
-        Object.entries(places).map(([sid, node]) => [
+        Object.entries(guestNodes).map(([sid, node]) => [
           sid,
           { node, running: true, size: { cpu: 2, memory: 6 * GiB } },
         ]),
@@ -27,7 +30,7 @@ function present(documents: Documents, obstacle: Present['obstacle'] = () => und
     nodes: names.map((name) => ({ name, online: true })),
     managerStatus: undefined,
     agents: {},
-    obstacle,
+    blockingReason,
     isQuorum: (nodes) => nodes.length >= 2,
   };
 }
@@ -36,9 +39,9 @@ const resources = 'vm: 100\n\nvm: 101\n\nvm: 103\n';
 
 it('predicts where and when the guests of a failed node restart, or why they cannot', async () => {
   const rules = 'node-affinity: only\n\tresources vm:101\n\tnodes n1\n\tstrict 1\n';
-  const { guests, quorate } = await forecast(present({ resources, rules }), 'n1');
+  const { guests, quorate } = await forecast(clusterState({ resources, rules }), 'n1');
   expect(quorate).toBe(true);
-  const found = new Map(guests.map((one) => [one.sid, one]));
+  const found = new Map(guests.map((guest) => [guest.sid, guest]));
   expect(found.get('vm:100')).toMatchObject({ outcome: 'recovered', target: 'n3' });
   expect(found.get('vm:100')?.seconds).toBeLessThanOrEqual(20);
   expect(found.get('vm:101')?.outcome).toBe('waiting');
@@ -49,7 +52,7 @@ it('predicts where and when the guests of a failed node restart, or why they can
 
 it('reports why each remaining node cannot run the guest', async () => {
   const { guests } = await forecast(
-    present({ resources }, (_sid, node) => (node === 'n1' ? undefined : 'no storage')),
+    clusterState({ resources }, (_sid, node) => (node === 'n1' ? undefined : 'no storage')),
     'n1',
   );
   const [first] = guests;
@@ -57,7 +60,7 @@ it('reports why each remaining node cannot run the guest', async () => {
 });
 
 it('plans migrations across all guests until the load is balanced', () => {
-  const { imbalance, moves } = balancePlan(present({ resources }));
+  const { imbalance, moves } = balancePlan(clusterState({ resources }));
   expect(imbalance).toBeGreaterThan(0.5);
   expect(moves).toMatchObject([{ from: 'n1', to: 'n3' }]);
 });

@@ -13,14 +13,14 @@ import { Simulation } from './simulator/simulation.ts';
 import { timings } from './simulator/timing.ts';
 import type { AgentStatus, ManagerStatus } from './status.ts';
 
-export interface Present {
+export interface HaClusterState {
   readonly configuration: Configuration;
   readonly load: Load;
   readonly nodes: readonly { readonly name: string; readonly online: boolean }[];
   readonly managerStatus: Revised<ManagerStatus> | undefined;
   readonly agents: Readonly<Record<string, AgentStatus>>;
   isQuorum(present: readonly string[]): boolean;
-  obstacle(sid: string, node: string): string | undefined;
+  blockingReason(sid: string, node: string): string | undefined;
 }
 
 export interface GuestForecast {
@@ -40,10 +40,10 @@ export interface Forecast {
 }
 
 /** Simulated time for ongoing operations to settle, and for the other nodes to react to the failure. */
-const settling = 3;
-const reaction = 90;
+const settleSeconds = 3;
+const reactionSeconds = 90;
 
-export async function forecast(present: Present, failing: string): Promise<Forecast> {
+export async function forecast(present: HaClusterState, failing: string): Promise<Forecast> {
   const { configuration, load, managerStatus, agents } = present;
   const names = present.nodes.map(({ name }) => name);
   const simulation = new Simulation({
@@ -59,19 +59,19 @@ export async function forecast(present: Present, failing: string): Promise<Forec
     timing: timings.ryokan,
     log: () => {},
     isQuorum: present.isQuorum,
-    obstacle: present.obstacle,
+    obstacle: present.blockingReason,
   });
   const { world } = simulation;
   for (const { name, online } of present.nodes) if (online) simulation.power(name, true);
   for (const [sid, guest] of load.guests)
     if (guest.running && configuration.services.has(sid)) world.running.set(sid, new Set([guest.node]));
-  await simulation.runUntil(settling);
+  await simulation.runUntil(settleSeconds);
   const starts = new Map<string, { readonly target: string; readonly seconds: number }>();
   const failure = world.time;
   world.onRun = (sid, target) =>
     starts.set(sid, { target, seconds: Math.ceil(world.time - failure + world.timing.start) });
   simulation.power(failing, false);
-  await simulation.runUntil(settling + reaction);
+  await simulation.runUntil(settleSeconds + reactionSeconds);
   const rest = present.nodes.filter(({ name, online }) => online && name !== failing).map(({ name }) => name);
   const quorate = present.isQuorum(rest);
   const reasonOf = reasons(present, world.documents.managerStatus?.value, rest, quorate);
@@ -93,9 +93,9 @@ function memoryAfterwards(
 ): ReadonlyMap<string, number> {
   const used = new Map(rest.map((name) => [name, 0]));
   for (const [sid, { node, running, size }] of guests) {
-    const place = starts.get(sid)?.target ?? node;
-    const before = used.get(place);
-    if (running && before !== undefined) used.set(place, before + size.memory);
+    const finalNode = starts.get(sid)?.target ?? node;
+    const before = used.get(finalNode);
+    if (running && before !== undefined) used.set(finalNode, before + size.memory);
   }
   return new Map(
     [...used].map(([name, memory]) => [name, memory / Math.max(nodes.get(name)?.size.memory ?? 0, 1)]),
@@ -104,7 +104,7 @@ function memoryAfterwards(
 
 /** Returns a function that explains why a guest of the failed node is not started elsewhere. */
 function reasons(
-  present: Present,
+  present: HaClusterState,
   status: ManagerStatus | undefined,
   rest: readonly string[],
   quorate: boolean,
@@ -120,16 +120,16 @@ function reasons(
       .map(([sid, { node, target }]) => [sid, { node, target }]),
   );
   const usage = new Usage('basic', load);
-  const view = { available: () => rest, rules, seats, usage, obstacle: present.obstacle };
+  const view = { available: () => rest, rules, seats, usage, blockingReason: present.blockingReason };
   const placement = new Placement(view);
-  const against = (sid: string, node: string): Text => {
+  const describeRefusal = (sid: string, node: string): Text => {
     const refusal = placement.refusal(sid, node);
     if (refusal === 'node-affinity') return msg('ha.refusedByRule')`${node}: a rule forbids it`;
     if (refusal === 'resource-affinity')
       return msg(
         'ha.refusedByOpponent',
       )`${node}: it must not run with ${placement.opponentsOn(sid, node).join(', ')}`;
-    return msg('ha.refusedByObstacle')`${node}: ${present.obstacle(sid, node) ?? 'not available'}`;
+    return msg('ha.refusedByObstacle')`${node}: ${present.blockingReason(sid, node) ?? 'not available'}`;
   };
   return (sid) => {
     const service = configuration.services.get(sid);
@@ -139,6 +139,8 @@ function reasons(
     if (status?.disarm) return msg('ha.isDisarmed')`High availability is disarmed`;
     if (!quorate) return msg('ha.noQuorumLeft')`The other nodes have no quorum without this node`;
     if (rest.length === 0) return msg('ha.noNodeLeft')`No other node is online`;
-    return rest.map((node) => against(sid, node)).reduce((all, one) => msg('ha.reasonList')`${all}; ${one}`);
+    return rest
+      .map((node) => describeRefusal(sid, node))
+      .reduce((all, reason) => msg('ha.reasonList')`${all}; ${reason}`);
   };
 }

@@ -14,16 +14,16 @@ import {
   guestPrefix,
   parseGuestPath,
   readGuest,
-  unlocked,
+  withoutConfigLock,
 } from '../guests/core/guest-store.ts';
 import { handOver } from '../guests/core/ownership.ts';
 import { kindOf } from '../guests/guest-kinds.ts';
-import { seizeDisks } from '../guests/storage-fencing.ts';
+import { fenceDisks } from '../guests/storage-fencing.ts';
 import { replicaAge } from '../replication/jobs.ts';
-import { adoptReplica } from '../replication/target/promote.ts';
+import { promoteReplica } from '../replication/target/promote.ts';
 
 /** Timeout for the connection attempt that checks whether the node is still up. */
-const answerTime = 2000;
+const probeTimeoutMs = 2000;
 
 export interface Recovery {
   readonly source: string;
@@ -32,7 +32,7 @@ export interface Recovery {
 }
 
 /** Throws if the source node is this node, has no guests or still responds. */
-export async function demandRecoverable(services: GuestServices, { source }: Recovery): Promise<void> {
+export async function assertRecoverable(services: GuestServices, { source }: Recovery): Promise<void> {
   const { store, settings } = services;
   if (source === settings.node)
     throw new RyokanError(
@@ -42,8 +42,10 @@ export async function demandRecoverable(services: GuestServices, { source }: Rec
   if (guestsOf(services, source).length === 0)
     throw new RyokanError('not-found', msg('cluster.recoverNoGuests')`Node '${source}' has no guests`);
   const member = readMembers(store)?.nodes[source];
-  const signs = member ? await Promise.all(addressesOf(member).map((one) => answers(one, member.port))) : [];
-  if (signs.includes(true))
+  const responses = member
+    ? await Promise.all(addressesOf(member).map((address) => acceptsConnection(address, member.port)))
+    : [];
+  if (responses.includes(true))
     throw new RyokanError(
       'state',
       msg(
@@ -62,7 +64,7 @@ export async function recoverGuests(
   author: string,
   context: ChangeContext,
 ): Promise<number[]> {
-  await demandRecoverable(services, recovery);
+  await assertRecoverable(services, recovery);
   const { store, settings } = services;
   const recovered: number[] = [];
   for (const { type, vmid } of guestsOf(services, recovery.source)) {
@@ -70,13 +72,13 @@ export async function recoverGuests(
     if (recovery.only && !recovery.only.has(vmid)) continue;
     const { label } = kindOf(services, vmid);
     try {
-      await demandDisksHere(services, type, recovery.source, vmid);
+      await assertDisksAvailable(services, type, recovery.source, vmid);
       const age = replicaAge(store, vmid, settings.node, []);
       const move = { type, vmid, from: recovery.source, to: settings.node };
       // Clear the guest's lock, because the task that held it ended when the node failed.
-      await handOver(store, move, author, unlocked);
-      await seizeDisks(services, type, vmid);
-      await guestLock(services, type, vmid, context, () => adoptReplica(services, vmid, context));
+      await handOver(store, move, author, withoutConfigLock);
+      await fenceDisks(services, type, vmid);
+      await guestLock(services, type, vmid, context, () => promoteReplica(services, vmid, context));
       recovered.push(vmid);
       context.log(msg('guest.recovered')`${label} ${vmid} now belongs to node ${settings.node}`);
       if (age !== undefined)
@@ -104,7 +106,7 @@ function guestsOf({ store }: GuestServices, node: string): { type: GuestType; vm
  * Throws unless every disk is shared or replicated to this node and its storage is available here. The failed
  * node's local disks are inaccessible.
  */
-async function demandDisksHere(
+async function assertDisksAvailable(
   services: GuestServices,
   type: GuestType,
   node: string,
@@ -132,12 +134,12 @@ async function demandDisksHere(
   }
 }
 
-function answers(host: string, port: number): Promise<boolean> {
+function acceptsConnection(host: string, port: number): Promise<boolean> {
   return new Promise((resolve) => {
-    const socket = connect({ host, port, timeout: answerTime });
-    const end = (answer: boolean) => {
+    const socket = connect({ host, port, timeout: probeTimeoutMs });
+    const end = (reachable: boolean) => {
       socket.destroy();
-      resolve(answer);
+      resolve(reachable);
     };
     socket.once('connect', () => end(true));
     socket.once('error', () => end(false));

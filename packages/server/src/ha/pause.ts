@@ -25,11 +25,11 @@ interface PauseHost {
  * Time in seconds that the HA manager has to disarm. It first waits for guests that are being migrated or
  * recovered.
  */
-const patience = 60;
+const disarmTimeoutSeconds = 60;
 /** Age in seconds after which the manager status is considered stale. */
-const managerSilence = 120;
+const maxStatusAgeSeconds = 120;
 /** Interval in ms at which the daemon checks whether HA needs to be rearmed. */
-const checkEvery = 10_000;
+const checkIntervalMs = 10_000;
 
 const marker = ({ paths }: PauseHost): string => join(paths.root, 'ha-disarmed-for-network');
 
@@ -51,10 +51,10 @@ export async function disarmHa(host: PauseHost, signal: AbortSignal): Promise<vo
   const { store } = host;
   const status = readMembers(store) && statusOf(store);
   // If a user disarmed HA, rearming is up to that user. Without an active manager there is nothing to disarm.
-  if (!status || status.disarm || Date.now() / 1000 - status.timestamp > managerSilence) return;
+  if (!status || status.disarm || Date.now() / 1000 - status.timestamp > maxStatusAgeSeconds) return;
   writeFileSync(marker(host), '');
   await request(store, { kind: 'disarm', mode: 'freeze' });
-  for (let waited = 0; waited < patience; waited++) {
+  for (let waited = 0; waited < disarmTimeoutSeconds; waited++) {
     if (statusOf(store)?.disarm?.state === 'disarmed') return;
     await sleep(1000, undefined, { signal });
   }
@@ -85,11 +85,11 @@ export function keepHaArmed(host: PauseHost, log: Logger): () => void {
   let idle = 0;
   const timer = setInterval(() => {
     if (!existsSync(marker(host)) || activeTrial(host)) idle = 0;
-    else if (++idle * checkEvery > patience * 1000)
+    else if (++idle * checkIntervalMs > disarmTimeoutSeconds * 1000)
       armHa(host).catch((error: unknown) =>
         log.error({ reason: messageOf(error) }, 'high availability could not be armed again'),
       );
-  }, checkEvery);
+  }, checkIntervalMs);
   timer.unref();
   return () => clearInterval(timer);
 }

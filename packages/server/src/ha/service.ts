@@ -9,19 +9,19 @@ import { vmidOf } from './configuration.ts';
 import type { Ending } from './env.ts';
 import type { Load } from './placement/load.ts';
 import { ClusterEnv } from './runtime/cluster-env.ts';
-import { HaRounds } from './runtime/loop.ts';
-import { concludeTest, forgetTest } from './runtime/watchdog-test.ts';
+import { HaLoop } from './runtime/loop.ts';
+import { cancelWatchdogTest, concludeWatchdogTest } from './runtime/watchdog-test.ts';
 import { shownState } from './shown-state.ts';
 
 export interface HighAvailability {
   readonly env: ClusterEnv;
-  readonly rounds: HaRounds;
+  readonly rounds: HaLoop;
   open(): Promise<void>;
   /**
    * Prepares for a host shutdown or reboot. Resolves to true once HA no longer needs this node, or to false
    * after `timeoutMs`. Pass undefined as `ending` if the shutdown was canceled.
    */
-  leave(ending: Exclude<Ending, 'daemon'> | undefined, patience: number): Promise<boolean>;
+  leave(ending: Exclude<Ending, 'daemon'> | undefined, timeoutMs: number): Promise<boolean>;
   close(): Promise<void>;
 }
 
@@ -38,35 +38,37 @@ export function createHighAvailability(services: Services, sources: HaSources): 
     isOnline: sources.isOnline,
     hasQuorum: sources.hasQuorum,
     load: () => loadOf(sources.resources),
-    onNews: () => rounds.wake(),
+    onChange: () => rounds.wake(),
   });
-  const rounds = new HaRounds(env);
-  let stopStates = () => {};
-  const showStates = () => {
+  const rounds = new HaLoop(env);
+  let unwatchStates = () => {};
+  const publishStates = () => {
     const manager = env.managerStatus()?.value;
     const all = [...env.configuration().services.values()];
-    sources.resources.setHaStates(new Map(all.map((one) => [vmidOf(one.sid), shownState(one, manager)])));
+    sources.resources.setHaStates(
+      new Map(all.map((service) => [vmidOf(service.sid), shownState(service, manager)])),
+    );
   };
   return {
     env,
     rounds,
     async open() {
-      await concludeTest(services);
+      await concludeWatchdogTest(services);
       env.open();
       rounds.open();
-      showStates();
-      stopStates = services.store.watch('ha/', showStates);
+      publishStates();
+      unwatchStates = services.store.watch('ha/', publishStates);
     },
-    async leave(ending, patience) {
+    async leave(ending, timeoutMs) {
       env.prepareEnd(ending);
       if (ending === undefined || !env.managerStatus()) return true;
-      return (await rounds.untilDone(patience)) && (await env.endProtection());
+      return (await rounds.waitForDone(timeoutMs)) && (await env.endProtection());
     },
     async close() {
-      stopStates();
+      unwatchStates();
       await rounds.close();
       env.close();
-      await forgetTest(services.paths);
+      await cancelWatchdogTest(services.paths);
     },
   };
 }

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import type { ConfigStore } from '../config-store/store.ts';
-import { acceptSingleLink, demandSecondLink, hasOneLink } from './single-link.ts';
+import { acceptSingleLink, assertSecondLink, hasOneLink } from './single-link.ts';
 
 function clusterOf(nodes: Record<string, { address: string; address1?: string }>): ConfigStore {
   const documents = new Map([['cluster.json', JSON.stringify({ nodes })]]);
@@ -16,14 +16,14 @@ function clusterOf(nodes: Record<string, { address: string; address1?: string }>
 }
 
 it('requires a second network between the nodes unless a single link has been accepted', async () => {
-  const two = clusterOf({ pve1: { address: '192.0.2.1', address1: '198.51.100.1' } });
-  expect(() => demandSecondLink(two)).not.toThrow();
-  const one = clusterOf({
+  const dualLink = clusterOf({ pve1: { address: '192.0.2.1', address1: '198.51.100.1' } });
+  expect(() => assertSecondLink(dualLink)).not.toThrow();
+  const singleLink = clusterOf({
     pve1: { address: '192.0.2.1', address1: '198.51.100.1' },
     pve2: { address: '192.0.2.2' },
   });
-  expect(hasOneLink(one)).toBe(true);
-  expect(() => demandSecondLink(one)).toThrow(/--accept-single-link/);
-  await acceptSingleLink(one, 'root@pam');
-  expect(() => demandSecondLink(one)).not.toThrow();
+  expect(hasOneLink(singleLink)).toBe(true);
+  expect(() => assertSecondLink(singleLink)).toThrow(/--accept-single-link/);
+  await acceptSingleLink(singleLink, 'root@pam');
+  expect(() => assertSecondLink(singleLink)).not.toThrow();
 });

@@ -20,7 +20,7 @@ export async function acceptSingleLink(store: ConfigStore, author: string): Prom
 }
 
 /** Throws 'state' if the cluster has a single network and this has not been accepted. */
-export function demandSecondLink(store: Pick<ConfigStore, 'get'>): void {
+export function assertSecondLink(store: Pick<ConfigStore, 'get'>): void {
   if (!hasOneLink(store) || store.get(haPaths.singleLink)) return;
   throw new RyokanError(
     'state',

@@ -17,16 +17,16 @@ test('creates directories with their owners and modes, and only missing ones on 
   if (!isRoot) context.skip('only root can give folders away');
   const data = join(folder, 'deep', 'data');
   expect((await makeDataFolders(data, users))[0]).toBe(join(folder, 'deep'));
-  const fact = (path: string) => {
+  const modeAndOwner = (path: string) => {
     const { mode, uid, gid } = statSync(join(data, path));
     return `${(mode & 0o7777).toString(8)} ${uid} ${gid}`;
   };
-  expect(fact('.')).toBe('711 0 0');
-  expect(fact('pki')).toBe('700 0 0');
-  expect(fact('spool')).toBe('700 10001 10001');
-  expect(fact('run')).toBe('711 0 0');
-  expect(fact('run/qemu')).toBe('700 10002 10002');
-  expect(fact('log/tasks')).toBe('700 0 0');
+  expect(modeAndOwner('.')).toBe('711 0 0');
+  expect(modeAndOwner('pki')).toBe('700 0 0');
+  expect(modeAndOwner('spool')).toBe('700 10001 10001');
+  expect(modeAndOwner('run')).toBe('711 0 0');
+  expect(modeAndOwner('run/qemu')).toBe('700 10002 10002');
+  expect(modeAndOwner('log/tasks')).toBe('700 0 0');
   rmSync(join(data, 'spool'), { recursive: true });
   expect(await makeDataFolders(data, users)).toEqual([join(data, 'spool')]);
 });
@@ -39,14 +39,14 @@ test('removes the directories it created when a later one cannot be created', as
   await expect(makeDataFolders(data, users)).rejects.toThrow();
   expect(existsSync(join(data, 'pki'))).toBe(false);
   expect(existsSync(join(data, 'run'))).toBe(true);
-  const made = await makeDataFolders(join(folder, 'new'), users);
-  await removeFolders(made);
+  const created = await makeDataFolders(join(folder, 'new'), users);
+  await removeFolders(created);
   expect(existsSync(join(folder, 'new'))).toBe(false);
 });
 
 test('reports a data directory whose socket paths would exceed 107 bytes', () => {
-  const room = 107 - Buffer.byteLength('/run/qemu/999999999.serial0');
-  expect(socketPathProblem(`/${'a'.repeat(room - 1)}`)).toBeUndefined();
-  expect(socketPathProblem(`/${'a'.repeat(room)}`)).toContain('1 bytes too long');
+  const availableBytes = 107 - Buffer.byteLength('/run/qemu/999999999.serial0');
+  expect(socketPathProblem(`/${'a'.repeat(availableBytes - 1)}`)).toBeUndefined();
+  expect(socketPathProblem(`/${'a'.repeat(availableBytes)}`)).toContain('1 bytes too long');
   expect(socketPathProblem(`/${'旅'.repeat(30)}`)).toContain('too long');
 });

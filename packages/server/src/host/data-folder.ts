@@ -50,22 +50,22 @@ export function dataFolders(
  * removes them on failure.
  */
 export async function makeDataFolders(dataDir: string, users: ServiceUsers): Promise<string[]> {
-  const made: string[] = [];
+  const created: string[] = [];
   try {
     for (const [path, options] of dataFolders(dataDir, users)) {
       const top = await ensureDir(path, options);
-      if (top) made.push(top);
+      if (top) created.push(top);
     }
   } catch (error) {
-    await removeFolders(made);
+    await removeFolders(created);
     throw error;
   }
-  return made;
+  return created;
 }
 
 /** Removes the directories that `makeDataFolders` created, in reverse order. */
-export async function removeFolders(made: readonly string[]): Promise<void> {
-  for (const path of [...made].reverse()) await rm(path, { recursive: true, force: true });
+export async function removeFolders(created: readonly string[]): Promise<void> {
+  for (const path of [...created].reverse()) await rm(path, { recursive: true, force: true });
 }
 
 /**
@@ -73,8 +73,8 @@ export async function removeFolders(made: readonly string[]): Promise<void> {
  * undefined if all fit. The longest path is the serial socket of the highest possible VMID.
  */
 export function socketPathProblem(dataDir: string): string | undefined {
-  const longest = join(dataPaths(dataDir).qemuRun, '999999999.serial0');
-  const excess = Buffer.byteLength(longest) - socketPathLimit;
+  const longestPath = join(dataPaths(dataDir).qemuRun, '999999999.serial0');
+  const excess = Buffer.byteLength(longestPath) - socketPathLimit;
   if (excess <= 0) return undefined;
-  return `the data folder's path is ${excess} bytes too long: sockets below it may have ${socketPathLimit} bytes, ${longest} has ${socketPathLimit + excess}`;
+  return `the data folder's path is ${excess} bytes too long: sockets below it may have ${socketPathLimit} bytes, ${longestPath} has ${socketPathLimit + excess}`;
 }

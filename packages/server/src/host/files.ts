@@ -69,13 +69,13 @@ export interface FolderOptions {
  */
 export async function ensureDir(path: string, options: FolderOptions = {}): Promise<string | undefined> {
   const mode = options.mode ?? 0o755;
-  const made = mkdirSync(path, { recursive: true });
+  const created = mkdirSync(path, { recursive: true });
   const found = statSync(path);
   if (!found.isDirectory()) throw new Error(`${path} is there, but is not a folder`);
   if ((found.mode & 0o7777) !== mode) await chmod(path, mode);
   const { owner } = options;
   if (owner && (found.uid !== owner.uid || found.gid !== owner.gid)) chownSync(path, owner.uid, owner.gid);
-  return made;
+  return created;
 }
 
 /** Returns the content of a file, or undefined if it does not exist. Throws on any other error. */

@@ -54,10 +54,10 @@ describe('readLines', () => {
     const line = `${'y'.repeat(1023)}\n`;
     writeFileSync(path, line.repeat(64 * 1024));
     const before = process.memoryUsage().arrayBuffers;
-    let longest = 0;
+    let maxDelayMs = 0;
     let last = performance.now();
     const timer = setInterval(() => {
-      longest = Math.max(longest, performance.now() - last);
+      maxDelayMs = Math.max(maxDelayMs, performance.now() - last);
       last = performance.now();
     }, 1);
     const page = await readLines(path, 60_000, 50);
@@ -65,7 +65,7 @@ describe('readLines', () => {
     expect(page.lines).toHaveLength(50);
     expect(page.total).toBe(64 * 1024);
     expect(process.memoryUsage().arrayBuffers - before).toBeLessThan(16 * 1024 * 1024);
-    expect(longest).toBeLessThan(200);
+    expect(maxDelayMs).toBeLessThan(200);
     const first = await readLines(path, 0, 0);
     expect(first.lines).toHaveLength(16 * 1024);
     expect((await readLines(path, first.lines.length, 1)).lines[0]).toBe('y'.repeat(1023));

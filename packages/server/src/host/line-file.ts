@@ -17,13 +17,13 @@ export interface LinePage {
 /** Read size in bytes. */
 const chunkSize = 256 * 1024;
 /** Number of bytes indexed per step, which takes about a millisecond. */
-const countedAtOnce = 1024 * 1024;
+const indexChunkBytes = 1024 * 1024;
 /** Maximum page size. More would be too much for a user to read or for a response to carry. */
-const longestPage = 16 * 1024 * 1024;
+const maxPageBytes = 16 * 1024 * 1024;
 /** The index stores the offset of every Nth line. */
 const step = 1000;
 /** Maximum number of cached line indexes. */
-const keptIndexes = 16;
+const maxCachedIndexes = 16;
 
 /** Line index of an append-only file. */
 interface LineIndex {
@@ -69,17 +69,17 @@ function pageOfText(text: string, start: number, limit: number): LinePage {
 
 /** Returns the file's line index, extended to cover data appended since the last call. */
 async function indexOf(path: string, file: FileHandle, size: number, inode: number): Promise<LineIndex> {
-  const known = indexes.get(path);
-  const isSame = known !== undefined && known.inode === inode && known.counted <= size;
+  const cached = indexes.get(path);
+  const isSame = cached !== undefined && cached.inode === inode && cached.counted <= size;
   // Work on a copy, so that concurrent calls do not both extend the same index.
   const index: LineIndex = isSame
-    ? { ...known, marks: [...known.marks] }
+    ? { ...cached, marks: [...cached.marks] }
     : { inode, marks: [0], lines: 0, counted: 0 };
   const read = (buffer: Buffer, at: number): Promise<{ buffer: Buffer; bytesRead: number }> =>
     file.read(buffer, 0, Math.min(buffer.length, Math.max(0, size - at)), at);
   // Read the next chunk while scanning the current one.
-  let next = read(Buffer.allocUnsafe(countedAtOnce), index.counted);
-  let spare: Buffer = Buffer.allocUnsafe(countedAtOnce);
+  let next = read(Buffer.allocUnsafe(indexChunkBytes), index.counted);
+  let spare: Buffer = Buffer.allocUnsafe(indexChunkBytes);
   for (let at = index.counted; ; ) {
     const { buffer, bytesRead } = await next;
     if (bytesRead === 0) break;
@@ -95,7 +95,7 @@ async function indexOf(path: string, file: FileHandle, size: number, inode: numb
   indexes.delete(path);
   indexes.set(path, index);
   const [oldest] = indexes.keys();
-  if (indexes.size > keptIndexes && oldest !== undefined) indexes.delete(oldest);
+  if (indexes.size > maxCachedIndexes && oldest !== undefined) indexes.delete(oldest);
   return index;
 }
 
@@ -107,7 +107,7 @@ async function linesFrom(
   limit: number,
 ): Promise<string[]> {
   const from = await skipLines(file, marks[Math.floor(start / step)] ?? 0, size, start % step);
-  const furthest = Math.min(size, from + longestPage);
+  const furthest = Math.min(size, from + maxPageBytes);
   const to = limit === 0 ? furthest : await skipLines(file, from, furthest, limit);
   const { buffer, bytesRead } = await file.read(Buffer.allocUnsafe(to - from), 0, to - from, from);
   const lines = buffer.toString('utf8', 0, bytesRead).split('\n');

@@ -14,13 +14,13 @@ export interface LogWriter {
  * Maximum number of bytes buffered for a slow reader such as a pipe or the journal. Further lines are counted
  * as lost.
  */
-const maxWaiting = 1024 * 1024;
+const maxBufferedBytes = 1024 * 1024;
 /** Delay before retrying a write to a full pipe, in ms. */
-const retryDelay = 100;
+const retryDelayMs = 100;
 /** A write that is pending for longer than this (ms) indicates a stalled reader. */
-const stuckAfter = 500;
+const stalledAfterMs = 500;
 /** Time in ms that an in-flight write gets to complete at process exit. */
-const lastPause = 150;
+const exitGraceMs = 150;
 
 /**
  * Creates a log writer. Use only one per file descriptor and process, because two would interleave their
@@ -80,7 +80,7 @@ class PipeWriter implements LogWriter {
 
   write(line: string): void {
     const bytes = Buffer.from(line);
-    if (this.#size + bytes.length > maxWaiting) {
+    if (this.#size + bytes.length > maxBufferedBytes) {
       this.#lost++;
       return;
     }
@@ -101,7 +101,7 @@ class PipeWriter implements LogWriter {
     this.#since = performance.now();
     write(this.fd, bytes, 0, bytes.length, null, (error, written) => {
       const rest = error ? bytes : bytes.subarray(written);
-      if (error && errorCode(error) === 'EAGAIN') setTimeout(() => this.#send(rest), retryDelay).unref();
+      if (error && errorCode(error) === 'EAGAIN') setTimeout(() => this.#send(rest), retryDelayMs).unref();
       else if (error) this.#next(countLines(rest));
       else if (rest.length > 0) this.#send(rest);
       else this.#next(0);
@@ -122,10 +122,10 @@ class PipeWriter implements LogWriter {
    * forever.
    */
   #writeRest(): void {
-    if (this.#size === 0 || (this.#busy && performance.now() - this.#since > stuckAfter)) return;
+    if (this.#size === 0 || (this.#busy && performance.now() - this.#since > stalledAfterMs)) return;
     // An earlier write is still running on a pool thread. Its completion cannot be observed here, so sleep
     // briefly to keep the lines in order.
-    if (this.#busy) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, lastPause);
+    if (this.#busy) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, exitGraceMs);
     try {
       writeSync(this.fd, this.#take());
     } catch {

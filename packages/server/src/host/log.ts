@@ -27,7 +27,7 @@ export function createLogger(name: string, level = process.env.RYOKAN_LOG_LEVEL 
 }
 
 /** Prefixes for pino's log levels. Levels below warning have none. */
-const levelWords: Readonly<Record<number, string>> = { 40: 'warning: ', 50: 'error: ', 60: 'error: ' };
+const levelPrefixes: Readonly<Record<number, string>> = { 40: 'warning: ', 50: 'error: ', 60: 'error: ' };
 
 /**
  * Formats a JSON log line for a terminal. For example,
@@ -36,11 +36,11 @@ const levelWords: Readonly<Record<number, string>> = { 40: 'warning: ', 50: 'err
 export function readableLine(line: string): string {
   const { level, time, name: _name, msg, reason, err, ...rest } = JSON.parse(line) as Record<string, unknown>;
   const parts = [msg, reason, messageOf(err)].filter((part) => part !== undefined);
-  const text = parts.map(wordOf).join(': ');
-  const details = Object.entries(rest).map(([key, value]) => `${key}=${wordOf(value)}`);
+  const text = parts.map(formatValue).join(': ');
+  const details = Object.entries(rest).map(([key, value]) => `${key}=${formatValue(value)}`);
   const stack = stackOf(err);
   return [
-    `${String(time).slice(0, 19).replace('T', ' ')}Z ${levelWords[Number(level)] ?? ''}${text}`,
+    `${String(time).slice(0, 19).replace('T', ' ')}Z ${levelPrefixes[Number(level)] ?? ''}${text}`,
     details.length > 0 ? ` (${details.join(', ')})` : '',
     stack === undefined ? '' : `\n${stack}`,
     '\n',
@@ -51,7 +51,7 @@ export function readableLine(line: string): string {
  * Formats a value as a single line without control characters, because some values come from untrusted
  * clients.
  */
-const wordOf = (value: unknown) =>
+const formatValue = (value: unknown) =>
   (typeof value === 'string' ? value : JSON.stringify(value)).replace(/\p{Cc}+/gu, ' ');
 
 /** pino serializes errors as objects with `message` and `stack`. */

@@ -34,7 +34,7 @@ export function mountedSpace(pid: number, point: string): MountedSpace | undefin
  * file systems or if quotas are disabled.
  */
 function quotaGroup(mountinfo: string, point: string): { used: number; limit: number } | undefined {
-  const line = mountinfo.split('\n').findLast((one) => one.split(' ')[4] === point);
+  const line = mountinfo.split('\n').findLast((entry) => entry.split(' ')[4] === point);
   const [, device = '', options = ''] = / - btrfs (\S+) (\S+)$/.exec(line ?? '') ?? [];
   const id = /(?:^|,)subvolid=(\d+)/.exec(options)?.[1];
   if (id === undefined) return undefined;

@@ -27,13 +27,13 @@ export interface NodeSettings {
 }
 
 /** A node with the default data directory mounts its config at the standard Proxmox VE path. */
-const usualFolders = { data: '/var/lib/ryokan', config: '/etc/pve' };
+const defaultDirs = { data: '/var/lib/ryokan', config: '/etc/pve' };
 
 /**
  * Returns true if this node owns the machine. Nodes with a non-default data directory, as in tests and
  * `./ryokan lab`, share the machine with other nodes.
  */
-export const ownsMachine = ({ root }: DataPaths): boolean => root === usualFolders.data;
+export const ownsMachine = ({ root }: DataPaths): boolean => root === defaultDirs.data;
 
 export function readSettings(paths: DataPaths): NodeSettings {
   const stored = JSON.parse(readFileSync(paths.nodeJson, 'utf8')) as Partial<NodeSettings>;
@@ -44,7 +44,7 @@ export function readSettings(paths: DataPaths): NodeSettings {
     port: stored.port ?? 8006,
     accelerator: stored.accelerator ?? 'auto',
     controlGroup: controlGroupName(paths, node),
-    configFolder: stored.configFolder ?? (paths.root === usualFolders.data ? usualFolders.config : undefined),
+    configFolder: stored.configFolder ?? (paths.root === defaultDirs.data ? defaultDirs.config : undefined),
     watchdog: stored.watchdog,
     testedWatchdog: stored.testedWatchdog,
     ...(stored.storageDrivers ? { storageDrivers: stored.storageDrivers } : {}),
@@ -65,7 +65,7 @@ export function nodeAddress({ listen }: Pick<NodeSettings, 'listen'>): string {
   if (listen !== '0.0.0.0' && listen !== '::') return listen;
   const own = Object.values(networkInterfaces())
     .flatMap((list) => list ?? [])
-    .find((one) => !one.internal && one.family === 'IPv4')?.address;
+    .find((entry) => !entry.internal && entry.family === 'IPv4')?.address;
   return own ?? '127.0.0.1';
 }
 

@@ -10,9 +10,9 @@ import { run } from './process/exec.ts';
 /** Size of the reserve in bytes, enough for hundreds of config changes and task logs. */
 export const reserveSize = 32 * 1024 * 1024;
 /** Free space threshold. Below it users are warned, and above it a missing reserve is recreated. */
-export const littleSpace = 512 * 1024 * 1024;
+export const lowSpaceBytes = 512 * 1024 * 1024;
 /** Interval between free space checks, in ms. */
-const lookEvery = 10_000;
+const checkIntervalMs = 10_000;
 
 let reserve: string | undefined;
 
@@ -33,7 +33,7 @@ export function releaseReserve(): boolean {
 }
 
 /** Releases the reserve before startup if the disk is nearly full. Returns the number of free bytes. */
-export function makeRoom(folder: string, file: string): number {
+export function releaseReserveIfFull(folder: string, file: string): number {
   useReserve(file);
   const free = freeBytes(folder);
   return free < reserveSize && releaseReserve() ? freeBytes(folder) : free;
@@ -80,22 +80,22 @@ export class SpaceWatch {
   }
 
   async open(): Promise<void> {
-    await this.look();
-    this.#timer = setInterval(() => void this.look(), lookEvery);
+    await this.check();
+    this.#timer = setInterval(() => void this.check(), checkIntervalMs);
   }
 
   close(): void {
     clearInterval(this.#timer);
   }
 
-  async look(): Promise<void> {
+  async check(): Promise<void> {
     const before = this.#current;
     const free = freeBytes(this.folder);
     let present = isPresent(this.file);
-    if (!present && free >= littleSpace) present = await makeReserve(this.file);
+    if (!present && free >= lowSpaceBytes) present = await createReserve(this.file);
     this.#current = { free, onReserve: !present };
-    const isTight = ({ free, onReserve }: NodeSpace) => onReserve || free < littleSpace;
-    if (isTight(before) !== isTight(this.#current) || before.onReserve !== this.#current.onReserve)
+    const isLow = ({ free, onReserve }: NodeSpace) => onReserve || free < lowSpaceBytes;
+    if (isLow(before) !== isLow(this.#current) || before.onReserve !== this.#current.onReserve)
       this.onChange();
   }
 }
@@ -108,7 +108,7 @@ function isPresent(file: string): boolean {
  * Creates the reserve under a temporary name and renames it, so that a partial file is never mistaken for a
  * complete one.
  */
-async function makeReserve(file: string): Promise<boolean> {
+async function createReserve(file: string): Promise<boolean> {
   const next = `${file}.new`;
   try {
     await run('fallocate', ['--length', String(reserveSize), next]);

@@ -36,7 +36,7 @@ function items(): Item[] {
   return database.prepare<[], Item>('SELECT name, size FROM item ORDER BY name').all();
 }
 
-function waysToInsert(): ((...item: Item) => unknown)[] {
+function insertMethods(): ((...item: Item) => unknown)[] {
   const returning = database.prepare<Item, [string]>(`${insertItem} RETURNING name`);
   return [database.prepare<Item>(insertItem).run, returning.get, returning.all];
 }
@@ -60,7 +60,7 @@ describe('statements', () => {
   });
 
   test('binds fresh parameters after a failed write', () => {
-    for (const call of waysToInsert()) {
+    for (const call of insertMethods()) {
       database.exec("DELETE FROM item; INSERT INTO item VALUES ('a', 1)");
       expect(sqliteCode(errorOf(() => call('a', 2)))).toBe('SQLITE_CONSTRAINT');
       call('b', 3);
@@ -73,7 +73,7 @@ describe('statements', () => {
 
   test('allows transactions after a write failed on a locked database', () => {
     const other = openSqlite(file, { busyTimeout: 10 });
-    for (const [index, call] of waysToInsert().entries()) {
+    for (const [index, call] of insertMethods().entries()) {
       other.exec('BEGIN IMMEDIATE');
       expect(isBusy(errorOf(() => call('lost', 1)))).toBe(true);
       other.exec('ROLLBACK');
@@ -117,13 +117,13 @@ describe('statements', () => {
     const update = database.prepare<[], [string]>('UPDATE item SET size = size + 1 RETURNING name');
     // The foreign key is deferred, so SQLite detects the violation only at COMMIT.
     const dangling = database.prepare<[], [string]>("INSERT INTO label VALUES ('none') RETURNING item");
-    for (const [index, way] of (['get', 'all', 'run'] as const).entries()) {
-      update[way]();
-      expect(items(), way).toEqual([
+    for (const [index, method] of (['get', 'all', 'run'] as const).entries()) {
+      update[method]();
+      expect(items(), method).toEqual([
         ['a', index + 1],
         ['b', index + 1],
       ]);
-      expect(sqliteCode(errorOf(() => dangling[way]())), way).toBe('SQLITE_CONSTRAINT');
+      expect(sqliteCode(errorOf(() => dangling[method]())), method).toBe('SQLITE_CONSTRAINT');
     }
     expect(database.prepare('SELECT * FROM label').all()).toEqual([]);
     expect(database.transaction(() => update.all())).toEqual([['a'], ['b']]);
@@ -131,10 +131,12 @@ describe('statements', () => {
 
   test('reports the SQLite error code from get, all and run', () => {
     database.exec('PRAGMA max_page_count = 8');
-    for (const call of waysToInsert())
+    for (const call of insertMethods())
       expect(sqliteCode(errorOf(() => call('x'.repeat(100_000), 1)))).toBe('SQLITE_FULL');
-    for (const way of ['get', 'all', 'run'] as const)
-      expect(sqliteCode(errorOf(() => database.prepare('SELECT nothing')[way]())), way).toBe('SQLITE_ERROR');
+    for (const method of ['get', 'all', 'run'] as const)
+      expect(sqliteCode(errorOf(() => database.prepare('SELECT nothing')[method]())), method).toBe(
+        'SQLITE_ERROR',
+      );
     expect(sqliteCode(new Error('database is locked'))).toBeUndefined();
   });
 
@@ -147,8 +149,8 @@ describe('statements', () => {
     const contents = readFileSync(file);
     writeFileSync(file, contents.fill(0xff, 4096));
     const other = openSqlite(file);
-    for (const way of ['get', 'all'] as const)
-      expect(sqliteCode(errorOf(() => other.prepare('SELECT * FROM item')[way]())), way).toBe(
+    for (const method of ['get', 'all'] as const)
+      expect(sqliteCode(errorOf(() => other.prepare('SELECT * FROM item')[method]())), method).toBe(
         'SQLITE_CORRUPT',
       );
     other.close();

@@ -166,20 +166,20 @@ class Database implements SqliteDatabase {
     /** Prepares the statement lazily, because a process rarely uses all the statements of its stores. */
     const ready = (parameters: Parameters): StatementSyncInstance => {
       const native = this.#open();
-      for (const value of parameters) refuseNul(value);
+      for (const value of parameters) assertNoNul(value);
       statement ??= native.prepare(sql);
       return statement;
     };
     // Retry on a full disk only for standalone writes. A transaction is retried as a whole.
-    const alone = <Result>(work: () => Result): Result =>
+    const withFullDiskRetry = <Result>(work: () => Result): Result =>
       reads || this.#open().isTransaction ? work() : withReserve(isFull, work);
     const all = (...parameters: Parameters): Row[] =>
-      alone(() => ready(parameters).all(...parameters) as Row[]);
+      withFullDiskRetry(() => ready(parameters).all(...parameters) as Row[]);
     return {
       get: (...parameters) =>
         reads ? (ready(parameters).get(...parameters) as Row | undefined) : all(...parameters)[0],
       all,
-      run: (...parameters) => alone(() => ready(parameters).run(...parameters).changes),
+      run: (...parameters) => withFullDiskRetry(() => ready(parameters).run(...parameters).changes),
     };
   }
 
@@ -221,7 +221,7 @@ class Database implements SqliteDatabase {
   }
 }
 
-function refuseNul(value: SqlValue): void {
+function assertNoNul(value: SqlValue): void {
   if (typeof value === 'string' && value.includes('\0'))
     throw new RyokanError(
       'parameter',

@@ -62,9 +62,9 @@ test('does not throw when the reporter fails', () => {
 
 test('fails only the call whose callback throws', () => {
   const script = `
-    import { keepServing, untilFailure, unexpectedErrors } from ${JSON.stringify(new URL('./unexpected-errors.ts', import.meta.url).pathname)};
+    import { keepServing, rejectOnCallbackError, unexpectedErrors } from ${JSON.stringify(new URL('./unexpected-errors.ts', import.meta.url).pathname)};
     keepServing();
-    const call = (name, fails) => untilFailure(() => new Promise((resolve) => {
+    const call = (name, fails) => rejectOnCallbackError(() => new Promise((resolve) => {
       setTimeout(() => { if (fails) throw new Error(name); setTimeout(() => resolve(name), 20); }, 5);
     })).then((value) => 'answered ' + value, (error) => 'failed ' + error.message);
     const answers = await Promise.all([call('one', false), call('two', true), call('three', false)]);

@@ -20,7 +20,7 @@ export type UnexpectedErrorListener = (error: unknown, where: string) => void;
  * Maximum number of errors reported per minute. Further errors are only counted, so that a failing timer
  * cannot fill the disk.
  */
-const reportedPerMinute = 30;
+const maxReportsPerMinute = 30;
 
 /** Tracks which call an async callback belongs to. */
 const calls = new AsyncLocalStorage<{ end: (error: unknown) => void }>();
@@ -49,7 +49,7 @@ export function recordUnexpected(error: unknown, where: string): void {
   errors = { count: errors.count + 1, last: { message: messageOf(error), where, time } };
   const number = Math.floor(time / 60_000);
   if (minute.number !== number) minute = { number, reported: 0 };
-  if (++minute.reported > reportedPerMinute) return;
+  if (++minute.reported > maxReportsPerMinute) return;
   try {
     listener?.(error, where);
   } catch {
@@ -78,7 +78,7 @@ export function keepServing(): void {
  * Runs `work` in the context of one call. If an async callback registered by `work` throws, `end` is called
  * with the error.
  */
-export function servingCall<Result>(end: (error: unknown) => void, work: () => Result): Result {
+export function runInCallContext<Result>(end: (error: unknown) => void, work: () => Result): Result {
   return calls.run({ end }, work);
 }
 
@@ -86,7 +86,7 @@ export function servingCall<Result>(end: (error: unknown) => void, work: () => R
  * Runs async `work` in the context of one call. If a callback registered by `work` throws, the returned
  * promise rejects instead of staying pending forever.
  */
-export async function untilFailure<Result>(work: () => Promise<Result>): Promise<Result> {
+export async function rejectOnCallbackError<Result>(work: () => Promise<Result>): Promise<Result> {
   const call = { end: (_error: unknown) => {} };
   const failure = new Promise<never>((_resolve, reject) => {
     call.end = reject;

@@ -11,8 +11,8 @@ import type { importMetadata } from '@ryokan/api/methods/storage/storage-import.
 import { importableFormat } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { examineImage } from '../storage/import/foreign-image.ts';
-import { askParser } from '../storage/import/parser-process.ts';
-import type { ImportWarning, RecognisedDisk, RecognisedMachine } from './recognized.ts';
+import { queryParser } from '../storage/import/parser-process.ts';
+import type { ImportWarning, RecognizedDisk, RecognizedMachine } from './recognized.ts';
 
 export type ImportDescription = ResultOf<typeof importMetadata>;
 
@@ -28,8 +28,8 @@ export interface ImportFile {
  * cannot be imported.
  */
 export async function describeImport(file: ImportFile, signal: AbortSignal): Promise<ImportDescription> {
-  const ending = extname(file.source).slice(1).toLowerCase();
-  if (ending === 'ova' || ending === 'ovf') return describeMachine(ending, file, signal);
+  const extension = extname(file.source).slice(1).toLowerCase();
+  if (extension === 'ova' || extension === 'ovf') return describeMachine(extension, file, signal);
   const format = importableFormat(file.source);
   if (!format) {
     throw new RyokanError(
@@ -49,7 +49,7 @@ export async function describeImport(file: ImportFile, signal: AbortSignal): Pro
 }
 
 interface ParsedMachine {
-  readonly machine: RecognisedMachine;
+  readonly machine: RecognizedMachine;
   /** Names of the files in the archive. OVA only. */
   readonly files?: readonly string[];
   readonly hasManifest?: boolean;
@@ -60,7 +60,7 @@ async function describeMachine(
   file: ImportFile,
   signal: AbortSignal,
 ): Promise<ImportDescription> {
-  const parsed = (await askParser({ ask: kind }, file.path, { signal })) as ParsedMachine;
+  const parsed = (await queryParser({ ask: kind }, file.path, { signal })) as ParsedMachine;
   const { machine } = parsed;
   const warnings: ImportWarning[] = [...machine.warnings];
   if (kind === 'ova' && parsed.hasManifest === false) warnings.push({ type: 'manifest-missing' });
@@ -70,7 +70,8 @@ async function describeMachine(
     // A file on a storage counts as a volume only if its extension identifies the format.
     else if (kind === 'ovf' && !file.source.startsWith('/') && !importableFormat(disk.file))
       warnings.push({ type: 'disk-unsupported', key, value: disk.file });
-    else if (await isThere(kind, file, disk.file, parsed.files)) disks[key] = withSource(kind, file, disk);
+    else if (await diskFileExists(kind, file, disk.file, parsed.files))
+      disks[key] = withSource(kind, file, disk);
     else warnings.push({ type: 'disk-missing', key, value: disk.file });
   }
   return {
@@ -84,13 +85,13 @@ async function describeMachine(
   };
 }
 
-async function isThere(
+async function diskFileExists(
   kind: 'ova' | 'ovf',
   file: ImportFile,
   name: string,
-  inside: readonly string[] | undefined,
+  archiveFiles: readonly string[] | undefined,
 ): Promise<boolean> {
-  if (kind === 'ova') return inside?.includes(name) === true;
+  if (kind === 'ova') return archiveFiles?.includes(name) === true;
   // The name comes from the untrusted parser, so use `basename` to prevent path traversal.
   return access(join(dirname(file.path), basename(name))).then(
     () => true,
@@ -102,7 +103,7 @@ async function isThere(
  * Returns the disk with its source volume ID. OVA disks are inside the archive, and OVF disks are next to the
  * descriptor.
  */
-function withSource(kind: 'ova' | 'ovf', { source }: ImportFile, { file, size }: RecognisedDisk) {
+function withSource(kind: 'ova' | 'ovf', { source }: ImportFile, { file, size }: RecognizedDisk) {
   const folder = kind === 'ova' ? source : source.slice(0, source.lastIndexOf('/'));
   return { volid: `${folder}/${basename(file ?? '')}`, ...(size === undefined ? {} : { size }) };
 }

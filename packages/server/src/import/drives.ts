@@ -1,13 +1,13 @@
 /** Maps the controllers, disks and CD drives of an OVF descriptor to VM bus slots. */
 import { importableFormat, isPlainFileName } from '@ryokan/api/schema/volume-id.ts';
 import { itemType, type OvfDisk, type OvfItem, type OvfMachine } from './ovf.ts';
-import type { RecognisedDisk } from './recognized.ts';
+import type { RecognizedDisk } from './recognized.ts';
 import type { Warnings } from './warnings.ts';
 
 type Bus = 'ide' | 'sata' | 'scsi' | 'virtio';
 
 /** Number of slots on each bus. */
-const places: Readonly<Record<Bus, number>> = { ide: 4, sata: 6, scsi: 31, virtio: 16 };
+const slotCounts: Readonly<Record<Bus, number>> = { ide: 4, sata: 6, scsi: 31, virtio: 16 };
 
 interface Controller {
   readonly bus: Bus;
@@ -19,22 +19,22 @@ interface Controller {
 
 export interface PlacedDrives {
   readonly config: Readonly<Record<string, string>>;
-  readonly disks: Readonly<Record<string, RecognisedDisk>>;
+  readonly disks: Readonly<Record<string, RecognizedDisk>>;
 }
 
 export function placeDrives(machine: OvfMachine, efi: boolean, warnings: Warnings): PlacedDrives {
   const controllers = controllersOf(machine.items, warnings);
   const taken = new Set<string>();
-  const disks: Record<string, RecognisedDisk> = {};
+  const disks: Record<string, RecognizedDisk> = {};
   const config: Record<string, string> = {};
-  for (const item of inOrder(machine.items)) {
+  for (const item of sortedDrives(machine.items)) {
     const controller = controllers.get(item.parent ?? '') ?? controllerByInterface(machine, item);
     if (item.type === itemType.disk) {
       const disk = diskOf(machine, item, warnings);
-      if (disk) disks[take(controller, item, taken)] = disk;
+      if (disk) disks[assignSlot(controller, item, taken)] = disk;
       continue;
     }
-    const key = take(controller, item, taken);
+    const key = assignSlot(controller, item, taken);
     config[key] = 'none,media=cdrom';
     const image = imageOf(machine, item);
     if (image !== undefined) warnings.add('cdrom-image-ignored', key, image);
@@ -94,14 +94,14 @@ function scsiModelOf({ subType, name }: OvfItem, warnings: Warnings): string {
  * controllers.
  */
 function controllerByInterface(machine: OvfMachine, item: OvfItem): Controller {
-  const bus = referred(machine, item).disk?.interface?.toLowerCase();
+  const bus = resolveHostResource(machine, item).disk?.interface?.toLowerCase();
   if (bus === 'virtio' || bus === 'ide' || bus === 'sata') return { bus, base: 0 };
   return { bus: 'scsi', base: 0, ...(bus === 'virtio_scsi' ? { scsihw: 'virtio-scsi-single' } : {}) };
 }
 
 /** Returns the model of the first SCSI controller that has a drive, because a VM supports only one model. */
 function scsiModel(machine: OvfMachine, controllers: ReadonlyMap<string, Controller>): string {
-  for (const item of inOrder(machine.items)) {
+  for (const item of sortedDrives(machine.items)) {
     const model = (controllers.get(item.parent ?? '') ?? controllerByInterface(machine, item)).scsihw;
     if (model !== undefined) return model;
   }
@@ -109,7 +109,7 @@ function scsiModel(machine: OvfMachine, controllers: ReadonlyMap<string, Control
 }
 
 /** Returns the disks and CD drives sorted by controller and slot, so that the first disk remains first. */
-function inOrder(items: readonly OvfItem[]): OvfItem[] {
+function sortedDrives(items: readonly OvfItem[]): OvfItem[] {
   const isDrive = ({ type }: OvfItem) =>
     type === itemType.disk || type === itemType.cdDrive || type === itemType.dvdDrive;
   const order = items.map((item) => item.id);
@@ -126,13 +126,13 @@ function inOrder(items: readonly OvfItem[]): OvfItem[] {
  * Assigns a slot to a drive: its original slot if free, otherwise the next free one. Falls back to SCSI if
  * the bus is full.
  */
-function take({ bus, base }: Controller, item: OvfItem, taken: Set<string>): string {
+function assignSlot({ bus, base }: Controller, item: OvfItem, taken: Set<string>): string {
   const wanted = bus === 'scsi' || bus === 'virtio' ? 0 : base + (item.addressOnParent ?? 0);
   const candidates = [
-    ...Array.from({ length: places[bus] }, (_, index) => `${bus}${(wanted + index) % places[bus]}`),
-    ...Array.from({ length: places.scsi }, (_, index) => `scsi${index}`),
+    ...Array.from({ length: slotCounts[bus] }, (_, index) => `${bus}${(wanted + index) % slotCounts[bus]}`),
+    ...Array.from({ length: slotCounts.scsi }, (_, index) => `scsi${index}`),
   ];
-  const key = candidates.find((one) => !taken.has(one)) ?? candidates[0] ?? 'scsi0';
+  const key = candidates.find((candidate) => !taken.has(candidate)) ?? candidates[0] ?? 'scsi0';
   taken.add(key);
   return key;
 }
@@ -141,7 +141,7 @@ function take({ bus, base }: Controller, item: OvfItem, taken: Set<string>): str
  * Resolves an item's host resource. Accepts `ovf:/disk/vmdisk1` and `ovf:/file/file1`, with or without the
  * scheme and leading slash, and oVirt's `<group>/<disk>`.
  */
-function referred(machine: OvfMachine, item: OvfItem): { disk?: OvfDisk; href?: string } {
+function resolveHostResource(machine: OvfMachine, item: OvfItem): { disk?: OvfDisk; href?: string } {
   const resource = item.hostResource ?? '';
   const [, kind, id = ''] = /^(?:ovf:)?\/{0,2}(disk|file)\/(.+)$/.exec(resource) ?? [];
   if (kind === undefined) {
@@ -157,11 +157,11 @@ function referred(machine: OvfMachine, item: OvfItem): { disk?: OvfDisk; href?: 
 }
 
 function imageOf(machine: OvfMachine, item: OvfItem): string | undefined {
-  return referred(machine, item).href;
+  return resolveHostResource(machine, item).href;
 }
 
-function diskOf(machine: OvfMachine, item: OvfItem, warnings: Warnings): RecognisedDisk | undefined {
-  const { disk } = referred(machine, item);
+function diskOf(machine: OvfMachine, item: OvfItem, warnings: Warnings): RecognizedDisk | undefined {
+  const { disk } = resolveHostResource(machine, item);
   const name = item.name || item.id;
   if (!disk) {
     warnings.add('disk-missing', name, item.hostResource);
@@ -206,7 +206,7 @@ function decodedName(href: string): string {
 }
 
 function bootOrder(
-  disks: Readonly<Record<string, RecognisedDisk>>,
+  disks: Readonly<Record<string, RecognizedDisk>>,
   config: Readonly<Record<string, string>>,
 ): string | undefined {
   const first = Object.keys(disks)[0];

@@ -3,12 +3,12 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { type ConfigProperties, parseConfigFile } from '../guests/core/config/config-file.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
-import { type GuestType, placeGuest } from '../guests/core/guest-store.ts';
+import { type GuestType, registerGuest } from '../guests/core/guest-store.ts';
 import { approveScript } from '../guests/core/hookscript.ts';
 import { isVolumeKey as isContainerVolume, volumeOf } from '../guests/lxc/config-change.ts';
-import { markForeignConfig } from '../guests/qemu/command-line/hardware-version.ts';
+import { markImportedConfig } from '../guests/qemu/command-line/hardware-version.ts';
 import { allProperties, isVolumeKey } from '../guests/qemu/config-change.ts';
-import { namesVolume, parseDrive } from '../guests/qemu/drive-value.ts';
+import { parseDrive, refersToVolume } from '../guests/qemu/drive-value.ts';
 
 export interface MissingVolume {
   /** Config key that references the volume. */
@@ -25,13 +25,13 @@ export async function importConfig(
   services: GuestServices,
   type: GuestType,
   vmid: number,
-  given: string,
+  rawText: string,
   author: string,
 ): Promise<MissingVolume[]> {
   // An editor may have prepended a byte order mark.
-  const text = given.replace(/^\ufeff/, '');
+  const text = rawText.replace(/^\ufeff/, '');
   const file = parseConfigFile(text, `given for ${type === 'qemu' ? 'VM' : 'CT'} ${vmid}`);
-  demandType(type, file.properties, vmid);
+  assertGuestType(type, file.properties, vmid);
   // A config without settings indicates a failed copy or unusual line endings.
   if (Object.keys(file.properties).every((key) => key === 'description')) {
     throw new RyokanError(
@@ -41,21 +41,21 @@ export async function importConfig(
       )`The file has no settings of a guest. Copy it again from the node that it comes from.`,
     );
   }
-  const wanted = new Map<string, MissingVolume>();
+  const referenced = new Map<string, MissingVolume>();
   for (const properties of allProperties(file)) {
     for (const [key, value] of Object.entries(properties)) {
       const volid = type === 'qemu' ? volumeOfVm(key, value) : volumeOfContainer(key, value);
-      if (volid !== undefined && !wanted.has(volid)) wanted.set(volid, { key, volid });
+      if (volid !== undefined && !referenced.has(volid)) referenced.set(volid, { key, volid });
     }
   }
-  const stored = type === 'qemu' ? markForeignConfig(text) : text;
-  await placeGuest(services.store, type, services.settings.node, vmid, stored, author);
+  const stored = type === 'qemu' ? markImportedConfig(text) : text;
+  await registerGuest(services.store, type, services.settings.node, vmid, stored, author);
   const { hookscript } = file.properties;
   // Only root@pam can import configs, so the script counts as approved. If the script does not exist yet,
   // root approves it later by setting the option again.
   if (hookscript !== undefined) await approveScript(services, hookscript).catch(() => {});
   const missing: MissingVolume[] = [];
-  for (const volume of wanted.values()) {
+  for (const volume of referenced.values()) {
     if (!(await services.storage.info(volume.volid).catch(() => undefined))) missing.push(volume);
   }
   return missing;
@@ -65,7 +65,7 @@ export async function importConfig(
  * Throws if the config is for the other guest type. Container configs always have `rootfs`, and VM configs
  * never do.
  */
-function demandType(type: GuestType, { rootfs }: ConfigProperties, vmid: number): void {
+function assertGuestType(type: GuestType, { rootfs }: ConfigProperties, vmid: number): void {
   const found: GuestType = rootfs === undefined ? 'qemu' : 'lxc';
   if (found === type) return;
   throw new RyokanError(
@@ -90,7 +90,7 @@ function volumeOfVm(key: string, text: string): string | undefined {
   if (!isVolumeKey(key)) return undefined;
   try {
     const drive = parseDrive(key, text);
-    return namesVolume(drive) ? drive.file : undefined;
+    return refersToVolume(drive) ? drive.file : undefined;
   } catch {
     return undefined;
   }

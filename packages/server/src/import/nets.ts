@@ -1,18 +1,18 @@
 /** Converts the network devices of an OVF descriptor. */
 import { netModels } from '@ryokan/api/schema/qemu-net.ts';
 import { itemType, type OvfItem, type OvfMachine } from './ovf.ts';
-import type { RecognisedNet } from './recognized.ts';
+import type { RecognizedNet } from './recognized.ts';
 import type { Warnings } from './warnings.ts';
 
-const mostNetDevices = 32;
+const maxNetDevices = 32;
 
 /** NIC models by oVirt's ResourceSubType (VmInterfaceType). */
 const ovirtModels: Readonly<Record<string, string>> = { 0: 'rtl8139', 1: 'rtl8139', 2: 'e1000', 3: 'virtio' };
 
-export function netsOf(machine: OvfMachine, warnings: Warnings): Record<string, RecognisedNet> {
-  const nets: Record<string, RecognisedNet> = {};
+export function netsOf(machine: OvfMachine, warnings: Warnings): Record<string, RecognizedNet> {
+  const nets: Record<string, RecognizedNet> = {};
   const netDevices = machine.items.filter((item) => item.type === itemType.ethernet);
-  for (const [index, item] of netDevices.slice(0, mostNetDevices).entries()) {
+  for (const [index, item] of netDevices.slice(0, maxNetDevices).entries()) {
     const macaddr = macOf(item.address) ?? macOf(machine.virtualBox?.macs[index]);
     nets[`net${index}`] = {
       model: modelOf(item, `net${index}`, warnings),
@@ -20,7 +20,7 @@ export function netsOf(machine: OvfMachine, warnings: Warnings): Record<string, 
       ...(item.connection === undefined ? {} : { network: item.connection.slice(0, 120) }),
     };
   }
-  for (const item of netDevices.slice(mostNetDevices))
+  for (const item of netDevices.slice(maxNetDevices))
     warnings.add('device-not-imported', item.name, item.subType);
   return nets;
 }
@@ -29,7 +29,7 @@ function modelOf({ subType }: OvfItem, key: string, warnings: Warnings): string 
   // VMware may list several models, such as `VmxNet3 E1000`.
   const kinds = subType.toLowerCase().split(/\s+/);
   for (const kind of kinds) {
-    const model = netModels.find((one) => one === kind);
+    const model = netModels.find((candidate) => candidate === kind);
     if (model) return model;
     if (/^pcnet|^am79c/.test(kind)) return 'pcnet';
     if (/^8254|^e1000/.test(kind)) return 'e1000';

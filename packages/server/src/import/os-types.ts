@@ -61,7 +61,7 @@ function range(first: number, last: number): number[] {
 }
 
 /** Returns the `ostype` for the hints, or undefined if no hint is recognized. */
-export function recogniseOs(hints: OsHints): OsType | undefined {
+export function recognizeOs(hints: OsHints): OsType | undefined {
   for (const text of [hints.vmware, hints.virtualBox, hints.description]) {
     const plain = text?.toLowerCase().replace(/[^a-z0-9]/g, '');
     // Skip BSDs and similar systems, whose names could otherwise match a Linux pattern.

@@ -114,9 +114,9 @@ export function parseOvf(source: string): OvfMachine {
     files,
     disks: disksOf(envelope, files, propertiesOf(envelope, systems)),
     settings: new Map(
-      children(hardware, 'Config').map((one) => [
-        (one.attributes.get('key') ?? '').toLowerCase(),
-        one.attributes.get('value') ?? '',
+      children(hardware, 'Config').map((setting) => [
+        (setting.attributes.get('key') ?? '').toLowerCase(),
+        setting.attributes.get('value') ?? '',
       ]),
     ),
     virtualBox: virtualBoxOf(system),
@@ -129,9 +129,9 @@ export function parseOvf(source: string): OvfMachine {
  * `Content`.
  */
 function systemsOf(element: XmlElement): XmlElement[] {
-  return element.children.flatMap((one) => {
-    if (one.name === 'VirtualSystem' || one.name === 'Content') return [one];
-    return one.name === 'VirtualSystemCollection' ? systemsOf(one) : [];
+  return element.children.flatMap((candidate) => {
+    if (candidate.name === 'VirtualSystem' || candidate.name === 'Content') return [candidate];
+    return candidate.name === 'VirtualSystemCollection' ? systemsOf(candidate) : [];
   });
 }
 
@@ -143,7 +143,7 @@ function section(element: XmlElement | undefined, name: string): XmlElement | un
   const type = new RegExp(`(?:^|:)${name}(?:_Type)?$`);
   return (
     child(element, name) ??
-    children(element, 'Section').find((one) => type.test(one.attributes.get('type') ?? ''))
+    children(element, 'Section').find((candidate) => type.test(candidate.attributes.get('type') ?? ''))
   );
 }
 
@@ -153,7 +153,7 @@ function section(element: XmlElement | undefined, name: string): XmlElement | un
  */
 function propertiesOf(envelope: XmlElement, systems: readonly XmlElement[]): Map<string, string> {
   const values = new Map<string, string>();
-  for (const product of [envelope, ...systems].flatMap((one) => children(one, 'ProductSection'))) {
+  for (const product of [envelope, ...systems].flatMap((element) => children(element, 'ProductSection'))) {
     const [kind, instance] = [product.attributes.get('class'), product.attributes.get('instance')];
     for (const property of children(product, 'Property')) {
       const key = property.attributes.get('key') ?? '';
@@ -212,13 +212,13 @@ function capacityOf(
   attributes: ReadonlyMap<string, string>,
   properties: ReadonlyMap<string, string>,
 ): number | undefined {
-  const given = attributes.get('capacity');
-  if (given === undefined) {
+  const capacityText = attributes.get('capacity');
+  if (capacityText === undefined) {
     const size = attributes.has('volume-format') ? numberOf(attributes.get('size')) : undefined;
     return size === undefined ? undefined : size * 1024 ** 3;
   }
-  const [, property] = /^\$\{(.+)\}$/.exec(given) ?? [];
-  const capacity = numberOf(property === undefined ? given : properties.get(property));
+  const [, property] = /^\$\{(.+)\}$/.exec(capacityText) ?? [];
+  const capacity = numberOf(property === undefined ? capacityText : properties.get(property));
   const factor = unitBytes(attributes.get('capacityAllocationUnits') ?? 'byte') ?? 1;
   return capacity === undefined ? undefined : capacity * factor;
 }
@@ -239,13 +239,13 @@ function osOf(system: XmlElement): OsHints {
  */
 function defaultConfiguration(envelope: XmlElement): string | undefined {
   const all = children(child(envelope, 'DeploymentOptionSection'), 'Configuration');
-  const chosen = all.find((one) => one.attributes.get('default') === 'true') ?? all[0];
+  const chosen = all.find((option) => option.attributes.get('default') === 'true') ?? all[0];
   return chosen?.attributes.get('id');
 }
 
 function itemsOf(hardware: XmlElement, configuration: string | undefined): OvfItem[] {
-  const items = hardware.children.filter((one) =>
-    ['Item', 'StorageItem', 'EthernetPortItem'].includes(one.name),
+  const items = hardware.children.filter((candidate) =>
+    ['Item', 'StorageItem', 'EthernetPortItem'].includes(candidate.name),
   );
   const chosen = new Map<string, OvfItem>();
   for (const element of items) {
@@ -287,8 +287,8 @@ function virtualBoxOf(system: XmlElement): VirtualBoxMachine | undefined {
     efi: /^efi/i.test(descendant(machine, 'Firmware')?.attributes.get('type') ?? ''),
     tpm: tpm.toLowerCase() !== 'none',
     macs: adapters
-      .filter((one) => one.attributes.get('enabled') === 'true')
-      .map((one) => one.attributes.get('MACAddress') ?? ''),
+      .filter((adapter) => adapter.attributes.get('enabled') === 'true')
+      .map((adapter) => adapter.attributes.get('MACAddress') ?? ''),
   };
 }
 

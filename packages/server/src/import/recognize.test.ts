@@ -6,9 +6,9 @@ import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from 'vitest';
-import { recogniseOs } from './os-types.ts';
+import { recognizeOs } from './os-types.ts';
 import { parseOvf, unitBytes } from './ovf.ts';
-import { recogniseMachine } from './recognize.ts';
+import { recognizeMachine } from './recognize.ts';
 
 const folder = fileURLToPath(new URL('../../../../test/fixtures/ovf', import.meta.url));
 const cases = readdirSync(folder)
@@ -17,7 +17,7 @@ const cases = readdirSync(folder)
 
 describe('recognizeMachine', () => {
   it.each(cases)('matches the golden file for %s', (name) => {
-    const machine = recogniseMachine(parseOvf(readFileSync(join(folder, `${name}.ovf`), 'utf8')));
+    const machine = recognizeMachine(parseOvf(readFileSync(join(folder, `${name}.ovf`), 'utf8')));
     const golden = join(folder, `${name}.json`);
     const text = `${JSON.stringify(machine, null, 2)}\n`;
     if (process.env.UPDATE_GOLDEN) writeFileSync(golden, text);
@@ -32,9 +32,9 @@ const item = (fields: Record<string, string | number>) =>
   `<Item>${Object.entries(fields)
     .map(([name, value]) => `<${name}>${value}</${name}>`)
     .join('')}</Item>`;
-const recognise = (body: string, hardware = '') => recogniseMachine(parseOvf(envelope(body, hardware)));
+const recognize = (body: string, hardware = '') => recognizeMachine(parseOvf(envelope(body, hardware)));
 const diskAt = (href: string, attributes = '') =>
-  recognise(
+  recognize(
     `<References><File id="f" href="${href}" ${attributes}/></References><DiskSection><Disk diskId="d" fileRef="f" capacity="1"/></DiskSection>`,
     item({ ResourceType: 17, InstanceID: 1, ElementName: 'disk', HostResource: 'ovf:/disk/d' }),
   );
@@ -53,7 +53,7 @@ describe('import warnings', () => {
   ])('reports the disk %s %s as unsupported', (href, attributes) => {
     const machine = diskAt(href, attributes);
     expect(machine.disks).toEqual({});
-    expect(machine.warnings.map((one) => one.type)).toEqual(['disk-unsupported', 'no-disks']);
+    expect(machine.warnings.map((warning) => warning.type)).toEqual(['disk-unsupported', 'no-disks']);
   });
 
   it.each([
@@ -70,7 +70,7 @@ describe('import warnings', () => {
   });
 
   it('warns about invalid CPU, memory and network values and uses defaults', () => {
-    const machine = recognise(
+    const machine = recognize(
       '',
       item({ ResourceType: 3, InstanceID: 1, VirtualQuantity: 9999999 }) +
         item({ ResourceType: 4, InstanceID: 2, VirtualQuantity: 4, AllocationUnits: 'furlongs' }) +
@@ -88,7 +88,7 @@ describe('import warnings', () => {
 
   it('moves disks to SCSI when their bus is full', () => {
     const disks = Array.from({ length: 8 }, (_, index) => index);
-    const machine = recognise(
+    const machine = recognize(
       `<DiskSection>${disks.map((i) => `<Disk diskId="d${i}" capacity="1024"/>`).join('')}</DiskSection>`,
       item({ ResourceType: 20, ResourceSubType: 'AHCI', InstanceID: 1 }) +
         disks
@@ -110,9 +110,9 @@ describe('import warnings', () => {
   });
 
   it('warns if the descriptor contains more than one machine', () => {
-    const one = '<VirtualSystem id="a"><VirtualHardwareSection/></VirtualSystem>';
-    const text = `<Envelope><VirtualSystemCollection id="c">${one}${one}</VirtualSystemCollection></Envelope>`;
-    expect(recogniseMachine(parseOvf(text)).warnings[0]).toEqual({ type: 'more-machines', value: '2' });
+    const system = '<VirtualSystem id="a"><VirtualHardwareSection/></VirtualSystem>';
+    const text = `<Envelope><VirtualSystemCollection id="c">${system}${system}</VirtualSystemCollection></Envelope>`;
+    expect(recognizeMachine(parseOvf(text)).warnings[0]).toEqual({ type: 'more-machines', value: '2' });
   });
 });
 
@@ -123,7 +123,7 @@ it("resolves a disk capacity that references a property to the property's defaul
     <ProductSection class="com.example" instance="2"><Property key="size" type="uint32" value="40"/></ProductSection>
     <ProductSection><Property key="size"><Value value="7"/></Property></ProductSection>`;
   const property = (name: string) => `\${${name}}`;
-  const size = (capacity: string) => recognise(section(capacity), disk).disks.scsi0;
+  const size = (capacity: string) => recognize(section(capacity), disk).disks.scsi0;
   expect(size(property('com.example.size.2'))).toEqual({ size: 40 * 2 ** 30 });
   expect(size(property('size'))).toEqual({ size: 7 * 2 ** 30 });
   expect(size(property('unknown'))).toBeUndefined();
@@ -136,7 +136,7 @@ it.each([
   ['社内', undefined],
 ])('converts the name %s to %s', (given, name) => {
   const text = `<Envelope><VirtualSystem id="x"><Name>${given}</Name><VirtualHardwareSection/></VirtualSystem></Envelope>`;
-  expect(recogniseMachine(parseOvf(text)).config.name).toBe(name);
+  expect(recognizeMachine(parseOvf(text)).config.name).toBe(name);
 });
 
 it.each([
@@ -160,7 +160,7 @@ it.each([
   [{ cim: 4711 }, undefined],
   [{}, undefined],
 ])('maps the OS hints %j to ostype %s', (hints, ostype) => {
-  expect(recogniseOs(hints)).toBe(ostype);
+  expect(recognizeOs(hints)).toBe(ostype);
 });
 
 it.each([

@@ -1,19 +1,19 @@
 /** Converts a parsed OVF descriptor to a VM config, with warnings for anything that cannot be imported. */
 import { placeDrives } from './drives.ts';
 import { netsOf } from './nets.ts';
-import { recogniseOs } from './os-types.ts';
+import { recognizeOs } from './os-types.ts';
 import { itemType, type OvfItem, type OvfMachine, unitBytes } from './ovf.ts';
-import type { RecognisedMachine } from './recognized.ts';
+import type { RecognizedMachine } from './recognized.ts';
 import { Warnings } from './warnings.ts';
 
 /**
  * Matches devices that can be dropped without a warning, because every VM has them anyway or only the source
  * platform needs them.
  */
-const needless =
+const ignorableDevicePattern =
   /vmci|video|graphic|svga|vga|hpet|keyboard|mouse|pointing|usb|precisionclock|balloon|virtio-s|spice|vnc|console|rng/i;
 
-export function recogniseMachine(machine: OvfMachine): RecognisedMachine {
+export function recognizeMachine(machine: OvfMachine): RecognizedMachine {
   const warnings = new Warnings();
   if (machine.systems > 1) warnings.add('more-machines', undefined, String(machine.systems));
   const config: Record<string, string | number> = {
@@ -71,12 +71,12 @@ function identityOf({ name, annotation }: OvfMachine, warnings: Warnings): Recor
   };
 }
 
-const mostProcessors = 1024;
+const maxProcessors = 1024;
 
 function processorOf({ items }: OvfMachine, warnings: Warnings): Record<string, number> {
-  const item = items.find((one) => one.type === itemType.processor);
+  const item = items.find((candidate) => candidate.type === itemType.processor);
   const count = item?.quantity ?? 1;
-  if (count < 1 || count > mostProcessors) {
+  if (count < 1 || count > maxProcessors) {
     warnings.add('value-not-recognised', 'cores', String(count));
     return { cores: 1, sockets: 1 };
   }
@@ -87,7 +87,7 @@ function processorOf({ items }: OvfMachine, warnings: Warnings): Record<string, 
 }
 
 function memoryOf({ items }: OvfMachine, warnings: Warnings): Record<string, number> {
-  const item = items.find((one) => one.type === itemType.memory);
+  const item = items.find((candidate) => candidate.type === itemType.memory);
   if (item?.quantity === undefined) return {};
   const factor = unitBytes(item.units ?? 'byte * 2^20');
   const mebibytes = Math.ceil((item.quantity * (factor ?? 1024 ** 2)) / 1024 ** 2);
@@ -99,12 +99,12 @@ function memoryOf({ items }: OvfMachine, warnings: Warnings): Record<string, num
 }
 
 function osOf({ os }: OvfMachine, warnings: Warnings): Record<string, string> {
-  const ostype = recogniseOs(os);
+  const ostype = recognizeOs(os);
   if (ostype === undefined) {
-    const said =
+    const osHint =
       os.vmware ?? os.virtualBox ?? os.description ?? (os.cim === undefined ? '' : `CIM ${os.cim}`);
-    if (!/^other(guest)?(_?64)?(guest)?$/i.test(said) && said !== '')
-      warnings.add('os-unknown', 'ostype', said);
+    if (!/^other(guest)?(_?64)?(guest)?$/i.test(osHint) && osHint !== '')
+      warnings.add('os-unknown', 'ostype', osHint);
   }
   return { ostype: ostype ?? 'other' };
 }
@@ -134,7 +134,7 @@ function firmwareOf({ settings, virtualBox, items }: OvfMachine, warnings: Warni
 const isTpm = (item: OvfItem): boolean => item.type === itemType.other && /tpm/i.test(item.subType);
 
 /** Item types that other functions handle: CPU, memory, controllers, drives and network devices. */
-const placed: readonly number[] = [
+const handledItemTypes: readonly number[] = [
   itemType.processor,
   itemType.memory,
   itemType.ideController,
@@ -144,7 +144,7 @@ const placed: readonly number[] = [
   itemType.dvdDrive,
   itemType.disk,
 ];
-const mostSerialPorts = 4;
+const maxSerialPorts = 4;
 
 /**
  * Returns the config for serial ports and sound. Adds a warning for each remaining device that is not
@@ -154,14 +154,14 @@ function portsOf({ items }: OvfMachine, warnings: Warnings): Record<string, stri
   const config: Record<string, string> = {};
   let serial = 0;
   for (const item of items) {
-    if (placed.includes(item.type) || isTpm(item) || isDiskController(item)) continue;
-    if (item.type === itemType.serialPort && serial < mostSerialPorts) {
+    if (handledItemTypes.includes(item.type) || isTpm(item) || isDiskController(item)) continue;
+    if (item.type === itemType.serialPort && serial < maxSerialPorts) {
       const key = `serial${serial++}`;
       config[key] = 'socket';
       warnings.add('serial-port-socket-only', key);
     } else if (isSound(item) && config.audio0 === undefined) {
       config.audio0 = `device=${/97|1371/.test(item.subType) ? 'AC97' : 'ich9-intel-hda'},driver=none`;
-    } else if (!isNeedless(item)) {
+    } else if (!isIgnorable(item)) {
       warnings.add('device-not-imported', item.name || `ResourceType ${item.type}`, item.subType);
     }
   }
@@ -171,12 +171,12 @@ function portsOf({ items }: OvfMachine, warnings: Warnings): Record<string, stri
 const isSound = (item: OvfItem): boolean =>
   item.type === itemType.sound || (item.type === itemType.other && /soundcard/i.test(item.subType));
 
-const isNeedless = (item: OvfItem): boolean =>
+const isIgnorable = (item: OvfItem): boolean =>
   item.type === itemType.usbController ||
   item.type === itemType.graphics ||
   // oVirt uses type 0 for devices that have no CIM type, and type 20 for displays.
   ([itemType.other, 0, itemType.otherStorage].includes(item.type) &&
-    needless.test(`${item.subType} ${item.name}`));
+    ignorableDevicePattern.test(`${item.subType} ${item.name}`));
 
 /** SATA and NVMe controllers have no dedicated resource type, so they are identified by subtype. */
 export const isDiskController = (item: OvfItem): boolean =>

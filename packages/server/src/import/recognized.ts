@@ -30,26 +30,26 @@ export interface ImportWarning {
   readonly value?: string;
 }
 
-export interface RecognisedDisk {
+export interface RecognizedDisk {
   /** Name of the image file next to the descriptor. Undefined for an empty disk. */
   readonly file?: string;
   /** Virtual size in bytes, according to the descriptor. */
   readonly size?: number;
 }
 
-export interface RecognisedNet {
+export interface RecognizedNet {
   readonly model: string;
   readonly macaddr?: string;
   /** Network that the device was connected to on the source platform. */
   readonly network?: string;
 }
 
-export interface RecognisedMachine {
+export interface RecognizedMachine {
   /** Config keys and values that can be passed to a create request. */
   readonly config: Readonly<Record<string, string | number>>;
   /** Disks by config key. `1` marks a state volume that must be newly created (efidisk0, tpmstate0). */
-  readonly disks: Readonly<Record<string, RecognisedDisk | 1>>;
-  readonly nets: Readonly<Record<string, RecognisedNet>>;
+  readonly disks: Readonly<Record<string, RecognizedDisk | 1>>;
+  readonly nets: Readonly<Record<string, RecognizedNet>>;
   /** True if Secure Boot is enabled. The EFI variables are then initialized with the standard keys. */
   readonly secureBoot: boolean;
   readonly warnings: readonly ImportWarning[];

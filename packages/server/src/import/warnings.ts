@@ -7,11 +7,11 @@ export class Warnings {
    * Adds a warning. Strings from the descriptor are sanitized and truncated because they are shown to users.
    */
   add(type: ImportWarningType, key?: string, value?: string): void {
-    const cut = (text: string) => text.replace(/\p{C}/gu, ' ').slice(0, 120);
+    const sanitize = (text: string) => text.replace(/\p{C}/gu, ' ').slice(0, 120);
     this.all.push({
       type,
-      ...(key === undefined ? {} : { key: cut(key) }),
-      ...(value === undefined || value === '' ? {} : { value: cut(value) }),
+      ...(key === undefined ? {} : { key: sanitize(key) }),
+      ...(value === undefined || value === '' ? {} : { value: sanitize(value) }),
     });
   }
 }

@@ -19,12 +19,12 @@ export interface XmlElement {
 }
 
 /** Maximum descriptor size. Real descriptors are about 20 KiB. */
-export const longestDocument = 1024 * 1024;
-const deepest = 100;
-const mostElements = 20_000;
-const mostAttributes = 100;
+export const maxDescriptorBytes = 1024 * 1024;
+const maxDepth = 100;
+const maxElements = 20_000;
+const maxAttributes = 100;
 
-interface Open {
+interface OpenElement {
   readonly name: string;
   readonly attributes: Map<string, string>;
   readonly children: XmlElement[];
@@ -37,13 +37,13 @@ interface Open {
  */
 export function parseXml(source: string): XmlElement {
   const parser = new SaxesParser();
-  const wrong = (problem: AnyText) =>
+  const invalidError = (problem: AnyText) =>
     new RyokanError(
       'unsupported',
       msg('import.invalidOvf')`The OVF descriptor is invalid in line ${parser.line}: ${problem}`,
     );
-  if (source.length > longestDocument) throw wrong(msg('import.ovfTooLong')`it is too long`);
-  const open: Open[] = [];
+  if (source.length > maxDescriptorBytes) throw invalidError(msg('import.ovfTooLong')`it is too long`);
+  const open: OpenElement[] = [];
   let root: XmlElement | undefined;
   let elements = 0;
   let attributes = new Map<string, string>();
@@ -52,19 +52,19 @@ export function parseXml(source: string): XmlElement {
     if (current) current.text += text;
   };
   parser.on('error', ({ message }) => {
-    throw wrong(message.replace(/^[\d:]+ |\.$/g, ''));
+    throw invalidError(message.replace(/^[\d:]+ |\.$/g, ''));
   });
   parser.on('doctype', () => {
-    throw wrong(msg('import.ovfDoctype')`document type declarations are not allowed`);
+    throw invalidError(msg('import.ovfDoctype')`document type declarations are not allowed`);
   });
   parser.on('opentagstart', () => {
-    if (++elements > mostElements || open.length >= deepest)
-      throw wrong(msg('import.ovfElements')`it has too many elements`);
+    if (++elements > maxElements || open.length >= maxDepth)
+      throw invalidError(msg('import.ovfElements')`it has too many elements`);
     attributes = new Map();
   });
   parser.on('attribute', ({ name, value }) => {
-    if (attributes.size >= mostAttributes)
-      throw wrong(msg('import.ovfAttributes')`an element has too many attributes`);
+    if (attributes.size >= maxAttributes)
+      throw invalidError(msg('import.ovfAttributes')`an element has too many attributes`);
     const key = localName(name);
     if (!name.startsWith('xmlns') && !attributes.has(key)) attributes.set(key, value);
   });
@@ -74,7 +74,7 @@ export function parseXml(source: string): XmlElement {
   parser.on('text', append);
   parser.on('cdata', append);
   parser.on('closetag', () => {
-    const element = open.pop() as Open;
+    const element = open.pop() as OpenElement;
     element.text = element.text.trim();
     const parent = open.at(-1);
     if (parent) parent.children.push(element);
@@ -89,12 +89,12 @@ const localName = (name: string): string => name.slice(name.indexOf(':') + 1);
 
 /** Returns the first child with the given name. */
 export function child(element: XmlElement | undefined, name: string): XmlElement | undefined {
-  return element?.children.find((one) => one.name === name);
+  return element?.children.find((candidate) => candidate.name === name);
 }
 
 /** Returns all children with the given name. */
 export function children(element: XmlElement | undefined, name: string): XmlElement[] {
-  return element?.children.filter((one) => one.name === name) ?? [];
+  return element?.children.filter((candidate) => candidate.name === name) ?? [];
 }
 
 /** Returns the text of the first child with the given name, or undefined if it is missing or empty. */
@@ -104,8 +104,8 @@ export function childText(element: XmlElement | undefined, name: string): string
 
 /** Returns the first descendant with the given name, searching depth-first. */
 export function descendant(element: XmlElement | undefined, name: string): XmlElement | undefined {
-  for (const one of element?.children ?? []) {
-    const found = one.name === name ? one : descendant(one, name);
+  for (const candidate of element?.children ?? []) {
+    const found = candidate.name === name ? candidate : descendant(candidate, name);
     if (found) return found;
   }
   return undefined;

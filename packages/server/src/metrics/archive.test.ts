@@ -23,13 +23,13 @@ it('persists metrics across a restart and resumes the unfinished interval', () =
   const before = new Series(archive.series('storage/local'));
   const whole = new Series();
   for (let time = 0; time < 2 * day; time += 3600)
-    for (const one of [before, whole]) one.add(time, { used: time });
+    for (const series of [before, whole]) series.add(time, { used: time });
   before.flush();
   archive.close();
   archive = open();
   const after = new Series(archive.series('storage/local'));
   for (const frame of ['week', 'month'] as const) expect(after.read(frame)).toEqual(before.read(frame));
-  for (const one of [whole, after]) one.add(2 * day - 10, { used: 7 });
+  for (const series of [whole, after]) series.add(2 * day - 10, { used: 7 });
   expect(after.read('month')).toEqual(whole.read('month'));
 });
 

@@ -21,7 +21,7 @@ export interface GraphRequest {
 }
 
 /** Line colors in the order of the sources. The palette is safe for red-green color blindness. */
-const colours = ['0072b2', 'd55e00', '009e73', 'cc79a7', 'e69f00', '56b4e9'];
+const colors = ['0072b2', 'd55e00', '009e73', 'cc79a7', 'e69f00', '56b4e9'];
 
 /**
  * Renders the graph. Rejects with ParameterError for an unknown source, or with RyokanError 'unsupported' if
@@ -36,9 +36,9 @@ export async function drawGraph(request: GraphRequest): Promise<Buffer> {
   }
   const folder = await mkdtemp(join(request.scratch, 'graph-'));
   try {
-    const picture = await draw(request, folder);
-    await writeFileAtomic(request.file, picture, { mode: 0o600 });
-    return picture;
+    const image = await draw(request, folder);
+    await writeFileAtomic(request.file, image, { mode: 0o600 });
+    return image;
   } catch (error) {
     if (error instanceof ExecError && error.code === -1)
       throw new RyokanError(
@@ -54,17 +54,17 @@ export async function drawGraph(request: GraphRequest): Promise<Buffer> {
 }
 
 async function draw({ points, timeframe, sources }: GraphRequest, folder: string): Promise<Buffer> {
-  const { step, points: kept } = frames[timeframe];
+  const { step, points: pointCount } = frames[timeframe];
   const now = Math.floor(Date.now() / 1000);
   const database = join(folder, 'data.rrd');
-  const picture = join(folder, 'graph.png');
+  const image = join(folder, 'graph.png');
   // Timestamps are shifted by one step, because rrdtool labels an interval by its end and `Series` by its
   // start.
   const first = points[0]?.time ?? now;
   await run('rrdtool', [
     ...['create', database, '--start', String(first), '--step', String(step)],
     ...sources.map((_, i) => `DS:d${i}:GAUGE:${step * 2}:U:U`),
-    `RRA:AVERAGE:0.5:1:${kept + 1}`,
+    `RRA:AVERAGE:0.5:1:${pointCount + 1}`,
   ]);
   if (points.length > 0) {
     const rows = points.map((point) => [point.time ?? 0, ...sources.map((source) => point[source] ?? 'U')]);
@@ -75,12 +75,12 @@ async function draw({ points, timeframe, sources }: GraphRequest, folder: string
     ]);
   }
   await run('rrdtool', [
-    ...['graph', picture, '--start', String(now - step * kept), '--end', String(now)],
+    ...['graph', image, '--start', String(now - step * pointCount), '--end', String(now)],
     ...['--width', '800', '--height', '200', '--lower-limit', '0'],
     ...sources.flatMap((source, i) => [
       `DEF:v${i}=${database}:d${i}:AVERAGE`,
-      `LINE2:v${i}#${colours[i % colours.length]}:${source}`,
+      `LINE2:v${i}#${colors[i % colors.length]}:${source}`,
     ]),
   ]);
-  return readFile(picture);
+  return readFile(image);
 }

@@ -6,7 +6,7 @@ beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
 /** Returns the bytes received on all interfaces since boot. */
-const received = () => [...networkTraffic().values()].reduce((sum, one) => sum + one.received, 0);
+const received = () => [...networkTraffic().values()].reduce((sum, traffic) => sum + traffic.received, 0);
 
 it('counts only traffic since the sampler started', () => {
   const noGuests = { all: () => [].values(), get: () => undefined, warning: () => undefined };

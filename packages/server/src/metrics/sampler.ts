@@ -201,9 +201,9 @@ export class Sampler {
     const reading = guest.reading ? guest.reading() : processReading(pid);
     if (!reading) return;
     const { ticks } = reading;
-    const known = this.last.get(vmid);
+    const previous = this.last.get(vmid);
     // Counters restart from zero in a new process.
-    const before = known?.pid === pid ? known : undefined;
+    const before = previous?.pid === pid ? previous : undefined;
     const seconds = before ? Math.max(0.001, (time - before.time) / 1000) : sampleSeconds;
     const network = guestTraffic(vmid, traffic);
     const sample: GuestSample = {
@@ -234,10 +234,10 @@ export class Sampler {
 /** Sums the traffic of the node's own interfaces since boot, excluding loopback and guest interfaces. */
 function hostTraffic(traffic: ReadonlyMap<string, Traffic>): Traffic {
   const sum = { received: 0, sent: 0 };
-  for (const [name, one] of traffic) {
+  for (const [name, counters] of traffic) {
     if (name === 'lo' || /^(?:tap|veth)\d/.test(name)) continue;
-    sum.received += one.received;
-    sum.sent += one.sent;
+    sum.received += counters.received;
+    sum.sent += counters.sent;
   }
   return sum;
 }

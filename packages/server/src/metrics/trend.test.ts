@@ -12,5 +12,5 @@ it('averages two-minute buckets, newest last, with null for gaps', () => {
   const trend = trendOf(points, 'cpu', 2, now);
   expect(trend).toHaveLength(30);
   expect(trend.slice(-4)).toEqual([null, 0.5, 0.5, 1]);
-  expect(trendOf(points, 'mem', 2, now).every((one) => one === null)).toBe(true);
+  expect(trendOf(points, 'mem', 2, now).every((value) => value === null)).toBe(true);
 });

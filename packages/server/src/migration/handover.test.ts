@@ -4,14 +4,14 @@ import { expect, test } from 'vitest';
 import { MemoryStore } from '../config-store/memory-store.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import { newConfigFile } from '../guests/core/config/config-file.ts';
-import { claimPath, guestOwner, guestPath, placeGuest, readGuest } from '../guests/core/guest-store.ts';
+import { claimPath, guestOwner, guestPath, readGuest, registerGuest } from '../guests/core/guest-store.ts';
 import { takeOver } from './handover.ts';
 
 const lost = () => new RyokanError('unavailable', msg('cluster.lostQuorum')`no answer`);
 
 async function migrating(): Promise<MemoryStore> {
   const store = new MemoryStore();
-  await placeGuest(store, 'qemu', 'pve1', 100, 'lock: migrate\nmemory: 64\n', 'test');
+  await registerGuest(store, 'qemu', 'pve1', 100, 'lock: migrate\nmemory: 64\n', 'test');
   return store;
 }
 
@@ -19,7 +19,7 @@ async function migrating(): Promise<MemoryStore> {
  * Returns a store that loses the responses to the first `times` commits. With `isDone`, those commits are
  * still applied.
  */
-function forgetful(store: MemoryStore, times: number, isDone: boolean): ConfigStore {
+function losingResponses(store: MemoryStore, times: number, isDone: boolean): ConfigStore {
   let left = times;
   return Object.assign(Object.create(store) as ConfigStore, {
     commit: async (...change: Parameters<ConfigStore['commit']>) => {
@@ -31,7 +31,7 @@ function forgetful(store: MemoryStore, times: number, isDone: boolean): ConfigSt
   });
 }
 
-const arrive = (store: ConfigStore, source: ConfigStore, signal?: AbortSignal) =>
+const takeOverOnTarget = (store: ConfigStore, source: ConfigStore, signal?: AbortSignal) =>
   takeOver(
     { store, settings: { node: 'pve2', port: 8006, controlGroup: 'ryokan' } },
     'qemu',
@@ -45,7 +45,7 @@ test.each([true, false])(
   'takes over a guest after a lost commit response (commit applied: %s)',
   async (isDone) => {
     const store = await migrating();
-    await arrive(forgetful(store, 2, isDone), store, new AbortController().signal);
+    await takeOverOnTarget(losingResponses(store, 2, isDone), store, new AbortController().signal);
     expect(guestOwner(store, 100)).toEqual({ type: 'qemu', node: 'pve2' });
     expect(store.get(guestPath('qemu', 'pve1', 100))).toBeUndefined();
     expect(store.get(guestPath('qemu', 'pve2', 100))?.text).toBe('memory: 64\n');
@@ -54,15 +54,17 @@ test.each([true, false])(
 
 test('fails if the source reclaims the guest while the takeover is being retried', async () => {
   const store = await migrating();
-  const arriving = arrive(forgetful(store, 1, false), store, new AbortController().signal);
+  const takeover = takeOverOnTarget(losingResponses(store, 1, false), store, new AbortController().signal);
   const path = guestPath('qemu', 'pve1', 100);
   await store.commit([], [{ path, text: 'memory: 64\n' }]);
-  await expect(arriving).rejects.toThrow('cancelled the migration');
+  await expect(takeover).rejects.toThrow('cancelled the migration');
   expect(store.get(claimPath(100))?.text).toBe('qemu pve1\n');
 });
 
 test('stops retrying when the task is aborted', async () => {
   const store = await migrating();
   const stopped = AbortSignal.abort();
-  await expect(arrive(forgetful(store, 9, false), store, stopped)).rejects.toThrow('no answer');
+  await expect(takeOverOnTarget(losingResponses(store, 9, false), store, stopped)).rejects.toThrow(
+    'no answer',
+  );
 });

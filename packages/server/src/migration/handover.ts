@@ -15,13 +15,13 @@ import {
 } from '../guests/core/config/config-file.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import {
+  assertGuestUnlocked,
   claimPath,
-  demandUnlocked,
   type GuestType,
   guestPath,
   readGuest,
   type StoredGuest,
-  unlocked,
+  withoutConfigLock,
   writeGuest,
 } from '../guests/core/guest-store.ts';
 
@@ -33,7 +33,7 @@ export const lockForMigration = (
   author: string,
 ): Promise<StoredGuest> => beginLock(services, type, vmid, author).written;
 
-export interface ComingLock {
+export interface PendingMigrationLock {
   /**
    * Digest of the locked config. It is available before the write completes, so that the target can already
    * wait for it.
@@ -47,9 +47,9 @@ export function beginLock(
   type: GuestType,
   vmid: number,
   author: string,
-): ComingLock {
+): PendingMigrationLock {
   const guest = readGuest(store, type, settings.node, vmid);
-  demandUnlocked(guest.file.properties, type);
+  assertGuestUnlocked(guest.file.properties, type);
   const file = { ...guest.file, properties: { ...guest.file.properties, lock: 'migrate' } };
   const written = writeGuest(store, guest, file, author);
   // Avoid an unhandled rejection. The caller sees the error when it awaits `written`.
@@ -58,7 +58,7 @@ export function beginLock(
 }
 
 /** Delay before retrying a transaction whose response was lost. */
-const retryDelay = 300;
+const retryDelayMs = 300;
 
 /**
  * Moves a guest's config from another node to this one. Rejects with 'state' if the source node has reclaimed
@@ -77,7 +77,7 @@ export async function takeOver(
 ): Promise<void> {
   const { vmid } = from;
   const path = guestPath(type, settings.node, vmid);
-  const text = serializeConfigFile(staysLocked ? file : unlocked(file), type);
+  const text = serializeConfigFile(staysLocked ? file : withoutConfigLock(file), type);
   const conditions = [
     { path: from.path, revision: from.revision },
     { path, revision: 0 },
@@ -102,7 +102,7 @@ export async function takeOver(
         );
       const isUnknown = error instanceof RyokanError && error.code === 'unavailable';
       if (!isUnknown || !signal || signal.aborted) throw error;
-      await sleep(retryDelay);
+      await sleep(retryDelayMs);
     }
   }
 }
@@ -111,7 +111,7 @@ export async function takeOver(
  * Returns a view of the store in which the guest is already on this node with the given config. Used to start
  * the guest before the takeover. Writes to that config are rejected.
  */
-export function withGuestHere(
+export function storeWithIncomingGuest(
   store: ConfigStore,
   type: GuestType,
   node: string,
@@ -119,12 +119,12 @@ export function withGuestHere(
   file: GuestConfigFile,
 ): ConfigStore {
   const path = guestPath(type, node, vmid);
-  const doc = { path, text: serializeConfigFile(unlocked(file), type), revision };
+  const doc = { path, text: serializeConfigFile(withoutConfigLock(file), type), revision };
   return {
     get: (wanted) => (wanted === path ? doc : store.get(wanted)),
     list: (prefix) => store.list(prefix),
     commit: (conditions, writes, options) => {
-      if (writes.some((one) => one.path === path)) throw new Error(`'${path}' is not on this node yet`);
+      if (writes.some((write) => write.path === path)) throw new Error(`'${path}' is not on this node yet`);
       return store.commit(conditions, writes, options);
     },
     watch: (prefix, onChange) => store.watch(prefix, onChange),

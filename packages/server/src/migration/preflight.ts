@@ -10,16 +10,16 @@ import type { ConfigProperties } from '../guests/core/config/config-file.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import type { GuestType, StoredGuest } from '../guests/core/guest-store.ts';
 import type { MappingKind } from '../guests/core/mappings.ts';
-import { type CpuNeeds, cpuNeeds } from './qemu/cpu-requirements.ts';
+import { type CpuRequirements, cpuRequirements } from './qemu/cpu-requirements.ts';
 import { mappedDevices, type NodeDevice, nodeDevices } from './qemu/node-devices.ts';
 
-export interface GuestNeeds {
+export interface GuestRequirements {
   readonly bridges: readonly string[];
   readonly mapped: readonly Required<NodeDevice>[];
-  readonly cpu: CpuNeeds | undefined;
+  readonly cpu: CpuRequirements | undefined;
 }
 
-export interface NodeLacks {
+export interface MissingRequirements {
   readonly bridges: readonly string[];
   /** Keys of the mapped devices that the node lacks, such as `hostpci0` or `usb1`. */
   readonly devices: readonly string[];
@@ -27,16 +27,16 @@ export interface NodeLacks {
   readonly cpuFlags: readonly string[];
 }
 
-export async function needsOf(
+export async function guestRequirements(
   services: GuestServices,
   type: GuestType,
   { vmid, file: { properties } }: StoredGuest,
-): Promise<GuestNeeds> {
+): Promise<GuestRequirements> {
   const bridges = bridgesOf(properties);
   if (type === 'lxc') return { bridges, mapped: [], cpu: undefined };
   const mapped = mappedDevices(nodeDevices(properties));
   // If the CPU query fails, an incompatibility still surfaces when QEMU starts on the target.
-  const cpu = await cpuNeeds(services, vmid, properties).catch(() => undefined);
+  const cpu = await cpuRequirements(services, vmid, properties).catch(() => undefined);
   return { bridges, mapped, cpu };
 }
 
@@ -48,27 +48,31 @@ export function bridgesOf(properties: ConfigProperties): string[] {
   return [...new Set(found)];
 }
 
-type Ask = <T>(path: string) => Promise<T | undefined>;
+type QueryNode = <T>(path: string) => Promise<T | undefined>;
 
 /** Returns what a node lacks for the guest. A node that does not respond is treated as lacking nothing. */
-export async function nodeLacks(
+export async function findMissingRequirements(
   services: GuestServices,
-  needs: GuestNeeds,
+  needs: GuestRequirements,
   node: string,
-): Promise<NodeLacks> {
-  const ask: Ask = <T>(path: string) =>
+): Promise<MissingRequirements> {
+  const query: QueryNode = <T>(path: string) =>
     callNode<T>(services, node, { method: 'GET', path }).catch(() => undefined);
   const [bridges, devices, cpuFlags] = await Promise.all([
-    missingBridges(ask, needs, node),
-    missingDevices(ask, needs, node),
-    missingFlags(ask, needs),
+    missingBridges(query, needs, node),
+    missingDevices(query, needs, node),
+    missingFlags(query, needs),
   ]);
   return { bridges, devices, cpuFlags };
 }
 
-async function missingBridges(ask: Ask, { bridges }: GuestNeeds, node: string): Promise<string[]> {
+async function missingBridges(
+  query: QueryNode,
+  { bridges }: GuestRequirements,
+  node: string,
+): Promise<string[]> {
   if (bridges.length === 0) return [];
-  const present = await ask<{ iface: string }[]>(`/nodes/${node}/network?type=any_bridge`);
+  const present = await query<{ iface: string }[]>(`/nodes/${node}/network?type=any_bridge`);
   return present ? bridges.filter((name) => !present.some(({ iface }) => iface === name)) : [];
 }
 
@@ -80,21 +84,25 @@ interface CheckedMapping {
   readonly error?: readonly { readonly severity: string }[];
 }
 
-async function missingDevices(ask: Ask, { mapped }: GuestNeeds, node: string): Promise<string[]> {
+async function missingDevices(
+  query: QueryNode,
+  { mapped }: GuestRequirements,
+  node: string,
+): Promise<string[]> {
   const kinds = [...new Set(mapped.map(({ mapping }) => mapping.kind))];
-  const answers = await Promise.all(
+  const responses = await Promise.all(
     kinds.map(async (kind): Promise<[MappingKind, CheckedMapping[] | undefined]> => {
-      return [kind, await ask<CheckedMapping[]>(`/cluster/mapping/${kind}?check-node=${node}`)];
+      return [kind, await query<CheckedMapping[]>(`/cluster/mapping/${kind}?check-node=${node}`)];
     }),
   );
-  const rows = new Map(answers);
+  const rows = new Map(responses);
   return mapped
     .filter(({ mapping: { kind, id } }) => {
       const list = rows.get(kind);
       return (
         list &&
         !isUsable(
-          list.find((one) => one.id === id),
+          list.find((row) => row.id === id),
           node,
         )
       );
@@ -113,9 +121,9 @@ export function isUsable(mapping: CheckedMapping | undefined, node: string): boo
   return devices > 1 || (devices === 1 && problems.length === 0);
 }
 
-async function missingFlags(ask: Ask, { cpu }: GuestNeeds): Promise<string[]> {
+async function missingFlags(query: QueryNode, { cpu }: GuestRequirements): Promise<string[]> {
   if (!cpu) return [];
-  const rows = await ask<{ name: string }[]>(`/cluster/qemu/cpu-flags?accel=${cpu.accelerator}`);
+  const rows = await query<{ name: string }[]>(`/cluster/qemu/cpu-flags?accel=${cpu.accelerator}`);
   if (!rows) return [];
   if (rows.length === 0) return [cpu.accelerator];
   const present = new Set(rows.map(({ name }) => name));
@@ -123,35 +131,39 @@ async function missingFlags(ask: Ask, { cpu }: GuestNeeds): Promise<string[]> {
 }
 
 /** Throws 'state' if the target lacks something that the guest needs, listing the nodes that have it. */
-export async function demandNothingLacks(
+export async function assertTargetCompatible(
   services: GuestServices,
   type: GuestType,
   guest: StoredGuest,
   target: string,
 ): Promise<void> {
-  const needs = await needsOf(services, type, guest);
-  const lacks = await nodeLacks(services, needs, target);
-  if (!lacksAny(lacks)) return;
+  const needs = await guestRequirements(services, type, guest);
+  const missing = await findMissingRequirements(services, needs, target);
+  if (!hasMissingRequirements(missing)) return;
   const members = Object.keys(readMembers(services.store)?.nodes ?? {});
   const others = members.filter((node) => node !== target && node !== services.settings.node);
-  const looks = await Promise.all(others.map((node) => nodeLacks(services, needs, node)));
-  const good = others.filter((_node, index) => !lacksAny(looks[index]));
-  throw new RyokanError('state', problemOf(target, lacks, good.join(', ') || '-'));
+  const results = await Promise.all(others.map((node) => findMissingRequirements(services, needs, node)));
+  const suitableNodes = others.filter((_node, index) => !hasMissingRequirements(results[index]));
+  throw new RyokanError('state', problemOf(target, missing, suitableNodes.join(', ') || '-'));
 }
 
-export const lacksAny = (lacks: NodeLacks | undefined): boolean =>
-  lacks !== undefined && lacks.bridges.length + lacks.devices.length + lacks.cpuFlags.length > 0;
+export const hasMissingRequirements = (missing: MissingRequirements | undefined): boolean =>
+  missing !== undefined && missing.bridges.length + missing.devices.length + missing.cpuFlags.length > 0;
 
-function problemOf(target: string, { bridges, devices, cpuFlags }: NodeLacks, good: string): Text {
+function problemOf(
+  target: string,
+  { bridges, devices, cpuFlags }: MissingRequirements,
+  suitableNodes: string,
+): Text {
   if (bridges.length > 0)
     return msg(
       'migration.missingBridges',
-    )`Node '${target}' does not have the bridges of the guest: ${bridges.join(', ')}. Nodes that have them: ${good}`;
+    )`Node '${target}' does not have the bridges of the guest: ${bridges.join(', ')}. Nodes that have them: ${suitableNodes}`;
   if (devices.length > 0)
     return msg(
       'migration.missingDevices',
-    )`Node '${target}' does not have the mapped devices of the guest: ${devices.join(', ')}. Nodes that have them: ${good}`;
+    )`Node '${target}' does not have the mapped devices of the guest: ${devices.join(', ')}. Nodes that have them: ${suitableNodes}`;
   return msg(
     'migration.otherCpu',
-  )`The processor of node '${target}' lacks features that the guest uses: ${cpuFlags.join(', ')}. Nodes that have them: ${good}. Choose a CPU type that all nodes have`;
+  )`The processor of node '${target}' lacks features that the guest uses: ${cpuFlags.join(', ')}. Nodes that have them: ${suitableNodes}. Choose a CPU type that all nodes have`;
 }

@@ -68,7 +68,7 @@ export interface Offer {
 }
 
 /** Sent by the target node as soon as it is listening. */
-export interface Landing {
+export interface TargetEndpoint {
   readonly host: string;
   /** Port for the memory stream. Undefined for a stopped guest. */
   readonly port?: number;

@@ -16,7 +16,7 @@ import type { TaskContext } from '../tasks/task.ts';
 import { localVolumes } from '../transfer/local-volumes.ts';
 import { localTrees } from './lxc/plan.ts';
 
-export async function needsCopyFirst(
+export async function needsReplicationSeed(
   services: GuestServices,
   type: GuestType,
   vmid: number,
@@ -38,7 +38,7 @@ export async function needsCopyFirst(
  * Returns the temporary job. The first `update` call adds it to the config, by which time the guest is
  * locked.
  */
-export function copyFirst(
+export function seedByReplication(
   services: GuestServices,
   { vmid, target }: { readonly vmid: number; readonly target: string },
   task: TaskContext,
@@ -64,7 +64,9 @@ export function copyFirst(
     job,
     async update() {
       await changeSections(store, replicationCfg, { author: task.user }, (sections) =>
-        sections.some((one) => one.id === id) ? sections : [...sections, { type: 'local', id, lines }],
+        sections.some((section) => section.id === id)
+          ? sections
+          : [...sections, { type: 'local', id, lines }],
       );
       await updateForMigration(services, job, task);
     },

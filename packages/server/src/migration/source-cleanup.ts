@@ -4,29 +4,34 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
-import { changeFile, guestOwner, type StoredGuest, unlocked } from '../guests/core/guest-store.ts';
-import { guestEnded } from '../guests/core/on-exit.ts';
-import { removeIfThere } from '../guests/core/owned-volumes.ts';
-import { abandon } from '../guests/qemu/copy/block-jobs.ts';
+import {
+  guestOwner,
+  type StoredGuest,
+  updateGuestConfigFile,
+  withoutConfigLock,
+} from '../guests/core/guest-store.ts';
+import { handleGuestExit } from '../guests/core/on-exit.ts';
+import { removeVolumeIfExists } from '../guests/core/owned-volumes.ts';
+import { abortMirror } from '../guests/qemu/copy/block-jobs.ts';
 import { qemuKind } from '../guests/qemu/kind.ts';
 import { endProcess, withQmp } from '../guests/qemu/lifecycle/power.ts';
-import { guestProcess, signalProcess, waitForExit } from '../guests/qemu/lifecycle/process.ts';
+import { signalProcess, vmProcess, waitForExit } from '../guests/qemu/lifecycle/process.ts';
 import type { QmpClient } from '../guests/qemu/qmp/client.ts';
 import { endMigration, settledStatus, statusOf } from '../guests/qemu/qmp/migration-job.ts';
 import { qemuRunPaths } from '../guests/qemu/run-paths.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import type { UndoArgs } from '../tasks/undo.ts';
-import { forgetKey, removeCredentials } from './qemu/channel.ts';
+import { removeCredentials, removeMigrationKey } from './qemu/channel.ts';
 
 /** Removes the source volumes of a guest that has been fully migrated. */
-export async function removeLeft(
+export async function removeSourceVolumes(
   services: GuestServices,
   volids: readonly string[],
   task: Pick<TaskContext, 'log' | 'warn'>,
 ): Promise<void> {
   for (const volid of volids) {
     try {
-      await removeIfThere(services, volid);
+      await removeVolumeIfExists(services, volid);
       task.log(msg('migration.removed')`removed '${volid}'`);
     } catch (error) {
       task.warn(
@@ -40,30 +45,33 @@ export async function removeLeft(
  * Waits until the local config store reflects the takeover. The store update can arrive later than the
  * completion of the target's task.
  */
-export async function untilGone({ store }: GuestServices, { path, revision }: StoredGuest): Promise<void> {
+export async function waitForConfigHandover(
+  { store }: GuestServices,
+  { path, revision }: StoredGuest,
+): Promise<void> {
   for (let waited = 0; store.get(path)?.revision === revision && waited < 20_000; waited += 20)
     await sleep(20);
 }
 
 /** Timeout for QEMU to exit. Freeing the memory of a large guest takes time. */
-const killPatience = 10_000;
+const killTimeoutMs = 10_000;
 
 type Log = Parameters<typeof endProcess>[3];
 
 /** Returns the QEMU job ID and block node name used to send a disk. */
-export const departureName = (key: string): string => `departure-${key}`;
+export const migrationJobName = (key: string): string => `departure-${key}`;
 
 /**
  * Kills the source QEMU of a guest that is running on the target node. Hook scripts are not run, because the
  * guest has not stopped.
  */
-export async function endDeparted(services: GuestServices, vmid: number, log: Log): Promise<void> {
+export async function killSourceQemu(services: GuestServices, vmid: number, log: Log): Promise<void> {
   await rm(qemuRunPaths(services.paths, vmid).hook, { force: true });
-  const process = guestProcess(services.paths, vmid);
+  const process = vmProcess(services.paths, vmid);
   if (!process) return;
   // QEMU has closed the disks, so killing it cannot lose any writes.
   signalProcess(process, 'SIGKILL');
-  if (await waitForExit(process, killPatience)) await guestEnded(services, qemuKind, vmid, log);
+  if (await waitForExit(process, killTimeoutMs)) await handleGuestExit(services, qemuKind, vmid, log);
   else await endProcess(services, vmid, process, log);
 }
 
@@ -72,37 +80,37 @@ export async function endDeparted(services: GuestServices, vmid: number, log: Lo
  * Removing the lock in a transaction prevents the target from taking over. If it already has, the local QEMU
  * is killed. Idempotent.
  */
-export async function settleDeparture(services: GuestServices, args: UndoArgs): Promise<void> {
+export async function recoverMigrationSource(services: GuestServices, args: UndoArgs): Promise<void> {
   const vmid = Number(args.vmid);
   const { store, settings, log } = services;
   const isOurs = () => guestOwner(store, vmid)?.node === settings.node;
-  const running = guestProcess(services.paths, vmid) !== undefined;
+  const running = vmProcess(services.paths, vmid) !== undefined;
   // Until all memory has been sent, the guest cannot be running elsewhere, so it is safe to resume it first.
   const early = running && isOurs() && (await withQmp(services, vmid, isUnfinished));
   if (early) await withQmp(services, vmid, (qmp) => resume(qmp, args.paused !== 1));
   if (isOurs()) {
-    await changeFile(services, vmid, 'undo', (file) =>
-      file.properties.lock === 'migrate' ? unlocked(file) : file,
+    await updateGuestConfigFile(services, vmid, 'undo', (file) =>
+      file.properties.lock === 'migrate' ? withoutConfigLock(file) : file,
     );
     if (running && !early) await withQmp(services, vmid, (qmp) => resume(qmp, args.paused !== 1));
   } else if (running) {
-    await endDeparted(services, vmid, {
+    await killSourceQemu(services, vmid, {
       log: (line) => log.info({ vmid, line }, 'guest has moved'),
       warn: (line) => log.warn({ vmid, reason: line }, 'guest has moved'),
     });
   }
-  forgetKey(services.paths, vmid);
+  removeMigrationKey(services.paths, vmid);
 }
 
 const isUnfinished = async (qmp: QmpClient): Promise<boolean> =>
   !['completed', 'device', 'failed'].includes((await statusOf(qmp)) ?? 'none');
 
-async function resume(qmp: QmpClient, isStillValid: boolean): Promise<void> {
+async function resume(qmp: QmpClient, shouldRun: boolean): Promise<void> {
   await endMigration(qmp);
   const jobs = await qmp.execute<{ id: string }[]>('query-jobs');
   for (const { id } of jobs)
-    if (id.startsWith(departureName(''))) await abandon(qmp, { job: id, nodes: [id] });
+    if (id.startsWith(migrationJobName(''))) await abortMirror(qmp, { job: id, nodes: [id] });
   await removeCredentials(qmp);
   const { running } = await settledStatus(qmp);
-  if (isStillValid && !running) await qmp.execute('cont');
+  if (shouldRun && !running) await qmp.execute('cont');
 }

@@ -7,9 +7,9 @@
  * Undo for an outgoing VM migration, with arguments `{ vmid, paused }`. `paused` is 1 if the VM was already
  * paused.
  */
-export const settleDepartureUndo = 'migration.settle-departure';
+export const recoverMigrationSourceUndo = 'migration.settle-departure';
 /** Undo for an incoming migration, with argument `{ vmid }`. */
-export const endArrivalUndo = 'migration.end-arrival';
+export const cleanUpMigrationTargetUndo = 'migration.end-arrival';
 /**
  * Undo for an outgoing container migration, with arguments `{ vmid, running, volids }`. `volids` is a
  * space-separated list of the source volumes.

@@ -2,24 +2,24 @@
 
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import type { UndoTable } from '../tasks/undo.ts';
-import { removeLanding } from '../transfer/endpoint-file.ts';
+import { removeTargetEndpoint } from '../transfer/endpoint-file.ts';
 import { finishContainer, settleContainer } from './lxc/settle.ts';
-import { forgetKey } from './qemu/channel.ts';
-import { settleDeparture } from './source-cleanup.ts';
+import { removeMigrationKey } from './qemu/channel.ts';
+import { recoverMigrationSource } from './source-cleanup.ts';
 import {
-  endArrivalUndo,
+  cleanUpMigrationTargetUndo,
   finishContainerUndo,
+  recoverMigrationSourceUndo,
   settleContainerUndo,
-  settleDepartureUndo,
 } from './undo-names.ts';
 
 /** Maximum time an undo waits for the guest lock, which another task may have acquired first. */
-const lockPatience = 60_000;
+const lockTimeoutMs = 60_000;
 
 export function migrationUndos(undos: UndoTable, services: GuestServices): void {
-  undos.onLocal(settleDepartureUndo, (args) =>
-    services.locks.with(`qemu-${args.vmid}`, () => settleDeparture(services, args), {
-      timeout: lockPatience,
+  undos.onLocal(recoverMigrationSourceUndo, (args) =>
+    services.locks.with(`qemu-${args.vmid}`, () => recoverMigrationSource(services, args), {
+      timeout: lockTimeoutMs,
     }),
   );
   for (const [name, settle] of [
@@ -28,11 +28,11 @@ export function migrationUndos(undos: UndoTable, services: GuestServices): void 
   ] as const)
     undos.on(name, (args, context) =>
       services.locks.with(`lxc-${args.vmid}`, () => settle(services, args, context), {
-        timeout: lockPatience,
+        timeout: lockTimeoutMs,
       }),
     );
-  undos.onLocal(endArrivalUndo, async (args) => {
-    removeLanding(services.paths, Number(args.vmid));
-    forgetKey(services.paths, Number(args.vmid));
+  undos.onLocal(cleanUpMigrationTargetUndo, async (args) => {
+    removeTargetEndpoint(services.paths, Number(args.vmid));
+    removeMigrationKey(services.paths, Number(args.vmid));
   });
 }

@@ -123,12 +123,12 @@ function toInterface(link: IpLink): NetworkInterface {
     carrier: link.flags.includes('LOWER_UP'),
     master: link.master,
     addresses: (link.addr_info ?? [])
-      .filter((one) => one.family === 'inet' || one.family === 'inet6')
-      .map((one) => ({
-        family: one.family as Address['family'],
-        address: one.local,
-        prefix: one.prefixlen,
-        scope: one.scope,
+      .filter((info) => info.family === 'inet' || info.family === 'inet6')
+      .map((info) => ({
+        family: info.family as Address['family'],
+        address: info.local,
+        prefix: info.prefixlen,
+        scope: info.scope,
       })),
   };
 }

@@ -50,7 +50,7 @@ export function dhcpServer(spec: DhcpServerSpec): DhcpServer {
 
 /** Starts the server if it is not running. Resolves once it accepts requests. */
 export async function startDhcp(server: DhcpServer): Promise<void> {
-  if (serverPid(server) !== undefined) return;
+  if (dhcpServerPid(server) !== undefined) return;
   try {
     // dnsmasq daemonizes after opening its sockets, so startup errors show up in its exit code.
     await run('dnsmasq', dnsmasqArguments(server));
@@ -89,7 +89,7 @@ function dnsmasqArguments(server: DhcpServer): string[] {
 
 /** Stops the server and waits for it to exit. */
 export async function stopDhcp(server: DhcpServer): Promise<void> {
-  const pid = serverPid(server);
+  const pid = dhcpServerPid(server);
   if (pid === undefined) return;
   process.kill(pid, 'SIGTERM');
   for (let waited = 0; waited < 3000; waited += 20) {
@@ -100,7 +100,7 @@ export async function stopDhcp(server: DhcpServer): Promise<void> {
 }
 
 /** Returns the PID from the PID file if that process is really this server, otherwise undefined. */
-export function serverPid(server: DhcpServer): number | undefined {
+export function dhcpServerPid(server: DhcpServer): number | undefined {
   const pid = Number.parseInt(readTextIfPresent(server.pidFile) ?? '', 10);
   if (!(pid > 0) || !isAlive(pid)) return undefined;
   return commandLine(pid).includes(`--pid-file=${server.pidFile}`) ? pid : undefined;

@@ -34,8 +34,8 @@ iface usb0 inet dhcp
     x-unknown-option some value
 `;
 
-const only = (file: InterfacesFile, name: string, family = 'inet'): IfaceStanza => {
-  const [stanza] = file.ifaces(name).filter((one) => one.family === family);
+const findStanza = (file: InterfacesFile, name: string, family = 'inet'): IfaceStanza => {
+  const [stanza] = file.ifaces(name).filter((candidate) => candidate.family === family);
   if (!stanza) throw new Error(`no ${name}`);
   return stanza;
 };
@@ -67,21 +67,21 @@ test('parses stanzas and options', () => {
   const file = InterfacesFile.parse(sample);
   expect(file.problems).toEqual([]);
   expect(file.autoNames()).toEqual(['lo', 'eno1', 'vmbr0']);
-  expect(file.ifaces().map((one) => `${one.name} ${one.family} ${one.method}`)).toEqual([
+  expect(file.ifaces().map((stanza) => `${stanza.name} ${stanza.family} ${stanza.method}`)).toEqual([
     'lo inet loopback',
     'eno1 inet manual',
     'vmbr0 inet static',
     'vmbr0 inet6 auto',
     'usb0 inet dhcp',
   ]);
-  const bridge = only(file, 'vmbr0');
+  const bridge = findStanza(file, 'vmbr0');
   expect(file.values(bridge, 'gateway')).toEqual(['192.0.2.1']);
   expect(file.values(bridge, 'up')).toEqual([
     'ip route add 198.51.100.0/24 via 192.0.2.254',
     'echo "second # not a comment"',
   ]);
-  expect(file.options(only(file, 'usb0'))).toEqual([{ key: 'x-unknown-option', value: 'some value' }]);
-  expect(file.stanzas().find((one) => one.kind === 'list')).toMatchObject({
+  expect(file.options(findStanza(file, 'usb0'))).toEqual([{ key: 'x-unknown-option', value: 'some value' }]);
+  expect(file.stanzas().find((stanza) => stanza.kind === 'list')).toMatchObject({
     keyword: 'source',
     words: ['/etc/network/interfaces.d/*'],
   });
@@ -96,14 +96,14 @@ test('reports unparsable lines with their line number', () => {
 
 test('changes only the line of a changed value and keeps its whitespace', () => {
   const file = InterfacesFile.parse(sample);
-  file.setValues(only(file, 'vmbr0'), 'gateway', ['192.0.2.2']);
+  file.setValues(findStanza(file, 'vmbr0'), 'gateway', ['192.0.2.2']);
   expect(difference(sample, file.toString())).toEqual(['-	gateway   192.0.2.1', '+	gateway   192.0.2.2']);
 });
 
 test('appends new options after the existing ones with the same indentation', () => {
   const file = InterfacesFile.parse(sample);
-  file.setValues(only(file, 'vmbr0', 'inet6'), 'mtu', ['9000']);
-  file.setValues(only(file, 'eno1'), 'mtu', ['9000']);
+  file.setValues(findStanza(file, 'vmbr0', 'inet6'), 'mtu', ['9000']);
+  file.setValues(findStanza(file, 'eno1'), 'mtu', ['9000']);
   const text = file.toString();
   expect(text).toContain('    accept_ra 2\n    mtu 9000\n');
   expect(text).toContain('iface eno1 inet manual\n\tmtu 9000\n\n');
@@ -112,7 +112,7 @@ test('appends new options after the existing ones with the same indentation', ()
 
 test('changes, adds and removes values of a repeated option', () => {
   const file = InterfacesFile.parse(sample);
-  const bridge = only(file, 'vmbr0');
+  const bridge = findStanza(file, 'vmbr0');
   const [first = ''] = file.values(bridge, 'up');
   file.setValues(bridge, 'up', [first, 'echo other', 'echo third']);
   expect(file.values(bridge, 'up')).toEqual([first, 'echo other', 'echo third']);
@@ -127,7 +127,7 @@ test('changes, adds and removes values of a repeated option', () => {
 
 test('restores the original text when changes are reversed', () => {
   const file = InterfacesFile.parse(sample);
-  const bridge = only(file, 'vmbr0');
+  const bridge = findStanza(file, 'vmbr0');
   file.setValues(bridge, 'address', ['192.0.2.77/24']);
   file.setValues(bridge, 'mtu', ['1400']);
   file.setAuto('usb0', true);
@@ -179,7 +179,7 @@ test('removes a stanza with its own comments and keeps all others', () => {
   expect(text).not.toMatch(/vmbr0|Management|rack 3|accept_ra/);
   expect(text).toContain('# The loopback\nauto lo');
   expect(text).toContain('iface eno1 inet manual\n\nallow-hotplug usb0 usb1\n');
-  file.removeIface(only(file, 'lo'));
+  file.removeIface(findStanza(file, 'lo'));
   file.setAuto('lo', false);
   expect(file.toString()).toContain('# see interfaces(5)\n\nsource /etc/network/interfaces.d/*\n');
 });

@@ -90,14 +90,14 @@ export class InterfacesFile {
         idle = [];
       } else {
         if (!stanza) problems.push({ line: number, text: line.text.trim() });
-        current?.body.push(...ownComments(current.stanza, idle));
+        current?.body.push(...takeTrailingComments(current.stanza, idle));
         entries.push({ stanza: stanza ?? { kind: 'unknown' }, lead: idle, head: line, body: [] });
         idle = [];
       }
       number += line.text.split('\n').length;
     }
     const last = entries.at(-1);
-    last?.body.push(...ownComments(last.stanza, idle));
+    last?.body.push(...takeTrailingComments(last.stanza, idle));
     return new InterfacesFile(entries, idle, problems);
   }
 
@@ -251,7 +251,7 @@ export class InterfacesFile {
   }
 
   private entryOf(stanza: Stanza): Entry {
-    const entry = this.entries.find((one) => one.stanza === stanza);
+    const entry = this.entries.find((candidate) => candidate.stanza === stanza);
     if (!entry) throw new Error('this stanza is not part of the file');
     return entry;
   }
@@ -276,7 +276,7 @@ export class InterfacesFile {
  * Removes and returns the lines at the start of `idle` that belong to the preceding stanza, which are the
  * comments before the first blank line. If there is no blank line, the comments belong to the next stanza.
  */
-function ownComments(stanza: Stanza, idle: Line[]): Line[] {
+function takeTrailingComments(stanza: Stanza, idle: Line[]): Line[] {
   const blank = idle.findIndex((line) => line.text.trim() === '');
   return takesOptions(stanza) && blank > 0 ? idle.splice(0, blank) : [];
 }

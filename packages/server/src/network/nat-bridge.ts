@@ -63,13 +63,13 @@ export interface NatBridgeResult {
 const natUndo = 'nat-bridge.remove';
 
 /** Number of addresses reserved for static assignment at the start of a sufficiently large subnet. */
-const fixedAddresses = 50;
+const staticAddressCount = 50;
 
 /**
  * Validates a request and returns the node's existing NAT bridge if it matches, or undefined if there is
  * none. Throws 'exists' if the node has a different NAT bridge. Also throws if the name is invalid or taken.
  */
-export function demandPossibleNatBridge(
+export function validateNatBridgeRequest(
   host: NatHost,
   { name = 'vmbr0', cidr }: NatBridgeRequest,
 ): NatBridge | undefined {
@@ -101,7 +101,7 @@ export async function createNatBridge(
   report?: NatReport,
 ): Promise<NatBridgeResult> {
   const { name = 'vmbr0', cidr } = request;
-  const stored = demandPossibleNatBridge(host, request);
+  const stored = validateNatBridgeRequest(host, request);
   if (stored) return ensure(host, stored, report);
   const subnet = cidr === undefined ? await freeSubnet() : await checkSubnet(cidr);
   const bridge = { name, ...subnet, mac: randomMac(), forwardingEnabled: [] };
@@ -130,7 +130,7 @@ export async function restoreNatBridge(host: NatHost): Promise<NatBridgeResult |
 }
 
 /** Returns the node's NAT bridge, if it has one. Throws 'not-found' if `name` is given and does not match. */
-export function demandNatBridge(host: NatHost, name?: string): NatBridge | undefined {
+export function requireNatBridge(host: NatHost, name?: string): NatBridge | undefined {
   const stored = natBridge(host);
   if (name === undefined || stored?.name === name) return stored;
   throw new RyokanError('not-found', msg('network.notNatBridge')`'${name}' is not a NAT bridge of this node`);
@@ -142,7 +142,7 @@ export function demandNatBridge(host: NatHost, name?: string): NatBridge | undef
  * bridge.
  */
 export async function removeNatBridge(host: NatHost, name?: string, report?: NatReport): Promise<void> {
-  const stored = demandNatBridge(host, name);
+  const stored = requireNatBridge(host, name);
   if (!stored) return;
   const ports = bridgePorts(stored.name);
   if (ports.length > 0)
@@ -216,7 +216,7 @@ async function ensure(host: NatHost, wanted: NatBridge, report?: NatReport): Pro
   if (made) await stopDhcp(server);
   await startDhcp(server);
   report?.log(msg('network.dhcpRange')`DHCP range: ${bridge.dhcpStart} to ${bridge.dhcpEnd}`);
-  const warnings = await nat.forwardObstacles(bridge.name);
+  const warnings = await nat.forwardingWarnings(bridge.name);
   for (const warning of warnings) report?.warn(warning);
   return { bridge, made, warnings };
 }
@@ -338,7 +338,7 @@ async function usedNetworks() {
  */
 function subnet(address: number, network: { base: number; prefix: number }): Subnet {
   const last = network.base + size(network.prefix) - 2;
-  const first = network.base + (size(network.prefix) >= 4 * fixedAddresses ? fixedAddresses : 1);
+  const first = network.base + (size(network.prefix) >= 4 * staticAddressCount ? staticAddressCount : 1);
   // The range may include the bridge's address, because dnsmasq never leases its own address.
   return {
     address: formatIpv4(address),

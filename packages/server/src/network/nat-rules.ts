@@ -69,7 +69,7 @@ export async function otherRulesExist(): Promise<boolean> {
  * in the NAT table cannot override such a chain, so guests would have no outbound access. iptables-legacy
  * rules are not detected.
  */
-export async function forwardObstacles(bridge: string): Promise<AnyText[]> {
+export async function forwardingWarnings(bridge: string): Promise<AnyText[]> {
   const { stdout } = await run('nft', ['-j', 'list', 'chains']);
   const listed = JSON.parse(stdout) as { nftables: Array<{ chain?: Chain }> };
   return listed.nftables
@@ -91,7 +91,7 @@ interface Chain {
   policy?: string;
 }
 
-const forwardingSwitch = (device: string) => `/proc/sys/net/ipv4/conf/${device}/forwarding`;
+const forwardingSysctlPath = (device: string) => `/proc/sys/net/ipv4/conf/${device}/forwarding`;
 
 /**
  * Returns true if forwarding is enabled on an interface. Pass `all` to check whether the whole host is
@@ -99,15 +99,16 @@ const forwardingSwitch = (device: string) => `/proc/sys/net/ipv4/conf/${device}/
  */
 export function isForwarding(device: string): boolean {
   return (
-    existsSync(forwardingSwitch(device)) && readFileSync(forwardingSwitch(device), 'utf8').trim() === '1'
+    existsSync(forwardingSysctlPath(device)) &&
+    readFileSync(forwardingSysctlPath(device), 'utf8').trim() === '1'
   );
 }
 
 /** Enables or disables forwarding on an interface. Does nothing if the interface does not exist. */
 export function setForwarding(device: string, on: boolean): void {
-  if (!existsSync(forwardingSwitch(device)) || isForwarding(device) === on) return;
+  if (!existsSync(forwardingSysctlPath(device)) || isForwarding(device) === on) return;
   try {
-    writeFileSync(forwardingSwitch(device), on ? '1' : '0');
+    writeFileSync(forwardingSysctlPath(device), on ? '1' : '0');
   } catch (cause) {
     throw new ExecError('forwarding', -1, '', `could not be switched on for ${device}: ${String(cause)}`);
   }

@@ -11,7 +11,7 @@ import { checkFirewall, type FirewallHost, firewallState } from './firewall/guar
  * Time that a connection may wait in the accept queue of a busy node. It may be that much older than its
  * timestamp.
  */
-const acceptDelay = 0.25;
+const acceptDelaySeconds = 0.25;
 
 /**
  * Loads any pending firewall rules, then returns true if the connection is newer than both the rules and
@@ -27,15 +27,15 @@ export async function isNewConnection(
   const { loadedAt = 0 } = firewallState(host.paths);
   // The state file survives reboots, so a timestamp in the future is from an earlier boot.
   const rulesAt = loadedAt > uptime() ? 0 : loadedAt;
-  return connectedAt > Math.max(rulesAt, changedAt) + acceptDelay;
+  return connectedAt > Math.max(rulesAt, changedAt) + acceptDelaySeconds;
 }
 
 /**
  * Rejects with RyokanError 'state' if the connection predates the change. The gateway then closes it, and the
  * caller retries on a new one.
  */
-export async function demandNewConnection(...given: Parameters<typeof isNewConnection>): Promise<void> {
-  if (await isNewConnection(...given)) return;
+export async function assertNewConnection(...args: Parameters<typeof isNewConnection>): Promise<void> {
+  if (await isNewConnection(...args)) return;
   throw new RyokanError(
     'state',
     msg(

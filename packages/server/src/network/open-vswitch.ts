@@ -11,7 +11,7 @@ import { deviceMtu, interfaceExists, isBridge } from './bridge.ts';
  * Returns true if the interface appears to be an Open vSwitch bridge, without spawning a process. That is
  * assumed if Open vSwitch is active and the interface is neither a Linux bridge nor physical.
  */
-export const isSwitch = (name: string): boolean =>
+export const isOvsBridge = (name: string): boolean =>
   interfaceExists('ovs-system') &&
   interfaceExists(name) &&
   !isBridge(name) &&

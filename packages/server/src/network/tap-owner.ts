@@ -8,7 +8,7 @@ import { readFileSync } from 'node:fs';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 
-const mark = 'ryokan ';
+const aliasPrefix = 'ryokan ';
 
 /**
  * Returns the interface alias for devices of the node with this data directory. It is visible in `ip link`.
@@ -16,7 +16,7 @@ const mark = 'ryokan ';
 export function ownerAlias(dataDir: string): string {
   // The kernel limits an alias to 255 bytes. Keep the end of a long path, which is the part that differs
   // between nodes.
-  return `${mark}${dataDir.slice(-200)}`;
+  return `${aliasPrefix}${dataDir.slice(-200)}`;
 }
 
 function readDevice(ifname: string, file: string): string | undefined {
@@ -31,7 +31,7 @@ function readDevice(ifname: string, file: string): string | undefined {
 /** Returns true unless another node created the device. */
 export function isOwnDevice(ifname: string, dataDir: string): boolean {
   const alias = readDevice(ifname, 'ifalias') ?? '';
-  return !alias.startsWith(mark) || alias === ownerAlias(dataDir);
+  return !alias.startsWith(aliasPrefix) || alias === ownerAlias(dataDir);
 }
 
 /** Returns true if a process has the tap open, which is exactly when it has a carrier. */
@@ -40,9 +40,9 @@ function isOpened(ifname: string): boolean {
 }
 
 /** Throws RyokanError 'state' if another node's guest is using the device. */
-export function demandOwnDevice(ifname: string, dataDir: string): void {
+export function assertDeviceNotForeign(ifname: string, dataDir: string): void {
   if (isOwnDevice(ifname, dataDir) || !isOpened(ifname)) return;
-  const other = (readDevice(ifname, 'ifalias') ?? '').slice(mark.length);
+  const other = (readDevice(ifname, 'ifalias') ?? '').slice(aliasPrefix.length);
   throw new RyokanError(
     'state',
     msg(

@@ -39,7 +39,7 @@ export function shaperName(tap: string): string {
  * Minimum burst size. The burst is normally 20 ms worth of traffic, but has to fit the largest packet that
  * the kernel passes on.
  */
-const smallestBurst = 128 * 1024;
+const minBurstBytes = 128 * 1024;
 
 /**
  * Returns the `tc` batch commands for a rate limit. Traffic to the guest is shaped on the tap. Traffic from
@@ -49,7 +49,7 @@ const smallestBurst = 128 * 1024;
 export function shapeCommands(ifname: string, rate: number): string[] {
   const shaper = shaperName(ifname);
   const bytes = rate * 1024 ** 2;
-  const limit = `tbf rate ${Math.max(8, Math.round(bytes * 8))}bit burst ${Math.max(smallestBurst, Math.round(bytes / 50))}b latency 100ms`;
+  const limit = `tbf rate ${Math.max(8, Math.round(bytes * 8))}bit burst ${Math.max(minBurstBytes, Math.round(bytes / 50))}b latency 100ms`;
   return [
     `qdisc replace dev ${ifname} root ${limit}`,
     `qdisc replace dev ${shaper} root ${limit}`,

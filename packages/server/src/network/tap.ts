@@ -7,8 +7,8 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { ExecError, run } from '../host/process/exec.ts';
 import { deviceMtu, interfaceExists, isBridge } from './bridge.ts';
-import { isSwitch } from './open-vswitch.ts';
-import { demandOwnDevice, isOwnDevice, ownerAlias } from './tap-owner.ts';
+import { isOvsBridge } from './open-vswitch.ts';
+import { assertDeviceNotForeign, isOwnDevice, ownerAlias } from './tap-owner.ts';
 import {
   portVlanCommands,
   shapeCommands,
@@ -21,7 +21,7 @@ import { ensureVlanBridge, removeUnusedVlanBridges } from './vlan-bridge.ts';
 export type { TapSettings };
 
 /** Maximum interface name length, which is IFNAMSIZ minus the terminating NUL. */
-const nameLimit = 15;
+const maxNameLength = 15;
 
 export interface TapOptions extends TapSettings {
   /** UID that may open the device, which is the UID of QEMU. */
@@ -37,7 +37,7 @@ export interface TapOptions extends TapSettings {
 /** Returns the tap name for a network device, such as `tap100i0` for net0 of guest 100. */
 export function tapName(vmid: number, index: number): string {
   const name = `tap${vmid}i${index}`;
-  if (name.length > nameLimit) {
+  if (name.length > maxNameLength) {
     throw new RyokanError(
       'parameter',
       msg(
@@ -54,11 +54,11 @@ export function tapName(vmid: number, index: number): string {
  */
 export async function createTap(name: string, options: TapOptions): Promise<void> {
   const { bridge, uid } = options;
-  demandBridge(bridge);
+  assertBridgeExists(bridge);
   const mtu = options.mtu === undefined || options.mtu === 1 ? deviceMtu(bridge) : options.mtu;
   const make = [`tuntap add dev ${name} mode tap user ${uid}${options.multiQueue ? ' multi_queue' : ''}`];
-  letEverybodyOpenTun();
-  await makePort(name, { ...options, mtu, make });
+  ensureTunAccessible();
+  await createBridgePort(name, { ...options, mtu, make });
 }
 
 export interface PortOptions extends TapSettings {
@@ -79,10 +79,10 @@ export interface PortOptions extends TapSettings {
  * - 'unsupported' if the kernel lacks a feature.
  * - 'failed' otherwise.
  */
-export async function makePort(name: string, options: PortOptions): Promise<void> {
+export async function createBridgePort(name: string, options: PortOptions): Promise<void> {
   const { bridge, dataDir, mtu } = options;
-  demandBridge(bridge);
-  demandOwnDevice(name, dataDir);
+  assertBridgeExists(bridge);
+  assertDeviceNotForeign(name, dataDir);
   const port = await portOf(options);
   const simple = !port.vlanAware && !options.rate;
   const up = options.down ? '' : ' up';
@@ -118,7 +118,7 @@ export async function makePort(name: string, options: PortOptions): Promise<void
  * reset to no tag and no limit. Rejects like `createTap`, in which case the change may be partially applied.
  */
 export async function configureTap(name: string, settings: TapSettings): Promise<void> {
-  demandBridge(settings.bridge);
+  assertBridgeExists(settings.bridge);
   if (!interfaceExists(name))
     throw new RyokanError('not-found', msg('network.noPort')`network device ${name} does not exist`);
   try {
@@ -174,8 +174,8 @@ export async function removeTap(name: string, dataDir: string): Promise<void> {
 }
 
 /** Throws RyokanError 'not-found' if the bridge does not exist on this node. */
-export function demandBridge(bridge: string): void {
-  if (isBridge(bridge) || isSwitch(bridge)) return;
+export function assertBridgeExists(bridge: string): void {
+  if (isBridge(bridge) || isOvsBridge(bridge)) return;
   const text = interfaceExists(bridge)
     ? msg('network.notBridge')`'${bridge}' is not a bridge on this node. Choose another bridge.`
     : msg(
@@ -188,7 +188,7 @@ export function demandBridge(bridge: string): void {
 async function portOf(settings: TapSettings): Promise<{ bridge: string; vlanAware: boolean }> {
   const { bridge, tag, trunks } = settings;
   if (isVlanAware(bridge)) return { bridge, vlanAware: true };
-  const onSwitch = isSwitch(bridge);
+  const onSwitch = isOvsBridge(bridge);
   if (trunks && onSwitch)
     throw new RyokanError(
       'unsupported',
@@ -259,7 +259,7 @@ const tunDevice = '/dev/net/tun';
  * Sets /dev/net/tun to mode 0666, as udev does on Debian. Without udev only root can open it, and QEMU does
  * not run as root. This is safe because the kernel lets a process attach only to interfaces that it owns.
  */
-function letEverybodyOpenTun(): void {
+function ensureTunAccessible(): void {
   const { mode } = statSync(tunDevice);
   if ((mode & 0o006) !== 0o006) chmodSync(tunDevice, 0o666);
 }

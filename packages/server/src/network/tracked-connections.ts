@@ -11,7 +11,7 @@ import { run } from '../host/process/exec.ts';
 /** Runs `conntrack`. Tests substitute a version that runs in a network namespace. */
 export type RunConntrack = (args: readonly string[]) => Promise<string>;
 
-const runHere: RunConntrack = async (args) => (await run('conntrack', args, { timeout: 10_000 })).stdout;
+const runOnHost: RunConntrack = async (args) => (await run('conntrack', args, { timeout: 10_000 })).stdout;
 
 const families = ['ipv4', 'ipv6'] as const;
 
@@ -21,16 +21,16 @@ const families = ['ipv4', 'ipv6'] as const;
  */
 export async function trackedConnections(
   addresses: readonly string[],
-  conntrack: RunConntrack = runHere,
+  conntrack: RunConntrack = runOnHost,
 ): Promise<string[]> {
   const lists = await Promise.all(
     families.map((family) => conntrack(['--dump', '--family', family, '--output', 'save'])),
   );
   const own = new Set(addresses.map((address) => address.toLowerCase()));
-  return lists.flatMap((text) => text.split('\n')).filter((line) => isOf(line, own));
+  return lists.flatMap((text) => text.split('\n')).filter((line) => isOwnedBy(line, own));
 }
 
-function isOf(line: string, own: ReadonlySet<string>): boolean {
+function isOwnedBy(line: string, own: ReadonlySet<string>): boolean {
   const optionValue = (option: string) => line.match(` ${option} (\\S+)`)?.[1];
   const [source, destination] = [optionValue('-s'), optionValue('-d')];
   if (source === undefined || destination === undefined) return false;
@@ -47,7 +47,7 @@ const savedLine = /^-A(?: --?[a-z][a-z-]*(?: [\w.:,/]+)?)+$/;
 /** Loads connections from another node into this node's conntrack table. */
 export async function trackConnections(
   lines: readonly string[],
-  conntrack: RunConntrack = runHere,
+  conntrack: RunConntrack = runOnHost,
 ): Promise<void> {
   const saved = lines.filter((line) => savedLine.test(line));
   if (saved.length === 0) return;
@@ -67,16 +67,16 @@ export async function trackConnections(
  */
 export async function forgetConnections(
   addresses: readonly string[],
-  conntrack: RunConntrack = runHere,
+  conntrack: RunConntrack = runOnHost,
   ownAddresses: readonly string[] = addressesOfNode(),
 ): Promise<void> {
-  const staying = (await trackedConnections(addresses, conntrack)).filter((line) =>
+  const nodeConnections = (await trackedConnections(addresses, conntrack)).filter((line) =>
     ownAddresses.some((address) => line.includes(` ${address} `)),
   );
   // conntrack exits with 1 if no entries match.
   for (const address of addresses)
     for (const end of ['--src', '--dst']) await conntrack(['--delete', end, address]).catch(() => {});
-  await trackConnections(staying, conntrack);
+  await trackConnections(nodeConnections, conntrack);
 }
 
 const addressesOfNode = (): string[] =>

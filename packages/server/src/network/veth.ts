@@ -5,15 +5,15 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { run } from '../host/process/exec.ts';
-import { makePort, type PortOptions } from './tap.ts';
+import { createBridgePort, type PortOptions } from './tap.ts';
 
 /** Maximum interface name length, which is IFNAMSIZ minus the terminating NUL. */
-const nameLimit = 15;
+const maxNameLength = 15;
 
 /** Returns the name of the host end, such as `veth100i0` for net0 of container 100. */
 export function vethName(vmid: number, index: number): string {
   const name = `veth${vmid}i${index}`;
-  if (name.length > nameLimit) {
+  if (name.length > maxNameLength) {
     throw new RyokanError(
       'parameter',
       msg(
@@ -30,7 +30,7 @@ export function vethName(vmid: number, index: number): string {
  */
 export async function createVeth(name: string, options: Omit<PortOptions, 'make'>): Promise<string> {
   const peer = name.replace(/^veth/, 'vetp');
-  await makePort(name, {
+  await createBridgePort(name, {
     ...options,
     make: [`link add dev ${name} mtu ${options.mtu} type veth peer name ${peer} mtu ${options.mtu}`],
   });

@@ -9,7 +9,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { ExecError, run } from '../host/process/exec.ts';
 import { bridgePorts, deviceMtu, interfaceExists, isBridge } from './bridge.ts';
-import { connectToSwitch, isSwitch, leaveSwitch, switchPort } from './open-vswitch.ts';
+import { connectToSwitch, isOvsBridge, leaveSwitch, switchPort } from './open-vswitch.ts';
 import { vlanBridgeCommands, vlanBridgeName, vlanDevice } from './tap-plan.ts';
 
 const aliasOf = (bridge: string, tag: number) => `ryokan vlan ${tag} of ${bridge}`;
@@ -29,7 +29,7 @@ export async function ensureVlanBridge(bridge: string, tag: number): Promise<str
     );
   }
   if (isBridge(name)) return name;
-  if (isSwitch(bridge)) return makeOnSwitch(name, { bridge, tag });
+  if (isOvsBridge(bridge)) return createOnSwitch(name, { bridge, tag });
   const uplinks = bridgePorts(bridge).filter(isUplink);
   if (uplinks.length === 0) {
     throw new RyokanError(
@@ -40,27 +40,27 @@ export async function ensureVlanBridge(bridge: string, tag: number): Promise<str
       { context: { bridge, tag } },
     );
   }
-  const facts = { uplinks, mtu: deviceMtu(bridge), alias: aliasOf(bridge, tag) };
+  const options = { uplinks, mtu: deviceMtu(bridge), alias: aliasOf(bridge, tag) };
   try {
-    await run('ip', ['-batch', '-'], { input: `${vlanBridgeCommands(bridge, tag, facts).join('\n')}\n` });
+    await run('ip', ['-batch', '-'], { input: `${vlanBridgeCommands(bridge, tag, options).join('\n')}\n` });
   } catch (cause) {
     // Another guest that is starting concurrently may have created the bridge first.
     if (isBridge(name) && bridgePorts(name).length === uplinks.length) return name;
-    await removeParts(name, { bridge, tag });
+    await removeVlanDevices(name, { bridge, tag });
     throw vlanError(bridge, tag, cause);
   }
   return name;
 }
 
-async function makeOnSwitch(name: string, of: VlanOfBridge): Promise<string> {
-  const { bridge, tag } = of;
-  const facts = { uplinks: [], mtu: deviceMtu(bridge), alias: aliasOf(bridge, tag) };
+async function createOnSwitch(name: string, vlan: VlanOfBridge): Promise<string> {
+  const { bridge, tag } = vlan;
+  const options = { uplinks: [], mtu: deviceMtu(bridge), alias: aliasOf(bridge, tag) };
   try {
-    await run('ip', ['-batch', '-'], { input: `${vlanBridgeCommands(bridge, tag, facts).join('\n')}\n` });
+    await run('ip', ['-batch', '-'], { input: `${vlanBridgeCommands(bridge, tag, options).join('\n')}\n` });
     await connectToSwitch(bridge, tag, name);
   } catch (cause) {
     if (isBridge(name) && bridgePorts(name).length > 0) return name;
-    await removeParts(name, of).catch(() => {});
+    await removeVlanDevices(name, vlan).catch(() => {});
     throw vlanError(bridge, tag, cause);
   }
   return name;
@@ -69,9 +69,9 @@ async function makeOnSwitch(name: string, of: VlanOfBridge): Promise<string> {
 /** Removes VLAN bridges that are no longer used by any guest. */
 export async function removeUnusedVlanBridges(): Promise<void> {
   for (const name of readdirSync('/sys/class/net')) {
-    const of = vlanBridgeOf(name);
-    if (!of || bridgePorts(name).some((port) => !isUplink(port))) continue;
-    await removeParts(name, of);
+    const vlan = vlanBridgeOf(name);
+    if (!vlan || bridgePorts(name).some((port) => !isUplink(port))) continue;
+    await removeVlanDevices(name, vlan);
   }
 }
 
@@ -96,16 +96,16 @@ export function vlanBridgeOf(name: string): VlanOfBridge | undefined {
 export async function refreshVlanBridges(): Promise<AnyText[]> {
   const changed: AnyText[] = [];
   for (const name of readdirSync('/sys/class/net')) {
-    const of = vlanBridgeOf(name);
-    if (of && isSwitch(of.bridge)) {
-      const port = switchPort(of.bridge, of.tag);
+    const vlan = vlanBridgeOf(name);
+    if (vlan && isOvsBridge(vlan.bridge)) {
+      const port = switchPort(vlan.bridge, vlan.tag);
       if (bridgePorts(name).includes(port)) continue;
-      await connectToSwitch(of.bridge, of.tag, name);
-      changed.push(reconnected(of, [port]));
+      await connectToSwitch(vlan.bridge, vlan.tag, name);
+      changed.push(reconnected(vlan, [port]));
     }
-    if (!of || !isBridge(of.bridge)) continue;
-    const uplinks = bridgePorts(of.bridge).filter(isUplink);
-    const wanted = new Map(uplinks.map((uplink) => [vlanDevice(uplink, of.tag), uplink]));
+    if (!vlan || !isBridge(vlan.bridge)) continue;
+    const uplinks = bridgePorts(vlan.bridge).filter(isUplink);
+    const wanted = new Map(uplinks.map((uplink) => [vlanDevice(uplink, vlan.tag), uplink]));
     const present = bridgePorts(name).filter(isUplink);
     const lines = [
       ...present.filter((port) => !wanted.has(port)).map((port) => `link delete dev ${port}`),
@@ -114,13 +114,13 @@ export async function refreshVlanBridges(): Promise<AnyText[]> {
         .flatMap(([device, uplink]) => [
           ...(interfaceExists(device)
             ? []
-            : [`link add link ${uplink} name ${device} type vlan id ${of.tag}`]),
+            : [`link add link ${uplink} name ${device} type vlan id ${vlan.tag}`]),
           `link set dev ${device} master ${name} up`,
         ]),
     ];
     if (lines.length === 0) continue;
     await run('ip', ['-batch', '-'], { input: `${lines.join('\n')}\n` });
-    changed.push(reconnected(of, uplinks));
+    changed.push(reconnected(vlan, uplinks));
   }
   return changed;
 }
@@ -128,8 +128,8 @@ export async function refreshVlanBridges(): Promise<AnyText[]> {
 const reconnected = ({ bridge, tag }: VlanOfBridge, ports: readonly string[]): AnyText =>
   msg('network.vlanReconnected')`VLAN ${tag} of ${bridge} connected to ${ports.join(' ')}`;
 
-async function removeParts(name: string, { bridge, tag }: VlanOfBridge): Promise<void> {
-  if (isSwitch(bridge)) await leaveSwitch(bridge, tag);
+async function removeVlanDevices(name: string, { bridge, tag }: VlanOfBridge): Promise<void> {
+  if (isOvsBridge(bridge)) await leaveSwitch(bridge, tag);
   const uplinks = bridgePorts(bridge).filter(isUplink);
   for (const device of [...uplinks.map((uplink) => vlanDevice(uplink, tag)), name]) {
     if (interfaceExists(device)) await run('ip', ['link', 'delete', 'dev', device], { okCodes: [0, 1] });

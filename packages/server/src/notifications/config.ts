@@ -42,10 +42,10 @@ const builtins: readonly Section[] = [
 
 export type Origin = 'user-created' | 'builtin' | 'modified-builtin';
 
-const isSame = (one: Section, other: Section) => one.type === other.type && one.id === other.id;
+const isSame = (section: Section, other: Section) => section.type === other.type && section.id === other.id;
 
 export function originOf(section: Section): Origin {
-  const builtin = builtins.find((one) => isSame(one, section));
+  const builtin = builtins.find((candidate) => isSame(candidate, section));
   if (!builtin) return 'user-created';
   const text = ({ lines }: Section) => JSON.stringify([...lines].sort());
   return text(builtin) === text(section) ? 'builtin' : 'modified-builtin';
@@ -57,13 +57,13 @@ export function originOf(section: Section): Origin {
  */
 export function notificationSections(store: ConfigStore, type?: string): Section[] {
   return withBuiltins(parseSections(store.get(notificationsCfg)?.text ?? '')).filter(
-    (one) => type === undefined || one.type === type,
+    (section) => type === undefined || section.type === type,
   );
 }
 
 const withBuiltins = (sections: readonly Section[]): Section[] => [
   ...sections,
-  ...builtins.filter((one) => !sections.some((other) => isSame(one, other))),
+  ...builtins.filter((builtin) => !sections.some((other) => isSame(builtin, other))),
 ];
 
 /**
@@ -72,7 +72,7 @@ const withBuiltins = (sections: readonly Section[]): Section[] => [
  */
 export function requireSection(store: ConfigStore, type: string | undefined, id: string): Section {
   const found = notificationSections(store, type).find(
-    (one) => one.id === id && (type !== undefined || one.type !== 'matcher'),
+    (section) => section.id === id && (type !== undefined || section.type !== 'matcher'),
   );
   if (found) return found;
   throw new RyokanError(
@@ -83,7 +83,7 @@ export function requireSection(store: ConfigStore, type: string | undefined, id:
 
 export function passwordOf(store: ConfigStore, { type, id }: Section): string | undefined {
   const sections = parseSections(store.get(notificationSecrets)?.text ?? '');
-  const secret = sections.find((one) => one.type === type && one.id === id);
+  const secret = sections.find((section) => section.type === type && section.id === id);
   return secret && sectionValue(secret, 'password');
 }
 
@@ -92,14 +92,16 @@ export async function writeSection(
   store: ConfigStore,
   { type, id }: Pick<Section, 'type' | 'id'>,
   author: string,
-  edit: (present: Section | undefined) => Section | undefined,
+  edit: (current: Section | undefined) => Section | undefined,
   digest?: string,
 ): Promise<void> {
   await changeSections(store, notificationsCfg, { author, digest }, (sections) => {
-    const present = withBuiltins(sections).find((one) => one.type === type && one.id === id);
-    const section = edit(present);
+    const current = withBuiltins(sections).find(
+      (candidate) => candidate.type === type && candidate.id === id,
+    );
+    const section = edit(current);
     return [
-      ...sections.filter((one) => one.type !== type || one.id !== id),
+      ...sections.filter((existing) => existing.type !== type || existing.id !== id),
       ...(section && originOf(section) !== 'builtin' ? [section] : []),
     ];
   });
@@ -114,7 +116,7 @@ export async function writePassword(
 ): Promise<void> {
   if (password === undefined && store.get(notificationSecrets) === undefined) return;
   await changeSections(store, notificationSecrets, { author }, (sections) => [
-    ...sections.filter((one) => one.type !== type || one.id !== id),
+    ...sections.filter((section) => section.type !== type || section.id !== id),
     ...(password === undefined
       ? []
       : [{ ...(type === undefined ? {} : { type }), id, lines: [['password', password] as const] }]),

@@ -17,11 +17,13 @@ export interface NotificationEvent {
 
 /** Returns the names of the enabled targets that should receive the event, without duplicates. */
 export function targetsOf(sections: readonly Section[], event: NotificationEvent): string[] {
-  const isOn = (section: Section) => sectionValue(section, 'disable') !== '1';
-  const matching = sections.filter((one) => one.type === 'matcher' && isOn(one) && matches(one, event));
-  const wanted = new Set(matching.flatMap((one) => sectionValues(one, 'target')));
+  const isEnabled = (section: Section) => sectionValue(section, 'disable') !== '1';
+  const matching = sections.filter(
+    (candidate) => candidate.type === 'matcher' && isEnabled(candidate) && matches(candidate, event),
+  );
+  const wanted = new Set(matching.flatMap((matcher) => sectionValues(matcher, 'target')));
   return [...wanted].filter((id) =>
-    sections.some((one) => one.type !== 'matcher' && one.id === id && isOn(one)),
+    sections.some((target) => target.type !== 'matcher' && target.id === id && isEnabled(target)),
   );
 }
 

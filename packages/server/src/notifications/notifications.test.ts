@@ -83,13 +83,13 @@ afterEach(async () => {
 
 /** Starts a mock SMTP server that accepts every command and records the data it receives. */
 function mailServer(port = 0): Promise<{ server: Server; port: number; heard: string[] }> {
-  const heard: string[] = [];
+  const received: string[] = [];
   const server = createServer((socket) => {
     let isData = false;
     socket.write('220 ready\r\n');
     socket.on('data', (data) => {
       const text = data.toString();
-      heard.push(text);
+      received.push(text);
       if (isData) {
         if (!text.endsWith('\r\n.\r\n')) return;
         isData = false;
@@ -105,7 +105,7 @@ function mailServer(port = 0): Promise<{ server: Server; port: number; heard: st
   });
   return new Promise((resolve) =>
     server.listen(port, '127.0.0.1', () =>
-      resolve({ server, port: (server.address() as AddressInfo).port, heard }),
+      resolve({ server, port: (server.address() as AddressInfo).port, heard: received }),
     ),
   );
 }
@@ -132,11 +132,11 @@ test('queues an email while the mail server is down, then authenticates and deli
   const outbox = new Outbox(store, folder, createLogger('test'));
   await outbox.flush();
   expect((await readdir(join(folder, 'outbox'))).length).toBe(1);
-  const { server, heard } = await mailServer(port);
+  const { server, heard: received } = await mailServer(port);
   await outbox.flush();
   await new Promise((resolve) => server.close(resolve));
   expect(await readdir(join(folder, 'outbox'))).toEqual([]);
-  const text = heard.join('');
+  const text = received.join('');
   expect(text).toContain('RCPT TO:<it@example.com>');
   expect(text).toContain(Buffer.from('\0ryokan\0secret').toString('base64'));
   expect(text).toMatch(/Subject: =\?UTF-8\?/);

@@ -15,15 +15,15 @@ import { notificationSections, requireSection } from './config.ts';
 import { type NotificationEvent, targetsOf } from './match.ts';
 import { sendEvent } from './send.ts';
 
-interface Waiting {
+interface QueuedNotification {
   /** Name of a configured target, or an ad hoc target that is not in the config. */
   readonly target: string | Section;
   readonly event: NotificationEvent;
 }
 
 /** Polling interval of the outbox and, below, the maximum time for which delivery is retried, in ms. */
-const every = 20_000;
-const longest = 48 * 3600_000;
+const pollIntervalMs = 20_000;
+const maxRetryAgeMs = 48 * 3600_000;
 
 const folderOf = (root: string): string => join(root, 'outbox');
 
@@ -35,7 +35,7 @@ export async function notify(
   event: NotificationEvent,
 ): Promise<void> {
   for (const target of targetsOf(notificationSections(store), event))
-    await put(paths.root, { target, event });
+    await enqueue(paths.root, { target, event });
 }
 
 /** Queues the event for delivery to the given addresses through the local sendmail program. */
@@ -45,13 +45,13 @@ export async function notifyAddresses(
   event: NotificationEvent,
 ): Promise<void> {
   const lines = mailto.map((address) => ['mailto', address] as const);
-  await put(paths.root, { target: { type: 'sendmail', id: 'mailto', lines }, event });
+  await enqueue(paths.root, { target: { type: 'sendmail', id: 'mailto', lines }, event });
 }
 
-async function put(root: string, waiting: Waiting): Promise<void> {
+async function enqueue(root: string, notification: QueuedNotification): Promise<void> {
   const folder = folderOf(root);
   await mkdir(folder, { recursive: true, mode: 0o700 });
-  await writeFileAtomic(join(folder, `${randomUUID()}.json`), JSON.stringify(waiting), { mode: 0o600 });
+  await writeFileAtomic(join(folder, `${randomUUID()}.json`), JSON.stringify(notification), { mode: 0o600 });
 }
 
 export class Outbox {
@@ -68,9 +68,9 @@ export class Outbox {
   ) {}
 
   open(): void {
-    const look = guarded('the outbox', () => void this.flush());
-    this.timer = setInterval(look, every);
-    look();
+    const poll = guarded('the outbox', () => void this.flush());
+    this.timer = setInterval(poll, pollIntervalMs);
+    poll();
   }
 
   close(): void {
@@ -93,23 +93,23 @@ export class Outbox {
   }
 
   private async deliver(path: string, now: number): Promise<void> {
-    const { target, event } = JSON.parse(await readFile(path, 'utf8')) as Waiting;
+    const { target, event } = JSON.parse(await readFile(path, 'utf8')) as QueuedNotification;
     try {
       const section = typeof target === 'string' ? requireSection(this.store, undefined, target) : target;
       await this.send(this.store, section, event);
       this.reported.delete(path);
       await rm(path, { force: true });
     } catch (error) {
-      const isLast = now - event.time > longest;
-      const facts = {
+      const isExpired = now - event.time > maxRetryAgeMs;
+      const logFields = {
         target: typeof target === 'string' ? target : target.id,
         subject: event.subject,
         problem: messageOf(error),
       };
-      if (isLast) this.log.error(facts, 'a notification could not be sent and is dropped');
-      else if (!this.reported.has(path)) this.log.warn(facts, 'a notification waits for its target');
+      if (isExpired) this.log.error(logFields, 'a notification could not be sent and is dropped');
+      else if (!this.reported.has(path)) this.log.warn(logFields, 'a notification waits for its target');
       this.reported.add(path);
-      if (!isLast) return;
+      if (!isExpired) return;
       this.reported.delete(path);
       await rm(path, { force: true });
     }

@@ -11,7 +11,7 @@ import type { NotificationEvent } from './match.ts';
 /** Default SMTP port for each encryption mode. */
 const ports: Readonly<Record<string, number>> = { insecure: 25, starttls: 587, tls: 465 };
 /** Timeout for each step of the SMTP exchange, in ms. */
-const patience = 30_000;
+const smtpTimeoutMs = 30_000;
 
 /** Sends the event by email. On failure, rejects with the error message from the mail server or sendmail. */
 export async function sendEvent(
@@ -72,9 +72,9 @@ async function transportOf(store: ConfigStore, target: Section) {
     requireTLS: mode === 'starttls',
     ignoreTLS: mode === 'insecure',
     ...(user === undefined ? {} : { auth: { user, pass: passwordOf(store, target) ?? '' } }),
-    connectionTimeout: patience,
-    greetingTimeout: patience,
-    socketTimeout: patience,
+    connectionTimeout: smtpTimeoutMs,
+    greetingTimeout: smtpTimeoutMs,
+    socketTimeout: smtpTimeoutMs,
   });
 }
 
@@ -84,10 +84,10 @@ async function transportOf(store: ConfigStore, target: Section) {
  */
 export function recipientsOf(store: ConfigStore, target: Section): string[] {
   const { users } = readUserConfig(store);
-  const ofUsers = sectionValues(target, 'mailto-user').flatMap((id) => {
+  const userAddresses = sectionValues(target, 'mailto-user').flatMap((id) => {
     const email = users.get(id)?.email;
     // Fall back to the local root mailbox, which exists on every system.
     return email ? [email] : id === 'root@pam' && target.type === 'sendmail' ? ['root'] : [];
   });
-  return [...new Set([...sectionValues(target, 'mailto'), ...ofUsers])];
+  return [...new Set([...sectionValues(target, 'mailto'), ...userAddresses])];
 }

@@ -4,12 +4,12 @@
  */
 
 import { sha256OnThread } from '../host/native/sha256.ts';
-import { longestRange, type NbdClient } from '../storage/nbd/client.ts';
-import { longestRecord } from './increment.ts';
+import { maxNbdRangeBytes, type NbdClient } from '../storage/nbd/client.ts';
+import { maxRecordBytes } from './increment.ts';
 
 export const digestSize = 32;
 /** Number of parts that are read and hashed concurrently. */
-const ahead = 4;
+const readAheadParts = 4;
 
 export interface DiskPart {
   readonly offset: number;
@@ -44,12 +44,12 @@ export async function* digestedParts(disk: ReadDisk, signal: AbortSignal): Async
   const hasData = await partsWithData(disk);
   for (const [index, isData] of hasData.entries()) {
     signal.throwIfAborted();
-    const offset = index * longestRecord;
-    const part = partOf(disk, offset, Math.min(longestRecord, disk.size - offset), isData === 1);
+    const offset = index * maxRecordBytes;
+    const part = partOf(disk, offset, Math.min(maxRecordBytes, disk.size - offset), isData === 1);
     // Avoid an unhandled rejection. The error surfaces when the part is awaited.
     part.catch(() => {});
     parts.push(part);
-    if (parts.length >= ahead) yield (await parts.shift()) as DiskPart;
+    if (parts.length >= readAheadParts) yield (await parts.shift()) as DiskPart;
   }
   for (const part of parts) yield await part;
 }
@@ -76,11 +76,14 @@ function digestOfZeros(length: number): Promise<Buffer> {
 
 /** Returns one flag per part, which is 1 unless the part is known to be all zeros. */
 async function partsWithData(disk: ReadDisk): Promise<Uint8Array> {
-  const parts = new Uint8Array(Math.ceil(disk.size / longestRecord));
+  const parts = new Uint8Array(Math.ceil(disk.size / maxRecordBytes));
   for (let offset = 0; offset < disk.size; ) {
-    for (const { length, zero } of await disk.extents(offset, Math.min(longestRange, disk.size - offset))) {
+    for (const { length, zero } of await disk.extents(
+      offset,
+      Math.min(maxNbdRangeBytes, disk.size - offset),
+    )) {
       const end = Math.min(disk.size, offset + length);
-      if (!zero) parts.fill(1, Math.floor(offset / longestRecord), Math.ceil(end / longestRecord));
+      if (!zero) parts.fill(1, Math.floor(offset / maxRecordBytes), Math.ceil(end / maxRecordBytes));
       offset = end;
     }
   }

@@ -20,7 +20,7 @@ const records: IncrementPart[] = [
 ];
 const read = async (bytes: Buffer) => {
   const found: IncrementPart[] = [];
-  for await (const one of readRecords(new ByteReader(Readable.from([bytes])))) found.push(one);
+  for await (const part of readRecords(new ByteReader(Readable.from([bytes])))) found.push(part);
   return found;
 };
 
@@ -47,6 +47,6 @@ it('gives the same result when an interrupted merge is repeated', async () => {
     { disk: 0, offset: 4, length: 3, data: Buffer.from('abc') },
   ];
   await applyRecord(target, changes[0] as IncrementRecord);
-  for (const one of changes) await applyRecord(target, one);
+  for (const record of changes) await applyRecord(target, record);
   expect(disk.toString('latin1')).toBe('\0\0\0\0abc\0xxxxxxxx');
 });

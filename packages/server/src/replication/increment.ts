@@ -6,14 +6,14 @@
  */
 
 import type { NbdClient } from '../storage/nbd/client.ts';
-import { endedEarly } from '../storage/streams/format.ts';
+import { streamTruncatedError } from '../storage/streams/format.ts';
 import type { ByteReader } from '../util/byte-reader.ts';
 import type { ReplicaSnapshot } from './target/snapshots.ts';
 
 const kinds = { data: 1, zeros: 2, end: 3, mark: 4 } as const;
-const headSize = 15;
+const headerBytes = 15;
 /** Maximum data size of one record. */
-export const longestRecord = 1024 ** 2;
+export const maxRecordBytes = 1024 ** 2;
 
 export interface IncrementRecord {
   /** Index of the disk in the offer. */
@@ -51,7 +51,7 @@ export function recordHead({ disk, offset, length, data }: IncrementRecord): Buf
 export const endRecord = (): Buffer => head(kinds.end, 0, 0, 0);
 
 function head(kind: number, disk: number, offset: number, length: number): Buffer {
-  const bytes = Buffer.alloc(headSize);
+  const bytes = Buffer.alloc(headerBytes);
   bytes.writeUInt8(kind, 0);
   bytes.writeUInt16BE(disk, 1);
   bytes.writeBigUInt64BE(BigInt(offset), 3);
@@ -65,8 +65,8 @@ function head(kind: number, disk: number, offset: number, length: number): Buffe
  */
 export async function* readRecords(input: ByteReader): AsyncGenerator<IncrementPart> {
   for (;;) {
-    const bytes = await input.read(headSize);
-    if (bytes.length < headSize) throw endedEarly();
+    const bytes = await input.read(headerBytes);
+    if (bytes.length < headerBytes) throw streamTruncatedError();
     const kind = bytes.readUInt8(0);
     if (kind === kinds.end) return;
     const length = bytes.readUInt32BE(11);
@@ -75,10 +75,10 @@ export async function* readRecords(input: ByteReader): AsyncGenerator<IncrementP
       yield place;
       continue;
     }
-    if ((kind !== kinds.data && kind !== kinds.mark) || length > longestRecord)
+    if ((kind !== kinds.data && kind !== kinds.mark) || length > maxRecordBytes)
       throw new Error('the increment is damaged');
     const data = await input.read(length);
-    if (data.length < length) throw endedEarly();
+    if (data.length < length) throw streamTruncatedError();
     yield kind === kinds.mark ? (JSON.parse(data.toString('utf8')) as SnapshotMark) : { ...place, data };
   }
 }

@@ -5,7 +5,7 @@ import {
   noState,
   type ReplicationJob,
   replicaAge,
-  replicaObstacle,
+  replicaBlockingReason,
   replicationJobs,
   replicationState,
   reverseJob,
@@ -53,7 +53,7 @@ it('reports the age of a replica only if it has all disks', () => {
 });
 
 it('rejects a replica older than the datacenter limit unless any age is allowed', () => {
-  const obstacle = (minutes: number, option?: string, atAnyAge = false) => {
+  const blockingReason = (minutes: number, option?: string, atAnyAge = false) => {
     const aged = { ...state, lastSync: Date.now() / 1000 - minutes * 60 - 1 };
     const own: Record<string, string | undefined> = {
       ...docs,
@@ -63,13 +63,13 @@ it('rejects a replica older than the datacenter limit unless any age is allowed'
     const get = (path: string) =>
       own[path] === undefined ? undefined : { path, text: own[path] ?? '', revision: 1 };
     const wanted = { vmid: 100, node: 'pve2', volids: ['local:a'], atAnyAge };
-    return String(replicaObstacle({ get }, wanted) ?? 'none');
+    return String(replicaBlockingReason({ get }, wanted) ?? 'none');
   };
-  expect(obstacle(60)).toBe('none');
-  expect(obstacle(61)).toContain('61 minutes old, and the limit is 60');
-  expect(obstacle(61, undefined, true)).toBe('none');
-  expect(obstacle(16, 'secure,max-age=15')).toContain('the limit is 15');
-  expect(obstacle(9999, 'secure,max-age=0')).toBe('none');
+  expect(blockingReason(60)).toBe('none');
+  expect(blockingReason(61)).toContain('61 minutes old, and the limit is 60');
+  expect(blockingReason(61, undefined, true)).toBe('none');
+  expect(blockingReason(16, 'secure,max-age=15')).toContain('the limit is 15');
+  expect(blockingReason(9999, 'secure,max-age=0')).toBe('none');
 });
 
 it('reverses a job only once when both nodes try to reverse it', async () => {

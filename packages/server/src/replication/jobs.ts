@@ -68,7 +68,7 @@ export const noState: ReplicationState = { lastSync: 0, lastTry: 0, duration: 0,
 
 const defaultSchedule = '*/15';
 /** Backoff before retrying a failed run, by number of consecutive failures. */
-const pauses = [5, 10, 15, 30];
+const retryDelaysMinutes = [5, 10, 15, 30];
 
 export function replicationJobs(store: Pick<ConfigStore, 'get'>): ReplicationJob[] {
   return parseSections(store.get(replicationCfg)?.text ?? '').flatMap((section) => {
@@ -97,7 +97,7 @@ function jobOf(section: Section, vmid: number, target: string): ReplicationJob {
 }
 
 export function requireReplicationJob(store: Pick<ConfigStore, 'get'>, id: string): ReplicationJob {
-  const job = replicationJobs(store).find((one) => one.id === id);
+  const job = replicationJobs(store).find((candidate) => candidate.id === id);
   if (!job) throw new RyokanError('not-found', msg('replication.noJob')`no such replication job '${id}'`);
   return job;
 }
@@ -120,7 +120,7 @@ export async function writeReplicationState(
 }
 
 /** Maximum number of attempts for a transaction that conflicts with concurrent changes. */
-const mostAttempts = 20;
+const maxAttempts = 20;
 
 /**
  * Swaps a job's source and target after the guest has moved to the target node. `copy` describes the replica
@@ -134,14 +134,16 @@ export async function reverseJob(
   { id, target, source }: ReplicationJob,
   copy?: Pick<ReplicationState, 'lastSync' | 'lastTry' | 'volumes'>,
 ): Promise<void> {
-  const reversed = (one: Section) =>
-    withValues(one, source === undefined ? { disable: ['1'] } : { target: [source], source: [target] });
+  const reversed = (section: Section) =>
+    withValues(section, source === undefined ? { disable: ['1'] } : { target: [source], source: [target] });
   for (let attempt = 1; ; attempt++) {
     const document = store.get(replicationCfg);
     const sections = parseSections(document?.text ?? '');
-    const isOpen = sections.some((one) => one.id === id && sectionValue(one, 'target') === target);
-    if (!copy && !isOpen) return;
-    const text = formatSections(sections.map((one) => (one.id === id ? reversed(one) : one)));
+    const isNotReversed = sections.some(
+      (section) => section.id === id && sectionValue(section, 'target') === target,
+    );
+    if (!copy && !isNotReversed) return;
+    const text = formatSections(sections.map((section) => (section.id === id ? reversed(section) : section)));
     const { error: _error, texts: _texts, unchanged: _unchanged, ...kept } = replicationState(store, id);
     const { lastSync, lastTry, volumes } = copy ?? noState;
     const former = source === undefined ? {} : { formerNode: source };
@@ -155,7 +157,7 @@ export async function reverseJob(
       await store.commit(conditions, writes, { author: 'replication' });
       return;
     } catch (error) {
-      if (!(error instanceof ConflictError) || attempt >= mostAttempts) throw error;
+      if (!(error instanceof ConflictError) || attempt >= maxAttempts) throw error;
     }
   }
 }
@@ -170,9 +172,9 @@ export async function requestReplicaRemoval(store: ConfigStore, vmid: number, au
 }
 
 /** Deletes a job and its state. */
-export async function forgetReplicationJob(store: ConfigStore, id: string, author: string): Promise<void> {
+export async function deleteReplicationJob(store: ConfigStore, id: string, author: string): Promise<void> {
   await changeSections(store, replicationCfg, { author }, (sections) =>
-    sections.filter((one) => one.id !== id),
+    sections.filter((section) => section.id !== id),
   );
   await store.commit([], [{ path: statePath(id), text: null }], { author });
 }
@@ -184,12 +186,14 @@ export function nextSync(job: ReplicationJob, state: ReplicationState): number |
   if (state.lastTry === 0) return 0;
   const last = state.lastTry * 1000;
   if (state.failures > 0)
-    return last + (pauses[Math.min(state.failures, pauses.length) - 1] as number) * 60_000;
+    return (
+      last + (retryDelaysMinutes[Math.min(state.failures, retryDelaysMinutes.length) - 1] as number) * 60_000
+    );
   return nextEvent(parseCalendarEvent(job.schedule), last);
 }
 
 /** Default for the maximum age of a replica that a guest may be started from. */
-const defaultMaxAge = 60;
+const defaultMaxAgeMinutes = 60;
 
 interface WantedReplica {
   readonly vmid: number;
@@ -200,7 +204,7 @@ interface WantedReplica {
 }
 
 /** Returns the reason why a guest cannot be started from its replica on `node`, or undefined if it can. */
-export function replicaObstacle(
+export function replicaBlockingReason(
   store: Pick<ConfigStore, 'get'>,
   { vmid, node, volids, atAnyAge }: WantedReplica,
 ): Text | undefined {
@@ -210,7 +214,7 @@ export function replicaObstacle(
   const text = datacenterOption(store, 'replication');
   const limit =
     (text === undefined ? undefined : parsePropertyString(replicationFields, text)['max-age']) ??
-    defaultMaxAge;
+    defaultMaxAgeMinutes;
   const minutes = Math.floor(age / 60_000);
   if (limit === 0 || minutes <= limit) return undefined;
   return msg(
@@ -228,7 +232,9 @@ export function replicaAge(
   node: string,
   volids: readonly string[],
 ): number | undefined {
-  const job = replicationJobs(store).find((one) => one.vmid === vmid && one.target === node);
+  const job = replicationJobs(store).find(
+    (candidate) => candidate.vmid === vmid && candidate.target === node,
+  );
   if (!job) return undefined;
   const { lastSync, volumes } = replicationState(store, job.id);
   if (lastSync === 0 || !volids.every((volid) => volumes.includes(withoutBase(volid)))) return undefined;

@@ -1,15 +1,15 @@
 /** Reads the line of JSON with which each node starts a replication connection. */
 
-import { endedEarly } from '../storage/streams/format.ts';
+import { streamTruncatedError } from '../storage/streams/format.ts';
 import type { ByteReader } from '../util/byte-reader.ts';
 
-const longest = 1024 ** 2;
+const maxLineBytes = 1024 ** 2;
 
 export async function readLine(input: ByteReader): Promise<string> {
   const bytes: number[] = [];
-  while (bytes.length < longest) {
+  while (bytes.length < maxLineBytes) {
     const next = (await input.read(1))[0];
-    if (next === undefined) throw endedEarly();
+    if (next === undefined) throw streamTruncatedError();
     if (next === 10) return Buffer.from(bytes).toString('utf8');
     bytes.push(next);
   }

@@ -8,11 +8,11 @@ import { callNode } from '../cluster/rpc/node-calls.ts';
 import { datacenterOption } from '../config-store/documents/datacenter-options.ts';
 import { guestLock } from '../guests/core/guest-lock.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
-import { demandUnlocked, type GuestType, guestOwner, readGuest } from '../guests/core/guest-store.ts';
+import { assertGuestUnlocked, type GuestType, guestOwner, readGuest } from '../guests/core/guest-store.ts';
 import { notify } from '../notifications/outbox.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import {
-  forgetReplicationJob,
+  deleteReplicationJob,
   noState,
   type ReplicationJob,
   replicationJobs,
@@ -23,29 +23,31 @@ import {
 } from './jobs.ts';
 import { sendVm } from './source/send.ts';
 import { sendContainer } from './source/send-container.ts';
-import { adoptReplica } from './target/promote.ts';
+import { promoteReplica } from './target/promote.ts';
 
 /**
  * A notification is sent for the first of a series of failures, and again after each further batch of this
  * many.
  */
-const reportEvery = 10;
+const failuresPerReport = 10;
 
 export async function runReplication(services: GuestServices, id: string, task: TaskContext): Promise<void> {
-  const { store, settings: own } = services;
+  const { store, settings: nodeSettings } = services;
   const job = requireReplicationJob(store, id);
   if (job.removal) return removeCopy(services, job, task);
   const owner = guestOwner(store, job.vmid);
-  if (owner?.node !== own.node)
+  if (owner?.node !== nodeSettings.node)
     throw new RyokanError(
       'state',
-      msg('replication.notHere')`Guest ${job.vmid} of replication job '${id}' is not on node '${own.node}'`,
+      msg(
+        'replication.notHere',
+      )`Guest ${job.vmid} of replication job '${id}' is not on node '${nodeSettings.node}'`,
     );
-  if (job.target === own.node) return settleFailover(services, job, owner.type, task);
+  if (job.target === nodeSettings.node) return completeFailover(services, job, owner.type, task);
   const previous = replicationState(store, id);
   const begin = Date.now();
   const { upid } = task;
-  const facts = () => ({
+  const runInfo = () => ({
     lastTry: Math.floor(begin / 1000),
     duration: (Date.now() - begin) / 1000,
     upid,
@@ -53,17 +55,20 @@ export async function runReplication(services: GuestServices, id: string, task: 
   });
   try {
     const result = await guestLock(services, owner.type, job.vmid, task, async () => {
-      await adoptReplica(services, job.vmid, task);
-      demandUnlocked(readGuest(store, owner.type, own.node, job.vmid).file.properties, owner.type);
+      await promoteReplica(services, job.vmid, task);
+      assertGuestUnlocked(
+        readGuest(store, owner.type, nodeSettings.node, job.vmid).file.properties,
+        owner.type,
+      );
       return senders[owner.type](services, job, previous, networkOf(services), task);
     });
-    await writeReplicationState(store, id, { ...noState, ...result, ...facts() });
+    await writeReplicationState(store, id, { ...noState, ...result, ...runInfo() });
   } catch (error) {
     const { unchanged: _unchanged, texts: _texts, ...kept } = previous;
     const failures = previous.failures + 1;
-    const why = withTexts({ error: textOf(error) });
-    await writeReplicationState(store, id, { ...kept, ...facts(), failures, ...why });
-    if (failures % reportEvery === 1) await report(services, job, failures, messageOf(error));
+    const errorFields = withTexts({ error: textOf(error) });
+    await writeReplicationState(store, id, { ...kept, ...runInfo(), failures, ...errorFields });
+    if (failures % failuresPerReport === 1) await report(services, job, failures, messageOf(error));
     throw error;
   }
 }
@@ -72,7 +77,7 @@ export async function runReplication(services: GuestServices, id: string, task: 
  * Completes a failover by adopting the local replica as the guest. The job is then reversed to replicate to
  * the guest's former node.
  */
-async function settleFailover(
+async function completeFailover(
   services: GuestServices,
   { id, vmid }: ReplicationJob,
   type: GuestType,
@@ -81,10 +86,10 @@ async function settleFailover(
   await guestLock(services, type, vmid, task, async () => {
     const { store, settings } = services;
     // A migration that held the lock before us may already have reversed the job.
-    const job = replicationJobs(store).find((one) => one.id === id);
+    const job = replicationJobs(store).find((candidate) => candidate.id === id);
     if (job?.target !== settings.node || guestOwner(store, vmid)?.node !== settings.node) return;
     try {
-      await adoptReplica(services, vmid, task);
+      await promoteReplica(services, vmid, task);
     } finally {
       // Reverse the job even if adoption failed. The next run and every start of the guest retry the
       // adoption.
@@ -127,12 +132,12 @@ function networkOf({ store }: GuestServices): string | undefined {
 async function removeCopy(services: GuestServices, job: ReplicationJob, task: TaskContext): Promise<void> {
   const { id, target, removal } = job;
   // The guest has moved to the target node, so there is no replica to remove.
-  if (target === services.settings.node) return forgetReplicationJob(services.store, id, task.user);
+  if (target === services.settings.node) return deleteReplicationJob(services.store, id, task.user);
   const keep = removal === 'local';
   const path = `/nodes/${target}/replication/${id}/arrival${keep ? '?keep=1' : ''}`;
   await callNode(services, target, { method: 'DELETE', path }, task.signal);
   if (!keep) task.log(msg('replication.removed')`removed the copy of guest ${job.vmid} on node '${target}'`);
-  await forgetReplicationJob(services.store, id, task.user);
+  await deleteReplicationJob(services.store, id, task.user);
 }
 
 async function report(

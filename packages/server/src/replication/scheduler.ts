@@ -4,14 +4,14 @@ import type { GuestServices } from '../guests/core/guest-services.ts';
 import { guestOwner, lockOf } from '../guests/core/guest-store.ts';
 import { guarded } from '../host/unexpected-errors.ts';
 import {
-  forgetReplicationJob,
+  deleteReplicationJob,
   nextSync,
   type ReplicationJob,
   replicationJobs,
   replicationState,
 } from './jobs.ts';
 import { markIfOrphaned, markOrphanedReplicas } from './target/orphans.ts';
-import { forgetReplica, removeReplica } from './target/replica.ts';
+import { removeReplica, removeReplicaMetadata } from './target/replica.ts';
 
 export interface ReplicationSchedulerParts {
   readonly services: GuestServices;
@@ -22,7 +22,7 @@ export interface ReplicationSchedulerParts {
 }
 
 /** Milliseconds between two looks at the jobs. */
-const every = 5000;
+const pollIntervalMs = 5000;
 
 export class ReplicationScheduler {
   private timer: NodeJS.Timeout | undefined;
@@ -31,15 +31,15 @@ export class ReplicationScheduler {
   constructor(private readonly parts: ReplicationSchedulerParts) {}
 
   open(): void {
-    const look = guarded('the replication scheduler', () => void this.look());
-    this.timer = setInterval(look, every);
+    const poll = guarded('the replication scheduler', () => void this.poll());
+    this.timer = setInterval(poll, pollIntervalMs);
   }
 
   close(): void {
     clearInterval(this.timer);
   }
 
-  private async look(): Promise<void> {
+  private async poll(): Promise<void> {
     const { services, hasQuorum } = this.parts;
     if (this.isBusy || !hasQuorum()) return;
     this.isBusy = true;
@@ -58,10 +58,10 @@ export class ReplicationScheduler {
     const { services } = this.parts;
     const settleReplica = () => {
       if (removal === 'full') return removeReplica(services, id);
-      return removal === 'local' ? forgetReplica(services.paths, id) : markIfOrphaned(services, id);
+      return removal === 'local' ? removeReplicaMetadata(services.paths, id) : markIfOrphaned(services, id);
     };
     settleReplica()
-      .then(() => forgetReplicationJob(services.store, id, 'replication'))
+      .then(() => deleteReplicationJob(services.store, id, 'replication'))
       .catch((error: unknown) =>
         services.log.warn(
           { job: id, reason: messageOf(error) },

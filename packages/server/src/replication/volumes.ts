@@ -43,7 +43,7 @@ function inSnapshots(type: GuestType, { snapshots }: GuestConfigFile): Candidate
   return Object.entries(snapshots).flatMap(([name, section]) =>
     section.snapstate === undefined
       ? [
-          ...candidates(section).map((one) => ({ ...one, key: `${name}.${one.key}` })),
+          ...candidates(section).map((candidate) => ({ ...candidate, key: `${name}.${candidate.key}` })),
           ...(section.vmstate === undefined
             ? []
             : [{ key: `${name}.vmstate`, volid: section.vmstate, isWanted: true }]),
@@ -65,7 +65,7 @@ export async function replicatedGuest(
   services: GuestServices,
   type: GuestType,
   vmid: number,
-  isWhole = false,
+  includeAll = false,
 ): Promise<ReplicatedGuest> {
   const { store, settings, storage } = services;
   const { file } = readGuest(store, type, settings.node, vmid);
@@ -79,12 +79,13 @@ export async function replicatedGuest(
   const present = type === 'qemu' ? disksOfVm(file.properties) : treesOfContainer(file.properties);
   const found = new Map<string, Candidate>();
   // The current config comes first, so its options take precedence over those in snapshots.
-  for (const one of [...present, ...inSnapshots(type, file)]) {
-    const volid = withoutBase(one.volid);
-    if (!found.has(volid)) found.set(volid, { ...one, volid });
+  for (const candidate of [...present, ...inSnapshots(type, file)]) {
+    const volid = withoutBase(candidate.volid);
+    if (!found.has(volid)) found.set(volid, { ...candidate, volid });
   }
   const local = [...found.values()].filter(
-    ({ volid, isWanted }) => (isWanted || isWhole) && !isShared(storage.config(parseVolumeId(volid).storage)),
+    ({ volid, isWanted }) =>
+      (isWanted || includeAll) && !isShared(storage.config(parseVolumeId(volid).storage)),
   );
   if (local.length === 0)
     throw new RyokanError(
@@ -96,6 +97,6 @@ export async function replicatedGuest(
     const { format, size } = await storage.info(volid);
     volumes.push({ key, volid, format, size });
   }
-  const isCopied = (volid: string) => local.some((one) => one.volid === volid);
+  const isCopied = (volid: string) => local.some((other) => other.volid === volid);
   return { volumes, snapshots: replicaSnapshots(kindOf(services, vmid), file, isCopied) };
 }

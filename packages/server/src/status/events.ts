@@ -28,7 +28,7 @@ export const taskEvent = (row: TaskRow): LiveEvent => ({
   dataFor: (call) => (maySeeTask(call, row) ? taskRow(row) : undefined),
 });
 
-const keepAliveEvery = 25_000;
+const keepAliveIntervalMs = 25_000;
 
 /**
  * Starts following a task log. Returns a function that stops following, or undefined if there is no log to
@@ -65,22 +65,22 @@ export class EventHub {
         if (signal.aborted) return resolve();
         const write = (type: string, data: unknown) =>
           send(`event: ${type}\ndata: ${JSON.stringify(data)}\n\n`);
-        let leaveLog: (() => void) | undefined;
+        let stopFollowingLog: (() => void) | undefined;
         const end = () => {
-          leaveLog?.();
+          stopFollowingLog?.();
           clearInterval(keepAlive);
           unsubscribe();
           signal.removeEventListener('abort', end);
           resolve();
         };
-        const pass = (event: LiveEvent): void => {
+        const deliver = (event: LiveEvent): void => {
           if (event.upid !== undefined && event.upid !== upid) return;
           if (!call.isLoggedIn()) return end();
           const data = event.dataFor(call);
           if (data !== undefined) write(event.type, data);
         };
         // An error in one listener must not affect the publisher or the other listeners.
-        const unsubscribe = this.subscribe(guarded('an event stream', pass, () => end()));
+        const unsubscribe = this.subscribe(guarded('an event stream', deliver, () => end()));
         // Proxies and browsers drop idle connections, so send an SSE comment line as a keepalive.
         const keepAlive = setInterval(
           guarded(
@@ -88,11 +88,11 @@ export class EventHub {
             () => (call.isLoggedIn() ? send(': alive\n\n') : end()),
             () => end(),
           ),
-          keepAliveEvery,
+          keepAliveIntervalMs,
         );
         signal.addEventListener('abort', end);
         write('hello', {});
-        leaveLog = followLog(guarded('an event stream', (data) => write('log', data)));
+        stopFollowingLog = followLog(guarded('an event stream', (data) => write('log', data)));
       });
   }
 

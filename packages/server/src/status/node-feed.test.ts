@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import type { TaskRow } from '../tasks/tasks.ts';
 import { EventHub, taskEvent } from './events.ts';
-import { NodeFeed, type NodeNews, newsEvery } from './node-feed.ts';
+import { NodeFeed, type PeerUpdate, peerUpdateIntervalMs } from './node-feed.ts';
 import type { ResourceRow } from './resources.ts';
 
 const rows = new Map<string, ResourceRow>();
@@ -20,10 +20,10 @@ const feed = new NodeFeed({
 });
 
 function listen() {
-  const news: NodeNews[] = [];
+  const updates: PeerUpdate[] = [];
   const end = new AbortController();
-  const ended = feed.stream()((text) => news.push(JSON.parse(text.slice('data: '.length))), end.signal);
-  return { news, ended, end: () => end.abort() };
+  const ended = feed.stream()((text) => updates.push(JSON.parse(text.slice('data: '.length))), end.signal);
+  return { news: updates, ended, end: () => end.abort() };
 }
 
 beforeEach(() => void vi.useFakeTimers());
@@ -31,8 +31,8 @@ afterEach(() => void vi.useRealTimers());
 
 test('sends a full snapshot first and then only changes', async () => {
   for (const row of [guest(100), guest(101), guest(200, 'two')]) rows.set(row.id, row);
-  const one = listen();
-  expect(one.news).toEqual([{ all: true, rows: [guest(100), guest(101)], removed: [], tasks: [] }]);
+  const listener = listen();
+  expect(listener.news).toEqual([{ all: true, rows: [guest(100), guest(101)], removed: [], tasks: [] }]);
   const busy = { ...guest(100), cpu: 0.5 };
   rows.set(busy.id, busy);
   change(busy);
@@ -42,13 +42,13 @@ test('sends a full snapshot first and then only changes', async () => {
   change(guest(101));
   const task = { upid: 'UPID', node: 'one' } as TaskRow;
   events.publish({ ...taskEvent(task), task });
-  vi.advanceTimersByTime(newsEvery);
-  expect(one.news[1]).toEqual({ rows: [busy], removed: ['qemu/101'], tasks: [task] });
-  vi.advanceTimersByTime(newsEvery);
-  expect(one.news[2]).toEqual({ rows: [], removed: [], tasks: [] });
-  one.end();
-  await one.ended;
+  vi.advanceTimersByTime(peerUpdateIntervalMs);
+  expect(listener.news[1]).toEqual({ rows: [busy], removed: ['qemu/101'], tasks: [task] });
+  vi.advanceTimersByTime(peerUpdateIntervalMs);
+  expect(listener.news[2]).toEqual({ rows: [], removed: [], tasks: [] });
+  listener.end();
+  await listener.ended;
   expect(events.active).toBe(false);
-  vi.advanceTimersByTime(newsEvery);
-  expect(one.news).toHaveLength(3);
+  vi.advanceTimersByTime(peerUpdateIntervalMs);
+  expect(listener.news).toHaveLength(3);
 });

@@ -11,7 +11,7 @@ import type { TaskRow } from '../tasks/tasks.ts';
 import type { EventHub, LiveEvent } from './events.ts';
 import type { ResourceRow, ResourceTable } from './resources.ts';
 
-export interface NodeNews {
+export interface PeerUpdate {
   /** True if this message is a full snapshot. */
   readonly all?: true;
   readonly rows: readonly ResourceRow[];
@@ -21,7 +21,7 @@ export interface NodeNews {
 }
 
 /** Interval between messages in ms. */
-export const newsEvery = 500;
+export const peerUpdateIntervalMs = 500;
 /** Number of recent tasks included in the initial snapshot. */
 const recentTasks = 50;
 
@@ -64,13 +64,13 @@ export class NodeFeed {
    * last listener leaves.
    */
   private begin(): () => void {
-    const leave = this.parts.events.subscribe((event) => this.collect(event));
+    const unsubscribe = this.parts.events.subscribe((event) => this.collect(event));
     const timer = setInterval(
-      guarded('the streams to other nodes', () => this.tell()),
-      newsEvery,
+      guarded('the streams to other nodes', () => this.broadcast()),
+      peerUpdateIntervalMs,
     );
     return () => {
-      leave();
+      unsubscribe();
       clearInterval(timer);
       this.changed.clear();
       this.tasks.clear();
@@ -84,7 +84,7 @@ export class NodeFeed {
   }
 
   /** Serializes the pending changes once and sends them to all listeners. */
-  private tell(): void {
+  private broadcast(): void {
     const { node, resources } = this.parts;
     const rows: ResourceRow[] = [];
     const removed: string[] = [];
@@ -100,4 +100,4 @@ export class NodeFeed {
   }
 }
 
-const messageOf = (news: NodeNews): string => `data: ${JSON.stringify(news)}\n\n`;
+const messageOf = (update: PeerUpdate): string => `data: ${JSON.stringify(update)}\n\n`;

@@ -8,14 +8,14 @@ import { parseUpid } from '@ryokan/api/schema/upid.ts';
 import { rootUser } from '../access/user-config.ts';
 import { hasFeature } from '../cluster/features.ts';
 import type { Membership } from '../cluster/membership.ts';
-import type { Passes, PassHolder } from '../cluster/rpc/forwarding-token.ts';
+import type { ForwardedCaller, ForwardingTokens } from '../cluster/rpc/forwarding-token.ts';
 import { type OnMessage, readNodeStream } from '../cluster/rpc/node-stream.ts';
 import type { Logger } from '../host/log.ts';
-import { type NodeIdentity, passHeader } from '../host/net/peer-https-agent.ts';
+import { forwardingTokenHeader, type NodeIdentity } from '../host/net/peer-https-agent.ts';
 import { recordUnexpected } from '../host/unexpected-errors.ts';
 import type { TaskRow } from '../tasks/tasks.ts';
 import { type EventHub, taskEvent } from './events.ts';
-import type { NodeNews } from './node-feed.ts';
+import type { PeerUpdate } from './node-feed.ts';
 import { type OfflineReason, offlineReason } from './offline-reason.ts';
 import { olderNodeUrl, pollOlderNode } from './older-node.ts';
 import type { ResourceTable } from './resources.ts';
@@ -24,17 +24,17 @@ import type { ResourceTable } from './resources.ts';
  * Time in ms without a message after which a node is marked offline. It is chosen so that users see the
  * change within 5 s.
  */
-const silence = 3500;
+const offlineAfterMs = 3500;
 /** Interval in ms between liveness checks, and between reconnection attempts. */
-const every = 500;
+const checkIntervalMs = 500;
 /** Identity that this node uses for its own requests to other nodes. */
-const thisNode: PassHolder = { user: rootUser, remote: '' };
+const thisNode: ForwardedCaller = { user: rootUser, remote: '' };
 /** Maximum number of tasks kept per node. */
-const keptTasks = 50;
+const maxTasksPerNode = 50;
 
 export interface PeersParts {
   readonly membership: Membership;
-  readonly passes: Passes;
+  readonly forwardingTokens: ForwardingTokens;
   readonly resources: ResourceTable;
   readonly events: EventHub;
   readonly node: string;
@@ -45,7 +45,7 @@ export interface PeersParts {
 interface Peer {
   readonly end: AbortController;
   /** Time of the last message, in ms since the epoch. */
-  heard: number;
+  lastHeardAt: number;
   /** `new` means that no message has arrived yet and the timeout has not expired. */
   state: 'new' | 'online' | 'offline';
   reason: OfflineReason;
@@ -56,13 +56,13 @@ interface Peer {
 export class Peers {
   private readonly peers = new Map<string, Peer>();
   private timer: NodeJS.Timeout | undefined;
-  private lastLook = Date.now();
+  private lastCheckAt = Date.now();
 
   constructor(private readonly parts: PeersParts) {}
 
   open(): void {
-    this.timer = setInterval(() => this.look(), every).unref();
-    this.look();
+    this.timer = setInterval(() => this.checkLiveness(), checkIntervalMs).unref();
+    this.checkLiveness();
   }
 
   close(): void {
@@ -89,7 +89,11 @@ export class Peers {
    * Follows the log of another node's task on behalf of `caller`, passing the payload of each `log` event to
    * `onLines`. Returns a function that stops following, or undefined if the task does not belong to a peer.
    */
-  followLog(upid: string, caller: PassHolder, onLines: (data: unknown) => void): (() => void) | undefined {
+  followLog(
+    upid: string,
+    caller: ForwardedCaller,
+    onLines: (data: unknown) => void,
+  ): (() => void) | undefined {
     const node = parseUpid(upid)?.node ?? '';
     if (!this.peers.has(node)) return undefined;
     const end = new AbortController();
@@ -106,7 +110,7 @@ export class Peers {
   /**
    * Syncs the peer list with the cluster members and marks peers offline that have been silent for too long.
    */
-  private look(): void {
+  private checkLiveness(): void {
     const { membership, resources, node: self } = this.parts;
     const nodes = Object.keys(membership.members?.nodes ?? {}).filter((node) => node !== self);
     for (const [node, { end }] of this.peers) {
@@ -117,19 +121,19 @@ export class Peers {
     resources.keepNodes(new Set(nodes));
     const now = Date.now();
     // If this process was stalled, do not count the stall as silence from the peers.
-    const late = Math.max(0, now - this.lastLook - 2 * every);
-    this.lastLook = now;
+    const late = Math.max(0, now - this.lastCheckAt - 2 * checkIntervalMs);
+    this.lastCheckAt = now;
     for (const node of nodes) {
       const peer = this.peers.get(node) ?? this.add(node);
-      peer.heard += late;
-      if (peer.state !== 'offline' && now - peer.heard > silence) this.lose(node, peer);
+      peer.lastHeardAt += late;
+      if (peer.state !== 'offline' && now - peer.lastHeardAt > offlineAfterMs) this.markOffline(node, peer);
     }
   }
 
   private add(node: string): Peer {
     const peer: Peer = {
       end: new AbortController(),
-      heard: Date.now(),
+      lastHeardAt: Date.now(),
       state: 'new',
       reason: 'silent',
       tasks: new Map(),
@@ -139,7 +143,7 @@ export class Peers {
     return peer;
   }
 
-  private lose(node: string, peer: Peer): void {
+  private markOffline(node: string, peer: Peer): void {
     peer.state = 'offline';
     this.parts.log.warn({ node, reason: peer.reason }, 'a node does not answer');
     this.parts.resources.setOffline(node, peer.reason);
@@ -152,15 +156,15 @@ export class Peers {
     while (!signal.aborted) {
       const reason = await (this.isOlder(node)
         ? this.poll(node, peer)
-        : this.read(node, url, thisNode, { silence, signal }, (_, data) =>
-            this.take(node, peer, JSON.parse(data) as NodeNews),
+        : this.read(node, url, thisNode, { silence: offlineAfterMs, signal }, (_, data) =>
+            this.applyUpdate(node, peer, JSON.parse(data) as PeerUpdate),
           )
       ).catch((error: unknown) => error);
       if (signal.aborted) return;
       const next = offlineReason(reason);
       if (peer.state === 'offline' && next !== peer.reason) this.parts.resources.setOffline(node, next);
       peer.reason = next;
-      await new Promise((resolve) => setTimeout(resolve, every));
+      await new Promise((resolve) => setTimeout(resolve, checkIntervalMs));
     }
   }
 
@@ -170,22 +174,22 @@ export class Peers {
   }
 
   private async poll(node: string, peer: Peer): Promise<void> {
-    const { membership, passes, identity } = this.parts;
+    const { membership, forwardingTokens: tokens, identity } = this.parts;
     const member = membership.members?.nodes[node];
     if (!member) return;
     const url = olderNodeUrl(node);
     await pollOlderNode(
       member,
       { url, identity, signal: peer.end.signal },
-      () => ({ [passHeader]: passes.issue(node, thisNode, 'GET', url) }),
+      () => ({ [forwardingTokenHeader]: tokens.issue(node, thisNode, 'GET', url) }),
       () => this.isOlder(node),
-      (news) => this.take(node, peer, news),
+      (update) => this.applyUpdate(node, peer, update),
     );
   }
 
-  private take(node: string, peer: Peer, { all, rows, removed, tasks }: NodeNews): void {
+  private applyUpdate(node: string, peer: Peer, { all, rows, removed, tasks }: PeerUpdate): void {
     const { resources, events, log } = this.parts;
-    peer.heard = Date.now();
+    peer.lastHeardAt = Date.now();
     if (peer.state === 'offline') log.info({ node }, 'a node answers again');
     peer.state = 'online';
     if (all) resources.setNode(node, rows);
@@ -197,7 +201,7 @@ export class Peers {
       if (events.active && !(known && all)) events.publish(taskEvent(task));
     }
     for (const upid of peer.tasks.keys()) {
-      if (peer.tasks.size <= keptTasks) break;
+      if (peer.tasks.size <= maxTasksPerNode) break;
       peer.tasks.delete(upid);
     }
   }
@@ -205,14 +209,14 @@ export class Peers {
   private async read(
     node: string,
     url: string,
-    caller: PassHolder,
-    patience: { readonly silence: number; readonly signal: AbortSignal },
+    caller: ForwardedCaller,
+    streamOptions: { readonly silence: number; readonly signal: AbortSignal },
     onMessage: OnMessage,
   ): Promise<never> {
-    const { membership, passes, identity } = this.parts;
+    const { membership, forwardingTokens: tokens, identity } = this.parts;
     const member = membership.members?.nodes[node];
     if (!member) throw new Error('it is not part of the cluster');
-    const headers = { [passHeader]: passes.issue(node, caller, 'GET', url) };
-    return readNodeStream(member, { url, headers, identity, ...patience }, onMessage);
+    const headers = { [forwardingTokenHeader]: tokens.issue(node, caller, 'GET', url) };
+    return readNodeStream(member, { url, headers, identity, ...streamOptions }, onMessage);
   }
 }

@@ -8,7 +8,7 @@ import { powerState } from '@ryokan/api/guest-actions.ts';
 import type { Resource } from '@ryokan/api/schema/resource.ts';
 import type { Static } from '@ryokan/api/schema/types.ts';
 import { withTexts } from '@ryokan/api/text.ts';
-import { type Call, ReadyReply } from '../api/handler-table.ts';
+import { type Call, SerializedReply } from '../api/handler-table.ts';
 import type { GuestMonitor, RunningGuest } from '../guests/core/running-guests.ts';
 import type { GuestIndex, GuestSummary } from '../guests/guest-index.ts';
 import { uptime, uptimeOf } from '../host/process/procfs.ts';
@@ -43,7 +43,7 @@ export class ResourceTable {
   /** Cached JSON of each row by ID. Filled on demand and invalidated when the row changes. */
   private readonly texts = new Map<string, string>();
   /** Cached responses by filter, with '' for no filter. */
-  private readonly kept = new Map<string, ReadyReply>();
+  private readonly cachedResponses = new Map<string, SerializedReply>();
   /** Pool name by VMID. */
   private pools: ReadonlyMap<number, string> = new Map();
 
@@ -124,16 +124,16 @@ export class ResourceTable {
    * Returns a response with the rows that the caller may see. Callers who may see everything share one cached
    * buffer until something changes.
    */
-  answer(call: Call, filter?: ResourceFilter): ReadyReply {
+  responseFor(call: Call, filter?: ResourceFilter): SerializedReply {
     if (!seesAll(call)) {
-      const shown = this.list(filter).map((row) => shownTo(call, row));
-      return new ReadyReply(this.envelope(shown.filter((row) => row !== undefined)));
+      const shown = this.list(filter).map((row) => rowVisibleTo(call, row));
+      return new SerializedReply(this.envelope(shown.filter((row) => row !== undefined)));
     }
     const key = filter ?? '';
-    const kept = this.kept.get(key);
-    if (kept) return kept;
-    const built = new ReadyReply(this.envelope(this.list(filter)), `resources/${key}`);
-    this.kept.set(key, built);
+    const cached = this.cachedResponses.get(key);
+    if (cached) return cached;
+    const built = new SerializedReply(this.envelope(this.list(filter)), `resources/${key}`);
+    this.cachedResponses.set(key, built);
     return built;
   }
 
@@ -204,7 +204,7 @@ export class ResourceTable {
   }
 
   /** Refreshes the rows of this node and its running guests after a metrics sample. */
-  updateMeasured(): void {
+  updateMetrics(): void {
     this.updateNode();
     for (const { vmid } of this.sources.monitor().all()) this.updateGuest(vmid);
   }
@@ -230,23 +230,23 @@ export class ResourceTable {
   }
 
   setStorages(storages: readonly StorageSummary[]): void {
-    const present = new Set(storages.map((one) => this.storageId(one.config.storage)));
+    const present = new Set(storages.map((summary) => this.storageId(summary.config.storage)));
     for (const row of [...this.rows.values()]) {
       const isOwn = row.type === 'storage' && row.node === this.sources.node;
       if (isOwn && !present.has(row.id)) this.remove(row.id);
     }
-    for (const one of storages) {
+    for (const summary of storages) {
       this.put({
-        id: this.storageId(one.config.storage),
+        id: this.storageId(summary.config.storage),
         type: 'storage',
-        storage: one.config.storage,
+        storage: summary.config.storage,
         node: this.sources.node,
-        status: !one.enabled ? 'disabled' : one.active ? 'available' : 'unknown',
-        plugintype: one.config.type,
-        content: [...one.content].sort().join(','),
-        shared: one.shared ? 1 : 0,
-        disk: one.used,
-        maxdisk: one.total,
+        status: !summary.enabled ? 'disabled' : summary.active ? 'available' : 'unknown',
+        plugintype: summary.config.type,
+        content: [...summary.content].sort().join(','),
+        shared: summary.shared ? 1 : 0,
+        disk: summary.used,
+        maxdisk: summary.total,
       });
     }
   }
@@ -273,7 +273,7 @@ export class ResourceTable {
 
   private changed(id: string): void {
     this.texts.delete(id);
-    this.kept.clear();
+    this.cachedResponses.clear();
   }
 
   private publish(row: ResourceRow, removed = false): void {
@@ -282,7 +282,7 @@ export class ResourceTable {
       type: 'resource',
       resource: row,
       dataFor: (call) => {
-        const shown = shownTo(call, row);
+        const shown = rowVisibleTo(call, row);
         return shown && removed ? { id: row.id, removed: 1 } : shown;
       },
     });
@@ -290,8 +290,8 @@ export class ResourceTable {
 }
 
 /** Returns the row as the caller may see it, or undefined if the caller may not see it at all. */
-export function shownTo(call: Call, row: ResourceRow): ResourceRow | undefined {
-  if (row.type === 'node' && !call.can(`/nodes/${row.node}`, ['Sys.Audit'])) return withoutMeasurements(row);
+export function rowVisibleTo(call: Call, row: ResourceRow): ResourceRow | undefined {
+  if (row.type === 'node' && !call.can(`/nodes/${row.node}`, ['Sys.Audit'])) return withoutMetrics(row);
   return maySee(call, row) ? row : undefined;
 }
 
@@ -309,7 +309,7 @@ function maySee(call: Call, row: ResourceRow): boolean {
  * Redacts a node row. Any user may see that the node exists and whether it is online, but not its capacity or
  * usage.
  */
-function withoutMeasurements({ id, type, node, status, reason }: ResourceRow): ResourceRow {
+function withoutMetrics({ id, type, node, status, reason }: ResourceRow): ResourceRow {
   return { id, type, node, status, level: '', ...(reason ? { reason } : {}) };
 }
 
@@ -331,7 +331,7 @@ function same(a: ResourceRow, b: ResourceRow): boolean {
 
 const isGuest = (row: ResourceRow): boolean => row.type === 'qemu' || row.type === 'lxc';
 
-function standsStill({ watch, frozen }: RunningGuest): boolean {
+function isPaused({ watch, frozen }: RunningGuest): boolean {
   const qmpstatus = watch?.qmpstatus ?? 'running';
   return powerState({ status: 'running', qmpstatus, frozen: frozen?.() === true }) === 'paused';
 }
@@ -349,7 +349,7 @@ function guestRow(sources: ResourceSources, guest: GuestSummary): ResourceRow {
     node: guest.node,
     // As in the public API, a paused guest has the status `paused` here, while status/current reports
     // `running`.
-    status: running ? (standsStill(running) ? 'paused' : 'running') : 'stopped',
+    status: running ? (isPaused(running) ? 'paused' : 'running') : 'stopped',
     template: guest.template ? 1 : 0,
     cpu: running ? sample.cpus / Math.max(1, guest.cpus) : 0,
     maxcpu: guest.cpus,

@@ -5,13 +5,13 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { changeApprovals, readApprovals } from '../config-store/documents/approvals.ts';
 import { MemoryStore } from '../config-store/memory-store.ts';
 import {
-  demandGuestFolder,
-  demandStorageFolders,
-  demandVolumeOutsideState,
+  assertStorageFoldersAllowed,
+  assertVolumeOutsideStateDir,
+  containsStateDir,
   type FolderContext,
   grantGuestFolder,
   grantStorageFolders,
-  isAboveState,
+  requireAllowedGuestFolder,
 } from './allowed-directories.ts';
 
 let root: string;
@@ -49,7 +49,7 @@ describe('storage paths', () => {
     expect(await define(own, undefined, 'root@pam')).toBe('ok');
     expect(Object.keys(readApprovals(context.store)?.storageFolders ?? {})).toEqual([own]);
     expect(await define(join(own, 'part'))).toBe('ok');
-    expect(await outcome(demandStorageFolders(context, storage(own)))).toBe('ok');
+    expect(await outcome(assertStorageFoldersAllowed(context, storage(own)))).toBe('ok');
   });
 
   it.each(['admin@pve', 'root@pam'])(
@@ -68,20 +68,20 @@ describe('storage paths', () => {
     const path = join(context.paths.storage, 'sub');
     expect(await define(path)).toBe('ok');
     await symlink(root, path);
-    expect(await outcome(demandStorageFolders(context, storage(path)))).toBe('closed');
+    expect(await outcome(assertStorageFoldersAllowed(context, storage(path)))).toBe('closed');
     await rm(path);
     // A dangling symlink is still resolved to its target.
     await symlink(join(root, 'state/new'), path);
-    expect(await outcome(demandStorageFolders(context, storage(path)))).toBe('state');
+    expect(await outcome(assertStorageFoldersAllowed(context, storage(path)))).toBe('state');
   });
 
   it('allows root@pam a parent of the state directory but rejects volumes that link into it', async () => {
     expect(await define(root, undefined, 'root@pam')).toBe('ok');
-    expect(await isAboveState(context, root)).toBe(true);
+    expect(await containsStateDir(context, root)).toBe(true);
     await mkdir(join(root, 'snippets'));
     await symlink('../state/pki', join(root, 'snippets/key'));
-    expect(await outcome(demandVolumeOutsideState(context, join(root, 'snippets/key')))).toBe('state');
-    expect(await outcome(demandVolumeOutsideState(context, join(root, 'snippets/other')))).toBe('ok');
+    expect(await outcome(assertVolumeOutsideStateDir(context, join(root, 'snippets/key')))).toBe('state');
+    expect(await outcome(assertVolumeOutsideStateDir(context, join(root, 'snippets/other')))).toBe('ok');
   });
 });
 
@@ -100,6 +100,6 @@ describe('directory mappings and mount points', () => {
     expect(await map(root, 'root@pam')).toBe('state');
     await mkdir(join(root, 'own'));
     expect(await map(join(root, 'own'), 'root@pam')).toBe('ok');
-    expect(await demandGuestFolder(context, join(root, 'own'))).toBe(join(root, 'own'));
+    expect(await requireAllowedGuestFolder(context, join(root, 'own'))).toBe(join(root, 'own'));
   });
 });

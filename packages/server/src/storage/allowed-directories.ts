@@ -19,7 +19,7 @@ import { mountPointOf, mountsItself } from './storage-config.ts';
 /** Conventional locations for data, see hier(7). */
 const guestRoots = ['/mnt', '/media', '/srv'] as const;
 /** Storages may also use the directory of the `local` storage in Proxmox VE. */
-const openRoots = [...guestRoots, '/var/lib/vz'] as const;
+const storageRoots = [...guestRoots, '/var/lib/vz'] as const;
 
 export interface FolderContext {
   readonly store: ConfigStore;
@@ -42,32 +42,32 @@ export interface Folder {
 }
 
 /** Resolves all symlinks in a path, even if its last components do not exist yet. */
-export async function realFolder(path: string, links = 0): Promise<string> {
+export async function resolveRealPath(path: string, links = 0): Promise<string> {
   try {
     return await realpath(path);
   } catch (error) {
     if (errorCode(error) !== 'ENOENT' || path === '/' || links > 40) throw error;
   }
-  const parent = await realFolder(dirname(path), links);
+  const parent = await resolveRealPath(dirname(path), links);
   const place = join(parent, basename(path));
   // Resolve dangling symlinks too, because creating the directory would follow them.
   const isLink = await lstat(place).then(
     (stats) => stats.isSymbolicLink(),
     () => false,
   );
-  return isLink ? realFolder(resolve(parent, await readlink(place)), links + 1) : place;
+  return isLink ? resolveRealPath(resolve(parent, await readlink(place)), links + 1) : place;
 }
 
 /** Purpose of a directory, which selects the list of approvals that applies. */
-type Use = 'storageFolders' | 'guestFolders';
+type FolderPurpose = 'storageFolders' | 'guestFolders';
 
 /**
  * Checks a directory mapping or mount point just before a guest uses it, and returns its real path. Throws
  * 'forbidden' if the directory is not allowed.
  */
-export async function demandGuestFolder(context: FolderContext, path: string): Promise<string> {
-  const real = await realFolder(path);
-  await demandFolders(context, 'guestFolders', [{ path, real }]);
+export async function requireAllowedGuestFolder(context: FolderContext, path: string): Promise<string> {
+  const real = await resolveRealPath(path);
+  await assertFoldersAllowed(context, 'guestFolders', [{ path, real }]);
   return real;
 }
 
@@ -76,15 +76,18 @@ export async function demandGuestFolder(context: FolderContext, path: string): P
  * state directory, and that choice is recorded as an approval.
  */
 export async function grantGuestFolder(context: FolderContext, path: string, author: string): Promise<void> {
-  await grantFolders(context, 'guestFolders', [{ path, real: await realFolder(path) }], author);
+  await grantFolders(context, 'guestFolders', [{ path, real: await resolveRealPath(path) }], author);
 }
 
 /**
  * Checks the path of a storage and its content directories, following `content-dirs` and symlinks. Throws
  * 'forbidden' if one of them is not allowed.
  */
-export async function demandStorageFolders(context: FolderContext, config: StorageConfig): Promise<void> {
-  await demandFolders(context, 'storageFolders', await storageFolders(config));
+export async function assertStorageFoldersAllowed(
+  context: FolderContext,
+  config: StorageConfig,
+): Promise<void> {
+  await assertFoldersAllowed(context, 'storageFolders', await storageFolders(config));
 }
 
 export async function grantStorageFolders(
@@ -104,20 +107,20 @@ export async function storageFolders(config: StorageConfig): Promise<Folder[]> {
   if (path === undefined || mountsItself(config)) return [];
   const content = contentFolders(config).map(async (folder) => ({
     path: folder,
-    real: await realFolder(folder),
+    real: await resolveRealPath(folder),
   }));
-  return [{ path, real: await realFolder(path), isBase: true }, ...(await Promise.all(content))];
+  return [{ path, real: await resolveRealPath(path), isBase: true }, ...(await Promise.all(content))];
 }
 
 function contentFolders(config: StorageConfig): string[] {
   const { path = mountsItself(config) ? mountPointOf(config) : undefined, 'content-dirs': contentDirs = '' } =
     config.properties;
   if (path === undefined) return [];
-  const below = Object.values({ ...usualFolders, ...parseContentDirs(contentDirs) });
+  const below = Object.values({ ...defaultContentFolders, ...parseContentDirs(contentDirs) });
   return [...new Set(below)].map((name) => join(path, name));
 }
 
-const usualFolders = {
+const defaultContentFolders = {
   images: 'images',
   iso: 'template/iso',
   vztmpl: 'template/cache',
@@ -130,51 +133,59 @@ const usualFolders = {
  * Throws if a directory is not allowed. The first daemon start records approvals for the directories in use.
  * Until then, all of them count as approved.
  */
-async function demandFolders(context: FolderContext, use: Use, folders: readonly Folder[]): Promise<void> {
-  await demandOutsideState(context, folders);
-  if (readApprovals(context.store)) await demandOpen(context, use, folders);
+async function assertFoldersAllowed(
+  context: FolderContext,
+  use: FolderPurpose,
+  folders: readonly Folder[],
+): Promise<void> {
+  await assertOutsideStateDir(context, folders);
+  if (readApprovals(context.store)) await assertAllowedOrApproved(context, use, folders);
 }
 
 async function grantFolders(
   context: FolderContext,
-  use: Use,
+  use: FolderPurpose,
   folders: readonly Folder[],
   author: string,
 ): Promise<void> {
-  await demandOutsideState(context, folders);
-  if (author !== 'root@pam') return demandOpen(context, use, folders);
-  const approved = await closedFolders(context, use, folders);
-  if (approved.length > 0) await approveFolders(context.store, author, use, topmost(approved));
+  await assertOutsideStateDir(context, folders);
+  if (author !== 'root@pam') return assertAllowedOrApproved(context, use, folders);
+  const approved = await foldersNeedingApproval(context, use, folders);
+  if (approved.length > 0) await approveFolders(context.store, author, use, outermostPaths(approved));
 }
 
-async function demandOpen(context: FolderContext, use: Use, folders: readonly Folder[]): Promise<void> {
+async function assertAllowedOrApproved(
+  context: FolderContext,
+  use: FolderPurpose,
+  folders: readonly Folder[],
+): Promise<void> {
   const approved = Object.keys(readApprovals(context.store)?.[use] ?? {});
-  const closed = await closedFolders(context, use, folders);
-  const refused = closed.find(({ real }) => !approved.some((root) => isWithin(real, root)));
+  const restricted = await foldersNeedingApproval(context, use, folders);
+  const refused = restricted.find(({ real }) => !approved.some((root) => isWithin(real, root)));
   if (!refused) return;
   throw new RyokanError(
     'forbidden',
     use === 'storageFolders'
       ? msg(
           'approval.storageFolderClosed',
-        )`${shown(refused)} cannot be used for storages. Choose a folder below ${openRoots.join(', ')}, or define the storage as root@pam.`
+        )`${formatFolder(refused)} cannot be used for storages. Choose a folder below ${storageRoots.join(', ')}, or define the storage as root@pam.`
       : msg(
           'approval.guestFolderClosed',
-        )`Guests cannot use ${shown(refused)}. Choose a folder below ${guestRoots.join(', ')} that no storage uses, or define it as root@pam.`,
+        )`Guests cannot use ${formatFolder(refused)}. Choose a folder below ${guestRoots.join(', ')} that no storage uses, or define it as root@pam.`,
     { context: { path: refused.path } },
   );
 }
 
 /** Returns the directories that may only be used with an approval. */
-export async function closedFolders(
+export async function foldersNeedingApproval(
   context: FolderContext,
-  use: Use,
+  use: FolderPurpose,
   folders: readonly Folder[],
 ): Promise<Folder[]> {
   const forStorages = use === 'storageFolders';
   // The roots can be symlinks themselves, as /srv often is.
-  const roots = forStorages ? [...openRoots, context.paths.storage] : guestRoots;
-  const open = await Promise.all(roots.map((root) => realFolder(root)));
+  const roots = forStorages ? [...storageRoots, context.paths.storage] : guestRoots;
+  const open = await Promise.all(roots.map((root) => resolveRealPath(root)));
   // Mapping a storage directory into a guest would expose the disks of all guests.
   const taken = forStorages ? [] : await foldersOfStorages(context);
   return folders.filter(
@@ -185,13 +196,13 @@ export async function closedFolders(
 }
 
 /** Returns the real paths of the directories that are not inside another one in the list. */
-export function topmost(folders: readonly Folder[]): string[] {
+export function outermostPaths(folders: readonly Folder[]): string[] {
   const paths = new Set(folders.map(({ real }) => real));
   return [...paths].filter((path) => ![...paths].some((other) => other !== path && isWithin(path, other)));
 }
 
 /** Timeout for resolving the directories of a storage, which hangs if its server is down. */
-const storagePatience = 3000;
+const storageResolveTimeoutMs = 3000;
 
 async function foldersOfStorages({ store, paths }: FolderContext): Promise<string[]> {
   const { storages } = readStorageConfig(store, paths);
@@ -199,8 +210,8 @@ async function foldersOfStorages({ store, paths }: FolderContext): Promise<strin
     storages.map((config) => {
       const asWritten = contentFolders(config).map((path) => ({ path, real: path }));
       if (mountsItself(config)) return asWritten;
-      const late = sleep(storagePatience, asWritten, { ref: false });
-      return Promise.race([storageFolders(config).catch(() => asWritten), late]);
+      const fallback = sleep(storageResolveTimeoutMs, asWritten, { ref: false });
+      return Promise.race([storageFolders(config).catch(() => asWritten), fallback]);
     }),
   );
   return all.flat().flatMap(({ real, isBase }: Folder) => (isBase ? [] : [real]));
@@ -210,8 +221,8 @@ async function foldersOfStorages({ store, paths }: FolderContext): Promise<strin
  * Throws 'forbidden' if a directory would expose the node's keys, passwords or config. This also applies to
  * root@pam.
  */
-async function demandOutsideState({ paths }: FolderContext, folders: readonly Folder[]): Promise<void> {
-  const [state, open] = await Promise.all([realFolder(paths.root), realFolder(paths.storage)]);
+async function assertOutsideStateDir({ paths }: FolderContext, folders: readonly Folder[]): Promise<void> {
+  const [state, open] = await Promise.all([resolveRealPath(paths.root), resolveRealPath(paths.storage)]);
   const inside = folders.find(
     ({ real, isBase }) =>
       (isWithin(real, state) && !isWithin(real, open)) || (!isBase && isWithin(state, real)),
@@ -221,7 +232,7 @@ async function demandOutsideState({ paths }: FolderContext, folders: readonly Fo
     'forbidden',
     msg(
       'approval.folderHoldsState',
-    )`${shown(inside)} contains data of this node, such as its keys. Choose another folder.`,
+    )`${formatFolder(inside)} contains data of this node, such as its keys. Choose another folder.`,
     { context: { path: inside.path } },
   );
 }
@@ -230,13 +241,14 @@ async function demandOutsideState({ paths }: FolderContext, folders: readonly Fo
  * Returns true if the storage path contains the node's state directory. Each volume of such a storage must be
  * checked individually.
  */
-export async function isAboveState({ paths }: FolderContext, path: string | undefined): Promise<boolean> {
-  return path !== undefined && isWithin(await realFolder(paths.root), await realFolder(path));
+export async function containsStateDir({ paths }: FolderContext, path: string | undefined): Promise<boolean> {
+  return path !== undefined && isWithin(await resolveRealPath(paths.root), await resolveRealPath(path));
 }
 
 /** Throws 'forbidden' if the volume path resolves to a location in the node's state directory. */
-export async function demandVolumeOutsideState(context: FolderContext, path: string): Promise<void> {
-  await demandOutsideState(context, [{ path, real: await realFolder(path) }]);
+export async function assertVolumeOutsideStateDir(context: FolderContext, path: string): Promise<void> {
+  await assertOutsideStateDir(context, [{ path, real: await resolveRealPath(path) }]);
 }
 
-const shown = ({ path, real }: Folder): string => (path === real ? `'${path}'` : `'${path}' ('${real}')`);
+const formatFolder = ({ path, real }: Folder): string =>
+  path === real ? `'${path}'` : `'${path}' ('${real}')`;

@@ -52,12 +52,12 @@ async function plan(manager: StorageManager, request: CopyRequest): Promise<Plan
       msg('storage.wrongTarget')`'${request.target}' cannot store content of type '${source.content}'`,
     );
   }
-  manager.demandContent(storage, target.kind === 'image' ? 'images' : target.content);
-  const present = await manager.info(request.target).catch((error: unknown) => {
+  manager.assertContentAllowed(storage, target.kind === 'image' ? 'images' : target.content);
+  const existing = await manager.info(request.target).catch((error: unknown) => {
     if (error instanceof RyokanError && error.code === 'not-found') return undefined;
     throw error;
   });
-  if (present)
+  if (existing)
     throw new RyokanError('exists', msg('storage.volumeExists')`volume '${request.target}' already exists`);
   const driver = await manager.driver(storage);
   const { available } = await driver.status();

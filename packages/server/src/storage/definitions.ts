@@ -2,24 +2,24 @@
 import { resolve } from 'node:path';
 import { digestMismatch, ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
-import { allStorageOptions, storageTypeFacts } from '@ryokan/api/schema/storage-types.ts';
+import { allStorageOptions, storageTypeInfo } from '@ryokan/api/schema/storage-types.ts';
 import type { TSchema } from '@ryokan/api/schema/types.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { rehearsed } from '../config-store/dry-run.ts';
+import { skipInDryRun } from '../config-store/dry-run.ts';
 import { type ConfigStore, update } from '../config-store/store.ts';
 import { grantStorageFolders } from './allowed-directories.ts';
 import { parseKeyFile, parseMasterKey } from './datastore/data-key.ts';
 import type { StorageConfig } from './driver.ts';
 import { driverHost, noSecrets, type SecretValues, saveSecrets, withoutSecrets } from './driver-host.ts';
-import { demandStorageType, findStorageType, type StorageType, storageTypes } from './registry.ts';
-import { isWithin, located, movable, readStorageConfig } from './relative-paths.ts';
+import { findStorageType, requireStorageType, type StorageType, storageTypes } from './registry.ts';
+import { isWithin, readStorageConfig, withAbsolutePath, withStoredPath } from './relative-paths.ts';
 import {
   defaultStorageConfig,
   formatStorageConfig,
   isForNode,
   isOn,
   mountsItself,
-  parseForChange,
+  parseStorageConfigStrict,
   storageConfigDigest,
   storageConfigPath,
 } from './storage-config.ts';
@@ -81,7 +81,7 @@ export function showDefinition(config: StorageConfig, digest: string): ShownDefi
  * Separates secrets from the other values. In the plain values, the backup encryption key is replaced by its
  * fingerprint and the master key by a flag.
  */
-function withKeys(values: PropertyValues): ReturnType<typeof withoutSecrets<PropertyValues>> {
+function extractSecrets(values: PropertyValues): ReturnType<typeof withoutSecrets<PropertyValues>> {
   const { plain, fresh } = withoutSecrets(values);
   const [key, master] = [fresh['encryption-key'], fresh['master-pubkey']];
   return {
@@ -94,7 +94,7 @@ function withKeys(values: PropertyValues): ReturnType<typeof withoutSecrets<Prop
   };
 }
 
-function demandKeyForMaster({ properties }: StorageConfig): void {
+function assertMasterKeyHasEncryptionKey({ properties }: StorageConfig): void {
   if (properties['master-pubkey'] === undefined || properties['encryption-key'] !== undefined) return;
   throw new ParameterError({
     'master-pubkey': msg(
@@ -110,9 +110,9 @@ export async function createDefinition(
   storage: string,
   values: PropertyValues,
 ): Promise<StorageConfig> {
-  const type = demandStorageType(storageTypes, typeName);
-  demandOptions(typeName, type, values);
-  const { plain, fresh } = withKeys(values);
+  const type = requireStorageType(storageTypes, typeName);
+  assertSupportedOptions(typeName, type, values);
+  const { plain, fresh } = extractSecrets(values);
   const properties = toProperties(plain);
   for (const key of type.required) {
     if (properties[key] === undefined) {
@@ -123,14 +123,14 @@ export async function createDefinition(
   }
   properties.content ??= type.defaultContent.join(',') || 'none';
   const config: StorageConfig = { storage, type: typeName, properties };
-  demandSensiblePath(config);
-  demandDeduplicated(config);
-  demandKeyForMaster(config);
-  demandFree(parseForChange(currentText(context)), storage);
-  await tryOut(context, type, config, fresh);
+  assertSafePath(config);
+  assertDeduplicationEnabled(config);
+  assertMasterKeyHasEncryptionKey(config);
+  assertStorageIdUnused(parseStorageConfigStrict(currentText(context)), storage);
+  await probeStorage(context, type, config, fresh);
   await saveSecrets(context.store, storage, { ...noSecrets, ...fresh }, context.author);
   await change(context, (configs) => {
-    demandFree(configs, storage);
+    assertStorageIdUnused(configs, storage);
     return [...configs, config];
   });
   return config;
@@ -148,13 +148,13 @@ export async function updateDefinition(
   storage: string,
   { values, remove, digest }: DefinitionChange,
 ): Promise<StorageConfig> {
-  const { plain, fresh } = withKeys(values);
+  const { plain, fresh } = extractSecrets(values);
   const set = toProperties(plain);
-  for (const key of remove) demandRemovable(key, set);
+  for (const key of remove) assertRemovable(key, set);
   const keys = (['encryption-key', 'master-pubkey'] as const).filter((key) => remove.includes(key));
   const secrets = { ...fresh, ...Object.fromEntries(keys.map((key) => [key, null])) };
   const apply = (config: StorageConfig): StorageConfig => {
-    const type = demandStorageType(storageTypes, config.type);
+    const type = requireStorageType(storageTypes, config.type);
     for (const key of remove) {
       if (type.required.includes(key) || type.fixed.includes(key)) {
         throw new ParameterError({
@@ -162,15 +162,18 @@ export async function updateDefinition(
         });
       }
     }
-    demandOptions(config.type, type, values);
+    assertSupportedOptions(config.type, type, values);
     const kept = Object.entries(config.properties).filter(([key]) => !remove.includes(key));
     return { ...config, properties: { ...Object.fromEntries(kept), ...set } };
   };
-  const present = located(find(parseForChange(currentText(context)), storage), context.paths);
-  const wanted = apply(present);
-  demandDeduplicated(wanted);
-  demandKeyForMaster(wanted);
-  await tryOut(context, demandStorageType(storageTypes, wanted.type), wanted, secrets);
+  const current = withAbsolutePath(
+    find(parseStorageConfigStrict(currentText(context)), storage),
+    context.paths,
+  );
+  const wanted = apply(current);
+  assertDeduplicationEnabled(wanted);
+  assertMasterKeyHasEncryptionKey(wanted);
+  await probeStorage(context, requireStorageType(storageTypes, wanted.type), wanted, secrets);
   await saveSecrets(context.store, storage, secrets, context.author);
   let changed = wanted;
   await change(context, (configs, text) => {
@@ -191,7 +194,7 @@ export async function removeDefinition(context: DefinitionContext, storage: stri
   });
   await saveSecrets(context.store, storage, noSecrets, context.author);
   // The storage stays mounted if a guest still uses disks on it.
-  if (removed && mountsItself(removed) && !rehearsed(`unmounts '${storage}'`))
+  if (removed && mountsItself(removed) && !skipInDryRun(`unmounts '${storage}'`))
     await findStorageType(storageTypes, removed.type)
       ?.create(removed, driverHost(context, storage))
       .deactivate()
@@ -206,18 +209,18 @@ export async function removeFromNode(
   context: DefinitionContext,
   uses: (config: StorageConfig) => boolean,
 ): Promise<string[]> {
-  const gone: string[] = [];
+  const affected: string[] = [];
   await change(context, (configs) => {
-    gone.length = 0;
+    affected.length = 0;
     return configs.flatMap((config) => {
       if (!uses(config) || !isForNode(config, context.node)) return [config];
-      gone.push(config.storage);
+      affected.push(config.storage);
       const others = splitList(config.properties.nodes ?? '').filter((node) => node !== context.node);
       if (others.length === 0) return [];
       return [{ ...config, properties: { ...config.properties, nodes: others.join(',') } }];
     });
   });
-  return gone;
+  return affected;
 }
 
 async function change(
@@ -229,35 +232,41 @@ async function change(
     store,
     storageConfigPath,
     (text = empty) => {
-      const present = parseForChange(text).map((config) => located(config, paths));
-      return formatStorageConfig(edit(present, text).map((config) => movable(config, paths)));
+      const current = parseStorageConfigStrict(text).map((config) => withAbsolutePath(config, paths));
+      return formatStorageConfig(edit(current, text).map((config) => withStoredPath(config, paths)));
     },
     { author },
   );
 }
 
 function find(configs: readonly StorageConfig[], storage: string): StorageConfig {
-  const config = configs.find((one) => one.storage === storage);
+  const config = configs.find((candidate) => candidate.storage === storage);
   if (!config)
     throw new RyokanError('not-found', msg('storage.missing')`storage '${storage}' does not exist`);
   return config;
 }
 
-function demandFree(configs: readonly StorageConfig[], storage: string): void {
+function assertStorageIdUnused(configs: readonly StorageConfig[], storage: string): void {
   if (configs.some((config) => config.storage === storage)) {
     throw new RyokanError('exists', msg('storage.exists')`storage ID '${storage}' already defined`);
   }
 }
 
 /** Throws if an option or content type is not supported by the storage type. */
-function demandOptions(name: string, { options, content }: StorageType, values: PropertyValues): void {
+function assertSupportedOptions(
+  name: string,
+  { options, content }: StorageType,
+  values: PropertyValues,
+): void {
   for (const [key, value] of Object.entries(values))
     if (value !== undefined && !options.includes(key))
       throw new ParameterError({
         [key]: msg('storage.foreignOption')`storages of type '${name}' do not have this option`,
       });
   const wanted = splitList(String(values.content ?? ''));
-  const other = wanted.find((one) => one !== 'none' && !content.some((known) => known === one));
+  const other = wanted.find(
+    (contentType) => contentType !== 'none' && !content.some((known) => known === contentType),
+  );
   if (other !== undefined)
     throw new ParameterError({
       content: msg(
@@ -270,7 +279,7 @@ function demandOptions(name: string, { options, content }: StorageType, values: 
     });
 }
 
-function demandRemovable(key: string, set: Readonly<Record<string, string>>): void {
+function assertRemovable(key: string, set: Readonly<Record<string, string>>): void {
   if (Object.hasOwn(set, key)) {
     throw new ParameterError({
       delete: msg('storage.setAndDelete')`cannot set and delete '${key}' at the same time`,
@@ -303,7 +312,7 @@ function toProperties(values: PropertyValues): Record<string, string> {
  * Activates the storage on this node before its definition is saved, so that a broken definition is rejected
  * immediately.
  */
-async function tryOut(
+async function probeStorage(
   context: DefinitionContext,
   type: StorageType,
   config: StorageConfig,
@@ -312,7 +321,7 @@ async function tryOut(
   await grantStorageFolders(context, config, context.author);
   if (isOn(config.properties.disable) || !isForNode(config, context.node)) return;
   if (
-    rehearsed(
+    skipInDryRun(
       `tries out whether '${config.storage}' works on this node, and makes folders of it that are missing`,
     )
   )
@@ -344,9 +353,9 @@ const systemFolders = [
  * Rejects encryption and immutability options unless deduplication is enabled. They have no effect on
  * archives, and users would wrongly rely on them.
  */
-function demandDeduplicated({ type, properties }: StorageConfig): void {
-  const canBeOff = storageTypeFacts(type)?.options.includes('deduplicate');
-  if (!canBeOff || isOn(properties.deduplicate)) return;
+function assertDeduplicationEnabled({ type, properties }: StorageConfig): void {
+  const isOptional = storageTypeInfo(type)?.options.includes('deduplicate');
+  if (!isOptional || isOn(properties.deduplicate)) return;
   for (const key of ['encryption-key', 'immutable-days'])
     if (properties[key] !== undefined)
       throw new ParameterError({
@@ -354,7 +363,7 @@ function demandDeduplicated({ type, properties }: StorageConfig): void {
       });
 }
 
-function demandSensiblePath(config: StorageConfig): void {
+function assertSafePath(config: StorageConfig): void {
   const { path, is_mountpoint: mount } = config.properties;
   if (path === undefined) return;
   const clean = resolve(path);

@@ -49,7 +49,7 @@ export function withoutSecrets<Values extends object>(
 ): { readonly plain: Omit<Values, StorageSecret>; readonly fresh: SecretValues } {
   const entries = Object.entries(values);
   const isSecret = ([key, value]: [string, unknown]) =>
-    secrets.some((one) => one === key) && value !== undefined;
+    secrets.some((secret) => secret === key) && value !== undefined;
   return {
     plain: Object.fromEntries(entries.filter((entry) => !isSecret(entry))) as Omit<Values, StorageSecret>,
     fresh: Object.fromEntries(entries.filter(isSecret)) as SecretValues,

@@ -7,7 +7,7 @@ import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { type ErrorCode, messageOf, RyokanError } from '@ryokan/api/errors.ts';
-import { allStorageOptions, type StorageTypeFacts } from '@ryokan/api/schema/storage-types.ts';
+import { allStorageOptions, type StorageTypeInfo } from '@ryokan/api/schema/storage-types.ts';
 import { formatImageName, parseVolumeName } from '@ryokan/api/schema/volume-id.ts';
 import type { Logger } from '../host/log.ts';
 import { run } from '../host/process/exec.ts';
@@ -31,7 +31,7 @@ export interface DriverKit {
 }
 
 /** Driver description. A package's default export is a function that returns it. */
-export interface ExternalDriver extends Omit<StorageTypeFacts, 'mounts'> {
+export interface ExternalDriver extends Omit<StorageTypeInfo, 'mounts'> {
   /** Storage type name in storage.cfg. */
   readonly type: string;
   create(config: StorageConfig, host: DriverHost): StorageDriver;
@@ -74,7 +74,7 @@ async function load(folder: string, name: string): Promise<void> {
   if (!/^[a-z][a-z0-9]*$/.test(type)) throw new Error(`'${type}' is not a name for a type of storage`);
   if (findStorageType(storageTypes, type))
     throw new Error(`there is a driver for the type '${type}' already`);
-  const unknown = [...required, ...options].filter((one) => !Object.hasOwn(allStorageOptions, one));
+  const unknown = [...required, ...options].filter((option) => !Object.hasOwn(allStorageOptions, option));
   if (unknown.length > 0) throw new Error(`storages have no properties ${unknown.join(', ')}`);
   const create: DriverFactory = (config, host) =>
     withVolumeRules(config.storage, driver.create(config, host));

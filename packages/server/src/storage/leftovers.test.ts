@@ -22,7 +22,7 @@ async function put(path: string): Promise<string> {
 }
 
 test('removes files and empty image directories left by killed processes', async () => {
-  const gone = [
+  const leftovers = [
     await put(at('run/firewall/.100.fw.4194305.3.tmp')),
     await put(stagingPath(at('storage/images/100'), '.raw')),
     await put(stagingPath(at('storage/import'))),
@@ -33,18 +33,20 @@ test('removes files and empty image directories left by killed processes', async
   await chmod(at('storage/images/101'), 0o711);
   await chmod(at('storage/images/100'), 0o711);
   const swept = await sweep();
-  expect(swept.sort()).toEqual([...gone, folder, at('storage/images/100'), at('storage/images/101')].sort());
+  expect(swept.sort()).toEqual(
+    [...leftovers, folder, at('storage/images/100'), at('storage/images/101')].sort(),
+  );
   expect(await readdir(at('storage/images'))).toEqual([]);
   expect(await sweep()).toEqual([]);
 });
 
 test('keeps files that belong to running tasks, users or snapshots', async () => {
-  const ofTask = await put(stagingPath(at('storage/images/100'), '.raw'));
+  const taskFile = await put(stagingPath(at('storage/images/100'), '.raw'));
   await put(at('storage/images/100/vm-100-disk-0.qcow2'));
   await put(at('storage/images/100/.staging-vm-100-disk-0.qcow2'));
   await put(at('storage/images/100/.notes.tmp'));
   await put(at(`run/firewall/.100.fw.${process.pid}.3.tmp`));
   await mkdir(at('storage/images/101'), { mode: 0o755 });
-  expect(await sweep([ofTask])).toEqual([]);
+  expect(await sweep([taskFile])).toEqual([]);
   expect(await sweep([], Date.now() - 60_000)).toEqual([]);
 });

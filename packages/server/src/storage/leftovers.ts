@@ -23,29 +23,29 @@ export async function sweepLeftovers(context: LeftoverContext): Promise<string[]
   const images = join(storage, 'images');
   const owners = (await namesIn(images)).filter((name) => /^[1-9]\d{2,8}$/.test(name));
   const contents = ['template/iso', 'template/cache', 'dump', 'snippets', 'import'];
-  const gone: string[] = [];
+  const removed: string[] = [];
   for (const folder of [root, run, ...['firewall', 'qemu', 'lxc'].map((name) => join(run, name))])
-    gone.push(...(await sweepTemporary(folder)));
+    removed.push(...(await sweepTemporary(folder)));
   for (const folder of [run, ...contents.map((name) => join(storage, name))])
-    gone.push(...(await sweepStaged(folder, context)));
+    removed.push(...(await sweepStaged(folder, context)));
   for (const owner of owners) {
     const folder = join(images, owner);
-    gone.push(...(await sweepStaged(folder, context)));
-    if (await removeEmpty(folder)) gone.push(folder);
+    removed.push(...(await sweepStaged(folder, context)));
+    if (await removeEmpty(folder)) removed.push(folder);
   }
-  return gone;
+  return removed;
 }
 
 /**
  * Removes the temporary files of `writeFileAtomic` (`.<name>.<pid>.<number>.tmp`) whose process has exited.
  */
 async function sweepTemporary(folder: string): Promise<string[]> {
-  const left = (await namesIn(folder)).filter((name) => {
+  const orphaned = (await namesIn(folder)).filter((name) => {
     const pid = /^\..+\.(\d+)\.\d+\.tmp$/.exec(name)?.[1];
     return pid !== undefined && !isAlive(Number(pid));
   });
-  for (const name of left) await rm(join(folder, name), { force: true });
-  return left.map((name) => join(folder, name));
+  for (const name of orphaned) await rm(join(folder, name), { force: true });
+  return orphaned.map((name) => join(folder, name));
 }
 
 /**
@@ -53,7 +53,7 @@ async function sweepTemporary(folder: string): Promise<string[]> {
  * up with their image.
  */
 async function sweepStaged(folder: string, { inUse, oldestTask }: LeftoverContext): Promise<string[]> {
-  const gone: string[] = [];
+  const removed: string[] = [];
   for (const name of await namesIn(folder)) {
     const path = join(folder, name);
     if (!/^\.staging-[0-9a-f]{16,32}(?:\.[a-z0-9]+)?$/.test(name) || inUse.has(path)) continue;
@@ -62,9 +62,9 @@ async function sweepStaged(folder: string, { inUse, oldestTask }: LeftoverContex
     // remove.
     if (!stats || stats.birthtimeMs >= oldestTask || (await hasMounts(path))) continue;
     await removeWithSubvolumes(path);
-    gone.push(path);
+    removed.push(path);
   }
-  return gone;
+  return removed;
 }
 
 async function hasMounts(path: string): Promise<boolean> {

@@ -53,7 +53,7 @@ export interface StorageManager {
    * Throws 'unsupported', listing the allowed content types, if the storage does not accept this content
    * type.
    */
-  demandContent(storage: string, content: ContentType): void;
+  assertContentAllowed(storage: string, content: ContentType): void;
   list(storage: string, filter?: { content?: ContentType; vmid?: number }): Promise<Volume[]>;
   info(volid: string): Promise<Volume>;
   allocate(storage: string, request: AllocateRequest): Promise<string>;

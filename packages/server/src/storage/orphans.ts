@@ -20,7 +20,7 @@ const guestConfig = /^nodes\/[^/]+\/(?:qemu-server|lxc)\/(\d+)\.conf$/;
  * through another storage on the same backend, or without the base image prefix of a linked clone. A volume
  * that a running task may have created is never an orphan.
  */
-export function orphansOf(services: OrphanServices, storage: string): (volume: Volume) => boolean {
+export function createOrphanFilter(services: OrphanServices, storage: string): (volume: Volume) => boolean {
   const { store, settings, tasks } = services;
   const idOf = (name: string) => backendId(services.storage.config(name), settings.node);
   const own = idOf(storage);
@@ -33,8 +33,8 @@ export function orphansOf(services: OrphanServices, storage: string): (volume: V
     const vmid = guestConfig.exec(path)?.[1];
     if (vmid === undefined) continue;
     if (/^lock:/m.test(text)) busy.add(Number(vmid));
-    for (const [, place = '', name = ''] of text.matchAll(/(?<![\w.-])([\w.-]+):([^\s,:]+)/g))
-      if (aliases.has(place)) used.add(fileOf(name));
+    for (const [, storageId = '', name = ''] of text.matchAll(/(?<![\w.-])([\w.-]+):([^\s,:]+)/g))
+      if (aliases.has(storageId)) used.add(fileOf(name));
   }
   const running = tasks.list({ source: 'active', limit: 1000 }).rows.map(({ starttime }) => starttime);
   const oldest = Math.min(...running);

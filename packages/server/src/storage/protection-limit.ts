@@ -4,24 +4,24 @@ import { msg } from '@ryokan/api/text.ts';
 import type { StorageManager } from './manager.ts';
 
 /** Applies if the storage sets no limit and the user does not manage the storage. */
-const usualLimit = 5;
+const defaultLimit = 5;
 
 /**
  * Throws 'state' if a guest already has the maximum number of protected backups. `manages` is true if the
  * user has Datastore.Allocate on the storage.
  */
-export async function demandProtectable(
+export async function assertBelowProtectedBackupLimit(
   manager: Pick<StorageManager, 'config' | 'list'>,
   storage: string,
   vmids: readonly number[],
   manages = true,
 ): Promise<void> {
   const limit = Number(
-    manager.config(storage).properties['max-protected-backups'] ?? (manages ? -1 : usualLimit),
+    manager.config(storage).properties['max-protected-backups'] ?? (manages ? -1 : defaultLimit),
   );
   if (limit < 0) return;
-  const present = (await manager.list(storage, { content: 'backup' })).filter((one) => one.protected);
-  const full = vmids.find((vmid) => present.filter((one) => one.vmid === vmid).length >= limit);
+  const present = (await manager.list(storage, { content: 'backup' })).filter((backup) => backup.protected);
+  const full = vmids.find((vmid) => present.filter((backup) => backup.vmid === vmid).length >= limit);
   if (full === undefined) return;
   throw new RyokanError(
     'state',

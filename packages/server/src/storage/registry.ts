@@ -1,10 +1,10 @@
 /** Registry of storage types. No other module refers to specific drivers. */
 import { ParameterError } from '@ryokan/api/errors.ts';
 import {
-  addStorageTypeFacts,
   storageTypes as facts,
   isFixedOption,
-  type StorageTypeFacts,
+  registerStorageTypeInfo,
+  type StorageTypeInfo,
   type StorageTypeName,
   storageOptionsOf,
 } from '@ryokan/api/schema/storage-types.ts';
@@ -38,7 +38,7 @@ export interface StorageType {
 
 export type StorageTypes = Readonly<Record<string, StorageType>>;
 
-type Facts = Omit<StorageTypeFacts, 'title'>;
+type Facts = Omit<StorageTypeInfo, 'title'>;
 
 const withFacts = (facts: Facts, create: DriverFactory): StorageType => ({
   create,
@@ -70,8 +70,8 @@ const types: Record<string, StorageType> = {
 export const storageTypes: StorageTypes = types;
 
 /** Registers a third-party storage driver. */
-export function addStorageType(name: string, facts: StorageTypeFacts, create: DriverFactory): void {
-  addStorageTypeFacts(name, facts);
+export function addStorageType(name: string, facts: StorageTypeInfo, create: DriverFactory): void {
+  registerStorageTypeInfo(name, facts);
   types[name] = withFacts(facts, create);
 }
 
@@ -81,7 +81,7 @@ export function findStorageType(types: StorageTypes, type: string): StorageType 
 }
 
 /** Returns the storage type, or throws a `ParameterError` that lists the supported types. */
-export function demandStorageType(types: StorageTypes, type: string): StorageType {
+export function requireStorageType(types: StorageTypes, type: string): StorageType {
   const known = findStorageType(types, type);
   if (!known) {
     const names = Object.keys(types).join(', ');

@@ -5,12 +5,12 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { MemoryStore } from '../config-store/memory-store.ts';
 import { dataPaths } from '../host/paths.ts';
 import { createDefinition, listDefinitions } from './definitions.ts';
-import { readStorageConfig, takeOverPaths } from './relative-paths.ts';
+import { migrateToRelativePaths, readStorageConfig } from './relative-paths.ts';
 
 let root: string;
 let store: MemoryStore;
 const paths = () => dataPaths(join(root, 'copy'));
-const shown = () =>
+const storagePaths = () =>
   readStorageConfig(store, paths()).storages.map(({ storage, properties }) => [storage, properties.path]);
 
 beforeEach(async () => {
@@ -27,7 +27,7 @@ async function write(local: string): Promise<void> {
   await store.commit([], [{ path: 'storage.cfg', text }]);
 }
 
-const ownPaths = () => [
+const expectedPaths = () => [
   ['local', join(root, 'copy/storage')],
   ['fast', join(root, 'copy/storage/fast')],
   ['pool', '/mnt/pool'],
@@ -38,18 +38,18 @@ describe('storage.cfg with absolute paths', () => {
     await mkdir(join(root, 'original/storage'), { recursive: true });
     await writeFile(join(root, 'original/config.db'), '');
     await write(join(root, 'original/storage'));
-    await takeOverPaths(store, paths());
-    expect(shown()).toEqual(ownPaths());
+    await migrateToRelativePaths(store, paths());
+    expect(storagePaths()).toEqual(expectedPaths());
     expect(store.get('storage.cfg')?.text).toMatch(/^# mine\ndir: local\n\tpath storage\n\tcontent images\n/);
   });
 
   it('follows a moved data directory and makes paths in the current one relative', async () => {
     await write(join(root, 'gone/storage'));
-    await takeOverPaths(store, paths());
-    expect(shown()).toEqual(ownPaths());
+    await migrateToRelativePaths(store, paths());
+    expect(storagePaths()).toEqual(expectedPaths());
     await write(paths().storage);
-    await takeOverPaths(store, paths());
-    expect(shown()).toEqual(ownPaths());
+    await migrateToRelativePaths(store, paths());
+    expect(storagePaths()).toEqual(expectedPaths());
     expect(store.get('storage.cfg')?.text).not.toContain(root);
   });
 
@@ -57,7 +57,7 @@ describe('storage.cfg with absolute paths', () => {
     await mkdir(join(root, 'disks/storage'), { recursive: true });
     await write(join(root, 'disks/storage'));
     const before = store.get('storage.cfg');
-    await takeOverPaths(store, paths());
+    await migrateToRelativePaths(store, paths());
     expect(store.get('storage.cfg')).toEqual(before);
   });
 });

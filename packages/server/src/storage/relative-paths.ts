@@ -15,7 +15,7 @@ import {
 } from './storage-config.ts';
 
 /** `storage` is the subdirectory of the data directory that holds storages. */
-export interface OwnFolder {
+export interface StorageRootPaths {
   readonly storage: string;
 }
 
@@ -23,20 +23,20 @@ export const isWithin = (path: string, folder: string): boolean =>
   path === folder || path.startsWith(folder.endsWith('/') ? folder : `${folder}/`);
 
 /** Returns the current storage definitions, with absolute paths. */
-export function readStorageConfig(store: ConfigStore, paths: OwnFolder): StorageDocument {
+export function readStorageConfig(store: ConfigStore, paths: StorageRootPaths): StorageDocument {
   const document = parseStorageConfig(store.get(storageConfigPath)?.text ?? defaultStorageConfig(paths));
-  return { ...document, storages: document.storages.map((config) => located(config, paths)) };
+  return { ...document, storages: document.storages.map((config) => withAbsolutePath(config, paths)) };
 }
 
 /** Converts a stored definition to one with an absolute path. */
-export function located(config: StorageConfig, paths: OwnFolder): StorageConfig {
+export function withAbsolutePath(config: StorageConfig, paths: StorageRootPaths): StorageConfig {
   const { path } = config.properties;
   if (path === undefined || path.startsWith('/')) return config;
   return withPath(config, join(dirname(paths.storage), path));
 }
 
 /** Converts a definition to its stored form, where a path inside the storage directory is relative. */
-export function movable(config: StorageConfig, paths: OwnFolder): StorageConfig {
+export function withStoredPath(config: StorageConfig, paths: StorageRootPaths): StorageConfig {
   const { path } = config.properties;
   return path === undefined ? config : withPath(config, storedPath(path, paths));
 }
@@ -46,17 +46,17 @@ const withPath = (config: StorageConfig, path: string): StorageConfig => ({
   properties: { ...config.properties, path },
 });
 
-const storedPath = (path: string, { storage }: OwnFolder): string =>
+const storedPath = (path: string, { storage }: StorageRootPaths): string =>
   isWithin(path, storage) ? relative(dirname(storage), path) : path;
 
 /**
  * Converts absolute paths in an older storage.cfg to relative ones at node startup. The paths may still point
  * to the data directory that this one was copied or renamed from. The rest of the file is left unchanged.
  */
-export async function takeOverPaths(store: ConfigStore, paths: OwnFolder): Promise<void> {
+export async function migrateToRelativePaths(store: ConfigStore, paths: StorageRootPaths): Promise<void> {
   const text = store.get(storageConfigPath)?.text;
   if (text === undefined) return;
-  const former = await formerFolder(text, paths);
+  const former = await previousStorageFolder(text, paths);
   const rewrite = (document: string) =>
     document.replace(/^([ \t]+path[ \t]+)(\/.*?)[ \t]*$/gm, (_line, head: string, path: string) => {
       const own = former && isWithin(path, former) ? join(paths.storage, relative(former, path)) : path;
@@ -70,15 +70,15 @@ export async function takeOverPaths(store: ConfigStore, paths: OwnFolder): Promi
  * Returns the path of the `local` storage if it belongs to a previous data directory, meaning that it is next
  * to another node's config.db or no longer exists. Any other path is assumed to be the user's choice.
  */
-async function formerFolder(text: string, paths: OwnFolder): Promise<string | undefined> {
+async function previousStorageFolder(text: string, paths: StorageRootPaths): Promise<string | undefined> {
   const local = parseStorageConfig(text).storages.find(({ storage }) => storage === 'local');
   const path = local?.properties.path;
   if (!path?.endsWith('/storage') || path === paths.storage) return undefined;
-  const isThere = (one: string) =>
-    access(one).then(
+  const exists = (file: string) =>
+    access(file).then(
       () => true,
       () => false,
     );
-  const isOfNode = await isThere(join(dirname(path), 'config.db'));
-  return isOfNode || !(await isThere(path)) ? path : undefined;
+  const isInDataDir = await exists(join(dirname(path), 'config.db'));
+  return isInDataDir || !(await exists(path)) ? path : undefined;
 }

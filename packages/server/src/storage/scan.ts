@@ -6,10 +6,10 @@ import { runTool, type Tool } from '../host/process/tools.ts';
 import { lvmReport } from './tools/lvm.ts';
 import { zfsRows } from './tools/zfs.ts';
 
-const answerWithin = 10_000;
+const scanTimeoutMs = 10_000;
 
 /** Runs a tool that queries a server, and reports its failure as a problem with that server. */
-async function ask(
+async function queryServer(
   tool: Tool,
   args: readonly string[],
   server: string,
@@ -22,7 +22,7 @@ async function ask(
   };
   try {
     const environment = { ...process.env, LC_ALL: 'C.UTF-8', ...env };
-    return (await runTool(tool, args, { timeout: answerWithin, env: environment, onLine })).stdout;
+    return (await runTool(tool, args, { timeout: scanTimeoutMs, env: environment, onLine })).stdout;
   } catch (cause) {
     if (!(cause instanceof ExecError)) throw cause;
     const reason = last || 'no answer';
@@ -37,7 +37,7 @@ async function ask(
 }
 
 export async function nfsExports(server: string): Promise<{ path: string; options: string }[]> {
-  return readNfsExports(await ask('showmount', ['--no-headers', '--exports', server], server));
+  return readNfsExports(await queryServer('showmount', ['--no-headers', '--exports', server], server));
 }
 
 /** Parses lines such as `/srv/disks 10.0.0.0/8,192.0.2.1`. */
@@ -59,10 +59,15 @@ export async function cifsShares(
   { username, password, domain }: CifsLogin,
 ): Promise<{ share: string; description: string }[]> {
   const login = username === undefined ? ['--no-pass'] : [`--user=${username}`];
-  const where = domain === undefined ? [] : [`--workgroup=${domain}`];
+  const workgroup = domain === undefined ? [] : [`--workgroup=${domain}`];
   // Pass the password in the environment, because arguments are visible in the process list.
   const env = username === undefined ? {} : { PASSWD: password ?? '' };
-  const text = await ask('smbclient', ['--grepable', `--list=${server}`, ...login, ...where], server, env);
+  const text = await queryServer(
+    'smbclient',
+    ['--grepable', `--list=${server}`, ...login, ...workgroup],
+    server,
+    env,
+  );
   // Every server has an IPC share. If it is missing, the listing failed, although smbclient(1) exits
   // successfully.
   if (/^IPC\|/m.test(text)) return readCifsShares(text);
@@ -84,7 +89,7 @@ export function readCifsShares(text: string): { share: string; description: stri
 
 export async function iscsiTargets(portal: string): Promise<{ target: string; portal: string }[]> {
   const args = ['--mode', 'discovery', '--type', 'sendtargets', '--portal', portal];
-  return readIscsiTargets(await ask('iscsiadm', args, portal));
+  return readIscsiTargets(await queryServer('iscsiadm', args, portal));
 }
 
 /**

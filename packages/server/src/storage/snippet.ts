@@ -3,10 +3,10 @@ import { createHash, randomBytes } from 'node:crypto';
 import { readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
-import { longestSnippet } from '@ryokan/api/methods/qemu/qemu-cloudinit.ts';
+import { maxSnippetBytes } from '@ryokan/api/methods/qemu/qemu-cloudinit.ts';
 import { formatVolumeId, isSafeFileName } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { rehearsed } from '../config-store/dry-run.ts';
+import { skipInDryRun } from '../config-store/dry-run.ts';
 import { writeFileAtomic } from '../host/files.ts';
 import type { StorageManager } from './manager.ts';
 import { stagingPrefix } from './uploads/staging.ts';
@@ -31,12 +31,12 @@ export async function readSnippet(manager: StorageManager, storage: string, name
   await manager.info(volid);
   const path = await manager.path(volid);
   const { size } = await stat(path);
-  if (size > longestSnippet) {
+  if (size > maxSnippetBytes) {
     throw new RyokanError(
       'unsupported',
       msg(
         'storage.longSnippet',
-      )`'${volid}' is ${size} bytes long. Only snippets of up to ${longestSnippet} bytes can be edited.`,
+      )`'${volid}' is ${size} bytes long. Only snippets of up to ${maxSnippetBytes} bytes can be edited.`,
     );
   }
   const bytes = await readFile(path);
@@ -64,18 +64,18 @@ export async function writeSnippet(
 ): Promise<{ volid: string; digest: string }> {
   const volid = snippetId(manager, storage, name);
   const bytes = Buffer.from(content);
-  if (bytes.length > longestSnippet) {
+  if (bytes.length > maxSnippetBytes) {
     throw new ParameterError({
       content: msg(
         'storage.longText',
-      )`The text is ${bytes.length} bytes long, but at most ${longestSnippet} bytes are allowed.`,
+      )`The text is ${bytes.length} bytes long, but at most ${maxSnippetBytes} bytes are allowed.`,
     });
   }
   if (content.includes('\0'))
     throw new ParameterError({
       content: msg('storage.nulCharacter')`The text must not contain NUL characters.`,
     });
-  const present = await presentDigest(manager, volid);
+  const present = await currentDigest(manager, volid);
   if (digest !== undefined && digest !== (present ?? '')) {
     throw new RyokanError(
       'conflict',
@@ -83,13 +83,13 @@ export async function writeSnippet(
     );
   }
   const done = { volid, digest: snippetOf(bytes).digest };
-  if (rehearsed(`writes '${volid}'`)) return done;
+  if (skipInDryRun(`writes '${volid}'`)) return done;
   if (present === undefined) await adopt(manager, storage, name, bytes, spool);
   else await writeFileAtomic(await manager.path(volid), bytes);
   return done;
 }
 
-async function presentDigest(manager: StorageManager, volid: string): Promise<string | undefined> {
+async function currentDigest(manager: StorageManager, volid: string): Promise<string | undefined> {
   try {
     await manager.info(volid);
   } catch (error) {
@@ -123,6 +123,6 @@ function snippetId(manager: StorageManager, storage: string, name: string): stri
       )`Only letters, digits and _ . + = - are allowed, and the name must not begin with a dot.`,
     });
   }
-  manager.demandContent(storage, 'snippets');
+  manager.assertContentAllowed(storage, 'snippets');
   return formatVolumeId(storage, `snippets/${name}`);
 }

@@ -8,8 +8,8 @@ import {
   isForNode,
   isOn,
   isShared,
-  parseForChange,
   parseStorageConfig,
+  parseStorageConfigStrict,
 } from './storage-config.ts';
 
 const text = `dir: local
@@ -29,7 +29,7 @@ describe('storage.cfg', () => {
   it('parses sections, flags and unknown properties', () => {
     const { storages, problems } = parseStorageConfig(text);
     expect(problems).toEqual([]);
-    expect(storages.map((one) => [one.type, one.storage])).toEqual([
+    expect(storages.map((config) => [config.type, config.storage])).toEqual([
       ['dir', 'local'],
       ['zfspool', 'tank'],
     ]);
@@ -56,11 +56,11 @@ describe('storage.cfg', () => {
   it('keeps the valid storages of a corrupt file and refuses to rewrite it', () => {
     const damaged = `${text}\n!!garbage\n\tpath /x\n\ndir: two\n\tpath /two\n\ndir: local\n\tpath /other\n`;
     const { storages, problems } = parseStorageConfig(damaged);
-    expect(storages.map((one) => one.storage)).toEqual(['local', 'tank', 'two']);
+    expect(storages.map((config) => config.storage)).toEqual(['local', 'tank', 'two']);
     expect(storages[0]?.properties.path).toBe('/var/lib/vz');
     expect(problems).toHaveLength(3);
     expect(problems[0]).toMatch(/line 13/);
-    expect(() => parseForChange(damaged)).toThrow(/before it is repaired/);
+    expect(() => parseStorageConfigStrict(damaged)).toThrow(/before it is repaired/);
   });
 
   it('handles property names such as constructor and __proto__ safely', () => {

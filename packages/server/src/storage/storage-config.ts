@@ -12,7 +12,7 @@ import { createHash } from 'node:crypto';
 import { basename } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
-import { storageTypeFacts } from '@ryokan/api/schema/storage-types.ts';
+import { storageTypeInfo } from '@ryokan/api/schema/storage-types.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ContentType, StorageConfig } from './driver.ts';
 
@@ -67,7 +67,7 @@ export function formatStorageConfig(storages: readonly StorageConfig[]): string 
  * Parses storage.cfg for an update. Throws on any parse error, because writing the file back would lose the
  * invalid parts.
  */
-export function parseForChange(text: string): StorageConfig[] {
+export function parseStorageConfigStrict(text: string): StorageConfig[] {
   const { storages, problems } = parseStorageConfig(text);
   if (problems.length > 0) {
     throw new RyokanError(
@@ -106,7 +106,7 @@ export function defaultStorageConfig(paths: { readonly storage: string }): strin
  * Returns true if the storage mounts its own directory. Only its driver may access that directory, because
  * the server may be down.
  */
-export const mountsItself = ({ type }: StorageConfig): boolean => storageTypeFacts(type)?.mounts === true;
+export const mountsItself = ({ type }: StorageConfig): boolean => storageTypeInfo(type)?.mounts === true;
 
 /** Returns the mount point of a storage that mounts its own directory. The default matches Proxmox VE. */
 export const mountPointOf = ({ storage, properties }: StorageConfig): string =>
@@ -114,10 +114,10 @@ export const mountPointOf = ({ storage, properties }: StorageConfig): string =>
 
 /** Returns true if all nodes that use the storage see the same volumes. */
 export const isShared = ({ type, properties }: StorageConfig): boolean =>
-  storageTypeFacts(type)?.shared === true || isOn(properties.shared);
+  storageTypeInfo(type)?.shared === true || isOn(properties.shared);
 
 /** Properties that determine where the volumes of a storage are located. */
-const places = [
+const locationProperties = [
   'path',
   'server',
   'export',
@@ -141,11 +141,11 @@ const places = [
  */
 export function backendId(config: StorageConfig, node: string): string {
   const { type, properties } = config;
-  const place = places.flatMap((key) =>
+  const location = locationProperties.flatMap((key) =>
     key === 'path' && mountsItself(config) ? [] : (properties[key] ?? ''),
   );
   return createHash('sha256')
-    .update(JSON.stringify([type, isShared(config) ? '' : node, ...place]))
+    .update(JSON.stringify([type, isShared(config) ? '' : node, ...location]))
     .digest('hex')
     .slice(0, 32);
 }

@@ -25,13 +25,13 @@ nfs: strange
 
 let store: MemoryStore;
 let manager: StorageManager;
-let made: string[];
+let created: string[];
 let activations: number;
 
 const types: StorageTypes = {
   memory: {
     create: (config) => {
-      made.push(config.storage);
+      created.push(config.storage);
       const driver = createMemoryDriver(config);
       driver.activate = async () => {
         activations++;
@@ -51,7 +51,7 @@ const write = (text: string) => store.commit([], [{ path: 'storage.cfg', text }]
 
 beforeEach(async () => {
   store = new MemoryStore();
-  made = [];
+  created = [];
   activations = 0;
   await write(document);
   manager = createStorageManager({
@@ -65,10 +65,10 @@ beforeEach(async () => {
 
 it('times out once on a hung storage, then reports it inactive without waiting until it responds', async () => {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
-  const questions: (() => void)[] = [];
-  const asked = (count: number) => vi.waitFor(() => expect(questions).toHaveLength(count));
+  const pendingQueries: (() => void)[] = [];
+  const waitForQueries = (count: number) => vi.waitFor(() => expect(pendingQueries).toHaveLength(count));
   const status = () =>
-    new Promise<never>((_, reject) => void questions.push(() => reject(new Error('gone'))));
+    new Promise<never>((_, reject) => void pendingQueries.push(() => reject(new Error('gone'))));
   const create: DriverFactory = (config) =>
     Object.assign(createMemoryDriver(config), config.storage === 'one' ? { status } : {});
   manager = createStorageManager({
@@ -79,23 +79,23 @@ it('times out once on a hung storage, then reports it inactive without waiting u
     types: { memory: { ...types.memory, create } },
   } as StorageManagerOptions);
   const first = manager.summary('one');
-  await asked(1);
+  await waitForQueries(1);
   expect((await manager.summary('plain')).active).toBe(true);
   await vi.advanceTimersByTimeAsync(15_000);
   expect((await first).active).toBe(false);
   expect((await manager.summary('one')).active).toBe(false);
-  expect(questions).toHaveLength(1);
-  questions[0]?.();
+  expect(pendingQueries).toHaveLength(1);
+  pendingQueries[0]?.();
   await vi.advanceTimersByTimeAsync(1);
   const again = manager.summary('one');
-  await asked(2);
-  questions[1]?.();
+  await waitForQueries(2);
+  pendingQueries[1]?.();
   expect((await again).active).toBe(false);
   vi.useRealTimers();
 });
 
 it('pauses a task while the storage is nearly full, and logs the pause and the resumption once', async () => {
-  const told: string[] = [];
+  const taskLog: string[] = [];
   let isNearlyFull = true;
   const create: DriverFactory = (config) =>
     Object.assign(createMemoryDriver(config), {
@@ -108,14 +108,14 @@ it('pauses a task while the storage is nearly full, and logs the pause and the r
     paths: { root: '/nowhere', storage: '/nowhere/storage' },
     log: createLogger('test', 'silent'),
     types: { memory: { ...types.memory, create } },
-    tellTask: (line) => void told.push(String(line)),
+    logToTask: (line) => void taskLog.push(String(line)),
   } as StorageManagerOptions);
   const volid = await manager.allocate('one', { vmid: 100, format: 'raw', size: MiB });
   const { mustWait } = await manager.imageSource(volid);
   expect([await mustWait?.(), await mustWait?.()]).toEqual([true, true]);
   isNearlyFull = false;
   expect(await mustWait?.()).toBe(false);
-  expect(told).toEqual([
+  expect(taskLog).toEqual([
     expect.stringMatching(/^Paused: storage 'one' is almost full/),
     expect.stringMatching(/^Continuing/),
   ]);
@@ -127,31 +127,33 @@ describe('storages of a node', () => {
   });
 
   it('reports why a storage cannot be used', async () => {
-    const refused = async (storage: string) => {
-      const error = await manager.driver(storage).catch((one: unknown) => one);
+    const driverError = async (storage: string) => {
+      const error = await manager.driver(storage).catch((caught: unknown) => caught);
       return [(error as { code: string }).code, (error as Error).message];
     };
-    expect(await refused('nope')).toEqual(['not-found', "storage 'nope' does not exist"]);
-    expect(await refused('off')).toEqual(['state', "storage 'off' is disabled"]);
-    expect(await refused('elsewhere')).toEqual([
+    expect(await driverError('nope')).toEqual(['not-found', "storage 'nope' does not exist"]);
+    expect(await driverError('off')).toEqual(['state', "storage 'off' is disabled"]);
+    expect(await driverError('elsewhere')).toEqual([
       'state',
       "storage 'elsewhere' is not available on node 'pve1'",
     ]);
-    expect((await refused('strange'))[1]).toMatch(/type 'nfs', which is not supported; supported: memory/);
-    expect(await refused('toString')).toEqual(['not-found', "storage 'toString' does not exist"]);
+    expect((await driverError('strange'))[1]).toMatch(
+      /type 'nfs', which is not supported; supported: memory/,
+    );
+    expect(await driverError('toString')).toEqual(['not-found', "storage 'toString' does not exist"]);
   });
 
   it('caches a driver until the storage definition changes', async () => {
     const first = await manager.driver('one');
     expect(await manager.driver('one')).toBe(first);
     await Promise.all([manager.driver('plain'), manager.driver('plain'), manager.driver('plain')]);
-    expect(made).toEqual(['one', 'plain']);
+    expect(created).toEqual(['one', 'plain']);
     expect(activations).toBe(2);
     await write(document.replace('content images,iso', 'content images'));
     expect(await manager.driver('one')).not.toBe(first);
-    expect(made).toEqual(['one', 'plain', 'one']);
+    expect(created).toEqual(['one', 'plain', 'one']);
     await manager.driver('plain');
-    expect(made).toHaveLength(3);
+    expect(created).toHaveLength(3);
     await write(document.replace('memory: plain', ''));
     await expect(manager.driver('plain')).rejects.toThrow(/does not exist/);
   });
@@ -176,13 +178,13 @@ describe('storages of a node', () => {
   });
 
   it('rejects content types that the storage does not allow', () => {
-    manager.demandContent('one', 'iso');
-    expect(() => manager.demandContent('one', 'backup')).toThrow(
+    manager.assertContentAllowed('one', 'iso');
+    expect(() => manager.assertContentAllowed('one', 'backup')).toThrow(
       "storage 'one' does not support content type 'backup' (allowed: images, iso)",
     );
-    manager.demandContent('plain', 'images');
-    expect(() => manager.demandContent('plain', 'iso')).toThrow(/allowed: images/);
-    expect(() => manager.demandContent('nope', 'iso')).toThrow("storage 'nope' does not exist");
+    manager.assertContentAllowed('plain', 'images');
+    expect(() => manager.assertContentAllowed('plain', 'iso')).toThrow(/allowed: images/);
+    expect(() => manager.assertContentAllowed('nope', 'iso')).toThrow("storage 'nope' does not exist");
   });
 
   it('falls back to the default storage if storage.cfg does not exist', async () => {

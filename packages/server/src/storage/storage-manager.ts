@@ -11,13 +11,17 @@ import {
   parseVolumeName,
 } from '@ryokan/api/schema/volume-id.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
-import { demandReal } from '../config-store/dry-run.ts';
+import { assertNotDryRun } from '../config-store/dry-run.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import type { Logger } from '../host/log.ts';
 import type { TaskContext } from '../tasks/task.ts';
-import { SharedRuns } from '../util/coalesce.ts';
-import { patience } from '../util/timeout-factor.ts';
-import { demandStorageFolders, demandVolumeOutsideState, isAboveState } from './allowed-directories.ts';
+import { Coalescer } from '../util/coalesce.ts';
+import { storageTimeoutFactor } from '../util/timeout-factor.ts';
+import {
+  assertStorageFoldersAllowed,
+  assertVolumeOutsideStateDir,
+  containsStateDir,
+} from './allowed-directories.ts';
 import type {
   AllocateRequest,
   ContentType,
@@ -38,7 +42,7 @@ import type { StorageManager, StorageSummary, Volume } from './manager.ts';
 import { findStorageType, type StorageTypes, storageTypes } from './registry.ts';
 import { readStorageConfig } from './relative-paths.ts';
 import { contentOf, isForNode, isOn, mountsItself, storageConfigPath } from './storage-config.ts';
-import { WaitingForSpace } from './waiting-for-space.ts';
+import { SpaceWaitReporter } from './waiting-for-space.ts';
 
 export interface StorageManagerOptions {
   readonly store: ConfigStore;
@@ -48,7 +52,7 @@ export interface StorageManagerOptions {
   readonly node: string;
   readonly log: Logger;
   /** Writes a line to the log of the running task. */
-  readonly tellTask?: ((line: AnyText) => void) | undefined;
+  readonly logToTask?: ((line: AnyText) => void) | undefined;
   /** Overrides the registered storage types in tests. */
   readonly types?: StorageTypes;
 }
@@ -57,18 +61,18 @@ export interface StorageManagerOptions {
  * How long an activation stays valid. Afterwards the storage is activated again, which detects and reconnects
  * a lost backend.
  */
-const activationHolds = 10_000;
+const activationTtlMs = 10_000;
 
 /** Timeout for querying the usage of a storage. Listing all storages blocks for up to this long. */
-const answerWithin = 15_000 * patience;
+const statusTimeoutMs = 15_000 * storageTimeoutFactor;
 
-interface Running {
+interface CachedDriver {
   /** Serialized definition that the driver was created from. */
   readonly definition: string;
   readonly driver: StorageDriver;
   activatedAt: number;
   /** True if the storage path contains the node's state directory. */
-  aboveState?: boolean;
+  containsStateDir?: boolean;
   activating?: Promise<void>;
 }
 
@@ -82,21 +86,21 @@ class Manager implements StorageManager {
   readonly node: string;
   private readonly log: Logger;
   private readonly types: StorageTypes;
-  private readonly waiting: WaitingForSpace;
+  private readonly waiting: SpaceWaitReporter;
   /** Storages whose status query timed out and is still pending. */
-  private readonly silent = new Set<string>();
-  private readonly running = new Map<string, Running>();
-  private readonly listings = new SharedRuns<VolumeInfo[]>();
+  private readonly unresponsive = new Set<string>();
+  private readonly running = new Map<string, CachedDriver>();
+  private readonly listings = new Coalescer<VolumeInfo[]>();
   private document: { revision: number; configs: ReadonlyMap<string, StorageConfig> } | undefined;
 
   constructor(options: StorageManagerOptions) {
-    const { store, paths, node, log, tellTask = () => {}, types = storageTypes } = options;
+    const { store, paths, node, log, logToTask = () => {}, types = storageTypes } = options;
     this.store = store;
     this.paths = paths;
     this.node = node;
     this.log = log;
     this.types = types;
-    this.waiting = new WaitingForSpace(tellTask);
+    this.waiting = new SpaceWaitReporter(logToTask);
   }
 
   configs(): StorageConfig[] {
@@ -112,9 +116,9 @@ class Manager implements StorageManager {
 
   async driver(storage: string): Promise<StorageDriver> {
     const config = this.config(storage);
-    this.demandUsable(config);
+    this.assertUsable(config);
     const running = this.runningDriver(config);
-    if (Date.now() - running.activatedAt > activationHolds) await this.activate(running, config);
+    if (Date.now() - running.activatedAt > activationTtlMs) await this.activate(running, config);
     return running.driver;
   }
 
@@ -122,11 +126,11 @@ class Manager implements StorageManager {
     const config = this.config(storage);
     const enabled = !isOn(config.properties.disable);
     const content = this.allowedContent(config);
-    const shown = { config, content, enabled, shared: isOn(config.properties.shared) };
-    const offline = { ...shown, total: 0, used: 0, available: 0, active: false };
+    const common = { config, content, enabled, shared: isOn(config.properties.shared) };
+    const offline = { ...common, total: 0, used: 0, available: 0, active: false };
     if (!enabled || !isForNode(config, this.node)) return offline;
     try {
-      return { ...shown, ...(await this.answerOf(storage)) };
+      return { ...common, ...(await this.queryStatus(storage)) };
     } catch (error) {
       this.log.warn({ storage, problem: messageOf(error) }, 'storage is not available');
       return offline;
@@ -137,35 +141,35 @@ class Manager implements StorageManager {
    * Queries the status of a storage with a timeout. After a timeout, further calls fail immediately until the
    * pending query completes.
    */
-  private answerOf(storage: string): Promise<StorageStatus & { readonly shared: boolean }> {
-    const silence = new RyokanError(
+  private queryStatus(storage: string): Promise<StorageStatus & { readonly shared: boolean }> {
+    const timeoutError = new RyokanError(
       'state',
       msg('storage.noAnswer')`Storage '${storage}' does not respond. Check its disks and its server.`,
     );
-    if (this.silent.has(storage)) return Promise.reject(silence);
+    if (this.unresponsive.has(storage)) return Promise.reject(timeoutError);
     return new Promise((resolve, reject) => {
       const timer = setTimeout(() => {
-        this.silent.add(storage);
-        reject(silence);
-      }, answerWithin);
-      const ask = async () => {
+        this.unresponsive.add(storage);
+        reject(timeoutError);
+      }, statusTimeoutMs);
+      const query = async () => {
         const driver = await this.driver(storage);
         return { shared: driver.capabilities.shared, ...(await driver.status()) };
       };
-      const answered = () => {
+      const onSettled = () => {
         clearTimeout(timer);
-        this.silent.delete(storage);
+        this.unresponsive.delete(storage);
       };
-      ask().then(resolve, reject).finally(answered);
+      query().then(resolve, reject).finally(onSettled);
     });
   }
 
   async mustWait(storage: string): Promise<boolean> {
     const driver = await this.driver(storage);
-    return this.waiting.see(storage, (await driver.isNearlyFull?.()) ?? false);
+    return this.waiting.update(storage, (await driver.isNearlyFull?.()) ?? false);
   }
 
-  demandContent(storage: string, content: ContentType): void {
+  assertContentAllowed(storage: string, content: ContentType): void {
     const config = this.config(storage);
     const allowed = this.allowedContent(config);
     if (allowed.includes(content)) return;
@@ -183,9 +187,9 @@ class Manager implements StorageManager {
     const driver = await this.driver(storage);
     const { content, vmid } = filter;
     // Drivers list VM and container disks together. Only the type of the owning guest distinguishes them.
-    const asked = content === 'rootdir' ? 'images' : content;
-    const listing = () => driver.list({ content: asked, vmid });
-    const infos = await this.listings.run(JSON.stringify([storage, asked, vmid]), listing);
+    const driverContent = content === 'rootdir' ? 'images' : content;
+    const listing = () => driver.list({ content: driverContent, vmid });
+    const infos = await this.listings.run(JSON.stringify([storage, driverContent, vmid]), listing);
     // Look up each owner only once, because there may be thousands of volumes.
     const owners = new Map<number, boolean>();
     for (const { vmid } of infos)
@@ -197,13 +201,15 @@ class Manager implements StorageManager {
 
   async info(volid: string): Promise<Volume> {
     const { storage, driver, name } = await this.resolve(volid);
-    return volumeOf(storage, await naming(volid, driver.info(name)), (vmid) => this.isContainer(vmid));
+    return volumeOf(storage, await withVolumeIdInErrors(volid, driver.info(name)), (vmid) =>
+      this.isContainer(vmid),
+    );
   }
 
   async allocate(storage: string, request: AllocateRequest): Promise<string> {
-    demandReal(`a change of '${storage}'`);
+    assertNotDryRun(`a change of '${storage}'`);
     const driver = await this.driver(storage);
-    const volid = await placedOnce(storage, request.onPlaced, (onPlaced) =>
+    const volid = await createAndReportOnce(storage, request.onPlaced, (onPlaced) =>
       driver.allocate({ ...request, onPlaced }),
     );
     if (request.format === 'luks') {
@@ -214,9 +220,9 @@ class Manager implements StorageManager {
   }
 
   async remove(volid: string): Promise<void> {
-    demandReal(`a change of '${volid}'`);
+    assertNotDryRun(`a change of '${volid}'`);
     const { driver, name } = await this.resolve(volid);
-    await naming(volid, driver.remove(name));
+    await withVolumeIdInErrors(volid, driver.remove(name));
   }
 
   async path(volid: string): Promise<string> {
@@ -232,7 +238,7 @@ class Manager implements StorageManager {
 
   async blockSource(volid: string): Promise<QemuBlockSource> {
     const { driver, name } = await this.resolve(volid);
-    await naming(volid, driver.info(name));
+    await withVolumeIdInErrors(volid, driver.info(name));
     await driver.prepare?.(name);
     return driver.blockSource(name);
   }
@@ -240,10 +246,10 @@ class Manager implements StorageManager {
   async imageSource(volid: string, snapshot?: string): Promise<ImageSource> {
     const { storage, driver, name } = await this.resolve(volid);
     if (snapshot !== undefined) {
-      const image = await naming(volid, driver.snapshotSource(name, snapshot));
+      const image = await withVolumeIdInErrors(volid, driver.snapshotSource(name, snapshot));
       return { ...image, ...(await this.keyFor(volid, image.format)) };
     }
-    const { content, format } = await naming(volid, driver.info(name));
+    const { content, format } = await withVolumeIdInErrors(volid, driver.info(name));
     if (content !== 'images' && content !== 'rootdir') {
       throw new RyokanError('unsupported', msg('storage.notImage')`volume '${volid}' is not a disk image`);
     }
@@ -254,16 +260,16 @@ class Manager implements StorageManager {
   }
 
   async makeBase(volid: string): Promise<string> {
-    demandReal(`a change of '${volid}'`);
+    assertNotDryRun(`a change of '${volid}'`);
     const { storage, driver, name } = await this.resolve(volid);
-    return formatVolumeId(storage, await naming(volid, driver.makeBase(name)));
+    return formatVolumeId(storage, await withVolumeIdInErrors(volid, driver.makeBase(name)));
   }
 
   async linkedClone(volid: string, vmid: number, options: LinkedCloneOptions = {}): Promise<string> {
-    demandReal(`a change of '${volid}'`);
+    assertNotDryRun(`a change of '${volid}'`);
     const { storage, driver, name } = await this.resolve(volid);
-    const clone = await placedOnce(storage, options.onPlaced, (onPlaced) =>
-      naming(volid, driver.linkedClone(name, vmid, { ...options, onPlaced })),
+    const clone = await createAndReportOnce(storage, options.onPlaced, (onPlaced) =>
+      withVolumeIdInErrors(volid, driver.linkedClone(name, vmid, { ...options, onPlaced })),
     );
     if (isEncrypted(clone) && ownerOf(volid) !== vmid) {
       await this.addOwner(clone, ownerOf(volid), vmid);
@@ -273,23 +279,23 @@ class Manager implements StorageManager {
   }
 
   async rename(volid: string, vmid: number, options: RenameOptions = {}): Promise<string> {
-    demandReal(`a change of '${volid}'`);
+    assertNotDryRun(`a change of '${volid}'`);
     const { storage, driver, name } = await this.resolve(volid);
     const changes = isEncrypted(volid) && ownerOf(volid) !== vmid;
     // Add the new owner's key before the rename, so that the disk can be opened no matter where the operation
     // is interrupted.
     if (changes) await this.addOwner(volid, ownerOf(volid), vmid);
-    const renamed = await placedOnce(storage, options.onPlaced, (onPlaced) =>
-      naming(volid, driver.rename(name, vmid, { ...options, onPlaced })),
+    const renamed = await createAndReportOnce(storage, options.onPlaced, (onPlaced) =>
+      withVolumeIdInErrors(volid, driver.rename(name, vmid, { ...options, onPlaced })),
     );
     if (changes) await this.dropOwner(renamed, ownerOf(volid), vmid);
     return renamed;
   }
 
   async resize(volid: string, size: number, isOpen?: boolean): Promise<void> {
-    demandReal(`a change of '${volid}'`);
+    assertNotDryRun(`a change of '${volid}'`);
     const { driver, name } = await this.resolve(volid);
-    await naming(volid, driver.resize(name, size, isOpen));
+    await withVolumeIdInErrors(volid, driver.resize(name, size, isOpen));
   }
 
   diskKey(vmid: number): Promise<string> {
@@ -297,9 +303,9 @@ class Manager implements StorageManager {
   }
 
   async setAttributes(volid: string, attributes: VolumeAttributes): Promise<void> {
-    demandReal(`a change of '${volid}'`);
+    assertNotDryRun(`a change of '${volid}'`);
     const { driver, name } = await this.resolve(volid);
-    await naming(volid, driver.setAttributes(name, attributes));
+    await withVolumeIdInErrors(volid, driver.setAttributes(name, attributes));
   }
 
   async adopt(
@@ -309,8 +315,8 @@ class Manager implements StorageManager {
     sourcePath: string,
     task?: TaskContext,
   ): Promise<string> {
-    demandReal(`a new file in '${storage}'`);
-    this.demandContent(storage, content);
+    assertNotDryRun(`a new file in '${storage}'`);
+    this.assertContentAllowed(storage, content);
     const driver = await this.driver(storage);
     return formatVolumeId(storage, await driver.adopt(content, fileName, sourcePath, task));
   }
@@ -348,7 +354,7 @@ class Manager implements StorageManager {
     return this.document.configs;
   }
 
-  private demandUsable(config: StorageConfig): void {
+  private assertUsable(config: StorageConfig): void {
     const { storage } = config;
     if (!isForNode(config, this.node)) {
       throw new RyokanError(
@@ -360,7 +366,7 @@ class Manager implements StorageManager {
       throw new RyokanError('state', msg('storage.disabled')`storage '${storage}' is disabled`);
   }
 
-  private runningDriver(config: StorageConfig): Running {
+  private runningDriver(config: StorageConfig): CachedDriver {
     const definition = JSON.stringify([
       config.type,
       config.properties,
@@ -378,7 +384,7 @@ class Manager implements StorageManager {
         )`storage '${config.storage}' has type '${config.type}', which is not supported; supported: ${names}`,
       );
     }
-    const running: Running = {
+    const running: CachedDriver = {
       definition,
       driver: type.create(config, driverHost(this, config.storage)),
       activatedAt: 0,
@@ -388,11 +394,12 @@ class Manager implements StorageManager {
   }
 
   /** Activates the storage. Concurrent callers share a single activation. */
-  private activate(running: Running, config: StorageConfig): Promise<void> {
-    running.activating ??= demandStorageFolders(this, config)
+  private activate(running: CachedDriver, config: StorageConfig): Promise<void> {
+    running.activating ??= assertStorageFoldersAllowed(this, config)
       .then(async () => {
         await this.activateBase(config);
-        running.aboveState = !mountsItself(config) && (await isAboveState(this, config.properties.path));
+        running.containsStateDir =
+          !mountsItself(config) && (await containsStateDir(this, config.properties.path));
         await running.driver.activate();
         running.activatedAt = Date.now();
       })
@@ -416,7 +423,8 @@ class Manager implements StorageManager {
   private async resolve(volid: string): Promise<{ storage: string; driver: StorageDriver; name: string }> {
     const { storage, name } = parseVolumeId(volid);
     const driver = await this.driver(storage);
-    if (this.running.get(storage)?.aboveState) await demandVolumeOutsideState(this, driver.path(name));
+    if (this.running.get(storage)?.containsStateDir)
+      await assertVolumeOutsideStateDir(this, driver.path(name));
     return { storage, name, driver };
   }
 
@@ -441,15 +449,15 @@ const isEncrypted = (volid: string): boolean => parseVolumeName(parseVolumeId(vo
  * Runs `make`, which returns the name of a new volume, and calls `notify` with its volume ID exactly once. If
  * the driver does not report the name early, `notify` is called when `make` returns.
  */
-async function placedOnce(
+async function createAndReportOnce(
   storage: string,
-  tell: ((volid: string) => void) | undefined,
+  notify: ((volid: string) => void) | undefined,
   make: (onPlaced: (name: string) => void) => Promise<string>,
 ): Promise<string> {
-  let told = false;
+  let notified = false;
   const onPlaced = (name: string) => {
-    if (!told) tell?.(formatVolumeId(storage, name));
-    told = true;
+    if (!notified) notify?.(formatVolumeId(storage, name));
+    notified = true;
   };
   const name = await make(onPlaced);
   onPlaced(name);
@@ -460,7 +468,7 @@ async function placedOnce(
  * Rewrites a driver's not-found error to use the full volume ID, which users know, instead of the name within
  * the storage.
  */
-async function naming<T>(volid: string, action: Promise<T>): Promise<T> {
+async function withVolumeIdInErrors<T>(volid: string, action: Promise<T>): Promise<T> {
   try {
     return await action;
   } catch (error) {

@@ -6,7 +6,7 @@ import { msg } from '@ryokan/api/text.ts';
 /** The part of a caller that these checks need. */
 export interface VolumeCaller {
   can(path: string, privileges: readonly Privilege[], any?: boolean): boolean;
-  demand(path: string, privileges: readonly Privilege[], any?: boolean): void;
+  authorize(path: string, privileges: readonly Privilege[], any?: boolean): void;
 }
 
 export interface VolumeFacts {
@@ -49,7 +49,7 @@ export function mayReadVolume(caller: VolumeCaller, { storage, content, vmid }: 
 }
 
 /** Throws 'forbidden' (403) unless the caller may read the volume. */
-export function demandReadVolume(caller: VolumeCaller, volume: VolumeFacts): void {
+export function authorizeVolumeRead(caller: VolumeCaller, volume: VolumeFacts): void {
   if (mayReadVolume(caller, volume)) return;
   throw new RyokanError(
     'forbidden',
@@ -63,10 +63,10 @@ export function demandReadVolume(caller: VolumeCaller, volume: VolumeFacts): voi
  * Checks permission to remove a volume or change its attributes. Storage administrators have it, and for a
  * backup so do users who may back up its guest.
  */
-export function demandChangeVolume(caller: VolumeCaller, { storage, content, vmid }: VolumeFacts): void {
+export function authorizeVolumeChange(caller: VolumeCaller, { storage, content, vmid }: VolumeFacts): void {
   const path = `/storage/${storage}`;
   if (content === 'backup' && vmid !== undefined && !caller.can(path, ['Datastore.Allocate'])) {
-    caller.demand(path, ['Datastore.AllocateSpace']);
-    caller.demand(`/vms/${vmid}`, ['VM.Backup']);
-  } else caller.demand(path, ['Datastore.Allocate']);
+    caller.authorize(path, ['Datastore.AllocateSpace']);
+    caller.authorize(`/vms/${vmid}`, ['VM.Backup']);
+  } else caller.authorize(path, ['Datastore.Allocate']);
 }

@@ -7,7 +7,7 @@ import type { ParamsOf } from '@ryokan/api/method.ts';
 import type { volumeAllocate } from '@ryokan/api/methods/storage/storage.ts';
 import { formatVolumeId, imageFormats, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { rehearsed } from '../config-store/dry-run.ts';
+import { skipInDryRun } from '../config-store/dry-run.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import type { VolumeFormat } from './driver.ts';
 import type { StorageManager, Volume } from './manager.ts';
@@ -48,7 +48,7 @@ export async function allocateVolume(
   params: ParamsOf<typeof volumeAllocate>,
 ): Promise<string> {
   const { vmid, filename } = params;
-  storage.demandContent(params.storage, 'images');
+  storage.assertContentAllowed(params.storage, 'images');
   const { capabilities } = await storage.driver(params.storage);
   const format = params.format ?? formatOfName(filename) ?? capabilities.imageFormats[0];
   if (!format)
@@ -57,7 +57,7 @@ export async function allocateVolume(
       msg('storage.noImages')`storage '${params.storage}' does not support disk images`,
     );
   const size = parseSize(params.size);
-  if (rehearsed(`makes a volume of ${size} bytes on storage '${params.storage}'`)) return '';
+  if (skipInDryRun(`makes a volume of ${size} bytes on storage '${params.storage}'`)) return '';
   return storage.allocate(params.storage, { vmid, format, size, ...(filename ? { name: filename } : {}) });
 }
 
@@ -75,11 +75,11 @@ function parseSize(text: string): number {
  * Throws 'state' if the owner's config still refers to the disk, because the guest could not start without
  * it.
  */
-export function demandUnused(store: ConfigStore, { volid, vmid, content }: Volume): void {
+export function assertVolumeUnused(store: ConfigStore, { volid, vmid, content }: Volume): void {
   if (vmid === undefined || (content !== 'images' && content !== 'rootdir')) return;
   for (const { path, text } of store.list('nodes/')) {
     if (!path.endsWith(`/${vmid}.conf`)) continue;
-    const line = text.split('\n').find((one) => one.split(/[\s,]+/).includes(volid));
+    const line = text.split('\n').find((configLine) => configLine.split(/[\s,]+/).includes(volid));
     if (line === undefined) continue;
     const key = /^([^:\s]+):/.exec(line)?.[1] ?? '';
     throw new RyokanError(

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { createMemoryDriver } from './testing/memory-driver.ts';
-import { demandNewest, withVolumeRules } from './volumes.ts';
+import { assertNewestSnapshot, withVolumeRules } from './volumes.ts';
 
 const mib = 1024 ** 2;
 const config = { storage: 'pool', type: 'memory', properties: {} };
@@ -31,8 +31,10 @@ it('reports the newer snapshots that block a rollback', async () => {
   const driver = createMemoryDriver(config, { capabilities: { rollbackToNewestOnly: true } });
   const volume = await driver.allocate({ vmid: 100, format: 'qcow2', size: mib });
   for (const name of ['one', 'two', 'three']) await driver.snapshotCreate(volume, name);
-  await expect(demandNewest(driver, volume, 'one')).rejects.toThrow(/newer ones first, up to 'three'/);
-  await demandNewest(driver, volume, 'three');
+  await expect(assertNewestSnapshot(driver, volume, 'one')).rejects.toThrow(
+    /newer ones first, up to 'three'/,
+  );
+  await assertNewestSnapshot(driver, volume, 'three');
 });
 
 it('rejects new volumes on a thin pool that is low on metadata space', async () => {

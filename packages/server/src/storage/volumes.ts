@@ -13,7 +13,7 @@ import {
 } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { TaskContext } from '../tasks/task.ts';
-import { withOneLook } from '../util/operation-cache.ts';
+import { withOperationCache } from '../util/operation-cache.ts';
 import type { Datastore } from './datastore/datastore.ts';
 import type {
   AllocateRequest,
@@ -32,13 +32,13 @@ import type {
   VolumeInfo,
 } from './driver.ts';
 import {
-  demandImageName,
-  demandSnapshotName,
+  assertImageName,
+  assertSnapshotName,
+  canFitDisk,
   illegalName,
   imagePrefix,
   imageSize,
   noSpace,
-  takesDisk,
 } from './images/image-names.ts';
 
 /**
@@ -49,7 +49,7 @@ export function withVolumeRules(storage: string, driver: StorageDriver, fillLimi
   const checked = new CheckedDriver(storage, driver, fillLimit);
   for (const name of operations) {
     const work = (checked[name] as (...args: unknown[]) => Promise<unknown>).bind(checked);
-    Object.assign(checked, { [name]: (...args: unknown[]) => withOneLook(() => work(...args)) });
+    Object.assign(checked, { [name]: (...args: unknown[]) => withOperationCache(() => work(...args)) });
   }
   return checked;
 }
@@ -83,7 +83,7 @@ class CheckedDriver implements StorageDriver {
         format: streams.format,
         send: (...args) => streams.send(...args),
         receive: async (request, ...rest) => {
-          if (request.base === undefined) this.demandBelowLimit(await this.driver.status());
+          if (request.base === undefined) this.assertBelowFillLimit(await this.driver.status());
           return streams.receive(request, ...rest);
         },
       };
@@ -120,13 +120,13 @@ class CheckedDriver implements StorageDriver {
 
   async allocate(request: AllocateRequest): Promise<string> {
     const { format, name, vmid } = request;
-    this.demandFormat('images', format, this.capabilities.imageFormats);
-    if (name !== undefined) this.demandName(name, vmid, format);
+    this.assertFormatSupported('images', format, this.capabilities.imageFormats);
+    if (name !== undefined) this.assertValidName(name, vmid, format);
     const size = format === 'subvol' && request.size === 0 ? 0 : imageSize(request.size);
     const status = await this.driver.status();
-    if (!takesDisk(status, this.capabilities.thin, size))
+    if (!canFitDisk(status, this.capabilities.thin, size))
       throw noSpace('the disk', this.storage, size, status.available);
-    this.demandBelowLimit(status);
+    this.assertBelowFillLimit(status);
     return this.driver.allocate({ ...request, size });
   }
 
@@ -146,7 +146,7 @@ class CheckedDriver implements StorageDriver {
       );
     }
     const volume = parseVolumeName(name);
-    if (volume.kind === 'image' && volume.isBase) await this.demandNoClones(volume);
+    if (volume.kind === 'image' && volume.isBase) await this.assertNoClones(volume);
     await this.driver.remove(name);
   }
 
@@ -161,7 +161,7 @@ class CheckedDriver implements StorageDriver {
   async resize(name: string, size: number, isOpen = false): Promise<void> {
     const { image, info } = await this.image(name);
     if (!this.capabilities.resize) throw this.unsupported('resizing', info.format, []);
-    demandWritable(image);
+    assertNotBaseImage(image);
     const wanted = imageSize(size);
     if (wanted === info.size) return;
     if (wanted < info.size) {
@@ -171,42 +171,42 @@ class CheckedDriver implements StorageDriver {
       );
     }
     const status = await this.driver.status();
-    if (!takesDisk(status, this.capabilities.thin, wanted, info.used))
+    if (!canFitDisk(status, this.capabilities.thin, wanted, info.used))
       throw noSpace('the larger disk', this.storage, wanted, status.available);
     await this.driver.resize(name, wanted, isOpen);
   }
 
   async snapshotCreate(name: string, snapshot: string): Promise<void> {
-    await this.demandSnapshotted(name, snapshot);
+    await this.assertSnapshottable(name, snapshot);
     await this.driver.snapshotCreate(name, snapshot);
   }
 
   async snapshotDelete(name: string, snapshot: string): Promise<void> {
-    await this.demandSnapshotted(name, snapshot);
+    await this.assertSnapshottable(name, snapshot);
     await this.driver.snapshotDelete(name, snapshot);
   }
 
   async snapshotRollback(name: string, snapshot: string): Promise<void> {
-    await this.demandSnapshotted(name, snapshot);
-    await demandNewest(this.driver, name, snapshot);
+    await this.assertSnapshottable(name, snapshot);
+    await assertNewestSnapshot(this.driver, name, snapshot);
     await this.driver.snapshotRollback(name, snapshot);
   }
 
   async snapshotList(name: string): Promise<string[]> {
     const { info } = await this.image(name);
-    this.demandFormat('snapshots', info.format, this.capabilities.snapshot);
+    this.assertFormatSupported('snapshots', info.format, this.capabilities.snapshot);
     return this.driver.snapshotList(name);
   }
 
   async snapshotSource(name: string, snapshot: string): Promise<ImageSource> {
-    await this.demandSnapshotted(name, snapshot);
+    await this.assertSnapshottable(name, snapshot);
     return this.driver.snapshotSource(name, snapshot);
   }
 
   async makeBase(name: string): Promise<string> {
     const { image, info } = await this.image(name);
-    this.demandFormat('clones', info.format, this.capabilities.linkedClone);
-    demandWritable(image);
+    this.assertFormatSupported('clones', info.format, this.capabilities.linkedClone);
+    assertNotBaseImage(image);
     if (!/^(vm|subvol)-\d+-./.test(image.file)) {
       throw new RyokanError(
         'parameter',
@@ -219,10 +219,10 @@ class CheckedDriver implements StorageDriver {
   async linkedClone(base: string, vmid: number, options: LinkedCloneOptions = {}): Promise<string> {
     const { image, info } = await this.image(base);
     if (options.snapshot !== undefined) {
-      demandSnapshotName(options.snapshot);
-      this.demandFormat('clones of snapshots', info.format, this.capabilities.snapshotClone);
+      assertSnapshotName(options.snapshot);
+      this.assertFormatSupported('clones of snapshots', info.format, this.capabilities.snapshotClone);
     } else {
-      this.demandFormat('clones', info.format, this.capabilities.linkedClone);
+      this.assertFormatSupported('clones', info.format, this.capabilities.linkedClone);
       if (!image.isBase) {
         throw new RyokanError(
           'state',
@@ -230,14 +230,14 @@ class CheckedDriver implements StorageDriver {
         );
       }
     }
-    if (this.fillLimit < 1) this.demandBelowLimit(await this.driver.status());
+    if (this.fillLimit < 1) this.assertBelowFillLimit(await this.driver.status());
     return this.driver.linkedClone(base, vmid, options);
   }
 
   async rename(name: string, vmid: number, options: RenameOptions = {}): Promise<string> {
     const { image, info } = await this.image(name);
-    demandWritable(image);
-    if (options.name !== undefined) this.demandName(options.name, vmid, info.format);
+    assertNotBaseImage(image);
+    if (options.name !== undefined) this.assertValidName(options.name, vmid, info.format);
     return this.driver.rename(name, vmid, options);
   }
 
@@ -280,14 +280,14 @@ class CheckedDriver implements StorageDriver {
     throw new RyokanError('unsupported', msg('storage.notImage')`volume '${name}' is not a disk image`);
   }
 
-  private async demandSnapshotted(name: string, snapshot: string): Promise<void> {
-    demandSnapshotName(snapshot);
+  private async assertSnapshottable(name: string, snapshot: string): Promise<void> {
+    assertSnapshotName(snapshot);
     const { image, info } = await this.image(name);
-    this.demandFormat('snapshots', info.format, this.capabilities.snapshot);
-    demandWritable(image);
+    this.assertFormatSupported('snapshots', info.format, this.capabilities.snapshot);
+    assertNotBaseImage(image);
   }
 
-  private async demandNoClones(base: ImageName): Promise<void> {
+  private async assertNoClones(base: ImageName): Promise<void> {
     const parent = formatImageName(base);
     const clone = (await this.driver.list({ content: 'images' })).find((info) => info.parent === parent);
     if (!clone) return;
@@ -297,14 +297,14 @@ class CheckedDriver implements StorageDriver {
     );
   }
 
-  private demandName(name: string, vmid: number, format: VolumeFormat): void {
+  private assertValidName(name: string, vmid: number, format: VolumeFormat): void {
     const plain = this.capabilities.flatNames && format !== 'qcow2' && format !== 'luks';
-    demandImageName(name, vmid, plain ? '' : `.${format}`, imagePrefix(format));
+    assertImageName(name, vmid, plain ? '' : `.${format}`, imagePrefix(format));
     // With flat names, the format is derived from the name alone.
     if (plain && parseVolumeName(name).format !== format) throw illegalName(name, vmid);
   }
 
-  private demandFormat(what: string, format: VolumeFormat, possible: readonly VolumeFormat[]): void {
+  private assertFormatSupported(what: string, format: VolumeFormat, possible: readonly VolumeFormat[]): void {
     if (!possible.includes(format)) throw this.unsupported(what, format, possible);
   }
 
@@ -312,13 +312,16 @@ class CheckedDriver implements StorageDriver {
    * Throws 'no-space' if the storage is over its fill limit. Applies to all new volumes, however they are
    * created.
    */
-  private demandBelowLimit({ used, total, metadata = 0 }: StorageStatus): void {
+  private assertBelowFillLimit({ used, total, metadata = 0 }: StorageStatus): void {
     if (used > total * this.fillLimit) throw this.nearlyFull(used / total);
     if (metadata > this.fillLimit) throw this.metadataNearlyFull(metadata);
   }
 
   private nearlyFull(share: number): RyokanError {
-    const [percent, limit] = [share, this.fillLimit].map((one) => Math.floor(one * 100)) as [number, number];
+    const [percent, limit] = [share, this.fillLimit].map((fraction) => Math.floor(fraction * 100)) as [
+      number,
+      number,
+    ];
     return new RyokanError(
       'no-space',
       msg(
@@ -348,7 +351,11 @@ class CheckedDriver implements StorageDriver {
 }
 
 /** Throws 'state' if newer snapshots prevent the storage from rolling back to this snapshot. */
-export async function demandNewest(driver: StorageDriver, name: string, snapshot: string): Promise<void> {
+export async function assertNewestSnapshot(
+  driver: StorageDriver,
+  name: string,
+  snapshot: string,
+): Promise<void> {
   if (!driver.capabilities.rollbackToNewestOnly) return;
   const snapshots = await driver.snapshotList(name);
   const newest = snapshots.at(-1);
@@ -361,7 +368,7 @@ export async function demandNewest(driver: StorageDriver, name: string, snapshot
   );
 }
 
-function demandWritable(image: ImageName): void {
+function assertNotBaseImage(image: ImageName): void {
   if (!image.isBase) return;
   throw new RyokanError(
     'state',

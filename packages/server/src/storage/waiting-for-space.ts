@@ -13,23 +13,23 @@ export function mustWaitFor(manager: Pick<StorageManager, 'mustWait'>, storages:
 }
 
 /** Logs to a task when it starts waiting for free space on a storage and when it resumes. */
-export class WaitingForSpace {
+export class SpaceWaitReporter {
   private readonly full = new Set<string>();
 
-  constructor(private readonly tell: (line: AnyText) => void) {}
+  constructor(private readonly log: (line: AnyText) => void) {}
 
   /** Records whether the storage is nearly full, and returns `isFull`. */
-  see(storage: string, isFull: boolean): boolean {
+  update(storage: string, isFull: boolean): boolean {
     if (isFull && !this.full.has(storage)) {
       this.full.add(storage);
-      this.tell(
+      this.log(
         msg(
           'storage.taskPaused',
         )`Paused: storage '${storage}' is almost full, and guests lose data when it is full. The task continues when space is freed, or when the option fill-limit of the storage is raised.`,
       );
     }
     if (!isFull && this.full.delete(storage))
-      this.tell(msg('storage.taskContinues')`Continuing: storage '${storage}' has free space again.`);
+      this.log(msg('storage.taskContinues')`Continuing: storage '${storage}' has free space again.`);
     return isFull;
   }
 }

@@ -6,7 +6,7 @@ import { guarded } from '../host/unexpected-errors.ts';
 import type { LogLine, NodeDb } from './node-db.ts';
 import type { TaskRow } from './tasks.ts';
 
-const kept = 5000;
+const maxLines = 5000;
 const priorities = { info: 6, error: 3 } as const;
 
 /** Write errors, such as a full disk, never cause a login or task to fail. */
@@ -16,7 +16,7 @@ export class ClusterLog {
   add(user: string, msg: string, priority: keyof typeof priorities = 'info'): void {
     const time = Math.floor(Date.now() / 1000);
     const line = { time, pri: priorities[priority], tag: 'pvedaemon', pid: process.pid, user, msg };
-    guarded('the cluster log', () => this.db.addLogLine(line, kept))();
+    guarded('the cluster log', () => this.db.addLogLine(line, maxLines))();
   }
 
   /** Logs the start or end of a task. */

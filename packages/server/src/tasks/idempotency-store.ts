@@ -1,7 +1,7 @@
 /** Stores the responses to requests with an Idempotency-Key in node.db, by user and key. */
 import type { SqliteDatabase } from '../host/sqlite.ts';
 
-export interface KeptAnswer {
+export interface IdempotencyRecord {
   /** Fingerprint of the request, used to detect a different request with the same key. */
   readonly fingerprint: string;
   /** Response body. Undefined if the request never finished or its response must not be stored. */
@@ -10,18 +10,18 @@ export interface KeptAnswer {
 }
 
 /** The oldest keys are evicted when a user exceeds this limit. */
-const keysPerUser = 1000;
+const maxKeysPerUser = 1000;
 
-export class KeptAnswers {
+export class IdempotencyStore {
   constructor(private readonly db: SqliteDatabase) {
     db.exec(`CREATE TABLE IF NOT EXISTS answers (user TEXT NOT NULL, key TEXT NOT NULL, fingerprint TEXT NOT NULL,
       time INTEGER NOT NULL, state TEXT NOT NULL, body TEXT, PRIMARY KEY (user, key)) STRICT`);
   }
 
   /** Returns the entry for the key, unless it is older than `oldest` (in seconds). */
-  find(user: string, key: string, oldest: number): KeptAnswer | undefined {
+  find(user: string, key: string, oldest: number): IdempotencyRecord | undefined {
     const row = this.db
-      .prepare<[string, string, number], [string, string | null, KeptAnswer['state']]>(
+      .prepare<[string, string, number], [string, string | null, IdempotencyRecord['state']]>(
         'SELECT fingerprint, body, state FROM answers WHERE user = ? AND key = ? AND time >= ?',
       )
       .get(user, key, oldest);
@@ -39,7 +39,7 @@ export class KeptAnswers {
         .prepare<[string, number]>(
           `DELETE FROM answers WHERE rowid IN (SELECT rowid FROM answers WHERE user = ? ORDER BY time DESC LIMIT -1 OFFSET ?)`,
         )
-        .run(user, keysPerUser - 1);
+        .run(user, maxKeysPerUser - 1);
       this.db
         .prepare<[string, string, string, number]>(
           `INSERT OR REPLACE INTO answers (user, key, fingerprint, time, state) VALUES (?,?,?,?,'begun')`,
@@ -52,7 +52,7 @@ export class KeptAnswers {
    * Records the response to replay for this key, even after a restart. `body` is undefined if the response
    * must not be stored.
    */
-  answered(user: string, key: string, body: string | undefined): void {
+  complete(user: string, key: string, body: string | undefined): void {
     this.db
       .prepare<[string | null, string, string]>(
         `UPDATE answers SET state = 'answered', body = ? WHERE user = ? AND key = ?`,

@@ -15,7 +15,7 @@ describe('scheduled jobs', () => {
   let store: MemoryStore;
   let started: string[];
   let scheduler: JobScheduler;
-  const begin = () =>
+  const createScheduler = () =>
     new JobScheduler(
       store,
       [
@@ -31,7 +31,7 @@ describe('scheduled jobs', () => {
     vi.useFakeTimers({ now: new Date(2026, 10, 21, 10, 5) });
     store = new MemoryStore();
     started = [];
-    scheduler = begin();
+    scheduler = createScheduler();
     scheduler.open();
   });
   afterEach(() => {
@@ -71,7 +71,7 @@ describe('scheduled jobs', () => {
   });
 
   it('run only once when two nodes have the same schedule', async () => {
-    const other = begin();
+    const other = createScheduler();
     other.open();
     await createJob(store, job('one', '10:30'), 'test');
     await minutes(60);
@@ -96,13 +96,13 @@ describe('a job with repeat-missed', () => {
     const started: string[] = [];
     const open = () => {
       const start = async ({ id }: Section) => void started.push(id);
-      const one = new JobScheduler(
+      const instance = new JobScheduler(
         store,
         [{ type: 'test', node: 'a', start }],
         createLogger('test', 'silent'),
       );
-      one.open();
-      return one;
+      instance.open();
+      return instance;
     };
     await createJob(store, job('again', '12:00', [['repeat-missed', '1']]), 'test');
     await createJob(store, job('lost', '12:00'), 'test');

@@ -28,7 +28,7 @@ export interface JobType {
 /**
  * Upper bound for the timer, so that a clock change (manual or after a suspend) is noticed within this time.
  */
-const longestWait = 3600_000;
+const maxTimerDelayMs = 3600_000;
 
 export class JobScheduler {
   private known: readonly Section[] = [];
@@ -55,8 +55,8 @@ export class JobScheduler {
     });
     const isRepeated = ({ job }: { readonly job: Section }) => sectionValue(job, 'repeat-missed') === '1';
     this.start(missed.filter(isRepeated));
-    for (const { job, time, due } of missed.filter((one) => !isRepeated(one))) {
-      this.tellMissed(job, time, due).catch((error: unknown) =>
+    for (const { job, time, due } of missed.filter((entry) => !isRepeated(entry))) {
+      this.reportMissed(job, time, due).catch((error: unknown) =>
         this.log.error({ err: error, job: job.id }, 'a missed job could not be reported'),
       );
     }
@@ -91,13 +91,13 @@ export class JobScheduler {
     return due !== undefined && due <= this.since ? due : undefined;
   }
 
-  private async tellMissed(job: Section, time: number, due: number): Promise<void> {
+  private async reportMissed(job: Section, time: number, due: number): Promise<void> {
     const type = this.typeOf(job);
     if (type?.missed && (await claimRun(this.store, job, time, type.node))) await type.missed(job, due);
   }
 
   private typeOf(job: Section): JobType | undefined {
-    return this.types.find((one) => one.type === job.type);
+    return this.types.find((jobType) => jobType.type === job.type);
   }
 
   private start(due: readonly { readonly job: Section; readonly time: number }[]): void {
@@ -126,7 +126,7 @@ export class JobScheduler {
           this.arm();
         }
       }),
-      Math.min(longestWait, Math.max(0, wait)),
+      Math.min(maxTimerDelayMs, Math.max(0, wait)),
     );
   }
 }

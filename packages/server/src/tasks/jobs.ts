@@ -36,7 +36,7 @@ export function requireJob(store: ConfigStore, type: string, id: string): Sectio
 /** Throws RyokanError 'exists' if the ID is taken. IDs are unique across all job types. */
 export async function createJob(store: ConfigStore, job: Section, author: string): Promise<void> {
   await changeSections(store, jobsCfg, { author }, (sections) => {
-    if (sections.some((one) => one.id === job.id)) {
+    if (sections.some((section) => section.id === job.id)) {
       throw new RyokanError('exists', msg('job.exists')`job '${job.id}' already exists`);
     }
     return [...sections, job];
@@ -52,8 +52,8 @@ export async function changeJob(
   author: string,
 ): Promise<void> {
   await changeSections(store, jobsCfg, { author }, (sections) => {
-    if (!sections.some((one) => one.type === type && one.id === id)) requireJob(store, type, id);
-    return sections.map((one) => (one.type === type && one.id === id ? edit(one) : one));
+    if (!sections.some((section) => section.type === type && section.id === id)) requireJob(store, type, id);
+    return sections.map((section) => (section.type === type && section.id === id ? edit(section) : section));
   });
 }
 
@@ -61,7 +61,7 @@ export async function changeJob(
 export async function removeJob(store: ConfigStore, type: string, id: string, author: string): Promise<void> {
   const job = requireJob(store, type, id);
   await changeSections(store, jobsCfg, { author }, (sections) =>
-    sections.filter((one) => one.type !== type || one.id !== id),
+    sections.filter((section) => section.type !== type || section.id !== id),
   );
   const states = [statePath(job), ...store.list(`${statePath(job)}/`).map(({ path }) => path)];
   await store.commit(

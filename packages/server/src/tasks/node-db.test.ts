@@ -45,7 +45,7 @@ describe('task index', () => {
     const ids = (filter: Parameters<NodeDb['list']>[0]) =>
       db
         .list(filter)
-        .rows.map((one) => one.upid.slice(-1))
+        .rows.map((task) => task.upid.slice(-1))
         .join('');
     expect(ids({ source: 'all' })).toBe('34210');
     expect(ids({})).toBe('4210');
@@ -102,13 +102,13 @@ test('reruns an undo step whose process was killed while running it', async () =
   db.addUndo('t', { name: 'remove', args: { volid: 'first' } });
   db.addUndo('t', { name: 'remove', args: { volid: 'second' } });
   const killed = new UndoTable();
-  let begun = '';
+  let started = '';
   killed.on('remove', ({ volid }) => {
-    begun = String(volid);
+    started = String(volid);
     return new Promise(() => {});
   });
   void killed.runAll(db, 't', () => {});
-  await expect.poll(() => begun).toBe('second');
+  await expect.poll(() => started).toBe('second');
   const removed: string[] = [];
   const next = new UndoTable();
   next.on('remove', async ({ volid }) => void removed.push(String(volid)));
@@ -121,17 +121,17 @@ describe('locks', () => {
     const second = new NodeDb(join(folder, 'node.db'));
     const locks = [new NodeLocks(db, () => 'one'), new NodeLocks(second, () => 'two')];
     let inside = 0;
-    let most = 0;
+    let maxInside = 0;
     await Promise.all(
       Array.from({ length: 12 }, (_, i) =>
         locks[i % 2]?.with('x', async () => {
-          most = Math.max(most, ++inside);
+          maxInside = Math.max(maxInside, ++inside);
           await new Promise((done) => setTimeout(done, 2));
           inside--;
         }),
       ),
     );
-    expect(most).toBe(1);
+    expect(maxInside).toBe(1);
     second.close();
   });
 

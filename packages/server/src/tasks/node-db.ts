@@ -7,7 +7,7 @@
 import { type AnyText, Text, type WireText } from '@ryokan/api/text.ts';
 import { isAlive } from '../host/process/procfs.ts';
 import { openSqlite, type SqliteDatabase, type SqliteStatement, type SqlValue } from '../host/sqlite.ts';
-import { KeptAnswers } from './idempotency-store.ts';
+import { IdempotencyStore } from './idempotency-store.ts';
 import type { TaskFilter, TaskRow } from './tasks.ts';
 import { deferredPrefix } from './undo.ts';
 
@@ -56,7 +56,7 @@ export class NodeDb {
   private readonly db: SqliteDatabase;
   private readonly statements = new Map<string, unknown>();
   /** Stored responses to requests with an Idempotency-Key. */
-  readonly answers: KeptAnswers;
+  readonly idempotency: IdempotencyStore;
 
   constructor(file: string) {
     this.db = openSqlite(file, { cacheKiB: 256 });
@@ -74,7 +74,7 @@ export class NodeDb {
       CREATE INDEX IF NOT EXISTS undos_by_task ON undos (upid);
       CREATE TABLE IF NOT EXISTS cluster_log (uid INTEGER PRIMARY KEY AUTOINCREMENT, time INTEGER NOT NULL,
         pri INTEGER NOT NULL, tag TEXT NOT NULL, pid INTEGER NOT NULL, user TEXT NOT NULL, msg TEXT NOT NULL) STRICT;`);
-    this.answers = new KeptAnswers(this.db);
+    this.idempotency = new IdempotencyStore(this.db);
   }
 
   insertTask(row: TaskRow, method: string): void {
@@ -266,11 +266,11 @@ export class NodeDb {
   private sql<Parameters extends readonly SqlValue[], Row extends readonly SqlValue[] = []>(
     text: string,
   ): SqliteStatement<Parameters, Row> {
-    const kept = this.statements.get(text) as SqliteStatement<Parameters, Row> | undefined;
-    if (kept) return kept;
-    const made = this.db.prepare<Parameters, Row>(text);
-    this.statements.set(text, made);
-    return made;
+    const cached = this.statements.get(text) as SqliteStatement<Parameters, Row> | undefined;
+    if (cached) return cached;
+    const statement = this.db.prepare<Parameters, Row>(text);
+    this.statements.set(text, statement);
+    return statement;
   }
 
   close(): void {
@@ -298,7 +298,7 @@ function conditions(filter: TaskFilter): { sql: string; values: SqlValue[] } {
   if (filter.until !== undefined) add('starttime <= ?', filter.until);
   if (filter.errors) add("status IS NOT NULL AND status <> 'OK' AND status NOT LIKE 'WARNINGS:%'");
   if (filter.statusfilter && filter.statusfilter.length > 0) {
-    const sql = filter.statusfilter.map((one) => statusConditions[one] ?? '0').join(' OR ');
+    const sql = filter.statusfilter.map((status) => statusConditions[status] ?? '0').join(' OR ');
     add(`(${sql})`);
   }
   return { sql: parts.length > 0 ? `WHERE ${parts.join(' AND ')}` : '', values };

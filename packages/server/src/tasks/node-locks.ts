@@ -10,8 +10,8 @@ import type { LockOwner, NodeDb } from './node-db.ts';
  * A waiter polls with exponential backoff between these delays, because SQLite cannot wake another process.
  * Contention is rare and usually brief.
  */
-const firstPause = 10;
-const longestPause = 250;
+const initialPollDelayMs = 10;
+const maxPollDelayMs = 250;
 
 export class NodeLocks implements Locks {
   private counter = 0;
@@ -30,7 +30,7 @@ export class NodeLocks implements Locks {
     // Each call gets a unique owner ID, so that calls in the same process also exclude each other.
     const owner = `${this.owner()}#${++this.counter}`;
     const me = { owner, pid: process.pid, pstart: processStat(process.pid)?.startTime ?? 0 };
-    await this.take(name, me, options.timeout ?? 10_000, options.signal);
+    await this.acquire(name, me, options.timeout ?? 10_000, options.signal);
     try {
       return await work();
     } finally {
@@ -42,9 +42,9 @@ export class NodeLocks implements Locks {
     return this.db.lockHolder(name)?.owner.replace(/#\d+$/, '');
   }
 
-  private async take(name: string, me: LockOwner, timeout: number, signal?: AbortSignal): Promise<void> {
+  private async acquire(name: string, me: LockOwner, timeout: number, signal?: AbortSignal): Promise<void> {
     const deadline = Date.now() + timeout;
-    for (let pause = firstPause; ; pause = Math.min(pause * 1.3, longestPause)) {
+    for (let pause = initialPollDelayMs; ; pause = Math.min(pause * 1.3, maxPollDelayMs)) {
       const holder = this.db.lock(name, me);
       if (!holder) return;
       if (Date.now() >= deadline) {

@@ -7,18 +7,18 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { processStat } from '../host/process/procfs.ts';
 
 /** How long to wait for killed processes to exit. A process that is stuck in the kernel may never exit. */
-const patience = 3000;
+const killTimeoutMs = 3000;
 
 /**
  * Kills the remaining members of the process group led by the worker with this `pid` and start time `pstart`.
  * Guests are not affected, because QEMU runs in its own session.
  */
-export async function endGroup(pid: number, pstart: number): Promise<void> {
+export async function killProcessGroup(pid: number, pstart: number): Promise<void> {
   const leader = processStat(pid);
   // The PID was reused, so the group no longer exists. The kernel does not reuse a PID while a group with
   // that ID exists.
   if (leader && leader.startTime !== pstart) return;
-  for (const deadline = Date.now() + patience; Date.now() < deadline; await sleep(5)) {
+  for (const deadline = Date.now() + killTimeoutMs; Date.now() < deadline; await sleep(5)) {
     const members = livingMembers(pid);
     if (members.length === 0) return;
     for (const member of members) {

@@ -41,22 +41,26 @@ afterEach(() => {
 });
 
 async function logOf(work: (task: TaskContext) => void) {
-  const told: ToDaemon[] = [];
+  const sent: ToDaemon[] = [];
   await runTask({ upid, method: 'qemu.start', params: {}, user: 'root@pam' }, async (task) => work(task), {
     db,
     logFolder: folder,
     undos: new UndoTable(),
     signal: new AbortController().signal,
-    tell: (message) => told.push(message),
+    send: (message) => sent.push(message),
   });
   const { lines } = await readLines(taskLogPath(folder, upid), 0, 0);
   const texts = await taskLogTexts(folder, upid);
-  return { lines, ids: lines.map((line) => texts.get(line)?.id), told };
+  return { lines, ids: lines.map((line) => texts.get(line)?.id), told: sent };
 }
 
 test('writes a plain English log and stores IDs for messages but not for program output', async () => {
   const output = 'two lines\nof a program';
-  const { lines, ids, told } = await logOf((task) => {
+  const {
+    lines,
+    ids,
+    told: sent,
+  } = await logOf((task) => {
     task.log(output);
     task.log(msg('a.made')`made '${'x'}'`);
     task.warn(msg('a.careful')`be careful:\n${'with\nthis'}`);
@@ -65,7 +69,7 @@ test('writes a plain English log and stores IDs for messages but not for program
     ...['two lines', 'of a program', "made 'x'", 'WARN: be careful: with this', 'TASK WARNINGS: 1'],
   ]);
   expect(ids).toEqual([undefined, undefined, 'a.made', 'task.warning', 'task.endedWithWarnings']);
-  expect(told.flatMap((one) => (one.type === 'log' ? [one.line.t] : []))).toEqual(lines);
+  expect(sent.flatMap((message) => (message.type === 'log' ? [message.line.t] : []))).toEqual(lines);
   expect(db.task(upid)).toMatchObject({ status: 'WARNINGS: 1' });
   await removeTaskLog(folder, upid);
   expect((await taskLogTexts(folder, upid)).size).toBe(0);

@@ -3,7 +3,7 @@
  * the exit status.
  */
 import { textOf } from '@ryokan/api/errors.ts';
-import { type AnyText, inOneLine, msg, Text, withTexts } from '@ryokan/api/text.ts';
+import { type AnyText, msg, Text, toSingleLine, withTexts } from '@ryokan/api/text.ts';
 import type { Job, ToDaemon } from './messages.ts';
 import type { NodeDb } from './node-db.ts';
 import type { TaskContext } from './task.ts';
@@ -16,11 +16,11 @@ export interface RunTaskOptions {
   readonly undos: UndoTable;
   readonly signal: AbortSignal;
   /** Sends a message to the daemon. Must not throw. */
-  readonly tell: (message: ToDaemon) => void;
+  readonly send: (message: ToDaemon) => void;
 }
 
 /** Minimum interval between progress messages to the daemon. */
-const progressEvery = 100;
+const progressIntervalMs = 100;
 
 /**
  * Runs a task and resolves to true if it succeeded. A failure is recorded in the task's status instead of
@@ -31,17 +31,17 @@ export async function runTask(
   work: (task: TaskContext) => Promise<void>,
   options: RunTaskOptions,
 ): Promise<boolean> {
-  const { db, undos, tell } = options;
+  const { db, undos, send } = options;
   const { upid } = job;
   const writer = new TaskLogWriter(options.logFolder, upid);
   let lines = 0;
   const logLine = (line: AnyText) => {
     writer.line(line);
-    tell({ type: 'log', upid, line: { n: ++lines, ...withTexts({ t: line }) } });
+    send({ type: 'log', upid, line: { n: ++lines, ...withTexts({ t: line }) } });
   };
   const log = (line: AnyText) => {
-    if (line instanceof Text) logLine(inOneLine(line));
-    else for (const one of line.split('\n')) logLine(one);
+    if (line instanceof Text) logLine(toSingleLine(line));
+    else for (const part of line.split('\n')) logLine(part);
   };
   let warnings = 0;
   let lastProgress = 0;
@@ -56,9 +56,9 @@ export async function runTask(
     },
     progress(fraction, note) {
       const now = Date.now();
-      if (now - lastProgress < progressEvery && fraction < 1) return;
+      if (now - lastProgress < progressIntervalMs && fraction < 1) return;
       lastProgress = now;
-      tell({
+      send({
         type: 'progress',
         upid,
         fraction: Math.min(1, Math.max(0, fraction)),
@@ -67,10 +67,10 @@ export async function runTask(
     },
     undo: (name, args) => db.addUndo(upid, { name, args }),
     keep: () => db.clearUndos(upid),
-    takeBack: () => undos.runAll(db, upid, log),
+    rollBack: () => undos.runAll(db, upid, log),
   };
   let status: AnyText;
-  let good = false;
+  let succeeded = false;
   try {
     await work(context);
     db.clearUndos(upid);
@@ -78,16 +78,16 @@ export async function runTask(
     log(
       warnings > 0 ? msg('task.endedWithWarnings')`TASK WARNINGS: ${warnings}` : msg('task.ended')`TASK OK`,
     );
-    good = true;
+    succeeded = true;
   } catch (error) {
     await undos.runAll(db, upid, log);
-    status = options.signal.aborted ? interrupted : inOneLine(textOf(error));
+    status = options.signal.aborted ? interrupted : toSingleLine(textOf(error));
     if (status === '') status = 'unknown error';
     log(taskError(status));
   }
   db.endTask(upid, status, Math.floor(Date.now() / 1000));
-  tell({ type: 'end', upid });
-  return good;
+  send({ type: 'end', upid });
+  return succeeded;
 }
 
 /** The exit status of a task that was stopped. */

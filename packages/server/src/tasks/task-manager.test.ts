@@ -31,7 +31,7 @@ async function openManager(): Promise<TaskManager> {
     logFolder: join(folder, 'tasks'),
     socket: join(folder, 'worker.sock'),
     workerCommand: ['/bin/false'],
-    patience: 200,
+    workerTimeoutMs: 200,
     undos,
     log: pino({ level: 'silent' }),
     onTask: () => {},

@@ -8,14 +8,14 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import type { Method, ParamsOf } from '@ryokan/api/method.ts';
 import { formatUpid } from '@ryokan/api/schema/upid.ts';
 import { type AnyText, msg, type WireText } from '@ryokan/api/text.ts';
-import { demandReal, rehearsed } from '../config-store/dry-run.ts';
+import { assertNotDryRun, skipInDryRun } from '../config-store/dry-run.ts';
 import { type LinePage, readLines } from '../host/line-file.ts';
 import type { Logger } from '../host/log.ts';
 import { isAlive, processStat } from '../host/process/procfs.ts';
 import { DeferredUndos } from './deferred-undos.ts';
 import type { LogLine, ToDaemon } from './messages.ts';
 import { inlinePrefix, type NodeDb, type UndoRecord } from './node-db.ts';
-import { endGroup } from './process-group.ts';
+import { killProcessGroup } from './process-group.ts';
 import { interrupted, taskError } from './run-task.ts';
 import { removeTaskLog, TaskLogWriter, taskLogPath, taskLogTexts } from './task-log.ts';
 import type { TaskFilter, TaskRow, Tasks } from './tasks.ts';
@@ -29,7 +29,7 @@ export interface TaskManagerOptions {
   readonly socket: string;
   readonly workerCommand: readonly string[];
   /** See `WorkerPoolOptions`. */
-  readonly patience?: number;
+  readonly workerTimeoutMs?: number;
   readonly undos: UndoTable;
   readonly log: Logger;
   /** Called when a task starts, ends or reports progress. */
@@ -39,7 +39,7 @@ export interface TaskManagerOptions {
   readonly onLog: (row: TaskRow, line: LogLine) => void;
 }
 
-interface Running {
+interface RunningTask {
   row: TaskRow;
   worker: Worker | undefined;
   /** Stops the task. Set only for inline tasks. */
@@ -48,13 +48,13 @@ interface Running {
 }
 
 /** Number of finished tasks to keep in the index. */
-const keptTasks = 5000;
+const maxFinishedTasks = 5000;
 /** The index is trimmed each time this many tasks have ended. */
 const trimEvery = 500;
 /** Time that a worker has to reconnect after a daemon restart. */
-const adoptWithin = 5000;
+const reconnectTimeoutMs = 5000;
 /** Retry delay if the end of a task could not be recorded. */
-const tryAgainAfter = 5000;
+const retryDelayMs = 5000;
 /** How long the daemon's start waits for the undos of interrupted tasks in a cluster. */
 const startupUndoWaitMs = 3000;
 /** Exit status of an inline task whose daemon exited. */
@@ -63,7 +63,7 @@ const daemonEnded = msg('task.daemonEnded')`the node was stopped`;
 const now = (): number => Math.floor(Date.now() / 1000);
 
 export class TaskManager implements Tasks {
-  private readonly running = new Map<string, Running>();
+  private readonly running = new Map<string, RunningTask>();
   private readonly pool: WorkerPool;
   private readonly deferred: DeferredUndos;
   private recovery: Promise<void> = Promise.resolve();
@@ -77,7 +77,7 @@ export class TaskManager implements Tasks {
       socket: options.socket,
       command: options.workerCommand,
       log: options.log,
-      ...(options.patience === undefined ? {} : { patience: options.patience }),
+      ...(options.workerTimeoutMs === undefined ? {} : { workerTimeoutMs: options.workerTimeoutMs }),
       onMessage: (message) => this.receive(message),
       onAdopted: (upid, worker) => this.adopt(upid, worker),
       onGone: (worker) => void this.workerGone(worker),
@@ -124,7 +124,7 @@ export class TaskManager implements Tasks {
     user: string,
     undo: readonly UndoRecord[] = [],
   ): Promise<string> {
-    demandReal(`the start of a task of ${method.id}`);
+    assertNotDryRun(`the start of a task of ${method.id}`);
     const declared = method.task;
     if (!declared) throw new Error(`method ${method.id} is not a task`);
     const values = params as Record<string, unknown>;
@@ -153,17 +153,17 @@ export class TaskManager implements Tasks {
     try {
       worker = await this.pool.take();
       const row = this.register(type, id, user, worker, method);
-      for (const one of undo) this.options.db.addUndo(row.upid, one);
+      for (const record of undo) this.options.db.addUndo(row.upid, record);
       return { worker, row };
     } catch (error) {
       worker?.dismiss();
-      await this.takeBack(undo);
+      await this.rollBack(undo);
       throw error;
     }
   }
 
   /** Reverts changes that have no task: a synchronous update, or the preparation of a task that could not start. */
-  async takeBack(undo: readonly UndoRecord[]): Promise<void> {
+  async rollBack(undo: readonly UndoRecord[]): Promise<void> {
     const { db, undos, log } = this.options;
     const key = `daemon:${randomUUID()}`;
     const records = undoRecords(undo);
@@ -175,7 +175,7 @@ export class TaskManager implements Tasks {
       if (name && upid !== key) deferred.unshift({ name, args });
     };
     await undos.runAll({ ...records, updateUndo }, key, (line) => log.warn(String(line)));
-    for (const one of deferred) db.addUndo(`${deferredPrefix}${key}`, one);
+    for (const record of deferred) db.addUndo(`${deferredPrefix}${key}`, record);
   }
 
   /**
@@ -188,18 +188,18 @@ export class TaskManager implements Tasks {
     user: string,
     onStop: () => void,
   ): { upid: string; end(status: AnyText): void } {
-    demandReal(`a task ${type}`);
+    assertNotDryRun(`a task ${type}`);
     const pstart = processStat(process.pid)?.startTime ?? 0;
     const row = this.register(type, id, user, { pid: process.pid, pstart }, `${inlinePrefix}${type}`);
     const end = (status: AnyText) =>
-      void this.untilDone(() => {
+      void this.retryUntilSuccess(() => {
         if (this.options.db.endTask(row.upid, status, now())) this.ended(task);
       });
     const stop = (status: AnyText) => {
       end(status);
       onStop();
     };
-    const task: Running = { row, worker: undefined, stop, waiters: [] };
+    const task: RunningTask = { row, worker: undefined, stop, waiters: [] };
     this.running.set(row.upid, task);
     this.options.onTask(row);
     return { upid: row.upid, end };
@@ -224,7 +224,7 @@ export class TaskManager implements Tasks {
 
   async stop(upid: string): Promise<void> {
     const task = this.running.get(upid);
-    if (!task || rehearsed(`stops the task ${upid}`)) return;
+    if (!task || skipInDryRun(`stops the task ${upid}`)) return;
     if (task.stop) task.stop(interrupted);
     else if (task.worker) task.worker.send({ type: 'stop' });
     // The worker has not reconnected yet after a daemon restart.
@@ -287,7 +287,7 @@ export class TaskManager implements Tasks {
     } else this.ended(task);
   }
 
-  private ended(task: Running): void {
+  private ended(task: RunningTask): void {
     const row = this.options.db.task(task.row.upid) ?? task.row;
     this.running.delete(row.upid);
     this.options.onTask(row);
@@ -298,7 +298,7 @@ export class TaskManager implements Tasks {
 
   private async trim(): Promise<void> {
     this.endedSinceTrim = 0;
-    for (const upid of this.options.db.trim(keptTasks)) {
+    for (const upid of this.options.db.trim(maxFinishedTasks)) {
       await removeTaskLog(this.options.logFolder, upid);
     }
   }
@@ -321,8 +321,8 @@ export class TaskManager implements Tasks {
   private watchUnconnected(): void {
     const unconnected = () => [...this.running.values()].filter((task) => !task.worker && !task.stop);
     if (unconnected().length === 0) return;
-    setTimeout(() => this.inBackground(look()), adoptWithin).unref();
-    const look = async () => {
+    setTimeout(() => this.inBackground(check()), reconnectTimeoutMs).unref();
+    const check = async () => {
       for (const { row } of unconnected()) if (!isAlive(row.pid, row.pstart)) await this.finishDeadTask(row);
       this.watchUnconnected();
     };
@@ -332,12 +332,12 @@ export class TaskManager implements Tasks {
    * Retries `work` until it succeeds, so that a full disk or a locked database cannot leave a task marked as
    * running forever.
    */
-  private async untilDone(work: () => void | Promise<void>): Promise<void> {
+  private async retryUntilSuccess(work: () => void | Promise<void>): Promise<void> {
     try {
       await work();
     } catch (error) {
       this.options.log.error({ err: error }, 'the end of a task could not be recorded; trying again');
-      setTimeout(() => void this.untilDone(work), tryAgainAfter).unref();
+      setTimeout(() => void this.retryUntilSuccess(work), retryDelayMs).unref();
     }
   }
 
@@ -352,10 +352,10 @@ export class TaskManager implements Tasks {
    */
   private finishDeadTask(row: TaskRow): Promise<void> {
     const { db, undos, logFolder } = this.options;
-    return this.untilDone(async () => {
+    return this.retryUntilSuccess(async () => {
       if (db.task(row.upid)?.endtime === undefined) {
         const writer = new TaskLogWriter(logFolder, row.upid);
-        await endGroup(row.pid, row.pstart);
+        await killProcessGroup(row.pid, row.pstart);
         await undos.runAll(db, row.upid, (line) => writer.line(line), { interrupted: true });
         const status = msg('task.workerEnded')`the worker process ended unexpectedly`;
         writer.line(taskError(status));

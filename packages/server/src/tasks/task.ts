@@ -27,5 +27,5 @@ export interface TaskContext {
    * Runs the registered undo steps immediately, newest first. Use this if part of the work failed but the
    * task continues.
    */
-  takeBack(): Promise<void>;
+  rollBack(): Promise<void>;
 }

@@ -28,7 +28,7 @@ afterEach(() => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-async function open(program: string, patience: number): Promise<WorkerPool> {
+async function open(program: string, workerTimeoutMs: number): Promise<WorkerPool> {
   const script = join(folder, 'worker.cjs');
   writeFileSync(script, idleWorker);
   const socket = join(folder, 'worker.sock');
@@ -36,7 +36,7 @@ async function open(program: string, patience: number): Promise<WorkerPool> {
     socket,
     command: [program, script, socket],
     log: pino({ level: 'silent' }),
-    patience,
+    workerTimeoutMs,
     onMessage: () => {},
     onAdopted: () => {},
     onGone: (worker) => gone.push(worker.pid),
@@ -48,7 +48,7 @@ async function open(program: string, patience: number): Promise<WorkerPool> {
 test('serves many concurrent requests with a separate worker each', async () => {
   await open(process.execPath, 20_000);
   const workers = await Promise.all(Array.from({ length: 8 }, () => pool.take()));
-  expect(new Set(workers.map((one: Worker) => one.pid)).size).toBe(8);
+  expect(new Set(workers.map((taken: Worker) => taken.pid)).size).toBe(8);
   for (const worker of workers) worker.dismiss();
   await expect.poll(() => gone.length, { timeout: 5000 }).toBe(8);
 }, 30_000);

@@ -10,7 +10,7 @@ import { availableParallelism } from 'node:os';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { Logger } from '../host/log.ts';
-import { returnsMemory } from '../host/process/heap-tuning.ts';
+import { mallocTrimEnv } from '../host/process/heap-tuning.ts';
 import { guarded } from '../host/unexpected-errors.ts';
 import { jsonLines, type ToDaemon, type ToWorker } from './messages.ts';
 
@@ -32,32 +32,32 @@ export interface WorkerPoolOptions {
   /** Called when the worker that runs `upid` reconnects after a daemon restart. */
   readonly onAdopted: (upid: string, worker: Worker) => void;
   /** How long a task waits for a worker. Defaults to 2 minutes. */
-  readonly patience?: number;
+  readonly workerTimeoutMs?: number;
   /** Called when the connection to a worker closes, which means that its process has exited. */
   readonly onGone: (worker: Worker) => void;
 }
 
 /** Delay between taking the spare worker and starting the next one. */
-const refillDelay = 150;
+const refillDelayMs = 150;
 /** Retry delay after a worker failed to start. */
-const retryDelay = 1000;
+const retryDelayMs = 1000;
 /**
  * Maximum number of workers that start concurrently. More would only slow down each other and the running
  * tasks.
  */
 const maxStarting = Math.min(4, Math.ceil(availableParallelism() / 2));
 /** Number of workers that is enough to saturate the machine with short tasks. */
-const enoughForShort = availableParallelism() + 1;
+const maxShortTaskWorkers = availableParallelism() + 1;
 /** For this long after a worker finished a task, the pool expects more workers to become free soon. */
-const reuseHolds = 1000;
+const reuseWindowMs = 1000;
 /** How long a worker that has run a task stays idle waiting for another one. */
-const restHolds = 5000;
+const idleTimeoutMs = 5000;
 /** Tolerance for timers that fire early. */
-const timerSlack = 20;
+const timerSlackMs = 20;
 /** Each worker uses about 60 MB. Beyond this limit, tasks wait for a free worker. */
 const maxWorkers = 64;
 /** How long a task waits for a worker. On a small machine, a burst of tasks can queue for a long time. */
-const defaultPatience = 120_000;
+const defaultWorkerTimeoutMs = 120_000;
 
 export class WorkerPool {
   private server: Server | undefined;
@@ -90,7 +90,7 @@ export class WorkerPool {
     const spare = this.idle.shift();
     // Delay the next spare so that the task has priority, because starting Node.js keeps a core busy.
     if (spare) {
-      this.refillIn(refillDelay);
+      this.refillIn(refillDelayMs);
       return Promise.resolve(spare);
     }
     return new Promise<Worker>((resolve, reject) => {
@@ -100,8 +100,8 @@ export class WorkerPool {
       };
       const timer = setTimeout(() => {
         this.waiting.splice(this.waiting.indexOf(waiter), 1);
-        reject(noWorker(this.connected.size));
-      }, this.options.patience ?? defaultPatience);
+        reject(noWorkerError(this.connected.size));
+      }, this.options.workerTimeoutMs ?? defaultWorkerTimeoutMs);
       this.waiting.push(waiter);
       this.refill();
     });
@@ -122,30 +122,30 @@ export class WorkerPool {
     const wanted = this.waiting.length + 1;
     // Limit the pool while tasks are short. Starting a process takes longer than such a task and uses CPU
     // time that the running tasks need.
-    const short = performance.now() - this.lastReuse < reuseHolds;
-    const most = short && this.waiting.length > 0 ? enoughForShort : maxWorkers;
-    const room = () => this.starting < maxStarting && this.connected.size + this.starting < most;
-    while (!this.closed && this.idle.length + this.starting < wanted && room()) this.startOne();
+    const hasShortTasks = performance.now() - this.lastReuse < reuseWindowMs;
+    const limit = hasShortTasks && this.waiting.length > 0 ? maxShortTaskWorkers : maxWorkers;
+    const canStart = () => this.starting < maxStarting && this.connected.size + this.starting < limit;
+    while (!this.closed && this.idle.length + this.starting < wanted && canStart()) this.startOne();
     // Check again later, because a task that is queued behind long-running tasks does need a new worker.
-    if (most === enoughForShort) this.refillIn(reuseHolds);
+    if (limit === maxShortTaskWorkers) this.refillIn(reuseWindowMs);
   }
 
   private startOne(): void {
     const [program, ...args] = this.options.command as [string, ...string[]];
     this.starting++;
     // Enlarge the libuv thread pool, so that file operations do not queue behind backup compression.
-    const env = { ...process.env, ...returnsMemory, UV_THREADPOOL_SIZE: '16' };
+    const env = { ...process.env, ...mallocTrimEnv, UV_THREADPOOL_SIZE: '16' };
     const child = spawn(program, args, { detached: true, env, stdio: ['ignore', 'inherit', 'inherit'] });
     child.on('error', (error) => {
       this.starting--;
       this.options.log.error({ err: error }, 'could not start a worker');
-      this.refillIn(retryDelay);
+      this.refillIn(retryDelayMs);
     });
     child.on('exit', (code, signal) => {
       if (this.pendingPids.delete(child.pid ?? -1)) {
         this.starting--;
         this.options.log.error({ code, signal }, 'a worker ended before it was ready');
-        this.refillIn(retryDelay);
+        this.refillIn(retryDelayMs);
       }
     });
     if (child.pid !== undefined) this.pendingPids.add(child.pid);
@@ -163,8 +163,8 @@ export class WorkerPool {
       jsonLines<ToDaemon>(
         guarded('a message of a worker', (message) => {
           if (message.type === 'hello') {
-            worker = this.welcome(socket, message);
-          } else if (worker && message.type === 'idle') this.idleAgain(worker);
+            worker = this.handleHello(socket, message);
+          } else if (worker && message.type === 'idle') this.handleIdle(worker);
           else if (worker) this.options.onMessage(message, worker);
         }),
       ),
@@ -175,7 +175,7 @@ export class WorkerPool {
       const spare = this.idle.indexOf(worker);
       if (spare >= 0) this.idle.splice(spare, 1);
       else this.options.onGone(worker);
-      this.refillIn(spare >= 0 ? retryDelay : refillDelay);
+      this.refillIn(spare >= 0 ? retryDelayMs : refillDelayMs);
     });
   }
 
@@ -183,14 +183,14 @@ export class WorkerPool {
    * Reuses a worker that has finished its task, so that one process can serve a series of short tasks. If no
    * task arrives for a while, a fresh spare replaces it.
    */
-  private idleAgain(worker: Worker): void {
+  private handleIdle(worker: Worker): void {
     this.lastReuse = performance.now();
     const waiter = this.waiting.shift();
     if (waiter) return waiter(worker);
-    if (this.idle.length >= enoughForShort) return worker.dismiss();
+    if (this.idle.length >= maxShortTaskWorkers) return worker.dismiss();
     this.used.add(worker);
     this.idle.push(worker);
-    setTimeout(() => this.trim(), restHolds).unref();
+    setTimeout(() => this.trim(), idleTimeoutMs).unref();
   }
 
   /**
@@ -198,7 +198,7 @@ export class WorkerPool {
    * behind.
    */
   private trim(): void {
-    if (this.closed || performance.now() - this.lastReuse < restHolds - timerSlack) return;
+    if (this.closed || performance.now() - this.lastReuse < idleTimeoutMs - timerSlackMs) return;
     // Without a used worker there is nothing to replace, and only `refill` decides how many workers to start.
     if (!this.idle.some((worker) => this.used.has(worker))) return;
     const fresh = this.idle.find((worker) => !this.used.has(worker));
@@ -210,7 +210,7 @@ export class WorkerPool {
     for (const worker of rest) worker.dismiss();
   }
 
-  private welcome(socket: Socket, hello: ToDaemon & { type: 'hello' }): Worker {
+  private handleHello(socket: Socket, hello: ToDaemon & { type: 'hello' }): Worker {
     const worker: Worker = {
       pid: hello.pid,
       pstart: hello.pstart,
@@ -233,7 +233,7 @@ export class WorkerPool {
   }
 }
 
-function noWorker(present: number): RyokanError {
+function noWorkerError(present: number): RyokanError {
   const reason =
     present >= maxWorkers
       ? msg('task.tooMany')`${present} tasks are already running; wait until some of them have finished`

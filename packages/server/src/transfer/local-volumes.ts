@@ -6,7 +6,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { readMembers } from '../cluster/members-document.ts';
 import type { GuestConfigFile } from '../guests/core/config/config-file.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
-import { isCdrom, isCloudInit, namesVolume, salvageDrive } from '../guests/qemu/drive-value.ts';
+import { isCdrom, isCloudInit, refersToVolume, salvageDrive } from '../guests/qemu/drive-value.ts';
 import { qemuKind } from '../guests/qemu/kind.ts';
 import { isForNode, isOn, isShared } from '../storage/storage-config.ts';
 
@@ -39,7 +39,7 @@ export function missingStorages(services: StorageServices, file: GuestConfigFile
  * Throws 'state' if the target lacks a storage, listing the nodes that have them all. `missingOn` returns the
  * required storages that a node lacks.
  */
-export function demandStorages(
+export function assertStoragesOnTarget(
   { store, settings }: Pick<GuestServices, 'store' | 'settings'>,
   vmid: number,
   target: string,
@@ -48,12 +48,12 @@ export function demandStorages(
   const missing = missingOn(target);
   if (missing.length === 0) return;
   const others = Object.keys(readMembers(store)?.nodes ?? {}).filter((node) => node !== settings.node);
-  const good = others.filter((node) => missingOn(node).length === 0).join(', ') || '-';
+  const suitableNodes = others.filter((node) => missingOn(node).length === 0).join(', ') || '-';
   throw new RyokanError(
     'state',
     msg(
       'migration.missingStorages',
-    )`Storages of guest ${vmid} are not available on node '${target}': ${missing.join(', ')}. Nodes that have them: ${good}`,
+    )`Storages of guest ${vmid} are not available on node '${target}': ${missing.join(', ')}. Nodes that have them: ${suitableNodes}`,
   );
 }
 
@@ -68,7 +68,7 @@ function volumesIn(file: GuestConfigFile): LocalVolume[] {
   for (const properties of [file.properties, file.pending.properties]) {
     for (const key of keys) {
       const drive = properties[key] === undefined ? undefined : salvageDrive(key, properties[key]);
-      if (!drive || !namesVolume(drive) || found.has(drive.file)) continue;
+      if (!drive || !refersToVolume(drive) || found.has(drive.file)) continue;
       const kind = isCloudInit(drive)
         ? 'cloudinit'
         : isCdrom(drive)

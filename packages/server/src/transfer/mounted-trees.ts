@@ -4,7 +4,7 @@ import { mountOf } from '../guests/lxc/copy/fill-volume.ts';
 import { MountNamespace } from '../guests/lxc/volumes/mount-namespace.ts';
 import { flushTree, type TreePlace } from './rsync.ts';
 
-export interface ArrivingTree {
+export interface IncomingTree {
   readonly key: string;
   readonly volid: string;
   readonly format: string;
@@ -16,7 +16,7 @@ export interface ArrivingTree {
  */
 export async function withMountedTrees<T>(
   services: GuestServices,
-  trees: readonly ArrivingTree[],
+  trees: readonly IncomingTree[],
   work: (placeOf: (key: string) => TreePlace) => Promise<T>,
 ): Promise<T> {
   const namespace = await MountNamespace.open([], services.paths.lxcRun);

@@ -7,10 +7,10 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import type { Duplex } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
-import { demandDone } from '../guests/lxc/copy/copy-tree.ts';
+import { assertCopySucceeded } from '../guests/lxc/copy/copy-tree.ts';
 import { enterRoot } from '../guests/lxc/template/root-sandbox.ts';
 import { run } from '../host/process/exec.ts';
-import { holdProgram, type MustWait } from '../host/process/pause-when-full.ts';
+import { type MustWait, pauseProcessWhile } from '../host/process/pause-when-full.ts';
 
 /** A directory in the mount namespace of a process. */
 export interface TreePlace {
@@ -48,34 +48,34 @@ export interface SyncOptions {
  */
 const relay = `sh -c 'printf "%s\\n" "$@" "" >&3; exec 4<&0; cat <&4 >&3 & exec cat <&3' sh`;
 
-const sending = [
+const rsyncSendArgs = [
   ...['--archive', '--hard-links', '--acls', '--xattrs', '--sparse', '--numeric-ids', '--delete'],
   // Compare times with nanosecond precision, because a file can change twice within a second.
   ...['--modify-window=-1', '--exclude=/lost+found', '--info=progress2', `--rsh=${relay}`],
 ];
 
 /** rsync exit codes for unreadable files (23) and vanished files (24). */
-const incomplete = [23, 24];
+const partialTransferCodes = [23, 24];
 
 /** Syncs the tree to the other node. Rejects with 'no-space' if the target is full. */
 export async function sendTree(connection: Duplex, tree: SentTree, options: SyncOptions): Promise<void> {
   const { signal, rateLimit, mustWait, onProgress } = options;
   const limit = rateLimit === undefined ? [] : [`--bwlimit=${Math.max(1, Math.round(rateLimit / 1024))}`];
-  const child = rsync(tree, [...sending, ...limit, '/rootfs/', `${tree.key}:/rootfs/`], 'ignore');
-  if (mustWait) holdProgram(child, mustWait);
+  const child = rsync(tree, [...rsyncSendArgs, ...limit, '/rootfs/', `${tree.key}:/rootfs/`], 'ignore');
+  if (mustWait) pauseProcessWhile(child, mustWait);
   child.stdout?.on('data', (data) => {
     const text = String(data);
     // Use the last progress line in the chunk.
     const percent = Number.parseInt(text.slice(0, text.lastIndexOf('%')).slice(-3), 10);
     if (percent >= 0) onProgress(percent / 100);
   });
-  const ended = endOf(child, signal);
+  const ended = waitForRsyncExit(child, signal);
   const relayed = child.stdio[3] as Duplex;
-  join(relayed, connection);
+  pipeBothWays(relayed, connection);
   const { code, complaints } = await ended;
   signal.throwIfAborted();
-  const isGood = tree.isInUse && code !== null && incomplete.includes(code);
-  demandDone(tree.key, [{ code: isGood ? 0 : code, complaints }], 'rsync');
+  const isTolerated = tree.isInUse && code !== null && partialTransferCodes.includes(code);
+  assertCopySucceeded(tree.key, [{ code: isTolerated ? 0 : code, complaints }], 'rsync');
 }
 
 /**
@@ -90,7 +90,7 @@ export async function receiveTree(
   const [key = '', program, ...args] = await readCommand(connection);
   if (program !== 'rsync' || args[0] !== '--server') throw new Error('unexpected command of the other node');
   const child = rsync(placeOf(key), args, 'pipe');
-  const ended = endOf(child, signal);
+  const ended = waitForRsyncExit(child, signal);
   if (child.stdin && child.stdout) {
     pipeline(connection, child.stdin, { end: true }).catch(() => {});
     child.stdout.pipe(connection);
@@ -129,21 +129,21 @@ function rsync(
   });
 }
 
-function join(one: Duplex, other: Duplex): void {
-  one.on('error', () => other.destroy());
-  other.on('error', () => one.destroy());
-  one.pipe(other);
-  other.pipe(one);
+function pipeBothWays(stream: Duplex, other: Duplex): void {
+  stream.on('error', () => other.destroy());
+  other.on('error', () => stream.destroy());
+  stream.pipe(other);
+  other.pipe(stream);
   // A crashed node closes the connection without an EOF. Pass on the EOF and keep draining, because rsync
   // only notices it while its writes do not block.
-  one.on('close', () => other.end());
+  stream.on('close', () => other.end());
   other.on('close', () => {
-    one.end();
-    one.resume();
+    stream.end();
+    stream.resume();
   });
 }
 
-async function endOf(
+async function waitForRsyncExit(
   child: ChildProcess,
   signal: AbortSignal,
 ): Promise<{ readonly code: number | null; readonly complaints: string }> {

@@ -10,22 +10,22 @@ import { type GuestType, readGuest, type StoredGuest } from '../guests/core/gues
 import type { Offer } from '../migration/protocol.ts';
 
 /** Timeout for the locked config to reach this node. */
-const configPatience = 20_000;
+const configTimeoutMs = 20_000;
 /** Interval between checks that the source node has not canceled the migration. */
-const lookEvery = 2000;
+const pollIntervalMs = 2000;
 
 /**
  * Waits until the locked config is visible on this node. The store update can arrive later than the API
  * request.
  */
-export async function untilLocked(
+export async function waitForLockedConfig(
   { store }: GuestServices,
   type: GuestType,
   vmid: number,
   { source, digest }: Pick<Offer, 'source' | 'digest'>,
   signal: AbortSignal,
 ): Promise<StoredGuest> {
-  for (const deadline = Date.now() + configPatience; ; await sleep(5, undefined, { signal })) {
+  for (const deadline = Date.now() + configTimeoutMs; ; await sleep(5, undefined, { signal })) {
     const guest = readGuest(store, type, source, vmid);
     if (guest.digest === digest) return guest;
     if (Date.now() > deadline)
@@ -42,20 +42,20 @@ export async function untilLocked(
  * Aborts `controller` if the source node changes the config. The source can cancel the migration at any time
  * by removing the lock.
  */
-export async function watchOrigin(
+export async function watchSourceLock(
   { store }: GuestServices,
   { path, revision }: StoredGuest,
-  taken: AbortController,
+  controller: AbortController,
   signal: AbortSignal,
 ): Promise<void> {
   while (!signal.aborted) {
-    await sleep(lookEvery, undefined, { signal }).catch(() => {});
-    if (store.get(path)?.revision !== revision) taken.abort();
+    await sleep(pollIntervalMs, undefined, { signal }).catch(() => {});
+    if (store.get(path)?.revision !== revision) controller.abort();
   }
 }
 
 /** Returns this node's address in the migration network, or its cluster address if no network is given. */
-export function addressFor({ store, settings }: GuestServices, network: string | undefined): string {
+export function migrationAddress({ store, settings }: GuestServices, network: string | undefined): string {
   if (network === undefined) return readMembers(store)?.nodes[settings.node]?.address ?? '127.0.0.1';
   const wanted = new BlockList();
   const [net = '', prefix] = network.split('/');

@@ -6,8 +6,8 @@ import type { ResultOf } from '@ryokan/api/method.ts';
 import type { nodeStorageStatus } from '@ryokan/api/methods/storage/storage.ts';
 import { callNode } from '../cluster/rpc/node-calls.ts';
 import type { MustWait } from '../host/process/pause-when-full.ts';
-import { mustWaitFor, WaitingForSpace } from '../storage/waiting-for-space.ts';
-import type { Arrival } from './target-task.ts';
+import { mustWaitFor, SpaceWaitReporter } from '../storage/waiting-for-space.ts';
+import type { TargetTask } from './target-task.ts';
 
 type Status = Pick<ResultOf<typeof nodeStorageStatus>, 'nearly-full'>;
 
@@ -16,7 +16,7 @@ type Status = Pick<ResultOf<typeof nodeStorageStatus>, 'nearly-full'>;
  * target node.
  */
 export function targetMustWait(
-  { services, target, task }: Pick<Arrival, 'services' | 'target' | 'task'>,
+  { services, target, task }: Pick<TargetTask, 'services' | 'target' | 'task'>,
   storages: Iterable<string>,
   statusOf = (storage: string): Promise<Status> =>
     callNode(
@@ -26,8 +26,8 @@ export function targetMustWait(
       task.signal,
     ),
 ): MustWait {
-  const waiting = new WaitingForSpace((line) => task.log(line));
+  const waiting = new SpaceWaitReporter((line) => task.log(line));
   const mustWait = async (storage: string) =>
-    waiting.see(storage, (await statusOf(storage))['nearly-full'] === 1);
+    waiting.update(storage, (await statusOf(storage))['nearly-full'] === 1);
   return mustWaitFor({ mustWait }, storages);
 }

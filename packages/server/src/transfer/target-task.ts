@@ -4,10 +4,10 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { callNode } from '../cluster/rpc/node-calls.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
-import type { Landing } from '../migration/protocol.ts';
+import type { TargetEndpoint } from '../migration/protocol.ts';
 import type { TaskContext } from '../tasks/task.ts';
 
-export interface Arrival {
+export interface TargetTask {
   readonly services: GuestServices;
   readonly target: string;
   /** API path on the target node. */
@@ -22,22 +22,25 @@ interface RemoteTask {
   readonly exitstatus?: string;
 }
 
-const remoteTask = ({ services, target, task }: Arrival, upid: string): Promise<RemoteTask> =>
+const remoteTask = ({ services, target, task }: TargetTask, upid: string): Promise<RemoteTask> =>
   callNode(services, target, { method: 'GET', path: `/nodes/${target}/tasks/${upid}/status` }, task.signal);
 
 /**
  * Opens the connection to the target node while the offer is still being prepared. The offer then reuses this
  * connection. Never rejects.
  */
-export const callAhead = ({ services, target }: Pick<Arrival, 'services' | 'target'>): Promise<void> =>
+export const preconnectToTarget = ({
+  services,
+  target,
+}: Pick<TargetTask, 'services' | 'target'>): Promise<void> =>
   callNode(services, target, { method: 'GET', path: '/version' }).then(
     () => {},
     () => {},
   );
 
 /** Starts the task on the target node and returns its UPID. */
-export async function beginArrival(
-  { services, target, path, task, connected }: Arrival,
+export async function startTargetTask(
+  { services, target, path, task, connected }: TargetTask,
   offer: object,
 ): Promise<string> {
   await connected;
@@ -46,18 +49,23 @@ export async function beginArrival(
 }
 
 /** Cancels the task on the target node so that it stops waiting for the guest. */
-export async function cancelArrival({ services, target }: Arrival, upid: string): Promise<void> {
+export async function cancelTargetTask({ services, target }: TargetTask, upid: string): Promise<void> {
   await callNode(services, target, { method: 'DELETE', path: `/nodes/${target}/tasks/${upid}` });
 }
 
 /** Waits until the target node is listening and returns its endpoint. */
-export async function untilListening(arrival: Arrival, upid: string): Promise<Landing> {
-  const { services, target, path, task } = arrival;
+export async function waitForTargetEndpoint(targetTask: TargetTask, upid: string): Promise<TargetEndpoint> {
+  const { services, target, path, task } = targetTask;
   for (;;) {
-    const landing = await callNode<Landing | null>(services, target, { method: 'GET', path }, task.signal);
-    if (landing) return landing;
-    const { status, exitstatus } = await remoteTask(arrival, upid);
-    if (status === 'stopped') throw refused(target, exitstatus);
+    const endpoint = await callNode<TargetEndpoint | null>(
+      services,
+      target,
+      { method: 'GET', path },
+      task.signal,
+    );
+    if (endpoint) return endpoint;
+    const { status, exitstatus } = await remoteTask(targetTask, upid);
+    if (status === 'stopped') throw targetFailedError(target, exitstatus);
     await sleep(20, undefined, { signal: task.signal });
   }
 }
@@ -66,19 +74,19 @@ export async function untilListening(arrival: Arrival, upid: string): Promise<La
  * Waits for the target node's task to finish. On success, the guest is on the target node in the same run
  * state as before.
  */
-export async function untilEnded(arrival: Arrival, upid: string): Promise<void> {
+export async function waitForTargetTask(targetTask: TargetTask, upid: string): Promise<void> {
   for (;;) {
-    const { status, exitstatus = '' } = await remoteTask(arrival, upid);
+    const { status, exitstatus = '' } = await remoteTask(targetTask, upid);
     if (status === 'stopped') {
       if (exitstatus !== 'OK' && !exitstatus.startsWith('WARNINGS'))
-        throw refused(arrival.target, exitstatus);
+        throw targetFailedError(targetTask.target, exitstatus);
       return;
     }
-    await sleep(20, undefined, { signal: arrival.task.signal });
+    await sleep(20, undefined, { signal: targetTask.task.signal });
   }
 }
 
-const refused = (target: string, reason: string | undefined) =>
+const targetFailedError = (target: string, reason: string | undefined) =>
   new RyokanError(
     'failed',
     msg('migration.targetFailed')`Node '${target}' could not take over the guest: ${String(reason)}`,

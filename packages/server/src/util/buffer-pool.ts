@@ -3,7 +3,7 @@
  * buffer.
  */
 
-const pieceSize = 4 * 1024 ** 2;
+const bufferBytes = 4 * 1024 ** 2;
 
 const free: Buffer[] = [];
 
@@ -11,8 +11,8 @@ const free: Buffer[] = [];
  * Lends `work` a 4 MiB buffer. If `work` fails, the buffer is not returned to the pool, because an operation
  * may still be writing to it.
  */
-export async function withMemory<T>(work: (memory: Buffer) => Promise<T>): Promise<T> {
-  const memory = free.pop() ?? Buffer.allocUnsafeSlow(pieceSize);
+export async function withPooledBuffer<T>(work: (memory: Buffer) => Promise<T>): Promise<T> {
+  const memory = free.pop() ?? Buffer.allocUnsafeSlow(bufferBytes);
   const result = await work(memory);
   free.push(memory);
   return result;

@@ -1,19 +1,19 @@
 import { expect, test } from 'vitest';
-import { SharedRuns } from './coalesce.ts';
+import { Coalescer } from './coalesce.ts';
 
 test('callers that arrive during a run share the next run', async () => {
-  const runs = new SharedRuns<number>();
-  let begun = 0;
+  const runs = new Coalescer<number>();
+  let started = 0;
   const ends: (() => void)[] = [];
   const work = async () => {
-    const number = ++begun;
+    const number = ++started;
     await new Promise<void>((end) => ends.push(end));
     return number;
   };
   const first = runs.run('a', work);
   const shared = [runs.run('a', work), runs.run('a', work)];
   const other = runs.run('b', work);
-  expect(begun).toBe(2);
+  expect(started).toBe(2);
   for (const end of ends.splice(0)) end();
   expect([await first, await other]).toEqual([1, 2]);
   await expect.poll(() => ends.length).toBe(1);
@@ -26,7 +26,7 @@ test('callers that arrive during a run share the next run', async () => {
 });
 
 test('a failed run does not block the next run', async () => {
-  const runs = new SharedRuns<number>();
+  const runs = new Coalescer<number>();
   const first = runs.run('a', () => Promise.reject(new Error('offline')));
   const second = runs.run('a', async () => 2);
   await expect(first).rejects.toThrow('offline');

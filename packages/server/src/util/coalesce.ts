@@ -2,15 +2,15 @@
  * Coalesces concurrent calls to a slow operation, such as listing a large storage. All callers that arrive
  * during a run share the next run, so no caller gets a result that predates its call.
  */
-export class SharedRuns<T> {
+export class Coalescer<T> {
   private readonly runs = new Map<string, { current: Promise<unknown>; next?: Promise<T> }>();
 
   /** Calls with the same `key` are coalesced. */
   run(key: string, work: () => Promise<T>): Promise<T> {
-    const present = this.runs.get(key);
-    if (!present) return this.begin(key, work);
-    present.next ??= present.current.then(() => this.begin(key, work));
-    return present.next;
+    const existing = this.runs.get(key);
+    if (!existing) return this.begin(key, work);
+    existing.next ??= existing.current.then(() => this.begin(key, work));
+    return existing.next;
   }
 
   private begin(key: string, work: () => Promise<T>): Promise<T> {

@@ -6,19 +6,19 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 
 export class ConcurrencyLimit {
-  private readonly width: number;
+  private readonly maxConcurrent: number;
   private readonly maxWaiting: number;
   private running = 0;
   private readonly waiting: (() => void)[] = [];
 
-  constructor(width: number, maxWaiting: number) {
-    this.width = width;
+  constructor(maxConcurrent: number, maxWaiting: number) {
+    this.maxConcurrent = maxConcurrent;
     this.maxWaiting = maxWaiting;
   }
 
   /** Throws RyokanError 'unavailable' if the queue is full. */
   async run<T>(action: () => Promise<T>): Promise<T> {
-    if (this.running >= this.width) {
+    if (this.running >= this.maxConcurrent) {
       if (this.waiting.length >= this.maxWaiting) {
         throw new RyokanError(
           'unavailable',

@@ -13,12 +13,12 @@ test.each([
 });
 
 test('keeps added and removed line counts consistent and handles long inputs', () => {
-  const text = (lines: readonly number[]) => lines.map((one) => `line ${one}`).join('\n');
+  const text = (lines: readonly number[]) => lines.map((number) => `line ${number}`).join('\n');
   const before = Array.from({ length: 60 }, (_, i) => (i * 7) % 11);
   const after = Array.from({ length: 60 }, (_, i) => (i * 5) % 13);
   const diff = changedLines(text(before), text(after));
   const count = (sign: string) => diff.filter((line) => line.startsWith(sign)).length;
   expect(count('-') - count('+')).toBe(before.length - after.length);
   const long = Array.from({ length: 1001 }, (_, i) => i);
-  expect(changedLines(text(long), text(long.map((one) => one + 1)))).toEqual(['-line 0', '+line 1001']);
+  expect(changedLines(text(long), text(long.map((number) => number + 1)))).toEqual(['-line 0', '+line 1001']);
 });

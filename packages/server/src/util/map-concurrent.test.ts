@@ -1,18 +1,18 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
-import { inLanes } from './map-concurrent.ts';
+import { mapConcurrent } from './map-concurrent.ts';
 
 test('processes every index without exceeding the concurrency limit', async () => {
   const done: number[] = [];
-  let [running, most] = [0, 0];
-  await inLanes(10, 3, async (index) => {
-    most = Math.max(most, ++running);
+  let [running, maxRunning] = [0, 0];
+  await mapConcurrent(10, 3, async (index) => {
+    maxRunning = Math.max(maxRunning, ++running);
     await sleep(1);
     running--;
     done.push(index);
   });
   expect(done.sort((a, b) => a - b)).toEqual([0, 1, 2, 3, 4, 5, 6, 7, 8, 9]);
-  expect(most).toBe(3);
+  expect(maxRunning).toBe(3);
 });
 
 test('starts no new work after a failure and waits for work in progress', async () => {
@@ -22,6 +22,6 @@ test('starts no new work after a failure and waits for work in progress', async 
     await sleep(5);
     ended.push(index);
   };
-  await expect(inLanes(100, 3, work)).rejects.toThrow('the second one');
+  await expect(mapConcurrent(100, 3, work)).rejects.toThrow('the second one');
   expect(ended.sort()).toEqual([0, 2]);
 });

@@ -4,14 +4,14 @@
  * Calls `work` for each index from 0 to `count` - 1. After a failure, waits for the calls in progress and
  * rejects with the first error.
  */
-export async function inLanes(
+export async function mapConcurrent(
   count: number,
-  atOnce: number,
+  concurrency: number,
   work: (index: number) => Promise<void>,
 ): Promise<void> {
   let next = 0;
   let failure: { readonly error: unknown } | undefined;
-  const lane = async () => {
+  const worker = async () => {
     while (next < count && !failure) {
       try {
         await work(next++);
@@ -20,6 +20,6 @@ export async function inLanes(
       }
     }
   };
-  await Promise.all(Array.from({ length: Math.min(atOnce, count) }, lane));
+  await Promise.all(Array.from({ length: Math.min(concurrency, count) }, worker));
   if (failure) throw failure.error;
 }

@@ -4,19 +4,19 @@
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
 
-const looks = new AsyncLocalStorage<Map<string, Promise<string>>>();
+const cacheStorage = new AsyncLocalStorage<Map<string, Promise<string>>>();
 
 /** Runs `work` with a cache, so that each report is fetched only once until the cache is invalidated. */
-export const withOneLook = <T>(work: () => Promise<T>): Promise<T> =>
-  looks.getStore() ? work() : looks.run(new Map(), work);
+export const withOperationCache = <T>(work: () => Promise<T>): Promise<T> =>
+  cacheStorage.getStore() ? work() : cacheStorage.run(new Map(), work);
 
 /** Returns the cached report for `key`, or calls `read` and caches its result. */
-export function lookUp(key: string, read: () => Promise<string>): Promise<string> {
-  const known = looks.getStore();
-  const found = known?.get(key) ?? read();
-  known?.set(key, found);
+export function cachedInOperation(key: string, read: () => Promise<string>): Promise<string> {
+  const cache = cacheStorage.getStore();
+  const found = cache?.get(key) ?? read();
+  cache?.set(key, found);
   return found;
 }
 
 /** Clears the current operation's cache. Call this after making a change. */
-export const forgetLooks = (): void => looks.getStore()?.clear();
+export const clearOperationCache = (): void => cacheStorage.getStore()?.clear();

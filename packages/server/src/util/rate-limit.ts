@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 
 /** Limits on how fast a backup reads a guest's disks. */
-export interface ReadPace {
+export interface ReadLimits {
   readonly limit: RateLimit;
   /** Number of concurrent reads per disk. */
   readonly workers: number;
@@ -16,7 +16,7 @@ export class RateLimit {
   constructor(readonly rate: number | undefined) {}
 
   /** Waits until the rate limit allows another `bytes` bytes. */
-  async pass(bytes: number, signal: AbortSignal): Promise<void> {
+  async throttle(bytes: number, signal: AbortSignal): Promise<void> {
     if (this.rate === undefined) return;
     this.done += bytes;
     const wait = (this.done / this.rate) * 1000 - (performance.now() - this.begin);

@@ -1,2 +1,2 @@
 /** Multiplier for storage timeouts. Under full emulation even healthy storages respond slowly. */
-export const patience = Number(process.env.RYOKAN_STORAGE_PATIENCE ?? 1);
+export const storageTimeoutFactor = Number(process.env.RYOKAN_STORAGE_PATIENCE ?? 1);

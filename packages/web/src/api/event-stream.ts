@@ -33,8 +33,8 @@ type Message =
   | { readonly kind: 'live' };
 
 /** Interval at which a visible follower tab pings the leader. Also the timeout for the reply. */
-const askEveryMs = 5_000;
-const longestPauseMs = 30_000;
+const pingIntervalMs = 5_000;
+const maxRetryDelayMs = 30_000;
 
 /** Subscribes to the user's shared event stream. Returns a function that unsubscribes. */
 export function joinEventStream(username: string, listener: StreamListener): () => void {
@@ -42,20 +42,20 @@ export function joinEventStream(username: string, listener: StreamListener): () 
   if (!('locks' in navigator) || typeof BroadcastChannel === 'undefined') return openSource(listener).close;
   const name = `ryokan-events:${username}`;
   const channel = new BroadcastChannel(name);
-  const left = new AbortController();
+  const unsubscribed = new AbortController();
   const post = (message: Message) => {
-    if (!left.signal.aborted) channel.postMessage(message);
+    if (!unsubscribed.signal.aborted) channel.postMessage(message);
   };
-  const follower = makeFollower(listener);
-  let own: Source | undefined;
-  let turn = new AbortController();
+  const follower = createFollower(listener);
+  let ownSource: Source | undefined;
+  let lockRequest = new AbortController();
   channel.onmessage = ({ data }: MessageEvent<Message>) => {
-    if (!own) follower.hear(data);
-    else if (data.kind === 'ask') post({ kind: own.connected() ? 'live' : 'lost' });
+    if (!ownSource) follower.hear(data);
+    else if (data.kind === 'ask') post({ kind: ownSource.connected() ? 'live' : 'lost' });
   };
   const lead = () =>
     new Promise<void>((release) => {
-      own = openSource({
+      ownSource = openSource({
         onEvent: (type, data) => {
           listener.onEvent(type, data);
           post({ kind: 'event', type, data });
@@ -66,56 +66,56 @@ export function joinEventStream(username: string, listener: StreamListener): () 
         },
         onRefused: listener.onRefused,
       });
-      left.signal.addEventListener('abort', () => release());
+      unsubscribed.signal.addEventListener('abort', () => release());
     });
-  const step = () => {
-    own?.close();
-    own = undefined;
+  const stepDown = () => {
+    ownSource?.close();
+    ownSource = undefined;
   };
   /**
    * Waits for the lock and acts as the leader while holding it. Queues for the lock again if it is stolen.
    */
   const compete = async (steal: boolean): Promise<void> => {
-    turn.abort();
-    turn = new AbortController();
-    const mine = turn.signal;
+    lockRequest.abort();
+    lockRequest = new AbortController();
+    const requestSignal = lockRequest.signal;
     try {
-      await navigator.locks.request(name, steal ? { steal } : { signal: mine }, lead);
+      await navigator.locks.request(name, steal ? { steal } : { signal: requestSignal }, lead);
     } catch {
       // Either this tab unsubscribed, or another tab stole the lock after this one failed to respond.
     }
-    if (mine.aborted || left.signal.aborted) return;
-    step();
+    if (requestSignal.aborted || unsubscribed.signal.aborted) return;
+    stepDown();
     follower.forget();
     await compete(false);
   };
   const timer = setInterval(() => {
-    if (own || document.hidden) follower.expectNothing();
+    if (ownSource || document.hidden) follower.expectNothing();
     else if (follower.isDeserted()) void compete(true);
     else {
       follower.asks();
       post({ kind: 'ask' });
     }
-  }, askEveryMs);
+  }, pingIntervalMs);
   post({ kind: 'ask' });
   void compete(false);
   return () => {
-    left.abort();
-    turn.abort();
+    unsubscribed.abort();
+    lockRequest.abort();
     clearInterval(timer);
-    step();
+    stepDown();
     channel.close();
   };
 }
 
 /** Creates the handler for the leader's messages in a tab that does not own the stream. */
-function makeFollower(listener: StreamListener) {
+function createFollower(listener: StreamListener) {
   let connected = false;
-  let asked = false;
+  let awaitingReply = false;
   return {
     hear: (message: Message) => {
       if (message.kind === 'ask') return;
-      asked = false;
+      awaitingReply = false;
       if (message.kind === 'event') {
         connected = true;
         listener.onEvent(message.type, message.data);
@@ -129,15 +129,15 @@ function makeFollower(listener: StreamListener) {
       }
     },
     asks: () => {
-      asked = true;
+      awaitingReply = true;
     },
     /** Returns true if the last ping got no reply. */
-    isDeserted: () => asked,
+    isDeserted: () => awaitingReply,
     expectNothing: () => {
-      asked = false;
+      awaitingReply = false;
     },
     forget: () => {
-      asked = false;
+      awaitingReply = false;
       connected = false;
     },
   };
@@ -171,7 +171,7 @@ function openSource(listener: StreamListener): Source {
       if (source?.readyState !== EventSource.CLOSED) return;
       source.close();
       listener.onRefused();
-      timer = setTimeout(open, Math.min(longestPauseMs, 1_000 * 2 ** failures++));
+      timer = setTimeout(open, Math.min(maxRetryDelayMs, 1_000 * 2 ** failures++));
     };
   };
   open();

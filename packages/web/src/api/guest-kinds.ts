@@ -119,7 +119,7 @@ export function kindOf(guest: { readonly type: GuestType }): (typeof kinds)[Gues
   return kinds[guest.type];
 }
 
-export function powerOf(guest: { readonly type: GuestType }): Power {
+export function powerActionsOf(guest: { readonly type: GuestType }): Power {
   return kinds[guest.type];
 }
 
@@ -127,7 +127,7 @@ export function powerOf(guest: { readonly type: GuestType }): Power {
  * Returns a display name such as `VM 100 (web-1)` or `CT 200`. The API names an unnamed VM `VM 100`, and that
  * name is not repeated in parentheses.
  */
-export function nameOf(guest: {
+export function guestDisplayName(guest: {
   readonly type: GuestType;
   readonly vmid: number;
   readonly name?: string | undefined;

@@ -32,7 +32,7 @@ describe('live event patching', () => {
         ['qemu/999', { id: 'qemu/999', removed: 1 }],
       ]),
     );
-    expect(next.map((one) => [one.vmid, one.status])).toEqual([
+    expect(next.map((resource) => [resource.vmid, resource.status])).toEqual([
       [100, 'running'],
       [102, 'running'],
       [103, 'stopped'],
@@ -41,9 +41,9 @@ describe('live event patching', () => {
   it('sorts running tasks first, then newest first, without duplicates', () => {
     const next = patchTasks(
       [task(3), task(2, 20), task(1, 10)],
-      new Map([task(3, 30), task(1)].map((one) => [one.upid, one])),
+      new Map([task(3, 30), task(1)].map((entry) => [entry.upid, entry])),
     );
-    expect(next.map((one) => [one.starttime, one.endtime])).toEqual([
+    expect(next.map((entry) => [entry.starttime, entry.endtime])).toEqual([
       [1, undefined],
       [3, 30],
       [2, 20],

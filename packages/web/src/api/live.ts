@@ -14,7 +14,7 @@ import { api, session } from './session.ts';
 export const resourcesKey = callKey(clusterResources, {});
 export const tasksKey = callKey(clusterTasks, {});
 /** Maximum number of tasks cached for the task drawer. The task pages fetch more on their own. */
-const keptTasks = 200;
+const maxCachedTasks = 200;
 const flushMs = 120;
 
 export type Connection = 'connecting' | 'live' | 'lost';
@@ -45,15 +45,15 @@ export function patchResources(
   rows: readonly Resource[],
   changes: ReadonlyMap<string, ResourceChange>,
 ): Resource[] {
-  const left = new Map(changes);
+  const remaining = new Map(changes);
   const next: Resource[] = [];
   for (const row of rows) {
-    const change = left.get(row.id);
-    left.delete(row.id);
+    const change = remaining.get(row.id);
+    remaining.delete(row.id);
     if (!change) next.push(row);
     else if (!('removed' in change)) next.push(change);
   }
-  for (const change of left.values()) if (!('removed' in change)) next.push(change);
+  for (const change of remaining.values()) if (!('removed' in change)) next.push(change);
   return next;
 }
 
@@ -64,7 +64,7 @@ export function patchTasks(rows: readonly Task[], changes: ReadonlyMap<string, T
   const running = (task: Task) => Number(task.endtime === undefined);
   return [...byUpid.values()]
     .sort((a, b) => running(b) - running(a) || b.starttime - a.starttime || (a.upid < b.upid ? 1 : -1))
-    .slice(0, keptTasks);
+    .slice(0, maxCachedTasks);
 }
 
 const pendingResources = new Map<string, ResourceChange>();
@@ -117,23 +117,23 @@ export function guestOfDocument(path: string): { node: string; vmid: number } | 
  * VMIDs of guests that this tab is removing. Their configs are about to be deleted, so their queries must not
  * be refetched.
  */
-const leaving = new Set<number>();
+const guestsBeingRemoved = new Set<number>();
 
 /**
  * Marks a guest as being removed, so that its config events stop triggering refetches. Returns a function
  * that clears the mark.
  */
-export function leaveGuest(vmid: number): () => void {
-  leaving.add(vmid);
-  const stay = () => leaving.delete(vmid);
+export function markGuestBeingRemoved(vmid: number): () => void {
+  guestsBeingRemoved.add(vmid);
+  const unmark = () => guestsBeingRemoved.delete(vmid);
   // Expire the mark, because the VMID may be reused.
-  setTimeout(stay, 30_000);
-  return stay;
+  setTimeout(unmark, 30_000);
+  return unmark;
 }
 
 function configChanged(path: string): void {
   const guest = guestOfDocument(path);
-  if (guest && leaving.has(guest.vmid)) return;
+  if (guest && guestsBeingRemoved.has(guest.vmid)) return;
   void queryClient.invalidateQueries({
     predicate: ({ queryKey }) => {
       const [id, params] = queryKey as [string, { vmid?: number; node?: string } | undefined];
@@ -147,11 +147,11 @@ function configChanged(path: string): void {
 }
 
 /** Subscribes to the event stream. Returns a function that unsubscribes. */
-export function startLive(): () => void {
+export function startLiveUpdates(): () => void {
   const username = session()?.username;
   if (username === undefined) return () => undefined;
   let lostTimer: ReturnType<typeof setTimeout> | undefined;
-  const leave = joinEventStream(username, {
+  const unsubscribe = joinEventStream(username, {
     onEvent: (type, data) => {
       if (type === 'hello') {
         clearTimeout(lostTimer);
@@ -170,7 +170,7 @@ export function startLive(): () => void {
     onRefused: () => void api.call(clusterTasks, {}).catch(() => undefined),
   });
   return () => {
-    leave();
+    unsubscribe();
     clearTimeout(lostTimer);
     setConnection('connecting');
   };

@@ -2,30 +2,31 @@
  * Confirms changes that could lock the browser out. A node accepts such a confirmation only over a connection
  * that was opened after the change.
  */
-import { isTooEarly, RyokanError } from '@ryokan/api/errors.ts';
+import { isPrematureConfirmation, RyokanError } from '@ryokan/api/errors.ts';
 
 /** Overall timeout for retries. The node reverts an unconfirmed change before this expires. */
-const patience = 45_000;
-const pause = 200;
+const totalTimeoutMs = 45_000;
+const retryDelayMs = 200;
 /**
  * Timeout for one attempt, so that a connection broken by the change does not block the next attempt. A node
  * may take up to 15 s to respond.
  */
-const attemptPatience = 16_000;
+const attemptTimeoutMs = 16_000;
 
 /**
  * Retries `call` until it succeeds over a new connection. The node rejects a call on an older connection and
  * then closes that connection. Rejects with any other error from the node, or with the last error on timeout.
  */
-export async function overNewConnection<T>(call: (signal: AbortSignal) => Promise<T>): Promise<T> {
-  const end = Date.now() + patience;
+export async function retryOnNewConnection<T>(call: (signal: AbortSignal) => Promise<T>): Promise<T> {
+  const deadline = Date.now() + totalTimeoutMs;
   for (;;) {
     try {
-      return await call(AbortSignal.timeout(attemptPatience));
+      return await call(AbortSignal.timeout(attemptTimeoutMs));
     } catch (error) {
-      const isAnswer = error instanceof RyokanError && error.code !== 'unavailable' && !isTooEarly(error);
-      if (isAnswer || Date.now() > end) throw error;
-      await new Promise((resolve) => setTimeout(resolve, pause));
+      const isPermanentError =
+        error instanceof RyokanError && error.code !== 'unavailable' && !isPrematureConfirmation(error);
+      if (isPermanentError || Date.now() > deadline) throw error;
+      await new Promise((resolve) => setTimeout(resolve, retryDelayMs));
     }
   }
 }

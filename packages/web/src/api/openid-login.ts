@@ -4,17 +4,17 @@
  * attacker cannot inject a login of their own (login CSRF).
  */
 import { openidAuthUrl, openidLogin } from '@ryokan/api/methods/access/access-openid.ts';
-import { enter, loginClient } from './session.ts';
+import { loginClient, startBrowserSession } from './session.ts';
 
 const storageKey = 'ryokan.openid';
 
-interface Begun {
+interface PendingLogin {
   readonly state: string;
   /** Path to navigate to after login. */
   readonly next: string;
 }
 
-export interface OpenIdAnswer extends Begun {
+export interface OpenIdResponse extends PendingLogin {
   readonly code: string;
   /** Error reported by the provider. */
   readonly error: string;
@@ -24,30 +24,30 @@ export interface OpenIdAnswer extends Begun {
 export async function beginOpenIdLogin(realm: string, next: string): Promise<void> {
   const url = await loginClient.call(openidAuthUrl, { realm, 'redirect-url': location.origin });
   const state = new URL(url).searchParams.get('state') ?? '';
-  sessionStorage.setItem(storageKey, JSON.stringify({ state, next } satisfies Begun));
+  sessionStorage.setItem(storageKey, JSON.stringify({ state, next } satisfies PendingLogin));
   location.assign(url);
 }
 
-let answer: OpenIdAnswer | undefined;
+let providerResponse: OpenIdResponse | undefined;
 
 /**
  * Extracts the provider's response from the URL and replaces the URL with that of the login page. Must be
  * called before the router reads the URL.
  */
-export function receiveOpenIdAnswer(): void {
+export function receiveOpenIdResponse(): void {
   const search = new URLSearchParams(location.search);
   const state = search.get('state');
   if (location.pathname !== '/' || state === null) return;
-  const begun = takeBegun();
-  if (begun?.state !== state) return;
-  answer = { ...begun, code: search.get('code') ?? '', error: search.get('error') ?? '' };
-  const next = begun.next === '' ? '' : `?next=${encodeURIComponent(begun.next)}`;
+  const pendingLogin = takePendingLogin();
+  if (pendingLogin?.state !== state) return;
+  providerResponse = { ...pendingLogin, code: search.get('code') ?? '', error: search.get('error') ?? '' };
+  const next = pendingLogin.next === '' ? '' : `?next=${encodeURIComponent(pendingLogin.next)}`;
   history.replaceState(null, '', `/login${next}`);
 }
 
-function takeBegun(): Begun | undefined {
+function takePendingLogin(): PendingLogin | undefined {
   try {
-    return JSON.parse(sessionStorage.getItem(storageKey) ?? 'null') as Begun | undefined;
+    return JSON.parse(sessionStorage.getItem(storageKey) ?? 'null') as PendingLogin | undefined;
   } catch {
     return undefined;
   } finally {
@@ -56,13 +56,13 @@ function takeBegun(): Begun | undefined {
 }
 
 /** Returns and clears the provider's response that arrived with this page load. */
-export function takeOpenIdAnswer(): OpenIdAnswer | undefined {
-  const taken = answer;
-  answer = undefined;
+export function takeOpenIdResponse(): OpenIdResponse | undefined {
+  const taken = providerResponse;
+  providerResponse = undefined;
   return taken;
 }
 
 /** Completes the login. Throws an `ApiError` on failure, like `login`. */
-export async function completeOpenIdLogin({ code, state }: OpenIdAnswer): Promise<void> {
-  enter(await loginClient.call(openidLogin, { code, state, 'redirect-url': location.origin }));
+export async function completeOpenIdLogin({ code, state }: OpenIdResponse): Promise<void> {
+  startBrowserSession(await loginClient.call(openidLogin, { code, state, 'redirect-url': location.origin }));
 }

@@ -20,8 +20,8 @@ export function isGranted(table: PermissionTable, path: string, privilege: strin
   if (own) return privilege in own;
   for (let at = path; at !== '/'; ) {
     at = at.slice(0, at.lastIndexOf('/')) || '/';
-    const above = table[at];
-    if (above) return above[privilege] === 1;
+    const ancestor = table[at];
+    if (ancestor) return ancestor[privilege] === 1;
   }
   return false;
 }

@@ -19,7 +19,7 @@ import { api } from './session.ts';
  * Tasks started by this tab, by UPID. The value is the page path of the guest that the task creates, if any.
  * A toast reports each task's result on whichever page the user is on.
  */
-const mine = new Map<string, string | undefined>();
+const trackedTasks = new Map<string, string | undefined>();
 let showTask: (upid: string) => void = () => undefined;
 let showPage: (path: string) => void = () => undefined;
 
@@ -32,10 +32,10 @@ export function setOpeners(open: { task: (upid: string) => void; page: (path: st
 /** Shows a toast whenever a task started by this tab finishes. Call once at startup. */
 export function announceTaskEnds(): () => void {
   return onTaskEnd((task) => {
-    if (!mine.has(task.upid)) return;
-    const path = mine.get(task.upid);
-    mine.delete(task.upid);
-    if (outcome(task) !== 'ok') return void tellTrouble(task, textIn(task, 'status') ?? 'unknown');
+    if (!trackedTasks.has(task.upid)) return;
+    const path = trackedTasks.get(task.upid);
+    trackedTasks.delete(task.upid);
+    if (outcome(task) !== 'ok') return void showTaskProblem(task, textIn(task, 'status') ?? 'unknown');
     toast({
       variant: 'success',
       title: describeTask(task.type, task.id),
@@ -47,7 +47,7 @@ export function announceTaskEnds(): () => void {
 }
 
 /** Shows a toast for a task that failed or had warnings, with the reason and a link to the log. */
-async function tellTrouble(task: Pick<Task, 'upid' | 'type' | 'id'>, exit: AnyText): Promise<void> {
+async function showTaskProblem(task: Pick<Task, 'upid' | 'type' | 'id'>, exit: AnyText): Promise<void> {
   const { upid } = task;
   const warned = String(exit).startsWith('WARNINGS');
   const node = parseUpid(upid)?.node ?? '';
@@ -72,7 +72,7 @@ async function tellTrouble(task: Pick<Task, 'upid' | 'type' | 'id'>, exit: AnyTe
 export async function run<T>(failureTitle: string, call: () => Promise<T>): Promise<T | undefined> {
   try {
     const result = await call();
-    if (typeof result === 'string' && result.startsWith('UPID:')) mine.set(result, undefined);
+    if (typeof result === 'string' && result.startsWith('UPID:')) trackedTasks.set(result, undefined);
     return result;
   } catch (error) {
     toastError(failureTitle, error);
@@ -84,41 +84,43 @@ export async function run<T>(failureTitle: string, call: () => Promise<T>): Prom
  * Tracks a task that was started without `run`, for example by a dialog that shows its own errors. `path` is
  * the page of the guest that the task creates.
  */
-export function follow(upid: unknown, path?: string): void {
-  if (typeof upid === 'string' && upid.startsWith('UPID:')) mine.set(upid, path);
+export function trackTask(upid: unknown, path?: string): void {
+  if (typeof upid === 'string' && upid.startsWith('UPID:')) trackedTasks.set(upid, path);
 }
 
 /**
  * Waits for a task to succeed and shows a toast if it had warnings. Throws a `RyokanError` with the exit
  * status if the task fails.
  */
-export async function taskDone(upid: string, signal?: AbortSignal): Promise<void> {
-  const exit = await taskEnd(upid, signal);
+export async function waitForTaskSuccess(upid: string, signal?: AbortSignal): Promise<void> {
+  const exit = await waitForTaskExit(upid, signal);
   if (exit === 'OK') return;
   const parts = parseUpid(upid);
   if (!String(exit).startsWith('WARNINGS')) throw new RyokanError('failed', exit);
-  if (parts) await tellTrouble({ upid, type: parts.type, id: parts.id }, exit);
+  if (parts) await showTaskProblem({ upid, type: parts.type, id: parts.id }, exit);
 }
 
 /** Waits for a task to finish and returns its exit status: `OK`, `WARNINGS: 1` or an error message. */
-async function taskEnd(upid: string, signal?: AbortSignal): Promise<AnyText> {
+async function waitForTaskExit(upid: string, signal?: AbortSignal): Promise<AnyText> {
   const node = parseUpid(upid)?.node ?? '';
-  const stops: (() => void)[] = [];
+  const unsubscribers: (() => void)[] = [];
   const event = new Promise<AnyText>((resolve, reject) => {
-    const ask = async () => {
+    const checkStatus = async () => {
       const status = await api.call(taskStatus, { node, upid }, signal ? { signal } : {});
       if (status.status === 'stopped')
         resolve(textIn({ status: status.exitstatus, texts: status.texts }, 'status') ?? 'unknown');
     };
-    stops.push(onTaskEnd((task) => task.upid === upid && resolve(textIn(task, 'status') ?? 'unknown')));
+    unsubscribers.push(
+      onTaskEnd((task) => task.upid === upid && resolve(textIn(task, 'status') ?? 'unknown')),
+    );
     // The task may finish while the event stream is disconnected, so check again after each reconnect.
-    stops.push(onStreamOpen(() => void ask().catch(() => undefined)));
+    unsubscribers.push(onStreamOpen(() => void checkStatus().catch(() => undefined)));
     // The task may have finished before the listener was added, so check its status once.
-    ask().catch(reject);
+    checkStatus().catch(reject);
   });
   try {
     return await event;
   } finally {
-    for (const stop of stops) stop();
+    for (const stop of unsubscribers) stop();
   }
 }

@@ -26,7 +26,7 @@ export interface Session {
 const storageKey = 'ryokan.session';
 const renewAfterMs = 15 * 60_000;
 /** Tickets expire on the server after two hours. */
-const ticketLifeMs = 2 * 3600_000;
+const ticketLifetimeMs = 2 * 3600_000;
 
 let current: Session | undefined = load();
 const listeners = new Set<() => void>();
@@ -35,14 +35,14 @@ function load(): Session | undefined {
   if (typeof localStorage === 'undefined') return undefined;
   try {
     const session = JSON.parse(localStorage.getItem(storageKey) ?? 'null') as Session | null;
-    return session && !hasRunOut(session) ? session : undefined;
+    return session && !hasExpired(session) ? session : undefined;
   } catch {
     return undefined;
   }
 }
 
-function hasRunOut({ renewed }: Session): boolean {
-  return Date.now() - renewed > ticketLifeMs;
+function hasExpired({ renewed }: Session): boolean {
+  return Date.now() - renewed > ticketLifetimeMs;
 }
 
 function set(session: Session | undefined): void {
@@ -105,50 +105,50 @@ export function login(username: string, realm: string, password: string): Promis
  * Submits the second factor as `totp:123456`, `recovery:<key>` or `webauthn:<JSON>`. Throws an `ApiError`
  * with status 401 if it is rejected.
  */
-export async function answerChallenge({ username, ticket }: Challenge, answer: string): Promise<void> {
-  await acquire(username, { password: answer, 'tfa-challenge': ticket });
+export async function answerChallenge({ username, ticket }: Challenge, response: string): Promise<void> {
+  await acquire(username, { password: response, 'tfa-challenge': ticket });
 }
 
 async function acquire(
   username: string,
   proof: { readonly password: string; readonly 'tfa-challenge'?: string },
 ): Promise<Challenge | undefined> {
-  const answer = await loginClient.call(accessLogin, { username, ...proof });
-  if (answer.NeedTFA) return readChallenge(answer.username, answer.ticket ?? '');
-  enter(answer);
+  const response = await loginClient.call(accessLogin, { username, ...proof });
+  if (response.NeedTFA) return readChallenge(response.username, response.ticket ?? '');
+  startBrowserSession(response);
   return undefined;
 }
 
 /** Starts a session from a login response. */
-export function enter(answer: ResultOf<typeof accessLogin>): void {
-  leftByChoice = false;
+export function startBrowserSession(response: ResultOf<typeof accessLogin>): void {
+  loggedOutExplicitly = false;
   set({
-    username: answer.username,
-    csrf: answer.CSRFPreventionToken ?? '',
-    cap: (answer.cap ?? {}) as Session['cap'],
+    username: response.username,
+    csrf: response.CSRFPreventionToken ?? '',
+    cap: (response.cap ?? {}) as Session['cap'],
     renewed: Date.now(),
   });
 }
 
 /** Parses a ticket of the form `PVE:!tfa!<percent-encoded JSON challenge>:…`. */
 function readChallenge(username: string, ticket: string): Challenge {
-  const question = decodeURIComponent((ticket.split(':')[1] ?? '').slice('!tfa!'.length));
-  return { ...(JSON.parse(question) as object), username, ticket };
+  const challengeJson = decodeURIComponent((ticket.split(':')[1] ?? '').slice('!tfa!'.length));
+  return { ...(JSON.parse(challengeJson) as object), username, ticket };
 }
 
 /**
  * Whether the last session ended with an explicit logout instead of expiring. After a logout, the login page
  * does not return to the previous URL.
  */
-let leftByChoice = false;
+let loggedOutExplicitly = false;
 
-export function endedByTime(): boolean {
-  return !leftByChoice;
+export function didSessionExpire(): boolean {
+  return !loggedOutExplicitly;
 }
 
 /** Ends the session locally and on the server. Stops waiting for the server after a short timeout. */
 export async function logout(): Promise<void> {
-  leftByChoice = true;
+  loggedOutExplicitly = true;
   await loginClient
     // The timeout allows for a rejection, which is delayed by three seconds and also clears the cookie.
     .call(sessionEnd, { id: 'current' }, { signal: AbortSignal.timeout(5000) })
@@ -159,12 +159,12 @@ export async function logout(): Promise<void> {
 async function renewIfDue(): Promise<void> {
   const before = current;
   if (!before) return;
-  if (hasRunOut(before)) return set(undefined);
+  if (hasExpired(before)) return set(undefined);
   if (Date.now() - before.renewed < renewAfterMs) return;
   try {
-    const answer = await loginClient.call(sessionRenew, { id: 'current' });
+    const response = await loginClient.call(sessionRenew, { id: 'current' });
     // Another tab may have logged out, logged in or renewed the session in the meantime.
-    if (current === before) enter(answer);
+    if (current === before) startBrowserSession(response);
   } catch (error) {
     // A 401 means that the user was deleted or disabled. After any other error, retry on the next tick.
     if ((error as { status?: number }).status === 401 && current === before) set(undefined);
@@ -172,7 +172,7 @@ async function renewIfDue(): Promise<void> {
 }
 
 /** Renews the ticket before it expires and syncs logins and logouts from other tabs. Call once at startup. */
-export function keepSession(): void {
+export function keepSessionAlive(): void {
   setInterval(renewIfDue, 60_000);
   document.addEventListener('visibilitychange', () => {
     if (document.visibilityState === 'visible') void renewIfDue();
@@ -187,11 +187,11 @@ export function keepSession(): void {
 type Area = 'vms' | 'storage' | 'nodes' | 'access' | 'dc' | 'mapping';
 
 /** Returns whether the user has the privilege on any object in the area. root@pam has all privileges. */
-export function may(area: Area, privilege: string): boolean {
+export function hasAreaPrivilege(area: Area, privilege: string): boolean {
   return current?.username === 'root@pam' || Boolean(current?.cap[area]?.[privilege]);
 }
 
 /** Returns whether the user has at least one privilege in the area. */
-export function mayAnything(area: Area): boolean {
+export function hasAnyAreaPrivilege(area: Area): boolean {
   return current?.username === 'root@pam' || Object.keys(current?.cap[area] ?? {}).length > 0;
 }

@@ -9,55 +9,55 @@ import { api } from './session.ts';
 
 export type Trend = ResultOf<typeof clusterTrends>[number];
 
-const gatherMs = 60;
+const batchDelayMs = 60;
 const refreshMs = 60_000;
 
 const trends = new Map<number, Trend>();
 /** Redraw callbacks of the visible cells, by VMID. */
-const shown = new Map<number, Set<() => void>>();
-const asked = new Set<number>();
-let gathering: ReturnType<typeof setTimeout> | undefined;
-let refreshing: ReturnType<typeof setInterval> | undefined;
+const subscribers = new Map<number, Set<() => void>>();
+const queuedVmids = new Set<number>();
+let batchTimer: ReturnType<typeof setTimeout> | undefined;
+let refreshTimer: ReturnType<typeof setInterval> | undefined;
 
-function ask(vmid: number): void {
-  asked.add(vmid);
-  if (gathering === undefined) gathering = setTimeout(() => void load(), gatherMs);
+function enqueue(vmid: number): void {
+  queuedVmids.add(vmid);
+  if (batchTimer === undefined) batchTimer = setTimeout(() => void load(), batchDelayMs);
 }
 
 async function load(): Promise<void> {
-  gathering = undefined;
-  const vmids = [...asked].filter((vmid) => shown.has(vmid));
-  asked.clear();
+  batchTimer = undefined;
+  const vmids = [...queuedVmids].filter((vmid) => subscribers.has(vmid));
+  queuedVmids.clear();
   if (vmids.length === 0) return;
   // If the request fails, the cells show their numbers without a chart.
   const found = await api.call(clusterTrends, { vmids: vmids.join(',') }).catch(() => []);
   for (const trend of found) {
     trends.set(trend.vmid, trend);
-    for (const redraw of shown.get(trend.vmid) ?? []) redraw();
+    for (const redraw of subscribers.get(trend.vmid) ?? []) redraw();
   }
 }
 
 function refresh(): void {
-  if (document.visibilityState === 'visible') for (const vmid of shown.keys()) ask(vmid);
+  if (document.visibilityState === 'visible') for (const vmid of subscribers.keys()) enqueue(vmid);
 }
 
-function show(vmid: number, redraw: () => void): () => void {
-  const cells = shown.get(vmid) ?? new Set();
-  shown.set(vmid, cells.add(redraw));
-  refreshing ??= setInterval(refresh, refreshMs);
-  if (!trends.has(vmid)) ask(vmid);
+function addSubscriber(vmid: number, redraw: () => void): () => void {
+  const cells = subscribers.get(vmid) ?? new Set();
+  subscribers.set(vmid, cells.add(redraw));
+  refreshTimer ??= setInterval(refresh, refreshMs);
+  if (!trends.has(vmid)) enqueue(vmid);
   return () => {
     cells.delete(redraw);
-    if (cells.size === 0) shown.delete(vmid);
-    if (shown.size > 0) return;
-    clearInterval(refreshing);
-    refreshing = undefined;
+    if (cells.size === 0) subscribers.delete(vmid);
+    if (subscribers.size > 0) return;
+    clearInterval(refreshTimer);
+    refreshTimer = undefined;
     // Clear the cache so that the user sees fresh data on returning.
     trends.clear();
   };
 }
 
 export function useTrend(vmid: number): Trend | undefined {
-  const subscribe = useCallback((redraw: () => void) => show(vmid, redraw), [vmid]);
+  const subscribe = useCallback((redraw: () => void) => addSubscriber(vmid, redraw), [vmid]);
   return useSyncExternalStore(subscribe, () => trends.get(vmid));
 }

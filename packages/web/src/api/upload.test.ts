@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { speedOf } from './upload.ts';
+import { estimateUploadSpeed } from './upload.ts';
 
 describe('estimateUploadSpeed', () => {
   it('uses only the samples from the last five seconds', () => {
@@ -9,12 +9,12 @@ describe('estimateUploadSpeed', () => {
       { at: 12_000, sent: 300 },
       { at: 15_000, sent: 600 },
     ];
-    expect(speedOf(samples, 1100)).toEqual({ speed: 100, left: 5 });
+    expect(estimateUploadSpeed(samples, 1100)).toEqual({ speed: 100, left: 5 });
   });
   it('returns undefined in the first half second and while the upload is stalled', () => {
-    expect(speedOf([{ at: 0, sent: 0 }], 10)).toBeUndefined();
+    expect(estimateUploadSpeed([{ at: 0, sent: 0 }], 10)).toBeUndefined();
     expect(
-      speedOf(
+      estimateUploadSpeed(
         [
           { at: 0, sent: 0 },
           { at: 300, sent: 5 },
@@ -23,7 +23,7 @@ describe('estimateUploadSpeed', () => {
       ),
     ).toBeUndefined();
     expect(
-      speedOf(
+      estimateUploadSpeed(
         [
           { at: 0, sent: 5 },
           { at: 2_000, sent: 5 },

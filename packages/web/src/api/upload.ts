@@ -63,12 +63,12 @@ export interface SpeedSample {
  * Returns the recent speed in bytes per second and the remaining time in seconds, or undefined if there is
  * not enough data yet.
  */
-export function speedOf(
+export function estimateUploadSpeed(
   samples: readonly SpeedSample[],
   total: number,
 ): { speed: number; left: number } | undefined {
   const last = samples.at(-1);
-  const first = samples.find((one) => last && last.at - one.at <= 5_000);
+  const first = samples.find((sample) => last && last.at - sample.at <= 5_000);
   if (!last || !first || last.at - first.at < 500) return undefined;
   const speed = ((last.sent - first.sent) * 1000) / (last.at - first.at);
   return speed > 0 ? { speed, left: (total - last.sent) / speed } : undefined;

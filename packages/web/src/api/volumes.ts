@@ -20,7 +20,7 @@ export function useStorages(
     { node, content, enabled: true, format: true },
     { enabled: node !== '' },
   );
-  return { storages: data?.filter((one) => one.active !== 0) ?? [], loaded: data !== undefined };
+  return { storages: data?.filter((storage) => storage.active !== 0) ?? [], loaded: data !== undefined };
 }
 
 /** Returns the volumes of the given content type from all storages of the node. */
@@ -36,11 +36,13 @@ export function useVolumes(
         api.call(volumeList, { node, storage, content }, { signal }),
     })),
     combine: (results) => ({
-      volumes: results.flatMap((one) => one.data ?? []),
+      volumes: results.flatMap((result) => result.data ?? []),
       // Show the volumes that have already loaded without waiting for a slow storage.
-      loaded: loaded && (results.every((one) => !one.isPending) || results.some((one) => one.data?.length)),
+      loaded:
+        loaded &&
+        (results.every((result) => !result.isPending) || results.some((result) => result.data?.length)),
       refetch: () => {
-        for (const one of results) void one.refetch();
+        for (const result of results) void result.refetch();
       },
     }),
   });

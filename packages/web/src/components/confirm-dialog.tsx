@@ -1,5 +1,5 @@
 import type { ReactNode } from 'react';
-import { follow } from '../api/run.ts';
+import { trackTask } from '../api/run.ts';
 import { FormDialog } from '../forms/form-dialog.tsx';
 
 /**
@@ -28,7 +28,7 @@ export function ConfirmDialog(props: {
       onClose={props.onClose}
       onSubmit={async () => {
         const result = await props.run();
-        follow(result);
+        trackTask(result);
         return result;
       }}
     >

@@ -15,11 +15,11 @@ import { noTrend, TrendCell } from './tables/trend-cell.tsx';
  * Guests with an error or warning are listed first, followed by running guests. Each group is sorted by VMID
  * to keep the order stable.
  */
-function isTroubled(guest: Guest): boolean {
+function needsAttention(guest: Guest): boolean {
   return guest.error !== undefined || guest.warning !== undefined;
 }
 
-const rankOf = (guest: Guest) => (isTroubled(guest) ? 0 : guest.status === 'stopped' ? 2 : 1);
+const rankOf = (guest: Guest) => (needsAttention(guest) ? 0 : guest.status === 'stopped' ? 2 : 1);
 
 export function guestsToShow(rows: readonly Resource[], most: number): Guest[] {
   return rows

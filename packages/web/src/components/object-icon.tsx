@@ -44,7 +44,7 @@ const moon = (
   <path d="M9.5 8.4A2.5 2.5 0 0 1 7 4.7a2.4 2.4 0 1 0 2.5 3.7z" fill="currentColor" stroke="none" />
 );
 const bang = <path d="M8 4.4v2.7M8 8.7v.2" strokeWidth="1.6" strokeLinecap="round" />;
-const ask = (
+const questionMark = (
   <path
     d="M6.8 5.4c0-1.5 2.4-1.5 2.4 0 0 .9-1.2.9-1.2 1.9M8 8.9v.1"
     strokeWidth="1.2"
@@ -56,7 +56,7 @@ const inside: Readonly<Partial<Record<Condition, ReactNode>>> = {
   paused: bars,
   hibernated: moon,
   error: bang,
-  unknown: ask,
+  unknown: questionMark,
 };
 
 const corner: Readonly<Partial<Record<Condition, ReactNode>>> = {
@@ -106,7 +106,7 @@ function shape(type: Resource['type'], state: Condition): ReactNode {
   }
 }
 
-const kindWords: Readonly<Partial<Record<Resource['type'], PlainKey>>> = {
+const typeLabels: Readonly<Partial<Record<Resource['type'], PlainKey>>> = {
   qemu: 'kind.qemu',
   lxc: 'kind.lxc',
   node: 'column.node',
@@ -114,8 +114,8 @@ const kindWords: Readonly<Partial<Record<Resource['type'], PlainKey>>> = {
 };
 
 /** Returns the translated name of the row's resource type. */
-export function kindWord(row: Resource, t: Translate): string {
-  const key = kindWords[row.type];
+export function resourceTypeLabel(row: Resource, t: Translate): string {
+  const key = typeLabels[row.type];
   return key === undefined ? '' : t(key);
 }
 
@@ -124,7 +124,7 @@ export function ObjectIcon({ row, bare }: { row: Resource; bare?: boolean }) {
   const t = useT();
   const state = condition(row);
   const reason = offlineReason(row);
-  const label = `${kindWord(row, t)}: ${t(labels[state])}${reason ? `. ${t(reason)}` : ''}`;
+  const label = `${resourceTypeLabel(row, t)}: ${t(labels[state])}${reason ? `. ${t(reason)}` : ''}`;
   return (
     <svg
       className={`ry-object-icon ry-state-${tones[state]}`}
@@ -147,8 +147,8 @@ export function StateBadge({ row }: { row: Resource }) {
   const t = useT();
   const state = condition(row);
   const reason = offlineReason(row);
-  const trouble = textIn(row, 'warning') ?? textIn(row, 'error');
-  const warning = trouble === undefined ? reason && t(reason) : localized(trouble);
+  const problem = textIn(row, 'warning') ?? textIn(row, 'error');
+  const warning = problem === undefined ? reason && t(reason) : localized(problem);
   return (
     <Badge
       tone={row.warning !== undefined ? 'warn' : state === 'available' ? 'good' : tones[state]}

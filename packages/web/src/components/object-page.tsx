@@ -21,7 +21,7 @@ export function ObjectPage(props: {
   children: ReactNode;
 }) {
   const t = useT();
-  const tabTitle = props.tabs.find((one) => one.key === props.tab)?.title;
+  const tabTitle = props.tabs.find((tab) => tab.key === props.tab)?.title;
   useEffect(() => {
     document.title = `${props.title}${tabTitle ? ` · ${tabTitle}` : ''} – Ryokan`;
   }, [props.title, tabTitle]);
@@ -38,9 +38,9 @@ export function ObjectPage(props: {
       </header>
       <nav ref={bar} className="ry-tabs" aria-label={t('nav.tabs')}>
         <ul>
-          {props.tabs.map((one) => (
-            <li key={one.key}>
-              <NavLink to={`${props.basePath}/${one.key}`}>{one.title}</NavLink>
+          {props.tabs.map((tab) => (
+            <li key={tab.key}>
+              <NavLink to={`${props.basePath}/${tab.key}`}>{tab.title}</NavLink>
             </li>
           ))}
         </ul>
@@ -58,8 +58,8 @@ function useOpenTabInView(tab: string): RefObject<HTMLElement | null> {
   useEffect(() => {
     const open = bar.current?.querySelector(`a[href$="/${CSS.escape(tab)}"]`);
     if (!bar.current || !open) return;
-    const [own, its] = [bar.current.getBoundingClientRect(), open.getBoundingClientRect()];
-    bar.current.scrollLeft += its.x + its.width / 2 - (own.x + own.width / 2);
+    const [barRect, tabRect] = [bar.current.getBoundingClientRect(), open.getBoundingClientRect()];
+    bar.current.scrollLeft += tabRect.x + tabRect.width / 2 - (barRect.x + barRect.width / 2);
   }, [tab]);
   return bar;
 }

@@ -2,7 +2,7 @@ import { Button } from '@patternfly/react-core';
 import { nodeNetwork } from '@ryokan/api/methods/network/node-network.ts';
 import { useState } from 'react';
 import { useCall } from '../api/query.ts';
-import { may } from '../api/session.ts';
+import { hasAreaPrivilege } from '../api/session.ts';
 import { useT } from '../i18n/index.ts';
 import { SelectField } from './fields.tsx';
 import { NatBridgeDialog } from './nat-bridge-dialog.tsx';
@@ -13,7 +13,7 @@ export function useBridges(node: string): {
   refetch: () => void;
 } {
   const { data, refetch } = useCall(nodeNetwork, { node, type: 'any_bridge' }, { enabled: node !== '' });
-  return { bridges: (data ?? []).map((one) => one.iface).sort(), loaded: data !== undefined, refetch };
+  return { bridges: (data ?? []).map((bridge) => bridge.iface).sort(), loaded: data !== undefined, refetch };
 }
 
 /**
@@ -47,7 +47,7 @@ export function BridgeField(props: {
         // If there is no bridge, show that hint instead of the less helpful empty-field error.
         problem={props.problem && ((bridgesOnly ? none : undefined) ?? props.problem)}
         choices={[
-          ...bridges.map((one) => ({ value: one, label: one })),
+          ...bridges.map((bridge) => ({ value: bridge, label: bridge })),
           ...(listed ? [] : [{ value: props.value, label: t('hardware.notHere', { name: props.value }) }]),
           ...(bridgesOnly
             ? props.value === ''
@@ -56,7 +56,7 @@ export function BridgeField(props: {
             : [{ value: '', label: t('hardware.userNet') }]),
         ]}
       >
-        {loaded && bridges.length === 0 && may('nodes', 'Sys.Modify') ? (
+        {loaded && bridges.length === 0 && hasAreaPrivilege('nodes', 'Sys.Modify') ? (
           <Button variant="secondary" onClick={() => setOffering(true)}>
             {t('natBridge.offer')}
           </Button>

@@ -20,7 +20,7 @@ export function ChecksField(props: {
             id={`${id}-${value}`}
             label={label}
             value={chosen.includes(value)}
-            onChange={(on) => onChange(on ? [...chosen, value] : chosen.filter((one) => one !== value))}
+            onChange={(on) => onChange(on ? [...chosen, value] : chosen.filter((other) => other !== value))}
           />
         ))}
       </div>

@@ -18,9 +18,9 @@ export function CopyTargetFields(props: {
   const t = useT();
   const units = useFormat();
   const { storages } = useStorages(props.node, props.type === 'lxc' ? 'rootdir' : 'images');
-  const chosen = storages.find((one) => one.storage === props.storage);
+  const chosen = storages.find((candidate) => candidate.storage === props.storage);
   const formats: readonly string[] = diskFormats.filter(
-    (one) => chosen?.formats?.supported.includes(one) ?? one !== 'vmdk',
+    (format) => chosen?.formats?.supported.includes(format) ?? format !== 'vmdk',
   );
   return (
     <div className="ry-form-grid">
@@ -31,9 +31,9 @@ export function CopyTargetFields(props: {
         onChange={(storage) => props.onChange({ storage, format: props.format })}
         choices={[
           { value: '', label: props.same },
-          ...storages.map((one) => ({
-            value: one.storage,
-            label: t('wizard.storageFree', { storage: one.storage, free: units.bytes(one.avail ?? 0) }),
+          ...storages.map((entry) => ({
+            value: entry.storage,
+            label: t('wizard.storageFree', { storage: entry.storage, free: units.bytes(entry.avail ?? 0) }),
           })),
         ]}
       />
@@ -45,7 +45,7 @@ export function CopyTargetFields(props: {
           onChange={(format) => props.onChange({ storage: props.storage, format })}
           choices={[
             { value: '', label: t('clone.sameFormat') },
-            ...formats.map((one) => ({ value: one, label: formatLabel(t, one) })),
+            ...formats.map((format) => ({ value: format, label: formatLabel(t, format) })),
           ]}
         />
       )}

@@ -18,10 +18,10 @@ export function CpuModelField(props: {
     { node: props.node },
     { enabled: props.node !== '', staleTime: 600_000 },
   );
-  const names = new Set([...(data ?? []).map((one) => one.name), props.value]);
+  const names = new Set([...(data ?? []).map((model) => model.name), props.value]);
   const ordered = [
-    ...preferred.filter((one) => names.has(one)),
-    ...[...names].filter((one) => !preferred.includes(one)).sort(),
+    ...preferred.filter((name) => names.has(name)),
+    ...[...names].filter((name) => !preferred.includes(name)).sort(),
   ];
   return (
     <SelectField
@@ -31,7 +31,7 @@ export function CpuModelField(props: {
       value={props.value}
       onChange={props.onChange}
       problem={props.problem}
-      choices={ordered.map((one) => ({ value: one, label: one }))}
+      choices={ordered.map((name) => ({ value: name, label: name }))}
     />
   );
 }

@@ -12,10 +12,10 @@ export function newDiskFormats(
   t: Translate,
   formats: { readonly default?: string; readonly supported?: readonly string[] } | undefined,
 ): { value: string; label: string }[] {
-  const offered = (formats?.supported ?? []).filter((one) => ['raw', 'qcow2', 'luks'].includes(one));
+  const offered = (formats?.supported ?? []).filter((format) => ['raw', 'qcow2', 'luks'].includes(format));
   return [
     { value: '', label: t('wizard.formatDefault', { format: formats?.default ?? 'qcow2' }) },
-    ...offered.map((one) => ({ value: one, label: formatLabel(t, one) })),
+    ...offered.map((format) => ({ value: format, label: formatLabel(t, format) })),
   ];
 }
 

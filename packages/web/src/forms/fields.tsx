@@ -77,8 +77,8 @@ export function TextField(
       />
       {list ? (
         <datalist id={list}>
-          {props.suggestions?.map((one) => (
-            <option key={one} value={one} />
+          {props.suggestions?.map((suggestion) => (
+            <option key={suggestion} value={suggestion} />
           ))}
         </datalist>
       ) : null}
@@ -120,7 +120,7 @@ export function AreaField(
  * it.
  */
 export function NumberField(
-  given: Common & {
+  fieldProps: Common & {
     value: string;
     onChange: (value: string) => void;
     unit?: string;
@@ -131,19 +131,19 @@ export function NumberField(
   },
 ) {
   const t = useT();
-  const [left, setLeft] = useState(false);
-  const { value, min, max } = given;
+  const [touched, setLeft] = useState(false);
+  const { value, min, max } = fieldProps;
   // Fall back to a range error if the form supplies no error of its own, so that the user can see why the
   // submit button is disabled.
-  const outside =
-    !left || value.trim() === ''
+  const rangeError =
+    !touched || value.trim() === ''
       ? undefined
       : min !== undefined && Number(value) < min
         ? t('problem.minimum', { limit: min })
         : max !== undefined && Number(value) > max
           ? t('problem.maximum', { limit: max })
           : undefined;
-  const props = { ...given, problem: given.problem ?? outside };
+  const props = { ...fieldProps, problem: fieldProps.problem ?? rangeError };
   return (
     <Field {...props}>
       <span className="ry-number-field">
@@ -179,16 +179,21 @@ export interface Choice {
 /** Splits the choices into consecutive runs of the same group. */
 function groupsOf(choices: readonly Choice[]): readonly (readonly [Choice, ...Choice[]])[] {
   const groups: [Choice, ...Choice[]][] = [];
-  for (const one of choices) {
+  for (const choice of choices) {
     const last = groups.at(-1);
-    if (last && last[0].group === one.group) last.push(one);
-    else groups.push([one]);
+    if (last && last[0].group === choice.group) last.push(choice);
+    else groups.push([choice]);
   }
   return groups;
 }
 
-const optionOf = (one: Choice) => (
-  <FormSelectOption key={one.value} value={one.value} label={one.label} isDisabled={one.disabled ?? false} />
+const optionOf = (choice: Choice) => (
+  <FormSelectOption
+    key={choice.value}
+    value={choice.value}
+    label={choice.label}
+    isDisabled={choice.disabled ?? false}
+  />
 );
 
 export function SelectField(

@@ -2,7 +2,7 @@ import { Button, Form } from '@patternfly/react-core';
 import { ApiError } from '@ryokan/api/client.ts';
 import { type ReactNode, useId, useState } from 'react';
 import { useTasks } from '../api/hooks.ts';
-import { follow } from '../api/run.ts';
+import { trackTask } from '../api/run.ts';
 import { Dialog } from '../components/dialog.tsx';
 import { ErrorNotice } from '../components/feedback/error-notice.tsx';
 import { RunningTasks } from '../components/feedback/running-tasks.tsx';
@@ -58,7 +58,9 @@ export function FormDialog(props: FormDialogProps) {
   const [busy, setBusy] = useState<string>();
   const [error, setError] = useState<unknown>();
   const { task, others = [] } = props;
-  const running = useTasks().filter((one) => one.upid === task && one.endtime === undefined);
+  const running = useTasks().filter(
+    (candidate) => candidate.upid === task && candidate.endtime === undefined,
+  );
   const end = error === undefined ? undefined : props.endedBy?.(error);
   const ready = props.ready && end === undefined && busy === undefined;
   const call = async (button: string, work: () => Promise<unknown>) => {
@@ -76,7 +78,7 @@ export function FormDialog(props: FormDialogProps) {
   };
   const close = () => {
     // Track the task so that a toast reports its result.
-    if (busy !== undefined) follow(task);
+    if (busy !== undefined) trackTask(task);
     props.onClose();
   };
   return (
@@ -97,15 +99,15 @@ export function FormDialog(props: FormDialogProps) {
           >
             {props.submit}
           </Button>
-          {others.map((one) => (
+          {others.map((other) => (
             <Button
-              key={one.text}
+              key={other.text}
               variant="secondary"
-              onClick={() => void call(one.text, one.run)}
-              isLoading={busy === one.text}
-              isDisabled={busy !== undefined || (one.disabled ?? false)}
+              onClick={() => void call(other.text, other.run)}
+              isLoading={busy === other.text}
+              isDisabled={busy !== undefined || (other.disabled ?? false)}
             >
-              {one.text}
+              {other.text}
             </Button>
           ))}
           <Button id={cancel} variant="link" onClick={close}>

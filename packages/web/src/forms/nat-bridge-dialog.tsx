@@ -1,6 +1,6 @@
 import { nodeNatBridge } from '@ryokan/api/methods/node/nodes.ts';
 import { useState } from 'react';
-import { follow, taskDone } from '../api/run.ts';
+import { trackTask, waitForTaskSuccess } from '../api/run.ts';
 import { api } from '../api/session.ts';
 import { useT } from '../i18n/index.ts';
 import { TextField } from './fields.tsx';
@@ -27,8 +27,8 @@ export function NatBridgeDialog(props: {
       onClose={props.onClose}
       onSubmit={async () => {
         const upid = await api.call(nodeNatBridge, { node: props.node, iface, ...(cidr ? { cidr } : {}) });
-        if (!props.onMade) return follow(upid);
-        await taskDone(upid);
+        if (!props.onMade) return trackTask(upid);
+        await waitForTaskSuccess(upid);
         props.onMade(iface);
       }}
     >

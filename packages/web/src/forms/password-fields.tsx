@@ -4,7 +4,8 @@ import { useT } from '../i18n/index.ts';
 import { localized } from '../i18n/messages.ts';
 import { TextField } from './fields.tsx';
 
-const problemOf = (password: string) => checkValue(accessPassword.params.properties.password, password).error;
+const passwordError = (password: string) =>
+  checkValue(accessPassword.params.properties.password, password).error;
 
 export interface NewPassword {
   readonly password: string;
@@ -13,15 +14,15 @@ export interface NewPassword {
 
 export const noPassword: NewPassword = { password: '', again: '' };
 
-export const isPassword = ({ password, again }: NewPassword): boolean =>
-  problemOf(password) === undefined && password === again;
+export const isValidNewPassword = ({ password, again }: NewPassword): boolean =>
+  passwordError(password) === undefined && password === again;
 
 /** Fields for a new password and its confirmation, validated as the user types. */
 export function PasswordFields(props: { value: NewPassword; onChange: (value: NewPassword) => void }) {
   const t = useT();
   const { value, onChange } = props;
   const { password, again } = value;
-  const problem = password === '' ? undefined : problemOf(password);
+  const problem = password === '' ? undefined : passwordError(password);
   return (
     <>
       <TextField

@@ -33,11 +33,11 @@ export function ScheduleField(props: {
 function NextRuns({ schedule }: { schedule: string }) {
   const t = useT();
   const format = useFormat();
-  const asked = useDeferredValue(schedule.trim());
+  const deferredSchedule = useDeferredValue(schedule.trim());
   const { data = [] } = useCall(
     scheduleAnalyze,
-    { schedule: asked, iterations: 3 },
-    { enabled: isSchedule(asked), staleTime: 60_000 },
+    { schedule: deferredSchedule, iterations: 3 },
+    { enabled: isSchedule(deferredSchedule), staleTime: 60_000 },
   );
   const times = data.map(({ timestamp }) => format.dateTime(timestamp));
   return times.length === 0 ? null : t('schedule.nextRuns', { times: times.join(' · ') });

@@ -50,7 +50,7 @@ export function SchemaField(props: Props) {
   return <TextInput {...props} />;
 }
 
-function useWords({ name, words, disabled }: Props) {
+function useFieldProps({ name, words, disabled }: Props) {
   const t = useT();
   return {
     id: name,
@@ -64,7 +64,7 @@ function useWords({ name, words, disabled }: Props) {
 }
 
 function Flag(props: Props) {
-  const { placeholder: _, ...words } = useWords(props);
+  const { placeholder: _, ...words } = useFieldProps(props);
   const { value } = props;
   const on = props.words.on ?? true;
   const preset = props.words.preset ?? props.schema.default === on;
@@ -79,11 +79,11 @@ function Flag(props: Props) {
 
 function Choice(props: Props) {
   const t = useT();
-  const { placeholder: _, ...words } = useWords(props);
+  const { placeholder: _, ...words } = useFieldProps(props);
   const { schema, value } = props;
-  const label = (one: string) => {
-    const key = props.words.choices?.[one];
-    return key ? t(key) : (props.words.names?.[one] ?? one);
+  const label = (choice: string) => {
+    const key = props.words.choices?.[choice];
+    return key ? t(key) : (props.words.names?.[choice] ?? choice);
   };
   const preset = typeof schema.default === 'string' ? schema.default : undefined;
   const none = props.words.empty
@@ -92,8 +92,8 @@ function Choice(props: Props) {
       ? t('form.automatic')
       : t('form.default', { value: label(preset) });
   const choices = (schema.enum as readonly string[])
-    .filter((one) => props.required || one !== preset)
-    .map((one) => ({ value: one, label: label(one) }));
+    .filter((choice) => props.required || choice !== preset)
+    .map((choice) => ({ value: choice, label: label(choice) }));
   return (
     <SelectField
       {...words}
@@ -105,7 +105,7 @@ function Choice(props: Props) {
 }
 
 function NumberInput(props: Props) {
-  const words = useWords(props);
+  const words = useFieldProps(props);
   const { schema, value } = props;
   const preset = schema.default === undefined ? undefined : String(schema.default);
   return (
@@ -122,7 +122,7 @@ function NumberInput(props: Props) {
 }
 
 function TextInput(props: Props) {
-  const words = useWords(props);
+  const words = useFieldProps(props);
   return (
     <TextField
       {...words}
@@ -151,18 +151,18 @@ export function SchemaFields(props: {
     const words = props.words[name];
     return schema && words ? [{ name, schema, words }] : [];
   });
-  const isFlag = (one: (typeof known)[number]) => isSwitch(one.schema, one.words);
-  const field = (one: (typeof known)[number]) => (
+  const isFlag = (entry: (typeof known)[number]) => isSwitch(entry.schema, entry.words);
+  const field = (entry: (typeof known)[number]) => (
     <SchemaField
-      key={one.name}
-      {...one}
-      value={props.values[one.name]}
+      key={entry.name}
+      {...entry}
+      value={props.values[entry.name]}
       disabled={props.disabled ?? false}
-      required={props.fields.required?.includes(one.name) ?? false}
-      onChange={(value) => props.onChange({ ...props.values, [one.name]: value })}
+      required={props.fields.required?.includes(entry.name) ?? false}
+      onChange={(value) => props.onChange({ ...props.values, [entry.name]: value })}
     />
   );
-  const [flags, others] = [known.filter(isFlag), known.filter((one) => !isFlag(one))];
+  const [flags, others] = [known.filter(isFlag), known.filter((entry) => !isFlag(entry))];
   return (
     <>
       {others.length > 0 ? <div className="ry-form-grid">{others.map(field)}</div> : null}

@@ -4,7 +4,7 @@ import { useT } from '../i18n/index.ts';
 import { AreaField } from './fields.tsx';
 
 /** Key files are small, so a larger file must have been selected by mistake. */
-const longestFile = 64 * 1024;
+const maxKeyFileBytes = 64 * 1024;
 
 /**
  * Input for SSH public keys, one per line. Keys can be typed, pasted or loaded from files such as
@@ -20,7 +20,9 @@ export function SshKeysField(props: {
   const picker = useRef<HTMLInputElement>(null);
   const { value, onChange } = props;
   const add = async (files: readonly File[]) => {
-    const texts = await Promise.all(files.filter((one) => one.size <= longestFile).map((one) => one.text()));
+    const texts = await Promise.all(
+      files.filter((file) => file.size <= maxKeyFileBytes).map((file) => file.text()),
+    );
     onChange([value.trim(), ...texts.map((text) => text.trim())].filter(Boolean).join('\n'));
   };
   return (

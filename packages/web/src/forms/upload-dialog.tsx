@@ -2,8 +2,8 @@ import { Button, Form, Progress } from '@patternfly/react-core';
 import { checksumAlgorithms, volumeList } from '@ryokan/api/methods/storage/storage.ts';
 import { type DragEvent, type ReactNode, useRef, useState } from 'react';
 import { invalidate } from '../api/query.ts';
-import { taskDone } from '../api/run.ts';
-import { type SpeedSample, speedOf, upload } from '../api/upload.ts';
+import { waitForTaskSuccess } from '../api/run.ts';
+import { estimateUploadSpeed, type SpeedSample, upload } from '../api/upload.ts';
 import { Dialog } from '../components/dialog.tsx';
 import { ErrorNotice } from '../components/feedback/error-notice.tsx';
 import { useT } from '../i18n/index.ts';
@@ -46,7 +46,7 @@ export function UploadDialog(props: UploadDialogProps) {
   const [phase, setPhase] = useState<Phase>('choose');
   const [samples, setSamples] = useState<readonly SpeedSample[]>([]);
   const [error, setError] = useState<unknown>();
-  const [over, setOver] = useState(false);
+  const [dragOver, setDragOver] = useState(false);
   const abort = useRef<AbortController>(undefined);
   const picker = useRef<HTMLInputElement>(null);
 
@@ -76,7 +76,7 @@ export function UploadDialog(props: UploadDialogProps) {
           setSamples((before) => [...before.slice(-200), { at: performance.now(), sent }]),
       });
       setPhase('storing');
-      if (upid) await taskDone(upid, controller.signal);
+      if (upid) await waitForTaskSuccess(upid, controller.signal);
       void invalidate(volumeList);
       onDone?.(`${storage}:${content}/${filename}`);
       onClose();
@@ -87,7 +87,7 @@ export function UploadDialog(props: UploadDialogProps) {
   };
   const onDrop = (event: DragEvent) => {
     event.preventDefault();
-    setOver(false);
+    setDragOver(false);
     choose(event.dataTransfer.files[0]);
   };
   const close = () => {
@@ -96,7 +96,7 @@ export function UploadDialog(props: UploadDialogProps) {
   };
   const algorithms: Choice[] = [
     { value: '', label: t('upload.noChecksum') },
-    ...checksumAlgorithms.map((one) => ({ value: one, label: one.toUpperCase() })),
+    ...checksumAlgorithms.map((name) => ({ value: name, label: name.toUpperCase() })),
   ];
   return (
     <Dialog
@@ -125,12 +125,12 @@ export function UploadDialog(props: UploadDialogProps) {
     >
       {header}
       <Form
-        className={over ? 'ry-drop ry-drop-over' : 'ry-drop'}
+        className={dragOver ? 'ry-drop ry-drop-over' : 'ry-drop'}
         onDragOver={(event) => {
           event.preventDefault();
-          setOver(true);
+          setDragOver(true);
         }}
-        onDragLeave={() => setOver(false)}
+        onDragLeave={() => setDragOver(false)}
         onDrop={onDrop}
         onSubmit={(event) => {
           event.preventDefault();
@@ -152,7 +152,7 @@ export function UploadDialog(props: UploadDialogProps) {
                 accept={accepted[content]}
                 onChange={(event) => choose(event.target.files?.[0])}
               />
-              <span className="ry-subtle">{file ? <FileFact file={file} /> : t('upload.drop')}</span>
+              <span className="ry-subtle">{file ? <FileSummary file={file} /> : t('upload.drop')}</span>
             </div>
             {storages.length > 1 ? (
               <SelectField
@@ -160,7 +160,7 @@ export function UploadDialog(props: UploadDialogProps) {
                 label={t('column.storage')}
                 value={storage}
                 onChange={setStorage}
-                choices={storages.map((one) => ({ value: one, label: one }))}
+                choices={storages.map((name) => ({ value: name, label: name }))}
               />
             ) : null}
             <TextField
@@ -190,14 +190,14 @@ export function UploadDialog(props: UploadDialogProps) {
             ) : null}
           </>
         ) : (
-          <Sending phase={phase} samples={samples} total={file?.size ?? 0} name={filename} />
+          <UploadProgress phase={phase} samples={samples} total={file?.size ?? 0} name={filename} />
         )}
       </Form>
     </Dialog>
   );
 }
 
-function FileFact({ file }: { file: File }) {
+function FileSummary({ file }: { file: File }) {
   const format = useFormat();
   return (
     <>
@@ -206,11 +206,16 @@ function FileFact({ file }: { file: File }) {
   );
 }
 
-function Sending(props: { phase: Phase; samples: readonly SpeedSample[]; total: number; name: string }) {
+function UploadProgress(props: {
+  phase: Phase;
+  samples: readonly SpeedSample[];
+  total: number;
+  name: string;
+}) {
   const t = useT();
   const format = useFormat();
   const sent = Math.min(props.samples.at(-1)?.sent ?? 0, props.total);
-  const pace = speedOf(props.samples, props.total);
+  const pace = estimateUploadSpeed(props.samples, props.total);
   const percent = props.total > 0 ? Math.floor((sent / props.total) * 100) : 100;
   const line =
     props.phase === 'storing'

@@ -2,11 +2,11 @@ import { Dropdown, DropdownItem, DropdownList, MenuToggle } from '@patternfly/re
 import PlusIcon from '@patternfly/react-icons/dist/esm/icons/plus-icon';
 import { useState } from 'react';
 import { useMatch, useNavigate } from 'react-router';
-import { may } from '../api/session.ts';
+import { hasAreaPrivilege } from '../api/session.ts';
 import { type PlainKey, useT } from '../i18n/index.ts';
 
 /** Pages for creating a guest, most common first. */
-export const creations: readonly {
+export const createPages: readonly {
   readonly path: string;
   readonly title: PlainKey;
   readonly about: PlainKey;
@@ -22,7 +22,7 @@ export function CreateMenu() {
   const navigate = useNavigate();
   const node = useMatch('/node/:node/*')?.params.node;
   const [open, setOpen] = useState(false);
-  if (!may('vms', 'VM.Allocate')) return null;
+  if (!hasAreaPrivilege('vms', 'VM.Allocate')) return null;
   return (
     <Dropdown
       isOpen={open}
@@ -42,7 +42,7 @@ export function CreateMenu() {
       )}
     >
       <DropdownList>
-        {creations.map(({ path, title, about }) => (
+        {createPages.map(({ path, title, about }) => (
           <DropdownItem
             key={path}
             description={t(about)}

@@ -1,15 +1,15 @@
 import { lazy, Suspense, useEffect, useRef, useState } from 'react';
 import { Navigate, Outlet, useLocation, useNavigate } from 'react-router';
-import { startLive } from '../api/live.ts';
+import { startLiveUpdates } from '../api/live.ts';
 import { queryClient } from '../api/query.ts';
 import { announceTaskEnds, setOpeners } from '../api/run.ts';
-import { endedByTime, useSession } from '../api/session.ts';
+import { didSessionExpire, useSession } from '../api/session.ts';
 import { Loading } from '../components/feedback/loading.tsx';
 import { Toasts } from '../components/feedback/toasts.tsx';
 import { useT } from '../i18n/index.ts';
 import { lazyPage } from '../i18n/lazy-page.ts';
 import { QuorumBanner } from '../pages/datacenter/cluster/quorum-banner.tsx';
-import { dropQuestionOfOtherPage, useQuestion } from '../pages/guest/actions/ask.ts';
+import { closeGuestDialogOnNavigation, useGuestDialogRequest } from '../pages/guest/actions/ask.ts';
 import { setPreferences, usePreferences } from '../util/preferences.ts';
 import { useNarrow } from '../util/use-narrow.ts';
 import { ConnectionBanner } from './connection-banner.tsx';
@@ -32,7 +32,7 @@ export function Frame() {
     const next = `${location.pathname}${location.search}`;
     return (
       <Navigate
-        to={next === '/' || !endedByTime() ? '/login' : `/login?next=${encodeURIComponent(next)}`}
+        to={next === '/' || !didSessionExpire() ? '/login' : `/login?next=${encodeURIComponent(next)}`}
         replace
       />
     );
@@ -51,15 +51,15 @@ function Workspace() {
   const main = useRef<HTMLElement>(null);
   // Clear the cache so that the next user of this browser cannot see the previous user's data.
   useEffect(() => () => queryClient.clear(), []);
-  useEffect(startLive, []);
+  useEffect(startLiveUpdates, []);
   useEffect(announceTaskEnds, []);
   useEffect(
     () => setOpeners({ task: task.open, page: (path) => void navigate(path) }),
     [task.open, navigate],
   );
-  const question = useQuestion();
+  const question = useGuestDialogRequest();
   const { pathname } = useLocation();
-  useEffect(() => dropQuestionOfOtherPage(pathname), [pathname]);
+  useEffect(() => closeGuestDialogOnNavigation(pathname), [pathname]);
   useEffect(() => {
     const onKeyDown = (event: KeyboardEvent) => {
       if ((event.ctrlKey || event.metaKey) && event.key.toLowerCase() === 'k') {

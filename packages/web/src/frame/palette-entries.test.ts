@@ -14,7 +14,7 @@ const entries = [
   entry('110 webmail'),
   entry('1000 old-web'),
 ];
-const titles = (text: string) => findEntries(entries, text).map((one) => one.title);
+const titles = (text: string) => findEntries(entries, text).map((result) => result.title);
 
 describe('findEntries', () => {
   it('requires every word to match the title or keywords', () => {
@@ -27,7 +27,7 @@ describe('findEntries', () => {
   });
   it('sorts by rank, then input order, when the query is empty', () => {
     const ranked = [entry('a'), entry('b', '', 5), entry('c')];
-    expect(findEntries(ranked, '').map((one) => one.title)).toEqual(['b', 'a', 'c']);
+    expect(findEntries(ranked, '').map((result) => result.title)).toEqual(['b', 'a', 'c']);
   });
   it('searches 10,000 entries in under 100 ms and returns at most 50', () => {
     const many = Array.from({ length: 10_000 }, (_, i) => entry(`${i} vm-${i}`));

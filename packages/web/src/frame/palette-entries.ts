@@ -30,13 +30,13 @@ export function findEntries<E extends PaletteEntry>(entries: readonly E[], text:
 
 function scoreOf(entry: PaletteEntry, words: readonly string[]): number {
   const title = entry.title.toLowerCase();
-  const more = entry.words.toLowerCase();
+  const keywords = entry.words.toLowerCase();
   let sum = 1;
   for (const word of words) {
     const at = title.indexOf(word);
     if (at === 0) sum += 8 + (title === word ? 4 : 0);
     else if (at > 0) sum += /[\s\-_./–:]/.test(title[at - 1] ?? '') ? 5 : 3;
-    else if (more.includes(word)) sum += 1;
+    else if (keywords.includes(word)) sum += 1;
     else return 0;
   }
   return sum;

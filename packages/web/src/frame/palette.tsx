@@ -4,8 +4,8 @@ import { useLocation } from 'react-router';
 import { useResources } from '../api/hooks.ts';
 import { type Can, useCan } from '../api/privileges.ts';
 import { condition, type Guest, isGuest, labelOf, pathOf, type Resource, tagsOf } from '../api/rows.ts';
-import { may } from '../api/session.ts';
-import { kindWord, ObjectIcon } from '../components/object-icon.tsx';
+import { hasAreaPrivilege } from '../api/session.ts';
+import { ObjectIcon, resourceTypeLabel } from '../components/object-icon.tsx';
 import { type Translate, useT } from '../i18n/index.ts';
 import { datacenterTabs } from '../pages/datacenter/tabs.ts';
 import { powerEntries } from '../pages/guest/actions/guest-menu.ts';
@@ -13,7 +13,7 @@ import { powerLabels } from '../pages/guest/actions/guest-run.ts';
 import { guestTabs } from '../pages/guest/tabs.ts';
 import { nodeTabs } from '../pages/node/tabs.ts';
 import { setPreferences } from '../util/preferences.ts';
-import { creations } from './create-menu.tsx';
+import { createPages } from './create-menu.tsx';
 import { findEntries, type PaletteEntry } from './palette-entries.ts';
 
 interface Entry extends PaletteEntry {
@@ -135,9 +135,14 @@ function objectEntries(t: Translate, rows: readonly Resource[], onGo: (path: str
       key: row.id,
       kind: 'object',
       title: labelOf(row),
-      words: [row.node ?? '', row.ip ?? '', ...tagsOf(row), condition(row), row.type, kindWord(row, t)].join(
-        ' ',
-      ),
+      words: [
+        row.node ?? '',
+        row.ip ?? '',
+        ...tagsOf(row),
+        condition(row),
+        row.type,
+        resourceTypeLabel(row, t),
+      ].join(' '),
       hint: row.type === 'node' ? '' : (row.node ?? ''),
       resource: row,
       run: () => onGo(pathOf(row)),
@@ -145,7 +150,7 @@ function objectEntries(t: Translate, rows: readonly Resource[], onGo: (path: str
 }
 
 /** Maximum number of guests to offer actions for. More would not fit on the screen. */
-const mostGuests = 30;
+const maxActionGuests = 30;
 
 /**
  * Returns the power actions for the currently open guest. Also includes other guests once the user types an
@@ -162,20 +167,20 @@ function guestEntries(
   const open = rows.find((row) => row.id === `${kind}/${id}`);
   const entriesOf = (guest: Guest, rank: number): Entry[] =>
     (guest.template ? [] : powerEntries(guest, { can, t }))
-      .filter((one) => one.reason === undefined)
-      .map((one) => ({
-        key: `${guest.id}:${one.key}`,
+      .filter((entry) => entry.reason === undefined)
+      .map((entry) => ({
+        key: `${guest.id}:${entry.key}`,
         kind: 'action',
-        title: `${one.label}: ${labelOf(guest)}`,
+        title: `${entry.label}: ${labelOf(guest)}`,
         words: [guest.ip ?? '', ...tagsOf(guest)].join(' '),
         hint: t('palette.action'),
         rank,
-        run: one.onClick,
+        run: entry.onClick,
       }));
   const here = open && isGuest(open) ? entriesOf(open, 30) : [];
   const [verb = '', ...rest] = text.toLowerCase().trim().split(/\s+/);
-  const named = Object.values(powerLabels).some((label) => t(label).toLowerCase().startsWith(verb));
-  if (verb.length < 2 || !named) return here;
+  const isActionPrefix = Object.values(powerLabels).some((label) => t(label).toLowerCase().startsWith(verb));
+  if (verb.length < 2 || !isActionPrefix) return here;
   // Labels such as "Shut down" have two words. Drop the label words and match the rest against guests.
   const words = rest.filter(
     (word) => !Object.values(powerLabels).some((label) => t(label).toLowerCase().includes(word)),
@@ -185,7 +190,7 @@ function guestEntries(
     .filter((row) =>
       words.every((word) => `${labelOf(row)} ${row.ip ?? ''} ${row.tags ?? ''}`.toLowerCase().includes(word)),
     )
-    .slice(0, mostGuests);
+    .slice(0, maxActionGuests);
   return [...here, ...others.flatMap((guest) => entriesOf(guest, 5))];
 }
 
@@ -221,18 +226,18 @@ function pageEntries(
 }
 
 function actionEntries(t: Translate, onGo: (path: string) => void): Entry[] {
-  const action = (key: string, title: string, doIt: () => void): Entry => ({
+  const action = (key: string, title: string, handler: () => void): Entry => ({
     key: `action:${key}`,
     kind: 'action',
     title,
     words: '',
     hint: t('palette.action'),
     rank: 15,
-    run: doIt,
+    run: handler,
   });
   return [
-    ...(may('vms', 'VM.Allocate')
-      ? creations.map(({ path, title }) => action(path, t(title), () => onGo(path)))
+    ...(hasAreaPrivilege('vms', 'VM.Allocate')
+      ? createPages.map(({ path, title }) => action(path, t(title), () => onGo(path)))
       : []),
     action('api', t('apiDocs.title'), () => onGo('/api-docs')),
     action('light', t('palette.themeLight'), () => setPreferences({ theme: 'light' })),

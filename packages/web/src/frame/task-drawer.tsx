@@ -27,7 +27,7 @@ export function TaskDrawer() {
   const running = tasks.filter((task) => outcome(task) === 'running').length;
   const failed =
     tasks.filter((task) => outcome(task) === 'failed' && (task.endtime ?? 0) > seenAt).length +
-    notices.filter((one) => one.at > seenAt).length;
+    notices.filter((notice) => notice.at > seenAt).length;
   const latest = tasks[0];
   return (
     <section className={drawerOpen ? 'ry-drawer ry-open' : 'ry-drawer'} aria-label={t('task.drawer')}>
@@ -65,7 +65,7 @@ function DrawerTable({ tasks, notices }: { tasks: readonly Task[]; notices: read
   if (tasks.length + notices.length === 0) return <p className="ry-drawer-empty">{t('task.none')}</p>;
   const rows = [
     ...tasks.map((task) => ({ at: task.starttime, row: <TaskRow key={task.upid} task={task} /> })),
-    ...notices.map((one) => ({ at: one.at, row: <NoticeRow key={one.id} notice={one} /> })),
+    ...notices.map((notice) => ({ at: notice.at, row: <NoticeRow key={notice.id} notice={notice} /> })),
   ];
   return (
     <div className="ry-drawer-scroller" tabIndex={0} role="region" aria-label={t('task.drawer')}>

@@ -171,8 +171,8 @@ function TaskLog({ node, upid, follow }: { node: string; upid: string; follow: b
         role="log"
         aria-label={t('task.log')}
         onScroll={(event) => {
-          const one = event.currentTarget;
-          atEnd.current = one.scrollHeight - one.scrollTop - one.clientHeight < 24;
+          const element = event.currentTarget;
+          atEnd.current = element.scrollHeight - element.scrollTop - element.clientHeight < 24;
         }}
       >
         {text}

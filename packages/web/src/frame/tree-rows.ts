@@ -41,11 +41,15 @@ export function treeRows(resources: readonly Resource[], options: TreeOptions): 
   const rows: TreeRow[] = [];
   const shownNodes = nodes
     .map((node) => {
-      const below = children.get(node.node ?? '') ?? [];
+      const nodeChildren = children.get(node.node ?? '') ?? [];
       const matches = !filter || matchesFilter(node, filter);
-      return { node, below: matches ? below : below.filter((row) => matchesFilter(row, filter)), matches };
+      return {
+        node,
+        below: matches ? nodeChildren : nodeChildren.filter((row) => matchesFilter(row, filter)),
+        matches,
+      };
     })
-    .filter(({ below, matches }) => matches || below.length > 0);
+    .filter(({ below: nodeChildren, matches }) => matches || nodeChildren.length > 0);
   // Expand everything while filtering so that all matches are visible.
   const isOpen = (key: string) => filter !== '' || !options.collapsed.has(key);
   rows.push({
@@ -60,16 +64,16 @@ export function treeRows(resources: readonly Resource[], options: TreeOptions): 
     parent: '',
   });
   if (!isOpen(rootKey)) return rows;
-  shownNodes.forEach(({ node, below }, index) => {
-    const expanded = below.length > 0 && isOpen(node.id);
+  shownNodes.forEach(({ node, below: nodeChildren }, index) => {
+    const expanded = nodeChildren.length > 0 && isOpen(node.id);
     rows.push({
       ...rowOf(node, 2, rootKey, shownNodes.length, index + 1),
-      expandable: below.length > 0,
+      expandable: nodeChildren.length > 0,
       expanded,
     });
     if (!expanded) return;
-    below.forEach((row, at) => {
-      rows.push(rowOf(row, 3, node.id, below.length, at + 1));
+    nodeChildren.forEach((row, at) => {
+      rows.push(rowOf(row, 3, node.id, nodeChildren.length, at + 1));
     });
   });
   return rows;
@@ -131,9 +135,9 @@ export function matchesFilter(row: Resource, filter: string): boolean {
  * wrapping around.
  */
 export function typeahead(rows: readonly TreeRow[], from: number, text: string): number {
-  const wanted = text.toLowerCase();
+  const prefix = text.toLowerCase();
   const starts = (row: TreeRow) =>
-    row.label.toLowerCase().startsWith(wanted) || (row.resource?.name ?? '').toLowerCase().startsWith(wanted);
+    row.label.toLowerCase().startsWith(prefix) || (row.resource?.name ?? '').toLowerCase().startsWith(prefix);
   // A longer prefix may still match the current row. A single letter always advances to the next match.
   const first = text.length > 1 ? from : from + 1;
   for (let step = 0; step < rows.length; step++) {

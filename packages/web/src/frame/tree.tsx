@@ -6,7 +6,7 @@ import { useNodeNames, useResources } from '../api/hooks.ts';
 import { useCan } from '../api/privileges.ts';
 import { isGuest, labelOf, offlineReason } from '../api/rows.ts';
 import { DatacenterIcon, ObjectIcon } from '../components/object-icon.tsx';
-import { ContextMenu, type MenuPlace } from '../components/tables/row-menu.tsx';
+import { ContextMenu, type MenuPosition } from '../components/tables/row-menu.tsx';
 import { useT } from '../i18n/index.ts';
 import { guestMenu } from '../pages/guest/actions/guest-menu.ts';
 import { setPreferences, usePreferences } from '../util/preferences.ts';
@@ -81,7 +81,7 @@ function TreeList({ rows, onChosen }: { rows: readonly TreeRow[]; onChosen?: () 
   const active = found >= 0 ? found : Math.max(0, selected);
   const can = useCan();
   const nodes = useNodeNames().length;
-  const [menuAt, setMenuAt] = useState<{ place: MenuPlace; key: string }>();
+  const [menuAt, setMenuAt] = useState<{ place: MenuPosition; key: string }>();
   const menuRow = rows.find((row) => row.key === menuAt?.key)?.resource;
   const virtual = useVirtualizer({
     count: rows.length,
@@ -133,7 +133,9 @@ function TreeList({ rows, onChosen }: { rows: readonly TreeRow[]; onChosen?: () 
       ArrowRight: () =>
         row.expandable && !row.expanded ? toggle(row, collapsed) : row.expanded && go(active + 1),
       ArrowLeft: () =>
-        row.expanded ? toggle(row, collapsed) : go(rows.findIndex((one) => one.key === row.parent)),
+        row.expanded
+          ? toggle(row, collapsed)
+          : go(rows.findIndex((candidate) => candidate.key === row.parent)),
     };
     const move = moves[event.key];
     if (move) move();
@@ -159,7 +161,7 @@ function TreeList({ rows, onChosen }: { rows: readonly TreeRow[]; onChosen?: () 
         // Use the row under the pointer, or the active row if the menu was opened with the keyboard.
         const at = (event.target as Element).closest<HTMLElement>('[role=treeitem]');
         const key = at?.id.slice('tree-'.length) ?? rows[active]?.key;
-        const row = rows.find((one) => one.key === key)?.resource;
+        const row = rows.find((candidate) => candidate.key === key)?.resource;
         if (key === undefined || !row || !isGuest(row)) return;
         event.preventDefault();
         const box = (at ?? document.getElementById(`tree-${key}`))?.getBoundingClientRect();

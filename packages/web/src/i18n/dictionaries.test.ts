@@ -3,10 +3,10 @@ import { dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { allParts, loadPart, type Part } from './parts.ts';
 
-const english = await wholeOf('en');
-const japanese = await wholeOf('ja');
+const english = await loadFullDictionary('en');
+const japanese = await loadFullDictionary('ja');
 
-async function wholeOf(language: 'en' | 'ja'): Promise<Readonly<Record<string, string>>> {
+async function loadFullDictionary(language: 'en' | 'ja'): Promise<Readonly<Record<string, string>>> {
   return Object.assign({}, ...(await Promise.all(allParts.map((part) => loadPart(language, part)))));
 }
 
@@ -29,7 +29,7 @@ const sources = new Map(
  * Returns the source files that are reachable from main.tsx without passing through a `lazyPage` call that
  * loads `part`.
  */
-function reachedWithout(part: Part): string[] {
+function filesReachableWithout(part: Part): string[] {
   const seen = new Set<string>();
   const todo = ['main.tsx'];
   for (let name = todo.pop(); name !== undefined; name = todo.pop()) {
@@ -68,7 +68,7 @@ describe('dictionaries', () => {
     'load the %s part before any code that uses its keys',
     async (part) => {
       const keys = bases(await loadPart('en', part));
-      const users = reachedWithout(part);
+      const users = filesReachableWithout(part);
       expect(users.length).toBeGreaterThan(50);
       const missing = users.flatMap((name) =>
         keys.filter((key) => sources.get(name)?.includes(`'${key}'`)).map((key) => `${name}: ${key}`),

@@ -31,7 +31,7 @@ export type PlainKey = { [K in Key]: Values<K> extends [] ? K : never }[Key];
 export type Translate = <K extends Key>(key: K, ...values: Values<K>) => string;
 
 /** Dictionary parts that pages have requested. A language switch must load all of them. */
-const wanted = new Set<Part>(['base']);
+const requestedParts = new Set<Part>(['base']);
 
 async function addPart(language: Language, part: Part): Promise<void> {
   i18next.addResourceBundle(language, 'translation', await loadPart(language, part), true, true);
@@ -39,13 +39,13 @@ async function addPart(language: Language, part: Part): Promise<void> {
 
 /** Loads a dictionary part in the current language, and again if the language changes during the load. */
 export async function loadTexts(part: Part): Promise<void> {
-  if (wanted.has(part)) return;
+  if (requestedParts.has(part)) return;
   let language: Language;
   do {
     language = currentLanguage();
     await addPart(language, part);
   } while (language !== currentLanguage());
-  wanted.add(part);
+  requestedParts.add(part);
 }
 
 function formatCount(value: unknown, _: unknown, language = 'en', { interpolationkey = '' } = {}): string {
@@ -55,14 +55,14 @@ function formatCount(value: unknown, _: unknown, language = 'en', { interpolatio
 }
 
 /** The most recently requested language. */
-let chosen: Language | undefined;
+let requestedLanguage: Language | undefined;
 
 /**
  * Loads a language if needed and switches to it, unless another language is requested before the load
  * finishes.
  */
 export async function switchLanguage(language: Language): Promise<void> {
-  chosen = language;
+  requestedLanguage = language;
   if (!i18next.isInitialized) {
     await i18next.use(initReactI18next).init({
       lng: language,
@@ -82,11 +82,11 @@ export async function switchLanguage(language: Language): Promise<void> {
   }
   const applyMessages = await loadMessages(language);
   // Loop because a page opened during the load may request more parts.
-  for (let loaded = 0; loaded < wanted.size; ) {
-    loaded = wanted.size;
-    await Promise.all([...wanted].map((part) => addPart(language, part)));
+  for (let loaded = 0; loaded < requestedParts.size; ) {
+    loaded = requestedParts.size;
+    await Promise.all([...requestedParts].map((part) => addPart(language, part)));
   }
-  if (chosen !== language) return;
+  if (requestedLanguage !== language) return;
   applyMessages();
   await i18next.changeLanguage(language);
   document.documentElement.lang = language;

@@ -6,32 +6,32 @@
 import { type AnyText, localize } from '@ryokan/api/text.ts';
 import type { Language } from '../util/preferences.ts';
 
-type Catalogue = Readonly<Record<string, string>>;
+type MessageCatalog = Readonly<Record<string, string>>;
 
-const loaders: Readonly<Record<Language, () => Promise<Catalogue>>> = {
+const loaders: Readonly<Record<Language, () => Promise<MessageCatalog>>> = {
   en: async () => (await import('./en/messages.ts')).messages,
   ja: async () => (await import('./ja/messages.ts')).messages,
 };
 
-let catalogue: Catalogue = {};
+let catalog: MessageCatalog = {};
 
 /** Loads the message catalog for a language. Returns a function that activates it. */
 export async function loadMessages(language: Language): Promise<() => void> {
   const loaded = await loaders[language]();
   return () => {
-    catalogue = loaded;
+    catalog = loaded;
   };
 }
 
 /** Returns a message in the current UI language. */
-export const localized = (text: AnyText): string => ended(localize(text, catalogue).trim());
+export const localized = (text: AnyText): string => withFinalPeriod(localize(text, catalog).trim());
 
 /**
  * Adds a final period to a message with several sentences. English messages omit it because the CLI prints
  * them as they are. No period is added if the last sentence contains a colon, because a command or program
  * output may follow it.
  */
-function ended(text: string): string {
+function withFinalPeriod(text: string): string {
   const last = text.lastIndexOf('. ');
   const isSentence = last > 0 && /^[A-Z'"]/.test(text.slice(last + 2)) && !/[:\n]/.test(text.slice(last));
   return isSentence && /[\w)'"]$/.test(text) ? `${text}.` : text;

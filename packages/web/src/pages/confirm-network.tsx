@@ -1,7 +1,7 @@
 import { nodeNetworkConfirm } from '@ryokan/api/methods/network/node-network-trial.ts';
 import { useEffect, useState } from 'react';
 import { useParams } from 'react-router';
-import { overNewConnection } from '../api/new-connection.ts';
+import { retryOnNewConnection } from '../api/new-connection.ts';
 import { api } from '../api/session.ts';
 import { Alert } from '../components/feedback/alert.tsx';
 import { ErrorNotice } from '../components/feedback/error-notice.tsx';
@@ -20,7 +20,7 @@ export default function ConfirmNetwork() {
     const code = location.hash.slice(1);
     history.replaceState(null, '', location.pathname);
     if (code === '') return;
-    overNewConnection((signal) =>
+    retryOnNewConnection((signal) =>
       api.call(nodeNetworkConfirm, { node, 'confirmation-code': code }, { signal }),
     ).then(
       () => setResult({}),

@@ -3,7 +3,7 @@ import { guestAction } from '@ryokan/api/guest-actions.ts';
 import { lazy, Suspense, useEffect } from 'react';
 import { Navigate, useLocation, useParams } from 'react-router';
 import { useGuest } from '../api/hooks.ts';
-import { startLive } from '../api/live.ts';
+import { startLiveUpdates } from '../api/live.ts';
 import { guestState } from '../api/rows.ts';
 import { useSession } from '../api/session.ts';
 import { Loading } from '../components/feedback/loading.tsx';
@@ -33,7 +33,7 @@ function ConsoleContent() {
   const t = useT();
   const { id = '', port } = useParams();
   const { guest, loaded } = useGuest(Number(id));
-  useEffect(startLive, []);
+  useEffect(startLiveUpdates, []);
   const title = guest ? `${guest.vmid} ${guest.name ?? ''}` : id;
   useEffect(() => {
     document.title = `${title} · ${port ?? t('tab.console')} – Ryokan`;

@@ -2,26 +2,26 @@ import { Button } from '@patternfly/react-core';
 import { messageOf } from '@ryokan/api/errors.ts';
 import { useEffect, useState } from 'react';
 import { useSearchParams } from 'react-router';
-import { beginOpenIdLogin, completeOpenIdLogin, takeOpenIdAnswer } from '../api/openid-login.ts';
+import { beginOpenIdLogin, completeOpenIdLogin, takeOpenIdResponse } from '../api/openid-login.ts';
 import { useT } from '../i18n/index.ts';
 
 /**
  * Completes the login after the OpenID provider has redirected the browser back. Returns true while the login
  * is in progress.
  */
-export function useOpenIdAnswer(onFailure: (text: string) => void): boolean {
+export function useOpenIdCallback(onFailure: (text: string) => void): boolean {
   const t = useT();
-  const [answer] = useState(takeOpenIdAnswer);
-  const [busy, setBusy] = useState(answer !== undefined);
+  const [response] = useState(takeOpenIdResponse);
+  const [busy, setBusy] = useState(response !== undefined);
   // biome-ignore lint/correctness/useExhaustiveDependencies: the authorization code can be used only once
   useEffect(() => {
-    if (!answer) return;
+    if (!response) return;
     const fail = (text: string) => {
       setBusy(false);
       onFailure(text);
     };
-    if (answer.code === '') return fail(t('login.openidRefused', { reason: answer.error }));
-    completeOpenIdLogin(answer).catch((error: unknown) => fail(messageOf(error)));
+    if (response.code === '') return fail(t('login.openidRefused', { reason: response.error }));
+    completeOpenIdLogin(response).catch((error: unknown) => fail(messageOf(error)));
   }, []);
   return busy;
 }

@@ -20,7 +20,7 @@ import { LanguageMenu, ThemeMenu } from '../frame/masthead.tsx';
 import { useT } from '../i18n/index.ts';
 import { lazyPage } from '../i18n/lazy-page.ts';
 import { useComment } from '../util/use-comment.ts';
-import { OpenIdButton, useOpenIdAnswer } from './login-openid.tsx';
+import { OpenIdButton, useOpenIdCallback } from './login-openid.tsx';
 
 const SecondStep = lazyPage('account', () => import('./account/second-step.tsx'));
 
@@ -85,13 +85,16 @@ function LoginForm({ onChallenge }: { onChallenge: (challenge: Challenge) => voi
   const [password, setPassword] = useState('');
   const [busy, setBusy] = useState(false);
   const [error, setError] = useState<string>();
-  const returning = useOpenIdAnswer(setError);
+  const isCompletingOpenId = useOpenIdCallback(setError);
   const passwordInput = useRef<HTMLInputElement>(null);
   const realms = domains.data ?? [];
-  const preset = realms.find((one) => one.default)?.realm ?? realms.find((one) => one.realm === 'pam')?.realm;
-  const chosen = realms.some((one) => one.realm === realm) ? realm : (preset ?? realms[0]?.realm ?? 'pam');
+  const preset =
+    realms.find((entry) => entry.default)?.realm ?? realms.find((entry) => entry.realm === 'pam')?.realm;
+  const chosen = realms.some((entry) => entry.realm === realm)
+    ? realm
+    : (preset ?? realms[0]?.realm ?? 'pam');
 
-  const chosenRealm = realms.find((one) => one.realm === chosen);
+  const chosenRealm = realms.find((entry) => entry.realm === chosen);
   const isOpenId = chosenRealm?.type === 'openid';
 
   const submit = async (event: FormEvent) => {
@@ -101,7 +104,7 @@ function LoginForm({ onChallenge }: { onChallenge: (challenge: Challenge) => voi
     try {
       // A realm typed as part of the user name, as in `root@pam`, overrides the dropdown.
       const [name, typedRealm] = user.trim().split(/@(?=[^@]*$)/);
-      const known = realms.some((one) => one.realm === typedRealm);
+      const known = realms.some((entry) => entry.realm === typedRealm);
       const [loginName, loginRealm] = known ? [name ?? '', typedRealm ?? ''] : [user.trim(), chosen];
       localStorage.setItem(lastKey, JSON.stringify({ user: loginName, realm: loginRealm }));
       const challenge = await login(loginName, loginRealm, password);
@@ -114,7 +117,7 @@ function LoginForm({ onChallenge }: { onChallenge: (challenge: Challenge) => voi
       passwordInput.current?.focus();
     }
   };
-  if (returning) return <Loading />;
+  if (isCompletingOpenId) return <Loading />;
   return (
     <Form onSubmit={submit} className="ry-login-form">
       <div aria-live="assertive">
@@ -153,12 +156,14 @@ function LoginForm({ onChallenge }: { onChallenge: (challenge: Challenge) => voi
       )}
       <FormGroup label={t('login.realm')} fieldId="realm">
         <FormSelect id="realm" value={chosen} onChange={(_, value) => setRealm(value)}>
-          {(realms.length > 0 ? realms : [{ realm: chosen, type: '' }]).map((one) => (
+          {(realms.length > 0 ? realms : [{ realm: chosen, type: '' }]).map((entry) => (
             <FormSelectOption
-              key={one.realm}
-              value={one.realm}
+              key={entry.realm}
+              value={entry.realm}
               label={
-                'comment' in one && one.comment ? `${commentText(one.comment)} (${one.realm})` : one.realm
+                'comment' in entry && entry.comment
+                  ? `${commentText(entry.comment)} (${entry.realm})`
+                  : entry.realm
               }
             />
           ))}

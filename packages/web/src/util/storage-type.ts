@@ -1,4 +1,4 @@
-import { storageTypeFacts } from '@ryokan/api/schema/storage-types.ts';
+import { storageTypeInfo } from '@ryokan/api/schema/storage-types.ts';
 import type { Translate } from '../i18n/index.ts';
 
 /**
@@ -6,4 +6,4 @@ import type { Translate } from '../i18n/index.ts';
  * the others are proper names.
  */
 export const storageTypeName = (type: string, t: Translate): string =>
-  type === 'dir' ? t('storage.folder') : (storageTypeFacts(type)?.title ?? type);
+  type === 'dir' ? t('storage.folder') : (storageTypeInfo(type)?.title ?? type);

@@ -4,7 +4,7 @@ import { type PlainKey, useT } from '../i18n/index.ts';
  * Translation keys for the default comments that the server generates. They no longer match once a user edits
  * the comment.
  */
-const own: Readonly<Record<string, PlainKey>> = {
+const builtinComments: Readonly<Record<string, PlainKey>> = {
   'Linux PAM standard authentication': 'comment.pam',
   'Ryokan authentication server': 'comment.pve',
   'Created at first start': 'comment.firstUser',
@@ -15,7 +15,7 @@ const own: Readonly<Record<string, PlainKey>> = {
 export function useComment(): (comment: string | undefined) => string {
   const t = useT();
   return (comment = '') => {
-    const key = Object.hasOwn(own, comment) ? own[comment] : undefined;
+    const key = Object.hasOwn(builtinComments, comment) ? builtinComments[comment] : undefined;
     return key ? t(key) : comment;
   };
 }

@@ -15,7 +15,7 @@ function subscribe(listener: () => void): () => void {
   listeners.add(listener);
   timer ??= setInterval(() => {
     now = Math.floor(Date.now() / 1000);
-    for (const one of listeners) one();
+    for (const notify of listeners) notify();
   }, everyMs);
   return () => {
     listeners.delete(listener);

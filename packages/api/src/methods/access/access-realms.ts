@@ -4,9 +4,9 @@ import {
   fixedRealmFields,
   RealmId,
   realmFields,
+  realmSyncPermission,
   realmTypes,
   syncFields,
-  syncsRealm,
 } from '../../schema/realm-options.ts';
 import { Bit, Digest, Enum, Format, Null, Texts, Type } from '../../schema/types.ts';
 
@@ -126,7 +126,7 @@ export const accessRealmSync = defineMethod({
     'dry-run': Optional(Type.Boolean({ default: false, description: 'Only report what would change.' })),
   }),
   returns: Type.String({ description: "The task's UPID." }),
-  permission: syncsRealm,
+  permission: realmSyncPermission,
   task: { type: 'auth-realm-sync', id: 'realm' },
   cli: { command: 'pveum realm sync', args: ['realm'] },
 });
@@ -161,6 +161,6 @@ export const accessRealmPreview = defineMethod({
     warnings: Type.Array(Type.String()),
     texts: Texts(),
   }),
-  permission: { or: [allocatesRealms, syncsRealm] },
+  permission: { or: [allocatesRealms, realmSyncPermission] },
   extension: true,
 });

@@ -153,7 +153,7 @@ export const backupScreenshot = defineMethod({
   extension: true,
 });
 
-const fact = {
+const eventFields = {
   time: Type.Integer({ renderer: 'timestamp', description: 'Seconds since the epoch.' }),
   volume: Optional(Type.String({ description: 'Volume ID of the backup.' })),
   problem: Optional(Type.String({ description: 'Reason of the failure.' })),
@@ -172,9 +172,9 @@ export const guestBackupStates = defineMethod({
       type: Enum(['qemu', 'lxc']),
       node: Type.String(),
       name: Optional(Type.String()),
-      'last-backup': Optional(Type.Object(fact)),
+      'last-backup': Optional(Type.Object(eventFields)),
       'last-test': Optional(
-        Type.Object({ ...fact, seconds: Optional(Type.Integer({ description: 'Time to boot.' })) }),
+        Type.Object({ ...eventFields, seconds: Optional(Type.Integer({ description: 'Time to boot.' })) }),
       ),
       findings: Type.Array(
         Enum([

@@ -5,7 +5,7 @@
 import { defineMethod } from '../../method.ts';
 import { Node, StorageId, Type, Vmid } from '../../schema/types.ts';
 
-const what = {
+const restoreParams = {
   node: Node(),
   volume: Type.String({ maxLength: 1024, description: 'Volume ID of the backup.' }),
   vmid: Vmid(),
@@ -18,7 +18,7 @@ export const backupRestoreDisk = defineMethod({
   description:
     'Restores a single disk of a VM as an unused disk, which can then be attached. The VM can keep running, and its present disks stay.',
   params: Type.Object({
-    ...what,
+    ...restoreParams,
     disk: Type.String({ pattern: '[a-z]+\\d+', maxLength: 16, description: 'Disk in the backup: scsi0.' }),
     'target-storage': Type.Optional(
       StorageId('Storage for the new disk. Default: that of the original disk.'),
@@ -38,7 +38,7 @@ export const backupRestoreConfig = defineMethod({
   path: '/nodes/{node}/vzdump/restore-config',
   description:
     'Replaces the configuration of a stopped guest by that of its backup. Its disks stay as they are now.',
-  params: Type.Object(what),
+  params: Type.Object(restoreParams),
   returns: Type.String(),
   permission: { perm: '/vms/{vmid}', privs: ['VM.Backup'] },
   proxyTo: 'node',

@@ -6,7 +6,7 @@ import { PruneBackups } from '../../schema/storage-options.ts';
 import { Enum, Node, StorageId, Type, Vmid } from '../../schema/types.ts';
 
 const Optional = Type.Optional;
-const everybody = { user: 'all' } as const;
+const anyUser = { user: 'all' } as const;
 
 export const backupRun = defineMethod({
   id: 'backup.run',
@@ -27,7 +27,7 @@ export const backupRun = defineMethod({
     stdout: Optional(Type.Boolean({ description: 'Write to standard output. Not supported.' })),
   }),
   returns: Type.String(),
-  permission: everybody,
+  permission: anyUser,
   proxyTo: 'node',
   task: { type: 'vzdump', id: 'vmid' },
   cli: { command: 'vzdump', args: ['vmid'] },
@@ -51,7 +51,7 @@ export const backupDefaults = defineMethod({
     stopwait: Optional(Type.Integer()),
     zstd: Optional(Type.Integer()),
   }),
-  permission: everybody,
+  permission: anyUser,
   proxyTo: 'node',
 });
 
@@ -62,12 +62,12 @@ export const backupConfig = defineMethod({
   description: 'Configuration of the guest in a backup.',
   params: Type.Object({ node: Node(), volume: Type.String({ description: 'Volume ID of the backup.' }) }),
   returns: Type.String(),
-  permission: everybody,
+  permission: anyUser,
   proxyTo: 'node',
   cli: { command: 'pvesm extractconfig', args: ['volume'] },
 });
 
-const pruned = {
+const pruneParams = {
   node: Node(),
   storage: StorageId(),
   'prune-backups': Optional(
@@ -84,7 +84,7 @@ export const prunePreview = defineMethod({
   verb: 'GET',
   path: '/nodes/{node}/storage/{storage}/prunebackups',
   description: 'Shows which backups the retention settings would keep and remove, without removing them.',
-  params: Type.Object(pruned),
+  params: Type.Object(pruneParams),
   returns: Type.Array(
     Type.Object({
       volid: Type.String(),
@@ -107,9 +107,9 @@ export const pruneBackups = defineMethod({
   verb: 'DELETE',
   path: '/nodes/{node}/storage/{storage}/prunebackups',
   description: 'Removes the backups that the retention settings do not keep.',
-  params: Type.Object(pruned),
+  params: Type.Object(pruneParams),
   returns: Type.String(),
-  permission: everybody,
+  permission: anyUser,
   proxyTo: 'node',
   task: { type: 'prunebackups', id: 'storage' },
 });

@@ -4,7 +4,7 @@ import { Node, StorageId, Type } from '../../schema/types.ts';
 
 const Optional = Type.Optional;
 
-const place = {
+const fileParams = {
   node: Node(),
   storage: StorageId(),
   volume: Type.String({
@@ -23,7 +23,7 @@ export const fileRestoreList = defineMethod({
   verb: 'GET',
   path: '/nodes/{node}/storage/{storage}/file-restore/list',
   description: 'Lists the disks, partitions and files in a backup.',
-  params: Type.Object(place),
+  params: Type.Object(fileParams),
   returns: Type.Array(
     Type.Object({
       filepath: Type.String({ description: 'Path in base64.' }),
@@ -44,7 +44,7 @@ export const fileRestoreDownload = defineMethod({
   path: '/nodes/{node}/storage/{storage}/file-restore/download',
   description: 'A file of a backup, or a folder as an archive.',
   params: Type.Object({
-    ...place,
+    ...fileParams,
     tar: Optional(Type.Boolean({ default: false, description: 'Download folders as tar instead of zip.' })),
   }),
   returns: Type.Any(),

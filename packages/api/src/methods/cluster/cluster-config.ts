@@ -24,7 +24,7 @@ const links = {
     }),
   ),
 };
-const unusedNumbers = {
+const ignoredCorosyncParams = {
   nodeid: Optional(
     Type.Integer({
       minimum: 1,
@@ -78,7 +78,7 @@ export const clusterCreate = defineMethod({
   params: Type.Object({
     clustername: Format('pve-node', { maxLength: 15, description: 'Name of the cluster.' }),
     ...links,
-    ...unusedNumbers,
+    ...ignoredCorosyncParams,
     'token-coefficient': Optional(
       Type.Integer({ minimum: 0, default: 125, description: 'Accepted for compatibility, without effect.' }),
     ),
@@ -190,7 +190,7 @@ export const clusterJoin = defineMethod({
       }),
     ),
     ...links,
-    ...unusedNumbers,
+    ...ignoredCorosyncParams,
     use_ssh: Optional(
       Type.Boolean({ description: 'Accepted for compatibility, without effect; SSH is never used.' }),
     ),
@@ -239,7 +239,7 @@ const Admission = Type.Object({
   authorities: Type.String({ description: 'Certificates of the authorities to trust, in PEM format.' }),
   endpoints: Type.Array(Type.String({ description: 'URL of a member of etcd.' })),
 });
-const applicant = {
+const joiningNodeParams = {
   node: Node(),
   new_node_ip: Optional(Format('ip', { description: 'Address of the new node.' })),
   apiversion: Optional(Type.Integer({ description: 'Version of the join API of the new node.' })),
@@ -266,7 +266,7 @@ export const clusterAddNode = defineMethod({
   path: '/cluster/config/nodes/{node}',
   description:
     'Adds a node to the cluster. Called by the joining node itself; to join a node, use POST /cluster/config/join on it.',
-  params: Type.Object({ ...applicant, ...links, ...unusedNumbers }),
+  params: Type.Object({ ...joiningNodeParams, ...links, ...ignoredCorosyncParams }),
   returns: Admission,
   permission: { user: 'root' },
   cli: { command: 'pvecm addnode', args: ['node'] },
@@ -279,7 +279,7 @@ export const clusterAdmit = defineMethod({
   verb: 'POST',
   path: '/cluster/config/admission',
   description: 'Adds a node that authenticates with a join token. Called by the joining node itself.',
-  params: Type.Object({ ...applicant, 'join-token': joinToken }),
+  params: Type.Object({ ...joiningNodeParams, 'join-token': joinToken }),
   returns: Admission,
   permission: { user: 'world' },
   extension: true,
@@ -312,7 +312,7 @@ export const clusterPreview = defineMethod({
   extension: true,
 });
 
-export const clusterIsFormer = defineMethod({
+export const clusterIsRemovedNode = defineMethod({
   id: 'cluster.config.former',
   verb: 'GET',
   path: '/cluster/config/former',
@@ -329,7 +329,7 @@ export const clusterIsFormer = defineMethod({
   extension: true,
 });
 
-export const clusterStanding = defineMethod({
+export const clusterMembershipState = defineMethod({
   id: 'cluster.config.standing',
   verb: 'GET',
   path: '/cluster/config/standing',

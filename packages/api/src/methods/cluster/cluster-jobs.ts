@@ -2,7 +2,7 @@
 import { defineMethod } from '../../method.ts';
 // Registers the calendar event format used by schedules.
 import '../../schema/calendar-event.ts';
-import { RealmId, syncFields, syncsRealm } from '../../schema/realm-options.ts';
+import { RealmId, realmSyncPermission, syncFields } from '../../schema/realm-options.ts';
 import { Bit, Enum, Format, Null, Subdirs, Type } from '../../schema/types.ts';
 
 const Optional = Type.Optional;
@@ -77,7 +77,7 @@ export const realmSyncJobCreate = defineMethod({
     ...settings,
   }),
   returns: Null(),
-  permission: syncsRealm,
+  permission: realmSyncPermission,
 });
 
 export const realmSyncJobUpdate = defineMethod({

@@ -54,7 +54,7 @@ export const clusterResources = defineMethod({
   permission: { user: 'all' },
 });
 
-export const nodeNews = defineMethod({
+export const nodePeerUpdates = defineMethod({
   id: 'nodes.news',
   verb: 'GET',
   path: '/nodes/{node}/news',

@@ -3,10 +3,10 @@ import { defineMethod } from '../../method.ts';
 import { Bit, Digest, Enum, Format, Null, type TObject, Type } from '../../schema/types.ts';
 
 const Optional = Type.Optional;
-const place = '/mapping/notifications';
-const audits = { perm: place, privs: ['Mapping.Audit', 'Mapping.Modify'], any: true } as const;
-const uses = { perm: place, privs: ['Mapping.Audit', 'Mapping.Modify', 'Mapping.Use'], any: true } as const;
-const modifies = { perm: place, privs: ['Mapping.Modify'] } as const;
+const aclPath = '/mapping/notifications';
+const audits = { perm: aclPath, privs: ['Mapping.Audit', 'Mapping.Modify'], any: true } as const;
+const uses = { perm: aclPath, privs: ['Mapping.Audit', 'Mapping.Modify', 'Mapping.Use'], any: true } as const;
+const modifies = { perm: aclPath, privs: ['Mapping.Modify'] } as const;
 /** Configuring a server makes the node connect to it, so it requires additional privileges. */
 const connects = {
   and: [
@@ -85,11 +85,11 @@ const origin = { origin: Enum(['user-created', 'builtin', 'modified-builtin']) }
 
 /** Responses use 0 and 1 where parameters use booleans. */
 const row = { name: Type.String(), comment: Optional(Type.String()), disable: Optional(Bit()) };
-const answer = { additionalProperties: true };
+const openObject = { additionalProperties: true };
 
 function methodsOf<Create extends TObject, Update extends TObject>(
   kind: 'sendmail' | 'smtp' | 'matcher',
-  what: string,
+  label: string,
   create: Create,
   update: Update,
 ) {
@@ -102,18 +102,18 @@ function methodsOf<Create extends TObject, Update extends TObject>(
       id: id('list'),
       verb: 'GET',
       path,
-      description: `Lists the ${what}s.`,
+      description: `Lists the ${label}s.`,
       params: Type.Object({}),
-      returns: Type.Array(Type.Object({ ...row, ...origin }, answer)),
+      returns: Type.Array(Type.Object({ ...row, ...origin }, openObject)),
       permission: isMatcher ? uses : audits,
     }),
     get: defineMethod({
       id: id('get'),
       verb: 'GET',
       path: `${path}/{name}`,
-      description: `Configuration of a ${what}.`,
+      description: `Configuration of a ${label}.`,
       params: Type.Object({ name: name() }),
-      returns: Type.Object({ ...row, digest: Optional(Type.String()) }, answer),
+      returns: Type.Object({ ...row, digest: Optional(Type.String()) }, openObject),
       permission: audits,
     }),
     create: defineMethod({
@@ -121,7 +121,7 @@ function methodsOf<Create extends TObject, Update extends TObject>(
       verb: 'POST',
       path,
       dryRun: 'documents',
-      description: `Creates a ${what}.`,
+      description: `Creates a ${label}.`,
       params: create,
       returns: Null(),
       permission: changes,
@@ -131,7 +131,7 @@ function methodsOf<Create extends TObject, Update extends TObject>(
       verb: 'PUT',
       path: `${path}/{name}`,
       dryRun: 'documents',
-      description: `Changes a ${what}.`,
+      description: `Changes a ${label}.`,
       params: update,
       returns: Null(),
       permission: changes,
@@ -141,7 +141,7 @@ function methodsOf<Create extends TObject, Update extends TObject>(
       verb: 'DELETE',
       path: `${path}/{name}`,
       dryRun: 'documents',
-      description: `Removes a ${what}. If it is built in, its defaults are restored.`,
+      description: `Removes a ${label}. If it is built in, its defaults are restored.`,
       params: Type.Object({ name: name() }),
       returns: Null(),
       permission: modifies,

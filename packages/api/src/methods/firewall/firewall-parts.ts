@@ -78,7 +78,7 @@ export function index<P extends TProperties>(level: Level<P>) {
  * Defines the methods for a list of rules. The list is at `level.base` itself, because the rules of a
  * security group are directly below the group's path.
  */
-export function ruleMethods<P extends TProperties>(level: Level<P>, what: string) {
+export function ruleMethods<P extends TProperties>(level: Level<P>, ownerLabel: string) {
   const { id, base, read, write } = level;
   return {
     list: define(
@@ -88,7 +88,7 @@ export function ruleMethods<P extends TProperties>(level: Level<P>, what: string
         id: `${id}.list`,
         verb: 'GET',
         path: base,
-        description: `Lists the rules of ${what}, in the order in which they are evaluated.`,
+        description: `Lists the rules of ${ownerLabel}, in the order in which they are evaluated.`,
         returns: Type.Array(listedRule),
         permission: read,
       },
@@ -101,7 +101,7 @@ export function ruleMethods<P extends TProperties>(level: Level<P>, what: string
         verb: 'POST',
         dryRun: 'documents',
         path: base,
-        description: `Creates a rule of ${what} at position 0. It is disabled unless 'enable' is set.`,
+        description: `Creates a rule of ${ownerLabel} at position 0. It is disabled unless 'enable' is set.`,
         returns: Null(),
         permission: write,
       },
@@ -113,7 +113,7 @@ export function ruleMethods<P extends TProperties>(level: Level<P>, what: string
         id: `${id}.get`,
         verb: 'GET',
         path: `${base}/{pos}`,
-        description: `Returns a rule of ${what}.`,
+        description: `Returns a rule of ${ownerLabel}.`,
         returns: singleRule,
         permission: read,
       },
@@ -126,7 +126,7 @@ export function ruleMethods<P extends TProperties>(level: Level<P>, what: string
         verb: 'PUT',
         dryRun: 'documents',
         path: `${base}/{pos}`,
-        description: `Changes or moves a rule of ${what}.`,
+        description: `Changes or moves a rule of ${ownerLabel}.`,
         returns: Null(),
         permission: write,
       },
@@ -139,7 +139,7 @@ export function ruleMethods<P extends TProperties>(level: Level<P>, what: string
         verb: 'DELETE',
         dryRun: 'documents',
         path: `${base}/{pos}`,
-        description: `Removes a rule of ${what}.`,
+        description: `Removes a rule of ${ownerLabel}.`,
         returns: Null(),
         permission: write,
       },
@@ -408,7 +408,7 @@ export function logMethod<P extends TProperties>(level: Level<P>, permission: Pe
   );
 }
 
-export const below = <P extends TProperties>(level: Level<P>, name: string): Level<P> => ({
+export const firewallSublevel = <P extends TProperties>(level: Level<P>, name: string): Level<P> => ({
   ...level,
   id: `${level.id}.${name}`,
   base: `${level.base}/${name}`,

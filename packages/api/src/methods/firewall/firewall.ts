@@ -2,17 +2,17 @@
 import { defineMethod } from '../../method.ts';
 import {
   groupName,
-  guestSwitches,
+  guestBooleanOptions,
   logLevel,
-  nodeSwitches,
-  nodeTexts,
+  nodeBooleanOptions,
+  nodeValueOptions,
   policy,
 } from '../../schema/firewall.ts';
 import { Bit, Enum, Node, Null, Texts, type TProperties, Type, Vmid } from '../../schema/types.ts';
 import {
   aliasMethods,
-  below,
   digest,
+  firewallSublevel,
   index,
   type Level,
   logMethod,
@@ -35,7 +35,7 @@ const guestLevel = <const T extends 'qemu' | 'lxc'>(type: T) =>
     proxyTo: 'node',
   }) as const satisfies Level<TProperties>;
 
-const guestSwitch = switches(guestSwitches);
+const guestSwitch = switches(guestBooleanOptions);
 const guestTexts = {
   policy_in: policy('Default inbound policy. Default: DROP.'),
   policy_out: policy('Default outbound policy. Default: ACCEPT.'),
@@ -47,7 +47,7 @@ function guestMethods<const T extends 'qemu' | 'lxc'>(type: T) {
   const level = guestLevel(type);
   return {
     index: index(level),
-    rules: ruleMethods(below(level, 'rules'), 'a guest'),
+    rules: ruleMethods(firewallSublevel(level, 'rules'), 'a guest'),
     aliases: aliasMethods(level),
     ipset: setMethods(level),
     refs: references(level),
@@ -96,16 +96,16 @@ const nodeLevel = {
   proxyTo: 'node',
 } as const satisfies Level<TProperties>;
 
-const nodeSwitch = switches(nodeSwitches);
+const nodeSwitch = switches(nodeBooleanOptions);
 
 export const nodeFirewall = {
   index: index(nodeLevel),
   options: optionMethods(
     nodeLevel,
-    { ...nodeSwitch.shown, ...nodeTexts },
-    { ...nodeSwitch.settable, ...nodeTexts },
+    { ...nodeSwitch.shown, ...nodeValueOptions },
+    { ...nodeSwitch.settable, ...nodeValueOptions },
   ),
-  rules: ruleMethods(below(nodeLevel, 'rules'), 'a node'),
+  rules: ruleMethods(firewallSublevel(nodeLevel, 'rules'), 'a node'),
   log: logMethod(nodeLevel, { perm: '/nodes/{node}', privs: ['Sys.Syslog'] }),
   keep: defineMethod({
     id: 'nodes.firewall.keep',
@@ -130,7 +130,7 @@ const clusterLevel = {
 } as const satisfies Level<TProperties>;
 
 const groupLevel = {
-  ...below(clusterLevel, 'groups'),
+  ...firewallSublevel(clusterLevel, 'groups'),
   id: 'cluster.firewall.group.rules',
   base: '/cluster/firewall/groups/{group}',
   params: { group: groupName() },
@@ -163,7 +163,7 @@ export const clusterFirewall = {
     { ...clusterSwitch.shown, ...clusterTexts },
     { ...clusterSwitch.settable, ...clusterTexts },
   ),
-  rules: ruleMethods(below(clusterLevel, 'rules'), 'the datacenter'),
+  rules: ruleMethods(firewallSublevel(clusterLevel, 'rules'), 'the datacenter'),
   aliases: aliasMethods(clusterLevel),
   ipset: setMethods(clusterLevel),
   refs: references(clusterLevel),

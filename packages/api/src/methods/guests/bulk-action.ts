@@ -3,14 +3,14 @@ import { defineMethod } from '../../method.ts';
 import { Format, Node, StorageId, Type, Vmid } from '../../schema/types.ts';
 
 const Optional = Type.Optional;
-const everybody = { user: 'all' } as const;
+const anyUser = { user: 'all' } as const;
 
-const workers = (most: number) => ({
+const workers = (defaultCount: number) => ({
   'max-workers': Optional(
     Type.Integer({
       minimum: 1,
       maximum: 64,
-      default: most,
+      default: defaultCount,
       description: 'Maximum number of guests at the same time.',
     }),
   ),
@@ -30,7 +30,7 @@ export const bulkIndex = defineMethod({
   description: 'Directory of bulk actions.',
   params: Type.Object({}),
   returns: Type.Array(Type.Object({ name: Type.String() })),
-  permission: everybody,
+  permission: anyUser,
 });
 
 export const bulkGuestIndex = defineMethod({
@@ -40,7 +40,7 @@ export const bulkGuestIndex = defineMethod({
   description: 'Lists the bulk actions for guests.',
   params: Type.Object({}),
   returns: Type.Array(Type.Object({ name: Type.String() })),
-  permission: everybody,
+  permission: anyUser,
 });
 
 export const bulkStart = defineMethod({
@@ -56,7 +56,7 @@ export const bulkStart = defineMethod({
     ),
   }),
   returns: Type.String(),
-  permission: everybody,
+  permission: anyUser,
   task: { type: 'bulkstart' },
 });
 
@@ -74,7 +74,7 @@ export const bulkShutdown = defineMethod({
     ),
   }),
   returns: Type.String(),
-  permission: everybody,
+  permission: anyUser,
   task: { type: 'bulkshutdown' },
 });
 
@@ -90,7 +90,7 @@ export const bulkSuspend = defineMethod({
     statestorage: Optional(StorageId('Storage for the saved memory.')),
   }),
   returns: Type.String(),
-  permission: everybody,
+  permission: anyUser,
   task: { type: 'bulksuspend' },
 });
 
@@ -113,7 +113,7 @@ export const bulkMigrate = defineMethod({
     'with-local-disks': withLocalDisks,
   }),
   returns: Type.String(),
-  permission: everybody,
+  permission: anyUser,
   task: { type: 'bulkmigrate' },
 });
 
@@ -131,7 +131,7 @@ export const nodeMigrateall = defineMethod({
     'with-local-disks': withLocalDisks,
   }),
   returns: Type.String(),
-  permission: everybody,
+  permission: anyUser,
   proxyTo: 'node',
   task: { type: 'migrateall' },
   cli: { command: 'pvenode migrateall', args: ['target'] },
@@ -148,7 +148,7 @@ export const nodeSuspendall = defineMethod({
     'max-workers': workers(4)['max-workers'],
   }),
   returns: Type.String(),
-  permission: everybody,
+  permission: anyUser,
   proxyTo: 'node',
   task: { type: 'suspendall' },
   cli: { command: 'pvenode suspendall' },

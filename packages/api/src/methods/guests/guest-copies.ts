@@ -11,7 +11,7 @@ const limit = {
 };
 const bwlimit = Optional(Type.Integer(limit));
 /** The public API accepts a fractional bandwidth limit for containers. */
-export const containerLimit = Optional(Type.Number(limit));
+export const containerBandwidthLimit = Optional(Type.Number(limit));
 export const snapname = (description: string) =>
   Optional(Format('pve-configid', { maxLength: 40, description }));
 
@@ -36,7 +36,7 @@ export const cloneParams = {
   bwlimit,
 };
 
-export const mayClone = {
+export const clonePermission = {
   and: [
     { perm: '/vms/{vmid}', privs: ['VM.Clone'] },
     {

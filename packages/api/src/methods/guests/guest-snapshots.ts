@@ -5,7 +5,7 @@ const Optional = Type.Optional;
 
 export const guest = { node: Node(), vmid: Vmid() };
 const snapname = Format('pve-configid', { maxLength: 40, description: 'Name of the snapshot.' });
-export const one = { ...guest, snapname };
+export const snapshotParams = { ...guest, snapname };
 export const description = Optional(Type.String({ description: 'Notes.' }));
 
 export const row = {
@@ -18,20 +18,20 @@ export const row = {
   digest: Optional(Type.String()),
 };
 
-export const removal = Type.Object({
-  ...one,
+export const deleteSnapshotParams = Type.Object({
+  ...snapshotParams,
   force: Optional(
     Type.Boolean({ description: 'Remove the snapshot from the configuration even if the disks keep it.' }),
   ),
 });
 
-export const mayTake = { perm: '/vms/{vmid}', privs: ['VM.Snapshot'] } as const;
-export const mayRead = {
+export const snapshotPermission = { perm: '/vms/{vmid}', privs: ['VM.Snapshot'] } as const;
+export const readSnapshotPermission = {
   perm: '/vms/{vmid}',
   privs: ['VM.Snapshot', 'VM.Snapshot.Rollback', 'VM.Audit'],
   any: true,
 } as const;
-export const mayGoBack = {
+export const rollbackPermission = {
   perm: '/vms/{vmid}',
   privs: ['VM.Snapshot', 'VM.Snapshot.Rollback'],
   any: true,

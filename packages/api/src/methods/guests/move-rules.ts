@@ -2,7 +2,7 @@
 import { Enum, Type } from '../../schema/types.ts';
 
 /** HA rules that block the migration. */
-export const MoveRules = {
+export const MigrationBlockingRules = {
   'blocking-ha-resources': Type.Optional(
     Type.Array(Type.Object({ sid: Type.String(), cause: Enum(['node-affinity', 'resource-affinity']) })),
   ),
@@ -10,8 +10,8 @@ export const MoveRules = {
 
 const Names = Type.Optional(Type.Array(Type.String()));
 
-export const MoveObstacles = {
-  ...MoveRules,
+export const MigrationBlockingReasons = {
+  ...MigrationBlockingRules,
   unavailable_storages: Names,
   unavailable_bridges: Names,
   'unavailable-resources': Type.Optional(

@@ -19,7 +19,7 @@ const RequestedState = Enum(['started', 'stopped', 'enabled', 'disabled', 'ignor
     'Requested state. started: running, and recovered if its node fails; stopped: stopped, and moved if its node fails; disabled: stopped, and not moved; ignored: not managed.',
 });
 const comment = Optional(Type.String({ maxLength: 4096, description: 'Description.' }));
-const removed = Optional(
+const deleteParam = Optional(
   Format('pve-configid-list', { maxLength: 4096, description: 'Options to reset to their defaults.' }),
 );
 
@@ -120,7 +120,7 @@ export const haResourceUpdate = defineMethod({
   dryRun: 'documents',
   path: '/cluster/ha/resources/{sid}',
   description: 'Changes an HA resource.',
-  params: Type.Object({ sid: sid(), ...resourceOptions, delete: removed, digest: Optional(Digest()) }),
+  params: Type.Object({ sid: sid(), ...resourceOptions, delete: deleteParam, digest: Optional(Digest()) }),
   returns: Null(),
   permission: changes,
   cli: { command: 'ha-manager set', args: ['sid'] },
@@ -295,7 +295,7 @@ export const haRuleUpdate = defineMethod({
     type: RuleType,
     resources: Optional(Format('pve-ha-resource-id-list', members)),
     ...ruleOptions,
-    delete: removed,
+    delete: deleteParam,
     digest: Optional(Digest()),
   }),
   returns: Null(),
@@ -380,7 +380,7 @@ export const haGroupUpdate = defineMethod({
     group: groupId(),
     nodes: Optional(nodesOfGroup),
     ...groupOptions,
-    delete: removed,
+    delete: deleteParam,
     digest: Optional(Digest()),
   }),
   returns: Null(),

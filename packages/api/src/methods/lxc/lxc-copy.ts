@@ -5,7 +5,13 @@
 import { defineMethod } from '../../method.ts';
 import { lxcUnusedKeys, lxcVolumeKeys } from '../../schema/lxc-config.ts';
 import { Enum, Format, Null, Type } from '../../schema/types.ts';
-import { cloneParams, containerLimit, guest, mayClone, moveParams } from '../guests/guest-copies.ts';
+import {
+  cloneParams,
+  clonePermission,
+  containerBandwidthLimit,
+  guest,
+  moveParams,
+} from '../guests/guest-copies.ts';
 
 const base = '/nodes/{node}/lxc/{vmid}';
 
@@ -18,13 +24,13 @@ export const lxcClone = defineMethod({
     'Clones a container or template. A linked clone shares data with the volumes of the template; a full clone is independent.',
   params: Type.Object({
     ...cloneParams,
-    bwlimit: containerLimit,
+    bwlimit: containerBandwidthLimit,
     hostname: Type.Optional(
       Format('dns-name', { description: 'Host name of the clone. Default: Copy-of-CT-…' }),
     ),
   }),
   returns: Type.String(),
-  permission: mayClone,
+  permission: clonePermission,
   proxyTo: 'node',
   task: { type: 'vzclone', id: 'vmid' },
   cli: { command: 'pct clone', args: ['vmid', 'newid'] },
@@ -53,7 +59,7 @@ export const lxcMoveVolume = defineMethod({
     ...guest,
     volume: Enum([...lxcVolumeKeys, ...lxcUnusedKeys], { description: 'The volume to move.' }),
     ...moveParams,
-    bwlimit: containerLimit,
+    bwlimit: containerBandwidthLimit,
     'target-volume': Type.Optional(
       Enum([...lxcVolumeKeys, ...lxcUnusedKeys], {
         description: 'Key of the volume in the target container. Default: the same key.',

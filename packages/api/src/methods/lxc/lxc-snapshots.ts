@@ -2,14 +2,14 @@
 import { defineMethod } from '../../method.ts';
 import { Null, Type } from '../../schema/types.ts';
 import {
+  deleteSnapshotParams,
   description,
   guest,
-  mayGoBack,
-  mayRead,
-  mayTake,
-  one,
-  removal,
+  readSnapshotPermission,
+  rollbackPermission,
   row,
+  snapshotParams,
+  snapshotPermission,
 } from '../guests/guest-snapshots.ts';
 
 const base = '/nodes/{node}/lxc/{vmid}/snapshot';
@@ -36,9 +36,9 @@ export const lxcSnapshotTake = defineMethod({
   path: base,
   description:
     'Takes a snapshot of all volumes and the configuration. A running container is frozen during the snapshot.',
-  params: Type.Object({ ...one, description }),
+  params: Type.Object({ ...snapshotParams, description }),
   returns: Type.String(),
-  permission: mayTake,
+  permission: snapshotPermission,
   proxyTo: 'node',
   task: { type: 'vzsnapshot', id: 'vmid' },
   cli: { command: 'pct snapshot', args: ['vmid', 'snapname'] },
@@ -49,7 +49,7 @@ export const lxcSnapshotIndex = defineMethod({
   verb: 'GET',
   path: `${base}/{snapname}`,
   description: 'Directory of a snapshot.',
-  params: Type.Object(one),
+  params: Type.Object(snapshotParams),
   returns: Type.Array(Type.Object({ cmd: Type.String() })),
   permission: { user: 'all' },
   proxyTo: 'node',
@@ -60,9 +60,9 @@ export const lxcSnapshotRemove = defineMethod({
   verb: 'DELETE',
   path: `${base}/{snapname}`,
   description: 'Deletes a snapshot. The current state and other snapshots are kept.',
-  params: removal,
+  params: deleteSnapshotParams,
   returns: Type.String(),
-  permission: mayTake,
+  permission: snapshotPermission,
   proxyTo: 'node',
   task: { type: 'vzdelsnapshot', id: 'vmid' },
   cli: { command: 'pct delsnapshot', args: ['vmid', 'snapname'] },
@@ -73,9 +73,9 @@ export const lxcSnapshotConfig = defineMethod({
   verb: 'GET',
   path: `${base}/{snapname}/config`,
   description: 'The configuration stored in a snapshot.',
-  params: Type.Object(one),
+  params: Type.Object(snapshotParams),
   returns: Type.Object({}, { additionalProperties: true }),
-  permission: mayRead,
+  permission: readSnapshotPermission,
   proxyTo: 'node',
 });
 
@@ -84,9 +84,9 @@ export const lxcSnapshotDescribe = defineMethod({
   verb: 'PUT',
   path: `${base}/{snapname}/config`,
   description: 'Changes the notes of a snapshot.',
-  params: Type.Object({ ...one, description }),
+  params: Type.Object({ ...snapshotParams, description }),
   returns: Null(),
-  permission: mayTake,
+  permission: snapshotPermission,
   proxyTo: 'node',
   dryRun: 'documents',
 });
@@ -98,11 +98,11 @@ export const lxcSnapshotRollback = defineMethod({
   description:
     'Stops the container and rolls back its volumes and configuration to a snapshot. Later changes are lost.',
   params: Type.Object({
-    ...one,
+    ...snapshotParams,
     start: Type.Optional(Type.Boolean({ default: false, description: 'Start the container afterwards.' })),
   }),
   returns: Type.String(),
-  permission: mayGoBack,
+  permission: rollbackPermission,
   proxyTo: 'node',
   task: { type: 'vzrollback', id: 'vmid' },
   cli: { command: 'pct rollback', args: ['vmid', 'snapname'] },

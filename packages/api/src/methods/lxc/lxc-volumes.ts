@@ -13,7 +13,7 @@ const disk = { perm: '/vms/{vmid}', privs: ['VM.Config.Disk'] } as const;
 /** Only node administrators may mount a container on the node or remove another task's lock. */
 const administrator = { perm: '/', privs: ['Sys.Modify'] } as const;
 
-const work = <const T extends string>(name: string, type: T) =>
+const taskMethod = <const T extends string>(name: string, type: T) =>
   ({
     id: `lxc.${name}`,
     verb: 'POST',
@@ -53,7 +53,7 @@ export const lxcRescan = defineMethod({
 });
 
 export const lxcTrim = defineMethod({
-  ...work('fstrim', 'vzfstrim'),
+  ...taskMethod('fstrim', 'vzfstrim'),
   description: 'Discards unused blocks of the volumes (fstrim). The container can be running.',
   params: Type.Object({
     ...guest,
@@ -65,7 +65,7 @@ export const lxcTrim = defineMethod({
 });
 
 export const lxcCheck = defineMethod({
-  ...work('fsck', 'vzfsck'),
+  ...taskMethod('fsck', 'vzfsck'),
   description:
     'Checks the file system of a raw volume of a stopped container and repairs errors that can be repaired safely.',
   params: Type.Object({
@@ -79,7 +79,7 @@ export const lxcCheck = defineMethod({
 });
 
 export const lxcMount = defineMethod({
-  ...work('mount', 'vzmount'),
+  ...taskMethod('mount', 'vzmount'),
   description:
     'Mounts the volumes of a stopped container on the node. The container is locked until they are unmounted. The task log shows the path.',
   params: guestOnly,
@@ -87,7 +87,7 @@ export const lxcMount = defineMethod({
 });
 
 export const lxcUnmount = defineMethod({
-  ...work('unmount', 'vzumount'),
+  ...taskMethod('unmount', 'vzumount'),
   description: 'Unmounts volumes that `mount` mounted, and unlocks the container.',
   params: guestOnly,
   permission: administrator,

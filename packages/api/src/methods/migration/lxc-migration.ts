@@ -1,7 +1,7 @@
 /** API methods for migrating containers to another node of the cluster. */
 import { defineMethod } from '../../method.ts';
 import { Bytes, Format, Node, Null, Type, Vmid } from '../../schema/types.ts';
-import { MoveObstacles } from '../guests/move-rules.ts';
+import { MigrationBlockingReasons } from '../guests/move-rules.ts';
 
 const Optional = Type.Optional;
 const guest = { node: Node(), vmid: Vmid() };
@@ -21,7 +21,7 @@ export const lxcMigratePrecondition = defineMethod({
   returns: Type.Object({
     running: Type.Boolean(),
     'allowed-nodes': Type.Array(Type.String()),
-    'not-allowed-nodes': Type.Record(Type.String(), Type.Object(MoveObstacles)),
+    'not-allowed-nodes': Type.Record(Type.String(), Type.Object(MigrationBlockingReasons)),
     'dependent-ha-resources': Optional(Type.Array(Type.String())),
     local_disks: Type.Array(Type.Object({ volid: Type.String(), size: Bytes() })),
     local_resources: Type.Array(
@@ -77,14 +77,14 @@ export const lxcMigrate = defineMethod({
   cli: { command: 'pct migrate', args: ['vmid', 'target'] },
 });
 
-const arrival = '/nodes/{node}/lxc/{vmid}/arrival';
+const targetTaskPath = '/nodes/{node}/lxc/{vmid}/arrival';
 /** Cluster nodes call each other as root@pam. */
 const nodesOnly = { user: 'root' } as const;
 
-export const lxcArrival = defineMethod({
+export const lxcTargetTask = defineMethod({
   id: 'lxc.arrival',
   verb: 'POST',
-  path: arrival,
+  path: targetTaskPath,
   description: 'Prepares this node for a container from another node. Called by the nodes of a cluster.',
   params: Type.Object({
     ...guest,
@@ -101,10 +101,10 @@ export const lxcArrival = defineMethod({
   task: { type: 'vzarrive', id: 'vmid' },
 });
 
-export const lxcLanding = defineMethod({
+export const lxcTargetEndpoint = defineMethod({
   id: 'lxc.arrival.landing',
   verb: 'GET',
-  path: arrival,
+  path: targetTaskPath,
   description: 'Returns where this node receives a container. Called by the nodes of a cluster.',
   params: Type.Object(guest),
   returns: Type.Union([
@@ -116,10 +116,10 @@ export const lxcLanding = defineMethod({
   extension: true,
 });
 
-export const lxcSent = defineMethod({
+export const lxcVolumesSent = defineMethod({
   id: 'lxc.arrival.sent',
   verb: 'DELETE',
-  path: arrival,
+  path: targetTaskPath,
   description: 'Reports that all volumes have been sent. Called by the nodes of a cluster.',
   params: Type.Object(guest),
   returns: Null(),

@@ -1,7 +1,7 @@
 /** API methods for migrating VMs to another node of the cluster. */
 import { defineMethod } from '../../method.ts';
 import { Bytes, Enum, Format, Node, Null, Type, Vmid } from '../../schema/types.ts';
-import { MoveObstacles } from '../guests/move-rules.ts';
+import { MigrationBlockingReasons } from '../guests/move-rules.ts';
 
 const Optional = Type.Optional;
 const guest = { node: Node(), vmid: Vmid() };
@@ -20,7 +20,7 @@ export const qemuMigratePrecondition = defineMethod({
   returns: Type.Object({
     running: Type.Boolean(),
     allowed_nodes: Type.Array(Type.String()),
-    not_allowed_nodes: Type.Record(Type.String(), Type.Object(MoveObstacles)),
+    not_allowed_nodes: Type.Record(Type.String(), Type.Object(MigrationBlockingReasons)),
     'dependent-ha-resources': Optional(Type.Array(Type.String())),
     local_disks: Type.Array(
       Type.Object({
@@ -87,14 +87,14 @@ export const qemuMigrate = defineMethod({
   cli: { command: 'qm migrate', args: ['vmid', 'target'] },
 });
 
-const arrival = '/nodes/{node}/qemu/{vmid}/arrival';
+const targetTaskPath = '/nodes/{node}/qemu/{vmid}/arrival';
 /** Cluster nodes authenticate to each other as root@pam. */
 const nodesOnly = { user: 'root' } as const;
 
-export const qemuArrival = defineMethod({
+export const qemuPrepareMigrationTarget = defineMethod({
   id: 'qemu.arrival',
   verb: 'POST',
-  path: arrival,
+  path: targetTaskPath,
   description: 'Prepares this node for an incoming migration. Called by the nodes of a cluster.',
   params: Type.Object({
     ...guest,
@@ -111,10 +111,10 @@ export const qemuArrival = defineMethod({
   task: { type: 'qmarrive', id: 'vmid' },
 });
 
-export const qemuLanding = defineMethod({
+export const qemuTargetEndpoint = defineMethod({
   id: 'qemu.arrival.landing',
   verb: 'GET',
-  path: arrival,
+  path: targetTaskPath,
   description: 'Returns the address for an incoming migration. Called by the nodes of a cluster.',
   params: Type.Object(guest),
   returns: Type.Union([
@@ -131,10 +131,10 @@ export const qemuLanding = defineMethod({
   extension: true,
 });
 
-export const qemuArrivalConnections = defineMethod({
+export const qemuImportConntrackState = defineMethod({
   id: 'qemu.arrival.connections',
   verb: 'POST',
-  path: `${arrival}/connections`,
+  path: `${targetTaskPath}/connections`,
   description: 'Adds tracked connections of an arriving virtual machine. Called by the nodes of a cluster.',
   params: Type.Object({
     ...guest,
@@ -150,10 +150,10 @@ export const qemuArrivalConnections = defineMethod({
   extension: true,
 });
 
-export const qemuSent = defineMethod({
+export const qemuMigrationDisksSent = defineMethod({
   id: 'qemu.arrival.sent',
   verb: 'DELETE',
-  path: arrival,
+  path: targetTaskPath,
   description: 'Reports that all disks have been sent. Called by the nodes of a cluster.',
   params: Type.Object(guest),
   returns: Null(),

@@ -8,7 +8,7 @@ import { restartOptions } from './lxc-migration.ts';
 
 const Optional = Type.Optional;
 const guest = { node: Node(), vmid: Vmid() };
-const migrates = { perm: '/vms/{vmid}', privs: ['VM.Migrate'] } as const;
+const migratePermission = { perm: '/vms/{vmid}', privs: ['VM.Migrate'] } as const;
 
 const common = {
   ...guest,
@@ -52,7 +52,7 @@ export const qemuRemoteMigrate = defineMethod({
     ),
   }),
   returns: Type.String(),
-  permission: migrates,
+  permission: migratePermission,
   proxyTo: 'node',
   task: { type: 'qmigrate', id: 'vmid' },
   cli: { command: 'qm remote-migrate', args: ['vmid', 'target-vmid', 'target-endpoint'] },
@@ -71,7 +71,7 @@ export const lxcRemoteMigrate = defineMethod({
     ...restartOptions,
   }),
   returns: Type.String(),
-  permission: migrates,
+  permission: migratePermission,
   proxyTo: 'node',
   task: { type: 'vzmigrate', id: 'vmid' },
   cli: { command: 'pct remote-migrate', args: ['vmid', 'target-vmid', 'target-endpoint'] },
@@ -83,17 +83,17 @@ const tunnelParams = Type.Object({
   bridges: Optional(Format('pve-bridge-id-list', { description: 'Bridges to be used.' })),
 });
 const Tunnel = Type.Object({ upid: Type.String(), ticket: Type.String(), socket: Type.String() });
-const allocates = { perm: '/vms/{vmid}', privs: ['VM.Allocate'] } as const;
-const tunnelText = 'Reserves a VMID for the guest of another cluster and opens the migration tunnel.';
+const allocatePermission = { perm: '/vms/{vmid}', privs: ['VM.Allocate'] } as const;
+const tunnelDescription = 'Reserves a VMID for the guest of another cluster and opens the migration tunnel.';
 
 export const qemuTunnel = defineMethod({
   id: 'qemu.tunnel',
   verb: 'POST',
   path: '/nodes/{node}/qemu/{vmid}/mtunnel',
-  description: tunnelText,
+  description: tunnelDescription,
   params: tunnelParams,
   returns: Tunnel,
-  permission: allocates,
+  permission: allocatePermission,
   task: { type: 'qmtunnel', id: 'vmid' },
 });
 
@@ -101,10 +101,10 @@ export const lxcTunnel = defineMethod({
   id: 'lxc.tunnel',
   verb: 'POST',
   path: '/nodes/{node}/lxc/{vmid}/mtunnel',
-  description: tunnelText,
+  description: tunnelDescription,
   params: tunnelParams,
   returns: Tunnel,
-  permission: allocates,
+  permission: allocatePermission,
   task: { type: 'vzmtunnel', id: 'vmid' },
 });
 

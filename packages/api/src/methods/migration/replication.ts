@@ -9,7 +9,7 @@ import { Bit, Digest, Enum, Format, Node, Null, Texts, Type, Vmid } from '../../
 
 const Optional = Type.Optional;
 /** The handlers check the caller's privileges on the job's guest. */
-const ofGuest = { user: 'all' } as const;
+const checkedByHandler = { user: 'all' } as const;
 const id = () =>
   Type.String({
     pattern: '[1-9][0-9]{2,8}-\\d{1,9}',
@@ -78,7 +78,7 @@ export const replicationList = defineMethod({
   description: 'Lists the replication jobs and the age of their copies.',
   params: Type.Object({}),
   returns: Type.Array(JobStatus),
-  permission: ofGuest,
+  permission: checkedByHandler,
 });
 
 export const replicationCreate = defineMethod({
@@ -94,7 +94,7 @@ export const replicationCreate = defineMethod({
     ...options,
   }),
   returns: Null(),
-  permission: ofGuest,
+  permission: checkedByHandler,
   cli: { command: 'pvesr create-local-job', args: ['id', 'target'] },
 });
 
@@ -105,7 +105,7 @@ export const replicationRead = defineMethod({
   description: 'Configuration of a replication job.',
   params: Type.Object({ id: id() }),
   returns: Job,
-  permission: ofGuest,
+  permission: checkedByHandler,
   cli: { command: 'pvesr read', args: ['id'] },
 });
 
@@ -122,7 +122,7 @@ export const replicationUpdate = defineMethod({
     digest: Optional(Digest()),
   }),
   returns: Null(),
-  permission: ofGuest,
+  permission: checkedByHandler,
   cli: { command: 'pvesr update', args: ['id'] },
 });
 
@@ -140,11 +140,11 @@ export const replicationDelete = defineMethod({
     ),
   }),
   returns: Null(),
-  permission: ofGuest,
+  permission: checkedByHandler,
   cli: { command: 'pvesr delete', args: ['id'] },
 });
 
-const ofNode = { proxyTo: 'node', permission: ofGuest } as const;
+const nodeMethodOptions = { proxyTo: 'node', permission: checkedByHandler } as const;
 
 export const nodeReplication = defineMethod({
   id: 'nodes.replication.list',
@@ -153,20 +153,20 @@ export const nodeReplication = defineMethod({
   description: 'State of the replication jobs whose guests are on this node.',
   params: Type.Object({ node: Node(), guest: Optional(Vmid()) }),
   returns: Type.Array(JobStatus),
-  ...ofNode,
+  ...nodeMethodOptions,
 });
 
 const jobPath = '/nodes/{node}/replication/{id}';
-const jobOfNode = Type.Object({ node: Node(), id: id() });
+const nodeJobParams = Type.Object({ node: Node(), id: id() });
 
 export const nodeReplicationIndex = defineMethod({
   id: 'nodes.replication.index',
   verb: 'GET',
   path: jobPath,
   description: 'Directory of a replication job.',
-  params: jobOfNode,
+  params: nodeJobParams,
   returns: Type.Array(Type.Object({ name: Type.String() })),
-  permission: ofGuest,
+  permission: checkedByHandler,
 });
 
 export const nodeReplicationStatus = defineMethod({
@@ -174,9 +174,9 @@ export const nodeReplicationStatus = defineMethod({
   verb: 'GET',
   path: `${jobPath}/status`,
   description: 'State of a replication job.',
-  params: jobOfNode,
+  params: nodeJobParams,
   returns: JobStatus,
-  ...ofNode,
+  ...nodeMethodOptions,
 });
 
 export const nodeReplicationLog = defineMethod({
@@ -191,7 +191,7 @@ export const nodeReplicationLog = defineMethod({
     limit: Optional(Type.Integer({ minimum: 0, description: 'Maximum number of lines.' })),
   }),
   returns: Type.Array(Type.Object({ n: Type.Integer(), t: Type.String() })),
-  ...ofNode,
+  ...nodeMethodOptions,
 });
 
 export const nodeReplicationRun = defineMethod({
@@ -199,21 +199,21 @@ export const nodeReplicationRun = defineMethod({
   verb: 'POST',
   path: `${jobPath}/schedule_now`,
   description: 'Runs a replication job now.',
-  params: jobOfNode,
+  params: nodeJobParams,
   returns: Type.String(),
-  ...ofNode,
+  ...nodeMethodOptions,
   task: { type: 'replicate', id: 'id' },
   cli: { command: 'pvesr schedule-now', args: ['id'] },
 });
 
-const arrival = `${jobPath}/arrival` as const;
+const targetTaskPath = `${jobPath}/arrival` as const;
 /** Cluster nodes authenticate to each other as root@pam. */
 const nodesOnly = { permission: { user: 'root' }, proxyTo: 'node', extension: true } as const;
 
-export const replicaArrival = defineMethod({
+export const replicaPrepareTarget = defineMethod({
   id: 'nodes.replication.arrival',
   verb: 'POST',
-  path: arrival,
+  path: targetTaskPath,
   description: 'Prepares this node for the copy of a guest. Called by the nodes of a cluster.',
   params: Type.Object({
     node: Node(),
@@ -229,12 +229,12 @@ export const replicaArrival = defineMethod({
   task: { type: 'replicaarrive', id: 'id' },
 });
 
-export const replicaLanding = defineMethod({
+export const replicaTargetEndpoint = defineMethod({
   id: 'nodes.replication.landing',
   verb: 'GET',
-  path: arrival,
+  path: targetTaskPath,
   description: 'Returns where this node receives the copy of a guest. Called by the nodes of a cluster.',
-  params: jobOfNode,
+  params: nodeJobParams,
   returns: Type.Union([
     Type.Null(),
     Type.Object({ host: Type.String(), port: Type.Integer(), key: Type.String() }),
@@ -245,7 +245,7 @@ export const replicaLanding = defineMethod({
 export const replicaRemove = defineMethod({
   id: 'nodes.replication.remove',
   verb: 'DELETE',
-  path: arrival,
+  path: targetTaskPath,
   description: 'Removes the copy of a guest from this node. Called by the nodes of a cluster.',
   params: Type.Object({
     node: Node(),

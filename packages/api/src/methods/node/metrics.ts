@@ -24,12 +24,12 @@ const Points = () =>
   Type.Array(Type.Record(Type.String(), Type.Number()), {
     description: 'Oldest first; time in seconds since 1970.',
   });
-const Picture = () =>
+const GraphImage = () =>
   Type.Object({
     filename: Type.String({ description: 'Path on the node. /api2/png returns the image itself.' }),
   });
 
-const Shares = () =>
+const UsageFractions = () =>
   Type.Array(Type.Union([Type.Number({ minimum: 0 }), Type.Null()]), {
     description:
       "Usage as a fraction of the guest's resources, oldest first, one value every two minutes; null while the guest was stopped.",
@@ -52,7 +52,7 @@ export const qemuRrd = defineMethod({
   path: '/nodes/{node}/qemu/{vmid}/rrd',
   description: 'Graph of virtual machine metrics as a PNG image.',
   params: Type.Object({ ...guest, ...guestFrame, ds }),
-  returns: Picture(),
+  returns: GraphImage(),
   permission: guestAudit,
   proxyTo: 'node',
 });
@@ -74,7 +74,7 @@ export const lxcRrd = defineMethod({
   path: '/nodes/{node}/lxc/{vmid}/rrd',
   description: 'Graph of container metrics as a PNG image.',
   params: Type.Object({ ...guest, ...guestFrame, ds }),
-  returns: Picture(),
+  returns: GraphImage(),
   permission: guestAudit,
   proxyTo: 'node',
 });
@@ -96,7 +96,7 @@ export const nodeRrd = defineMethod({
   path: '/nodes/{node}/rrd',
   description: 'Graph of node metrics as a PNG image.',
   params: Type.Object({ node: Node(), ...nodeFrame, ds }),
-  returns: Picture(),
+  returns: GraphImage(),
   permission: nodeAudit,
   proxyTo: 'node',
 });
@@ -125,7 +125,7 @@ export const storageRrd = defineMethod({
   path: '/nodes/{node}/storage/{storage}/rrd',
   description: 'Graph of storage metrics as a PNG image.',
   params: Type.Object({ ...storage, ...guestFrame, ds }),
-  returns: Picture(),
+  returns: GraphImage(),
   permission: storageAudit,
   proxyTo: 'node',
 });
@@ -137,7 +137,7 @@ export const clusterTrends = defineMethod({
   description:
     'CPU and memory usage of guests over the last hour, for small charts. Guests that the caller cannot view are omitted.',
   params: Type.Object({ vmids: Format('pve-vmid-list', { description: 'VMIDs of the guests.' }) }),
-  returns: Type.Array(Type.Object({ vmid: Vmid(), cpu: Shares(), mem: Shares() })),
+  returns: Type.Array(Type.Object({ vmid: Vmid(), cpu: UsageFractions(), mem: UsageFractions() })),
   permission: { user: 'all' },
   extension: true,
 });

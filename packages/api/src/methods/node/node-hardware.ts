@@ -6,7 +6,7 @@ import { defineMethod } from '../../method.ts';
 import { Bit, Node, Type } from '../../schema/types.ts';
 
 const Optional = Type.Optional;
-const look = { perm: '/', privs: ['Sys.Audit', 'Sys.Modify'], any: true } as const;
+const audit = { perm: '/', privs: ['Sys.Audit', 'Sys.Modify'], any: true } as const;
 const pciParams = {
   node: Node(),
   'pci-id-or-mapping': Type.String({
@@ -61,7 +61,7 @@ export const hardwarePci = defineMethod({
       mdev: Optional(Bit('The device supports mediated devices.')),
     }),
   ),
-  permission: look,
+  permission: audit,
   proxyTo: 'node',
 });
 
@@ -90,7 +90,7 @@ export const hardwareMdev = defineMethod({
       name: Optional(Type.String()),
     }),
   ),
-  permission: look,
+  permission: audit,
   proxyTo: 'node',
 });
 

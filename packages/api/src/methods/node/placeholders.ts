@@ -7,8 +7,8 @@ import { Node, Type } from '../../schema/types.ts';
 
 const Optional = Type.Optional;
 const auditRoot = { perm: '/', privs: ['Sys.Audit'] } as const;
-const everybody = { user: 'all' } as const;
-const nothing = Type.Object({});
+const anyUser = { user: 'all' } as const;
+const noParams = Type.Object({});
 
 /** Returns the schema of a list that is always empty. `key` is the ID property of an entry. */
 const emptyList = <const K extends string>(key: K) => Type.Array(Type.Object({ [key]: Type.String() }));
@@ -20,7 +20,7 @@ export const nodeSubscription = defineMethod({
   description: 'The subscription of the node. Ryokan has no subscriptions.',
   params: Type.Object({ node: Node() }),
   returns: Type.Object({ status: Type.String(), message: Optional(Type.String()) }),
-  permission: everybody,
+  permission: anyUser,
   proxyTo: 'node',
 });
 
@@ -42,7 +42,7 @@ export const nodeCertificates = defineMethod({
       pem: Type.String(),
     }),
   ),
-  permission: everybody,
+  permission: anyUser,
   proxyTo: 'node',
 });
 
@@ -52,9 +52,9 @@ const clusterList = <const K extends string>(path: string, key: K, description: 
     verb: 'GET',
     path: `/cluster/${path}`,
     description: `${description} There are none yet.`,
-    params: nothing,
+    params: noParams,
     returns: emptyList(key),
-    permission: path.startsWith('sdn') ? everybody : auditRoot,
+    permission: path.startsWith('sdn') ? anyUser : auditRoot,
   });
 
 /** Cluster-wide list methods that always return an empty list. */

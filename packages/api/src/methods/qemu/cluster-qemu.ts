@@ -77,14 +77,14 @@ export const cpuModelsCreate = defineMethod({
   permission: { perm: '/mapping/cpu', privs: ['Mapping.Modify'] },
 });
 
-const named = Type.String({ description: "Name of the model, with or without the prefix 'custom-'." });
+const modelName = Type.String({ description: "Name of the model, with or without the prefix 'custom-'." });
 
 export const cpuModelsGet = defineMethod({
   id: 'cluster.qemu.cpu-models.get',
   verb: 'GET',
   path: `${models}/{cputype}`,
   description: 'Configuration of a custom CPU model.',
-  params: Type.Object({ cputype: named }),
+  params: Type.Object({ cputype: modelName }),
   returns: model,
   permission: {
     perm: '/mapping/cpu/{cputype}',
@@ -116,7 +116,7 @@ export const cpuModelsDelete = defineMethod({
   dryRun: 'documents',
   path: `${models}/{cputype}`,
   description: 'Removes a custom CPU model. Guests that use it can no longer start.',
-  params: Type.Object({ cputype: named }),
+  params: Type.Object({ cputype: modelName }),
   returns: Null(),
   permission: { perm: '/mapping/cpu/{cputype}', privs: ['Mapping.Modify'] },
 });

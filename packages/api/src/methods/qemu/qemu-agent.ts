@@ -9,7 +9,7 @@ const params = Type.Object(guest);
 const base = '/nodes/{node}/qemu/{vmid}/agent';
 
 /** Requires any of the given privileges on the guest, or unrestricted access to its agent. */
-const may = (...privs: readonly Privilege[]) =>
+const agentPermission = (...privs: readonly Privilege[]) =>
   ({ perm: '/vms/{vmid}', privs: [...privs, 'VM.GuestAgent.Unrestricted'], any: true }) as const;
 
 export const agentIndex = defineMethod({
@@ -31,28 +31,28 @@ const command = (verb: 'GET' | 'POST', name: string, description: string, privil
     description,
     params,
     returns: Type.Object({ result: Type.Unknown() }),
-    permission: may(privilege),
+    permission: agentPermission(privilege),
     proxyTo: 'node',
     cli: { command: `qm agent ${name}`, args: ['vmid'] },
   });
 
-const ask = (verb: 'GET' | 'POST', name: string, description: string) =>
+const query = (verb: 'GET' | 'POST', name: string, description: string) =>
   command(verb, name, description, 'VM.GuestAgent.Audit');
 
 /** Read-only methods, keyed by guest agent command (see the QEMU guest agent protocol reference). */
-export const agentQuestions = {
-  'guest-ping': ask('POST', 'ping', 'Checks whether the guest agent responds.'),
-  'guest-info': ask('GET', 'info', 'Version and commands of the agent.'),
-  'guest-get-osinfo': ask('GET', 'get-osinfo', 'Operating system of the guest.'),
-  'guest-get-host-name': ask('GET', 'get-host-name', 'Host name of the guest.'),
-  'guest-get-time': ask('GET', 'get-time', 'Clock of the guest.'),
-  'guest-get-timezone': ask('GET', 'get-timezone', 'Time zone of the guest.'),
-  'guest-get-users': ask('GET', 'get-users', 'Users logged in on the guest.'),
-  'guest-get-vcpus': ask('GET', 'get-vcpus', 'CPUs of the guest.'),
-  'guest-get-fsinfo': ask('GET', 'get-fsinfo', 'File systems of the guest.'),
-  'guest-get-memory-blocks': ask('GET', 'get-memory-blocks', 'Memory blocks of the guest.'),
-  'guest-get-memory-block-info': ask('GET', 'get-memory-block-info', 'Size of the memory blocks.'),
-  'guest-network-get-interfaces': ask(
+export const agentQueries = {
+  'guest-ping': query('POST', 'ping', 'Checks whether the guest agent responds.'),
+  'guest-info': query('GET', 'info', 'Version and commands of the agent.'),
+  'guest-get-osinfo': query('GET', 'get-osinfo', 'Operating system of the guest.'),
+  'guest-get-host-name': query('GET', 'get-host-name', 'Host name of the guest.'),
+  'guest-get-time': query('GET', 'get-time', 'Clock of the guest.'),
+  'guest-get-timezone': query('GET', 'get-timezone', 'Time zone of the guest.'),
+  'guest-get-users': query('GET', 'get-users', 'Users logged in on the guest.'),
+  'guest-get-vcpus': query('GET', 'get-vcpus', 'CPUs of the guest.'),
+  'guest-get-fsinfo': query('GET', 'get-fsinfo', 'File systems of the guest.'),
+  'guest-get-memory-blocks': query('GET', 'get-memory-blocks', 'Memory blocks of the guest.'),
+  'guest-get-memory-block-info': query('GET', 'get-memory-block-info', 'Size of the memory blocks.'),
+  'guest-network-get-interfaces': query(
     'GET',
     'network-get-interfaces',
     'Network interfaces and addresses of the guest.',
@@ -64,7 +64,7 @@ export const agentQuestions = {
     description: 'Reports whether the file systems of the guest are frozen.',
     params,
     returns: Type.Object({ result: Type.Unknown() }),
-    permission: may('VM.GuestAgent.Audit', 'VM.GuestAgent.FileSystemMgmt'),
+    permission: agentPermission('VM.GuestAgent.Audit', 'VM.GuestAgent.FileSystemMgmt'),
     proxyTo: 'node',
     cli: { command: 'qm agent fsfreeze-status', args: ['vmid'] },
   }),
@@ -85,9 +85,9 @@ export const agentActions = {
   'guest-suspend-ram': power('suspend-ram', 'Suspends the guest to RAM.'),
 } as const;
 
-export type AgentCommand = keyof typeof agentQuestions | keyof typeof agentActions;
+export type AgentCommand = keyof typeof agentQueries | keyof typeof agentActions;
 
-export const agentCommandNames = Object.keys({ ...agentQuestions, ...agentActions }) as AgentCommand[];
+export const agentCommandNames = Object.keys({ ...agentQueries, ...agentActions }) as AgentCommand[];
 
 const prefix = /^guest-/;
 
@@ -154,7 +154,7 @@ export const agentExecStatus = defineMethod({
 });
 
 /** Maximum amount of a file that one call can read. */
-export const longestFileRead = 16 * 1024 * 1024;
+export const maxAgentFileReadBytes = 16 * 1024 * 1024;
 
 export const agentFileRead = defineMethod({
   id: 'qemu.agent.file-read',
@@ -168,8 +168,8 @@ export const agentFileRead = defineMethod({
     count: Optional(
       Type.Integer({
         minimum: 1,
-        maximum: longestFileRead,
-        default: longestFileRead,
+        maximum: maxAgentFileReadBytes,
+        default: maxAgentFileReadBytes,
         description: 'Number of bytes to read.',
       }),
     ),
@@ -182,7 +182,7 @@ export const agentFileRead = defineMethod({
     'bytes-read': Type.Integer(),
     truncated: Optional(Bit('The file continues after the part that was read.')),
   }),
-  permission: may('VM.GuestAgent.FileRead'),
+  permission: agentPermission('VM.GuestAgent.FileRead'),
   proxyTo: 'node',
 });
 
@@ -200,7 +200,7 @@ export const agentFileWrite = defineMethod({
     ),
   }),
   returns: Null(),
-  permission: may('VM.GuestAgent.FileWrite'),
+  permission: agentPermission('VM.GuestAgent.FileWrite'),
   proxyTo: 'node',
 });
 

@@ -54,7 +54,7 @@ export const cloudInitDump = defineMethod({
 });
 
 /** Maximum size of a snippet written through the API. It must still fit into a request after URL encoding. */
-export const longestSnippet = 128 * 1024;
+export const maxSnippetBytes = 128 * 1024;
 
 const snippet = {
   node: Node(),
@@ -91,7 +91,7 @@ export const snippetWrite = defineMethod({
     ...snippet,
     content: Type.String({
       confidential: true,
-      maxLength: longestSnippet,
+      maxLength: maxSnippetBytes,
       description: 'Content, up to 128 KiB.',
     }),
     digest: Optional(

@@ -5,7 +5,14 @@
 import { defineMethod } from '../../method.ts';
 import { qemuUnusedKeys, qemuVolumeKeys } from '../../schema/qemu-config.ts';
 import { Bit, Enum, Format, Node, Type } from '../../schema/types.ts';
-import { cloneParams, guest, mayClone, moveParams, otherVmid, snapname } from '../guests/guest-copies.ts';
+import {
+  cloneParams,
+  clonePermission,
+  guest,
+  moveParams,
+  otherVmid,
+  snapname,
+} from '../guests/guest-copies.ts';
 
 const Optional = Type.Optional;
 const base = '/nodes/{node}/qemu/{vmid}';
@@ -29,7 +36,7 @@ export const qemuClone = defineMethod({
     format,
   }),
   returns: Type.String(),
-  permission: mayClone,
+  permission: clonePermission,
   proxyTo: 'node',
   task: { type: 'qmclone', id: 'vmid' },
   cli: { command: 'qm clone', args: ['vmid', 'newid'] },

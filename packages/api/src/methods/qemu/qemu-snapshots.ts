@@ -2,14 +2,14 @@
 import { defineMethod } from '../../method.ts';
 import { Bit, Null, Type } from '../../schema/types.ts';
 import {
+  deleteSnapshotParams,
   description,
   guest,
-  mayGoBack,
-  mayRead,
-  mayTake,
-  one,
-  removal,
+  readSnapshotPermission,
+  rollbackPermission,
   row,
+  snapshotParams,
+  snapshotPermission,
 } from '../guests/guest-snapshots.ts';
 
 const Optional = Type.Optional;
@@ -31,18 +31,18 @@ export const qemuSnapshots = defineMethod({
   },
 });
 
-export const qemuSnapshotTake = defineMethod({
+export const qemuSnapshotCreate = defineMethod({
   id: 'qemu.snapshot.create',
   verb: 'POST',
   path: base,
   description: 'Takes a snapshot of all disks and the configuration.',
   params: Type.Object({
-    ...one,
+    ...snapshotParams,
     description,
     vmstate: Optional(Type.Boolean({ description: 'Include the memory of a running guest.' })),
   }),
   returns: Type.String(),
-  permission: mayTake,
+  permission: snapshotPermission,
   proxyTo: 'node',
   task: { type: 'qmsnapshot', id: 'vmid' },
   cli: { command: 'qm snapshot', args: ['vmid', 'snapname'] },
@@ -53,7 +53,7 @@ export const qemuSnapshotIndex = defineMethod({
   verb: 'GET',
   path: `${base}/{snapname}`,
   description: 'Directory of a snapshot.',
-  params: Type.Object(one),
+  params: Type.Object(snapshotParams),
   returns: Type.Array(Type.Object({ cmd: Type.String() })),
   permission: { user: 'all' },
   proxyTo: 'node',
@@ -64,9 +64,9 @@ export const qemuSnapshotRemove = defineMethod({
   verb: 'DELETE',
   path: `${base}/{snapname}`,
   description: 'Deletes a snapshot. The current state and other snapshots are kept.',
-  params: removal,
+  params: deleteSnapshotParams,
   returns: Type.String(),
-  permission: mayTake,
+  permission: snapshotPermission,
   proxyTo: 'node',
   task: { type: 'qmdelsnapshot', id: 'vmid' },
   cli: { command: 'qm delsnapshot', args: ['vmid', 'snapname'] },
@@ -77,21 +77,21 @@ export const qemuSnapshotConfig = defineMethod({
   verb: 'GET',
   path: `${base}/{snapname}/config`,
   description: 'The configuration stored in a snapshot.',
-  params: Type.Object(one),
+  params: Type.Object(snapshotParams),
   returns: Type.Object({}, { additionalProperties: true }),
-  permission: mayRead,
+  permission: readSnapshotPermission,
   proxyTo: 'node',
 });
 
-export const qemuSnapshotDescribe = defineMethod({
+export const qemuSnapshotUpdateConfig = defineMethod({
   id: 'qemu.snapshot.config.set',
   verb: 'PUT',
   dryRun: 'documents',
   path: `${base}/{snapname}/config`,
   description: 'Changes the notes of a snapshot.',
-  params: Type.Object({ ...one, description }),
+  params: Type.Object({ ...snapshotParams, description }),
   returns: Null(),
-  permission: mayTake,
+  permission: snapshotPermission,
   proxyTo: 'node',
 });
 
@@ -101,7 +101,7 @@ export const qemuSnapshotRollback = defineMethod({
   path: `${base}/{snapname}/rollback`,
   description: 'Rolls back disks and configuration to a snapshot. Later changes are lost.',
   params: Type.Object({
-    ...one,
+    ...snapshotParams,
     start: Optional(
       Type.Boolean({
         default: false,
@@ -111,7 +111,7 @@ export const qemuSnapshotRollback = defineMethod({
     ),
   }),
   returns: Type.String(),
-  permission: mayGoBack,
+  permission: rollbackPermission,
   proxyTo: 'node',
   task: { type: 'qmrollback', id: 'vmid' },
   cli: { command: 'qm rollback', args: ['vmid', 'snapname'] },

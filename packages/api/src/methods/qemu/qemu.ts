@@ -24,7 +24,7 @@ const guestOnly = Type.Object(guest);
 const base = '/nodes/{node}/qemu/{vmid}';
 const audit = { perm: '/vms/{vmid}', privs: ['VM.Audit'] } as const;
 const power = { perm: '/vms/{vmid}', privs: ['VM.PowerMgmt'] } as const;
-const console_ = { perm: '/vms/{vmid}', privs: ['VM.Console'] } as const;
+const consolePermission = { perm: '/vms/{vmid}', privs: ['VM.Console'] } as const;
 const skiplock = Optional(Type.Boolean({ description: 'Ignore the lock of the guest (root@pam only).' }));
 const withoutQuorum = Optional(
   Type.Boolean({
@@ -139,7 +139,7 @@ export const qemuDestroy = defineMethod({
   cli: { command: 'qm destroy', args: ['vmid'] },
 });
 
-const configAnyOf = {
+const anyConfigPermission = {
   perm: '/vms/{vmid}',
   any: true,
   privs: [
@@ -195,7 +195,7 @@ export const qemuConfigSetAsync = defineMethod({
     ...qemuConfigFields,
   }),
   returns: Optional(Type.String()),
-  permission: configAnyOf,
+  permission: anyConfigPermission,
   proxyTo: 'node',
   task: { type: 'qmconfig', id: 'vmid' },
 });
@@ -207,7 +207,7 @@ export const qemuConfigSet = defineMethod({
   description: 'Changes the configuration synchronously.',
   params: Type.Object({ ...guest, ...qemuUpdateFields, ...qemuConfigFields }),
   returns: Null(),
-  permission: configAnyOf,
+  permission: anyConfigPermission,
   proxyTo: 'node',
   cli: { command: 'qm set', args: ['vmid'] },
 });
@@ -398,7 +398,7 @@ export const qemuSendkey = defineMethod({
     skiplock,
   }),
   returns: Null(),
-  permission: console_,
+  permission: consolePermission,
   proxyTo: 'node',
   cli: { command: 'qm sendkey', args: ['vmid', 'key'] },
 });
@@ -446,7 +446,7 @@ export const qemuVncproxy = defineMethod({
     ),
   }),
   returns: ConsoleAccess,
-  permission: console_,
+  permission: consolePermission,
   proxyTo: 'node',
 });
 
@@ -457,7 +457,7 @@ export const qemuTermproxy = defineMethod({
   description: 'Opens a serial console of the guest for a terminal in the browser.',
   params: Type.Object({ ...guest, serial: Optional(Enum(['serial0', 'serial1', 'serial2', 'serial3'])) }),
   returns: ConsoleAccess,
-  permission: console_,
+  permission: consolePermission,
   proxyTo: 'node',
 });
 
@@ -472,7 +472,7 @@ export const qemuVncwebsocket = defineMethod({
     vncticket: Type.String({ secret: true, maxLength: 512 }),
   }),
   returns: Null(),
-  permission: console_,
+  permission: consolePermission,
   proxyTo: 'node',
   transport: 'websocket',
 });

@@ -4,8 +4,8 @@ import { Bit, Bytes, Enum, Format, Node, StorageId, Type } from '../../schema/ty
 
 const Optional = Type.Optional;
 const base = '/nodes/{node}/disks';
-const look = { perm: '/', privs: ['Sys.Audit'] } as const;
-const change = { perm: '/', privs: ['Sys.Modify'] } as const;
+const audit = { perm: '/', privs: ['Sys.Audit'] } as const;
+const modify = { perm: '/', privs: ['Sys.Modify'] } as const;
 const device = (description: string) => Type.String({ pattern: '/dev/[a-zA-Z0-9/]+', description });
 const name = StorageId('Name of the storage and of the objects created for it.');
 const addStorage = Optional(
@@ -75,7 +75,7 @@ export const disksList = defineMethod({
       'osdid-list': Type.Union([Type.Array(Type.Integer()), Type.Null()]),
     }),
   ),
-  permission: { or: [look, { perm: '/nodes/{node}', privs: ['Sys.Audit'] }] },
+  permission: { or: [audit, { perm: '/nodes/{node}', privs: ['Sys.Audit'] }] },
   proxyTo: 'node',
 });
 
@@ -109,7 +109,7 @@ export const disksSmart = defineMethod({
     text: Optional(Type.String()),
     wearout: Optional(Type.Number()),
   }),
-  permission: look,
+  permission: audit,
   proxyTo: 'node',
 });
 
@@ -126,7 +126,7 @@ export const disksInitGpt = defineMethod({
     ),
   }),
   returns: Type.String(),
-  permission: change,
+  permission: modify,
   proxyTo: 'node',
   task: { type: 'diskinit', id: 'disk' },
 });
@@ -158,7 +158,7 @@ export const disksDirectoryList = defineMethod({
       options: Type.String(),
     }),
   ),
-  permission: look,
+  permission: audit,
   proxyTo: 'node',
 });
 
@@ -175,7 +175,7 @@ export const disksDirectoryCreate = defineMethod({
     add_storage: addStorage,
   }),
   returns: Type.String(),
-  permission: change,
+  permission: modify,
   proxyTo: 'node',
   task: { type: 'dircreate', id: 'name' },
 });
@@ -187,7 +187,7 @@ export const disksDirectoryRemove = defineMethod({
   description: 'Unmounts the file system and removes its mount unit.',
   params: Type.Object({ node: Node(), name, ...cleanup }),
   returns: Type.String(),
-  permission: change,
+  permission: modify,
   proxyTo: 'node',
   task: { type: 'dirremove', id: 'name' },
 });
@@ -218,7 +218,7 @@ export const disksLvmList = defineMethod({
       }),
     ),
   }),
-  permission: look,
+  permission: audit,
   proxyTo: 'node',
 });
 
@@ -229,7 +229,7 @@ export const disksLvmCreate = defineMethod({
   description: 'Creates a volume group on an unused disk.',
   params: Type.Object({ node: Node(), device: device('The disk.'), name, add_storage: addStorage }),
   returns: Type.String(),
-  permission: change,
+  permission: modify,
   proxyTo: 'node',
   task: { type: 'lvmcreate', id: 'name' },
 });
@@ -241,7 +241,7 @@ export const disksLvmRemove = defineMethod({
   description: 'Removes a volume group that has no logical volumes.',
   params: Type.Object({ node: Node(), name, ...cleanup }),
   returns: Type.String(),
-  permission: change,
+  permission: modify,
   proxyTo: 'node',
   task: { type: 'lvmremove', id: 'name' },
 });
@@ -262,7 +262,7 @@ export const disksThinList = defineMethod({
       metadata_used: Bytes(),
     }),
   ),
-  permission: look,
+  permission: audit,
   proxyTo: 'node',
 });
 
@@ -273,7 +273,7 @@ export const disksThinCreate = defineMethod({
   description: 'Creates a volume group with a thin pool of the same name on an unused disk.',
   params: Type.Object({ node: Node(), device: device('The disk.'), name, add_storage: addStorage }),
   returns: Type.String(),
-  permission: change,
+  permission: modify,
   proxyTo: 'node',
   task: { type: 'lvmthincreate', id: 'name' },
 });
@@ -290,7 +290,7 @@ export const disksThinRemove = defineMethod({
     ...cleanup,
   }),
   returns: Type.String(),
-  permission: change,
+  permission: modify,
   proxyTo: 'node',
   task: { type: 'lvmthinremove', id: 'name' },
 });
@@ -312,7 +312,7 @@ export const disksZfsList = defineMethod({
       health: Type.String(),
     }),
   ),
-  permission: look,
+  permission: audit,
   proxyTo: 'node',
 });
 
@@ -347,7 +347,7 @@ export const disksZfsCreate = defineMethod({
     add_storage: addStorage,
   }),
   returns: Type.String(),
-  permission: change,
+  permission: modify,
   proxyTo: 'node',
   task: { type: 'zfscreate', id: 'name' },
 });
@@ -367,7 +367,7 @@ export const disksZfsRead = defineMethod({
     errors: Type.String(),
     children: Type.Array(Type.Object({}, { additionalProperties: true })),
   }),
-  permission: look,
+  permission: audit,
   proxyTo: 'node',
 });
 
@@ -378,7 +378,7 @@ export const disksZfsRemove = defineMethod({
   description: 'Destroys a ZFS pool with everything on it.',
   params: Type.Object({ node: Node(), name, ...cleanup }),
   returns: Type.String(),
-  permission: change,
+  permission: modify,
   proxyTo: 'node',
   task: { type: 'zfsremove', id: 'name' },
 });

@@ -7,7 +7,7 @@ import { Format, Node, Type } from '../../schema/types.ts';
 
 const Optional = Type.Optional;
 const base = '/nodes/{node}/scan';
-const define = { perm: '/storage', privs: ['Datastore.Allocate'] } as const;
+const allocatePermission = { perm: '/storage', privs: ['Datastore.Allocate'] } as const;
 const server = Format('pve-storage-server', { description: 'Server name or IP address.' });
 const user = {
   username: Optional(Type.String({ maxLength: 256, description: 'User name on the server.' })),
@@ -36,7 +36,7 @@ export const scanNfs = defineMethod({
       options: Type.String({ description: 'Clients that can mount the export.' }),
     }),
   ),
-  permission: define,
+  permission: allocatePermission,
   proxyTo: 'node',
   cli: {
     command: 'pvesm scan nfs',
@@ -58,7 +58,7 @@ export const scanCifs = defineMethod({
     domain: Optional(Type.String({ pattern: '[A-Za-z0-9_.-]+', description: 'Domain of the user.' })),
   }),
   returns: Type.Array(Type.Object({ share: Type.String(), description: Type.String() })),
-  permission: define,
+  permission: allocatePermission,
   proxyTo: 'node',
   cli: {
     command: 'pvesm scan cifs',
@@ -88,7 +88,7 @@ export const scanPbs = defineMethod({
     ),
   }),
   returns: Type.Array(Type.Object({ store: Type.String(), comment: Optional(Type.String()) })),
-  permission: define,
+  permission: allocatePermission,
   proxyTo: 'node',
   cli: {
     command: 'pvesm scan pbs',
@@ -112,7 +112,7 @@ export const scanIscsi = defineMethod({
       portal: Type.String({ description: 'Comma-separated portals of the target.' }),
     }),
   ),
-  permission: define,
+  permission: allocatePermission,
   proxyTo: 'node',
   cli: {
     command: 'pvesm scan iscsi',
@@ -129,7 +129,7 @@ export const scanLvm = defineMethod({
   description: 'Volume groups of the node.',
   params: Type.Object({ node: Node() }),
   returns: Type.Array(Type.Object({ vg: Type.String() })),
-  permission: define,
+  permission: allocatePermission,
   proxyTo: 'node',
   cli: { command: 'pvesm scan lvm', aliases: ['pvesm lvmscan'], columns: ['vg'] },
 });
@@ -148,7 +148,7 @@ export const scanLvmThin = defineMethod({
     }),
   }),
   returns: Type.Array(Type.Object({ lv: Type.String() })),
-  permission: define,
+  permission: allocatePermission,
   proxyTo: 'node',
   cli: { command: 'pvesm scan lvmthin', aliases: ['pvesm lvmthinscan'], args: ['vg'], columns: ['lv'] },
 });
@@ -160,7 +160,7 @@ export const scanZfs = defineMethod({
   description: 'ZFS pools and datasets of the node.',
   params: Type.Object({ node: Node() }),
   returns: Type.Array(Type.Object({ pool: Type.String() })),
-  permission: define,
+  permission: allocatePermission,
   proxyTo: 'node',
   cli: { command: 'pvesm scan zfs', aliases: ['pvesm zfsscan'], columns: ['pool'] },
 });

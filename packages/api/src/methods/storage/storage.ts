@@ -16,15 +16,15 @@ import {
 } from '../../schema/types.ts';
 
 const Optional = Type.Optional;
-const here = { node: Node(), storage: StorageId() };
+const storageParams = { node: Node(), storage: StorageId() };
 const base = '/nodes/{node}/storage/{storage}';
-const look = {
+const readPermission = {
   perm: '/storage/{storage}',
   privs: ['Datastore.Audit', 'Datastore.AllocateSpace'],
   any: true,
 } as const;
-const define = { perm: '/storage', privs: ['Datastore.Allocate'] } as const;
-const reachOut = {
+const allocatePermission = { perm: '/storage', privs: ['Datastore.Allocate'] } as const;
+const networkAccessPermission = {
   or: [
     { perm: '/', privs: ['Sys.Audit', 'Sys.Modify'] },
     { perm: '/nodes/{node}', privs: ['Sys.AccessNetwork'] },
@@ -42,7 +42,7 @@ const Definition = Type.Object(
   },
   { additionalProperties: true },
 );
-const Saved = Type.Object({
+const SaveResult = Type.Object({
   storage: Type.String(),
   type: Type.String(),
   config: Optional(Type.Object({}, { additionalProperties: true })),
@@ -71,8 +71,8 @@ export const storageCreate = defineMethod({
     ...storageServerOptions,
     ...storageOptions,
   }),
-  returns: Saved,
-  permission: define,
+  returns: SaveResult,
+  permission: allocatePermission,
   cli: { command: 'pvesm add', args: ['type', 'storage'] },
 });
 
@@ -99,8 +99,8 @@ export const storageUpdate = defineMethod({
     delete: Optional(Format('pve-configid-list', { maxLength: 4096, description: 'Properties to remove.' })),
     digest: Optional(Digest()),
   }),
-  returns: Saved,
-  permission: define,
+  returns: SaveResult,
+  permission: allocatePermission,
   cli: { command: 'pvesm set', args: ['storage'] },
 });
 
@@ -112,7 +112,7 @@ export const storageDelete = defineMethod({
   description: 'Removes the definition of a storage. Its content is kept.',
   params: Type.Object({ storage: StorageId() }),
   returns: Null(),
-  permission: define,
+  permission: allocatePermission,
   cli: { command: 'pvesm remove', args: ['storage'] },
 });
 
@@ -170,9 +170,9 @@ export const nodeStorageIndex = defineMethod({
   verb: 'GET',
   path: base,
   description: 'Directory of a storage.',
-  params: Type.Object(here),
+  params: Type.Object(storageParams),
   returns: Subdirs(),
-  permission: look,
+  permission: readPermission,
 });
 
 export const nodeStorageStatus = defineMethod({
@@ -180,7 +180,7 @@ export const nodeStorageStatus = defineMethod({
   verb: 'GET',
   path: `${base}/status`,
   description: 'Status and usage of a storage.',
-  params: Type.Object(here),
+  params: Type.Object(storageParams),
   returns: Type.Object({
     ...state,
     features: Optional(
@@ -196,7 +196,7 @@ export const nodeStorageStatus = defineMethod({
     ),
     'nearly-full': Optional(Bit('Tasks that fill volumes of this storage are paused.')),
   }),
-  permission: look,
+  permission: readPermission,
   proxyTo: 'node',
 });
 
@@ -205,9 +205,9 @@ export const nodeStorageIdentity = defineMethod({
   verb: 'GET',
   path: `${base}/identity`,
   description: 'Identifies the backend of a storage: two storages with the same ID hold the same volumes.',
-  params: Type.Object(here),
+  params: Type.Object(storageParams),
   returns: Type.Object({ id: Type.String(), type: Type.String() }),
-  permission: look,
+  permission: readPermission,
   proxyTo: 'node',
 });
 
@@ -217,7 +217,7 @@ export const volumeList = defineMethod({
   path: `${base}/content`,
   description: 'Volumes of a storage that the caller can view.',
   params: Type.Object({
-    ...here,
+    ...storageParams,
     content: Optional(Format('pve-storage-content', { description: 'Only volumes of this content type.' })),
     vmid: Optional(Vmid()),
   }),
@@ -250,7 +250,7 @@ export const volumeList = defineMethod({
       ),
     }),
   ),
-  permission: look,
+  permission: readPermission,
   proxyTo: 'node',
   cli: { command: 'pvesm list', args: ['storage'], columns: ['volid', 'format', 'content', 'size', 'vmid'] },
 });
@@ -261,7 +261,7 @@ export const volumeAllocate = defineMethod({
   path: `${base}/content`,
   description: 'Creates an empty disk image and returns its volume ID.',
   params: Type.Object({
-    ...here,
+    ...storageParams,
     vmid: Vmid(),
     filename: Type.String({
       description: "Name of the image (vm-100-disk-1.qcow2); '' for the next free one.",
@@ -376,7 +376,7 @@ export const storageUpload = defineMethod({
   path: `${base}/upload`,
   description: 'Uploads an ISO image, a container template or a disk image (multipart/form-data, file last).',
   params: Type.Object({
-    ...here,
+    ...storageParams,
     content: UploadContent,
     filename: Type.String({
       maxLength: 255,
@@ -410,7 +410,7 @@ export const storageDownload = defineMethod({
   path: `${base}/download-url`,
   description: 'Downloads a file to a storage.',
   params: Type.Object({
-    ...here,
+    ...storageParams,
     content: UploadContent,
     filename: Type.String({
       maxLength: 255,
@@ -422,7 +422,9 @@ export const storageDownload = defineMethod({
     'verify-certificates': verify,
   }),
   returns: Type.String(),
-  permission: { and: [{ perm: '/storage/{storage}', privs: ['Datastore.AllocateTemplate'] }, reachOut] },
+  permission: {
+    and: [{ perm: '/storage/{storage}', privs: ['Datastore.AllocateTemplate'] }, networkAccessPermission],
+  },
   proxyTo: 'node',
   task: { type: 'download', id: 'storage' },
 });
@@ -438,7 +440,7 @@ export const queryUrlMetadata = defineMethod({
     size: Optional(Bytes()),
     mimetype: Optional(Type.String()),
   }),
-  permission: reachOut,
+  permission: networkAccessPermission,
   proxyTo: 'node',
 });
 

@@ -3,10 +3,13 @@ import { defineMethod } from '../../method.ts';
 import { Enum, Node, StorageId, Texts, Type } from '../../schema/types.ts';
 
 const Optional = Type.Optional;
-const fill = { perm: '/storage/{storage}', privs: ['Datastore.AllocateTemplate'] } as const;
-const reachOut = { perm: '/nodes/{node}', privs: ['Sys.AccessNetwork'] } as const;
+const allocateTemplatePermission = {
+  perm: '/storage/{storage}',
+  privs: ['Datastore.AllocateTemplate'],
+} as const;
+const networkAccessPermission = { perm: '/nodes/{node}', privs: ['Sys.AccessNetwork'] } as const;
 
-export const templateCatalogue = defineMethod({
+export const templateCatalogList = defineMethod({
   id: 'nodes.aplinfo.list',
   verb: 'GET',
   path: '/nodes/{node}/aplinfo',
@@ -48,13 +51,13 @@ export const templateDownload = defineMethod({
     template: Type.String({ maxLength: 255, description: 'File name of the template.' }),
   }),
   returns: Type.String(),
-  permission: fill,
+  permission: allocateTemplatePermission,
   proxyTo: 'node',
   task: { type: 'download', id: 'storage' },
   cli: { command: 'pveam download', args: ['storage', 'template'] },
 });
 
-export const templateCatalogueUpdate = defineMethod({
+export const templateCatalogUpdate = defineMethod({
   id: 'nodes.aplinfo.update',
   verb: 'PUT',
   path: '/nodes/{node}/aplinfo',
@@ -90,7 +93,7 @@ export const ociTags = defineMethod({
     }),
   }),
   returns: Type.Array(Type.String()),
-  permission: reachOut,
+  permission: networkAccessPermission,
   proxyTo: 'node',
 });
 
@@ -116,7 +119,7 @@ export const ociPull = defineMethod({
     ),
   }),
   returns: Type.String(),
-  permission: { and: [fill, reachOut] },
+  permission: { and: [allocateTemplatePermission, networkAccessPermission] },
   proxyTo: 'node',
   task: { type: 'ocipull', id: 'storage' },
   cli: { command: 'pvesm oci-pull', args: ['storage', 'reference'] },
@@ -160,7 +163,7 @@ export const templateBuild = defineMethod({
     ),
   }),
   returns: Type.String(),
-  permission: { and: [fill, reachOut] },
+  permission: { and: [allocateTemplatePermission, networkAccessPermission] },
   proxyTo: 'node',
   extension: true,
   task: { type: 'buildtemplate', id: 'storage' },

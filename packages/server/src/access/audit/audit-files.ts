@@ -6,7 +6,7 @@ import { open, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 
 /** Number of bytes to read at a time. */
-const chunk = 64 * 1024;
+const chunkBytes = 64 * 1024;
 
 export const fileName = (first: number): string => `audit-${String(first).padStart(12, '0')}.jsonl`;
 
@@ -30,7 +30,7 @@ export async function* linesBackwards(path: string): AsyncGenerator<string> {
     let rest = Buffer.alloc(0);
     let isTail = true;
     while (at > 0) {
-      const size = Math.min(chunk, at);
+      const size = Math.min(chunkBytes, at);
       at -= size;
       const { buffer } = await file.read(Buffer.alloc(size), 0, size, at);
       const bytes = Buffer.concat([buffer, rest]);

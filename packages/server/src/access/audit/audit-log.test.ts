@@ -74,19 +74,19 @@ it('supports every filter and paginates from newest to oldest', async () => {
   log = await open(50_000);
   addMany(2000);
   await log.flush();
-  const ask = (filter: object, limit = 10_000) => queryAudit(folder, { limit, ...filter });
-  expect((await ask({}, 3)).map(({ seq }) => seq)).toEqual([2000, 1999, 1998]);
-  expect((await ask({ before: 1998 }, 2)).map(({ seq }) => seq)).toEqual([1997, 1996]);
-  expect((await ask({})).map(({ seq }) => seq)).toEqual(Array.from({ length: 2000 }, (_, i) => 2000 - i));
-  expect(await ask({ user: 'ann@pve' })).toHaveLength(1000);
-  expect(await ask({ user: 'a*' })).toHaveLength(1000);
-  expect(await ask({ result: 'refused' })).toHaveLength(400);
-  expect((await ask({ path: '/qemu/77/' })).map(({ seq }) => seq)).toEqual([77]);
-  expect(await ask({ method: 'DELETE' })).toEqual([]);
-  expect(await ask({ from: '192.0.2.2' })).toEqual([]);
-  expect(await ask({ since: Date.now() + 1000 })).toEqual([]);
-  expect(await ask({ until: Date.now() - 60_000 })).toEqual([]);
-  expect(await ask({ since: Date.now() - 60_000, until: Date.now() })).toHaveLength(2000);
+  const query = (filter: object, limit = 10_000) => queryAudit(folder, { limit, ...filter });
+  expect((await query({}, 3)).map(({ seq }) => seq)).toEqual([2000, 1999, 1998]);
+  expect((await query({ before: 1998 }, 2)).map(({ seq }) => seq)).toEqual([1997, 1996]);
+  expect((await query({})).map(({ seq }) => seq)).toEqual(Array.from({ length: 2000 }, (_, i) => 2000 - i));
+  expect(await query({ user: 'ann@pve' })).toHaveLength(1000);
+  expect(await query({ user: 'a*' })).toHaveLength(1000);
+  expect(await query({ result: 'refused' })).toHaveLength(400);
+  expect((await query({ path: '/qemu/77/' })).map(({ seq }) => seq)).toEqual([77]);
+  expect(await query({ method: 'DELETE' })).toEqual([]);
+  expect(await query({ from: '192.0.2.2' })).toEqual([]);
+  expect(await query({ since: Date.now() + 1000 })).toEqual([]);
+  expect(await query({ until: Date.now() - 60_000 })).toEqual([]);
+  expect(await query({ since: Date.now() - 60_000, until: Date.now() })).toHaveLength(2000);
 });
 
 it('detects a modified, removed or inserted record', async () => {
@@ -134,8 +134,8 @@ it('recovers from a partial last line after a power failure and logs the event',
   addMany(1);
   await log.flush();
   expect(await verdict()).toMatchObject({ ok: true, records: 5 });
-  const [, told] = await queryAudit(folder, { limit: 2 });
-  expect(told).toMatchObject({ seq: 4, reason: expect.stringContaining('17 bytes was broken off') });
+  const [, tornRecord] = await queryAudit(folder, { limit: 2 });
+  expect(tornRecord).toMatchObject({ seq: 4, reason: expect.stringContaining('17 bytes was broken off') });
   await log.close();
   truncateSync(pathOf(0), size + 10);
   log = await open();

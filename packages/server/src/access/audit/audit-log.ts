@@ -44,11 +44,11 @@ const maxFiles = 64;
  * dropped.
  */
 const maxWaiting = 10_000;
-const syncWithin = 1000;
-const retryAfter = 5000;
-const noteEvery = 10 * 60_000;
+const syncDelayMs = 1000;
+const retryDelayMs = 5000;
+const checkpointIntervalMs = 10 * 60_000;
 
-export const chainNotePath = (node: string): string => `nodes/${node}/audit`;
+export const chainCheckpointPath = (node: string): string => `nodes/${node}/audit`;
 
 export class AuditLog {
   private file: FileHandle | undefined;
@@ -62,7 +62,7 @@ export class AuditLog {
   private lost = 0;
   private work: Promise<void> | undefined;
   private syncTimer: NodeJS.Timeout | undefined;
-  private noted = 0;
+  private lastCheckpointAt = 0;
   private closed = false;
   private readonly maxFile: number;
 
@@ -77,8 +77,8 @@ export class AuditLog {
   static async open(options: AuditLogOptions): Promise<AuditLog> {
     const log = new AuditLog(options);
     await ensureDir(options.folder, { mode: 0o700 });
-    await log.find();
-    await log.compareWithNote();
+    await log.resumeChain();
+    await log.compareWithCheckpoint();
     return log;
   }
 
@@ -109,7 +109,7 @@ export class AuditLog {
     this.closed = true;
     clearTimeout(this.syncTimer);
     await this.flush().catch(() => {});
-    await this.note().catch(() => {});
+    await this.saveCheckpoint().catch(() => {});
     await this.file?.close();
     this.file = undefined;
   }
@@ -121,13 +121,13 @@ export class AuditLog {
         await this.append(batch);
         this.waiting.splice(0, batch.length);
         this.syncSoon();
-        this.sayLost();
+        this.reportLostRecords();
       }
     } catch (error) {
       this.options.log.error({ err: error }, 'the audit log could not be written; trying again');
       setTimeout(() => {
         this.work ??= this.write();
-      }, retryAfter).unref();
+      }, retryDelayMs).unref();
     } finally {
       this.work = undefined;
     }
@@ -165,8 +165,8 @@ export class AuditLog {
     this.file = file;
     this.size = head.length;
     const old = (await auditFiles(this.options.folder)).slice(0, -maxFiles);
-    for (const one of old) await unlink(one);
-    await this.note().catch(() => {});
+    for (const oldPath of old) await unlink(oldPath);
+    await this.saveCheckpoint().catch(() => {});
   }
 
   private syncSoon(): void {
@@ -175,23 +175,23 @@ export class AuditLog {
       this.file
         ?.datasync()
         .catch((error: unknown) => this.options.log.error({ err: error }, 'audit log: fsync'));
-      if (Date.now() - this.noted > noteEvery) this.note().catch(() => {});
-    }, syncWithin);
+      if (Date.now() - this.lastCheckpointAt > checkpointIntervalMs) this.saveCheckpoint().catch(() => {});
+    }, syncDelayMs);
   }
 
-  private sayLost(): void {
+  private reportLostRecords(): void {
     if (this.lost === 0 || this.waiting.length >= maxWaiting / 2) return;
     const reason = `${this.lost} records were lost: the disk could not take them`;
     this.lost = 0;
-    this.add({ ...ownEvent, result: 'failed', reason });
+    this.add({ ...internalEvent, result: 'failed', reason });
   }
 
-  private async note(): Promise<void> {
+  private async saveCheckpoint(): Promise<void> {
     const { store, node } = this.options;
     const { seq, hash } = this.end;
     if (seq === 0) return;
-    this.noted = Date.now();
-    await update(store, chainNotePath(node), () => `${JSON.stringify({ seq, hash })}\n`, {
+    this.lastCheckpointAt = Date.now();
+    await update(store, chainCheckpointPath(node), () => `${JSON.stringify({ seq, hash })}\n`, {
       author: 'audit log',
     });
   }
@@ -200,19 +200,19 @@ export class AuditLog {
    * Detects a log that ends before its checkpoint, which means it was truncated. Numbering then continues
    * after the missing records, and the gap is recorded in the log.
    */
-  private async compareWithNote(): Promise<void> {
-    const noted = readChainNote(this.options.store, this.options.node);
+  private async compareWithCheckpoint(): Promise<void> {
+    const checkpoint = readChainCheckpoint(this.options.store, this.options.node);
     const { seq } = this.end;
-    if (!noted || noted.seq <= seq) return;
-    this.options.log.error({ ends: seq, noted: noted.seq }, 'the end of the audit log was cut off');
+    if (!checkpoint || checkpoint.seq <= seq) return;
+    this.options.log.error({ ends: seq, noted: checkpoint.seq }, 'the end of the audit log was cut off');
     await this.file?.close();
     this.file = undefined;
-    this.end = noted;
-    const reason = `the log ended with record ${seq}, and record ${noted.seq} was there once: its end was cut off`;
-    this.add({ ...ownEvent, operation: gapOperation, result: 'failed', reason });
+    this.end = checkpoint;
+    const reason = `the log ended with record ${seq}, and record ${checkpoint.seq} was there once: its end was cut off`;
+    this.add({ ...internalEvent, operation: gapOperation, result: 'failed', reason });
   }
 
-  private async find(): Promise<void> {
+  private async resumeChain(): Promise<void> {
     const path = (await auditFiles(this.options.folder)).at(-1);
     if (path === undefined) return;
     const torn = await this.cutTornLine(path);
@@ -225,7 +225,7 @@ export class AuditLog {
       this.size = (await this.file.stat()).size;
       if (torn > 0)
         this.add({
-          ...ownEvent,
+          ...internalEvent,
           result: 'failed',
           reason: `a record of ${torn} bytes was broken off, by a power cut for one`,
         });
@@ -240,7 +240,7 @@ export class AuditLog {
     // Continue with sequence numbers well beyond any that the damaged file could contain.
     this.end = { seq: Number(/(\d{12})/.exec(path)?.[1] ?? 0) - 1 + 1_000_000, hash: chainBegin.hash };
     this.add({
-      ...ownEvent,
+      ...internalEvent,
       result: 'failed',
       reason: 'the file before was damaged at its end; a new chain begins',
     });
@@ -263,9 +263,9 @@ export class AuditLog {
 }
 
 /** Returns the end of the chain as of the last checkpoint. */
-export function readChainNote(store: ConfigStore, node: string): ChainEnd | undefined {
+export function readChainCheckpoint(store: ConfigStore, node: string): ChainEnd | undefined {
   try {
-    const { seq, hash } = JSON.parse(store.get(chainNotePath(node))?.text ?? '') as Partial<ChainEnd>;
+    const { seq, hash } = JSON.parse(store.get(chainCheckpointPath(node))?.text ?? '') as Partial<ChainEnd>;
     return typeof seq === 'number' && typeof hash === 'string' ? { seq, hash } : undefined;
   } catch {
     return undefined;
@@ -276,4 +276,4 @@ export function readChainNote(store: ConfigStore, node: string): ChainEnd | unde
 export const gapOperation = 'audit.gap';
 
 /** Common fields of the records that the log writes about itself. */
-const ownEvent = { user: '', from: 'local', method: 'LOG', path: '/cluster/audit' } as const;
+const internalEvent = { user: '', from: 'local', method: 'LOG', path: '/cluster/audit' } as const;

@@ -6,7 +6,7 @@ import { createInterface } from 'node:readline';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
 import { auditFiles, firstRecord, linesBackwards } from './audit-files.ts';
-import { gapOperation, readChainNote } from './audit-log.ts';
+import { gapOperation, readChainCheckpoint } from './audit-log.ts';
 import {
   type AuditRecord,
   type AuditResult,
@@ -40,11 +40,11 @@ export async function queryAudit(folder: string, filter: AuditFilter): Promise<A
     // Skip files that are entirely newer than the requested page.
     if (before !== undefined && firstRecord(path) >= before) continue;
     for await (const line of linesBackwards(path)) {
-      if (!mayFit(line, filter)) continue;
+      if (!mayMatch(line, filter)) continue;
       const record = readRecord(line);
       if (!record) continue;
       if (filter.since !== undefined && record.time < filter.since) return found;
-      if (!fits(record, filter)) continue;
+      if (!matches(record, filter)) continue;
       found.push(record);
       if (found.length >= filter.limit) return found;
     }
@@ -56,7 +56,7 @@ export async function queryAudit(folder: string, filter: AuditFilter): Promise<A
  * Rejects most non-matching lines without parsing them. With `since`, every line has to be parsed to get its
  * time.
  */
-function mayFit(line: string, { path, result, since }: AuditFilter): boolean {
+function mayMatch(line: string, { path, result, since }: AuditFilter): boolean {
   if (since !== undefined) return true;
   return (
     (path === undefined || line.includes(JSON.stringify(path).slice(1, -1))) &&
@@ -64,7 +64,7 @@ function mayFit(line: string, { path, result, since }: AuditFilter): boolean {
   );
 }
 
-function fits(record: AuditRecord, filter: AuditFilter): boolean {
+function matches(record: AuditRecord, filter: AuditFilter): boolean {
   const { user, method, path, from, result, until, before } = filter;
   return (
     (user === undefined ||
@@ -97,8 +97,8 @@ const maxProblems = 20;
 /** Reads all files and verifies the hash chain and its checkpoint in the config store. */
 export async function verifyAudit(folder: string, store: ConfigStore, node: string): Promise<AuditVerdict> {
   const problems: Text[] = [];
-  const say = (problem: Text) => void (problems.length < maxProblems && problems.push(problem));
-  const noted = readChainNote(store, node);
+  const addProblem = (problem: Text) => void (problems.length < maxProblems && problems.push(problem));
+  const checkpoint = readChainCheckpoint(store, node);
   let records = 0;
   let first = 0;
   let end: ChainEnd | undefined;
@@ -112,9 +112,9 @@ export async function verifyAudit(folder: string, store: ConfigStore, node: stri
       if (isHead) {
         isHead = false;
         const head = readFileHead(line);
-        if (!head) say(msg('access.auditHead')`${name}: not a file of the audit log`);
+        if (!head) addProblem(msg('access.auditHead')`${name}: not a file of the audit log`);
         else if (end && (head.seq !== end.seq || head.hash !== end.hash))
-          say(
+          addProblem(
             msg(
               'access.auditGap',
             )`${name}: does not continue the previous file, which ends with record ${end.seq}`,
@@ -123,27 +123,27 @@ export async function verifyAudit(folder: string, store: ConfigStore, node: stri
         continue;
       }
       const problem = end ? chainProblem(end, line) : undefined;
-      if (problem !== undefined) say(msg('access.auditProblem')`${name}: ${problem}`);
+      if (problem !== undefined) addProblem(msg('access.auditProblem')`${name}: ${problem}`);
       const record = readRecord(line);
       if (!record) continue;
       records++;
       first ||= record.seq;
       if (record.operation === gapOperation)
-        say(msg('access.auditNote')`${name}: record ${record.seq}: ${record.reason ?? ''}`);
+        addProblem(msg('access.auditNote')`${name}: record ${record.seq}: ${record.reason ?? ''}`);
       end = record;
-      if (noted && record.seq === noted.seq && record.hash !== noted.hash)
-        say(
+      if (checkpoint && record.seq === checkpoint.seq && record.hash !== checkpoint.hash)
+        addProblem(
           msg(
             'access.auditReplaced',
           )`${name}: record ${record.seq} was replaced; the configuration has another checksum for it`,
         );
     }
   }
-  if (noted && (end?.seq ?? 0) < noted.seq)
-    say(
+  if (checkpoint && (end?.seq ?? 0) < checkpoint.seq)
+    addProblem(
       msg(
         'access.auditCut',
-      )`the log ends with record ${end?.seq ?? 0}, but had record ${noted.seq} before: its end was removed`,
+      )`the log ends with record ${end?.seq ?? 0}, but had record ${checkpoint.seq} before: its end was removed`,
     );
   return { ok: problems.length === 0, records, first, last: end?.seq ?? 0, problems };
 }

@@ -5,16 +5,16 @@ import { splitTokenId, type UserConfigView } from '../user-config.ts';
 /**
  * Returns the reason why the user or token cannot authenticate at time `now` (ms), or undefined if it can.
  */
-export function obstacleOf(config: UserConfigView, id: string, now: number): Text | undefined {
+export function loginBlockingReason(config: UserConfigView, id: string, now: number): Text | undefined {
   const token = splitTokenId(id);
-  if (!token) return userObstacle(config, id, now);
+  if (!token) return userBlockingReason(config, id, now);
   const info = config.users.get(token.user)?.tokens.get(token.token);
   if (!info) return msg('access.noSuchToken')`no such token`;
   if (isPast(info.expire, now)) return msg('access.tokenExpired')`token access expired`;
-  return userObstacle(config, token.user, now);
+  return userBlockingReason(config, token.user, now);
 }
 
-function userObstacle(config: UserConfigView, id: string, now: number): Text | undefined {
+function userBlockingReason(config: UserConfigView, id: string, now: number): Text | undefined {
   const entry = config.users.get(id);
   if (!entry) return msg('access.noSuchUser')`no such user`;
   if (!entry.enable) return msg('access.userDisabled')`user is disabled`;

@@ -3,7 +3,7 @@ import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
 import { editAccess } from '../access-documents.ts';
-import { demandManage } from '../delegation.ts';
+import { authorizeManageSubject } from '../delegation.ts';
 import type { Token, UserConfigView, View } from '../user-config.ts';
 import { forgetToken, requireUser } from '../users.ts';
 import { newSecret } from './token-secrets.ts';
@@ -27,16 +27,16 @@ export async function createToken(
 ): Promise<{ readonly secret: string; readonly token: Token }> {
   return editAccess(store, author, ({ before, config, secrets }) => {
     const owner = requireUser(config, user);
-    demandManage(before, author, user);
+    authorizeManageSubject(before, author, user);
     if (owner.tokens.has(token))
       throw new ParameterError({ tokenid: msg('access.tokenExists')`Token already exists.` });
-    const made: Token = {
+    const created: Token = {
       expire: fields.expire ?? owner.expire,
       privsep: fields.privsep ?? true,
       comment: fields.comment ?? '',
     };
-    owner.tokens.set(token, made);
-    return { secret: newSecret(secrets, `${user}!${token}`), token: made };
+    owner.tokens.set(token, created);
+    return { secret: newSecret(secrets, `${user}!${token}`), token: created };
   });
 }
 
@@ -50,7 +50,7 @@ export async function changeToken(
 ): Promise<{ readonly secret: string | undefined; readonly token: Token }> {
   return editAccess(store, author, ({ before, config, secrets }) => {
     const owner = requireUser(config, user);
-    demandManage(before, author, user);
+    authorizeManageSubject(before, author, user);
     const found = owner.tokens.get(token);
     if (!found) throw noToken(user, token);
     if (fields.comment !== undefined) found.comment = fields.comment;
@@ -69,7 +69,7 @@ export async function removeToken(
 ): Promise<void> {
   await editAccess(store, author, (state) => {
     const { tokens } = requireUser(state.config, user);
-    demandManage(state.before, author, user);
+    authorizeManageSubject(state.before, author, user);
     if (!tokens.has(token)) throw noToken(user, token);
     forgetToken(state, user, token);
   });

@@ -12,7 +12,7 @@ import { splitUserId } from '../realms/realm.ts';
 import { verifyPassword } from './password.ts';
 
 /** Cached result of the last check, with its inputs. Password verification is deliberately slow. */
-let last: { readonly password: string; readonly hash: string; readonly same: boolean } | undefined;
+let lastCheck: { readonly password: string; readonly hash: string; readonly same: boolean } | undefined;
 
 /**
  * Returns whether admin@pve still has the initial password. If not, deletes the file so that users do not try
@@ -22,9 +22,9 @@ export async function hasInitialPassword(store: ConfigStore, paths: DataPaths): 
   const password = readTextIfPresent(paths.initialPassword)?.trim();
   if (password === undefined) return false;
   const hash = readShadow(store).get(splitUserId(adminUser).name);
-  if (hash !== undefined && (last?.password !== password || last.hash !== hash))
-    last = { password, hash, same: await verifyPassword(password, hash) };
-  const same = hash !== undefined && last?.same === true;
+  if (hash !== undefined && (lastCheck?.password !== password || lastCheck.hash !== hash))
+    lastCheck = { password, hash, same: await verifyPassword(password, hash) };
+  const same = hash !== undefined && lastCheck?.same === true;
   if (!same) await rm(paths.initialPassword, { force: true });
   return same;
 }

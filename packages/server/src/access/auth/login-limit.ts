@@ -5,8 +5,8 @@
  */
 
 /** Number of failures allowed per window before the pair is blocked. */
-const allowed = 10;
-const window = 5 * 60_000;
+const maxFailures = 10;
+const windowMs = 5 * 60_000;
 /** Maximum number of user/address pairs to track. The oldest pair is evicted first. */
 const maxPairs = 10_000;
 
@@ -19,17 +19,17 @@ export class LoginLimit {
   }
 
   /** Returns the number of seconds until this pair may try again, or 0 if it is not blocked. */
-  wait(user: string, remote: string): number {
+  retryAfterSeconds(user: string, remote: string): number {
     const entry = this.failures.get(key(user, remote));
-    if (!entry || entry.count < allowed) return 0;
-    return Math.max(0, Math.ceil((entry.since + window - this.clock()) / 1000));
+    if (!entry || entry.count < maxFailures) return 0;
+    return Math.max(0, Math.ceil((entry.since + windowMs - this.clock()) / 1000));
   }
 
-  failed(user: string, remote: string): void {
+  recordFailure(user: string, remote: string): void {
     const now = this.clock();
     const name = key(user, remote);
     const entry = this.failures.get(name);
-    if (entry && now - entry.since < window) {
+    if (entry && now - entry.since < windowMs) {
       entry.count++;
       return;
     }
@@ -42,7 +42,7 @@ export class LoginLimit {
     this.failures.set(name, { count: 1, since: now });
   }
 
-  succeeded(user: string, remote: string): void {
+  recordSuccess(user: string, remote: string): void {
     this.failures.delete(key(user, remote));
   }
 }

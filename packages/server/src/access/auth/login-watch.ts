@@ -11,13 +11,13 @@ import { readUserConfig, sessionsCfg, tokenCfg, userCfg } from '../access-docume
  * Maximum timer delay, so that a change of the system clock is noticed within this time. All times in this
  * file are in ms.
  */
-const longestWait = 60_000;
+const maxDelayMs = 60_000;
 
 /** Returns a function that stops the watch. */
 export function watchLogins(store: ConfigStore, check: () => void): () => void {
   let timer: NodeJS.Timeout | undefined;
   let checked = Date.now();
-  const look = () => {
+  const runCheck = () => {
     clearTimeout(timer);
     checked = Date.now();
     check();
@@ -26,12 +26,14 @@ export function watchLogins(store: ConfigStore, check: () => void): () => void {
   const arm = () => {
     const next = Math.min(...expiries(store).filter((time) => time > checked));
     if (next === Number.POSITIVE_INFINITY) return;
-    const wait = Math.min(Math.max(next - Date.now(), 0), longestWait);
-    timer = setTimeout(guarded('the watch on logins', look, arm), wait);
+    const wait = Math.min(Math.max(next - Date.now(), 0), maxDelayMs);
+    timer = setTimeout(guarded('the watch on logins', runCheck, arm), wait);
     timer.unref();
   };
   // Defer the check. Readers cache these documents, and their own watches must invalidate the caches first.
-  const stops = [userCfg, tokenCfg, sessionsCfg].map((path) => store.watch(path, () => setImmediate(look)));
+  const stops = [userCfg, tokenCfg, sessionsCfg].map((path) =>
+    store.watch(path, () => setImmediate(runCheck)),
+  );
   arm();
   return () => {
     clearTimeout(timer);

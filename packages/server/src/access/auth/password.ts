@@ -40,7 +40,7 @@ export async function verifyPassword(password: string, hash: string): Promise<bo
   const found = hash.startsWith('$7$')
     ? `${hash.slice(0, end)}$${await scryptText(hash.slice(0, end), password)}`
     : await concurrency.run(() => systemCrypt(password, hash));
-  return sameText(found, hash);
+  return timingSafeStringEqual(found, hash);
 }
 
 interface ScryptSetting {
@@ -54,7 +54,7 @@ interface ScryptSetting {
  * Parses an scrypt setting: `$7$`, one digit for log2 N, five digits for r, five digits for p, then the
  * literal salt.
  */
-function readSetting(setting: string): ScryptSetting {
+function parseScryptSetting(setting: string): ScryptSetting {
   const match = /^\$7\$([./0-9A-Za-z])([./0-9A-Za-z]{5})([./0-9A-Za-z]{5})([^$]*)$/.exec(setting);
   if (!match)
     throw new RyokanError(
@@ -77,7 +77,7 @@ function readSetting(setting: string): ScryptSetting {
 const memoryOf = ({ N, r, p }: { N: number; r: number; p: number }): number => 128 * r * (N + p + 2);
 
 function scryptText(setting: string, password: string): Promise<string> {
-  const { salt, ...options } = readSetting(setting);
+  const { salt, ...options } = parseScryptSetting(setting);
   const compute = () =>
     new Promise<string>((resolve, reject) => {
       scrypt(password, salt, 32, { ...options, maxmem: memoryOf(options) + 1024 * 1024 }, (error, key) =>
@@ -121,7 +121,7 @@ async function systemCrypt(password: string, hash: string): Promise<string> {
   return (await run('/usr/bin/perl', ['-e', script], { input, timeout: 10_000 })).stdout;
 }
 
-function sameText(a: string, b: string): boolean {
+function timingSafeStringEqual(a: string, b: string): boolean {
   const [left, right] = [Buffer.from(a), Buffer.from(b)];
   return left.length === right.length && timingSafeEqual(left, right);
 }

@@ -23,13 +23,13 @@ function withOtherFirstByte(signature: string): string {
 }
 
 describe('second-factor challenge tickets', () => {
-  const asked = { id: 'q', totp: true, recovery: [0, 9] };
+  const payload = { id: 'q', totp: true, recovery: [0, 9] };
 
   it('are readable by clients and valid for five minutes for one user and generation', () => {
-    const ticket = tickets.challenge('ann@pve', 0, asked);
+    const ticket = tickets.challenge('ann@pve', 0, payload);
     const [, text = ''] = ticket.split(':');
-    expect(JSON.parse(decodeURIComponent(text.slice('!tfa!'.length)))).toEqual(asked);
-    expect(tickets.readChallenge(ticket, 'ann@pve', 0)).toEqual(asked);
+    expect(JSON.parse(decodeURIComponent(text.slice('!tfa!'.length)))).toEqual(payload);
+    expect(tickets.readChallenge(ticket, 'ann@pve', 0)).toEqual(payload);
     expect(tickets.readChallenge(ticket, 'bob@pve', 0)).toBeUndefined();
     expect(tickets.readChallenge(ticket, 'ann@pve', 1)).toBeUndefined();
     expect(tickets.readChallenge(ticket.replace('%22q%22', '%22r%22'), 'ann@pve', 0)).toBeUndefined();
@@ -109,16 +109,16 @@ describe('CSRF tokens', () => {
   it('are valid for two hours and only for their user', () => {
     const token = tickets.csrf('ann@pve');
     expect(token).toMatch(/^[0-9A-F]{8}:[A-Za-z0-9+/]{43}=$/);
-    expect(tickets.csrfFits(token, 'ann@pve')).toBe(true);
-    expect(tickets.csrfFits(token, 'bob@pve')).toBe(false);
+    expect(tickets.verifyCsrf(token, 'ann@pve')).toBe(true);
+    expect(tickets.verifyCsrf(token, 'bob@pve')).toBe(false);
     now += 120 * minute;
-    expect(tickets.csrfFits(token, 'ann@pve')).toBe(false);
+    expect(tickets.verifyCsrf(token, 'ann@pve')).toBe(false);
   });
 
   it.each(['', ':', '00000000:', 'x'.repeat(60), `FFFFFFFF:${'A'.repeat(43)}=`])(
     'are rejected if invalid: %j',
     (token) => {
-      expect(tickets.csrfFits(token, 'ann@pve')).toBe(false);
+      expect(tickets.verifyCsrf(token, 'ann@pve')).toBe(false);
     },
   );
 
@@ -126,54 +126,57 @@ describe('CSRF tokens', () => {
     const token = tickets.csrf('ann@pve');
     now += minute;
     const time = tickets.csrf('ann@pve').slice(0, 8);
-    expect(tickets.csrfFits(time + token.slice(8), 'ann@pve')).toBe(false);
+    expect(tickets.verifyCsrf(time + token.slice(8), 'ann@pve')).toBe(false);
   });
 });
 
 describe('console tickets', () => {
-  const fits = (ticket: string, user = 'ann@pve', path = '/vms/100', port = 5900, consume = true) =>
-    tickets.consoleFits(ticket, user, path, port, consume);
+  const isAccepted = (ticket: string, user = 'ann@pve', path = '/vms/100', port = 5900, consume = true) =>
+    tickets.verifyConsole(ticket, user, path, port, consume);
 
   it('can be used only once', () => {
     const ticket = tickets.console('ann@pve', '/vms/100', 5900);
     expect(ticket).toMatch(/^PVEVNC:[0-9A-F]{8}::[A-Za-z0-9+/]+=*$/);
-    expect(fits(ticket)).toBe(true);
-    expect(fits(ticket)).toBe(false);
+    expect(isAccepted(ticket)).toBe(true);
+    expect(isAccepted(ticket)).toBe(false);
   });
 
   it('are distinct when issued in the same second', () => {
-    const [one, two] = [1, 2].map(() => tickets.console('ann@pve', '/vms/100', 5900)) as [string, string];
-    expect(one).not.toBe(two);
-    expect(fits(one)).toBe(true);
-    expect(fits(two)).toBe(true);
+    const [first, second] = [1, 2].map(() => tickets.console('ann@pve', '/vms/100', 5900)) as [
+      string,
+      string,
+    ];
+    expect(first).not.toBe(second);
+    expect(isAccepted(first)).toBe(true);
+    expect(isAccepted(second)).toBe(true);
   });
 
   it('are rejected for another user, guest or port without being consumed', () => {
     const ticket = tickets.console('ann@pve', '/vms/100', 5900);
-    expect(fits(ticket, 'bob@pve')).toBe(false);
-    expect(fits(ticket, 'ann@pve', '/vms/101')).toBe(false);
-    expect(fits(ticket, 'ann@pve', '/vms/100', 5901)).toBe(false);
-    expect(fits(ticket, 'ann@pve', '/vms/100', 5900, false)).toBe(true);
-    expect(fits(ticket)).toBe(true);
+    expect(isAccepted(ticket, 'bob@pve')).toBe(false);
+    expect(isAccepted(ticket, 'ann@pve', '/vms/101')).toBe(false);
+    expect(isAccepted(ticket, 'ann@pve', '/vms/100', 5901)).toBe(false);
+    expect(isAccepted(ticket, 'ann@pve', '/vms/100', 5900, false)).toBe(true);
+    expect(isAccepted(ticket)).toBe(true);
   });
 
   it('expire after 30 seconds', () => {
     const ticket = tickets.console('ann@pve', '/vms/100', 5900);
     now += 29_000;
-    expect(fits(ticket, 'ann@pve', '/vms/100', 5900, false)).toBe(true);
+    expect(isAccepted(ticket, 'ann@pve', '/vms/100', 5900, false)).toBe(true);
     now += 1000;
-    expect(fits(ticket)).toBe(false);
+    expect(isAccepted(ticket)).toBe(false);
   });
 
   it('cannot be replayed with different base64 padding', () => {
     const ticket = tickets.console('ann@pve', '/vms/100', 5900);
-    expect(fits(ticket)).toBe(true);
-    for (const tail of ['=', '==', 'A', '/']) expect(fits(ticket + tail), tail).toBe(false);
-    expect(fits(ticket.replace(/=+$/, ''))).toBe(false);
+    expect(isAccepted(ticket)).toBe(true);
+    for (const tail of ['=', '==', 'A', '/']) expect(isAccepted(ticket + tail), tail).toBe(false);
+    expect(isAccepted(ticket.replace(/=+$/, ''))).toBe(false);
   });
 
   it('are rejected if a digit is shifted between path and port', () => {
     const ticket = tickets.console('ann@pve', '/vms/1005', 900);
-    expect(fits(ticket, 'ann@pve', '/vms/100', 5900)).toBe(false);
+    expect(isAccepted(ticket, 'ann@pve', '/vms/100', 5900)).toBe(false);
   });
 });

@@ -20,18 +20,18 @@ import {
 } from 'node:crypto';
 import type { TicketKeys } from './keys.ts';
 
-export const ticketLife = 2 * 3600;
-const consoleLife = 30;
+export const ticketLifetimeSeconds = 2 * 3600;
+const consoleLifetimeSeconds = 30;
 /** Time allowed for the second step of a login. */
-const challengeLife = 300;
+const challengeLifetimeSeconds = 300;
 /** How far another node's clock may be ahead of this node's. */
-const clockSkew = 300;
+const maxClockSkewSeconds = 300;
 
 /**
  * Size of the cache of verified tickets. Verifying a signature takes 0.1 ms, while a cache lookup is nearly
  * free.
  */
-const maxRemembered = 10_000;
+const maxCachedTickets = 10_000;
 
 /** Returns the current time in ms since the epoch. */
 export type Clock = () => number;
@@ -78,13 +78,13 @@ export class Tickets {
   readLogin(ticket: string): TicketContent | undefined {
     const known = this.checked.get(ticket);
     if (known) {
-      if (this.isFresh(known.time, ticketLife)) return known;
+      if (this.isFresh(known.time, ticketLifetimeSeconds)) return known;
       this.checked.delete(ticket);
       return undefined;
     }
     const read = this.verifyLogin(ticket);
-    if (!read || !this.isFresh(read.time, ticketLife)) return undefined;
-    if (this.checked.size >= maxRemembered) this.forgetOldest();
+    if (!read || !this.isFresh(read.time, ticketLifetimeSeconds)) return undefined;
+    if (this.checked.size >= maxCachedTickets) this.forgetOldest();
     this.checked.set(ticket, read);
     return read;
   }
@@ -93,8 +93,8 @@ export class Tickets {
    * Issues the ticket that requests a second factor after a correct password. Clients can read `payload` from
    * the ticket.
    */
-  challenge(user: string, generation: number, asked: object): string {
-    const plain = `PVE:!tfa!${encodeURIComponent(JSON.stringify(asked))}:${hex(this.now())}`;
+  challenge(user: string, generation: number, payload: object): string {
+    const plain = `PVE:!tfa!${encodeURIComponent(JSON.stringify(payload))}:${hex(this.now())}`;
     return `${plain}::${sign(null, challengeBytes(plain, user, generation), this.signing).toString('base64')}`;
   }
 
@@ -104,11 +104,11 @@ export class Tickets {
   readChallenge(ticket: string, user: string, generation: number): unknown {
     const match = /^(PVE:!tfa!([^:\s]+):([0-9A-F]{8}))::([A-Za-z0-9+/]{86}==)$/.exec(ticket);
     if (!match) return undefined;
-    const [, plain, asked, time, signature] = match as unknown as [string, string, string, string, string];
-    if (!this.isFresh(Number.parseInt(time, 16), challengeLife)) return undefined;
+    const [, plain, payload, time, signature] = match as unknown as [string, string, string, string, string];
+    if (!this.isFresh(Number.parseInt(time, 16), challengeLifetimeSeconds)) return undefined;
     const signed = challengeBytes(plain, user, generation);
     if (!verify(null, signed, this.verifying, Buffer.from(signature, 'base64'))) return undefined;
-    return JSON.parse(decodeURIComponent(asked));
+    return JSON.parse(decodeURIComponent(payload));
   }
 
   csrf(user: string): string {
@@ -116,36 +116,36 @@ export class Tickets {
     return `${time}:${this.hmac(['csrf', time, user]).toString('base64')}`;
   }
 
-  csrfFits(token: string, user: string): boolean {
+  verifyCsrf(token: string, user: string): boolean {
     const match = /^([0-9A-F]{8}):([A-Za-z0-9+/]{43}=?)$/.exec(token);
     if (!match) return false;
-    const [, time, given] = match as unknown as [string, string, string];
-    if (!this.isFresh(Number.parseInt(time, 16), ticketLife)) return false;
-    return timingSafeEqual(this.hmac(['csrf', time, user]), Buffer.from(given, 'base64'));
+    const [, time, receivedMac] = match as unknown as [string, string, string];
+    if (!this.isFresh(Number.parseInt(time, 16), ticketLifetimeSeconds)) return false;
+    return timingSafeEqual(this.hmac(['csrf', time, user]), Buffer.from(receivedMac, 'base64'));
   }
 
   console(user: string, path: string, port: number): string {
     const time = hex(this.now());
     const nonce = randomBytes(nonceLength);
-    const seal = this.hmac(['console', time, nonce.toString('hex'), user, path, String(port)]);
-    return `PVEVNC:${time}::${Buffer.concat([nonce, seal]).toString('base64')}`;
+    const mac = this.hmac(['console', time, nonce.toString('hex'), user, path, String(port)]);
+    return `PVEVNC:${time}::${Buffer.concat([nonce, mac]).toString('base64')}`;
   }
 
   /**
    * Returns whether the ticket is valid for exactly this console, unexpired and unused. Marks it as used if
    * `consume` is set.
    */
-  consoleFits(ticket: string, user: string, path: string, port: number, consume: boolean): boolean {
+  verifyConsole(ticket: string, user: string, path: string, port: number, consume: boolean): boolean {
     const match = /^PVEVNC:([0-9A-F]{8})::([A-Za-z0-9+/]+=*)$/.exec(ticket);
     if (!match) return false;
     const [, timeText, text] = match as unknown as [string, string, string];
     const time = Number.parseInt(timeText, 16);
     const bytes = Buffer.from(text, 'base64');
-    if (bytes.length !== nonceLength + 32 || !this.isFresh(time, consoleLife)) return false;
+    if (bytes.length !== nonceLength + 32 || !this.isFresh(time, consoleLifetimeSeconds)) return false;
     const nonce = bytes.toString('hex', 0, nonceLength);
-    const seal = this.hmac(['console', timeText, nonce, user, path, String(port)]);
-    if (!timingSafeEqual(seal, bytes.subarray(nonceLength)) || this.used.has(nonce)) return false;
-    if (consume) this.markUsed(nonce, time + consoleLife);
+    const mac = this.hmac(['console', timeText, nonce, user, path, String(port)]);
+    if (!timingSafeEqual(mac, bytes.subarray(nonceLength)) || this.used.has(nonce)) return false;
+    if (consume) this.markUsed(nonce, time + consoleLifetimeSeconds);
     return true;
   }
 
@@ -167,9 +167,9 @@ export class Tickets {
     };
   }
 
-  private isFresh(time: number, life: number): boolean {
+  private isFresh(time: number, lifetimeSeconds: number): boolean {
     const age = this.now() - time;
-    return age >= -clockSkew && age < life;
+    return age >= -maxClockSkewSeconds && age < lifetimeSeconds;
   }
 
   private forgetOldest(): void {

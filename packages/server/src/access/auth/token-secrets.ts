@@ -43,7 +43,7 @@ export function newSecret(secrets: TokenSecrets, tokenId: string): string {
   return secret;
 }
 
-export interface GivenToken {
+export interface PresentedToken {
   /** `user@realm!id` */
   readonly id: string;
   readonly user: string;
@@ -52,7 +52,7 @@ export interface GivenToken {
 }
 
 /** Parses `user@realm!id=secret`. A space is accepted instead of `=`. */
-export function readApiToken(text: string): GivenToken | undefined {
+export function readApiToken(text: string): PresentedToken | undefined {
   const match = /^([^\s=]{1,256})[= ](\S{1,256})$/.exec(text.trim());
   if (!match) return undefined;
   const [, id, secret] = match as unknown as [string, string, string];
@@ -60,9 +60,9 @@ export function readApiToken(text: string): GivenToken | undefined {
   return parts && { id, ...parts, secret };
 }
 
-export function secretMatches(secrets: TokenSecrets, given: GivenToken): boolean {
-  const hash = secrets.get(given.id);
-  return hash !== undefined && timingSafeEqual(hash, digest(given.secret));
+export function secretMatches(secrets: TokenSecrets, presented: PresentedToken): boolean {
+  const hash = secrets.get(presented.id);
+  return hash !== undefined && timingSafeEqual(hash, digest(presented.secret));
 }
 
 const digest = (secret: string): Buffer => createHash('sha256').update(secret).digest();

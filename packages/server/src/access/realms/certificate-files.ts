@@ -16,7 +16,7 @@ export async function certificateAuthorities(realm: string, capath: string): Pro
   const info = await stat(path).catch((error: unknown) => {
     throw unreadable(realm, 'capath', path, error);
   });
-  if (!info.isDirectory()) return [await readSetting(realm, path, 'capath')];
+  if (!info.isDirectory()) return [await readPemSetting(realm, path, 'capath')];
   const names = await readdir(path);
   const files = names.includes(bundle) ? [bundle] : names.filter((name) => /\.(pem|crt|cer)$/.test(name));
   if (files.length === 0) {
@@ -25,14 +25,14 @@ export async function certificateAuthorities(realm: string, capath: string): Pro
       msg('access.noAuthorities')`realm '${realm}': no CA certificates found in capath '${path}'`,
     );
   }
-  return Promise.all(files.map((name) => readSetting(realm, join(path, name), 'capath')));
+  return Promise.all(files.map((name) => readPemSetting(realm, join(path, name), 'capath')));
 }
 
 /**
  * Reads the PEM file that a realm setting refers to. Throws RyokanError 'failed' on error, without revealing
  * the file's contents.
  */
-export async function readSetting(realm: string, path: string, setting: string): Promise<string> {
+export async function readPemSetting(realm: string, path: string, setting: string): Promise<string> {
   const text = await readFile(path, 'utf8').catch((error: unknown) => {
     throw unreadable(realm, setting, path, error);
   });

@@ -15,7 +15,7 @@ const service = 'ryokan';
  * A failed login takes about 2 s because of pam_unix's delay. Exceeding this timeout means that the PAM stack
  * is hanging.
  */
-const timeout = 15_000;
+const timeoutMs = 15_000;
 /** Limits concurrent pamtester processes. Further logins are queued. */
 const concurrency = new ConcurrencyLimit(8, 64);
 
@@ -26,14 +26,14 @@ const concurrency = new ConcurrencyLimit(8, 64);
 const accountName = /^[A-Za-z_][A-Za-z0-9_.-]{0,31}$/;
 
 /** Maximum length of a prompt response that libpam reads. */
-const maxPassword = 511;
+const maxPasswordBytes = 511;
 
 /**
  * Returns whether the password fits on one prompt line. A password with newlines or NULs, or one longer than
  * libpam reads, can never be valid.
  */
-const isPlain = (password: string): boolean =>
-  password !== '' && !/[\n\r\0]/.test(password) && Buffer.byteLength(password) <= maxPassword;
+const isValidPamPassword = (password: string): boolean =>
+  password !== '' && !/[\n\r\0]/.test(password) && Buffer.byteLength(password) <= maxPasswordBytes;
 
 /**
  * Checks that the password is correct and that the account is usable (not locked, expired or due for a
@@ -41,29 +41,31 @@ const isPlain = (password: string): boolean =>
  */
 export async function checkPamPassword(name: string, password: string, remote: string): Promise<Verdict> {
   if (!accountName.test(name)) return { ok: false, refusal: 'no name of a host account' };
-  if (!isPlain(password)) return { ok: false, refusal: 'no possible password of a host account' };
+  if (!isValidPamPassword(password)) return { ok: false, refusal: 'no possible password of a host account' };
   // PAM modules use the client address for logging and access decisions. Strip characters that cannot occur
   // in an address.
   const rhost = remote.replace(/[^\w.:-]/g, '');
   const args = [...(rhost ? ['-I', `rhost=${rhost}`] : []), service, name, 'authenticate', 'acct_mgmt'];
   try {
-    await concurrency.run(() => run('/usr/bin/pamtester', args, { input: `${password}\n`, timeout }));
+    await concurrency.run(() =>
+      run('/usr/bin/pamtester', args, { input: `${password}\n`, timeout: timeoutMs }),
+    );
     return { ok: true };
   } catch (error) {
     // pamtester exits with 1 if authentication fails. Any other failure means that the check could not be
     // run.
     if (error instanceof ExecError && error.code === 1)
-      return { ok: false, refusal: refusalIn(error.stderr) };
-    throw noAnswer(error);
+      return { ok: false, refusal: parseRefusalReason(error.stderr) };
+    throw pamError(error);
   }
 }
 
 /** Extracts the reason from output such as `Password: pamtester: Authentication failure`. */
-function refusalIn(stderr: string): string {
+function parseRefusalReason(stderr: string): string {
   return /pamtester: (.+)/.exec(stderr)?.[1]?.trim() ?? 'refused by PAM';
 }
 
-function noAnswer(cause: unknown): unknown {
+function pamError(cause: unknown): unknown {
   if (!(cause instanceof ExecError)) return cause;
   const advice =
     cause.code === -1
@@ -85,14 +87,14 @@ export async function setPamPassword(name: string, password: string): Promise<vo
       'parameter',
       msg('access.invalidHostAccount')`'${name}' cannot be an account of the host: the name is invalid`,
     );
-  if (!isPlain(password)) {
+  if (!isValidPamPassword(password)) {
     throw new RyokanError(
       'parameter',
       msg('access.invalidHostPassword')`a password of a host account must be one line of at most 511 bytes`,
     );
   }
   try {
-    await run('/usr/sbin/chpasswd', [], { input: `${name}:${password}\n`, timeout });
+    await run('/usr/sbin/chpasswd', [], { input: `${name}:${password}\n`, timeout: timeoutMs });
   } catch (cause) {
     throw new RyokanError(
       'failed',

@@ -5,7 +5,7 @@
  */
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import { checkFormat } from '@ryokan/api/schema/formats.ts';
-import { isRealmType, type RealmField, realmShapes } from '@ryokan/api/schema/realm-options.ts';
+import { isRealmType, type RealmField, realmFieldsByType } from '@ryokan/api/schema/realm-options.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import {
   changeSections,
@@ -16,9 +16,9 @@ import {
   withValues,
 } from '../../config-store/documents/section-document.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
-import type { Reach } from '../../host/net/egress-policy.ts';
+import type { EgressPolicy } from '../../host/net/egress-policy.ts';
 import { readUserConfig } from '../access-documents.ts';
-import { demandManageRealm } from '../delegation.ts';
+import { authorizeManageRealm } from '../delegation.ts';
 
 export const domainsCfg = 'domains.cfg';
 
@@ -34,7 +34,7 @@ const builtin: readonly RealmConfig[] = [
   { realm: 'pam', type: 'pam', options: new Map([['comment', 'Linux PAM standard authentication']]) },
   { realm: 'pve', type: 'pve', options: new Map([['comment', 'Ryokan authentication server']]) },
 ];
-const isBuiltin = (realm: string): boolean => builtin.some((one) => one.realm === realm);
+const isBuiltin = (realm: string): boolean => builtin.some((config) => config.realm === realm);
 
 /**
  * Returns all realms sorted by `order`. Within the same order, pam and pve come first, followed by the others
@@ -45,7 +45,7 @@ export function realms(store: ConfigStore): RealmConfig[] {
 }
 
 export function findRealm(store: ConfigStore, realm: string): RealmConfig | undefined {
-  return realms(store).find((one) => one.realm === realm);
+  return realms(store).find((config) => config.realm === realm);
 }
 
 /** Like `findRealm`, but throws RyokanError 'not-found' if the realm does not exist. */
@@ -68,7 +68,7 @@ export type RealmValues = Readonly<Record<string, string | number | boolean | un
  */
 const reachKey = 'url-reach';
 
-export function realmReach({ options }: RealmConfig): Reach {
+export function realmReach({ options }: RealmConfig): EgressPolicy {
   const reach = options.get(reachKey);
   return reach === 'network' || reach === 'public' ? reach : 'any';
 }
@@ -77,7 +77,7 @@ export function realmReach({ options }: RealmConfig): Reach {
 const addressKeys: readonly string[] = ['server1', 'server2', 'port', 'mode', 'secure', 'issuer-url'];
 
 /** Returns `next`, with `reach` recorded in it if any address setting differs from `before`. */
-function withReach(next: Section, before: Section | undefined, reach: Reach): Section {
+function withReach(next: Section, before: Section | undefined, reach: EgressPolicy): Section {
   const differs = (key: string) => sectionValue(next, key) !== (before && sectionValue(before, key));
   if (!addressKeys.some(differs)) return next;
   return withValues(next, { [reachKey]: reach === 'any' ? undefined : [reach] });
@@ -93,7 +93,7 @@ export async function createRealm(
   type: string,
   values: RealmValues,
   author: string,
-  reach: Reach = 'any',
+  reach: EgressPolicy = 'any',
 ): Promise<void> {
   if (isBuiltin(realm) || type === 'pam' || type === 'pve') {
     throw new RyokanError(
@@ -104,24 +104,24 @@ export async function createRealm(
     );
   }
   // Users and groups of a deleted realm with the same name may still exist.
-  demandManageRealm(readUserConfig(store), author, realm);
+  authorizeManageRealm(readUserConfig(store), author, realm);
   const section = newSection(realm, type, values, reach);
   await changeSections(store, domainsCfg, { author }, (sections) => {
-    if (sections.some((one) => one.id === realm)) {
+    if (sections.some((existing) => existing.id === realm)) {
       throw new RyokanError('exists', msg('access.realmExists')`domain '${realm}' already exists`);
     }
-    return preselect([...sections, section], realm, values);
+    return ensureSingleDefault([...sections, section], realm, values);
   });
 }
 
 /** Settings that affect only the display, not who can log in. */
-const shownOnly: readonly string[] = ['comment', 'default', 'order'];
+const displayOnlyKeys: readonly string[] = ['comment', 'default', 'order'];
 
 export interface RealmChange {
   readonly values: RealmValues;
   readonly remove: readonly string[];
   /** Addresses that the author may make the node connect to. Defaults to 'any'. */
-  readonly reach?: Reach;
+  readonly reach?: EgressPolicy;
 }
 
 /**
@@ -138,10 +138,11 @@ export async function changeRealm(
   const keys = [...Object.keys(values).filter((key) => values[key] !== undefined), ...remove];
   const edit = (sections: readonly Section[]): readonly Section[] => {
     const all = withBuiltin(sections);
-    if (!all.some((one) => one.id === realm)) throw unknownRealm(realm);
-    if (keys.some((key) => !shownOnly.includes(key))) demandManageRealm(readUserConfig(store), author, realm);
-    const changed = all.map((one) => (one.id === realm ? changedSection(one, change) : one));
-    return preselect(changed, realm, change.values);
+    if (!all.some((section) => section.id === realm)) throw unknownRealm(realm);
+    if (keys.some((key) => !displayOnlyKeys.includes(key)))
+      authorizeManageRealm(readUserConfig(store), author, realm);
+    const changed = all.map((section) => (section.id === realm ? changedSection(section, change) : section));
+    return ensureSingleDefault(changed, realm, change.values);
   };
   await changeSections(store, domainsCfg, { author, digest: change.digest }, edit);
 }
@@ -158,9 +159,9 @@ export async function removeRealm(store: ConfigStore, realm: string, author: str
     );
   }
   await changeSections(store, domainsCfg, { author }, (sections) => {
-    if (!sections.some((one) => one.id === realm)) throw unknownRealm(realm);
-    demandManageRealm(readUserConfig(store), author, realm);
-    return sections.filter((one) => one.id !== realm);
+    if (!sections.some((section) => section.id === realm)) throw unknownRealm(realm);
+    authorizeManageRealm(readUserConfig(store), author, realm);
+    return sections.filter((section) => section.id !== realm);
   });
   const secrets = secretFields.map((field) => ({ path: secretPath(realm, field), text: null }));
   await store.commit([], secrets, { author });
@@ -185,7 +186,7 @@ export async function setRealmSecret(
   value: string | undefined,
   author: string,
 ): Promise<void> {
-  demandManageRealm(readUserConfig(store), author, realm);
+  authorizeManageRealm(readUserConfig(store), author, realm);
   await store.commit([], [{ path: secretPath(realm, field), text: value ?? null }], { author });
 }
 
@@ -194,7 +195,7 @@ export function draftRealm(
   realm: string,
   type: string,
   values: RealmValues,
-  reach: Reach = 'any',
+  reach: EgressPolicy = 'any',
 ): RealmConfig {
   return configOf(newSection(realm, type, values, reach));
 }
@@ -206,14 +207,14 @@ export function draftChange({ realm, type, options }: RealmConfig, change: Realm
   return configOf(changedSection({ type, id: realm, lines: [...options] }, change));
 }
 
-function newSection(realm: string, type: string, values: RealmValues, reach: Reach): Section {
+function newSection(realm: string, type: string, values: RealmValues, reach: EgressPolicy): Section {
   const section = withSettings({ type, id: realm, lines: [] }, values, []);
   checkShape(section);
   return withReach(section, undefined, reach);
 }
 
 function changedSection(before: Section, { values, remove, reach = 'any' }: RealmChange): Section {
-  refuseUnknown(remove);
+  assertKnownSettings(remove);
   const section = withSettings(before, values, remove);
   checkShape(section);
   return withReach(section, before, reach);
@@ -234,7 +235,7 @@ function withSettings(section: Section, values: RealmValues, remove: readonly st
 function checkShape(section: Section): void {
   const type = section.type ?? '';
   if (!isRealmType(type)) return;
-  const { fields, required } = realmShapes[type];
+  const { fields, required } = realmFieldsByType[type];
   const errors: Record<string, AnyText> = {};
   const names = new Set(section.lines.map(([key]) => key));
   // Unknown keys were written by other software and are preserved.
@@ -251,7 +252,7 @@ function checkShape(section: Section): void {
 }
 
 /** Throws ParameterError if a name is not a setting of any realm type. */
-function refuseUnknown(remove: readonly string[]): void {
+function assertKnownSettings(remove: readonly string[]): void {
   const unknown = remove.find((key) => !isKnown(key));
   if (unknown)
     throw new ParameterError({
@@ -260,12 +261,18 @@ function refuseUnknown(remove: readonly string[]): void {
 }
 
 const isKnown = (key: string): boolean =>
-  Object.values(realmShapes).some(({ fields }) => fields.includes(key as RealmField));
+  Object.values(realmFieldsByType).some(({ fields }) => fields.includes(key as RealmField));
 
 /** If `values` makes this realm the default, clears the default flag on all other realms. */
-function preselect(sections: readonly Section[], realm: string, values: RealmValues): readonly Section[] {
+function ensureSingleDefault(
+  sections: readonly Section[],
+  realm: string,
+  values: RealmValues,
+): readonly Section[] {
   if (values.default !== true) return sections;
-  return sections.map((one) => (one.id === realm ? one : withValues(one, { default: undefined })));
+  return sections.map((section) =>
+    section.id === realm ? section : withValues(section, { default: undefined }),
+  );
 }
 
 /** Adds the pam and pve sections if the document omits them. */
@@ -283,7 +290,10 @@ function readRealms(sections: readonly Section[]): RealmConfig[] {
     if (section.type !== undefined && checkFormat('pve-realm', section.id) === undefined)
       byName.set(section.id, configOf(section));
   }
-  const first = builtin.map((one) => ({ ...one, options: byName.get(one.realm)?.options ?? one.options }));
+  const first = builtin.map((config) => ({
+    ...config,
+    options: byName.get(config.realm)?.options ?? config.options,
+  }));
   const others = [...byName.values()].filter(({ realm }) => !isBuiltin(realm));
   others.sort((a, b) => (a.realm < b.realm ? -1 : 1));
   return [...first, ...others].sort((a, b) => orderOf(a) - orderOf(b));

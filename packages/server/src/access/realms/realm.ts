@@ -91,10 +91,10 @@ export function splitUserId(user: string): { name: string; realm: string } {
  * Returns the user ID as it is spelled in user.cfg. For a case-insensitive realm, finds the single user whose
  * ID differs only in case. Returns `user` unchanged if it matches exactly or there is no unique match.
  */
-export function knownSpelling(store: ConfigStore, config: UserConfigView, user: string): string {
+export function canonicalUserId(store: ConfigStore, config: UserConfigView, user: string): string {
   if (config.users.has(user)) return user;
   if (findRealm(store, splitUserId(user).realm)?.options.get('case-sensitive') !== '0') return user;
   const lower = user.toLowerCase();
-  const alike = [...config.users.keys()].filter((id) => id.toLowerCase() === lower);
-  return alike.length === 1 ? (alike[0] as string) : user;
+  const matches = [...config.users.keys()].filter((id) => id.toLowerCase() === lower);
+  return matches.length === 1 ? (matches[0] as string) : user;
 }

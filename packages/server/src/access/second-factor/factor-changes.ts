@@ -5,7 +5,7 @@ import { msg } from '@ryokan/api/text.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
 import { type AccessState, editAccess, readTfaConfig } from '../access-documents.ts';
 import type { Clock } from '../auth/ticket.ts';
-import { demandManage } from '../delegation.ts';
+import { authorizeManageSubject } from '../delegation.ts';
 import { requireUser } from '../users.ts';
 import { makeRecoveryKeys } from './recovery.ts';
 import { unlock } from './second-factors.ts';
@@ -13,28 +13,28 @@ import {
   type FactorEntry,
   type FactorInfo,
   factorsOf,
-  isEmptyOf,
+  hasNoFactors,
   listedKinds,
   listFactors,
   type UserFactors,
   type WebauthnKey,
 } from './tfa-config.ts';
 import { readTotpUri, stepOfCode } from './totp.ts';
-import { type RelyingParty, registeredKey, registrationOptions } from './webauthn.ts';
+import { type RelyingParty, registrationOptions, verifyWebauthnRegistration } from './webauthn.ts';
 
 /** Value of a user's `keys` field in user.cfg when the factors are stored in priv/tfa.cfg. */
-export const keysElsewhere = 'x';
+export const tfaConfigMarker = 'x';
 /** Maximum number of factors per user, well above normal use. */
 const maxFactors = 32;
 /** Time allowed for completing a security key registration. */
-const registrationLife = 5 * 60_000;
+const registrationTtlMs = 5 * 60_000;
 const maxRegistrations = 1000;
 
 interface Registration {
   readonly user: string;
   readonly description: string;
   readonly party: RelyingParty;
-  readonly end: number;
+  readonly expiresAtMs: number;
 }
 
 export class FactorChanges {
@@ -87,8 +87,8 @@ export class FactorChanges {
     const factors = factorsOf(readTfaConfig(this.store), user);
     const options = await registrationOptions(party, user, factors);
     const now = this.clock();
-    for (const [challenge, one] of this.registrations)
-      if (one.end < now) this.registrations.delete(challenge);
+    for (const [challenge, registration] of this.registrations)
+      if (registration.expiresAtMs < now) this.registrations.delete(challenge);
     if (this.registrations.size >= maxRegistrations)
       throw new RyokanError(
         'unavailable',
@@ -97,19 +97,19 @@ export class FactorChanges {
         )`too many security keys are being added; try again in a few minutes`,
       );
     const { challenge } = options.publicKey;
-    this.registrations.set(challenge, { user, description, party, end: now + registrationLife });
+    this.registrations.set(challenge, { user, description, party, expiresAtMs: now + registrationTtlMs });
     return JSON.stringify(options);
   }
 
   /** Completes a security key registration and returns the ID of the new factor. */
-  async finishKey(user: string, challenge: string, answer: string, author: string): Promise<string> {
+  async finishKey(user: string, challenge: string, response: string, author: string): Promise<string> {
     const registration = this.registrations.get(challenge);
     this.registrations.delete(challenge);
-    if (registration?.user !== user || registration.end < this.clock())
+    if (registration?.user !== user || registration.expiresAtMs < this.clock())
       throw new ParameterError({
         challenge: msg('access.challengeExpired')`unknown or expired challenge; start again`,
       });
-    const key = await registeredKey(registration.party, challenge, answer);
+    const key = await verifyWebauthnRegistration(registration.party, challenge, response);
     return this.add(user, 'webauthn', registration.description, key, author);
   }
 
@@ -124,7 +124,7 @@ export class FactorChanges {
         throw new ParameterError({
           id: msg('access.recoveryKeysFixed')`recovery keys cannot be changed, only removed`,
         });
-      const entry = entriesOf(factors).find((one) => one.id === id);
+      const entry = entriesOf(factors).find((candidate) => candidate.id === id);
       if (!entry) throw noSuchFactor(user, id);
       if (change.description !== undefined) entry.description = change.description;
       if (change.enable === true) delete entry.enable;
@@ -138,7 +138,9 @@ export class FactorChanges {
         delete factors.recovery;
         return;
       }
-      const kind = listedKinds.find((one) => factors[one]?.some((entry) => entry.id === id));
+      const kind = listedKinds.find((candidateKind) =>
+        factors[candidateKind]?.some((entry) => entry.id === id),
+      );
       if (!kind) throw noSuchFactor(user, id);
       const list: FactorEntry<unknown>[] = factors[kind] ?? [];
       list.splice(
@@ -155,7 +157,7 @@ export class FactorChanges {
   unlock(user: string, author: string): Promise<boolean> {
     return editAccess(this.store, author, ({ before, config, tfa }) => {
       requireUser(config, user);
-      demandManage(before, author, user);
+      authorizeManageSubject(before, author, user);
       const factors = factorsOf(tfa, user);
       return factors !== undefined && unlock(factors);
     });
@@ -188,15 +190,15 @@ export class FactorChanges {
   private edit(user: string, author: string, change: (factors: UserFactors) => void): Promise<void> {
     return editAccess(this.store, author, ({ before, config, tfa }: AccessState) => {
       const entry = requireUser(config, user);
-      demandManage(before, author, user);
+      authorizeManageSubject(before, author, user);
       const factors = factorsOf(tfa, user) ?? {};
       change(factors);
-      if (isEmptyOf(factors)) {
+      if (hasNoFactors(factors)) {
         delete tfa.users[user];
-        if (entry.keys === keysElsewhere) entry.keys = '';
+        if (entry.keys === tfaConfigMarker) entry.keys = '';
       } else {
         tfa.users[user] = factors;
-        if (entry.keys === '') entry.keys = keysElsewhere;
+        if (entry.keys === '') entry.keys = tfaConfigMarker;
       }
     });
   }
@@ -211,7 +213,7 @@ const entriesOf = (factors: UserFactors): FactorEntry<unknown>[] =>
 
 /** Returns the factor, or throws RyokanError 'not-found'. */
 export function requireFactor(factors: UserFactors | undefined, user: string, id: string): FactorInfo {
-  const found = listFactors(factors).find((one) => one.id === id);
+  const found = listFactors(factors).find((factor) => factor.id === id);
   if (!found) throw noSuchFactor(user, id);
   return found;
 }

@@ -101,8 +101,8 @@ describe('TOTP', () => {
   it('accepts only one of two concurrent logins with the same code', async () => {
     await addTotp();
     const answer = `totp:${codeAt(now)}`;
-    const ends = await Promise.allSettled([secondStep(answer), secondStep(answer)]);
-    expect(ends.map(({ status }) => status).sort()).toEqual(['fulfilled', 'rejected']);
+    const results = await Promise.allSettled([secondStep(answer), secondStep(answer)]);
+    expect(results.map(({ status }) => status).sort()).toEqual(['fulfilled', 'rejected']);
   });
 
   it('locks after repeated wrong codes until a recovery key is used', async () => {
@@ -139,8 +139,8 @@ describe('TOTP', () => {
     ['otpauth://totp/x?secret=JBSWY3DP', /at least 10 bytes/],
     ['otpauth://totp/x?secret=JBSWY3DPEHPK3PXPJBSWY3DP&digits=4', /6 to 8 digits/],
     ['https://example.org/', /otpauth URI/],
-  ])('rejects %s as a key', async (given, reason) => {
-    await expect(access.factors.addTotp(user, given, '123456', '', user)).rejects.toMatchObject({
+  ])('rejects %s as a key', async (invalidUri, reason) => {
+    await expect(access.factors.addTotp(user, invalidUri, '123456', '', user)).rejects.toMatchObject({
       errors: { totp: expect.stringMatching(reason) },
     });
   });
@@ -217,7 +217,7 @@ describe('priv/tfa.cfg', () => {
 });
 
 describe('sessions', () => {
-  const isIn = (ticket: string) => {
+  const isLoggedIn = (ticket: string) => {
     try {
       return access.authenticate({ ticket }, false).user === user;
     } catch {
@@ -228,20 +228,20 @@ describe('sessions', () => {
   it('revokes original and renewed tickets when the password changes', { timeout: 60_000 }, async () => {
     const first = await firstStep();
     const renewed = await access.login({ username: user, password: first.ticket }, client);
-    expect([first, renewed].map(({ ticket }) => isIn(ticket))).toEqual([true, true]);
+    expect([first, renewed].map(({ ticket }) => isLoggedIn(ticket))).toEqual([true, true]);
     await setPassword(store, user, 'another password', 'root@pam');
-    expect([first, renewed].map(({ ticket }) => isIn(ticket))).toEqual([false, false]);
+    expect([first, renewed].map(({ ticket }) => isLoggedIn(ticket))).toEqual([false, false]);
     await expect(access.login({ username: user, password: renewed.ticket }, client)).rejects.toThrow();
-    expect(isIn((await access.login({ username: user, password: 'another password' }, client)).ticket)).toBe(
-      true,
-    );
+    expect(
+      isLoggedIn((await access.login({ username: user, password: 'another password' }, client)).ticket),
+    ).toBe(true);
   });
 
   it('keeps old tickets invalid after the user is re-enabled or recreated', async () => {
     const { ticket } = await firstStep();
     await changeUser(store, user, { enable: false }, 'root@pam');
     await changeUser(store, user, { enable: true }, 'root@pam');
-    expect(isIn(ticket)).toBe(false);
+    expect(isLoggedIn(ticket)).toBe(false);
     const again = await firstStep();
     await removeUser(store, user, 'root@pam');
     await editAccess(store, 'root@pam', ({ config, shadow }) => {
@@ -249,15 +249,15 @@ describe('sessions', () => {
       if (entry) config.users.set(user, { ...entry, tokens: new Map() });
       shadow.set('ann', cheapHash);
     });
-    expect(isIn(again.ticket)).toBe(false);
-    expect(isIn((await firstStep()).ticket)).toBe(true);
+    expect(isLoggedIn(again.ticket)).toBe(false);
+    expect(isLoggedIn((await firstStep()).ticket)).toBe(true);
   });
 
   it('ends one session without affecting the others', async () => {
-    const [one, other] = [await firstStep(), await firstStep()];
-    const { session = '' } = access.authenticate({ ticket: one.ticket }, false);
+    const [endedLogin, other] = [await firstStep(), await firstStep()];
+    const { session = '' } = access.authenticate({ ticket: endedLogin.ticket }, false);
     await access.sessions.end(session, user);
-    expect([one, other].map(({ ticket }) => isIn(ticket))).toEqual([false, true]);
+    expect([endedLogin, other].map(({ ticket }) => isLoggedIn(ticket))).toEqual([false, true]);
   });
 
   it('lists sessions with address, user agent and second factor, even after a restart', async () => {

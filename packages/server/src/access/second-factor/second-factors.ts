@@ -13,16 +13,16 @@ import type { Clock } from '../auth/ticket.ts';
 import { remainingKeys, useRecoveryKey } from './recovery.ts';
 import { factorsOf, isEnabled, type UserFactors } from './tfa-config.ts';
 import { lastCountOf, readTotpUri, stepOfCode, uriOf } from './totp.ts';
-import { answeringKey, keyQuestion, relyingParty } from './webauthn.ts';
+import { relyingParty, verifyWebauthnAssertion, webauthnRequestOptions } from './webauthn.ts';
 
 /** The challenge that clients read from the ticket when a second factor is required. */
-export interface Question {
+export interface SecondFactorChallenge {
   /** Unique ID of this challenge. */
   readonly id: string;
   readonly totp?: true;
   /** Indexes of the unused recovery keys. Absent if the user has no recovery keys configured. */
   readonly recovery?: readonly number[];
-  readonly webauthn?: NonNullable<ReturnType<typeof keyQuestion>>;
+  readonly webauthn?: NonNullable<ReturnType<typeof webauthnRequestOptions>>;
 }
 
 export type FactorVerdict =
@@ -32,13 +32,13 @@ export type FactorVerdict =
 /** Number of consecutive wrong codes after which TOTP is locked. */
 export const totpLimit = 8;
 /** Number of consecutive failures of any kind after which second factors are locked for `lockSeconds`. */
-const anyLimit = 100;
-const lockTime = 3600;
+const maxTotalFailures = 100;
+const lockSeconds = 3600;
 /**
  * Maximum number of users whose failures are tracked. An attacker would need this many valid passwords to
  * overflow the map.
  */
-const maxCounted = 10_000;
+const maxTrackedUsers = 10_000;
 
 interface Failures {
   totp: number;
@@ -62,11 +62,11 @@ export class SecondFactors {
    * Returns the challenge for the user, or undefined if the password is sufficient. See `relyingParty` for
    * `host`.
    */
-  ask(user: string, host: string | undefined): Question | undefined {
+  createChallenge(user: string, host: string | undefined): SecondFactorChallenge | undefined {
     const factors = factorsOf(readTfaConfig(this.store), user);
-    if (!factors || !isAskedFor(factors)) return undefined;
+    if (!factors || !requiresSecondFactor(factors)) return undefined;
     const party = relyingParty(this.store, host);
-    const webauthn = party && keyQuestion(party, factors);
+    const webauthn = party && webauthnRequestOptions(party, factors);
     return {
       id: randomUUID(),
       ...(factors.totp?.some(isEnabled) ? { totp: true } : {}),
@@ -79,10 +79,10 @@ export class SecondFactors {
    * Verifies a response of the form `<kind>:<answer>`. On success, neither the response nor its challenge can
    * be used for another login.
    */
-  async judge(
+  async verify(
     user: string,
     answer: string,
-    question: Question,
+    question: SecondFactorChallenge,
     host: string | undefined,
   ): Promise<FactorVerdict> {
     const factors = factorsOf(readTfaConfig(this.store), user);
@@ -92,7 +92,7 @@ export class SecondFactors {
     const colon = answer.indexOf(':');
     const [kind, value] = [answer.slice(0, colon), answer.slice(colon + 1).trim()];
     if (locked > this.now() && kind !== 'recovery') return refuse('second factors are locked');
-    const verdict = await this.byKind(kind, { user, value, factors, question, host });
+    const verdict = await this.verifyByKind(kind, { user, value, factors, question, host });
     if (verdict.ok) {
       this.markAnswered(question.id);
       this.failures.delete(user);
@@ -100,24 +100,24 @@ export class SecondFactors {
     return verdict;
   }
 
-  private byKind(kind: string, one: Answer): Promise<FactorVerdict> | FactorVerdict {
-    if (kind === 'totp') return this.totp(one);
-    if (kind === 'recovery') return this.recovery(one);
-    if (kind === 'webauthn') return this.webauthn(one);
+  private verifyByKind(kind: string, attempt: FactorAttempt): Promise<FactorVerdict> | FactorVerdict {
+    if (kind === 'totp') return this.totp(attempt);
+    if (kind === 'recovery') return this.recovery(attempt);
+    if (kind === 'webauthn') return this.webauthn(attempt);
     return refuse(`second factor of kind '${kind.slice(0, 16)}' is not supported`);
   }
 
-  private async totp({ user, value, factors }: Answer): Promise<FactorVerdict> {
+  private async totp({ user, value, factors }: FactorAttempt): Promise<FactorVerdict> {
     if (factors['totp-locked']) return refuse('TOTP is locked after too many wrong codes');
     // Check the code and mark it as used in one transaction, so that only one of two concurrent logins with
     // the same code succeeds.
     const refusal = await editAccess(this.store, user, ({ tfa }) => {
-      for (const one of (factorsOf(tfa, user)?.totp ?? []).filter(isEnabled)) {
-        const uri = uriOf(one.entry);
+      for (const factor of (factorsOf(tfa, user)?.totp ?? []).filter(isEnabled)) {
+        const uri = uriOf(factor.entry);
         const step = stepOfCode(readTotpUri(uri), value, this.clock());
         if (step === undefined) continue;
-        if (step <= lastCountOf(one.entry)) return 'this code was used already';
-        one.entry = { totp: uri, 'last-count': step };
+        if (step <= lastCountOf(factor.entry)) return 'this code was used already';
+        factor.entry = { totp: uri, 'last-count': step };
         return undefined;
       }
       return 'wrong code';
@@ -125,20 +125,21 @@ export class SecondFactors {
     return refusal === undefined ? { ok: true, factor: 'totp' } : refuse(refusal);
   }
 
-  private async recovery({ user, value }: Answer): Promise<FactorVerdict> {
-    const isGood = await editAccess(this.store, user, ({ tfa }) => {
+  private async recovery({ user, value }: FactorAttempt): Promise<FactorVerdict> {
+    const isValid = await editAccess(this.store, user, ({ tfa }) => {
       const factors = factorsOf(tfa, user);
       if (!factors?.recovery || !useRecoveryKey(factors.recovery, value)) return false;
       unlock(factors);
       return true;
     });
-    return isGood ? { ok: true, factor: 'recovery' } : refuse('wrong or used recovery key');
+    return isValid ? { ok: true, factor: 'recovery' } : refuse('wrong or used recovery key');
   }
 
-  private async webauthn({ user, value, factors, question, host }: Answer): Promise<FactorVerdict> {
+  private async webauthn({ user, value, factors, question, host }: FactorAttempt): Promise<FactorVerdict> {
     const party = relyingParty(this.store, host);
     const challenge = question.webauthn?.publicKey.challenge;
-    const found = party && challenge ? await answeringKey(party, factors, challenge, value) : undefined;
+    const found =
+      party && challenge ? await verifyWebauthnAssertion(party, factors, challenge, value) : undefined;
     if (!found) return refuse('the answer of the security key does not fit');
     await editAccess(this.store, user, ({ tfa }) => {
       const key = factorsOf(tfa, user)?.webauthn?.find(({ id }) => id === found.key.id);
@@ -151,15 +152,15 @@ export class SecondFactors {
     const count = this.failures.get(user) ?? { totp: 0, any: 0 };
     count.any++;
     if (kind === 'totp') count.totp++;
-    if (this.failures.size >= maxCounted && !this.failures.has(user)) this.failures.clear();
+    if (this.failures.size >= maxTrackedUsers && !this.failures.has(user)) this.failures.clear();
     this.failures.set(user, count);
-    const [lockTotp, lockAll] = [count.totp >= totpLimit, count.any >= anyLimit];
+    const [lockTotp, lockAll] = [count.totp >= totpLimit, count.any >= maxTotalFailures];
     if (!lockTotp && !lockAll) return;
     await editAccess(this.store, user, ({ tfa }) => {
       const factors = factorsOf(tfa, user);
       if (!factors) return;
       if (lockTotp && factors.totp?.length) factors['totp-locked'] = true;
-      if (lockAll) factors['tfa-locked-until'] = this.now() + lockTime;
+      if (lockAll) factors['tfa-locked-until'] = this.now() + lockSeconds;
     });
     this.failures.set(user, { totp: lockTotp ? 0 : count.totp, any: lockAll ? 0 : count.any });
   }
@@ -168,7 +169,7 @@ export class SecondFactors {
     const now = this.now();
     for (const [other, end] of this.answered) if (end < now) this.answered.delete(other);
     // Keep the ID for longer than any challenge is valid.
-    this.answered.set(id, now + lockTime);
+    this.answered.set(id, now + lockSeconds);
   }
 
   private now(): number {
@@ -176,11 +177,11 @@ export class SecondFactors {
   }
 }
 
-interface Answer {
+interface FactorAttempt {
   readonly user: string;
   readonly value: string;
   readonly factors: UserFactors;
-  readonly question: Question;
+  readonly question: SecondFactorChallenge;
   readonly host: string | undefined;
 }
 
@@ -188,24 +189,24 @@ interface Answer {
  * Returns whether the user must provide a second factor. Disabled factors do not count. Factors of an
  * unsupported kind do count, although the user must then log in with another kind.
  */
-function isAskedFor(factors: UserFactors): boolean {
+function requiresSecondFactor(factors: UserFactors): boolean {
   const listed = [factors.totp, factors.webauthn, factors.u2f, factors.yubico].flatMap((list) => list ?? []);
   return factors.recovery !== undefined || listed.some(isEnabled);
 }
 
 /** Clears all locks. Returns true if any was set. */
 export function unlock(factors: UserFactors): boolean {
-  const was = factors['totp-locked'] === true || factors['tfa-locked-until'] !== undefined;
+  const wasLocked = factors['totp-locked'] === true || factors['tfa-locked-until'] !== undefined;
   delete factors['totp-locked'];
   delete factors['tfa-locked-until'];
-  return was;
+  return wasLocked;
 }
 
 const refuse = (refusal: string): FactorVerdict => ({ ok: false, refusal });
 
 /** Validates the challenge taken from a second-factor ticket. Throws 'unauthenticated' if it is malformed. */
-export function asQuestion(value: unknown): Question {
-  if (typeof value === 'object' && value !== null && typeof (value as Question).id === 'string')
-    return value as Question;
+export function parseSecondFactorChallenge(value: unknown): SecondFactorChallenge {
+  if (typeof value === 'object' && value !== null && typeof (value as SecondFactorChallenge).id === 'string')
+    return value as SecondFactorChallenge;
   throw new RyokanError('unauthenticated', msg('access.invalidChallenge')`invalid tfa challenge`);
 }

@@ -134,6 +134,6 @@ export function listFactors(factors: UserFactors | undefined): FactorInfo[] {
   return [...listed, { ...info, created: recovery.created, left }];
 }
 
-export const isEmptyOf = (factors: UserFactors): boolean => listFactors(factors).length === 0;
+export const hasNoFactors = (factors: UserFactors): boolean => listFactors(factors).length === 0;
 
 export const isEnabled = (entry: { readonly enable?: boolean }): boolean => entry.enable !== false;

@@ -9,7 +9,7 @@ import type { TotpSecret } from './tfa-config.ts';
  */
 const window = 1;
 /** RFC 4226 requires 16 bytes and recommends 20, but some apps generate only 10. */
-const minSecret = 10;
+const minSecretBytes = 10;
 
 /** Parses an otpauth URI. Throws ParameterError if it is invalid or unsupported. */
 export function readTotpUri(uri: string): TOTP {
@@ -24,8 +24,8 @@ export function readTotpUri(uri: string): TOTP {
   }
   if (!(otp instanceof TOTP))
     return refuse(msg('access.totpHotp')`counter-based codes (HOTP) are not supported`);
-  if (otp.secret.bytes.length < minSecret)
-    return refuse(msg('access.totpSecretShort')`the secret must have at least ${minSecret} bytes`);
+  if (otp.secret.bytes.length < minSecretBytes)
+    return refuse(msg('access.totpSecretShort')`the secret must have at least ${minSecretBytes} bytes`);
   if (otp.digits < 6 || otp.digits > 8)
     return refuse(msg('access.totpDigits')`codes must have 6 to 8 digits`);
   if (otp.period < 10 || otp.period > 120)

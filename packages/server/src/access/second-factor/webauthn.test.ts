@@ -4,13 +4,13 @@ import { isoCBOR } from '@simplewebauthn/server/helpers';
 import { describe, expect, it } from 'vitest';
 import { coseKey, storedKey } from './cose-key.ts';
 import type { UserFactors } from './tfa-config.ts';
-import { answeringKey } from './webauthn.ts';
+import { verifyWebauthnAssertion } from './webauthn.ts';
 
 const origin = 'https://pve.example:8006';
-const party = { name: 'pve', id: 'pve.example', isOrigin: (given: string) => given === origin };
+const party = { name: 'pve', id: 'pve.example', isOrigin: (candidate: string) => candidate === origin };
 
 /** Builds the response that a browser sends after the key has signed the challenge. */
-function answer(id: string, privateKey: KeyObject, challenge: string, hash: string | null): string {
+function signedResponse(id: string, privateKey: KeyObject, challenge: string, hash: string | null): string {
   const clientData = Buffer.from(JSON.stringify({ type: 'webauthn.get', challenge, origin }));
   const sha256 = (data: string | Buffer) => createHash('sha256').update(data).digest();
   const authenticatorData = Buffer.concat([sha256(party.id), Buffer.from([1, 0, 0, 0, 9])]);
@@ -77,11 +77,21 @@ describe('security keys registered in Proxmox VE', () => {
     const factors: UserFactors = {
       webauthn: [{ id: 'f', description: 'mine', created: 1, entry: { cred_id: id, cred, counter: 3 } }],
     };
-    const found = await answeringKey(party, factors, challenge, answer(id, privateKey, challenge, hash));
+    const found = await verifyWebauthnAssertion(
+      party,
+      factors,
+      challenge,
+      signedResponse(id, privateKey, challenge, hash),
+    );
     expect(found).toMatchObject({ key: { id: 'f' }, counter: 9 });
-    const stranger = generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey;
+    const wrongKey = generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey;
     expect(
-      await answeringKey(party, factors, challenge, answer(id, stranger, challenge, 'sha256')),
+      await verifyWebauthnAssertion(
+        party,
+        factors,
+        challenge,
+        signedResponse(id, wrongKey, challenge, 'sha256'),
+      ),
     ).toBeUndefined();
   });
 
@@ -91,8 +101,8 @@ describe('security keys registered in Proxmox VE', () => {
     for (const written of [numbers(id), Buffer.from(numbers(id)).toString('base64')]) {
       const entry = { cred_id: written, cred, counter: 0 };
       const factors: UserFactors = { webauthn: [{ id: 'f', description: '', created: 1, entry }] };
-      const text = answer(id, privateKey as KeyObject, challenge, 'sha256');
-      expect(await answeringKey(party, factors, challenge, text)).toMatchObject({ counter: 9 });
+      const text = signedResponse(id, privateKey as KeyObject, challenge, 'sha256');
+      expect(await verifyWebauthnAssertion(party, factors, challenge, text)).toMatchObject({ counter: 9 });
     }
   });
 });

@@ -45,11 +45,11 @@ export function relyingParty(store: ConfigStore, host: string | undefined): Rely
   const id = options.id ?? url.hostname;
   // Browsers do not accept an IP address as relying party ID.
   if (isIP(id.replace(/^\[|\]$/g, '')) !== 0) return undefined;
-  const isOrigin = (given: string) => {
-    if (given === url.origin) return true;
-    if (options.origin === undefined || options['allow-subdomains'] === false || !URL.canParse(given))
+  const isOrigin = (candidate: string) => {
+    if (candidate === url.origin) return true;
+    if (options.origin === undefined || options['allow-subdomains'] === false || !URL.canParse(candidate))
       return false;
-    const other = new URL(given);
+    const other = new URL(candidate);
     return (
       other.protocol === 'https:' && other.port === url.port && other.hostname.endsWith(`.${url.hostname}`)
     );
@@ -94,7 +94,7 @@ export async function registrationOptions(
  * Verifies the browser's registration response for this challenge and returns the key to store. Throws
  * ParameterError if verification fails.
  */
-export async function registeredKey(
+export async function verifyWebauthnRegistration(
   party: RelyingParty,
   challenge: string,
   text: string,
@@ -125,7 +125,7 @@ export async function registeredKey(
  * Returns the options that the browser passes to navigator.credentials.get, or undefined if the user has no
  * enabled key.
  */
-export function keyQuestion(party: RelyingParty, factors: UserFactors) {
+export function webauthnRequestOptions(party: RelyingParty, factors: UserFactors) {
   const keys = (factors.webauthn ?? []).filter(isEnabled);
   if (keys.length === 0) return undefined;
   return {
@@ -143,7 +143,7 @@ export function keyQuestion(party: RelyingParty, factors: UserFactors) {
  * Verifies an authentication response. Returns the key that signed it and its new counter, or undefined if
  * verification fails.
  */
-export async function answeringKey(
+export async function verifyWebauthnAssertion(
   party: RelyingParty,
   factors: UserFactors,
   challenge: string,

@@ -29,12 +29,12 @@ export function formatEndedSessions({ generations, ended }: EndedSessions): stri
 }
 
 /** Ends all current sessions of a user. */
-export function endAllOf(sessions: EndedSessions, user: string): void {
+export function endUserSessions(sessions: EndedSessions, user: string): void {
   sessions.generations.set(user, (sessions.generations.get(user) ?? 0) + 1);
 }
 
 /** Ends one session and prunes expired entries. `until` and `now` are in seconds since the epoch. */
-export function endOne(sessions: EndedSessions, session: string, until: number, now: number): void {
+export function markSessionEnded(sessions: EndedSessions, session: string, until: number, now: number): void {
   for (const [other, end] of sessions.ended) if (end <= now) sessions.ended.delete(other);
   sessions.ended.set(session, until);
 }

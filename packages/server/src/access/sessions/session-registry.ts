@@ -32,7 +32,7 @@ const maxAgent = 200;
 type Row = [string, string, number, string, string, string, number, number];
 const columns = 'id, user, generation, remote, agent, factor, created, renewed';
 
-export class SessionBook {
+export class SessionRegistry {
   private readonly db: SqliteDatabase;
   private readonly sessions = new Map<string, { -readonly [K in keyof Session]: Session[K] }>();
 
@@ -57,7 +57,7 @@ export class SessionBook {
   begin(session: Omit<Session, 'created' | 'renewed' | 'seen'>, now: number): void {
     const agent = oneLine(session.agent).slice(0, maxAgent);
     const entry = { ...session, agent, created: now, renewed: now, seen: now };
-    this.makeRoom(now);
+    this.evictIfFull(now);
     this.sessions.set(session.id, entry);
     this.db
       .prepare<SqlValue[]>(`INSERT OR REPLACE INTO sessions (${columns}) VALUES (?,?,?,?,?,?,?,?)`)
@@ -65,10 +65,10 @@ export class SessionBook {
   }
 
   /** Records a ticket renewal. An unknown session, for example after the file was lost, is added as new. */
-  renew(one: Omit<Session, 'created' | 'renewed' | 'seen'>, now: number): void {
-    const { id, remote } = one;
+  renew(renewal: Omit<Session, 'created' | 'renewed' | 'seen'>, now: number): void {
+    const { id, remote } = renewal;
     const session = this.sessions.get(id);
-    if (!session) return this.begin(one, now);
+    if (!session) return this.begin(renewal, now);
     Object.assign(session, { remote, renewed: now, seen: now });
     this.db
       .prepare<SqlValue[]>('UPDATE sessions SET remote = ?, renewed = ? WHERE id = ?')
@@ -91,7 +91,7 @@ export class SessionBook {
 
   /** Returns the sessions whose tickets have not expired, newest first. */
   list(now: number): Session[] {
-    this.dropPast(now);
+    this.dropExpired(now);
     return [...this.sessions.values()].sort((a, b) => b.created - a.created);
   }
 
@@ -99,16 +99,16 @@ export class SessionBook {
     this.db.close();
   }
 
-  private makeRoom(now: number): void {
+  private evictIfFull(now: number): void {
     if (this.sessions.size < maxSessions) return;
-    this.dropPast(now);
+    this.dropExpired(now);
     for (const id of this.sessions.keys()) {
       if (this.sessions.size < maxSessions) return;
       this.forget(id);
     }
   }
 
-  private dropPast(now: number): void {
+  private dropExpired(now: number): void {
     for (const { id, renewed } of [...this.sessions.values()])
       if (renewed + this.life <= now) this.forget(id);
   }

@@ -6,12 +6,12 @@
 import { randomBytes } from 'node:crypto';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { rehearsed } from '../../config-store/dry-run.ts';
+import { skipInDryRun } from '../../config-store/dry-run.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
 import { editAccess, readEndedSessions } from '../access-documents.ts';
-import { type Clock, type TicketContent, ticketLife } from '../auth/ticket.ts';
-import { endAllOf, endOne } from './ended-sessions.ts';
-import { type Session, SessionBook } from './session-registry.ts';
+import { type Clock, type TicketContent, ticketLifetimeSeconds } from '../auth/ticket.ts';
+import { endUserSessions, markSessionEnded } from './ended-sessions.ts';
+import { type Session, SessionRegistry } from './session-registry.ts';
 
 /** The client of a login, used for the session list and for rate limits. */
 export interface Origin {
@@ -22,7 +22,7 @@ export interface Origin {
 }
 
 export class Sessions {
-  private readonly book: SessionBook | undefined;
+  private readonly registry: SessionRegistry | undefined;
 
   /** Without `file`, as in workers, sessions can be validated but not listed. */
   constructor(
@@ -30,19 +30,19 @@ export class Sessions {
     private readonly clock: Clock,
     file?: string,
   ) {
-    this.book = file === undefined ? undefined : new SessionBook(file, ticketLife);
+    this.registry = file === undefined ? undefined : new SessionRegistry(file, ticketLifetimeSeconds);
   }
 
   /** Starts a session and returns the content of its first ticket. */
   begin(user: string, origin: Origin, factor: string): TicketContent {
     const session = randomBytes(12).toString('hex');
     const generation = this.generation(user);
-    this.book?.begin({ id: session, user, generation, ...origin, factor }, this.now());
+    this.registry?.begin({ id: session, user, generation, ...origin, factor }, this.now());
     return { user, session, generation };
   }
 
   renewed({ session, ...content }: TicketContent, origin: Origin): void {
-    this.book?.renew({ id: session, ...content, ...origin, factor: '' }, this.now());
+    this.registry?.renew({ id: session, ...content, ...origin, factor: '' }, this.now());
   }
 
   generation(user: string): number {
@@ -53,23 +53,25 @@ export class Sessions {
    * Returns false if the session of a correctly signed ticket has ended. Runs on every request and costs only
    * two lookups.
    */
-  isOn({ user, session, generation }: TicketContent): boolean {
+  isActive({ user, session, generation }: TicketContent): boolean {
     const { generations, ended } = readEndedSessions(this.store);
     return (generations.get(user) ?? 0) === generation && !ended.has(session);
   }
 
   used({ session }: TicketContent): void {
-    this.book?.touch(session, this.now());
+    this.registry?.touch(session, this.now());
   }
 
   /** Returns the active sessions that started on this node, newest first. */
   list(): Session[] {
-    return (this.book?.list(this.now()) ?? []).filter(({ id, ...one }) => this.isOn({ ...one, session: id }));
+    return (this.registry?.list(this.now()) ?? []).filter(({ id, ...one }) =>
+      this.isActive({ ...one, session: id }),
+    );
   }
 
   /** Throws RyokanError 'not-found' if the session does not exist or the caller may not see its user. */
   require(id: string, isVisible: (user: string) => boolean): Session {
-    const found = this.list().find((one) => one.id === id && isVisible(one.user));
+    const found = this.list().find((session) => session.id === id && isVisible(session.user));
     if (!found) throw new RyokanError('not-found', msg('access.noSession')`session '${id}' does not exist`);
     return found;
   }
@@ -77,16 +79,18 @@ export class Sessions {
   /** Ends a session, which invalidates its tickets on all nodes. */
   async end(id: string, author: string): Promise<void> {
     const now = this.now();
-    await editAccess(this.store, author, ({ sessions }) => endOne(sessions, id, now + ticketLife, now));
-    if (!rehearsed(`ends the session ${id}`)) this.book?.forget(id);
+    await editAccess(this.store, author, ({ sessions }) =>
+      markSessionEnded(sessions, id, now + ticketLifetimeSeconds, now),
+    );
+    if (!skipInDryRun(`ends the session ${id}`)) this.registry?.forget(id);
   }
 
   async endAll(user: string, author: string): Promise<void> {
-    await editAccess(this.store, author, ({ sessions }) => endAllOf(sessions, user));
+    await editAccess(this.store, author, ({ sessions }) => endUserSessions(sessions, user));
   }
 
   close(): void {
-    this.book?.close();
+    this.registry?.close();
   }
 
   private now(): number {

@@ -30,13 +30,13 @@ import { tunnelSocketHandlers } from './migration/remote-migration.ts';
 import { replicationHandlers } from './migration/replication.ts';
 import { nodeNetworkHandlers } from './network/node-network.ts';
 import { trialHandlers } from './network/node-network-trial.ts';
-import { measurementHandlers } from './node/metrics.ts';
+import { metricsHandlers } from './node/metrics.ts';
 import { capabilityHandlers } from './node/node-capabilities.ts';
 import { hardwareHandlers } from './node/node-hardware.ts';
 import { nodeOptionHandlers } from './node/node-options.ts';
 import { powerHandlers } from './node/node-power.ts';
 import { nodeHandlers } from './node/nodes.ts';
-import { unusedFeatureHandlers } from './node/placeholders.ts';
+import { placeholderHandlers } from './node/placeholders.ts';
 import { taskHandlers } from './node/tasks.ts';
 import { agentHandlers } from './qemu/agent.ts';
 import { clusterQemuHandlers } from './qemu/cluster-qemu.ts';
@@ -56,7 +56,7 @@ export function daemonHandlers(table: HandlerTable, services: DaemonServices): v
   backupJobHandlers(table, services);
   auditHandlers(table, services);
   nodeHandlers(table, services);
-  measurementHandlers(table, services);
+  metricsHandlers(table, services);
   nodeNetworkHandlers(table, services);
   trialHandlers(table, services);
   nodeOptionHandlers(table, services);
@@ -87,5 +87,5 @@ export function daemonHandlers(table: HandlerTable, services: DaemonServices): v
   lxcHandlers(table, services);
   lxcConsoleHandlers(table, services);
   lxcTemplateHandler(table, services);
-  unusedFeatureHandlers(table, services);
+  placeholderHandlers(table, services);
 }

@@ -1,18 +1,18 @@
 import { expect, test } from 'vitest';
-import { type BridgePort, demandBridgeUse } from './bridge-access.ts';
+import { authorizeBridgeUse, type BridgePort } from './bridge-access.ts';
 
-const asked = (port: BridgePort) => {
+const checkedPaths = (port: BridgePort) => {
   const paths: string[] = [];
-  demandBridgeUse({ demand: (path) => void paths.push(path) }, port);
+  authorizeBridgeUse({ authorize: (path) => void paths.push(path) }, port);
   return paths.map((path) => path.replace('/sdn/zones/localnetwork/', ''));
 };
 
 test('checks the permission for every VLAN that a network device can reach', () => {
-  expect(asked({})).toEqual([]);
-  expect(asked({ bridge: 'vmbr0' })).toEqual(['vmbr0']);
-  expect(asked({ bridge: 'vmbr0', tag: 5 })).toEqual(['vmbr0/5']);
-  expect(asked({ bridge: 'vmbr0', tag: 5, trunks: '6;8-10' })).toEqual([
+  expect(checkedPaths({})).toEqual([]);
+  expect(checkedPaths({ bridge: 'vmbr0' })).toEqual(['vmbr0']);
+  expect(checkedPaths({ bridge: 'vmbr0', tag: 5 })).toEqual(['vmbr0/5']);
+  expect(checkedPaths({ bridge: 'vmbr0', tag: 5, trunks: '6;8-10' })).toEqual([
     ...['vmbr0/5', 'vmbr0/6', 'vmbr0/8', 'vmbr0/9', 'vmbr0/10'],
   ]);
-  expect(asked({ bridge: 'vmbr0', trunks: '6' })).toEqual(['vmbr0', 'vmbr0/6']);
+  expect(checkedPaths({ bridge: 'vmbr0', trunks: '6' })).toEqual(['vmbr0', 'vmbr0/6']);
 });

@@ -10,12 +10,13 @@ export interface BridgePort {
 }
 
 /** Requires SDN.Use on the bridge, or on each VLAN that the port specifies. Throws 403 otherwise. */
-export function demandBridgeUse(call: Pick<Call, 'demand'>, { bridge, tag, trunks }: BridgePort): void {
+export function authorizeBridgeUse(call: Pick<Call, 'authorize'>, { bridge, tag, trunks }: BridgePort): void {
   if (bridge === undefined) return;
   const path = `/sdn/zones/localnetwork/${bridge}`;
-  call.demand(tag === undefined ? path : `${path}/${tag}`, ['SDN.Use']);
+  call.authorize(tag === undefined ? path : `${path}/${tag}`, ['SDN.Use']);
   for (const range of (trunks ?? '').split(';').filter(Boolean)) {
     const [first = 0, last = first] = range.split('-').map(Number);
-    for (let vlan = first; vlan <= Math.min(last, 4094); vlan++) call.demand(`${path}/${vlan}`, ['SDN.Use']);
+    for (let vlan = first; vlan <= Math.min(last, 4094); vlan++)
+      call.authorize(`${path}/${vlan}`, ['SDN.Use']);
   }
 }

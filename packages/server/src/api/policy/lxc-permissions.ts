@@ -14,8 +14,8 @@ import { isUnprivileged } from '../../guests/lxc/ids.ts';
 import { parseNetDevice } from '../../guests/lxc/net-device.ts';
 import { newVolumeRequest, parseVolume, volumeKind } from '../../guests/lxc/volumes/volume-value.ts';
 import type { Call } from '../handler-table.ts';
-import { demandBridgeUse } from './bridge-access.ts';
-import { demandOn, demandTags, type GuestPlace } from './qemu-permissions.ts';
+import { authorizeBridgeUse } from './bridge-access.ts';
+import { authorizeOnGuest, authorizeTagChange, type GuestAclPaths } from './qemu-permissions.ts';
 
 const byKey = new Map<string, Privilege>();
 const assign = (privilege: Privilege, keys: string) => {
@@ -43,58 +43,62 @@ function privilegeFor(key: string): Privilege | 'root' {
  * Authorizes the creation of a container. Requires VM.Allocate and, for each option, the privilege needed to
  * change it.
  */
-export function demandLxcCreate(
+export function authorizeLxcCreate(
   call: Call,
   params: { readonly vmid: number; readonly pool?: string | undefined },
   change: ConfigChange,
 ): void {
   const { vmid, pool } = params;
-  const guest: GuestPlace = { path: `/vms/${vmid}`, pool: pool === undefined ? undefined : `/pool/${pool}` };
-  demandOn(call, guest, ['VM.Allocate']);
-  if (change.set.unprivileged === '0') call.demand('/', ['Sys.Modify']);
-  demandOptions(call, guest, change, {}, true);
+  const guest: GuestAclPaths = {
+    path: `/vms/${vmid}`,
+    pool: pool === undefined ? undefined : `/pool/${pool}`,
+  };
+  authorizeOnGuest(call, guest, ['VM.Allocate']);
+  if (change.set.unprivileged === '0') call.authorize('/', ['Sys.Modify']);
+  authorizeOptions(call, guest, change, {}, true);
 }
 
 /**
  * Checks the privilege for each changed key. The method definition has only checked that the caller has at
  * least one config privilege.
  */
-export function demandLxcChange(services: Services, call: Call, vmid: number, change: ConfigChange): void {
+export function authorizeLxcChange(services: Services, call: Call, vmid: number, change: ConfigChange): void {
   if (call.isRoot) return;
   const { properties } = salvageGuest(services.store, 'lxc', services.settings.node, vmid).file;
-  demandOptions(call, { path: `/vms/${vmid}` }, change, properties, isUnprivileged(properties));
+  authorizeOptions(call, { path: `/vms/${vmid}` }, change, properties, isUnprivileged(properties));
   const { tags } = change.set;
-  if (tags !== undefined || change.delete.includes('tags')) demandTags(services, call, properties.tags, tags);
+  if (tags !== undefined || change.delete.includes('tags'))
+    authorizeTagChange(services, call, properties.tags, tags);
 }
 
-function demandOptions(
+function authorizeOptions(
   call: Call,
-  guest: GuestPlace,
+  guest: GuestAclPaths,
   change: ConfigChange,
   present: Readonly<Record<string, string>>,
   unprivileged: boolean,
 ): void {
   if (call.isRoot) return;
-  for (const key of [...change.delete, ...change.revert]) demandKey(call, guest, key);
+  for (const key of [...change.delete, ...change.revert]) authorizeKey(call, guest, key);
   for (const [key, text] of Object.entries(change.set)) {
-    demandKey(call, guest, key);
+    authorizeKey(call, guest, key);
     if (isVolumeKey(key)) {
-      demandVolume(call, key, text);
+      authorizeVolume(call, key, text);
       const before = present[key];
-      if (before !== undefined) demandVolume(call, key, before);
-    } else if (key === 'features') demandFeatures(text, unprivileged);
-    else if (/^net\d+$/.test(key)) demandNetDeviceBridge(call, key, text);
+      if (before !== undefined) authorizeVolume(call, key, before);
+    } else if (key === 'features') authorizeFeatures(text, unprivileged);
+    else if (/^net\d+$/.test(key)) authorizeLxcNetDevice(call, key, text);
   }
 }
 
-function demandKey(call: Call, guest: GuestPlace, key: string): void {
+function authorizeKey(call: Call, guest: GuestAclPaths, key: string): void {
   const privilege = privilegeFor(key);
   if (privilege === 'root')
     throw new RyokanError('forbidden', msg('access.rootOption')`only root can set '${key}' config`);
-  demandOn(call, guest, [privilege]);
+  authorizeOnGuest(call, guest, [privilege]);
 }
 
-function demandVolume(call: Call, key: string, text: string): void {
+function authorizeVolume(call: Call, key: string, text: string): void {
   const value = parseVolume(key, text);
   if (volumeKind(value) !== 'volume') {
     throw new RyokanError(
@@ -103,17 +107,17 @@ function demandVolume(call: Call, key: string, text: string): void {
     );
   }
   const request = newVolumeRequest(value);
-  if (request) return call.demand(`/storage/${request.storage}`, ['Datastore.AllocateSpace']);
+  if (request) return call.authorize(`/storage/${request.storage}`, ['Datastore.AllocateSpace']);
   const storage = value.volume.slice(0, value.volume.indexOf(':'));
   if (storage !== '')
-    call.demand(`/storage/${storage}`, ['Datastore.Audit', 'Datastore.AllocateSpace'], true);
+    call.authorize(`/storage/${storage}`, ['Datastore.Audit', 'Datastore.AllocateSpace'], true);
 }
 
 /**
  * Only root may change features. The exception is `nesting` in an unprivileged container, which gives no
  * access to the host.
  */
-function demandFeatures(text: string, unprivileged: boolean): void {
+function authorizeFeatures(text: string, unprivileged: boolean): void {
   const others = text.split(',').filter((part) => !/^nesting=/.test(part));
   if (others.length === 0 && unprivileged) return;
   throw new RyokanError(
@@ -124,5 +128,5 @@ function demandFeatures(text: string, unprivileged: boolean): void {
   );
 }
 
-export const demandNetDeviceBridge = (call: Call, key: string, text: string): void =>
-  demandBridgeUse(call, parseNetDevice(key, text));
+export const authorizeLxcNetDevice = (call: Call, key: string, text: string): void =>
+  authorizeBridgeUse(call, parseNetDevice(key, text));

@@ -2,17 +2,17 @@
  * Checks that a caller may add a new guest to a pool. Users with permissions on the pool gain them on the
  * guest.
  */
-import { demandPool } from '../../access/pools.ts';
+import { assertPoolExists } from '../../access/pools.ts';
 import type { Services } from '../../guests/core/services.ts';
 import type { Call } from '../handler-table.ts';
 
 /** Throws 403 if the caller may not see the pool. Also throws if the pool does not exist. */
-export function demandPoolUse(
+export function authorizePoolUse(
   { store }: Pick<Services, 'store'>,
-  call: Pick<Call, 'demand'>,
+  call: Pick<Call, 'authorize'>,
   pool: string | undefined,
 ): void {
   if (pool === undefined) return;
-  call.demand(`/pool/${pool}`, ['VM.Allocate', 'Pool.Allocate', 'Pool.Audit'], true);
-  demandPool(store, pool);
+  call.authorize(`/pool/${pool}`, ['VM.Allocate', 'Pool.Allocate', 'Pool.Audit'], true);
+  assertPoolExists(store, pool);
 }

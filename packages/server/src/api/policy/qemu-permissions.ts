@@ -24,14 +24,14 @@ import { type ConfigChange, isVolumeKey } from '../../guests/qemu/config-change.
 import {
   isCdrom,
   isCloudInit,
-  namesVolume,
   newVolumeRequest,
   parseDrive,
+  refersToVolume,
   salvageDrive,
 } from '../../guests/qemu/drive-value.ts';
-import { demandReadVolume } from '../../storage/volume-access.ts';
+import { authorizeVolumeRead } from '../../storage/volume-access.ts';
 import type { Call } from '../handler-table.ts';
-import { demandBridgeUse } from './bridge-access.ts';
+import { authorizeBridgeUse } from './bridge-access.ts';
 
 const keysOf = (text: string): string[] => text.split(' ');
 
@@ -54,7 +54,7 @@ assign(
 );
 
 /** Options that also affect the node, namely its guest startup order and which of its CPUs are used. */
-const ofNode: ReadonlySet<string> = new Set(['startup', 'affinity']);
+const nodeAffectingKeys: ReadonlySet<string> = new Set(['startup', 'affinity']);
 
 /**
  * Returns the privilege needed to set an option. Unlisted options either affect the host or are new, so only
@@ -63,8 +63,8 @@ const ofNode: ReadonlySet<string> = new Set(['startup', 'affinity']);
 function privilegeFor(key: string, text: string | undefined): Privilege | 'root' {
   if (/^serial\d+$/.test(key)) return text === undefined || text === 'socket' ? 'VM.Config.HWType' : 'root';
   if (/^usb\d+$/.test(key))
-    return text !== undefined && isSpiceUsb(text) ? 'VM.Config.HWType' : mapped(key, text);
-  if (/^hostpci\d+$/.test(key)) return mapped(key, text);
+    return text !== undefined && isSpiceUsb(text) ? 'VM.Config.HWType' : passthroughPrivilege(key, text);
+  if (/^hostpci\d+$/.test(key)) return passthroughPrivilege(key, text);
   // The host's hardware RNG is slow, and a single guest could exhaust it.
   if (key === 'rng0') return text?.includes('/dev/hwrng') ? 'root' : 'VM.Config.HWType';
   if (/^virtiofs\d+$/.test(key)) return 'VM.Config.Disk';
@@ -78,7 +78,7 @@ function privilegeFor(key: string, text: string | undefined): Privilege | 'root'
  * Only root may pass through a raw host device. A mapped device needs VM.Config.HWType, and the permission on
  * the mapping is checked separately.
  */
-function mapped(key: string, text: string | undefined): Privilege | 'root' {
+function passthroughPrivilege(key: string, text: string | undefined): Privilege | 'root' {
   return text !== undefined && mappingOf(key, text) !== undefined ? 'VM.Config.HWType' : 'root';
 }
 
@@ -114,53 +114,62 @@ function isCloudInitValue(key: string, text: string | undefined): boolean {
  * Authorizes the creation of a VM. Requires VM.Allocate and, for each option, the privilege needed to change
  * it.
  */
-export function demandCreate(
+export function authorizeVmCreate(
   call: Call,
   params: { vmid: number; pool?: string },
   change: ConfigChange,
 ): void {
   const { vmid, pool } = params;
-  const guest: GuestPlace = { path: `/vms/${vmid}`, pool: pool === undefined ? undefined : `/pool/${pool}` };
-  demandOn(call, guest, ['VM.Allocate']);
-  demandOptions(call, guest, change, {});
+  const guest: GuestAclPaths = {
+    path: `/vms/${vmid}`,
+    pool: pool === undefined ? undefined : `/pool/${pool}`,
+  };
+  authorizeOnGuest(call, guest, ['VM.Allocate']);
+  authorizeOptions(call, guest, change, {});
 }
 
 /**
  * ACL paths on which a guest's permissions are checked: the guest's own path and, during creation, the path
  * of its future pool.
  */
-export interface GuestPlace {
+export interface GuestAclPaths {
   readonly path: string;
   readonly pool?: string | undefined;
 }
 
 /** Throws RyokanError 'forbidden' unless the caller has the privileges on the guest or on its future pool. */
-export function demandOn(
+export function authorizeOnGuest(
   call: Call,
-  { path, pool }: GuestPlace,
+  { path, pool }: GuestAclPaths,
   privileges: readonly Privilege[],
   any = false,
 ): void {
-  if (pool === undefined || !call.can(pool, privileges, any)) call.demand(path, privileges, any);
+  if (pool === undefined || !call.can(pool, privileges, any)) call.authorize(path, privileges, any);
 }
 
 /**
  * Checks the privilege for each changed key. The method definition has only checked that the caller has at
  * least one config privilege.
  */
-export function demandConfigChange(services: Services, call: Call, vmid: number, change: ConfigChange): void {
+export function authorizeVmConfigChange(
+  services: Services,
+  call: Call,
+  vmid: number,
+  change: ConfigChange,
+): void {
   if (call.isRoot) return;
   const { properties } = salvageGuest(services.store, 'qemu', services.settings.node, vmid).file;
-  demandOptions(call, { path: `/vms/${vmid}` }, change, properties);
+  authorizeOptions(call, { path: `/vms/${vmid}` }, change, properties);
   const { tags } = change.set;
-  if (tags !== undefined || change.delete.includes('tags')) demandTags(services, call, properties.tags, tags);
+  if (tags !== undefined || change.delete.includes('tags'))
+    authorizeTagChange(services, call, properties.tags, tags);
 }
 
 /**
  * Checks a tag change against the datacenter options, which can reserve tags for administrators and limit
  * other users to a list.
  */
-export function demandTags(
+export function authorizeTagChange(
   { store }: Pick<Services, 'store'>,
   call: Call,
   before: string | undefined,
@@ -177,42 +186,43 @@ export function demandTags(
   );
 }
 
-function demandOptions(
+function authorizeOptions(
   call: Call,
-  guest: GuestPlace,
+  guest: GuestAclPaths,
   change: ConfigChange,
   present: Readonly<Record<string, string>>,
 ): void {
   if (call.isRoot) return;
   // Check the current value as well, because both replacing and deleting a key remove that value.
-  for (const key of [...change.delete, ...change.revert]) demandKey(call, guest, key, present[key]);
+  for (const key of [...change.delete, ...change.revert]) authorizeKey(call, guest, key, present[key]);
   for (const [key, text] of Object.entries(change.set)) {
-    if (present[key] !== undefined) demandKey(call, guest, key, present[key]);
-    demandKey(call, guest, key, text);
-    if (isMappable(key)) demandMapping(call, key, text);
-    if (isVolumeKey(key)) demandVolume(call, key, text);
-    else if (/^net\d+$/.test(key)) demandBridge(call, text);
-    else if (key === 'vmstatestorage') call.demand(`/storage/${text}`, ['Datastore.AllocateSpace']);
+    if (present[key] !== undefined) authorizeKey(call, guest, key, present[key]);
+    authorizeKey(call, guest, key, text);
+    if (isMappable(key)) authorizeMapping(call, key, text);
+    if (isVolumeKey(key)) authorizeVolume(call, key, text);
+    else if (/^net\d+$/.test(key)) authorizeBridge(call, text);
+    else if (key === 'vmstatestorage') call.authorize(`/storage/${text}`, ['Datastore.AllocateSpace']);
     // The VM's owner can read any snippet that is passed to the VM, so require read access to it.
-    else if (key === 'cicustom') for (const [, volid] of customVolumes(text)) demandSource(call, volid);
+    else if (key === 'cicustom')
+      for (const [, volid] of customVolumes(text)) authorizeSourceVolume(call, volid);
   }
 }
 
-function demandKey(call: Call, guest: GuestPlace, key: string, text: string | undefined): void {
+function authorizeKey(call: Call, guest: GuestAclPaths, key: string, text: string | undefined): void {
   if (isCloudInitValue(key, text)) {
-    return demandOn(call, guest, ['VM.Config.Cloudinit', 'VM.Config.CDROM']);
+    return authorizeOnGuest(call, guest, ['VM.Config.Cloudinit', 'VM.Config.CDROM']);
   }
   if (/^ipconfig\d+$/.test(key) || byKey.get(key) === 'VM.Config.Cloudinit') {
-    return demandOn(call, guest, ['VM.Config.Cloudinit', 'VM.Config.Network'], true);
+    return authorizeOnGuest(call, guest, ['VM.Config.Cloudinit', 'VM.Config.Network'], true);
   }
-  if (key === 'lock') return demandSkiplock(call, true);
+  if (key === 'lock') return authorizeSkiplock(call, true);
   const privilege = privilegeFor(key, text);
   if (privilege === 'root') throw onlyRoot(key);
-  demandOn(call, guest, [privilege]);
-  if (ofNode.has(key)) call.demand('/', ['Sys.Modify']);
+  authorizeOnGuest(call, guest, [privilege]);
+  if (nodeAffectingKeys.has(key)) call.authorize('/', ['Sys.Modify']);
 }
 
-function demandVolume(call: Call, key: string, text: string): void {
+function authorizeVolume(call: Call, key: string, text: string): void {
   const drive = parseDrive(key, text);
   const source = drive['import-from'];
   if (drive.file.startsWith('/') || source?.startsWith('/')) {
@@ -221,67 +231,72 @@ function demandVolume(call: Call, key: string, text: string): void {
       msg('access.rootHostPath')`only root can use a path of the node as '${key}'`,
     );
   }
-  if (source !== undefined) demandSource(call, source);
+  if (source !== undefined) authorizeSourceVolume(call, source);
   // `cdrom` refers to the host's physical drive.
-  if (drive.file === 'cdrom') call.demand('/', ['Sys.Console']);
+  if (drive.file === 'cdrom') call.authorize('/', ['Sys.Console']);
   const cloudInit = newCloudInitStorage(drive);
-  if (cloudInit !== undefined) return call.demand(`/storage/${cloudInit}`, ['Datastore.AllocateSpace']);
+  if (cloudInit !== undefined) return call.authorize(`/storage/${cloudInit}`, ['Datastore.AllocateSpace']);
   const request = newVolumeRequest(drive);
-  if (request) return call.demand(`/storage/${request.storage}`, ['Datastore.AllocateSpace']);
-  if (!namesVolume(drive)) return;
+  if (request) return call.authorize(`/storage/${request.storage}`, ['Datastore.AllocateSpace']);
+  if (!refersToVolume(drive)) return;
   const { storage, name } = parseVolumeId(drive.file);
-  call.demand(`/storage/${storage}`, ['Datastore.Audit', 'Datastore.AllocateSpace'], true);
+  call.authorize(`/storage/${storage}`, ['Datastore.Audit', 'Datastore.AllocateSpace'], true);
   // A LUN is not owned by any guest and could contain anything, including the volume group of another
   // storage.
-  if (tryParseVolumeName(name)?.kind === 'lun') demandReadVolume(call, { storage, content: 'images' });
+  if (tryParseVolumeName(name)?.kind === 'lun') authorizeVolumeRead(call, { storage, content: 'images' });
 }
 
 /** Requires read access to a source volume, because a copy exposes all of its contents. */
-function demandSource(call: Call, volid: string): void {
+function authorizeSourceVolume(call: Call, volid: string): void {
   const { storage, name } = parseVolumeId(tryParseArchiveMember(volid)?.archive ?? volid);
   const volume = parseVolumeName(name);
   const content = volume.kind === 'image' ? 'images' : volume.content;
-  demandReadVolume(call, { storage, content, ...(volume.vmid === undefined ? {} : { vmid: volume.vmid }) });
+  authorizeVolumeRead(call, {
+    storage,
+    content,
+    ...(volume.vmid === undefined ? {} : { vmid: volume.vmid }),
+  });
 }
 
 /**
  * Checks permissions for the host devices and networks of a copied VM. They need the same permissions as in a
  * new VM.
  */
-export function demandDevices(call: Call, properties: Readonly<Record<string, string>>): void {
+export function authorizeVmDevices(call: Call, properties: Readonly<Record<string, string>>): void {
   if (call.isRoot) return;
   for (const [key, text] of Object.entries(properties)) {
-    if (/^net\d+$/.test(key)) demandBridge(call, text);
+    if (/^net\d+$/.test(key)) authorizeBridge(call, text);
     else if (isMappable(key)) {
       if (privilegeFor(key, text) === 'root') throw onlyRoot(key);
-      demandMapping(call, key, text);
-    } else if (isVolumeKey(key) && parseDrive(key, text).file === 'cdrom') call.demand('/', ['Sys.Console']);
+      authorizeMapping(call, key, text);
+    } else if (isVolumeKey(key) && parseDrive(key, text).file === 'cdrom')
+      call.authorize('/', ['Sys.Console']);
   }
 }
 
 const isMappable = (key: string): boolean => /^(?:cpu|usb\d+|hostpci\d+|virtiofs\d+)$/.test(key);
 
-function demandMapping(call: Call, key: string, text: string): void {
+function authorizeMapping(call: Call, key: string, text: string): void {
   const mapping = mappingOf(key, text);
-  if (mapping !== undefined) call.demand(mapping, ['Mapping.Use']);
+  if (mapping !== undefined) call.authorize(mapping, ['Mapping.Use']);
 }
 
 const onlyRoot = (key: string) =>
   new RyokanError('forbidden', msg('access.rootOption')`only root can set '${key}' config`);
 
-const demandBridge = (call: Call, text: string): void =>
-  demandBridgeUse(call, parsePropertyString(qemuNetFields, text));
+const authorizeBridge = (call: Call, text: string): void =>
+  authorizeBridgeUse(call, parsePropertyString(qemuNetFields, text));
 
 /** Overriding a guest lock requires Sys.Modify on `/`. API tokens with that privilege are allowed too. */
-export function demandSkiplock(call: Call, skiplock: boolean | undefined): void {
-  if (skiplock) call.demand('/', ['Sys.Modify']);
+export function authorizeSkiplock(call: Call, skiplock: boolean | undefined): void {
+  if (skiplock) call.authorize('/', ['Sys.Modify']);
 }
 
 /**
  * Requires Datastore.AllocateSpace on each storage that a request names for temporary use, even if the
  * storage ends up unused.
  */
-export function demandSpace(call: Call, ...storages: readonly (string | undefined)[]): void {
+export function authorizeAllocateSpace(call: Call, ...storages: readonly (string | undefined)[]): void {
   for (const storage of storages)
-    if (storage !== undefined) call.demand(`/storage/${storage}`, ['Datastore.AllocateSpace']);
+    if (storage !== undefined) call.authorize(`/storage/${storage}`, ['Datastore.AllocateSpace']);
 }

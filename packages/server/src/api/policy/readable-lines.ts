@@ -10,10 +10,10 @@ import { canModifyPath } from '../authorize.ts';
 import type { Call } from '../handler-table.ts';
 import { visibleUsers } from './visible-users.ts';
 
-type Reads = (line: string) => boolean;
+type LineFilter = (line: string) => boolean;
 
 /** Privileges that allow seeing a group, as in GET /access/groups. */
-export const seesGroup: readonly Privilege[] = ['User.Modify', 'Sys.Audit', 'Group.Allocate'];
+export const groupViewPrivileges: readonly Privilege[] = ['User.Modify', 'Sys.Audit', 'Group.Allocate'];
 
 /**
  * Returns a filter for the ACL paths that the caller may see, as in GET /access/acl. Auditors see all paths,
@@ -25,7 +25,7 @@ export function visibleRules(call: Call): (path: string) => boolean {
 }
 
 /** Returns a filter for the lines of the document at `path`. `config` is the current user config. */
-export function readableLines(path: string, config: UserConfigView, call: Call): Reads {
+export function readableLines(path: string, config: UserConfigView, call: Call): LineFilter {
   if (path === userCfg) return readableAccess(config, call);
   const vmid = /^nodes\/[^/]+\/(?:qemu-server|lxc)\/(\d+)\.conf$|^firewall\/(\d+)\.fw$/.exec(path);
   if (!vmid) return () => true;
@@ -33,13 +33,13 @@ export function readableLines(path: string, config: UserConfigView, call: Call):
   return () => mayRead;
 }
 
-function readableAccess(config: UserConfigView, call: Call): Reads {
+function readableAccess(config: UserConfigView, call: Call): LineFilter {
   const seesUser = visibleUsers(config, call, ['User.Modify', 'Sys.Audit']);
   const seesRule = visibleRules(call);
   const readers: Readonly<Record<string, (fields: readonly string[]) => boolean>> = {
     user: ([id = '']) => seesUser(id) || !config.users.has(id),
     token: ([id = '']) => seesUser(splitTokenId(id)?.user ?? id),
-    group: ([id]) => call.can(`/access/groups/${id}`, seesGroup, true),
+    group: ([id]) => call.can(`/access/groups/${id}`, groupViewPrivileges, true),
     pool: ([id]) => call.can(`/pool/${id}`, ['Pool.Audit']),
     role: () => true,
     acl: ([, path = '']) => seesRule(path),

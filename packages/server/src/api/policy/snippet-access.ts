@@ -9,7 +9,7 @@ import type { Call } from '../handler-table.ts';
  * Throws 'forbidden' unless the caller may change every guest that uses the snippet. A snippet is either a
  * guest's cloud-init data or a hook script that runs as root.
  */
-export async function demandSnippetChange(
+export async function authorizeSnippetChange(
   services: Pick<Services, 'store' | 'storage'>,
   call: Pick<Call, 'isRoot' | 'can'>,
   volid: string,

@@ -1,10 +1,10 @@
 /** Decides which addresses the node may fetch URLs from on behalf of a user. */
 import { datacenterOption } from '../../config-store/documents/datacenter-options.ts';
 import type { Services } from '../../guests/core/services.ts';
-import type { Reach } from '../../host/net/egress-policy.ts';
+import type { EgressPolicy } from '../../host/net/egress-policy.ts';
 
 /** Node administrators may use any address. Other users are limited by the datacenter option `url-reach`. */
-export function urlReach({ access, settings, store }: Services, user: string): Reach {
+export function urlReach({ access, settings, store }: Services, user: string): EgressPolicy {
   if (user === 'root@pam' || access.privileges(user, `/nodes/${settings.node}`).has('Sys.Modify'))
     return 'any';
   const option = datacenterOption(store, 'url-reach');

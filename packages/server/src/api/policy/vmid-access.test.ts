@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { MemoryStore } from '../../config-store/memory-store.ts';
 import { unusedVmid } from '../../guests/core/next-vmid.ts';
 import type { StorageManager, Volume } from '../../storage/manager.ts';
-import { demandVmidFree } from './vmid-access.ts';
+import { authorizeVmidUse } from './vmid-access.ts';
 
 const volume: Volume = {
   volid: 'local:100/vm-100-disk-7.raw',
@@ -31,10 +31,10 @@ test('skips a VMID with leftover disks when picking the next free one', async ()
 });
 
 test('allows a VMID with leftover disks only for callers who can already access them', async () => {
-  const outcome = (rights: Readonly<Record<string, readonly Privilege[]>>, vmid = 100) => {
+  const outcome = (privilegesByPath: Readonly<Record<string, readonly Privilege[]>>, vmid = 100) => {
     const can = (path: string, privs: readonly Privilege[]) =>
-      privs.every((priv) => rights[path]?.includes(priv));
-    return demandVmidFree({ storage }, { can, demand: () => {} }, vmid).then(
+      privs.every((priv) => privilegesByPath[path]?.includes(priv));
+    return authorizeVmidUse({ storage }, { can, authorize: () => {} }, vmid).then(
       () => 'free',
       (error: Error) => error.message,
     );

@@ -10,9 +10,9 @@ import type { Call } from '../handler-table.ts';
  * Throws 'exists' if an earlier guest left disks under this VMID that the caller may not read. The new guest
  * would become their owner.
  */
-export async function demandVmidFree(
+export async function authorizeVmidUse(
   { storage }: Pick<Services, 'storage'>,
-  call: Pick<Call, 'can' | 'demand'>,
+  call: Pick<Call, 'can' | 'authorize'>,
   vmid: number,
 ): Promise<void> {
   const left = await leftoverVolumes(storage, vmid);

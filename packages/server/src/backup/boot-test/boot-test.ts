@@ -10,7 +10,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg, withTexts } from '@ryokan/api/text.ts';
 import { guestLock } from '../../guests/core/guest-lock.ts';
-import { changeFile, claimGuest } from '../../guests/core/guest-store.ts';
+import { claimGuest, updateGuestConfigFile } from '../../guests/core/guest-store.ts';
 import { runApprovedScript } from '../../guests/core/hookscript.ts';
 import { VmidAssigner } from '../../guests/core/next-vmid.ts';
 import type { Services } from '../../guests/core/services.ts';
@@ -19,13 +19,13 @@ import { startContainer } from '../../guests/lxc/lifecycle/start.ts';
 import { withGuestAgent } from '../../guests/qemu/agent/agent.ts';
 import { hasAgent, withQmp } from '../../guests/qemu/lifecycle/power.ts';
 import { isRunning } from '../../guests/qemu/lifecycle/process.ts';
-import { startGuest } from '../../guests/qemu/lifecycle/start.ts';
+import { startVm } from '../../guests/qemu/lifecycle/start.ts';
 import { qemuRunPaths } from '../../guests/qemu/run-paths.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { RateLimit } from '../../util/rate-limit.ts';
 import { withTimeLimit } from '../../util/timeout.ts';
 import { restoreContainer } from '../container/restore-container.ts';
-import { noteState } from '../guest-state.ts';
+import { updateBackupState } from '../guest-state.ts';
 import { type BackupSource, isOfVm } from '../restore/source.ts';
 import { dropGuest, dropGuestUndo } from '../restore/temporary-guest.ts';
 import { withOverlaidGuest } from '../vm/live-restore.ts';
@@ -68,10 +68,10 @@ export async function bootTest(
   try {
     const seconds = await testGuest(services, options, task);
     task.log(msg('backup.upAfter')`the guest was up after ${seconds} seconds`);
-    await noteState(store, vmid, { test: { ...fact, seconds } });
+    await updateBackupState(store, vmid, { test: { ...fact, seconds } });
   } catch (error) {
-    const why = withTexts({ problem: textOf(error) });
-    if (!task.signal.aborted) await noteState(store, vmid, { test: { ...fact, ...why } });
+    const failure = withTexts({ problem: textOf(error) });
+    if (!task.signal.aborted) await updateBackupState(store, vmid, { test: { ...fact, ...failure } });
     throw error;
   }
 }
@@ -93,8 +93,8 @@ async function testGuest(services: Services, options: BootTestOptions, task: Tas
   const common = { source, storage, unique: true, isolated: true };
   const test = () =>
     type === 'qemu'
-      ? untilUp(services, vmid, options, task)
-      : untilContainerUp(services, vmid, options, task);
+      ? waitForVmBoot(services, vmid, options, task)
+      : waitForContainerBoot(services, vmid, options, task);
   let seconds = 0;
   try {
     await guestLock(services, type, vmid, task, async () => {
@@ -110,7 +110,7 @@ async function testGuest(services: Services, options: BootTestOptions, task: Tas
           try {
             seconds = await test();
           } finally {
-            await end();
+            await quitQemu();
           }
         });
         return;
@@ -126,12 +126,12 @@ async function testGuest(services: Services, options: BootTestOptions, task: Tas
   return seconds;
 
   /** Stops QEMU while the backup is still being served. Otherwise QEMU would block on it. */
-  async function end(): Promise<void> {
+  async function quitQemu(): Promise<void> {
     await withQmp(services, vmid, (qmp) => qmp.execute('quit')).catch(() => {});
   }
 }
 
-async function untilUp(
+async function waitForVmBoot(
   services: Services,
   vmid: number,
   options: BootTestOptions,
@@ -139,15 +139,15 @@ async function untilUp(
 ): Promise<number> {
   const { marker, timeout } = options;
   if (marker !== undefined)
-    await changeFile(services, vmid, task.user, ({ properties, ...file }) => ({
+    await updateGuestConfigFile(services, vmid, task.user, ({ properties, ...file }) => ({
       ...file,
       properties: { serial0: 'socket', ...properties },
     }));
   const begin = performance.now();
-  await startGuest(services, vmid, {}, task);
+  await startVm(services, vmid, {}, task);
   const limit = withTimeLimit(task.signal, timeout * 1000);
   try {
-    await untilSigns(services, vmid, options, limit, task);
+    await waitForBootSignals(services, vmid, options, limit, task);
   } catch (error) {
     task.signal.throwIfAborted();
     if (!limit.aborted) throw error;
@@ -168,18 +168,19 @@ async function untilUp(
 }
 
 /** Waits for every boot signal that the options specify, or for the guest agent if they specify none. */
-async function untilSigns(
+async function waitForBootSignals(
   services: Services,
   vmid: number,
   { vmid: original, marker, screenMarker, script }: BootTestOptions,
   limit: AbortSignal,
   task: TaskContext,
 ): Promise<void> {
-  if (marker !== undefined) await untilMarker(qemuRunPaths(services.paths, vmid).serial(0), marker, limit);
-  if (screenMarker !== undefined) await untilOnScreen(services, vmid, original, screenMarker, limit);
-  if (script !== undefined) await untilScript(services, vmid, script, limit, task);
+  if (marker !== undefined)
+    await waitForSerialMarker(qemuRunPaths(services.paths, vmid).serial(0), marker, limit);
+  if (screenMarker !== undefined) await waitForScreenMarker(services, vmid, original, screenMarker, limit);
+  if (script !== undefined) await waitForScript(services, vmid, script, limit, task);
   if ((marker ?? screenMarker ?? script) !== undefined) return;
-  if (hasAgent(services, vmid)) return untilAgent(services, vmid, limit);
+  if (hasAgent(services, vmid)) return waitForAgent(services, vmid, limit);
   throw new RyokanError(
     'parameter',
     msg(
@@ -189,29 +190,29 @@ async function untilSigns(
 }
 
 /** Interval in ms for polling a booting guest. */
-const pause = 1000;
+const pollIntervalMs = 1000;
 
 /**
  * Interval in ms for polling the screen. It is longer because each OCR pass takes about a second of CPU time.
  */
-const readingPause = 3000;
+const ocrIntervalMs = 3000;
 
-async function untilAgent(services: Services, vmid: number, signal: AbortSignal): Promise<void> {
+async function waitForAgent(services: Services, vmid: number, signal: AbortSignal): Promise<void> {
   for (;;) {
     signal.throwIfAborted();
-    const answers = await withGuestAgent(services, vmid, (agent) => agent.call('guest-ping'), {
+    const isResponding = await withGuestAgent(services, vmid, (agent) => agent.call('guest-ping'), {
       signal,
     }).then(
       () => true,
       () => false,
     );
-    if (answers) return;
-    await sleep(pause, undefined, { signal });
+    if (isResponding) return;
+    await sleep(pollIntervalMs, undefined, { signal });
   }
 }
 
 /** Waits for the marker on the serial console. The marker may be split across chunks. */
-async function untilMarker(socket: string, marker: string, signal: AbortSignal): Promise<void> {
+async function waitForSerialMarker(socket: string, marker: string, signal: AbortSignal): Promise<void> {
   const console = connect(socket);
   const stop = () => console.destroy();
   signal.addEventListener('abort', stop, { once: true });
@@ -232,7 +233,7 @@ async function untilMarker(socket: string, marker: string, signal: AbortSignal):
   }
 }
 
-async function untilOnScreen(
+async function waitForScreenMarker(
   services: Services,
   vmid: number,
   original: number,
@@ -249,7 +250,7 @@ async function untilOnScreen(
       },
     );
     if (showsText(text, marker)) return;
-    await sleep(readingPause, undefined, { signal });
+    await sleep(ocrIntervalMs, undefined, { signal });
   }
   throw new RyokanError(
     'failed',
@@ -257,7 +258,7 @@ async function untilOnScreen(
   );
 }
 
-async function untilScript(
+async function waitForScript(
   services: Services,
   vmid: number,
   script: string,
@@ -272,7 +273,7 @@ async function untilScript(
       () => false,
     );
     if (isUp) return task.log(msg('backup.scriptPassed')`'${script}' has found the guest in order`);
-    await sleep(pause, undefined, { signal });
+    await sleep(pollIntervalMs, undefined, { signal });
   }
 }
 
@@ -290,7 +291,7 @@ async function takeScreenshot(services: Services, vmid: number, original: number
  * A container counts as booted if its init is still running after a few seconds. An optional script can
  * perform a stricter check.
  */
-async function untilContainerUp(
+async function waitForContainerBoot(
   services: Services,
   vmid: number,
   { script, timeout }: BootTestOptions,
@@ -299,7 +300,7 @@ async function untilContainerUp(
   const begin = performance.now();
   await startContainer(services, vmid, {}, task);
   if (script !== undefined)
-    await untilScript(services, vmid, script, withTimeLimit(task.signal, timeout * 1000), task);
+    await waitForScript(services, vmid, script, withTimeLimit(task.signal, timeout * 1000), task);
   else await sleep(5000, undefined, { signal: task.signal });
   if (!isContainerRunning(services.paths, vmid))
     throw new RyokanError(

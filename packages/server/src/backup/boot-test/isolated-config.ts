@@ -10,7 +10,7 @@ import {
   formatDrive,
   isCdrom,
   isCloudInit,
-  namesVolume,
+  refersToVolume,
   salvageDrive,
 } from '../../guests/qemu/drive-value.ts';
 
@@ -51,7 +51,7 @@ export function isolatedVmConfig(
 function isolatedDrive(key: string, text: string): string | undefined {
   const drive = salvageDrive(key, text);
   if (!drive) return undefined;
-  if (namesVolume(drive) && isCloudInit(drive)) return text;
+  if (refersToVolume(drive) && isCloudInit(drive)) return text;
   if (!isCdrom(drive)) return undefined;
   return /^[^:/]+:iso\//.test(drive.file) ? text : formatDrive(key, { file: 'none', media: 'cdrom' });
 }

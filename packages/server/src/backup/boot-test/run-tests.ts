@@ -7,14 +7,14 @@ import type { Services } from '../../guests/core/services.ts';
 import { hasAgent } from '../../guests/qemu/lifecycle/power.ts';
 import { verifyBackup } from '../../storage/datastore/verify.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import { noteState } from '../guest-state.ts';
+import { updateBackupState } from '../guest-state.ts';
 import { type GuestResult, reportRun } from '../report.ts';
 import { withBackup, withStoredBackup } from '../restore/source.ts';
 import type { BackupGuest } from '../run.ts';
 import { bootTest } from './boot-test.ts';
 
 /** Maximum time that a guest may take to boot. */
-const timeout = 600;
+const bootTimeoutSeconds = 600;
 
 /**
  * Returns the backup results with the boot test results added. A failed boot is only a warning, because the
@@ -27,9 +27,9 @@ export async function testBackups(
   task: TaskContext,
 ): Promise<GuestResult[]> {
   // Without a guest agent, there is no way to detect that a VM has booted.
-  const canTell = ({ vmid, volid }: GuestResult) =>
+  const isTestable = ({ vmid, volid }: GuestResult) =>
     volid !== undefined && (!isVmBackup(volid) || hasAgent(services, vmid));
-  const testable = results.filter(canTell);
+  const testable = results.filter(isTestable);
   if (testable.length === 0) {
     task.log(
       msg(
@@ -40,7 +40,8 @@ export async function testBackups(
   }
   const chosen = new Set(which === 'all' ? testable : [testable[randomInt(testable.length)]]);
   const tested: GuestResult[] = [];
-  for (const one of results) tested.push(chosen.has(one) ? await testOf(services, one, task) : one);
+  for (const result of results)
+    tested.push(chosen.has(result) ? await runBootTest(services, result, task) : result);
   return tested;
 }
 
@@ -54,7 +55,9 @@ export async function testNewest(
 ): Promise<void> {
   const volumes = await services.storage.list(storage, { content: 'backup' });
   const newest = guests.map(({ vmid }): GuestResult => {
-    const own = volumes.filter((one) => one.vmid === vmid).sort((a, b) => (a.ctime ?? 0) - (b.ctime ?? 0));
+    const own = volumes
+      .filter((volume) => volume.vmid === vmid)
+      .sort((a, b) => (a.ctime ?? 0) - (b.ctime ?? 0));
     const last = own.at(-1);
     // A selected guest that has no backup counts as a failed test.
     return last
@@ -64,11 +67,11 @@ export async function testNewest(
   const which = options['boot-test'] === 'random' ? 'random' : 'all';
   const chosen =
     which === 'all' || newest.length === 0 ? newest : [newest[randomInt(newest.length)] as GuestResult];
-  const whole: GuestResult[] = [];
-  for (const one of chosen) whole.push(await compared(services, one, task));
+  const verified: GuestResult[] = [];
+  for (const result of chosen) verified.push(await verifyResult(services, result, task));
   const isBad = ({ test = 'ok' }: GuestResult) => test !== 'ok';
-  const sound = whole.filter((one) => !isBad(one));
-  const results = [...whole.filter(isBad), ...(await testBackups(services, 'all', sound, task))];
+  const intact = verified.filter((result) => !isBad(result));
+  const results = [...verified.filter(isBad), ...(await testBackups(services, 'all', intact, task))];
   await reportRun(services, options, results);
   const failed = results.filter(isBad).map(({ vmid }) => `guest ${vmid}`);
   if (failed.length === 0) return task.log(msg('backup.tested')`INFO: ${results.length} backups tested`);
@@ -81,7 +84,11 @@ export async function testNewest(
 /**
  * Verifies a deduplicated backup by reading all of it. Archives are skipped because they have no checksums.
  */
-async function compared(services: Services, result: GuestResult, task: TaskContext): Promise<GuestResult> {
+async function verifyResult(
+  services: Services,
+  result: GuestResult,
+  task: TaskContext,
+): Promise<GuestResult> {
   const { volid = '', vmid } = result;
   if (!isDeduplicated(volid)) return result;
   const { upid, signal } = task;
@@ -99,14 +106,14 @@ async function compared(services: Services, result: GuestResult, task: TaskConte
   if (problem === undefined) return result;
   task.warn(msg('backup.notRestorable')`the backup '${volid}' cannot be restored: ${problem}`);
   const time = Math.floor(Date.now() / 1000);
-  await noteState(services.store, vmid, { test: { time, volume: volid, ...withTexts({ problem }) } });
+  await updateBackupState(services.store, vmid, { test: { time, volume: volid, ...withTexts({ problem }) } });
   return { ...result, test: String(problem) };
 }
 
-async function testOf(services: Services, result: GuestResult, task: TaskContext): Promise<GuestResult> {
+async function runBootTest(services: Services, result: GuestResult, task: TaskContext): Promise<GuestResult> {
   const { vmid, volid: volume = '' } = result;
-  const sign = { marker: undefined, screenMarker: undefined, script: undefined };
-  const options = { storage: undefined, ...sign, timeout };
+  const markers = { marker: undefined, screenMarker: undefined, script: undefined };
+  const options = { storage: undefined, ...markers, timeout: bootTimeoutSeconds };
   try {
     await withBackup(services.storage, volume, (source) =>
       bootTest(services, { ...options, volume, source, vmid }, task),
@@ -114,7 +121,7 @@ async function testOf(services: Services, result: GuestResult, task: TaskContext
     return { ...result, test: 'ok' };
   } catch (error) {
     task.signal.throwIfAborted();
-    await task.takeBack();
+    await task.rollBack();
     task.warn(msg('backup.bootTestFailed')`boot test of guest ${vmid} failed: ${textOf(error)}`);
     return { ...result, test: messageOf(error) };
   }

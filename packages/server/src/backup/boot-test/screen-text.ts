@@ -8,12 +8,12 @@ import { msg } from '@ryokan/api/text.ts';
 import { run } from '../../host/process/exec.ts';
 import { sandboxed } from '../../host/process/sandbox.ts';
 
-const reader = '/usr/bin/tesseract';
+const tesseractPath = '/usr/bin/tesseract';
 const limits = { memory: 2 * 1024 ** 3, cpu: 120 };
 
 /** Throws if Tesseract is not installed. It is an optional package that only this feature needs. */
-export async function demandScreenReader(): Promise<void> {
-  await access(reader).catch((cause: unknown) => {
+export async function assertTesseractInstalled(): Promise<void> {
+  await access(tesseractPath).catch((cause: unknown) => {
     throw new RyokanError(
       'unsupported',
       msg(
@@ -33,7 +33,7 @@ export async function textInPicture(path: string, signal: AbortSignal): Promise<
   try {
     // Without the thread limit, Tesseract uses all CPUs. Page segmentation mode 11 finds text anywhere in the
     // image.
-    const args = ['OMP_THREAD_LIMIT=1', reader, 'stdin', 'stdout', '--psm', '11'];
+    const args = ['OMP_THREAD_LIMIT=1', tesseractPath, 'stdin', 'stdout', '--psm', '11'];
     const command = await sandboxed({ ...limits, read: {} }, '/usr/bin/env', args);
     return (await run(command.program, command.args, { signal, stdin: picture.fd })).stdout;
   } finally {

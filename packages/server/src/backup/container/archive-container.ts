@@ -16,17 +16,17 @@ import { readGuest } from '../../guests/core/guest-store.ts';
 import { containerCgroup } from '../../guests/lxc/cgroup.ts';
 import { requireLxcConfig } from '../../guests/lxc/config.ts';
 import { mountOf } from '../../guests/lxc/copy/fill-volume.ts';
-import { withMoment } from '../../guests/lxc/copy/point-in-time.ts';
+import { withPointInTime } from '../../guests/lxc/copy/point-in-time.ts';
 import { stagePath } from '../../guests/lxc/host-input.ts';
 import { idRanges } from '../../guests/lxc/ids.ts';
 import { thawContainerUndo } from '../../guests/lxc/lifecycle/freeze.ts';
 import { isRunning, monitorProcess } from '../../guests/lxc/lifecycle/process.ts';
-import { demandContainerSnapshots } from '../../guests/lxc/snapshot/operations.ts';
+import { assertContainerSupportsSnapshots } from '../../guests/lxc/snapshot/operations.ts';
 import { runInRoot } from '../../guests/lxc/template/root-sandbox.ts';
 import {
   type ContainerVolume,
   containerVolumes,
-  type MountHow,
+  type MountArgsProvider,
   mountVolumes,
   unmountAll,
 } from '../../guests/lxc/volumes/task-mount.ts';
@@ -45,7 +45,7 @@ import { type CopiedTree, withCopiedTree } from './copied-tree.ts';
 import { excludeOptions } from './excludes.ts';
 
 /** Name of the temporary volume snapshots that the backup reads from. */
-const momentName = 'vzdump';
+const snapshotName = 'vzdump';
 
 /** Directory inside the archive that contains the config. */
 export const configFolder = 'etc/vzdump';
@@ -92,7 +92,7 @@ export function volumesInBackup(properties: ConfigProperties): {
 } {
   const volumes = containerVolumes(properties);
   const isIncluded = ({ key, value }: ContainerVolume) => key === 'rootfs' || value.backup === true;
-  return { included: volumes.filter(isIncluded), excluded: volumes.filter((one) => !isIncluded(one)) };
+  return { included: volumes.filter(isIncluded), excluded: volumes.filter((volume) => !isIncluded(volume)) };
 }
 
 /** Writes the archive. The caller must hold the guest lock. */
@@ -111,11 +111,11 @@ export async function archiveContainer(
     task.log(msg('backup.mountExcluded')`excluding mount point ${key} ('${value.mp ?? ''}') from backup`);
   const owner = { services, vmid, ids: idRanges(requireLxcConfig(properties, vmid)) };
   const readFrom = (tree: TreeSource) => writeTrees(owner, included, output, options, task, tree);
-  const read = (how?: MountHow) => readFrom({ how });
+  const read = (how?: MountArgsProvider) => readFrom({ how });
   if (!isRunning(services.paths, vmid)) return read();
   if (options.mode === 'snapshot' && (await canSnapshot(services, properties, task))) {
     const disks = included.map(({ key, value }) => ({ key, volid: value.volume }));
-    return withMoment(services, vmid, momentName, disks, task, (snapshot) =>
+    return withPointInTime(services, vmid, snapshotName, disks, task, (snapshot) =>
       read(async ({ value }, target) => {
         const { format } = await services.storage.info(value.volume);
         const { source } = await services.storage.imageSource(value.volume, snapshot);
@@ -126,11 +126,12 @@ export async function archiveContainer(
   // The container may shut down during the first copy pass.
   const suspended = (work: () => Promise<void>) =>
     isRunning(services.paths, vmid) ? whileFrozen(services, vmid, task, work) : work();
-  if (!options.isShort && (await copyFirst(owner, included, options, task, suspended, readFrom))) return;
-  await suspended(() => read(asMounted(services, vmid)));
+  if (!options.isShort && (await archiveFromCopy(owner, included, options, task, suspended, readFrom)))
+    return;
+  await suspended(() => read(mountLiveFileSystems(services, vmid)));
 }
 
-async function copyFirst(
+async function archiveFromCopy(
   owner: VolumeOwner,
   volumes: readonly ContainerVolume[],
   { scratch, limit, choose }: ArchiveContainerOptions,
@@ -140,9 +141,9 @@ async function copyFirst(
 ): Promise<boolean> {
   const { services, vmid } = owner;
   try {
-    const root = await mountVolumes(owner, volumes, task, asMounted(services, vmid));
-    const wish = { root, place: scratch ?? services.paths.root, rate: limit.rate };
-    return await withCopiedTree(owner, wish, task, suspended, async (copy) => {
+    const root = await mountVolumes(owner, volumes, task, mountLiveFileSystems(services, vmid));
+    const copyRequest = { root, place: scratch ?? services.paths.root, rate: limit.rate };
+    return await withCopiedTree(owner, copyRequest, task, suspended, async (copy) => {
       if (!choose) await unmountAll(services.paths, vmid);
       await work({ copy, own: root });
     });
@@ -161,7 +162,7 @@ async function canSnapshot(
   task: TaskContext,
 ): Promise<boolean> {
   try {
-    await demandContainerSnapshots(services, properties);
+    await assertContainerSupportsSnapshots(services, properties);
     return true;
   } catch (error) {
     task.log(msg('backup.modeFailure')`mode failure - ${textOf(error)}`);
@@ -198,7 +199,7 @@ async function whileFrozen(
  * Mounts the same file system instances that the running container uses, so that the backup includes data
  * that has not been flushed to disk.
  */
-function asMounted(services: GuestServices, vmid: number): MountHow {
+function mountLiveFileSystems(services: GuestServices, vmid: number): MountArgsProvider {
   return async ({ key, value }, target) => {
     const monitor = monitorProcess(services.paths, vmid)?.pid;
     const mounts = monitor === undefined ? [] : await readMounts(monitor);
@@ -221,7 +222,7 @@ function asMounted(services: GuestServices, vmid: number): MountHow {
  * Source of the files to archive: either the container's volumes, mounted with `how`, or a temporary copy.
  */
 interface TreeSource {
-  readonly how?: MountHow | undefined;
+  readonly how?: MountArgsProvider | undefined;
   readonly copy?: CopiedTree;
   /**
    * Mount path of the original files when reading from a copy. They stay mounted only if `choose` needs them.
@@ -245,12 +246,12 @@ async function writeTrees(
     const root = copy?.path ?? (await mountVolumes(owner, volumes, task, how));
     if (choose) {
       await choose(root, chosen, own ?? root);
-      await giveToRoot(chosen, ids);
+      await chownToContainerRoot(chosen, ids);
     }
     const { blocks, bfree, bsize } = await statfs(root);
     const total = copy?.size ?? (blocks - bfree) * bsize;
     const onData = async (bytes: Buffer) => {
-      await limit.pass(bytes.length, task.signal);
+      await limit.throttle(bytes.length, task.signal);
       await output.write(bytes);
       task.progress(Math.min(0.99, output.taken / (total || 1)), `CT ${vmid}`);
     };
@@ -262,8 +263,8 @@ async function writeTrees(
     // root.
     const listed = ['--no-recursion', '--null', `--files-from=/chosen/${namesFile}`];
     const trees = ['--directory=/rootfs', ...(choose ? listed : ['.']), ...(asTree ? [] : points)];
-    const complaints: string[] = [];
-    const onLine = (line: string) => void (complaints.length < 20 && complaints.push(line));
+    const stderrLines: string[] = [];
+    const onLine = (line: string) => void (stderrLines.length < 20 && stderrLines.push(line));
     const read = { '/config': config, ...(choose ? { '/chosen': chosen } : {}) };
     const sandbox = { root, ids, folder: '/', read };
     await runInRoot(sandbox, '/usr/bin/tar', [...args, ...trees], {
@@ -272,7 +273,7 @@ async function writeTrees(
       signal: task.signal,
     }).catch((error: unknown) => {
       if (!(error instanceof ExecError) || task.signal.aborted) throw error;
-      const reason = complaints.find((line) => line.trim() !== '') ?? error.message;
+      const reason = stderrLines.find((line) => line.trim() !== '') ?? error.message;
       throw new RyokanError(
         'failed',
         msg('backup.filesUnreadable')`The files of CT ${vmid} could not be read: ${reason.slice(0, 300)}`,
@@ -296,7 +297,7 @@ const tarOptions = [
   ...['--warning=no-file-ignored', '--warning=no-xattr-write'],
 ];
 
-const notKept: ReadonlySet<string> = new Set(['lock', 'parent', 'snaptime', 'snapstate']);
+const omittedConfigKeys: ReadonlySet<string> = new Set(['lock', 'parent', 'snaptime', 'snapstate']);
 
 /** Returns the config as it is stored in a backup, plus the firewall rules if there are any. */
 export function containerDocuments(
@@ -304,7 +305,9 @@ export function containerDocuments(
   vmid: number,
 ): { readonly name: 'pct.conf' | 'pct.fw'; readonly text: string }[] {
   const { properties } = readGuest(store, 'lxc', settings.node, vmid).file;
-  const kept = Object.entries(properties).filter(([key]) => !notKept.has(key) && !key.startsWith('unused'));
+  const kept = Object.entries(properties).filter(
+    ([key]) => !omittedConfigKeys.has(key) && !key.startsWith('unused'),
+  );
   const text = serializeConfigFile(newConfigFile(Object.fromEntries(kept)), 'lxc');
   const firewall = store.get(guestFirewall(vmid))?.text;
   return [
@@ -320,17 +323,17 @@ async function writeConfig({ services, vmid, ids }: VolumeOwner, task: TaskConte
   await mkdir(join(folder, configFolder), { recursive: true, mode: 0o755 });
   for (const { name, text } of containerDocuments(services, vmid))
     await writeFile(join(folder, configFolder, name), text, { mode: 0o644 });
-  await giveToRoot(folder, ids);
+  await chownToContainerRoot(folder, ids);
   return folder;
 }
 
 /**
  * Makes the container's root user the owner of the directory, so that the user can read it in the sandbox.
  */
-async function giveToRoot(folder: string, ids: VolumeOwner['ids']): Promise<void> {
+async function chownToContainerRoot(folder: string, ids: VolumeOwner['ids']): Promise<void> {
   const { uid, gid } = rootOwner(ids) ?? { uid: 0, gid: 0 };
-  const made = ['', ...(await readdir(folder, { recursive: true }))];
-  for (const name of made.reverse()) {
+  const entries = ['', ...(await readdir(folder, { recursive: true }))];
+  for (const name of entries.reverse()) {
     await chown(join(folder, name), uid, gid);
     // Fixed timestamps keep these bytes identical across backups, so they are deduplicated.
     await utimes(join(folder, name), 0, 0);

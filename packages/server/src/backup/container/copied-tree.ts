@@ -23,7 +23,7 @@ export interface CopiedTree {
   readonly size: number;
 }
 
-export interface CopyWish {
+export interface TreeCopyRequest {
   /** Where the files of the running container are mounted. */
   readonly root: string;
   /** Directory in which to create the copy. */
@@ -36,7 +36,7 @@ export interface CopyWish {
  * Fraction of the file system that must remain free after copying, because guests may be writing to the same
  * file system.
  */
-const reserve = 0.05;
+const reservedFraction = 0.05;
 
 /**
  * Creates the copy and passes it to `work`. Returns false without copying if there is not enough free space.
@@ -45,14 +45,14 @@ const reserve = 0.05;
  */
 export async function withCopiedTree(
   { ids }: VolumeOwner,
-  { root, place, rate }: CopyWish,
+  { root, place, rate }: TreeCopyRequest,
   task: TaskContext,
   suspended: (work: () => Promise<void>) => Promise<void>,
   work: (copy: CopiedTree) => Promise<void>,
 ): Promise<boolean> {
   const size = await sizeOf(root, ids, task);
   const { bavail, blocks, bsize } = await statfs(place);
-  if ((bavail - blocks * reserve) * bsize < size) {
+  if ((bavail - blocks * reservedFraction) * bsize < size) {
     task.log(
       msg(
         'backup.noRoomForCopy',
@@ -71,7 +71,7 @@ export async function withCopiedTree(
     await chown(path, uid, gid);
     task.log(msg('backup.copiesFiles')`copying the files of the running container to '${place}'`);
     const limit = rate === undefined ? [] : [`--bwlimit=${Math.max(1, Math.round(rate / 1024))}`];
-    await synchronize(root, path, ids, { args: limit, okCodes: [0, ...incomplete] }, task);
+    await synchronize(root, path, ids, { args: limit, okCodes: [0, ...partialTransferCodes] }, task);
     await suspended(() => synchronize(root, path, ids, { args: [], okCodes: [0] }, task));
     await work({ path, size });
   } finally {
@@ -94,7 +94,7 @@ const options = [
 ];
 
 /** rsync exit codes for unreadable (23) and vanished (24) files. The second pass handles those files. */
-const incomplete = [23, 24];
+const partialTransferCodes = [23, 24];
 
 async function synchronize(
   from: string,

@@ -8,8 +8,8 @@ export const standardExcludes: readonly string[] = ['/tmp/?*', '/var/tmp/?*', '/
  * pattern matches in every directory.
  */
 export function excludeOptions(patterns: readonly string[]): string[] {
-  const isPlace = (pattern: string) => pattern.startsWith('/');
-  const places = patterns.filter(isPlace).map((pattern) => `--exclude=.${pattern}`);
-  const names = patterns.filter((pattern) => !isPlace(pattern)).map((pattern) => `--exclude=${pattern}`);
-  return ['--no-anchored', '--exclude=lost+found', ...names, '--anchored', ...places];
+  const isAnchored = (pattern: string) => pattern.startsWith('/');
+  const anchored = patterns.filter(isAnchored).map((pattern) => `--exclude=.${pattern}`);
+  const names = patterns.filter((pattern) => !isAnchored(pattern)).map((pattern) => `--exclude=${pattern}`);
+  return ['--no-anchored', '--exclude=lost+found', ...names, '--anchored', ...anchored];
 }

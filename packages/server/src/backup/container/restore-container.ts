@@ -12,7 +12,7 @@ import { parseSize } from '../../guests/core/config/disk-size.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { readGuest, writeGuest } from '../../guests/core/guest-store.ts';
 import { lxcKind } from '../../guests/lxc/kind.ts';
-import { type CreateOptions, makeContainer } from '../../guests/lxc/lifecycle/create.ts';
+import { type CreateOptions, provisionContainer } from '../../guests/lxc/lifecycle/create.ts';
 import { completeNetDevice, parseNetDevice } from '../../guests/lxc/net-device.ts';
 import {
   formatVolume,
@@ -49,7 +49,7 @@ export interface RestoreContainerOptions extends Pick<CreateOptions, 'pace' | 'i
 }
 
 /** Size of a volume in GiB if the backup does not specify one. */
-const defaultSize = 8;
+const defaultSizeGib = 8;
 
 /**
  * Restores into a VMID that is either reserved or belongs to a stopped container, which is replaced. The old
@@ -80,7 +80,7 @@ export async function restoreContainer(
   const toCreate = Object.fromEntries(Object.entries(properties).filter(([key]) => !(key in retained)));
   const wanted = { ...newValues(services, toCreate, options, task), ...changes };
   const change = { set: wanted, delete: [], revert: [], force: false };
-  const values = await makeContainer(
+  const values = await provisionContainer(
     services,
     vmid,
     {
@@ -150,7 +150,7 @@ export async function* storedFiles(backup: StoredBackup): AsyncGenerator<Buffer>
   else yield* pxarAsTar(await stream('root.pxar.didx'));
 }
 
-const notKept = /^(?:lock|parent|snaptime|snapstate|unused\d+)$/;
+const omittedKeyPattern = /^(?:lock|parent|snaptime|snapstate|unused\d+)$/;
 
 /**
  * Converts the backed-up config to the options for a new container. Each volume becomes a request to allocate
@@ -164,15 +164,15 @@ function newValues(
 ): Record<string, string> {
   const values: Record<string, string> = {};
   for (const [key, text] of Object.entries(properties)) {
-    if (notKept.test(key)) continue;
+    if (omittedKeyPattern.test(key)) continue;
     if (key === 'rootfs' || (lxcMountKeys as readonly string[]).includes(key)) {
       const value = parseVolume(key, text);
       if (volumeKind(value) === 'volume') {
         const { size, ...rest } = value;
         const bytes = size === undefined ? undefined : parseSize(size);
-        const gib = bytes ? bytes / 1024 ** 3 : defaultSize;
-        const place = storage ?? parseVolumeId(value.volume).storage;
-        values[key] = formatVolume(key, { ...rest, volume: `${place}:${gib}` });
+        const gib = bytes ? bytes / 1024 ** 3 : defaultSizeGib;
+        const targetStorage = storage ?? parseVolumeId(value.volume).storage;
+        values[key] = formatVolume(key, { ...rest, volume: `${targetStorage}:${gib}` });
         if (key !== 'rootfs' && value.backup !== true)
           task.warn(
             msg(

@@ -44,15 +44,15 @@ export async function storeContainer(
   const present = await Promise.all(
     all.map((name) => backup.previous(`${name}.didx`).catch(() => undefined)),
   );
-  const [archive, list, notes] = [
+  const [archive, catalogIndex, journalIndex] = [
     await backup.beginIndex(rootArchive),
     await backup.beginIndex('catalog.pcat1'),
     await backup.beginIndex(journalName),
   ];
   const [files, names, journal] = [
     new StreamWriter(archive),
-    new StreamWriter(list),
-    new StreamWriter(notes),
+    new StreamWriter(catalogIndex),
+    new StreamWriter(journalIndex),
   ];
   const catalog = new Catalog(names);
   await catalog.begin(`${rootArchive}.didx`);
@@ -77,8 +77,8 @@ export async function storeContainer(
   await names.finish();
   await journal.finish();
   await archive.finish(files.index);
-  await list.finish(names.index);
-  await notes.finish(journal.index);
+  await catalogIndex.finish(names.index);
+  await journalIndex.finish(journal.index);
   if (changes.unchanged > 0)
     task.log(
       msg(

@@ -20,7 +20,7 @@ import { partsOf } from './partitions.ts';
 import { withServedFile } from './served-file.ts';
 import { withUnpackedDisk } from './unpacked-disk.ts';
 
-export interface PlaceInBackup {
+export interface PathInBackup {
   readonly backup: BackupSource;
   /** Path inside the backup, or '' for the top level. */
   readonly place: string;
@@ -37,20 +37,24 @@ export interface BackupEntry extends Omit<FoundFile, 'type'> {
   readonly type: FoundFile['type'] | 'disk';
 }
 
-export async function listPlace(
+export async function listBackupPath(
   { run: folder }: NodeFolders,
-  { backup, place, signal }: PlaceInBackup,
+  { backup, place, signal }: PathInBackup,
 ): Promise<BackupEntry[]> {
   if (!isOfVm(backup)) return listContainerFolder(backup, folder, place, signal);
-  const { disk, part, path } = partsIn(place);
+  const { disk, part, path } = splitBackupPath(place);
   if (disk === undefined)
     return withVmSource(backup, signal, async ({ sizes }) =>
       [...sizes].map(([name, size]) => ({ name, type: 'disk', size })),
     );
   return withDisk(folder, backup, disk, async (image) => {
     if (part === undefined)
-      return (await partsOf(image)).map((one) => ({ name: one.name, type: 'disk', size: one.disk.size }));
-    return withServedFile(folder, await partIn(image, part), signal, (served) =>
+      return (await partsOf(image)).map((partition) => ({
+        name: partition.name,
+        type: 'disk',
+        size: partition.disk.size,
+      }));
+    return withServedFile(folder, await requirePart(image, part), signal, (served) =>
       listFolder(served, path, signal),
     );
   });
@@ -68,12 +72,12 @@ const withDisk = async <T>(
  * Extracts a file, or a directory as an archive, into the spool directory. Returns its name in the spool and
  * the suggested download name.
  */
-export async function savePlace(
+export async function saveBackupPath(
   folders: NodeFolders,
-  { backup, place, signal }: PlaceInBackup,
+  { backup, place, signal }: PathInBackup,
   asTar: boolean,
 ): Promise<{ readonly file: string; readonly fileName: string }> {
-  const entries = await listPlace(folders, { backup, place: parentOf(place), signal });
+  const entries = await listBackupPath(folders, { backup, place: parentOf(place), signal });
   const entry = entries.find(({ name }) => name === basename(place));
   if (!entry || entry.type === 'disk' || entry.type === 'other')
     throw new RyokanError(
@@ -89,7 +93,7 @@ export async function savePlace(
     }
     const output = await open(target, 'wx', 0o600);
     try {
-      await extractPlace(folders, { backup, place, signal }, { file: output.fd });
+      await extractBackupPath(folders, { backup, place, signal }, { file: output.fd });
     } finally {
       await output.close();
     }
@@ -105,7 +109,7 @@ export async function savePlace(
 
 async function packFolder(
   folders: NodeFolders,
-  what: PlaceInBackup,
+  location: PathInBackup,
   target: string,
   asTar: boolean,
 ): Promise<void> {
@@ -115,51 +119,55 @@ async function packFolder(
   const out = join(scratch, 'out');
   await mkdir(out, { recursive: true, mode: 0o700 });
   try {
-    await extractPlace(folders, what, { folder: out });
-    const parent = parentOf(partsIn(what.place, !isOfVm(what.backup)).path);
+    await extractBackupPath(folders, location, { folder: out });
+    const parent = parentOf(splitBackupPath(location.place, !isOfVm(location.backup)).path);
     const args = asTar
-      ? ['--create', '--file=/pack/archive', `--directory=/files/${parent}`, basename(what.place)]
+      ? ['--create', '--file=/pack/archive', `--directory=/files/${parent}`, basename(location.place)]
       : [
           'a',
           '-tzip',
           '-snl',
           '-mcu=on',
           '/pack/archive.zip',
-          `/files/${join(parent, basename(what.place))}`,
+          `/files/${join(parent, basename(location.place))}`,
         ];
     const program = asTar ? '/usr/bin/tar' : '/usr/bin/7zz';
     const pack = join(scratch, 'pack');
     await mkdir(pack);
     const command = await sandboxed({ read: { '/files': out }, write: { '/pack': pack } }, program, args);
-    await run(command.program, command.args, { signal: what.signal, untilGone: true, okCodes: [0, 1] });
+    await run(command.program, command.args, {
+      signal: location.signal,
+      waitForExitOnAbort: true,
+      okCodes: [0, 1],
+    });
     await run('mv', ['--no-target-directory', join(pack, asTar ? 'archive' : 'archive.zip'), target]);
   } finally {
     await rm(scratch, { recursive: true, force: true });
   }
 }
 
-async function extractPlace(
+async function extractBackupPath(
   { run: folder }: NodeFolders,
-  { backup, place, signal }: PlaceInBackup,
+  { backup, place, signal }: PathInBackup,
   target: { readonly file: number } | { readonly folder: string },
 ): Promise<void> {
   if (!isOfVm(backup)) return extractFromContainer(backup, folder, place, target, signal);
-  const { disk = '', part = '', path } = partsIn(place);
+  const { disk = '', part = '', path } = splitBackupPath(place);
   await withDisk(folder, backup, disk, async (image) =>
-    withServedFile(folder, await partIn(image, part), signal, (served) =>
+    withServedFile(folder, await requirePart(image, part), signal, (served) =>
       extract(served, path, target, signal),
     ),
   );
 }
 
-async function partIn(disk: ServedDisk, name: string): Promise<ServedDisk> {
-  const found = (await partsOf(disk)).find((one) => one.name === name);
+async function requirePart(disk: ServedDisk, name: string): Promise<ServedDisk> {
+  const found = (await partsOf(disk)).find((part) => part.name === name);
   if (found) return found.disk;
   throw new RyokanError('not-found', msg('backup.noSuchFile')`'${name}' is no file or folder in the backup`);
 }
 
 /** Splits a path into disk, partition and file path. For a container, the entire path is the file path. */
-function partsIn(
+function splitBackupPath(
   place: string,
   isContainer = false,
 ): { readonly disk?: string; readonly part?: string; readonly path: string } {

@@ -2,7 +2,7 @@
  * Reads files from a container backup by running tar in a sandbox. Every request scans the entire archive.
  */
 import { chmod, open } from 'node:fs/promises';
-import { compressionOf, unpacker } from '../../guests/lxc/template/compression.ts';
+import { compressionOf, tarDecompressOptions } from '../../guests/lxc/template/compression.ts';
 import { type RunOptions, run } from '../../host/process/exec.ts';
 import { sandboxed } from '../../host/process/sandbox.ts';
 import { withStreamPipe } from '../../host/process/stream-pipe.ts';
@@ -11,10 +11,10 @@ import { storedFiles } from '../container/restore-container.ts';
 import type { BackupSource } from '../restore/source.ts';
 import type { FoundFile } from './file-system.ts';
 
-const memory = 2 * 1024 ** 3;
+const memoryLimitBytes = 2 * 1024 ** 3;
 
 /** Directory in the archive that holds the config. It is not part of the container's files. */
-const notShown = 'etc/vzdump';
+const hiddenConfigDir = 'etc/vzdump';
 
 /** Lists a directory of the container, such as `etc/ssh`, or '' for the root. */
 export async function listContainerFolder(
@@ -29,7 +29,7 @@ export async function listContainerFolder(
     if (!entry) return;
     const { path, ...file } = entry;
     const inside = folder === '' ? path : path.startsWith(`${folder}/`) ? path.slice(folder.length + 1) : '';
-    if (inside !== '' && !inside.includes('/') && path !== notShown)
+    if (inside !== '' && !inside.includes('/') && path !== hiddenConfigDir)
       found.set(inside, { ...file, name: inside });
   };
   const args = ['--list', '--verbose', '--numeric-owner', '--full-time', '--quoting-style=escape'];
@@ -66,19 +66,24 @@ async function runTar(
   write: Readonly<Record<string, string>> = {},
 ): Promise<void> {
   const tar = async (unpack: readonly string[], stdin: number) => {
-    const command = await sandboxed({ read: {}, write, memory }, '/usr/bin/tar', [
+    const command = await sandboxed({ read: {}, write, memory: memoryLimitBytes }, '/usr/bin/tar', [
       ...unpack,
       '--file=-',
       ...args,
     ]);
     // Accept exit code 2, because the sandbox cannot create device nodes and they are not needed.
-    await run(command.program, command.args, { ...options, stdin, untilGone: true, okCodes: [0, 2] });
+    await run(command.program, command.args, {
+      ...options,
+      stdin,
+      waitForExitOnAbort: true,
+      okCodes: [0, 2],
+    });
   };
   if (typeof backup !== 'string')
     return withStreamPipe(stagingPath(scratch), storedFiles(backup), (file) => tar([], file));
   const file = await open(backup, 'r');
   try {
-    await tar(unpacker(await compressionOf(file)), file.fd);
+    await tar(tarDecompressOptions(await compressionOf(file)), file.fd);
   } finally {
     await file.close();
   }

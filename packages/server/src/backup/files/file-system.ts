@@ -6,7 +6,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { ExecError, run } from '../../host/process/exec.ts';
 import { sandboxed } from '../../host/process/sandbox.ts';
-import { extractByGrub, isForGrub, listByGrub } from './grub-files.ts';
+import { extractByGrub, listByGrub, needsGrub } from './grub-files.ts';
 
 export interface FoundFile {
   readonly name: string;
@@ -21,10 +21,10 @@ const limits = { memory: 4 * 1024 ** 3, cpu: 600 };
 
 /** Lists a directory of the file system in `image`, such as `etc/ssh`, or '' for the root. */
 export async function listFolder(image: string, folder: string, signal: AbortSignal): Promise<FoundFile[]> {
-  if (await isForGrub(image)) return listByGrub(image, folder, signal);
+  if (await needsGrub(image)) return listByGrub(image, folder, signal);
   const prefix = folder === '' ? '' : `${folder}/`;
-  const own = folder === '' ? [] : [`-i!${prefix}*`];
-  const args = ['l', '-slt', '-ba', '-sccUTF-8', ...own, `-x!${prefix}*/*`, '--', '/image'];
+  const includeArgs = folder === '' ? [] : [`-i!${prefix}*`];
+  const args = ['l', '-slt', '-ba', '-sccUTF-8', ...includeArgs, `-x!${prefix}*/*`, '--', '/image'];
   const { stdout } = await runOn(image, args, signal);
   return parseListing(stdout).flatMap(({ path, ...file }) => {
     const name = path.slice(prefix.length);
@@ -42,7 +42,7 @@ export async function extract(
   target: { readonly file: number } | { readonly folder: string },
   signal: AbortSignal,
 ): Promise<void> {
-  if (await isForGrub(image)) return extractByGrub(image, path, target, signal);
+  if (await needsGrub(image)) return extractByGrub(image, path, target, signal);
   if ('file' in target) {
     await runOn(image, ['x', '-so', '-spd', '--', '/image', path], signal, { stdout: target.file });
     return;
@@ -59,7 +59,7 @@ async function runOn(
 ) {
   const sandbox = { ...limits, read: { '/image': image }, ...(write ? { write } : {}) };
   const command = await sandboxed(sandbox, program, args);
-  const options = { signal, untilGone: true, ...(stdout === undefined ? {} : { stdout }) };
+  const options = { signal, waitForExitOnAbort: true, ...(stdout === undefined ? {} : { stdout }) };
   // Exit code 1 is a warning, for example about a dangling symbolic link.
   return run(command.program, command.args, { ...options, okCodes: [0, 1] }).catch((cause: unknown) => {
     if (!(cause instanceof ExecError) || signal.aborted) throw cause;

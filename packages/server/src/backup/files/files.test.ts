@@ -43,7 +43,7 @@ function table(...entries: readonly Entry[]): Buffer {
 }
 
 /** Returns the name of each partition, the marker in its first sector, and its size in sectors. */
-async function found(sectors: ReadonlyMap<number, Buffer>): Promise<[string, number, number][]> {
+async function readPartitions(sectors: ReadonlyMap<number, Buffer>): Promise<[string, number, number][]> {
   const disk = diskOf(sectors);
   const parts: [string, number, number][] = [];
   for (const part of await partsOf({ ...disk, read: (offset, length) => disk.read(offset, length) })) {
@@ -69,7 +69,7 @@ test('finds primary MBR partitions and follows the chain of logical partitions',
     [5096, table([0x82, 8, 300])],
     ...marked(2048, 4104, 5104),
   ]);
-  expect(await found(sectors)).toEqual([
+  expect(await readPartitions(sectors)).toEqual([
     ['1', 2048, 100],
     ['5', 4104, 200],
     ['6', 5104, 300],
@@ -92,11 +92,11 @@ test('finds GPT partitions and returns the whole disk if there is no partition t
     entries.writeBigUInt64LE(BigInt(last), place * 128 + 40);
   }
   const sectors = new Map([[0, table([0xee, 1, 100_000])], [1, header], [2, entries], ...marked(2048, 6000)]);
-  expect(await found(sectors)).toEqual([
+  expect(await readPartitions(sectors)).toEqual([
     ['1', 2048, 2048],
     ['3', 6000, 1000],
   ]);
-  expect(await found(new Map())).toEqual([['disk', 0, (64 * mib) / sector]]);
+  expect(await readPartitions(new Map())).toEqual([['disk', 0, (64 * mib) / sector]]);
 });
 
 const metadata = `pve {

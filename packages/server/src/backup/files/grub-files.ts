@@ -17,7 +17,7 @@ const signatures = [
   { offset: 0x1_00_40, text: '_BHRfS_M' },
 ] as const;
 
-export async function isForGrub(image: string): Promise<boolean> {
+export async function needsGrub(image: string): Promise<boolean> {
   const file = await open(image, 'r');
   try {
     for (const { offset, text } of signatures) {
@@ -31,10 +31,10 @@ export async function isForGrub(image: string): Promise<boolean> {
 }
 
 /** Returns the GRUB path of a file or directory in the image. */
-const placeOf = (path: string): string => `(loop0)/${path}`;
+const grubPath = (path: string): string => `(loop0)/${path}`;
 
 export async function listByGrub(image: string, folder: string, signal: AbortSignal): Promise<FoundFile[]> {
-  const place = placeOf(folder === '' ? '' : `${folder}/`);
+  const place = grubPath(folder === '' ? '' : `${folder}/`);
   const { stdout } = await grub(image, program, ['/image', 'ls', '--', '-l', place], { signal });
   return parseGrubListing(stdout);
 }
@@ -62,7 +62,7 @@ export async function extractByGrub(
   signal: AbortSignal,
 ): Promise<void> {
   if ('file' in target) {
-    await grub(image, program, ['/image', 'cat', placeOf(path)], { signal, stdout: target.file });
+    await grub(image, program, ['/image', 'cat', grubPath(path)], { signal, stdout: target.file });
     return;
   }
   const files = new Map<string, number>();
@@ -75,19 +75,19 @@ export async function extractByGrub(
     }
   }
   // `grub-fstest` copies only one file per invocation.
-  const each = ['--null', '--no-run-if-empty', '--max-args=2', '--max-procs=2', program, '/image', 'cp'];
-  const input = [...files.keys()].map((file) => `${placeOf(file)}\0/out/${file}\0`).join('');
-  await grub(image, '/usr/bin/xargs', each, { signal, input }, { '/out': target.folder });
+  const xargsArgs = ['--null', '--no-run-if-empty', '--max-args=2', '--max-procs=2', program, '/image', 'cp'];
+  const input = [...files.keys()].map((file) => `${grubPath(file)}\0/out/${file}\0`).join('');
+  await grub(image, '/usr/bin/xargs', xargsArgs, { signal, input }, { '/out': target.folder });
   for (const [file, time] of files) await utimes(join(target.folder, file), time, time);
 }
 
 async function grub(
   image: string,
-  first: string,
+  executable: string,
   args: readonly string[],
   options: Pick<RunOptions, 'signal' | 'stdout' | 'input'>,
   write: Sandbox['write'] = {},
 ) {
-  const command = await sandboxed({ ...limits, read: { '/image': image }, write }, first, args);
-  return run(command.program, command.args, { ...options, untilGone: true });
+  const command = await sandboxed({ ...limits, read: { '/image': image }, write }, executable, args);
+  return run(command.program, command.args, { ...options, waitForExitOnAbort: true });
 }

@@ -9,7 +9,7 @@ import type { Slice } from './sliced-disk.ts';
 const sector = 512;
 const areaMagic = ' LVM2 x[5A%r0N*>';
 /** Size limit for the metadata text, far above any realistic size. */
-const longestText = 4 * 1024 ** 2;
+const maxMetadataBytes = 4 * 1024 ** 2;
 
 type Value = string | number | readonly (string | number)[] | Section;
 interface Section {
@@ -31,7 +31,7 @@ export async function logicalVolumes(disk: ServedDisk): Promise<LogicalVolume[] 
   const header = label + labels.readUInt32LE(label + 20);
   const id = labels.toString('latin1', header, header + 32);
   const area = metadataArea(labels, header + 40);
-  return area === undefined ? [] : volumesIn(await textOf(disk, area), id, disk.size);
+  return area === undefined ? [] : volumesIn(await readMetadataText(disk, area), id, disk.size);
 }
 
 const isLabel = (data: Buffer, place: number): boolean =>
@@ -49,11 +49,11 @@ function metadataArea(data: Buffer, begin: number): number | undefined {
   return area === 0 ? undefined : area;
 }
 
-async function textOf(disk: ServedDisk, area: number): Promise<string> {
+async function readMetadataText(disk: ServedDisk, area: number): Promise<string> {
   const header = await disk.read(area, sector);
   if (header.toString('latin1', 4, 20) !== areaMagic) throw new Error('no metadata area');
   const [areaSize, offset, size] = [32, 40, 48].map((place) => Number(header.readBigUInt64LE(place)));
-  if (!areaSize || !offset || !size || size > longestText || offset > areaSize)
+  if (!areaSize || !offset || !size || size > maxMetadataBytes || offset > areaSize)
     throw new Error('a damaged metadata area');
   // The area is a ring buffer. The text wraps around to just after the header in the first sector.
   const first = Math.min(size, areaSize - offset);
@@ -64,7 +64,7 @@ async function textOf(disk: ServedDisk, area: number): Promise<string> {
 
 /** Exported for tests. */
 export function volumesIn(text: string, pvId: string, diskSize: number): LogicalVolume[] {
-  const [name, group] = Object.entries(parseMetadata(text)).find(([, one]) => isSection(one)) ?? [];
+  const [name, group] = Object.entries(parseMetadata(text)).find(([, value]) => isSection(value)) ?? [];
   if (name === undefined || !isSection(group)) return [];
   const pvs = isSection(group.physical_volumes) ? Object.entries(group.physical_volumes) : [];
   const own = pvs.find(([, pv]) => isSection(pv) && String(pv.id).replaceAll('-', '') === pvId);

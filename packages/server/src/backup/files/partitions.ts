@@ -13,9 +13,9 @@ export interface DiskPart {
 }
 
 const sector = 512;
-const mostParts = 128;
+const maxPartitions = 128;
 const extended: ReadonlySet<number> = new Set([0x05, 0x0f, 0x85]);
-const gptMark = 0xee;
+const gptProtectiveType = 0xee;
 
 /** Returns the partitions and logical volumes in partition table order. */
 export async function partsOf(disk: ServedDisk): Promise<DiskPart[]> {
@@ -36,7 +36,7 @@ async function partitionsOf(disk: ServedDisk): Promise<DiskPart[]> {
   const first = await disk.read(0, sector);
   if (first.readUInt16LE(510) !== 0xaa55 || isFileSystem(first)) return [];
   const entries = entriesIn(first);
-  if (entries.some(({ type }) => type === gptMark)) return gptPartitions(disk);
+  if (entries.some(({ type }) => type === gptProtectiveType)) return gptPartitions(disk);
   const parts: DiskPart[] = [];
   for (const [index, { type, start, count }] of entries.entries()) {
     if (extended.has(type)) parts.push(...(await logicalPartitions(disk, start)));
@@ -63,7 +63,7 @@ const entriesIn = (table: Buffer) =>
 
 function add(disk: ServedDisk, parts: DiskPart[], name: string, start: number, count: number): void {
   const [offset, length] = [start * sector, count * sector];
-  if (start === 0 || count === 0 || offset + length > disk.size || parts.length >= mostParts) return;
+  if (start === 0 || count === 0 || offset + length > disk.size || parts.length >= maxPartitions) return;
   parts.push({ name, disk: new SlicedDisk(disk, [{ offset, length }]) });
 }
 
@@ -74,7 +74,7 @@ function add(disk: ServedDisk, parts: DiskPart[], name: string, start: number, c
 async function logicalPartitions(disk: ServedDisk, begin: number): Promise<DiskPart[]> {
   const parts: DiskPart[] = [];
   let table = begin;
-  for (let number = 5; number < 5 + mostParts && (table + 1) * sector <= disk.size; number++) {
+  for (let number = 5; number < 5 + maxPartitions && (table + 1) * sector <= disk.size; number++) {
     const data = await disk.read(table * sector, sector);
     if (data.readUInt16LE(510) !== 0xaa55) break;
     const [own, next] = entriesIn(data);
@@ -90,7 +90,7 @@ async function gptPartitions(disk: ServedDisk): Promise<DiskPart[]> {
   if (header.toString('latin1', 0, 8) !== 'EFI PART') return [];
   const [place, count, size] = [
     Number(header.readBigUInt64LE(72)) * sector,
-    Math.min(mostParts, header.readUInt32LE(80)),
+    Math.min(maxPartitions, header.readUInt32LE(80)),
     header.readUInt32LE(84),
   ];
   if (size < 128 || size > 4096 || place + count * size > disk.size) return [];

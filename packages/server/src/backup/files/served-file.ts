@@ -12,7 +12,7 @@ import { NbdServer, type ServedDisk } from '../../storage/nbd/server.ts';
 import { stagingPath } from '../../storage/uploads/staging.ts';
 
 /** Timeout in ms for the exported file to reach the size of the disk. */
-const patience = 20_000;
+const exportTimeoutMs = 20_000;
 
 /** Runs `work` with the path of the exported file. `folder` is the node's private directory for sockets. */
 export async function withServedFile<T>(
@@ -21,16 +21,16 @@ export async function withServedFile<T>(
   signal: AbortSignal,
   work: (path: string) => Promise<T>,
 ): Promise<T> {
-  const place = stagingPath(folder);
-  await mkdir(place, { mode: 0o700 });
-  const [socket, file] = [join(place, 'nbd'), join(place, 'disk')];
+  const stagingDir = stagingPath(folder);
+  await mkdir(stagingDir, { mode: 0o700 });
+  const [socket, file] = [join(stagingDir, 'nbd'), join(stagingDir, 'disk')];
   await writeFile(file, '');
   const server = await NbdServer.listen(socket, new Map([['disk', disk]]));
   const done = new AbortController();
   const source = `driver=nbd,node-name=nbd,read-only=on,server.type=unix,server.path=${socket},export=disk`;
   const share = `type=fuse,id=file,node-name=disk,mountpoint=${file},writable=off,allow-other=on`;
   // `--pdeathsig` terminates the daemon when this process exits for any reason.
-  const shown = run(
+  const daemonExit = run(
     'setpriv',
     [
       ...['--pdeathsig', 'TERM', 'qemu-storage-daemon', '--blockdev', source],
@@ -42,28 +42,32 @@ export async function withServedFile<T>(
     (error: unknown) => error,
   );
   try {
-    await untilShown(file, disk.size, shown, signal);
+    await waitForExport(file, disk.size, daemonExit, signal);
     return await work(file);
   } finally {
     await run('umount', ['--lazy', file], { okCodes: [0, 1, 32] });
     done.abort();
-    await shown;
+    await daemonExit;
     server.close();
-    await rm(place, { recursive: true, force: true });
+    await rm(stagingDir, { recursive: true, force: true });
   }
 }
 
-async function untilShown(
+async function waitForExport(
   file: string,
   size: number,
-  shown: Promise<unknown>,
+  daemonExit: Promise<unknown>,
   signal: AbortSignal,
 ): Promise<void> {
   let end: unknown;
-  void shown.then((error) => {
+  void daemonExit.then((error) => {
     end = error ?? new Error('it ended');
   });
-  for (const limit = Date.now() + patience; Date.now() < limit; await sleep(20, undefined, { signal })) {
+  for (
+    const limit = Date.now() + exportTimeoutMs;
+    Date.now() < limit;
+    await sleep(20, undefined, { signal })
+  ) {
     if (end !== undefined) break;
     if ((await stat(file)).size >= size) return;
   }

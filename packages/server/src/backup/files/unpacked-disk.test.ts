@@ -54,7 +54,7 @@ function taskOf(
     warn: nothing,
     progress,
     keep: nothing,
-    takeBack: async () => {},
+    rollBack: async () => {},
     undo: (_name, { path }) => void undone.push(path),
   };
 }

@@ -23,17 +23,17 @@ import { withVmSource } from '../vm/vm-source.ts';
 const folderIn = (run: string): string => join(run, 'unpacked');
 
 /** Time to keep an image after its last use, in ms. */
-const keptFor = 15 * 60_000;
+const retentionMs = 15 * 60_000;
 /** Interval in ms for recording that an image is in use and for removing unused images. */
-const every = 60_000;
+const intervalMs = 60_000;
 
 /**
  * Fraction of the file system that must remain free, because the node and its guests may be writing to the
  * same file system.
  */
-const reserve = 0.05;
+const reservedFraction = 0.05;
 /** Number of bytes between two checks of the free space. */
-const lookEvery = 64 * 1024 ** 2;
+const spaceCheckIntervalBytes = 64 * 1024 ** 2;
 
 /**
  * Returns the image path. It depends on the archive's path, mtime and size, so an image is never mistaken for
@@ -71,17 +71,17 @@ export async function withUnpackedDisk<T>(
 
 async function usedDisk(file: FileHandle): Promise<ServedDisk> {
   const { size } = await file.stat();
-  let noted = 0;
-  const note = async () => {
-    if (Date.now() - noted < every) return;
-    noted = Date.now();
+  let touchedAt = 0;
+  const touch = async () => {
+    if (Date.now() - touchedAt < intervalMs) return;
+    touchedAt = Date.now();
     await file.utimes(new Date(), new Date());
   };
-  await note();
+  await touch();
   return {
     size,
     async read(offset, length) {
-      await note();
+      await touch();
       const data = Buffer.alloc(length);
       for (let done = 0; done < length; ) {
         const { bytesRead } = await file.read(data, done, length - done, offset + done);
@@ -119,23 +119,23 @@ export async function unpackDisk(
         'not-found',
         msg('backup.noSuchFile')`'${device}' is no file or folder in the backup`,
       );
-    await demandRoom(folder);
+    await assertFreeSpace(folder);
     const staged = stagingPath(folder);
     task.undo(stagedFileUndo, { path: staged });
     const file = await open(staged, 'wx', 0o600);
     await file.truncate(size).finally(() => file.close());
-    const total = [...sizes.values()].reduce((sum, one) => sum + one, 0);
+    const total = [...sizes.values()].reduce((sum, deviceSize) => sum + deviceSize, 0);
     const source = { source: { driver: 'file', filename: staged }, format: 'raw' } as const;
     const options = { name: device, run, signal: task.signal, undo: task.undo.bind(task) };
     await withNewImage(source, true, options, async (client) => {
       const disk = new RestoredDisk(client, true);
-      let [done, looked] = [0, 0];
+      let [done, checkedAt] = [0, 0];
       await fill(new Map([[device, disk]]), async (length) => {
         done += length;
         task.progress(done / total, device);
-        if (done - looked < lookEvery) return;
-        looked = done;
-        await demandRoom(folder);
+        if (done - checkedAt < spaceCheckIntervalBytes) return;
+        checkedAt = done;
+        await assertFreeSpace(folder);
       });
       await disk.finish();
     });
@@ -143,9 +143,9 @@ export async function unpackDisk(
   });
 }
 
-async function demandRoom(folder: string): Promise<void> {
+async function assertFreeSpace(folder: string): Promise<void> {
   const { bavail, blocks, bsize } = await statfs(folder);
-  if (bavail > blocks * reserve) return;
+  if (bavail > blocks * reservedFraction) return;
   throw new RyokanError(
     'no-space',
     msg(
@@ -170,9 +170,9 @@ export async function removeUnpacked(run: string, before: number): Promise<void>
 }
 
 /** Removes all images, then periodically removes unused ones. Returns a function that stops the cleanup. */
-export function tidyUnpacked(run: string): () => void {
+export function startUnpackedDiskCleanup(run: string): () => void {
   const remove = guarded('unpacked disks', (before: number) => void removeUnpacked(run, before));
   remove(Date.now());
-  const timer = setInterval(() => remove(Date.now() - keptFor), every);
+  const timer = setInterval(() => remove(Date.now() - retentionMs), intervalMs);
   return () => clearInterval(timer);
 }

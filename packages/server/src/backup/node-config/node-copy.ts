@@ -42,7 +42,7 @@ const machineFiles = ['/etc/network/interfaces', '/etc/hosts', '/etc/fstab'];
  * Stores the copy next to the storage's backups. A failure is only a warning, because the guest backups are
  * unaffected.
  */
-export async function keepNodeCopy(services: Services, storage: string, task: TaskContext): Promise<void> {
+export async function storeNodeCopy(services: Services, storage: string, task: TaskContext): Promise<void> {
   const key = knownKey(services.store);
   if (!key) {
     task.log(
@@ -110,7 +110,7 @@ async function writeCopy(
     for (const file of machineFiles)
       await copyFile(file, join(scratch, 'node/machine', file.replaceAll('/', '_'))).catch(() => {});
     const present: string[] = [];
-    for (const part of parts) if (await isThere(join(paths.root, part))) present.push(part);
+    for (const part of parts) if (await exists(join(paths.root, part))) present.push(part);
     const archive = join(scratch, 'node.tar.gz');
     const own = [`--directory=${join(scratch, 'node')}`, 'config.db', 'machine'];
     await run('tar', [
@@ -130,7 +130,7 @@ async function writeCopy(
   }
 }
 
-const isThere = (path: string): Promise<boolean> =>
+const exists = (path: string): Promise<boolean> =>
   access(path).then(
     () => true,
     () => false,

@@ -32,7 +32,7 @@ const headSize = magic.length + keySize + ivSize;
 /** DER prefixes that turn a raw 32-byte key into the encodings that Node.js accepts (RFC 8410). */
 const privatePrefix = Buffer.from('302e020100300506032b656e04220420', 'hex');
 const publicPrefix = Buffer.from('302a300506032b656e032100', 'hex');
-const letters = 'ABCDEFGHIJKLMNOPQRSTUVWXYZ234567';
+const base32Alphabet = 'ABCDEFGHIJKLMNOPQRSTUVWXYZ234567';
 
 export interface RecoveryKey {
   /** Human-readable form of the secret key: 52 letters and digits in groups of four. */
@@ -43,29 +43,29 @@ export interface RecoveryKey {
 
 export function newRecoveryKey(): RecoveryKey {
   const secret = randomBytes(keySize);
-  return { text: textOf(secret), publicKey: publicOf(privateKey(secret)).toString('hex') };
+  return { text: encodeSecret(secret), publicKey: publicOf(privateKey(secret)).toString('hex') };
 }
 
 /** Derives the public key from a recovery key. Throws 'parameter' if the text is not a valid key. */
 export function publicKeyOf(text: string): string {
-  return publicOf(privateKey(secretOf(text))).toString('hex');
+  return publicOf(privateKey(decodeSecret(text))).toString('hex');
 }
 
 export async function sealFile(source: string, target: string, publicKey: string): Promise<void> {
-  const own = generateKeyPairSync('x25519');
-  const ownPublic = rawOf(own.publicKey);
+  const ephemeralKeys = generateKeyPairSync('x25519');
+  const ephemeralPublicKey = rawOf(ephemeralKeys.publicKey);
   const iv = randomBytes(ivSize);
   const shared = diffieHellman({
-    privateKey: own.privateKey,
+    privateKey: ephemeralKeys.privateKey,
     publicKey: publicKeyObject(Buffer.from(publicKey, 'hex')),
   });
-  const cipher = createCipheriv('aes-256-gcm', contentKey(shared, ownPublic), iv);
+  const cipher = createCipheriv('aes-256-gcm', contentKey(shared, ephemeralPublicKey), iv);
   const frame = new Transform({
     transform: (bytes, _encoding, done) => done(null, bytes),
     flush: (done) => done(null, cipher.getAuthTag()),
   });
   const output = createWriteStream(target, { flags: 'wx', mode: 0o600 });
-  output.write(Buffer.concat([magic, ownPublic, iv]));
+  output.write(Buffer.concat([magic, ephemeralPublicKey, iv]));
   await pipeline(createReadStream(source), cipher, frame, output);
 }
 
@@ -85,12 +85,16 @@ export async function unsealFile(source: string, target: string, key: string): P
   }
   if (size < headSize + tagSize || !head.subarray(0, magic.length).equals(magic))
     throw new RyokanError('parameter', msg('recovery.notSealed')`'${source}' is no copy of a node`);
-  const ownPublic = head.subarray(magic.length, magic.length + keySize);
+  const ephemeralPublicKey = head.subarray(magic.length, magic.length + keySize);
   const shared = diffieHellman({
-    privateKey: privateKey(secretOf(key)),
-    publicKey: publicKeyObject(ownPublic),
+    privateKey: privateKey(decodeSecret(key)),
+    publicKey: publicKeyObject(ephemeralPublicKey),
   });
-  const decipher = createDecipheriv('aes-256-gcm', contentKey(shared, ownPublic), head.subarray(-ivSize));
+  const decipher = createDecipheriv(
+    'aes-256-gcm',
+    contentKey(shared, ephemeralPublicKey),
+    head.subarray(-ivSize),
+  );
   decipher.setAuthTag(tag);
   const content = createReadStream(source, { start: headSize, end: size - tagSize - 1 });
   await pipeline(content, decipher, createWriteStream(target, { flags: 'wx', mode: 0o600 })).catch(
@@ -120,20 +124,20 @@ const rawOf = (key: KeyObject): Buffer =>
 
 const publicOf = (key: KeyObject): Buffer => rawOf(createPublicKey(key));
 
-function textOf(secret: Buffer): string {
+function encodeSecret(secret: Buffer): string {
   let [text, bits, value] = ['', 0, 0];
   for (const byte of [...secret, 0]) {
     value = (value << 8) | byte;
     bits += 8;
-    for (; bits >= 5; bits -= 5) text += letters[(value >> (bits - 5)) & 31];
+    for (; bits >= 5; bits -= 5) text += base32Alphabet[(value >> (bits - 5)) & 31];
     value &= (1 << bits) - 1;
   }
   return text.slice(0, 52).replaceAll(/(.{4})(?=.)/g, '$1-');
 }
 
-function secretOf(text: string): Buffer {
+function decodeSecret(text: string): Buffer {
   const plain = text.toUpperCase().replaceAll(/[\s-]/g, '');
-  const values = [...plain].map((letter) => letters.indexOf(letter));
+  const values = [...plain].map((letter) => base32Alphabet.indexOf(letter));
   if (plain.length !== 52 || values.includes(-1))
     throw new RyokanError(
       'parameter',
@@ -141,8 +145,8 @@ function secretOf(text: string): Buffer {
     );
   const secret = Buffer.alloc(keySize);
   let [place, bits, value] = [0, 0, 0];
-  for (const one of values) {
-    value = (value << 5) | one;
+  for (const digit of values) {
+    value = (value << 5) | digit;
     bits += 5;
     if (bits < 8) continue;
     bits -= 8;

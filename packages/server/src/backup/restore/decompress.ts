@@ -10,7 +10,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { type Compression, compressionOf } from '../../guests/lxc/template/compression.ts';
 import { ByteReader } from '../../util/byte-reader.ts';
 
-const unpackers: Readonly<Record<Compression, readonly [string, ...string[]]>> = {
+const decompressors: Readonly<Record<Compression, readonly [string, ...string[]]>> = {
   gz: ['gzip', '--decompress', '--stdout'],
   xz: ['xz', '--decompress', '--stdout'],
   zst: ['zstd', '--decompress', '--quiet', '--stdout'],
@@ -19,7 +19,7 @@ const unpackers: Readonly<Record<Compression, readonly [string, ...string[]]>> =
 };
 
 /** Passes the decompressed content to `work`, which does not have to read all of it. */
-export async function withUnpacked<T>(
+export async function withDecompressed<T>(
   path: string,
   signal: AbortSignal | undefined,
   work: (bytes: ByteReader) => Promise<T>,
@@ -35,14 +35,14 @@ export async function withUnpacked<T>(
         stream.destroy();
       }
     }
-    const [program, ...args] = unpackers[compression];
+    const [program, ...args] = decompressors[compression];
     const child = spawn(program, args, { stdio: [file.fd, 'pipe', 'pipe'] });
-    let complaints = '';
+    let stderr = '';
     child.stderr?.on('data', (data) => {
-      if (complaints.length < 4000) complaints += String(data);
+      if (stderr.length < 4000) stderr += String(data);
     });
     const ended = once(child, 'close').catch((error: unknown) => {
-      complaints = String(error);
+      stderr = String(error);
     });
     const stop = () => child.kill('SIGKILL');
     signal?.addEventListener('abort', stop, { once: true });
@@ -51,7 +51,7 @@ export async function withUnpacked<T>(
     } catch (error) {
       signal?.throwIfAborted();
       // If the decompressor failed, its stderr explains why the stream ended early.
-      if (child.exitCode) throw unreadable(complaints, error);
+      if (child.exitCode) throw unreadable(stderr, error);
       throw error;
     } finally {
       signal?.removeEventListener('abort', stop);
@@ -64,11 +64,11 @@ export async function withUnpacked<T>(
   }
 }
 
-const unreadable = (complaints: string, cause: unknown) =>
+const unreadable = (stderr: string, cause: unknown) =>
   new RyokanError(
     'failed',
     msg(
       'backup.unpackFailed',
-    )`The backup is damaged and cannot be decompressed: ${complaints.trim().split('\n').at(-1) ?? ''}. Restore another backup`,
+    )`The backup is damaged and cannot be decompressed: ${stderr.trim().split('\n').at(-1) ?? ''}. Restore another backup`,
     { cause },
   );

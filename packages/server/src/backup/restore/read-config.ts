@@ -2,12 +2,12 @@
 import { open } from 'node:fs/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { compressionOf, unpacker } from '../../guests/lxc/template/compression.ts';
+import { compressionOf, tarDecompressOptions } from '../../guests/lxc/template/compression.ts';
 import { ExecError, run } from '../../host/process/exec.ts';
 import { sandboxed } from '../../host/process/sandbox.ts';
 import { configFolder } from '../container/archive-container.ts';
 import { readVmaHeader } from '../vma/reader.ts';
-import { withUnpacked } from './decompress.ts';
+import { withDecompressed } from './decompress.ts';
 import type { BackupSource } from './source.ts';
 
 export type ConfigFile = 'pct.conf' | 'pct.fw';
@@ -16,7 +16,7 @@ export type ConfigFile = 'pct.conf' | 'pct.fw';
 export async function readVmConfig(source: BackupSource, signal?: AbortSignal): Promise<string> {
   const config =
     typeof source === 'string'
-      ? (await withUnpacked(source, signal, readVmaHeader)).files.find(
+      ? (await withDecompressed(source, signal, readVmaHeader)).files.find(
           ({ name }) => name === 'qemu-server.conf',
         )?.data
       : await source.blob('qemu-server.conf');
@@ -37,7 +37,7 @@ export async function readContainerConfig(
   const wanted = `./${configFolder}/${file}`;
   const args = ['--extract', '--file=/archive', '--to-stdout', '--occurrence=1', wanted];
   const sandbox = { read: { '/archive': source }, memory: 2 * 1024 ** 3 };
-  const command = await sandboxed(sandbox, '/usr/bin/tar', [...unpacker(compression), ...args]);
+  const command = await sandboxed(sandbox, '/usr/bin/tar', [...tarDecompressOptions(compression), ...args]);
   try {
     return (await run(command.program, command.args, signal ? { signal } : {})).stdout;
   } catch (error) {

@@ -6,13 +6,13 @@ import { addUnused, dropVolume } from '../../guests/core/copy/volume-switch.ts';
 import type { GuestKind } from '../../guests/core/guest-kind.ts';
 import { guestLock } from '../../guests/core/guest-lock.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
-import { changeFile, guestOwner, readGuest, usedVmids } from '../../guests/core/guest-store.ts';
+import { guestOwner, readGuest, updateGuestConfigFile, usedVmids } from '../../guests/core/guest-store.ts';
 import type { Services } from '../../guests/core/services.ts';
 import { lxcKind } from '../../guests/lxc/kind.ts';
 import { qemuKind } from '../../guests/qemu/kind.ts';
 import { guarded } from '../../host/unexpected-errors.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import { type BackupState, backupState, noteState } from '../guest-state.ts';
+import { type BackupState, backupState, updateBackupState } from '../guest-state.ts';
 import { classifyOldVolumes, type Replacement } from './replaced-volumes.ts';
 
 /**
@@ -43,17 +43,17 @@ export async function keepOldVolumes(
     const unused = kind.unusedKeys.map((key) => replacement.before.properties[key]);
     const stillUnused = earlier.filter(({ volume }) => unused.includes(volume));
     const until = Math.floor(Date.now() / 1000) + (days ?? 0) * 86_400;
-    await noteState(store, vmid, {
+    await updateBackupState(store, vmid, {
       replaced: [...stillUnused, ...expiring.map((volume) => ({ volume, until }))],
     });
   }
   return { kept, old: days ? savedStates : [...replaced, ...savedStates] };
 }
 
-const lookEvery = 3600_000;
+const checkIntervalMs = 3600_000;
 
 /** Periodically removes replaced disks that have expired. Returns a function that stops the timer. */
-export function expireReplaced(services: Services): () => void {
+export function startReplacedDiskExpiry(services: Services): () => void {
   const log = {
     log: (line: AnyText) => services.log.info(String(line)),
     warn: (line: AnyText) => services.log.warn(String(line)),
@@ -63,7 +63,7 @@ export function expireReplaced(services: Services): () => void {
       'replaced disks',
       () => void removeExpired(services, log).catch((error) => log.warn(messageOf(error))),
     ),
-    lookEvery,
+    checkIntervalMs,
   );
   return () => clearInterval(timer);
 }
@@ -74,7 +74,7 @@ type Replaced = NonNullable<BackupState['replaced']>;
  * Splits replaced disks into those still within their retention period and those that have expired. A disk
  * that has been attached again is in neither list and is kept permanently.
  */
-export function sortReplaced(
+export function partitionReplacedDisks(
   replaced: Replaced,
   unused: readonly (string | undefined)[],
   now: number,
@@ -98,17 +98,17 @@ async function removeExpired(services: GuestServices, log: Pick<TaskContext, 'lo
       kind.unusedKeys.map((key) => properties[key]);
     const sort = () => {
       const { file } = readGuest(store, owner.type, settings.node, vmid);
-      return sortReplaced(replaced, unusedIn(file), Date.now() / 1000);
+      return partitionReplacedDisks(replaced, unusedIn(file), Date.now() / 1000);
     };
     const context = { ...log, undo: () => {}, signal: new AbortController().signal, user: 'backup' };
     const work = async () => {
       const { waiting, due } = sort();
       for (const { volume } of due) {
-        await changeFile(services, vmid, 'backup', (file) => dropVolume(kind, file, volume));
+        await updateGuestConfigFile(services, vmid, 'backup', (file) => dropVolume(kind, file, volume));
         await services.storage.remove(volume);
         log.log(`removed '${volume}', which a restore had replaced in guest ${vmid}`);
       }
-      await noteState(store, vmid, { replaced: waiting });
+      await updateBackupState(store, vmid, { replaced: waiting });
     };
     try {
       if (sort().waiting.length < replaced.length) await guestLock(services, owner.type, vmid, context, work);

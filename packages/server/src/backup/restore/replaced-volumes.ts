@@ -31,7 +31,7 @@ export function isOwnedBy(volid: string, vmid: number): boolean {
 /** Classifies the guest's own volumes that the restored configuration no longer references. */
 export function classifyOldVolumes(kind: GuestKind, vmid: number, replacement: Replacement): OldVolumes {
   const { before, restored } = replacement;
-  const isOld = (volid: string) => isOwnedBy(volid, vmid) && !kind.namesAnywhere(restored, volid);
+  const isOld = (volid: string) => isOwnedBy(volid, vmid) && !kind.referencesVolume(restored, volid);
   const sections = allProperties(before);
   const volumes = new Set(sections.flatMap((section) => volumesIn(kind, section).map(({ volid }) => volid)));
   const current = volumesIn(kind, before.properties);

@@ -7,7 +7,7 @@ import { type ConfigProperties, salvageConfigFile } from '../../guests/core/conf
 import { addUnused } from '../../guests/core/copy/volume-switch.ts';
 import type { GuestKind } from '../../guests/core/guest-kind.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
-import { changeFile } from '../../guests/core/guest-store.ts';
+import { updateGuestConfigFile } from '../../guests/core/guest-store.ts';
 import { qemuKind } from '../../guests/qemu/kind.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { configFromBackup } from '../vm/disk-map.ts';
@@ -39,7 +39,7 @@ export async function restoreDisk(
     }
     const [restored] = await fillDisks(services, vmid, source, wanted, options, task);
     const volid = restored?.volid ?? '';
-    await changeFile(services, vmid, task.user, (file) => addUnused(qemuKind, file, volid));
+    await updateGuestConfigFile(services, vmid, task.user, (file) => addUnused(qemuKind, file, volid));
     task.keep();
     task.log(
       msg('backup.diskRestored')`'${disk}' of the backup is an unused disk of VM ${vmid} now: '${volid}'`,
@@ -63,7 +63,7 @@ export async function restoreConfig(
   const isDisk = (key: string) => kind.isVolumeKey(key) || kind.unusedKeys.includes(key);
   const only = (properties: ConfigProperties, disks: boolean) =>
     Object.fromEntries(Object.entries(properties).filter(([key]) => isDisk(key) === disks));
-  await changeFile(services, vmid, task.user, (file) => ({
+  await updateGuestConfigFile(services, vmid, task.user, (file) => ({
     ...file,
     properties: { ...only(backup, false), ...only(file.properties, true) },
     pending: { ...file.pending, properties: only(file.pending.properties, true), delete: {} },

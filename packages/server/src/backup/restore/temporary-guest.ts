@@ -12,7 +12,7 @@ import { kill } from '../../guests/lxc/lifecycle/power.ts';
 import { isRunning as isContainerRunning } from '../../guests/lxc/lifecycle/process.ts';
 import { qemuKind } from '../../guests/qemu/kind.ts';
 import { endProcess } from '../../guests/qemu/lifecycle/power.ts';
-import { guestProcess } from '../../guests/qemu/lifecycle/process.ts';
+import { vmProcess } from '../../guests/qemu/lifecycle/process.ts';
 import type { UndoContext } from '../../tasks/undo.ts';
 import { isOwnedBy, volumesIn } from './replaced-volumes.ts';
 
@@ -37,7 +37,7 @@ export async function dropGuest(
   // Use a new signal, because the cleanup must run even if the task was aborted.
   const context = { ...log, undo: () => {}, signal: new AbortController().signal, user: 'root@pam' };
   await guestLock(services, owner.type, vmid, context, async () => {
-    const process = owner.type === 'qemu' ? guestProcess(paths, vmid) : undefined;
+    const process = owner.type === 'qemu' ? vmProcess(paths, vmid) : undefined;
     if (process) await endProcess(services, vmid, process, context);
     if (owner.type === 'lxc' && isContainerRunning(paths, vmid)) await kill(services, vmid, context);
     const kind = owner.type === 'qemu' ? qemuKind : lxcKind;

@@ -1,6 +1,6 @@
 /** Reads a disk over NBD into an archive, without reading unallocated ranges. */
-import { longestRange, type NbdClient } from '../../storage/nbd/client.ts';
-import type { ReadPace } from '../../util/rate-limit.ts';
+import { maxNbdRangeBytes, type NbdClient } from '../../storage/nbd/client.ts';
+import type { ReadLimits } from '../../util/rate-limit.ts';
 import { clusterSize } from '../vma/layout.ts';
 import type { VmaWriter } from '../vma/writer.ts';
 
@@ -14,7 +14,7 @@ export interface Range {
   readonly zero: boolean;
 }
 
-export interface ArchiveDiskOptions extends ReadPace {
+export interface ArchiveDiskOptions extends ReadLimits {
   readonly signal: AbortSignal;
   /** Called with the number of bytes just processed. */
   readonly onBytes: (bytes: number) => void;
@@ -55,7 +55,7 @@ export async function archiveDisk(
       while (free.length === 0) await take();
       const buffer = free.pop() as Buffer;
       const part = buffer.subarray(0, Math.min(readSize, length - done));
-      await limit.pass(part.length, signal);
+      await limit.throttle(part.length, signal);
       const read = disk.read(offset + done, part);
       // The error is handled when this read is awaited in order.
       read.catch(() => {});
@@ -73,10 +73,10 @@ export async function archiveDisk(
 export async function* rangesOf(disk: Pick<NbdClient, 'size' | 'extents'>): AsyncGenerator<Range> {
   // Start of a run of zeros that has not been yielded yet, because it may continue in the next extent.
   let zerosFrom: number | undefined;
-  let handedOut = 0;
+  let yieldedUpTo = 0;
   const upTo = function* (end: number, zero: boolean): Generator<Range> {
-    if (end > handedOut) yield { offset: handedOut, length: end - handedOut, zero };
-    handedOut = Math.max(handedOut, end);
+    if (end > yieldedUpTo) yield { offset: yieldedUpTo, length: end - yieldedUpTo, zero };
+    yieldedUpTo = Math.max(yieldedUpTo, end);
   };
   const endZeros = function* (end: number): Generator<Range> {
     if (zerosFrom === undefined) return;
@@ -88,7 +88,10 @@ export async function* rangesOf(disk: Pick<NbdClient, 'size' | 'extents'>): Asyn
     yield* upTo(last, true);
   };
   for (let offset = 0; offset < disk.size; ) {
-    for (const { length, zero } of await disk.extents(offset, Math.min(longestRange, disk.size - offset))) {
+    for (const { length, zero } of await disk.extents(
+      offset,
+      Math.min(maxNbdRangeBytes, disk.size - offset),
+    )) {
       if (zero) zerosFrom ??= offset;
       else {
         yield* endZeros(offset);

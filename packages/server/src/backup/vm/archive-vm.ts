@@ -3,8 +3,8 @@ import { msg } from '@ryokan/api/text.ts';
 import type { VmContent } from '../../guests/qemu/point-in-time/read-vm.ts';
 import { readableSize } from '../../storage/images/image-names.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import type { ReadPace } from '../../util/rate-limit.ts';
-import type { PackedFile } from '../compress.ts';
+import type { ReadLimits } from '../../util/rate-limit.ts';
+import type { CompressedFile } from '../compress.ts';
 import { VmaWriter } from '../vma/writer.ts';
 import { archiveDisk } from './archive-disk.ts';
 import { deviceOf } from './disk-map.ts';
@@ -12,8 +12,8 @@ import { deviceOf } from './disk-map.ts';
 export async function archiveVm(
   vmid: number,
   { disks, open, files }: VmContent,
-  output: PackedFile,
-  pace: ReadPace,
+  output: CompressedFile,
+  pace: ReadLimits,
   task: TaskContext,
 ): Promise<void> {
   const devices: { name: string; size: number }[] = [];

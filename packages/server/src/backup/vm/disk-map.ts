@@ -21,7 +21,7 @@ export interface MappedDisk {
   readonly format: string;
 }
 
-const notKept: ReadonlySet<string> = new Set([
+const omittedKeys: ReadonlySet<string> = new Set([
   ...['lock', 'parent', 'snaptime', 'snapstate', 'vmstate', 'runningmachine', 'runningcpu'],
   ...qemuUnusedKeys,
 ]);
@@ -31,7 +31,7 @@ export const deviceOf = (key: string): string =>
   key === 'tpmstate0' ? 'drive-tpmstate0-backup' : `drive-${key}`;
 
 export function configForBackup(properties: ConfigProperties, disks: readonly MappedDisk[]): string {
-  const kept = Object.fromEntries(Object.entries(properties).filter(([key]) => !notKept.has(key)));
+  const kept = Object.fromEntries(Object.entries(properties).filter(([key]) => !omittedKeys.has(key)));
   const map = disks.map(
     ({ key, device, storage, format }) => `#qmdump#map:${key}:${device}:${storage}:${format}:\n`,
   );
@@ -56,6 +56,8 @@ export function configFromBackup(text: string): {
   const { file, problems } = salvageConfigFile(
     lines.filter((line) => !line.startsWith('#qmdump#')).join('\n'),
   );
-  const properties = Object.fromEntries(Object.entries(file.properties).filter(([key]) => !notKept.has(key)));
+  const properties = Object.fromEntries(
+    Object.entries(file.properties).filter(([key]) => !omittedKeys.has(key)),
+  );
   return { properties, disks, problems: problems.map(({ line, problem }) => `line ${line}: ${problem}`) };
 }

@@ -8,9 +8,9 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { isDeduplicated, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
-import { type Mirror, untilJobs } from '../../guests/qemu/copy/block-jobs.ts';
+import { type Mirror, waitForBlockJobs } from '../../guests/qemu/copy/block-jobs.ts';
 import { withQmp } from '../../guests/qemu/lifecycle/power.ts';
-import { startGuest } from '../../guests/qemu/lifecycle/start.ts';
+import { startVm } from '../../guests/qemu/lifecycle/start.ts';
 import { imageNode } from '../../guests/qemu/qmp/block-graph.ts';
 import { run } from '../../host/process/exec.ts';
 import type { StoredBackup } from '../../storage/datastore/datastore.ts';
@@ -23,7 +23,7 @@ import { dropGuestUndo } from '../restore/temporary-guest.ts';
 import { type NewDisk, type RestoreVmOptions, restoreVm } from './restore-vm.ts';
 
 /** Throws unless the backup supports live restore. `archive` is a path or a volume ID. */
-export function demandStartable(archive: string): void {
+export function assertLiveRestorable(archive: string): void {
   if (isDeduplicated(archive)) return;
   throw new RyokanError(
     'unsupported',
@@ -80,7 +80,7 @@ export async function restoreLive(
   task: TaskContext,
 ): Promise<void> {
   await withOverlaidGuest(services, vmid, options, task, async (disks) => {
-    await startGuest(services, vmid, {}, task);
+    await startVm(services, vmid, {}, task);
     task.log(msg('backup.liveRestore')`the VM is running; its disks are restored meanwhile`);
     await withQmp(services, vmid, async (qmp) => {
       const { rate } = options.limit;
@@ -97,7 +97,7 @@ export async function restoreLive(
         services.storage,
         disks.map(({ volid }) => parseVolumeId(volid).storage),
       );
-      await untilJobs(qmp, jobs, ['concluded'], { signal: task.signal, onProgress, mustWait });
+      await waitForBlockJobs(qmp, jobs, ['concluded'], { signal: task.signal, onProgress, mustWait });
       for (const { job } of jobs) await qmp.execute('job-dismiss', { id: job });
     });
     // The VM no longer depends on the backup.

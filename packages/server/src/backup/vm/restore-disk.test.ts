@@ -61,7 +61,9 @@ test('restores a disk from a datastore', async () => {
   await backup.finish();
   const stored = await datastore.open(backup.name);
   const restored = await restore((image) =>
-    withVmSource(stored, signal, (one) => one.fill(new Map([['drive-scsi0', image]]), async () => {})),
+    withVmSource(stored, signal, (vmSource) =>
+      vmSource.fill(new Map([['drive-scsi0', image]]), async () => {}),
+    ),
   );
   expect(restored.equals(disk)).toBe(true);
 });

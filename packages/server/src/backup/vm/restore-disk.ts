@@ -5,9 +5,9 @@
 import type { NbdClient } from '../../storage/nbd/client.ts';
 
 const writeSize = 1024 ** 2;
-const writesAhead = 4;
+const maxWritesInFlight = 4;
 /** Maximum length of a single write-zeroes request. */
-const longestZeros = 1024 ** 3;
+const maxZeroRangeBytes = 1024 ** 3;
 
 export class RestoredDisk {
   private readonly free: Buffer[] = [];
@@ -28,7 +28,7 @@ export class RestoredDisk {
     if (this.filled > 0 && (offset !== this.begin + this.filled || this.filled + data.length > writeSize))
       await this.send();
     if (!this.buffer) {
-      if (this.writing.length === writesAhead) await this.take();
+      if (this.writing.length === maxWritesInFlight) await this.awaitOldestWrite();
       this.buffer = this.free.pop() ?? Buffer.allocUnsafeSlow(writeSize);
       this.begin = offset;
     }
@@ -43,7 +43,7 @@ export class RestoredDisk {
   async nothing(offset: number, length: number): Promise<void> {
     if (this.zeroed) return;
     const { zerosFrom, zeros } = this;
-    if (zeros > 0 && offset === zerosFrom + zeros && zeros < longestZeros) {
+    if (zeros > 0 && offset === zerosFrom + zeros && zeros < maxZeroRangeBytes) {
       this.zeros += length;
       return;
     }
@@ -55,7 +55,7 @@ export class RestoredDisk {
   async finish(): Promise<void> {
     await this.send();
     await this.sendZeros();
-    while (this.writing.length > 0) await this.take();
+    while (this.writing.length > 0) await this.awaitOldestWrite();
   }
 
   private async send(): Promise<void> {
@@ -74,7 +74,7 @@ export class RestoredDisk {
     this.zeros = 0;
   }
 
-  private async take(): Promise<void> {
+  private async awaitOldestWrite(): Promise<void> {
     const first = this.writing.shift();
     if (!first) return;
     await first.done;

@@ -8,12 +8,12 @@ import { type ConfigProperties, newConfigFile } from '../../guests/core/config/c
 import { formatSize } from '../../guests/core/config/disk-size.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { readGuest, writeGuest } from '../../guests/core/guest-store.ts';
-import { makeCloudInitDrive } from '../../guests/qemu/cloud-init/drive.ts';
+import { createCloudInitDrive } from '../../guests/qemu/cloud-init/drive.ts';
 import {
   formatDrive,
   isCdrom,
   isCloudInit,
-  namesVolume,
+  refersToVolume,
   salvageDrive,
 } from '../../guests/qemu/drive-value.ts';
 import { qemuKind } from '../../guests/qemu/kind.ts';
@@ -91,7 +91,14 @@ export async function restoreVm(
     const wanted = options.isolated ? isolatedVmConfig(properties, keys) : properties;
     const restored = newConfigFile(await configValues(services, vmid, wanted, targets, options, task));
     const backedUp = Object.fromEntries(Object.entries(properties).filter(([key]) => keys.includes(key)));
-    await settle(services, vmid, { restored, backedUp }, source.firewall, options.keepReplaced, task);
+    await commitRestoredVm(
+      services,
+      vmid,
+      { restored, backedUp },
+      source.firewall,
+      options.keepReplaced,
+      task,
+    );
   });
 }
 
@@ -125,7 +132,7 @@ export async function fillDisks(
     await source.fill(clients, async (length, isData) => {
       done += length;
       task.progress(Math.min(1, done / total), msg('task.restoring')`restoring`);
-      if (isData) await options.limit.pass(length, task.signal);
+      if (isData) await options.limit.throttle(length, task.signal);
     });
     for (const disk of clients.values()) await disk.finish();
   });
@@ -149,9 +156,11 @@ async function makeDisk(
     );
   }
   const storage = wanted ?? (disk.storage || 'local');
-  services.storage.demandContent(storage, 'images');
+  services.storage.assertContentAllowed(storage, 'images');
   const { capabilities } = await services.storage.driver(storage);
-  const known = capabilities.imageFormats.find((one) => one === (layOver ? 'qcow2' : disk.format));
+  const known = capabilities.imageFormats.find(
+    (candidate) => candidate === (layOver ? 'qcow2' : disk.format),
+  );
   if (layOver && known === undefined)
     throw new RyokanError(
       'unsupported',
@@ -204,10 +213,10 @@ async function configValues(
 ): Promise<Record<string, string>> {
   const values: Record<string, string> = {};
   for (const [key, text] of Object.entries(properties)) {
-    const target = targets.find((one) => one.key === key);
-    if (target) values[key] = qemuKind.onVolume(key, text, target.volid, formatSize(target.size));
+    const target = targets.find((candidate) => candidate.key === key);
+    if (target) values[key] = qemuKind.withVolume(key, text, target.volid, formatSize(target.size));
     else if ((qemuVolumeKeys as readonly string[]).includes(key)) {
-      const kept = await otherDrive(services, vmid, key, text, storage, task);
+      const kept = await restoreExcludedDrive(services, vmid, key, text, storage, task);
       if (kept !== undefined) values[key] = kept;
     } else if ((qemuNetKeys as readonly string[]).includes(key))
       values[key] = unique ? withNewMac(text, services.store) : withMac(text, services.store);
@@ -224,7 +233,7 @@ async function configValues(
  * Returns the config value for a drive whose content is not in the backup, or undefined if the drive is
  * dropped.
  */
-async function otherDrive(
+async function restoreExcludedDrive(
   services: GuestServices,
   vmid: number,
   key: string,
@@ -234,27 +243,27 @@ async function otherDrive(
 ): Promise<string | undefined> {
   const drive = salvageDrive(key, text);
   if (!drive) return undefined;
-  if (isCloudInit(drive) && namesVolume(drive)) {
-    const place = storage ?? parseVolumeId(drive.file).storage;
-    return formatDrive(key, await makeCloudInitDrive(services, vmid, drive, place, task));
+  if (isCloudInit(drive) && refersToVolume(drive)) {
+    const storageId = storage ?? parseVolumeId(drive.file).storage;
+    return formatDrive(key, await createCloudInitDrive(services, vmid, drive, storageId, task));
   }
-  if (isCdrom(drive) && namesVolume(drive) && !hasStorageOf(services, drive.file)) {
+  if (isCdrom(drive) && refersToVolume(drive) && !hasStorageOf(services, drive.file)) {
     task.log(
       msg('backup.discMissing')`${key}: the disc '${drive.file}' does not exist here, so the drive is empty`,
     );
     const { size: _size, ...empty } = drive;
     return formatDrive(key, { ...empty, file: 'none' });
   }
-  if (isCdrom(drive) || !namesVolume(drive)) return text;
+  if (isCdrom(drive) || !refersToVolume(drive)) return text;
   task.log(msg('backup.diskNotIncluded')`${key}: the backup does not include this disk`);
   return undefined;
 }
 
 /** Returns whether the volume's storage exists here. The backup may come from another cluster. */
 const hasStorageOf = ({ storage }: GuestServices, volid: string): boolean =>
-  storage.configs().some((one) => one.storage === parseVolumeId(volid).storage);
+  storage.configs().some((config) => config.storage === parseVolumeId(volid).storage);
 
-async function settle(
+async function commitRestoredVm(
   services: GuestServices,
   vmid: number,
   result: Omit<Replacement, 'before'>,

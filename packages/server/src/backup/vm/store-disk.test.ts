@@ -26,50 +26,50 @@ const signal = new AbortController().signal;
 const limit = new RateLimit(undefined);
 
 test.each([1, 3])('limits concurrent reads to %i with that many workers', async (workers) => {
-  let [now, most] = [0, 0];
+  let [bytesInFlight, peakBytes] = [0, 0];
   const disk = {
     size,
     extents: extentsOf(0, 1, 2, 3),
     async read(_offset: number, target: Buffer) {
-      now += target.length;
-      most = Math.max(most, now);
+      bytesInFlight += target.length;
+      peakBytes = Math.max(peakBytes, bytesInFlight);
       await sleep(1);
-      now -= target.length;
+      bytesInFlight -= target.length;
     },
   };
   await storeDisk(disk, sink, { limit, workers, signal, onBytes() {} });
-  expect(most).toBe(workers * 1024 ** 2);
+  expect(peakBytes).toBe(workers * 1024 ** 2);
   const output = await VmaWriter.begin({ files: [], devices: [{ name: 'a', size }] }, 0, async () => {});
-  most = 0;
+  peakBytes = 0;
   await archiveDisk(disk, output, 0, { limit, workers, signal, onBytes() {} });
-  expect(most).toBe(workers * 1024 ** 2);
+  expect(peakBytes).toBe(workers * 1024 ** 2);
 });
 
 test('stores the point-in-time content and rereads only the chunks that the guest has written since', async () => {
   const folder = await mkdtemp('/tmp/ryokan-store-disk-');
   try {
-    const moment = filled(1, 2, 0, 4);
+    const pointInTime = filled(1, 2, 0, 4);
     const path = join(folder, 'image');
     // Since the point in time, the guest has written to the second chunk and to the hole.
     await writeFile(path, filled(1, 9, 9, 4));
-    const again: number[] = [];
+    const rereadChunks: number[] = [];
     const disk = {
       size,
       extents: extentsOf(0, 1, 3),
       async read(offset: number, target: Buffer) {
-        again.push(offset / chunkSize);
-        moment.copy(target, 0, offset, offset + target.length);
+        rereadChunks.push(offset / chunkSize);
+        pointInTime.copy(target, 0, offset, offset + target.length);
       },
     };
     let isOpen = true;
     const later = async () => ({ extents: extentsOf(1, 2), close: () => (isOpen = false) });
     const options = { limit, workers: 6, signal, onBytes() {} };
     const { index } = await storeDisk(disk, sink, { ...options, direct: { path, later } });
-    expect(again).toEqual([1, 1.25, 1.5, 1.75]);
+    expect(rereadChunks).toEqual([1, 1.25, 1.5, 1.75]);
     expect(isOpen).toBe(false);
     for (let chunk = 0; chunk < index.count; chunk++) {
       const begin = index.offsetOf(chunk);
-      const wanted = sha256(moment.subarray(begin, begin + index.lengthOf(chunk)));
+      const wanted = sha256(pointInTime.subarray(begin, begin + index.lengthOf(chunk)));
       expect([chunk, index.digest(chunk).toString('hex')]).toEqual([chunk, wanted.toString('hex')]);
     }
   } finally {

@@ -3,13 +3,13 @@ import { open } from 'node:fs/promises';
 import type { DirectImage } from '../../guests/qemu/point-in-time/fleecing.ts';
 import { addChunk, addZeros, type ChunkSink } from '../../storage/datastore/datastore.ts';
 import { chunkSize, FixedIndex } from '../../storage/datastore/index-file.ts';
-import { longestRange, type NbdClient } from '../../storage/nbd/client.ts';
-import { withMemory } from '../../util/buffer-pool.ts';
-import { inLanes } from '../../util/map-concurrent.ts';
-import type { ReadPace } from '../../util/rate-limit.ts';
+import { maxNbdRangeBytes, type NbdClient } from '../../storage/nbd/client.ts';
+import { withPooledBuffer } from '../../util/buffer-pool.ts';
+import { mapConcurrent } from '../../util/map-concurrent.ts';
+import type { ReadLimits } from '../../util/rate-limit.ts';
 import { readSize } from './archive-disk.ts';
 
-export interface StoreDiskOptions extends ReadPace {
+export interface StoreDiskOptions extends ReadLimits {
   /** Index of the disk in the last backup, and the changes since then. */
   readonly base?: { readonly index: FixedIndex; readonly changes: Pick<NbdClient, 'extents'> };
   readonly direct?: DirectImage;
@@ -38,8 +38,8 @@ export async function storeDisk(
   let [read, written] = [0, 0];
   const store = async (chunk: number, source: Pick<NbdClient, 'read'>) => {
     const length = index.lengthOf(chunk);
-    await limit.pass(length, signal);
-    const added = await withMemory(async (memory) => {
+    await limit.throttle(length, signal);
+    const added = await withPooledBuffer(async (memory) => {
       const part = memory.subarray(0, length);
       await source.read(chunk * chunkSize, part);
       return addChunk(sink, part);
@@ -59,7 +59,7 @@ export async function storeDisk(
   };
   const isRead = (chunk: number) => withData[chunk] === 1 && changed?.[chunk] !== 0;
   const pass = (source: Pick<NbdClient, 'read'>) =>
-    inLanes(index.count, workers, async (chunk) => {
+    mapConcurrent(index.count, workers, async (chunk) => {
       signal.throwIfAborted();
       if (isRead(chunk)) {
         await store(chunk, source);
@@ -76,10 +76,10 @@ export async function storeDisk(
     await withFile(direct.path, pass);
     const later = await direct.later();
     try {
-      const again = await chunksIn(later, size);
-      await inLanes(index.count, workers, async (chunk) => {
+      const rewritten = await chunksIn(later, size);
+      await mapConcurrent(index.count, workers, async (chunk) => {
         signal.throwIfAborted();
-        if (again[chunk] && isRead(chunk)) await store(chunk, inPieces);
+        if (rewritten[chunk] && isRead(chunk)) await store(chunk, inPieces);
       });
     } finally {
       later.close();
@@ -109,7 +109,7 @@ async function withFile(
 async function chunksIn(disk: Pick<NbdClient, 'extents'>, size: number): Promise<Uint8Array> {
   const chunks = new Uint8Array(Math.ceil(size / chunkSize));
   for (let offset = 0; offset < size; ) {
-    for (const { length, zero } of await disk.extents(offset, Math.min(longestRange, size - offset))) {
+    for (const { length, zero } of await disk.extents(offset, Math.min(maxNbdRangeBytes, size - offset))) {
       const end = Math.min(size, offset + length);
       if (!zero) chunks.fill(1, Math.floor(offset / chunkSize), Math.ceil(end / chunkSize));
       offset = end;

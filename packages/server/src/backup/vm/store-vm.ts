@@ -5,7 +5,7 @@ import type { NewBackup } from '../../storage/datastore/datastore.ts';
 import { FixedIndex } from '../../storage/datastore/index-file.ts';
 import { readableSize } from '../../storage/images/image-names.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import type { ReadPace } from '../../util/rate-limit.ts';
+import type { ReadLimits } from '../../util/rate-limit.ts';
 import { deviceOf } from './disk-map.ts';
 import { storeDisk } from './store-disk.ts';
 
@@ -38,7 +38,7 @@ export async function storeVm(
   { disks, open, files }: VmContent,
   backup: NewBackup,
   last: ReadonlyMap<string, LastDisk>,
-  pace: ReadPace,
+  pace: ReadLimits,
   task: TaskContext,
 ): Promise<void> {
   const { vmid } = backup;

@@ -2,9 +2,9 @@
 
 import type { StoredBackup } from '../../storage/datastore/datastore.ts';
 import type { FixedIndex } from '../../storage/datastore/index-file.ts';
-import { withMemory } from '../../util/buffer-pool.ts';
-import { inLanes } from '../../util/map-concurrent.ts';
-import { withUnpacked } from '../restore/decompress.ts';
+import { withPooledBuffer } from '../../util/buffer-pool.ts';
+import { mapConcurrent } from '../../util/map-concurrent.ts';
+import { withDecompressed } from '../restore/decompress.ts';
 import { noConfig } from '../restore/read-config.ts';
 import { type BackupSource, disksIn, indexIn } from '../restore/source.ts';
 import { readVmaHeader, readVmaPieces } from '../vma/reader.ts';
@@ -54,7 +54,7 @@ function withArchive<T>(
   signal: AbortSignal,
   work: (source: VmSource) => Promise<T>,
 ): Promise<T> {
-  return withUnpacked(path, signal, async (bytes) => {
+  return withDecompressed(path, signal, async (bytes) => {
     const header = await readVmaHeader(bytes);
     const fileOf = (wanted: string) =>
       header.files.find(({ name }) => name === wanted)?.data.toString('utf8');
@@ -78,7 +78,7 @@ function withArchive<T>(
 }
 
 /** Number of chunks that are read, decompressed and written concurrently. */
-const atOnce = 6;
+const maxConcurrentChunks = 6;
 /** Granularity of zero detection within a chunk. All-zero parts take up no space in the new image. */
 const partSize = 64 * 1024;
 const zeroPart = Buffer.alloc(partSize);
@@ -107,14 +107,16 @@ async function fillDisk(
   onBytes: (length: number, isData: boolean) => Promise<void>,
 ): Promise<void> {
   const zeros = index.zeroDigests(backup);
-  await inLanes(index.count, atOnce, async (chunk) => {
+  await mapConcurrent(index.count, maxConcurrentChunks, async (chunk) => {
     signal.throwIfAborted();
     const [offset, length] = [index.offsetOf(chunk), index.lengthOf(chunk)];
     const digest = index.digest(chunk).toString('hex');
     const isData = !zeros.has(digest);
     await onBytes(length, isData);
     if (isData)
-      await withMemory(async (memory) => writeParts(target, offset, await backup.chunk(digest, memory)));
+      await withPooledBuffer(async (memory) =>
+        writeParts(target, offset, await backup.chunk(digest, memory)),
+      );
     else await target.nothing(offset, length);
   });
 }

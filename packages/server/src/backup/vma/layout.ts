@@ -37,7 +37,7 @@ export const blockSize = 4096;
 export const clusterSize = 65_536;
 export const blocksInCluster = clusterSize / blockSize;
 
-export const longestBlob = 65_535;
+export const maxBlobBytes = 65_535;
 
 /** A config file stored with the disks: `qemu-server.conf` or `qemu-server.fw`. */
 export interface VmaFile {
@@ -53,10 +53,10 @@ export interface VmaDevice {
 }
 
 /** Returns the MD5 of a header, with its checksum field treated as zeros. */
-export function headerChecksum(header: Buffer, place: number): Buffer {
+export function headerChecksum(header: Buffer, checksumOffset: number): Buffer {
   return createHash('md5')
-    .update(header.subarray(0, place))
+    .update(header.subarray(0, checksumOffset))
     .update(Buffer.alloc(16))
-    .update(header.subarray(place + 16))
+    .update(header.subarray(checksumOffset + 16))
     .digest();
 }

@@ -25,7 +25,7 @@ import {
 } from './layout.ts';
 
 /** Size limit that exceeds any header the format can describe. */
-const longestHeader = 64 * 1024 ** 2;
+const maxHeaderBytes = 64 * 1024 ** 2;
 
 export interface VmaHeader {
   /** Creation time in seconds since the epoch. */
@@ -54,7 +54,7 @@ export async function readVmaHeader(bytes: ByteReader): Promise<VmaHeader> {
   if (found !== version)
     throw damaged(bytes, msg('backup.vmaVersion')`version ${found} of the format is not supported`);
   const size = fixed.readUInt32BE(at.headerSize);
-  if (size < fixedHeader || size > longestHeader) throw damaged(bytes, badHeader);
+  if (size < fixedHeader || size > maxHeaderBytes) throw damaged(bytes, badHeader);
   const header = Buffer.concat([fixed, await bytes.read(size - fixedHeader)]);
   if (header.length < size) throw damaged(bytes, cutOff);
   const checksum = header.subarray(at.checksum, at.checksum + 16);
@@ -98,7 +98,7 @@ export async function* readVmaPieces(bytes: ByteReader, header: VmaHeader): Asyn
     const length = await bytes.fill(head);
     if (length === 0) break;
     if (length < extentHeader) throw damaged(bytes, cutOff);
-    demandExtent(bytes, head, header);
+    assertValidExtent(bytes, head, header);
     for (let index = 0; index < clustersInExtent; index++) {
       const entry = extentAt.clusters + index * 8;
       const [mask, device] = [head.readUInt16BE(entry), head.readUInt8(entry + 3)];
@@ -128,13 +128,13 @@ export async function* readVmaPieces(bytes: ByteReader, header: VmaHeader): Asyn
   }
 }
 
-function demandExtent(bytes: ByteReader, head: Buffer, { uuid }: VmaHeader): void {
+function assertValidExtent(bytes: ByteReader, head: Buffer, { uuid }: VmaHeader): void {
   const checksum = head.subarray(extentAt.checksum, extentAt.checksum + 16);
-  const sound =
+  const isValid =
     head.subarray(0, 4).equals(extentMagic) &&
     head.subarray(extentAt.uuid, extentAt.uuid + 16).equals(uuid) &&
     headerChecksum(head, extentAt.checksum).equals(checksum);
-  if (!sound) throw damaged(bytes, badExtent);
+  if (!isValid) throw damaged(bytes, badExtent);
   let blocks = 0;
   for (let index = 0; index < clustersInExtent; index++) {
     const entry = extentAt.clusters + index * 8;

@@ -64,8 +64,8 @@ function foreignArchive(disks: readonly Buffer[]): Buffer {
   for (const [at, value] of [12_288, blobs.length, 12_288 + blobs.length + padding.length].entries())
     header.writeUInt32BE(value, 48 + 4 * at);
   const parts = [withChecksum(Buffer.concat([header, blobs, padding]), 32)];
-  const most = Math.max(...disks.map(({ length }) => Math.ceil(length / 65_536)));
-  const all = Array.from({ length: most }, (_, cluster) =>
+  const maxClusters = Math.max(...disks.map(({ length }) => Math.ceil(length / 65_536)));
+  const all = Array.from({ length: maxClusters }, (_, cluster) =>
     disks.flatMap((content, index) => {
       const data = Buffer.concat([content.subarray(cluster * 65_536, (cluster + 1) * 65_536)], 65_536);
       return cluster * 65_536 < content.length ? [{ device: index + 1, cluster, data }] : [];
@@ -75,9 +75,9 @@ function foreignArchive(disks: readonly Buffer[]): Buffer {
     const extent = Buffer.alloc(512);
     extent.write('VMAE\0\0\0\0sixteen letters!', 'latin1');
     const data: Buffer[] = [];
-    for (const [index, one] of all.slice(first, first + 50).entries()) {
+    for (const [index, entry] of all.slice(first, first + 50).entries()) {
       const blocks = Array.from({ length: 16 }, (_, block) =>
-        one.data.subarray(block * 4096, (block + 1) * 4096),
+        entry.data.subarray(block * 4096, (block + 1) * 4096),
       );
       const used = blocks.map((block) => block.some((byte) => byte !== 0));
       // Leave every seventh entry unused.
@@ -86,8 +86,8 @@ function foreignArchive(disks: readonly Buffer[]): Buffer {
         used.reduce((mask, has, bit) => mask + (has ? 2 ** bit : 0), 0),
         at,
       );
-      extent.writeUInt8(one.device, at + 3);
-      extent.writeUInt32BE(one.cluster, at + 4);
+      extent.writeUInt8(entry.device, at + 3);
+      extent.writeUInt32BE(entry.cluster, at + 4);
       data.push(...blocks.filter((_, block) => used[block]));
     }
     extent.writeUInt16BE(data.length, 6);
@@ -97,11 +97,11 @@ function foreignArchive(disks: readonly Buffer[]): Buffer {
 }
 
 /** Parses an archive according to the format specification, with the same checks as the Proxmox VE tool. */
-function readAsOthers(bytes: Buffer): {
+function readLikeProxmox(bytes: Buffer): {
   readonly files: string[];
   readonly disks: ReadonlyMap<string, Buffer>;
 } {
-  const demandChecksum = (part: Buffer, at: number) => {
+  const expectChecksum = (part: Buffer, at: number) => {
     const content = Buffer.from(part);
     content.fill(0, at, at + 16);
     expect(createHash('md5').update(content).digest()).toEqual(part.subarray(at, at + 16));
@@ -114,7 +114,7 @@ function readAsOthers(bytes: Buffer): {
   ];
   expect([bytes.toString('latin1', 0, 4), version, begin, size % 512]).toEqual(['VMA\0', 1, 12_288, 0]);
   expect(begin + used).toBeLessThanOrEqual(size);
-  demandChecksum(bytes.subarray(0, size), 32);
+  expectChecksum(bytes.subarray(0, size), 32);
   const text = (at: number) => {
     const place = begin + bytes.readUInt32BE(at);
     return place === begin ? '' : bytes.toString('utf8', place + 2, place + 2 + bytes.readUInt16LE(place));
@@ -134,7 +134,7 @@ function readAsOthers(bytes: Buffer): {
     const extent = bytes.subarray(at, at + 512);
     expect([extent.toString('latin1', 0, 4), extent.readUInt16BE(4)]).toEqual(['VMAE', 0]);
     expect(extent.subarray(8, 24)).toEqual(bytes.subarray(8, 24));
-    demandChecksum(extent, 24);
+    expectChecksum(extent, 24);
     let data = at + 512;
     for (let place = 40; place < 512; place += 8) {
       const [mask, device, cluster] = [
@@ -157,7 +157,9 @@ function readAsOthers(bytes: Buffer): {
     expect((data - at) / 4096 - 0.125).toBe(extent.readUInt16BE(6));
     at = data;
   }
-  const disks = [...devices.values()].map((one) => [one.name, one.content.subarray(0, one.size)] as const);
+  const disks = [...devices.values()].map(
+    (device) => [device.name, device.content.subarray(0, device.size)] as const,
+  );
   return { files: [text(2044), text(3068)], disks: new Map(disks) };
 }
 
@@ -182,7 +184,7 @@ describe('VMA archives', () => {
   it('round-trips every disk and file', async () => {
     const disks = [disk(130, 513), disk(1, 0), disk(0, 4096)];
     const bytes = await archive(disks);
-    expect((await restore(bytes)).map((one, index) => one.equals(disks[index] as Buffer))).toEqual([
+    expect((await restore(bytes)).map((restored, index) => restored.equals(disks[index] as Buffer))).toEqual([
       true,
       true,
       true,
@@ -194,7 +196,7 @@ describe('VMA archives', () => {
   it('reads an archive in the layout that Proxmox VE writes', async () => {
     const disks = [disk(130, 513), disk(70, 0)];
     const bytes = foreignArchive(disks);
-    expect((await restore(bytes)).map((one, index) => one.equals(disks[index] as Buffer))).toEqual([
+    expect((await restore(bytes)).map((restored, index) => restored.equals(disks[index] as Buffer))).toEqual([
       true,
       true,
     ]);
@@ -203,10 +205,10 @@ describe('VMA archives', () => {
 
   it('writes an archive that passes the checks of the Proxmox VE reader', async () => {
     const disks = [disk(130, 513), disk(70, 0)];
-    const found = readAsOthers(await archive(disks));
+    const found = readLikeProxmox(await archive(disks));
     expect(found.files).toEqual(['qemu-server.conf\0', 'memory: 512\n']);
     expect([...found.disks.keys()]).toEqual(['drive-scsi0\0', 'drive-scsi1\0']);
-    expect([...found.disks.values()].map((one, index) => one.equals(disks[index] as Buffer))).toEqual([
+    expect([...found.disks.values()].map((parsed, index) => parsed.equals(disks[index] as Buffer))).toEqual([
       true,
       true,
     ]);

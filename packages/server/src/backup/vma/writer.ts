@@ -13,8 +13,8 @@ import {
   extentMagic,
   fixedHeader,
   headerChecksum,
-  longestBlob,
   magic,
+  maxBlobBytes,
   type VmaDevice,
   type VmaFile,
   version,
@@ -122,12 +122,12 @@ function headerOf({ files, devices }: VmaContent, created: number, uuid: Buffer)
   const blobs: Buffer[] = [Buffer.alloc(1)];
   let position = 1;
   const blob = (data: Buffer, name: string): number => {
-    if (data.length > longestBlob) {
+    if (data.length > maxBlobBytes) {
       throw new RyokanError(
         'unsupported',
         msg(
           'backup.fileTooLarge',
-        )`'${name}' has ${data.length} bytes, but a backup can store at most ${longestBlob}. Shorten the notes of the VM`,
+        )`'${name}' has ${data.length} bytes, but a backup can store at most ${maxBlobBytes}. Shorten the notes of the VM`,
       );
     }
     const length = Buffer.alloc(2);

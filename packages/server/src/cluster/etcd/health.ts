@@ -8,7 +8,7 @@ import type { TLSSocket } from 'node:tls';
 import { messageOf } from '@ryokan/api/errors.ts';
 import type { EtcdTls } from '../../config-store/etcd/client.ts';
 import { toNumber } from '../../config-store/etcd/wire.ts';
-import { type Histogram, readMetrics, since, upTo } from './metrics.ts';
+import { type Histogram, histogramDelta, histogramQuantile, readMetrics } from './metrics.ts';
 
 /** Times are in ms and sizes in bytes. */
 export interface MemberHealth {
@@ -49,16 +49,16 @@ export interface MemberAddress {
 
 /** etcd's default quota, used if the member does not report one. */
 const defaultQuota = 2 * 1024 ** 3;
-const patience = 1500;
+const requestTimeoutMs = 1500;
 /** Window over which the fsync latency is measured. */
-const window = 5 * 60_000;
+const fsyncWindowMs = 5 * 60_000;
 
 interface Sample {
   readonly time: number;
   readonly fsync: Histogram;
 }
 
-interface StatusAnswer {
+interface StatusResponse {
   readonly header?: { readonly member_id?: string };
   readonly version?: string;
   readonly leader?: string;
@@ -75,25 +75,25 @@ export class EtcdHealth {
 
   constructor(private readonly tls: () => EtcdTls | undefined) {}
 
-  async look(members: readonly MemberAddress[]): Promise<MemberHealth[]> {
+  async check(members: readonly MemberAddress[]): Promise<MemberHealth[]> {
     const secure = members.some(({ url }) => url.startsWith('https:'));
     const agent = secure
       ? new https.Agent({ keepAlive: true, ...this.tls() })
       : new http.Agent({ keepAlive: true });
     try {
-      return await Promise.all(members.map((member) => this.lookAt(member, agent)));
+      return await Promise.all(members.map((member) => this.checkMember(member, agent)));
     } finally {
       agent.destroy();
     }
   }
 
-  private async lookAt(member: MemberAddress, agent: http.Agent): Promise<MemberHealth> {
+  private async checkMember(member: MemberAddress, agent: http.Agent): Promise<MemberHealth> {
     try {
-      const metrics = readMetrics((await ask(member.url, '/metrics', agent)).text);
+      const metrics = readMetrics((await timedRequest(member.url, '/metrics', agent)).text);
       // The connection is already open, so the duration of this request is the round-trip time.
-      const { text, time, expiry } = await ask(member.url, '/v3/maintenance/status', agent, '{}');
-      const status = JSON.parse(text) as StatusAnswer;
-      const fsync = this.recent(member.url, metrics.fsync);
+      const { text, time, expiry } = await timedRequest(member.url, '/v3/maintenance/status', agent, '{}');
+      const status = JSON.parse(text) as StatusResponse;
+      const fsync = this.recentFsyncP99(member.url, metrics.fsync);
       return {
         ...member,
         state: {
@@ -117,36 +117,37 @@ export class EtcdHealth {
   }
 
   /** Returns the 99th percentile of the fsync latency in ms since the oldest retained sample. */
-  private recent(url: string, fsync: Histogram): number | undefined {
+  private recentFsyncP99(url: string, fsync: Histogram): number | undefined {
     const now = Date.now();
-    const before = (this.samples.get(url) ?? []).filter(({ time }) => time > now - window);
+    const before = (this.samples.get(url) ?? []).filter(({ time }) => time > now - fsyncWindowMs);
     const last = before.at(-1);
     // The UI polls every few seconds, which is too often to store a sample each time.
-    if (!last || now - last.time > window / 10) this.samples.set(url, [...before, { time: now, fsync }]);
-    const seconds = upTo(since(fsync, before[0]?.fsync), 0.99);
+    if (!last || now - last.time > fsyncWindowMs / 10)
+      this.samples.set(url, [...before, { time: now, fsync }]);
+    const seconds = histogramQuantile(histogramDelta(fsync, before[0]?.fsync), 0.99);
     return seconds === undefined ? undefined : seconds * 1000;
   }
 }
 
-interface Answer {
+interface TimedResponse {
   readonly text: string;
   readonly time: number;
   readonly expiry: number | undefined;
 }
 
 /** Sends a GET request, or a POST if `body` is given. */
-function ask(base: string, path: string, agent: http.Agent, body?: string): Promise<Answer> {
+function timedRequest(base: string, path: string, agent: http.Agent, body?: string): Promise<TimedResponse> {
   return new Promise((resolve, reject) => {
     const begin = performance.now();
     const options = { agent, method: body === undefined ? 'GET' : 'POST' };
-    const sent = (base.startsWith('https:') ? https : http).request(new URL(path, base), options);
-    const timer = setTimeout(() => sent.destroy(new Error('no answer in time')), patience);
+    const httpRequest = (base.startsWith('https:') ? https : http).request(new URL(path, base), options);
+    const timer = setTimeout(() => httpRequest.destroy(new Error('no answer in time')), requestTimeoutMs);
     const fail = (error: Error) => {
       clearTimeout(timer);
       reject(error);
     };
-    sent.on('error', fail);
-    sent.on('response', (response) => {
+    httpRequest.on('error', fail);
+    httpRequest.on('response', (response) => {
       const expiry = expiryOf(response.socket as Partial<TLSSocket>);
       let text = '';
       response.setEncoding('utf8');
@@ -160,7 +161,7 @@ function ask(base: string, path: string, agent: http.Agent, body?: string): Prom
         else resolve({ text, time: performance.now() - begin, expiry });
       });
     });
-    sent.end(body);
+    httpRequest.end(body);
   });
 }
 

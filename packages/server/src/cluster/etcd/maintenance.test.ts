@@ -24,12 +24,12 @@ function member(n: number, state: Partial<MemberState> = {}): MemberHealth {
     },
   };
 }
-const empty = { size: 200 * mebibyte, used: 50 * mebibyte };
+const mostlyEmpty = { size: 200 * mebibyte, used: 50 * mebibyte };
 
 test("the leader's node defragments mostly empty databases, and its own last", () => {
-  const members = [member(1, empty), member(2), member(3, empty)];
+  const members = [member(1, mostlyEmpty), member(2), member(3, mostlyEmpty)];
   expect(nextStep(members, 'pve1')).toMatchObject({ kind: 'defragment', member: { name: 'pve3' } });
-  expect(nextStep([member(1, empty), member(2), member(3)], 'pve1')).toMatchObject({
+  expect(nextStep([member(1, mostlyEmpty), member(2), member(3)], 'pve1')).toMatchObject({
     member: { name: 'pve1' },
   });
   expect(nextStep(members, 'pve2')).toBeUndefined();
@@ -43,11 +43,11 @@ test.each<[string, MemberHealth]>([
   ['follows another leader', member(2, { leader: '3' })],
   ['is damaged', member(2, { alarms: ['CORRUPT'] })],
 ])('does no maintenance while a member %s', (_what, other) => {
-  expect(nextStep([member(1, empty), other, member(3, empty)], 'pve1')).toBeUndefined();
+  expect(nextStep([member(1, mostlyEmpty), other, member(3, mostlyEmpty)], 'pve1')).toBeUndefined();
 });
 
 test('handles a NOSPACE alarm before routine defragmentation', () => {
-  const members = [member(1), member(2, { alarms: ['NOSPACE'] }), member(3, empty)];
+  const members = [member(1), member(2, { alarms: ['NOSPACE'] }), member(3, mostlyEmpty)];
   const step = nextStep(members, 'pve1');
   expect(step?.kind === 'make room' && step.members.map(({ name }) => name)).toEqual([
     'pve2',

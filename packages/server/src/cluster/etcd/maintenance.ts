@@ -12,20 +12,20 @@ import { recordUnexpected } from '../../host/unexpected-errors.ts';
 import { clientUrl, type Members, votersOf } from '../members-document.ts';
 import { EtcdHealth, type MemberAddress, type MemberHealth, type MemberState } from './health.ts';
 
-const lookEvery = 60_000;
+const checkIntervalMs = 60_000;
 /** Number of health checks between two verifications of this node's config replica against etcd. */
-const verifyEvery = 60;
+const checksPerVerification = 60;
 /** Smaller databases are not worth blocking a member for. */
-const smallFile = 64 * 1024 ** 2;
+const minDefragmentBytes = 64 * 1024 ** 2;
 /**
  * Maximum number of changes that a member may lag behind. A member further behind may be receiving a
  * snapshot, and older etcd versions corrupt the database if it is defragmented at that point.
  */
-const mostBehind = 1000;
-const defragmentTime = 120_000;
-const requestTime = 10_000;
+const maxMemberLag = 1000;
+const defragmentTimeoutMs = 120_000;
+const requestTimeoutMs = 10_000;
 
-export interface CareParts {
+export interface EtcdMaintenanceOptions {
   readonly node: string;
   readonly members: () => readonly MemberAddress[];
   readonly tls: () => EtcdTls | undefined;
@@ -34,18 +34,18 @@ export interface CareParts {
   readonly log: Logger;
 }
 
-export type Step =
+export type MaintenanceStep =
   | { readonly kind: 'defragment'; readonly member: MemberAddress }
   /** The database has reached its quota, so etcd rejects all writes. */
   | { readonly kind: 'make room'; readonly members: readonly MemberAddress[] };
 
-export class ClusterCare {
+export class EtcdMaintenance {
   private readonly health: EtcdHealth;
-  private readonly end = new AbortController();
+  private readonly abortController = new AbortController();
   private last: readonly MemberHealth[] = [];
   private running: Promise<void> | undefined;
 
-  constructor(private readonly parts: CareParts) {
+  constructor(private readonly parts: EtcdMaintenanceOptions) {
     this.health = new EtcdHealth(parts.tls);
   }
 
@@ -54,7 +54,7 @@ export class ClusterCare {
   }
 
   async close(): Promise<void> {
-    this.end.abort();
+    this.abortController.abort();
     await this.running;
   }
 
@@ -64,69 +64,71 @@ export class ClusterCare {
   }
 
   /** Queries the health of all members. */
-  async look(): Promise<readonly MemberHealth[]> {
+  async checkHealth(): Promise<readonly MemberHealth[]> {
     const members = this.parts.members();
-    this.last = members.length === 0 ? [] : await this.health.look(members);
+    this.last = members.length === 0 ? [] : await this.health.check(members);
     return this.last;
   }
 
   /** Checks member health and performs at most one maintenance step. */
-  async round(verifies = false): Promise<Step | undefined> {
-    const step = nextStep(await this.look(), this.parts.node);
+  async runOnce(verifies = false): Promise<MaintenanceStep | undefined> {
+    const step = nextStep(await this.checkHealth(), this.parts.node);
     if (verifies && !(await this.parts.verify()))
       this.parts.log.warn('changes of the configuration were missing on this node; it has received them now');
     if (!step) return undefined;
     this.parts.log.info({ step }, 'maintenance of etcd');
     if (step.kind === 'defragment') await this.defragment(step.member);
-    else await this.makeRoom(step.members);
+    else await this.reclaimSpace(step.members);
     return step;
   }
 
   private async run(): Promise<void> {
-    const { signal } = this.end;
+    const { signal } = this.abortController;
     for (let look = 1; !signal.aborted; look++) {
-      await this.round(look % verifyEvery === 0).catch((error: unknown) => {
+      await this.runOnce(look % checksPerVerification === 0).catch((error: unknown) => {
         if (error instanceof RyokanError || signal.aborted)
           this.parts.log.warn({ reason: messageOf(error) }, 'the maintenance of etcd failed');
         else recordUnexpected(error, 'the maintenance of etcd');
       });
-      await sleep(lookEvery, undefined, { signal, ref: false }).catch(() => {});
+      await sleep(checkIntervalMs, undefined, { signal, ref: false }).catch(() => {});
     }
   }
 
   private defragment(member: MemberAddress): Promise<unknown> {
-    return this.ask([member], '/v3/maintenance/defragment', {}, defragmentTime);
+    return this.request([member], '/v3/maintenance/defragment', {}, defragmentTimeoutMs);
   }
 
   /**
    * Recovers from a full database in the order given in the etcd manual: compact, defragment, then clear the
    * alarm.
    */
-  private async makeRoom(members: readonly MemberAddress[]): Promise<void> {
+  private async reclaimSpace(members: readonly MemberAddress[]): Promise<void> {
     const key = { key: Buffer.from('/').toString('base64'), keys_only: true };
-    const { header } = await this.ask<RangeResponse>(members, '/v3/kv/range', key);
-    await this.ask(members, '/v3/kv/compaction', { revision: header?.revision, physical: true }).catch(
+    const { header } = await this.request<RangeResponse>(members, '/v3/kv/range', key);
+    await this.request(members, '/v3/kv/compaction', { revision: header?.revision, physical: true }).catch(
       // Compaction fails if this revision has already been compacted.
       () => undefined,
     );
     for (const member of members) await this.defragment(member);
     const path = '/v3/maintenance/alarm';
-    const { alarms = [] } = await this.ask<{ alarms?: readonly object[] }>(members, path, { action: 'GET' });
-    for (const alarm of alarms) await this.ask(members, path, { ...alarm, action: 'DEACTIVATE' });
+    const { alarms = [] } = await this.request<{ alarms?: readonly object[] }>(members, path, {
+      action: 'GET',
+    });
+    for (const alarm of alarms) await this.request(members, path, { ...alarm, action: 'DEACTIVATE' });
   }
 
-  private async ask<Answer>(
+  private async request<Answer>(
     members: readonly MemberAddress[],
     path: string,
     body: object,
-    time = requestTime,
+    timeoutMs = requestTimeoutMs,
   ): Promise<Answer> {
     const client = new EtcdClient(
       members.map(({ url }) => url),
       this.parts.tls(),
     );
     try {
-      return await client.request<Answer>(path, body, Date.now() + time);
+      return await client.request<Answer>(path, body, Date.now() + timeoutMs);
     } finally {
       client.close();
     }
@@ -137,26 +139,28 @@ export class ClusterCare {
  * Returns the maintenance step that node `self` should perform. Only the leader's node acts, and only while
  * all members are healthy, so that at most one member is blocked at a time. The leader is defragmented last.
  */
-export function nextStep(members: readonly MemberHealth[], self: string): Step | undefined {
+export function nextStep(members: readonly MemberHealth[], self: string): MaintenanceStep | undefined {
   const states = members.flatMap(({ state }) => state ?? []);
   const leader = members.find(({ state }) => state !== undefined && state.id === state.leader);
-  if (leader?.name !== self || states.length < members.length || !areWell(states)) return undefined;
-  const order = [...members.filter((one) => one !== leader), leader].map(({ name, url, state }) => ({
+  if (leader?.name !== self || states.length < members.length || !areHealthy(states)) return undefined;
+  const order = [...members.filter((member) => member !== leader), leader].map(({ name, url, state }) => ({
     member: { name, url },
     state,
   }));
   if (states.some(({ alarms }) => alarms.includes('NOSPACE')))
     return { kind: 'make room', members: order.map(({ member }) => member) };
-  const due = order.find(({ state }) => state && state.size > smallFile && state.used < state.size / 2);
+  const due = order.find(
+    ({ state }) => state && state.size > minDefragmentBytes && state.used < state.size / 2,
+  );
   return due && { kind: 'defragment', member: due.member };
 }
 
-function areWell(states: readonly MemberState[]): boolean {
-  const applied = states.map((one) => one.applied);
+function areHealthy(states: readonly MemberState[]): boolean {
+  const applied = states.map((state) => state.applied);
   return (
     new Set(states.map(({ leader }) => leader)).size === 1 &&
     states.every(({ isLearner, alarms }) => !isLearner && !alarms.includes('CORRUPT')) &&
-    Math.max(...applied) - Math.min(...applied) <= mostBehind
+    Math.max(...applied) - Math.min(...applied) <= maxMemberLag
   );
 }
 
@@ -173,6 +177,6 @@ export function memberAddresses(
     const node = members.nodes[name];
     return node ? { name, url: clientUrl(node) } : [];
   });
-  const others = endpoints.filter((url) => !known.some((one) => one.url === url));
+  const others = endpoints.filter((url) => !known.some((voter) => voter.url === url));
   return [...known, ...others.map((url) => ({ name: new URL(url).hostname, url }))];
 }

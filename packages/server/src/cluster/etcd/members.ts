@@ -13,9 +13,9 @@ export interface EtcdMember {
   readonly isLearner: boolean;
 }
 
-type Wire = Partial<EtcdMember> & { readonly ID?: string };
+type WireMember = Partial<EtcdMember> & { readonly ID?: string };
 
-const memberOf = ({ ID, name, peerURLs, clientURLs, isLearner }: Wire): EtcdMember => ({
+const memberOf = ({ ID, name, peerURLs, clientURLs, isLearner }: WireMember): EtcdMember => ({
   id: ID ?? '0',
   name: name ?? '',
   peerURLs: peerURLs ?? [],
@@ -23,17 +23,17 @@ const memberOf = ({ ID, name, peerURLs, clientURLs, isLearner }: Wire): EtcdMemb
   isLearner: isLearner === true,
 });
 
-const patience = 5000;
+const requestTimeoutMs = 5000;
 
 export class EtcdMembers {
   constructor(private readonly client: EtcdClient) {}
 
-  async list(time = patience): Promise<EtcdMember[]> {
+  async list(timeoutMs = requestTimeoutMs): Promise<EtcdMember[]> {
     // etcd 3.4 returns the member list from local state. A linearizable read first ensures that this state is
     // current.
     const key = { key: Buffer.from('/').toString('base64'), count_only: true };
-    await this.client.request('/v3/kv/range', key, Date.now() + time);
-    const { members = [] } = await this.ask<{ members?: readonly Wire[] }>('list', {});
+    await this.client.request('/v3/kv/range', key, Date.now() + timeoutMs);
+    const { members = [] } = await this.request<{ members?: readonly WireMember[] }>('list', {});
     return members.map(memberOf);
   }
 
@@ -42,31 +42,31 @@ export class EtcdMembers {
    * quorum. Returns all members.
    */
   async add(peerURLs: readonly string[]): Promise<EtcdMember[]> {
-    const { members = [] } = await this.ask<{ members?: readonly Wire[] }>('add', {
+    const { members = [] } = await this.request<{ members?: readonly WireMember[] }>('add', {
       peerURLs,
       isLearner: true,
     });
     return members.map(memberOf);
   }
 
-  promote = (id: string): Promise<unknown> => this.ask('promote', { ID: id });
+  promote = (id: string): Promise<unknown> => this.request('promote', { ID: id });
   /** Succeeds if another node has already removed the member. */
   async remove(id: string): Promise<void> {
-    await this.ask('remove', { ID: id }).catch((error: unknown) => {
+    await this.request('remove', { ID: id }).catch((error: unknown) => {
       if (!(error instanceof EtcdError) || error.code !== grpcCode.notFound) throw error;
     });
   }
   /**
    * Updates a member's peer URLs. Do not use it on learners, which etcd before 3.5.31 would turn into voters.
    */
-  move = (id: string, peerURLs: readonly string[]): Promise<unknown> =>
-    this.ask('update', { ID: id, peerURLs });
+  updatePeerUrls = (id: string, peerURLs: readonly string[]): Promise<unknown> =>
+    this.request('update', { ID: id, peerURLs });
 
   /**
    * Transfers leadership from member `id` to avoid an election when it stops. Does nothing if `id` is not the
    * leader.
    */
-  async handOver(id: string, targetID: string): Promise<void> {
+  async transferLeadership(id: string, targetID: string): Promise<void> {
     const status = { path: '/v3/maintenance/status', deadline: Date.now() + 2000 };
     const { leader } = await this.client.request<{ leader?: string }>(status.path, {}, status.deadline);
     if (leader !== id) return;
@@ -78,7 +78,7 @@ export class EtcdMembers {
       });
   }
 
-  private ask<Answer>(what: string, body: object): Promise<Answer> {
-    return this.client.request<Answer>(`/v3/cluster/member/${what}`, body, Date.now() + patience);
+  private request<Answer>(action: string, body: object): Promise<Answer> {
+    return this.client.request<Answer>(`/v3/cluster/member/${action}`, body, Date.now() + requestTimeoutMs);
   }
 }

@@ -28,7 +28,7 @@ export function readMetrics(text: string): EtcdMetrics {
  * Returns the counts added since `before`. Returns `now` unchanged if there is no earlier sample or the
  * member has restarted.
  */
-export function since(now: Histogram, before: Histogram | undefined): Histogram {
+export function histogramDelta(now: Histogram, before: Histogram | undefined): Histogram {
   const total = now.at(-1)?.count ?? 0;
   if (!before || (before.at(-1)?.count ?? 0) > total) return now;
   return now.map(({ limit, count }, index) => ({ limit, count: count - (before[index]?.count ?? 0) }));
@@ -37,7 +37,7 @@ export function since(now: Histogram, before: Histogram | undefined): Histogram 
 /**
  * Returns the upper limit of the bucket that contains quantile `q`, or undefined if the histogram is empty.
  */
-export function upTo(histogram: Histogram, q: number): number | undefined {
+export function histogramQuantile(histogram: Histogram, q: number): number | undefined {
   const total = histogram.at(-1)?.count ?? 0;
   if (total === 0) return undefined;
   const found = histogram.findIndex(({ count }) => count >= total * q);

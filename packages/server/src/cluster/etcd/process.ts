@@ -86,13 +86,13 @@ export class EtcdProcess {
     await ensureDir(this.folder, { mode: 0o700 });
     const { ca, cert, key } = clusterFiles(this.paths);
     const [clients, peers] = [clientUrls(member).join(','), peerUrls(member).join(',')];
-    const here = linksHere(member);
-    const missing = addressesOf(member).filter((address) => !addressesOf(here).includes(address));
+    const available = availableLinks(member);
+    const missing = addressesOf(member).filter((address) => !addressesOf(available).includes(address));
     const settings = this.settingsOf(member, missing);
     const args = [
       ...['--name', node, '--data-dir', this.folder, '--log-level', 'warn', '--logger', 'zap'],
-      ...['--listen-client-urls', clientUrls(here).join(','), '--advertise-client-urls', clients],
-      ...['--listen-peer-urls', peerUrls(here).join(','), '--initial-advertise-peer-urls', peers],
+      ...['--listen-client-urls', clientUrls(available).join(','), '--advertise-client-urls', clients],
+      ...['--listen-peer-urls', peerUrls(available).join(','), '--initial-advertise-peer-urls', peers],
       ...['--initial-cluster', initialCluster, '--initial-cluster-state', isNew ? 'new' : 'existing'],
       // Cluster and member IDs derive from the token. A random one stops members of an earlier cluster at
       // these addresses from mistaking this cluster for theirs.
@@ -192,7 +192,7 @@ export class EtcdProcess {
  * Returns only the addresses that the host currently has. etcd refuses to start if one is missing, even
  * though the other network may work.
  */
-function linksHere(member: Links): Links {
+function availableLinks(member: Links): Links {
   const [address, address1] = addressesOf(member).filter(isOwnAddress);
   if (address === undefined) return member;
   return { address, ...(address1 === undefined ? {} : { address1 }) };

@@ -38,57 +38,57 @@ import {
 } from '../pki/cluster-certificates.ts';
 import { readNodeCertificate } from '../pki/node-certificate.ts';
 import {
+  anyMemberUsesSharedCa,
   forgetTrust,
-  notUpToDate,
-  RestartTurn,
+  membersWithStaleTrust,
+  RestartLock,
   reportTrust,
   sharedAuthorityKeyPath,
   sharedAuthorityPath,
   trustedAuthorities,
-  usesShared,
 } from '../pki/trust.ts';
 import { RestoredCluster } from '../restored-cluster.ts';
 import { type EtcdMember, EtcdMembers } from './members.ts';
 import type { EtcdProcess } from './process.ts';
 
 /** Interval between periodic runs. */
-const roundEvery = 5000;
+const reconcileIntervalMs = 5000;
 /** Interval for checking whether this node's etcd has exited, for example because the disk is full. */
-const lookEvery = 500;
+const exitCheckIntervalMs = 500;
 /** Maximum number of consecutive immediate restarts, so that a crash loop does not keep a CPU busy. */
-const quickRestarts = 30;
+const maxQuickRestarts = 30;
 /** Uptime after which etcd counts as stable and the restart counter is reset. */
-const steadyAfter = 10;
+const stableUptimeSeconds = 10;
 /** Delay in ms and maximum number of quick retries after a run that had to wait for another member. */
-const soon = { time: 1000, most: 30 };
+const quickRetry = { time: 1000, most: 30 };
 
 /** How long the node's address must be missing before the node announces a different one. */
-const moveAfter = 60_000;
+const addressChangeDelayMs = 60_000;
 
 /** Maximum time that a node waits for nodes that joined earlier to become voters first. */
-const headStart = 60_000;
+const voterWaitTimeoutMs = 60_000;
 
-export interface RoundParts {
+export interface EtcdReconcilerOptions {
   readonly store: NodeStore;
   readonly paths: DataPaths;
   readonly settings: Pick<NodeSettings, 'node' | 'listen' | 'port'>;
   readonly log: Logger;
 }
 
-interface Round {
+interface ReconcileContext {
   readonly members: Members;
   /** This node's current state, which cluster.json may not reflect yet. */
   readonly self: Member;
 }
 
-export class EtcdRounds {
+export class EtcdReconciler {
   readonly restored: RestoredCluster;
-  private readonly turn: RestartTurn;
+  private readonly restartLock: RestartLock;
   private timer: NodeJS.Timeout | undefined;
-  private lookOut: NodeJS.Timeout | undefined;
+  private exitCheckTimer: NodeJS.Timeout | undefined;
   private restarts = 0;
-  private nextSoon: NodeJS.Timeout | undefined;
-  private round: Promise<void> | undefined;
+  private retryTimer: NodeJS.Timeout | undefined;
+  private currentRun: Promise<void> | undefined;
   private isDue = false;
   /** True if the last run left work to do. */
   private isUnfinished = false;
@@ -101,31 +101,31 @@ export class EtcdRounds {
   private stopWatch: (() => void) | undefined;
 
   constructor(
-    private readonly parts: RoundParts,
+    private readonly parts: EtcdReconcilerOptions,
     private readonly etcd: EtcdProcess,
   ) {
-    this.turn = new RestartTurn(parts.store, parts.settings.node);
-    this.restored = new RestoredCluster(parts, etcd, (endpoints) => this.untilServing(endpoints));
+    this.restartLock = new RestartLock(parts.store, parts.settings.node);
+    this.restored = new RestoredCluster(parts, etcd, (endpoints) => this.waitForServing(endpoints));
   }
 
   open(): void {
-    const look = () => void this.run();
-    this.timer ??= setInterval(look, roundEvery).unref();
-    this.lookOut ??= setInterval(() => {
-      if (this.etcd.age > steadyAfter) this.restarts = 0;
-      else if (!this.round && this.etcd.hasEnded && this.restarts++ < quickRestarts) look();
-    }, lookEvery).unref();
+    const trigger = () => void this.run();
+    this.timer ??= setInterval(trigger, reconcileIntervalMs).unref();
+    this.exitCheckTimer ??= setInterval(() => {
+      if (this.etcd.age > stableUptimeSeconds) this.restarts = 0;
+      else if (!this.currentRun && this.etcd.hasEnded && this.restarts++ < maxQuickRestarts) trigger();
+    }, exitCheckIntervalMs).unref();
     // The prefix covers cluster.json and the status documents that the other nodes publish next to it.
-    this.stopWatch ??= this.parts.store.watch('cluster', look);
-    look();
+    this.stopWatch ??= this.parts.store.watch('cluster', trigger);
+    trigger();
   }
 
   close(): void {
     clearInterval(this.timer);
-    clearInterval(this.lookOut);
-    clearTimeout(this.nextSoon);
+    clearInterval(this.exitCheckTimer);
+    clearTimeout(this.retryTimer);
     this.timer = undefined;
-    this.lookOut = undefined;
+    this.exitCheckTimer = undefined;
     this.stopWatch?.();
     this.stopWatch = undefined;
   }
@@ -136,14 +136,14 @@ export class EtcdRounds {
    */
   run(): Promise<void> {
     this.isDue = true;
-    this.round ??= this.runWhileDue().finally(() => {
-      this.round = undefined;
+    this.currentRun ??= this.runWhileDue().finally(() => {
+      this.currentRun = undefined;
       this.unfinished = this.isUnfinished ? this.unfinished + 1 : 0;
-      clearTimeout(this.nextSoon);
-      if (this.timer && this.isUnfinished && this.unfinished <= soon.most)
-        this.nextSoon = setTimeout(() => void this.run(), soon.time).unref();
+      clearTimeout(this.retryTimer);
+      if (this.timer && this.isUnfinished && this.unfinished <= quickRetry.most)
+        this.retryTimer = setTimeout(() => void this.run(), quickRetry.time).unref();
     });
-    return this.round;
+    return this.currentRun;
   }
 
   private async runWhileDue(): Promise<void> {
@@ -175,10 +175,10 @@ export class EtcdRounds {
       if (stored) await this.etcd.resume(settings.node, stored);
       return;
     }
-    if (!stored) return this.becomeFormer();
+    if (!stored) return this.handleRemoval();
     const trusted = trustedAuthorities(store, members);
     if (trusted !== '') await storeTrusted(paths, trusted);
-    const self = this.present(stored);
+    const self = this.currentSelf(stored);
     const round = { members, self };
     const known = await this.knownMembers(round);
     if (!this.etcd.isRunning && this.etcd.hasData && (await this.hasChangedSince(members))) return;
@@ -186,28 +186,29 @@ export class EtcdRounds {
     await this.withMembers(async (etcd) => {
       // Change only one voter at a time. The next run sees the updated membership.
       if (await this.removeOthers(etcd, known, round)) return;
-      await this.renew(etcd, known, round);
-      await this.keepVote(etcd, known, round);
+      await this.restartIfOutdated(etcd, known, round);
+      await this.reconcileVote(etcd, known, round);
     });
     await this.connect(known, round);
     if (!this.etcd.isRunning || this.etcd.isUpToDate(self))
       await reportTrust(store, settings.node, trusted, existsSync(clusterFiles(paths).next));
     await this.settle(members);
-    await this.restored.tell(members);
+    await this.restored.notifyNodes(members);
   }
 
   /**
    * Returns this node's member entry with its current addresses. The address in cluster.json may no longer
    * exist on the host.
    */
-  private present(stored: Member): Member {
+  private currentSelf(stored: Member): Member {
     const { settings, paths } = this.parts;
     const isWitness = stored.port === 0;
     const usual = nodeAddress(settings);
     if (isOwnAddress(stored.address)) this.missingSince = undefined;
     else this.missingSince ??= performance.now();
     // An interface that is briefly down or comes up late after boot does not count as an address change.
-    const isGone = this.missingSince !== undefined && performance.now() - this.missingSince > moveAfter;
+    const isGone =
+      this.missingSince !== undefined && performance.now() - this.missingSince > addressChangeDelayMs;
     const hasMoved = isGone && ownAddresses().includes(usual) && usual !== stored.address1;
     return {
       ...stored,
@@ -226,7 +227,7 @@ export class EtcdRounds {
    * Lists the etcd members. The query needs quorum, so after a reboot this node's own member may have to be
    * started first.
    */
-  private async knownMembers({ members, self }: Round): Promise<EtcdMember[]> {
+  private async knownMembers({ members, self }: ReconcileContext): Promise<EtcdMember[]> {
     const { store, settings, log } = this.parts;
     const isIdle = !this.etcd.isRunning && this.etcd.hasData;
     if (isIdle && votersOf(members).length === 1) await this.etcd.resume(settings.node, self);
@@ -234,7 +235,7 @@ export class EtcdRounds {
       return await this.list(isIdle ? 1500 : undefined);
     } catch (error) {
       if (await wasRemoved(this.parts, members.nodes)) {
-        await this.becomeFormer();
+        await this.handleRemoval();
         throw error;
       }
       const listens = this.etcd.isUpToDate(self);
@@ -285,14 +286,14 @@ export class EtcdRounds {
   private async removeOthers(
     etcd: EtcdMembers,
     known: readonly EtcdMember[],
-    { members, self }: Round,
+    { members, self }: ReconcileContext,
   ): Promise<boolean> {
     const all = allMembers(members);
-    for (const one of known) {
-      const member = memberOf(one, all);
+    for (const etcdMember of known) {
+      const member = memberOf(etcdMember, all);
       if (member && !member.leaving) continue;
-      if (!hasVoterBeside(one, known)) continue;
-      if (await this.expel(etcd, one, known)) this.isDue = true;
+      if (!hasOtherVoter(etcdMember, known)) continue;
+      if (await this.expel(etcd, etcdMember, known)) this.isDue = true;
       // The member that is restarting may need this member's vote for quorum.
       else await this.etcd.resume(this.parts.settings.node, self);
       return true;
@@ -303,20 +304,20 @@ export class EtcdRounds {
   /**
    * Removes a member from etcd. Returns false if the removal must wait because another member is restarting.
    */
-  private async expel(etcd: EtcdMembers, one: EtcdMember, known: readonly EtcdMember[]): Promise<boolean> {
-    if (!(await this.turn.take())) {
+  private async expel(etcd: EtcdMembers, member: EtcdMember, known: readonly EtcdMember[]): Promise<boolean> {
+    if (!(await this.restartLock.tryAcquire())) {
       this.isUnfinished = true;
       return false;
     }
-    const others = votersBeside(one, known);
+    const others = otherVoters(member, known);
     const [next] = others;
-    if (next) await etcd.handOver(one.id, next.id);
+    if (next) await etcd.transferLeadership(member.id, next.id);
     // Send the request to the remaining members, because a response from the departing one does not prove
     // that they applied it. In a two-member cluster, a survivor that missed the removal would wait forever
     // for the other vote (etcd-io/etcd, issue 10563).
     const urls = others.flatMap(({ clientURLs }) => clientURLs);
-    await this.withMembers((remaining) => remaining.remove(one.id), urls);
-    await this.turn.end();
+    await this.withMembers((remaining) => remaining.remove(member.id), urls);
+    await this.restartLock.release();
     return true;
   }
 
@@ -324,43 +325,43 @@ export class EtcdRounds {
    * Restarts this node's member if its addresses or trusted CAs have changed. The other members keep serving
    * in the meantime.
    */
-  private async renew(
+  private async restartIfOutdated(
     etcd: EtcdMembers,
     known: readonly EtcdMember[],
-    { members, self }: Round,
+    { members, self }: ReconcileContext,
   ): Promise<void> {
     const { settings, log } = this.parts;
     const isSettled = this.etcd.isUpToDate(self) || !(this.etcd.isRunning || this.etcd.hasData);
-    if (this.turn.isMine && isSettled) await this.turn.end();
+    if (this.restartLock.isHeld && isSettled) await this.restartLock.release();
     if (!this.etcd.isRunning || this.etcd.isUpToDate(self)) return;
     const mine = known.find(({ name }) => name === settings.node);
     const urls = peerUrls(self);
     // etcd returns the URLs sorted.
-    const isElsewhere = mine?.peerURLs.join() !== [...urls].sort().join();
-    if (mine && !mine.isLearner && isElsewhere) await etcd.move(mine.id, urls);
-    const others = known.filter((one) => one !== mine && !one.isLearner && one.name !== '');
+    const hasOtherPeerUrls = mine?.peerURLs.join() !== [...urls].sort().join();
+    if (mine && !mine.isLearner && hasOtherPeerUrls) await etcd.updatePeerUrls(mine.id, urls);
+    const others = known.filter((member) => member !== mine && !member.isLearner && member.name !== '');
     const isAlone = others.length === 0 || self.leaving !== undefined;
-    if (!isAlone && !(await this.turn.take())) return;
+    if (!isAlone && !(await this.restartLock.tryAcquire())) return;
     // The only voter is changing its address. Give the other nodes time to read the new one before it
     // restarts.
-    if (mine && isElsewhere && others.length === 0) await sleep(1000);
+    if (mine && hasOtherPeerUrls && others.length === 0) await sleep(1000);
     const next = others.find(({ name }) => allMembers(members).has(name));
-    if (mine && next) await etcd.handOver(mine.id, next.id);
+    if (mine && next) await etcd.transferLeadership(mine.id, next.id);
     log.info('etcd starts again with other addresses or certificates');
     await this.etcd.restart(settings.node, self);
-    await this.untilServing(clientUrls(self));
-    await this.turn.end();
+    await this.waitForServing(clientUrls(self));
+    await this.restartLock.release();
   }
 
-  private async keepVote(
+  private async reconcileVote(
     etcd: EtcdMembers,
     known: readonly EtcdMember[],
-    { members, self }: Round,
+    { members, self }: ReconcileContext,
   ): Promise<void> {
     const { node } = this.parts.settings;
-    const mine = known.find((one) => memberOf(one, new Map([[node, self]])));
+    const mine = known.find((member) => memberOf(member, new Map([[node, self]])));
     if (!votersOf(members).includes(node)) {
-      if (mine && !hasVoterBeside(mine, known)) return;
+      if (mine && !hasOtherVoter(mine, known)) return;
       if (mine && !(await this.expel(etcd, mine, known))) return;
       await this.etcd.discard();
     } else if (mine) {
@@ -393,13 +394,13 @@ export class EtcdRounds {
     this.waitsSince ??= performance.now();
     const isNext =
       isNextVoter(this.parts.settings.node, members, known) ||
-      performance.now() - this.waitsSince > headStart;
+      performance.now() - this.waitsSince > voterWaitTimeoutMs;
     if (isNext) this.waitsSince = undefined;
     return isNext;
   }
 
   /** Points the store at the voting members, with this node's own member first. */
-  private async connect(known: readonly EtcdMember[], { self }: Round): Promise<void> {
+  private async connect(known: readonly EtcdMember[], { self }: ReconcileContext): Promise<void> {
     const urls = known.filter(({ isLearner }) => !isLearner).flatMap(({ clientURLs }) => clientURLs);
     const own = clientUrls(self);
     const rank = (url: string) => (own.includes(url) ? 0 : 1);
@@ -417,30 +418,30 @@ export class EtcdRounds {
     const leaving = Object.keys(members.nodes).filter((name) => members.nodes[name]?.leaving);
     if (leaving.length > 0) {
       const known = await this.list();
-      const gone = leaving.filter((name) => !known.some((one) => one.name === name));
+      const gone = leaving.filter((name) => !known.some((member) => member.name === name));
       if (gone.length > 0) await forgetMembers(store, gone);
     }
-    if (notUpToDate(store, members).length > 0) return;
+    if (membersWithStaleTrust(store, members).length > 0) return;
     // All members now trust this node's own CA.
     const { next, cert } = clusterFiles(paths);
     if (existsSync(next)) {
       renameSync(next, cert);
       this.isDue = true;
-    } else if (store.get(sharedAuthorityPath) && !usesShared(store))
+    } else if (store.get(sharedAuthorityPath) && !anyMemberUsesSharedCa(store))
       await store.commit(
         [],
         [sharedAuthorityPath, sharedAuthorityKeyPath].map((path) => ({ path, text: null })),
       );
   }
 
-  private async becomeFormer(): Promise<void> {
+  private async handleRemoval(): Promise<void> {
     this.parts.log.warn('this node was removed from its cluster');
     await this.parts.store.setRemoved(true);
     await this.etcd.discard();
   }
 
-  list(patience?: number): Promise<EtcdMember[]> {
-    return this.withMembers((etcd) => etcd.list(patience));
+  list(timeoutMs?: number): Promise<EtcdMember[]> {
+    return this.withMembers((etcd) => etcd.list(timeoutMs));
   }
 
   async withMembers<Result>(
@@ -456,15 +457,15 @@ export class EtcdRounds {
   }
 
   /** Waits until a member at one of `endpoints` responds and has quorum. */
-  async untilServing(endpoints: readonly string[], patience = 20_000): Promise<void> {
+  async waitForServing(endpoints: readonly string[], timeoutMs = 20_000): Promise<void> {
     const client = new EtcdClient(endpoints, clusterTls(this.parts.paths));
     try {
-      for (const end = Date.now() + patience; ; await sleep(50)) {
-        const answer = await new EtcdMembers(client).list().catch((error: unknown) => {
+      for (const end = Date.now() + timeoutMs; ; await sleep(50)) {
+        const memberList = await new EtcdMembers(client).list().catch((error: unknown) => {
           if (Date.now() > end || !this.etcd.isRunning) throw error;
           return undefined;
         });
-        if (answer) return;
+        if (memberList) return;
       }
     } finally {
       client.close();
@@ -476,16 +477,18 @@ export class EtcdRounds {
  * Returns the cluster.json entry for an etcd member. A member that has never started has no name, so it is
  * matched by peer URL.
  */
-function memberOf(one: EtcdMember, members: ReadonlyMap<string, Member>): Member | undefined {
-  if (one.name !== '') return members.get(one.name);
-  return [...members.values()].find((member) => peerUrls(member).some((url) => one.peerURLs.includes(url)));
+function memberOf(etcdMember: EtcdMember, members: ReadonlyMap<string, Member>): Member | undefined {
+  if (etcdMember.name !== '') return members.get(etcdMember.name);
+  return [...members.values()].find((member) =>
+    peerUrls(member).some((url) => etcdMember.peerURLs.includes(url)),
+  );
 }
 
-const votersBeside = (one: EtcdMember, known: readonly EtcdMember[]): EtcdMember[] =>
-  known.filter((other) => other !== one && !other.isLearner && other.name !== '');
+const otherVoters = (member: EtcdMember, known: readonly EtcdMember[]): EtcdMember[] =>
+  known.filter((other) => other !== member && !other.isLearner && other.name !== '');
 
-const hasVoterBeside = (one: EtcdMember, known: readonly EtcdMember[]): boolean =>
-  votersBeside(one, known).length > 0;
+const hasOtherVoter = (member: EtcdMember, known: readonly EtcdMember[]): boolean =>
+  otherVoters(member, known).length > 0;
 
 /**
  * Builds `--initial-cluster` for a new member. It lists all members and uses this node's name for its own

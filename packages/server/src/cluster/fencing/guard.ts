@@ -17,8 +17,8 @@ import { limits } from './keys.ts';
 const here = dirname(fileURLToPath(import.meta.url));
 const program = join(here, 'ryokan-guard');
 /** Response timeouts. The `end` request gets longer because it waits for the cluster. */
-const patience = 3000;
-const endPatience = 8000;
+const responseTimeoutMs = 3000;
+const endTimeoutMs = 8000;
 
 export const guardSocket = (paths: DataPaths): string => join(paths.run, 'guard.sock');
 const pidFile = (paths: DataPaths): string => join(paths.run, 'guard.pid');
@@ -78,30 +78,34 @@ export function startGuard(paths: DataPaths, controlGroup: string, watchdog: str
 }
 
 /** Stops the guard cleanly, which also stops the watchdog. Returns false if the guard has to keep running. */
-export async function endGuard(paths: DataPaths, how: 'fenced' | 'open'): Promise<boolean> {
+export async function endGuard(paths: DataPaths, mode: 'fenced' | 'open'): Promise<boolean> {
   if (!isGuardRunning(paths)) return true;
-  if ((await askGuard(paths, `end ${how}`, endPatience)) !== 'ended') return false;
+  if ((await sendGuardRequest(paths, `end ${mode}`, endTimeoutMs)) !== 'ended') return false;
   removePidFile(pidFile(paths));
   return true;
 }
 
 /** Returns undefined if the guard is not running or does not respond. */
 export async function guardStatus(paths: DataPaths): Promise<GuardStatus | undefined> {
-  const answer = isGuardRunning(paths) ? await askGuard(paths, 'status') : undefined;
-  return answer === undefined ? undefined : (JSON.parse(answer) as GuardStatus);
+  const response = isGuardRunning(paths) ? await sendGuardRequest(paths, 'status') : undefined;
+  return response === undefined ? undefined : (JSON.parse(response) as GuardStatus);
 }
 
 /** Sends a one-line request and returns the one-line response, or undefined if there is none. */
-export function askGuard(paths: DataPaths, request: string, time = patience): Promise<string | undefined> {
+export function sendGuardRequest(
+  paths: DataPaths,
+  request: string,
+  timeoutMs = responseTimeoutMs,
+): Promise<string | undefined> {
   return new Promise((resolve) => {
-    let answer = '';
+    let response = '';
     const socket = connect(guardSocket(paths));
-    socket.setTimeout(time, () => socket.destroy());
+    socket.setTimeout(timeoutMs, () => socket.destroy());
     socket.on('data', (data) => {
-      answer += String(data);
+      response += String(data);
     });
     socket.on('error', () => {});
-    socket.on('close', () => resolve(answer.endsWith('\n') ? answer.trimEnd() : undefined));
+    socket.on('close', () => resolve(response.endsWith('\n') ? response.trimEnd() : undefined));
     socket.write(`${request}\n`);
   });
 }

@@ -9,18 +9,18 @@ import type {
 import { decode, encode, toNumber } from '../../config-store/etcd/wire.ts';
 import { Heartbeat } from './heartbeat.ts';
 import { keys, limits, silenceLimit } from './keys.ts';
-import { HeartbeatSight } from './peer-liveness.ts';
+import { PeerLiveness } from './peer-liveness.ts';
 
 /** A fake etcd backed by a map. All registered watchers see each change immediately. */
 class Etcd {
   readonly data = new Map<string, { value: string; revision: number }>();
-  readonly watchers = new Set<HeartbeatSight>();
+  readonly watchers = new Set<PeerLiveness>();
   private revision = 0;
 
   transact({ compare, success, failure }: TransactionRequest): TransactionResponse {
-    const succeeded = compare.every((one) => this.holds(one));
+    const succeeded = compare.every((condition) => this.holds(condition));
     this.revision++;
-    const responses = (succeeded ? success : failure).map((one) => this.carryOut(one));
+    const responses = (succeeded ? success : failure).map((operation) => this.execute(operation));
     return { header: { revision: `${this.revision}` }, succeeded, responses };
   }
 
@@ -29,20 +29,20 @@ class Etcd {
     return revision === (target === 'CREATE' ? 0 : toNumber(mod_revision));
   }
 
-  private carryOut(one: RequestOperation) {
-    if ('request_range' in one) {
-      const { key, range_end } = one.request_range;
+  private execute(operation: RequestOperation) {
+    if ('request_range' in operation) {
+      const { key, range_end } = operation.request_range;
       if (range_end === undefined) return { response_range: { kvs: this.find(key) } };
       const found = [...this.data.keys()].filter((name) => name >= decode(key) && name < decode(range_end));
       return { response_range: { kvs: found.flatMap((name) => this.find(encode(name))) } };
     }
-    if ('request_put' in one) {
-      const { key, value } = one.request_put;
+    if ('request_put' in operation) {
+      const { key, value } = operation.request_put;
       this.data.set(decode(key), { value: decode(value), revision: this.revision });
       for (const watcher of this.watchers) for (const found of this.find(key)) watcher.see(found);
       return {};
     }
-    const { key } = one.request_delete_range;
+    const { key } = operation.request_delete_range;
     this.data.delete(decode(key));
     for (const watcher of this.watchers) watcher.forget(key);
     return {};
@@ -58,12 +58,12 @@ class Etcd {
 
 /** A simulated node and its guard, from the heartbeat process's point of view. */
 class Node {
-  readonly sight: HeartbeatSight;
+  readonly sight: PeerLiveness;
   readonly heartbeat: Heartbeat;
-  readonly heard: string[] = [];
-  isCut = false;
+  readonly guardMessages: string[] = [];
+  isPartitioned = false;
   /** Its heartbeats reach etcd, but the responses are lost. */
-  isDeaf = false;
+  losesResponses = false;
   /** Send time in ms of the last successful heartbeat, as reported to the guard. */
   lastSent = 0;
 
@@ -72,7 +72,7 @@ class Node {
     etcd: Etcd,
     clock: () => number,
   ) {
-    this.sight = new HeartbeatSight(undefined, clock);
+    this.sight = new PeerLiveness(undefined, clock);
     etcd.watchers.add(this.sight);
     this.heartbeat = new Heartbeat({
       node: name,
@@ -80,20 +80,20 @@ class Node {
       sight: this.sight,
       client: () => ({
         request: async <Answer>(_path: string, body: object) => {
-          if (this.isCut) throw new Error('no answer');
-          const answer = etcd.transact(body as TransactionRequest) as Answer;
-          if (this.isDeaf) throw new Error('no answer');
-          return answer;
+          if (this.isPartitioned) throw new Error('no answer');
+          const response = etcd.transact(body as TransactionRequest) as Answer;
+          if (this.losesResponses) throw new Error('no answer');
+          return response;
         },
       }),
       clock: () => BigInt(clock()) * 1_000_000n,
       uptime: clock,
       guard: {
         sent: (at) => {
-          this.heard.push('sent');
+          this.guardMessages.push('sent');
           this.lastSent = Number(at / 1_000_000n);
         },
-        fenced: (guests) => this.heard.push(`fenced ${guests.join(' ')}`),
+        fenced: (guests) => this.guardMessages.push(`fenced ${guests.join(' ')}`),
         log: () => {},
       },
     });
@@ -128,48 +128,48 @@ test('the silence limit is the guard deadline plus the watchdog timeout plus a m
 });
 
 test('fences a silent node only after the limit and lets it rejoin once its guests are gone', async () => {
-  const [one, two] = nodes;
-  two.heartbeat.guard('100 101');
+  const [node1, node2] = nodes;
+  node2.heartbeat.guard('100 101');
   await seconds(5);
   expect(fenced()).toEqual([]);
-  two.isCut = true;
+  node2.isPartitioned = true;
   await seconds(limit - 1);
   expect(fenced()).toEqual([]);
   await seconds(2);
   expect(fenced()).toEqual([keys.fence('pve2')]);
-  expect([...one.sight.guarded('pve2')]).toEqual([100, 101]);
+  expect([...node1.sight.guarded('pve2')]).toEqual([100, 101]);
 
-  two.isCut = false;
-  two.heard.length = 0;
+  node2.isPartitioned = false;
+  node2.guardMessages.length = 0;
   await seconds(2);
   // The node may not run HA guests until its guard confirms that the old ones are gone.
-  expect(two.heard).toEqual(['fenced 100 101', 'fenced 100 101']);
-  await two.heartbeat.rejoin();
+  expect(node2.guardMessages).toEqual(['fenced 100 101', 'fenced 100 101']);
+  await node2.heartbeat.rejoin();
   expect(fenced()).toEqual([]);
-  expect(two.heard.at(-1)).toBe('sent');
+  expect(node2.guardMessages.at(-1)).toBe('sent');
   await seconds(1);
-  expect(one.sight.guarded('pve2').has(100)).toBe(true);
+  expect(node1.sight.guarded('pve2').has(100)).toBe(true);
 });
 
 test("fences a node that gets no responses soon after its guard's deadline", async () => {
-  const [, two] = nodes;
+  const [, node2] = nodes;
   await seconds(5);
-  two.isDeaf = true;
+  node2.losesResponses = true;
   await seconds(6);
-  two.isCut = true;
+  node2.isPartitioned = true;
   await seconds(limit - 5);
   expect(fenced()).toEqual([]);
   await seconds(2);
   expect(fenced()).toEqual([keys.fence('pve2')]);
-  expect(time).toBeGreaterThanOrEqual(two.lastSent + limit * 1000);
+  expect(time).toBeGreaterThanOrEqual(node2.lastSent + limit * 1000);
 });
 
 test("heartbeats that arrive after the guard's deadline do not delay fencing", async () => {
-  const [, two] = nodes;
+  const [, node2] = nodes;
   await seconds(5);
-  two.isDeaf = true;
+  node2.losesResponses = true;
   await seconds(13);
-  two.isCut = true;
+  node2.isPartitioned = true;
   expect(fenced()).toEqual([]);
   await seconds(limit - 13 + 3);
   expect(fenced()).toEqual([keys.fence('pve2')]);
@@ -177,73 +177,75 @@ test("heartbeats that arrive after the guard's deadline do not delay fencing", a
 
 test('fences no node after a cluster-wide outage', async () => {
   await seconds(5);
-  for (const node of nodes) node.isCut = true;
+  for (const node of nodes) node.isPartitioned = true;
   await seconds(60);
-  for (const node of nodes) node.isCut = false;
+  for (const node of nodes) node.isPartitioned = false;
   await seconds(10);
   expect(fenced()).toEqual([]);
 });
 
 test('counts a heartbeat delayed by an election from its send time', async () => {
-  const [one, two] = nodes;
+  const [node1, node2] = nodes;
   await seconds(5);
   etcd.watchers.clear();
-  two.isDeaf = true;
-  await two.heartbeat.beat();
+  node2.losesResponses = true;
+  await node2.heartbeat.beat();
   const sent = time;
-  two.isCut = true;
+  node2.isPartitioned = true;
   time += 3500;
-  await one.heartbeat.beat();
-  const counted = one.sight.beats.get('pve2')?.at ?? 0;
+  await node1.heartbeat.beat();
+  const counted = node1.sight.beats.get('pve2')?.at ?? 0;
   expect(counted).toBeGreaterThanOrEqual(sent);
   expect(counted).toBeLessThan(sent + 100);
 });
 
 test('a guard never counts from a later time than its peers, even when responses are lost', async () => {
-  const [one, two] = nodes;
+  const [node1, node2] = nodes;
   for (let round = 0; round < 300; round++) {
     // An arbitrary but deterministic pattern of lost responses.
-    two.isDeaf = (round * 7919) % 11 < 7;
+    node2.losesResponses = (round * 7919) % 11 < 7;
     await seconds(1);
-    const counted = one.sight.beats.get('pve2')?.at ?? 0;
-    expect(two.lastSent).toBeLessThanOrEqual(counted);
+    const counted = node1.sight.beats.get('pve2')?.at ?? 0;
+    expect(node2.lastSent).toBeLessThanOrEqual(counted);
   }
   expect(fenced()).toEqual([]);
 });
 
 test('a stuck watch neither fences a live node nor delays fencing a dead one', async () => {
-  const [one, two, three] = nodes;
+  const [node1, node2, node3] = nodes;
   await seconds(2);
   etcd.watchers.clear();
   await seconds(limit + 5);
   expect(fenced()).toEqual([]);
-  expect([one, two, three].every(({ heard }) => heard.every((line) => line === 'sent'))).toBe(true);
-  two.isCut = true;
+  expect(
+    [node1, node2, node3].every(({ guardMessages: heard }) => heard.every((line) => line === 'sent')),
+  ).toBe(true);
+  node2.isPartitioned = true;
   await seconds(limit + 2);
   expect(fenced()).toEqual([keys.fence('pve2')]);
 });
 
 test('a node that ends as fenced can be replaced at once, but one that ends as open cannot', async () => {
-  const [one, two, three] = nodes;
-  two.heartbeat.guard('100');
-  three.heartbeat.guard('100');
+  const [node1, node2, node3] = nodes;
+  node2.heartbeat.guard('100');
+  node3.heartbeat.guard('100');
   await seconds(2);
-  expect(await two.heartbeat.end('fenced')).toBe(true);
-  expect(await three.heartbeat.end('open')).toBe(true);
+  expect(await node2.heartbeat.end('fenced')).toBe(true);
+  expect(await node3.heartbeat.end('open')).toBe(true);
   expect(fenced()).toEqual([keys.fence('pve2')]);
-  expect(one.sight.guarded('pve2').has(100)).toBe(true);
+  expect(node1.sight.guarded('pve2').has(100)).toBe(true);
   await seconds(limit * 2);
   expect(fenced()).toEqual([keys.fence('pve2')]);
-  expect(one.sight.guarded('pve3').size).toBe(0);
+  expect(node1.sight.guarded('pve3').size).toBe(0);
 });
 
 test('end fails and heartbeats continue when etcd does not respond', async () => {
-  const [one] = nodes;
+  const [node1] = nodes;
   await seconds(1);
-  one.isCut = true;
-  expect(await one.heartbeat.end('fenced')).toBe(false);
-  one.isCut = false;
-  one.heard.length = 0;
+  node1.isPartitioned = true;
+  expect(await node1.heartbeat.end('fenced')).toBe(false);
+  node1.isPartitioned = false;
+  node1.guardMessages.length = 0;
   await seconds(1);
-  expect(one.heard).toEqual(['sent']);
+  expect(node1.guardMessages).toEqual(['sent']);
 });

@@ -10,18 +10,18 @@ import {
   type Beat,
   deduction,
   keys,
+  livenessPrefixes,
   put,
   read,
   readAll,
   remove,
-  sightPrefixes,
   unchanged,
   vmidsOf,
 } from './keys.ts';
-import type { HeartbeatSight } from './peer-liveness.ts';
+import type { PeerLiveness } from './peer-liveness.ts';
 
 /** Messages to the guard. See packages/guard/main.c. */
-export interface GuardWords {
+export interface GuardMessages {
   /** Reports a successful heartbeat. `at` is its send time on the monotonic clock, in ns. */
   sent(at: bigint): void;
   /**
@@ -32,12 +32,12 @@ export interface GuardWords {
   log(line: string): void;
 }
 
-export interface HeartbeatParts {
+export interface HeartbeatOptions {
   readonly node: string;
   readonly beat: Beat;
   readonly client: () => Pick<EtcdClient, 'request'> | undefined;
-  readonly sight: Pick<HeartbeatSight, 'silent' | 'see' | 'seeAnswers'>;
-  readonly guard: GuardWords;
+  readonly sight: Pick<PeerLiveness, 'silent' | 'see' | 'seeResponses'>;
+  readonly guard: GuardMessages;
   /** Monotonic clock in ns. */
   readonly clock: () => bigint;
   /** Time since boot in ms, including time spent suspended. */
@@ -48,12 +48,12 @@ export interface HeartbeatParts {
  * After this node recovers from an outage, which may have affected all nodes, the others get this long to
  * send a heartbeat before it fences them.
  */
-const returnTime = 3000;
+const recoveryGraceMs = 3000;
 /** The next heartbeat does not wait for a slow response. It is sent to another member instead. */
-const patience = 4000;
+const responseTimeoutMs = 4000;
 
 export class Heartbeat {
-  readonly #parts: HeartbeatParts;
+  readonly #parts: HeartbeatOptions;
   /** Space-separated VMIDs that the guard protects. Undefined until the guard has reported them. */
   #guests: string | undefined;
   #storedGuests: string | undefined;
@@ -66,7 +66,7 @@ export class Heartbeat {
   #fence = 0;
   #isOver = false;
 
-  constructor(parts: HeartbeatParts) {
+  constructor(parts: HeartbeatOptions) {
     this.#parts = parts;
   }
 
@@ -80,22 +80,22 @@ export class Heartbeat {
     const last = before && { revision: before.revision, ago: Math.ceil(up - before.sent) };
     const deducted = deduction(last?.ago ?? 0);
     const value = { ...beat, ...(deducted === 0 ? {} : { deducted }), ...(last ? { last } : {}) };
-    const answer = await this.#transact({
+    const response = await this.#transact({
       compare: [unchanged(keys.fence(node), 0)],
-      success: [put(keys.beat(node), JSON.stringify(value)), ...sightPrefixes.map(readAll)],
+      success: [put(keys.beat(node), JSON.stringify(value)), ...livenessPrefixes.map(readAll)],
       failure: [read(keys.fence(node)), read(keys.guarded(node))],
     });
-    if (!answer || this.#isOver) return;
-    if (answer.succeeded) {
-      const revision = toNumber(answer.header?.revision);
+    if (!response || this.#isOver) return;
+    if (response.succeeded) {
+      const revision = toNumber(response.header?.revision);
       if (last && last.ago > beat.deadline * 1000) this.#backSince = up;
       if (up >= (this.#answered?.sent ?? 0)) this.#answered = { sent: up, revision };
       guard.sent(sent - BigInt(deducted) * 1_000_000n);
-      sight.seeAnswers(answer.responses);
+      sight.seeResponses(response.responses);
       if (this.#guests !== this.#storedGuests) await this.#storeGuests();
       return;
     }
-    const [fence, guarded] = (answer.responses ?? []).map((one) => one.response_range?.kvs?.[0]);
+    const [fence, guarded] = (response.responses ?? []).map((result) => result.response_range?.kvs?.[0]);
     this.#fence = toNumber(fence?.mod_revision);
     guard.fenced(vmidsOf(decode(guarded?.value)));
   }
@@ -111,12 +111,12 @@ export class Heartbeat {
     const revision = this.#fence;
     if (revision === 0 || this.#isOver) return;
     this.#fence = 0;
-    const answer = await this.#transact({
+    const response = await this.#transact({
       compare: [unchanged(keys.fence(node), revision)],
       success: [remove(keys.fence(node)), remove(keys.guarded(node))],
       failure: [],
     });
-    if (!answer?.succeeded) return;
+    if (!response?.succeeded) return;
     this.#storedGuests = undefined;
     guard.log('this node was fenced; none of its HA guests runs here, and it takes part again');
     await this.beat();
@@ -125,17 +125,17 @@ export class Heartbeat {
   /** Fences the nodes that have been silent for too long. */
   async fenceSilent(): Promise<void> {
     const { node: by, sight, guard, uptime } = this.#parts;
-    if (uptime() - this.#backSince < returnTime) return;
+    if (uptime() - this.#backSince < recoveryGraceMs) return;
     for (const { node, revision } of sight.silent()) {
       if (node === by) continue;
-      const answer = await this.#transact({
+      const response = await this.#transact({
         compare: [unchanged(keys.beat(node), revision), unchanged(keys.fence(node), 0)],
         success: [put(keys.fence(node), JSON.stringify({ by, time: Date.now() }))],
         failure: [read(keys.beat(node)), read(keys.fence(node))],
       });
-      if (answer?.succeeded) guard.log(`node '${node}' has been silent for too long and is fenced`);
+      if (response?.succeeded) guard.log(`node '${node}' has been silent for too long and is fenced`);
       // A newer heartbeat exists, or another node fenced it first.
-      for (const { response_range } of answer?.succeeded ? [] : (answer?.responses ?? []))
+      for (const { response_range } of response?.succeeded ? [] : (response?.responses ?? []))
         for (const found of response_range?.kvs ?? []) sight.see(found);
     }
   }
@@ -144,18 +144,18 @@ export class Heartbeat {
    * Stops the heartbeats. With `fenced`, no HA guest runs here and other nodes may take them over. With
    * `open`, HA is disabled and the guests keep running, so no node may take them over.
    */
-  async end(how: 'fenced' | 'open'): Promise<boolean> {
+  async end(mode: 'fenced' | 'open'): Promise<boolean> {
     const { node } = this.#parts;
     this.#isOver = true;
     await this.#storing;
-    const farewell = put(keys.fence(node), JSON.stringify({ by: node, time: Date.now() }));
-    const last = how === 'fenced' ? [farewell] : [remove(keys.guarded(node))];
-    const answer = await this.#transact({
+    const selfFence = put(keys.fence(node), JSON.stringify({ by: node, time: Date.now() }));
+    const last = mode === 'fenced' ? [selfFence] : [remove(keys.guarded(node))];
+    const response = await this.#transact({
       compare: [unchanged(keys.fence(node), 0)],
       success: [remove(keys.beat(node)), ...last],
       failure: [],
     });
-    this.#isOver = answer !== undefined;
+    this.#isOver = response !== undefined;
     return this.#isOver;
   }
 
@@ -168,8 +168,8 @@ export class Heartbeat {
       compare: [unchanged(keys.fence(node), 0)],
       success: [put(keys.guarded(node), guests)],
       failure: [],
-    }).then((answer) => {
-      if (answer?.succeeded) this.#storedGuests = guests;
+    }).then((response) => {
+      if (response?.succeeded) this.#storedGuests = guests;
     });
     await this.#storing;
     this.#storing = undefined;
@@ -183,7 +183,7 @@ export class Heartbeat {
     try {
       return await this.#parts
         .client()
-        ?.request<TransactionResponse>('/v3/kv/txn', request, Date.now() + patience);
+        ?.request<TransactionResponse>('/v3/kv/txn', request, Date.now() + responseTimeoutMs);
     } catch (error) {
       this.#parts.guard.log(`a heartbeat has failed: ${messageOf(error)}`);
       return undefined;

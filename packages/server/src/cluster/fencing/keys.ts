@@ -18,7 +18,7 @@ import {
 export const haPrefix = '/ryokan-ha/';
 
 /** Prefixes of the keys that every node must see without delay. */
-export const sightPrefixes = [`${haPrefix}beat/`, `${haPrefix}fence/`] as const;
+export const livenessPrefixes = [`${haPrefix}beat/`, `${haPrefix}fence/`] as const;
 
 export const keys = {
   beat: (node: string): string => `${haPrefix}beat/${node}`,
@@ -43,12 +43,12 @@ export interface Beat {
 }
 
 /** Time without a response that causes no backdating. Elections and slow disks cause such gaps. */
-const free = 2000;
+const deductionGraceMs = 2000;
 /**
  * Maximum backdating. After a cluster-wide outage, a node's first heartbeat is backdated by this much, which
  * must leave it a few seconds to send the next one before it is considered silent.
  */
-const mostDeducted = 12_000;
+const maxDeductionMs = 12_000;
 
 /**
  * Returns the time in ms by which to backdate a heartbeat. `unanswered` is the time in ms since the last
@@ -59,7 +59,7 @@ const mostDeducted = 12_000;
  * observers apply the same amount, so no observer ever counts from an earlier time than the guard.
  */
 export const deduction = (unanswered: number): number =>
-  Math.round(Math.min(Math.max(unanswered - free, 0), mostDeducted));
+  Math.round(Math.min(Math.max(unanswered - deductionGraceMs, 0), maxDeductionMs));
 
 /** Value of `fence/NODE`. */
 export interface Fence {
@@ -72,10 +72,11 @@ export interface Fence {
 export const limits: Beat = { deadline: 9, watchdog: 5 };
 
 /** Safety margin for watchdog timer rounding and clock drift. */
-const margin = 2;
+const marginSeconds = 2;
 
 /** Returns the silence in ms after which none of the node's HA guests can still be running. */
-export const silenceLimit = ({ deadline, watchdog }: Beat): number => (deadline + watchdog + margin) * 1000;
+export const silenceLimit = ({ deadline, watchdog }: Beat): number =>
+  (deadline + watchdog + marginSeconds) * 1000;
 
 /**
  * Builds a comparison that passes if the key is still at `revision`. Revision 0 means that the key must not

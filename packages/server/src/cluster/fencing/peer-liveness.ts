@@ -15,7 +15,7 @@ import {
   toNumber,
   type WatchResponse,
 } from '../../config-store/etcd/wire.ts';
-import { type Beat, type Fence, haPrefix, sightPrefixes, silenceLimit, vmidsOf } from './keys.ts';
+import { type Beat, type Fence, haPrefix, livenessPrefixes, silenceLimit, vmidsOf } from './keys.ts';
 
 export interface SeenBeat {
   readonly revision: number;
@@ -29,19 +29,19 @@ export interface SeenFence extends Fence {
 }
 
 /** Some node writes every second, so a watch that is idle for this long has lost its etcd member. */
-const quietFor = 3000;
-const retryDelay = 200;
+const watchIdleTimeoutMs = 3000;
+const retryDelayMs = 200;
 /** Number of heartbeat arrival times kept per node. */
-const remembered = 10;
+const maxArrivalsPerNode = 10;
 /**
  * Maximum delay that an election can cause. The cap keeps a stopped clock, as on a paused machine, from
  * implying a longer delay.
  */
-const longestDelay = 4000;
+const maxElectionDelayMs = 4000;
 /** Allowance for the resolution of the clock that nodes use for send times. */
-const rounding = 50;
+const clockResolutionMs = 50;
 
-export class HeartbeatSight {
+export class PeerLiveness {
   readonly #beats = new Map<string, SeenBeat>();
   readonly #fences = new Map<string, SeenFence>();
   readonly #seen = new Map<string, readonly { readonly revision: number; readonly at: number }[]>();
@@ -110,7 +110,7 @@ export class HeartbeatSight {
         at: this.#latestSending(node, at, beat) - (beat.deducted ?? 0),
         beat,
       });
-      this.#seen.set(node, [{ revision, at }, ...(this.#seen.get(node) ?? [])].slice(0, remembered));
+      this.#seen.set(node, [{ revision, at }, ...(this.#seen.get(node) ?? [])].slice(0, maxArrivalsPerNode));
     } else if (name.startsWith(`${haPrefix}guarded/`)) this.#guarded.set(node, new Set(vmidsOf(text)));
     else if (name.startsWith(`${haPrefix}fence/`)) {
       if (this.#fences.get(node)?.revision === revision) return;
@@ -129,7 +129,7 @@ export class HeartbeatSight {
   #latestSending(node: string, now: number, { last }: Beat): number {
     const before = last && this.#seen.get(node)?.find(({ revision }) => revision === last.revision);
     if (!before) return now;
-    return Math.max(now - longestDelay, Math.min(now, before.at + last.ago + rounding));
+    return Math.max(now - maxElectionDelayMs, Math.min(now, before.at + last.ago + clockResolutionMs));
   }
 
   /** Records the deletion of a key. */
@@ -153,16 +153,16 @@ export class HeartbeatSight {
       `${haPrefix}manager`,
     ];
     for (const name of known) if (name.startsWith(prefix) && !present.has(name)) this.forget(encode(name));
-    for (const one of found) this.see(one);
+    for (const kv of found) this.see(kv);
   }
 
   /**
    * Records the results of the `livenessPrefixes` reads in a transaction. A watch stalls for seconds when its
    * etcd member hangs, and the delayed heartbeats would otherwise be dated too late.
    */
-  seeAnswers(answers: TransactionResponse['responses'] = []): void {
-    const ranges = answers.flatMap(({ response_range }) => response_range ?? []);
-    for (const [index, prefix] of sightPrefixes.entries()) this.seeAll(ranges[index]?.kvs ?? [], prefix);
+  seeResponses(responses: TransactionResponse['responses'] = []): void {
+    const ranges = responses.flatMap(({ response_range }) => response_range ?? []);
+    for (const [index, prefix] of livenessPrefixes.entries()) this.seeAll(ranges[index]?.kvs ?? [], prefix);
   }
 
   /** Follows etcd until `close` is called. Calls `client` again after each interruption. */
@@ -174,7 +174,7 @@ export class HeartbeatSight {
       } catch {
         present?.avoidMember();
       }
-      await sleep(retryDelay, undefined, { signal: this.#end.signal }).catch(() => {});
+      await sleep(retryDelayMs, undefined, { signal: this.#end.signal }).catch(() => {});
     }
   }
 
@@ -184,13 +184,13 @@ export class HeartbeatSight {
 
   async #watch(client: EtcdClient): Promise<void> {
     const range = keysUnder(haPrefix);
-    const all = await client.request<RangeResponse>('/v3/kv/range', range, Date.now() + quietFor);
+    const all = await client.request<RangeResponse>('/v3/kv/range', range, Date.now() + watchIdleTimeoutMs);
     this.seeAll(all.kvs ?? []);
     const lost = new AbortController();
     this.#lastNews = this.#clock();
     const timer = setInterval(() => {
-      if (this.#clock() - this.#lastNews > quietFor) lost.abort();
-    }, quietFor / 3);
+      if (this.#clock() - this.#lastNews > watchIdleTimeoutMs) lost.abort();
+    }, watchIdleTimeoutMs / 3);
     const create = {
       ...range,
       start_revision: `${toNumber(all.header?.revision) + 1}`,

@@ -17,7 +17,7 @@ import { run } from '../../host/process/exec.ts';
 const authorityDays = 7300;
 const nodeDays = 3650;
 /** A certificate is renewed if it expires within this time. */
-const renewBefore = 365 * 24 * 3600 * 1000;
+const renewBeforeMs = 365 * 24 * 3600 * 1000;
 const newKey = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes'];
 
 export interface ClusterFiles {
@@ -79,22 +79,22 @@ export async function makeIdentity(
   await removeIdentity(paths);
   await ensureDir(join(paths.pki, 'cluster'), { mode: 0o700 });
   const files = clusterFiles(paths);
-  await makeAuthority(paths, node);
+  await createNodeCa(paths, node);
   await writeSecret(files.ca, await readFile(files.authority));
-  await inWorkFolder(paths, async (at) => {
+  await withTempDir(paths, async (at) => {
     await run('openssl', ['req', ...newKey, '-subj', subject(node), '-keyout', at('key'), '-out', at('csr')]);
     await writeSecret(files.key, await readFile(at('key')));
   });
-  await certify(paths, node, addresses, files.cert);
+  await issueNodeCertificate(paths, node, addresses, files.cert);
   return readIdentity(paths);
 }
 
 const subject = (node: string): string => `/O=Ryokan/CN=${node.slice(0, 64)}`;
 const writeSecret = (path: string, data: string | Uint8Array) => writeFileAtomic(path, data, { mode: 0o600 });
 
-async function makeAuthority(paths: DataPaths, node: string): Promise<void> {
+async function createNodeCa(paths: DataPaths, node: string): Promise<void> {
   const files = clusterFiles(paths);
-  await inWorkFolder(paths, async (at) => {
+  await withTempDir(paths, async (at) => {
     await run('openssl', [
       ...['req', '-x509', ...newKey, '-days', String(authorityDays)],
       // The timestamp makes the subject unique, because trusted CAs are looked up by subject name.
@@ -135,21 +135,23 @@ export async function refreshCertificate(
 ): Promise<void> {
   const files = clusterFiles(paths);
   if (!existsSync(files.authority)) {
-    await makeAuthority(paths, node);
-    await certify(paths, node, addresses, files.next);
+    await createNodeCa(paths, node);
+    await issueNodeCertificate(paths, node, addresses, files.next);
   }
   if (existsSync(files.next)) return;
   const cert = new X509Certificate(readFileSync(files.cert));
-  const covers = addresses.every((one) => !(isIpv4(one) || isIpv6(one)) || cert.checkIP(one) !== undefined);
-  if (!covers || Date.parse(cert.validTo) - Date.now() < renewBefore)
-    await certify(paths, node, addresses, files.cert);
+  const covers = addresses.every(
+    (address) => !(isIpv4(address) || isIpv6(address)) || cert.checkIP(address) !== undefined,
+  );
+  if (!covers || Date.parse(cert.validTo) - Date.now() < renewBeforeMs)
+    await issueNodeCertificate(paths, node, addresses, files.cert);
 }
 
 /**
  * Issues a certificate for the node's key, name and addresses. It is valid for both server and client
  * authentication because etcd's gateway presents it to etcd as a client.
  */
-export async function certify(
+export async function issueNodeCertificate(
   paths: DataPaths,
   node: string,
   addresses: readonly string[],
@@ -159,7 +161,7 @@ export async function certify(
   const names = [...new Set(addresses)].map((address) =>
     isIpv4(address) || isIpv6(address) ? `IP:${address}` : `DNS:${address}`,
   );
-  await inWorkFolder(paths, async (at) => {
+  await withTempDir(paths, async (at) => {
     await writeFile(
       at('ext'),
       `subjectAltName=${[`DNS:${node}`, ...names].join(',')}\nbasicConstraints=CA:FALSE\nextendedKeyUsage=serverAuth,clientAuth\nkeyUsage=digitalSignature\n`,
@@ -189,7 +191,7 @@ export const removeIdentity = (paths: DataPaths): Promise<void> =>
  * Runs `work` with a root-only temporary directory and deletes the directory afterward. `at` returns a path
  * inside it.
  */
-async function inWorkFolder<Result>(
+async function withTempDir<Result>(
   paths: DataPaths,
   work: (at: (name: string) => string) => Promise<Result>,
 ): Promise<Result> {

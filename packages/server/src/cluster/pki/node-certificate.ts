@@ -22,7 +22,7 @@ const caDays = 3650;
 /** Browsers reject server certificates with a longer lifetime (CA/Browser Forum Baseline Requirements). */
 const serverDays = 397;
 /** A certificate is renewed if it expires within this time. */
-const renewBefore = 30 * 24 * 3600 * 1000;
+const renewBeforeMs = 30 * 24 * 3600 * 1000;
 
 export async function loadCertificate(folder: string, node: string): Promise<NodeCertificate> {
   await ensureDir(folder, { mode: 0o700 });
@@ -33,7 +33,7 @@ export async function loadCertificate(folder: string, node: string): Promise<Nod
     key: join(folder, 'node.key'),
   };
   if (!isPair(files.ca, files.caKey)) await makeAuthority(folder, files);
-  if (!isPair(files.cert, files.key) || endsSoon(files.cert)) await makeServer(folder, files, node);
+  if (!isPair(files.cert, files.key) || expiresSoon(files.cert)) await makeServer(folder, files, node);
   const leaf = readFileSync(files.cert, 'utf8');
   const cert = leaf + readFileSync(files.ca, 'utf8');
   return {
@@ -73,15 +73,15 @@ function isPair(cert: string, key: string): boolean {
   }
 }
 
-function endsSoon(path: string): boolean {
+function expiresSoon(path: string): boolean {
   const { validTo } = new X509Certificate(readFileSync(path));
-  return Date.parse(validTo) - Date.now() < renewBefore;
+  return Date.parse(validTo) - Date.now() < renewBeforeMs;
 }
 
 const curve = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes'];
 
 async function makeAuthority(folder: string, files: Files): Promise<void> {
-  await inWorkFolder(folder, async (at) => {
+  await withTempDir(folder, async (at) => {
     await run('openssl', [
       'req', '-x509', ...curve, '-days', String(caDays), '-subj', '/O=Ryokan/CN=Ryokan node authority',
       '-addext', 'basicConstraints=critical,CA:TRUE', '-addext', 'keyUsage=critical,keyCertSign,cRLSign',
@@ -93,10 +93,10 @@ async function makeAuthority(folder: string, files: Files): Promise<void> {
 }
 
 async function makeServer(folder: string, files: Files, node: string): Promise<void> {
-  await inWorkFolder(folder, async (at) => {
+  await withTempDir(folder, async (at) => {
     await writeFile(
       at('ext'),
-      `subjectAltName=${names(node).join(',')}\nbasicConstraints=CA:FALSE\nextendedKeyUsage=serverAuth\nkeyUsage=digitalSignature\n`,
+      `subjectAltName=${subjectAltNames(node).join(',')}\nbasicConstraints=CA:FALSE\nextendedKeyUsage=serverAuth\nkeyUsage=digitalSignature\n`,
     );
     const subject = `/O=Ryokan/CN=${node.slice(0, 64)}`;
     await run('openssl', ['req', ...curve, '-subj', subject, '-keyout', at('key'), '-out', at('csr')]);
@@ -113,15 +113,15 @@ async function makeServer(folder: string, files: Files, node: string): Promise<v
  * Runs `work` with a temporary directory inside `folder` and deletes it afterward. `at` returns a path in
  * that directory.
  */
-async function inWorkFolder(
+async function withTempDir(
   folder: string,
   work: (at: (name: string) => string) => Promise<void>,
 ): Promise<void> {
-  const made = mkdtempSync(join(folder, 'new-'));
+  const tempDir = mkdtempSync(join(folder, 'new-'));
   try {
-    await work((name) => join(made, name));
+    await work((name) => join(tempDir, name));
   } finally {
-    rmSync(made, { recursive: true, force: true });
+    rmSync(tempDir, { recursive: true, force: true });
   }
 }
 
@@ -129,11 +129,11 @@ async function inWorkFolder(
  * Returns subjectAltName entries for all names and addresses at which a browser can currently reach this
  * host.
  */
-function names(node: string): string[] {
+function subjectAltNames(node: string): string[] {
   const addresses = Object.values(networkInterfaces())
     .flatMap((list) => list ?? [])
-    .filter((one) => !one.address.startsWith('fe80:'))
-    .map((one) => `IP:${one.address}`);
+    .filter((info) => !info.address.startsWith('fe80:'))
+    .map((info) => `IP:${info.address}`);
   const dns = [node, hostname(), 'localhost'].map((name) => `DNS:${name}`);
   return [...new Set([...dns, ...addresses, 'IP:127.0.0.1', 'IP:::1'])];
 }

@@ -5,11 +5,11 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { MemoryStore } from '../../config-store/memory-store.ts';
 import { dataPaths } from '../../host/paths.ts';
 import { run } from '../../host/process/exec.ts';
-import { demandJoinToken, makeJoinToken } from '../join-token.ts';
+import { assertValidJoinToken, makeJoinToken } from '../join-token.ts';
 import { forgetMembers, markLeaving } from '../member-changes.ts';
 import { type Members, membersPath, membersText, readMembers } from '../members-document.ts';
 import { clusterFiles, makeIdentity, readIdentity, refreshCertificate } from './cluster-certificates.ts';
-import { notUpToDate, RestartTurn, reportTrust, trustedAuthorities } from './trust.ts';
+import { membersWithStaleTrust, RestartLock, reportTrust, trustedAuthorities } from './trust.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'ryokan-trust-'));
 const pathsOf = (node: string) => {
@@ -17,7 +17,7 @@ const pathsOf = (node: string) => {
   mkdirSync(paths.pki, { recursive: true });
   return paths;
 };
-const [one, two] = [pathsOf('one'), pathsOf('two')];
+const [node1Paths, node2Paths] = [pathsOf('one'), pathsOf('two')];
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
 const member = (id: number, authority: string) => ({
@@ -36,8 +36,8 @@ describe('cluster trust', () => {
 
   beforeAll(async () => {
     const identities = [
-      await makeIdentity(one, 'one', ['192.0.2.1']),
-      await makeIdentity(two, 'two', ['192.0.2.2']),
+      await makeIdentity(node1Paths, 'one', ['192.0.2.1']),
+      await makeIdentity(node2Paths, 'two', ['192.0.2.2']),
     ];
     authorities = identities.map(({ authority }) => authority);
     const nodes = { one: member(1, authorities[0] ?? ''), two: member(2, authorities[1] ?? '') };
@@ -47,17 +47,17 @@ describe('cluster trust', () => {
 
   it("trusts every member's CA and validates a certificate only against its own CA", async () => {
     const trusted = trustedAuthorities(store, members());
-    expect(authorities.every((one) => trusted.includes(one))).toBe(true);
-    const { cert } = clusterFiles(two);
+    expect(authorities.every((ca) => trusted.includes(ca))).toBe(true);
+    const { cert } = clusterFiles(node2Paths);
     const verify = (authority: string) => run('openssl', ['verify', '-CAfile', authority, cert]);
-    await expect(verify(clusterFiles(two).authority)).resolves.toBeTruthy();
-    await expect(verify(clusterFiles(one).authority)).rejects.toThrow();
+    await expect(verify(clusterFiles(node2Paths).authority)).resolves.toBeTruthy();
+    await expect(verify(clusterFiles(node1Paths).authority)).rejects.toThrow();
   });
 
   it('lists the members that have not reported the current set of CAs', async () => {
-    expect(notUpToDate(store, members())).toEqual(['one', 'two']);
+    expect(membersWithStaleTrust(store, members())).toEqual(['one', 'two']);
     await reportTrust(store, 'one', trustedAuthorities(store, members()), false);
-    expect(notUpToDate(store, members())).toEqual(['two']);
+    expect(membersWithStaleTrust(store, members())).toEqual(['two']);
   });
 
   it('stops trusting a removed member and marks the others as outdated', async () => {
@@ -67,18 +67,18 @@ describe('cluster trust', () => {
     await forgetMembers(store, ['two']);
     await forgetMembers(store, ['two']);
     expect(trustedAuthorities(store, members())).toBe(authorities[0]);
-    expect(notUpToDate(store, members())).toEqual(['one']);
+    expect(membersWithStaleTrust(store, members())).toEqual(['one']);
     expect(Object.keys(members().removed ?? {})).toEqual(['two']);
   });
 
   it('renews the certificate for a new address, keeping the key and CA', async () => {
-    const before = readIdentity(one);
-    await refreshCertificate(one, 'one', ['192.0.2.1', '2001:db8::7']);
-    expect(readIdentity(one)).toEqual(before);
+    const before = readIdentity(node1Paths);
+    await refreshCertificate(node1Paths, 'one', ['192.0.2.1', '2001:db8::7']);
+    expect(readIdentity(node1Paths)).toEqual(before);
     const { stdout } = await run('openssl', [
       'x509',
       '-in',
-      clusterFiles(one).cert,
+      clusterFiles(node1Paths).cert,
       '-noout',
       '-ext',
       'subjectAltName',
@@ -87,20 +87,20 @@ describe('cluster trust', () => {
   });
 
   it('grants the restart lock to one member at a time', async () => {
-    const [first, second] = [new RestartTurn(store, 'one'), new RestartTurn(store, 'two')];
-    expect(await first.take()).toBe(true);
-    expect(await second.take()).toBe(false);
-    await first.end();
-    expect(await second.take()).toBe(true);
-    expect(second.isMine).toBe(true);
+    const [first, second] = [new RestartLock(store, 'one'), new RestartLock(store, 'two')];
+    expect(await first.tryAcquire()).toBe(true);
+    expect(await second.tryAcquire()).toBe(false);
+    await first.release();
+    expect(await second.tryAcquire()).toBe(true);
+    expect(second.isHeld).toBe(true);
     // The holder was removed from the cluster, so its lock is ignored.
-    expect(await first.take()).toBe(true);
+    expect(await first.tryAcquire()).toBe(true);
   });
 
   it('keeps only the five newest join tokens valid', async () => {
     const tokens: string[] = [];
     for (let count = 0; count < 6; count++) tokens.push(await makeJoinToken(store));
-    for (const token of tokens.slice(1)) expect(() => demandJoinToken(store, token)).not.toThrow();
-    expect(() => demandJoinToken(store, tokens[0] ?? '')).toThrow('join token');
+    for (const token of tokens.slice(1)) expect(() => assertValidJoinToken(store, token)).not.toThrow();
+    expect(() => assertValidJoinToken(store, tokens[0] ?? '')).toThrow('join token');
   });
 });

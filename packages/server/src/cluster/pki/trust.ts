@@ -12,9 +12,9 @@ export const sharedAuthorityPath = 'cluster-ca.pem';
 export const sharedAuthorityKeyPath = 'priv/cluster-ca.key';
 
 const trustPath = (node: string): string => `cluster-trust/${node}`;
-const turnPath = 'cluster-turn';
+const restartLockPath = 'cluster-turn';
 /** Time after which the restart lock of a member that has not come back expires. */
-const longestTurn = 45_000;
+const restartLockTimeoutMs = 45_000;
 
 /** Returns the trusted CAs as a PEM bundle, sorted so that every node gets the same result. */
 export function trustedAuthorities(store: Pick<ConfigStore, 'get'>, members: Members): string {
@@ -30,7 +30,7 @@ export const trustDigest = (authorities: string): string =>
  * Returns the members that have not reported the current set of CAs, because they are offline or have not
  * restarted yet.
  */
-export function notUpToDate(store: Pick<ConfigStore, 'get'>, members: Members): string[] {
+export function membersWithStaleTrust(store: Pick<ConfigStore, 'get'>, members: Members): string[] {
   const digest = trustDigest(trustedAuthorities(store, members));
   return [...allMembers(members).keys()].filter(
     (name) => store.get(trustPath(name))?.text.split(' ')[0] !== digest,
@@ -42,7 +42,7 @@ export const hasReported = (store: Pick<ConfigStore, 'get'>, name: string): bool
   store.get(trustPath(name)) !== undefined;
 
 /** Returns whether any member still uses a certificate from the shared CA. */
-export const usesShared = (store: ConfigStore): boolean =>
+export const anyMemberUsesSharedCa = (store: ConfigStore): boolean =>
   store.list(trustPath('')).some(({ text }) => text.endsWith(' shared'));
 
 /** Publishes which CAs this member trusts and whether it still uses a certificate from the shared CA. */
@@ -64,7 +64,7 @@ export const forgetTrust = (node: string) => ({ path: trustPath(node), text: nul
  * two-member cluster, the survivor must apply the removal before it restarts. It would otherwise wait forever
  * for the removed member's vote.
  */
-export class RestartTurn {
+export class RestartLock {
   private seen: { readonly revision: number; readonly since: number } | undefined;
 
   constructor(
@@ -72,17 +72,20 @@ export class RestartTurn {
     private readonly node: string,
   ) {}
 
-  get isMine(): boolean {
-    return this.store.get(turnPath)?.text === this.node;
+  get isHeld(): boolean {
+    return this.store.get(restartLockPath)?.text === this.node;
   }
 
   /** Tries to acquire the lock. Returns false if another member is restarting or being removed. */
-  async take(): Promise<boolean> {
-    const doc = this.store.get(turnPath);
-    if (doc && doc.text !== this.node && !this.hasLeft(doc.text) && !this.isOver(doc.revision)) return false;
+  async tryAcquire(): Promise<boolean> {
+    const doc = this.store.get(restartLockPath);
+    if (doc && doc.text !== this.node && !this.hasLeft(doc.text) && !this.hasExpired(doc.revision))
+      return false;
     try {
-      const condition = { path: turnPath, revision: doc?.revision ?? 0 };
-      await this.store.commit([condition], [{ path: turnPath, text: this.node }], { author: this.node });
+      const condition = { path: restartLockPath, revision: doc?.revision ?? 0 };
+      await this.store.commit([condition], [{ path: restartLockPath, text: this.node }], {
+        author: this.node,
+      });
       return true;
     } catch (error) {
       if (error instanceof ConflictError) return false;
@@ -90,11 +93,11 @@ export class RestartTurn {
     }
   }
 
-  async end(): Promise<void> {
-    const doc = this.store.get(turnPath);
+  async release(): Promise<void> {
+    const doc = this.store.get(restartLockPath);
     if (doc?.text !== this.node) return;
     await this.store
-      .commit([{ path: turnPath, revision: doc.revision }], [{ path: turnPath, text: null }])
+      .commit([{ path: restartLockPath, revision: doc.revision }], [{ path: restartLockPath, text: null }])
       .catch((error: unknown) => {
         if (!(error instanceof ConflictError)) throw error;
       });
@@ -107,9 +110,9 @@ export class RestartTurn {
   }
 
   /** Expiry is measured on this node's own clock, from when it first saw this revision of the lock. */
-  private isOver(revision: number): boolean {
+  private hasExpired(revision: number): boolean {
     const now = performance.now();
     if (this.seen?.revision !== revision) this.seen = { revision, since: now };
-    return now - this.seen.since > longestTurn;
+    return now - this.seen.since > restartLockTimeoutMs;
   }
 }

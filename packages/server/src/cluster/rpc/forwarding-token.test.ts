@@ -7,7 +7,7 @@ import { dataPaths } from '../../host/paths.ts';
 import { ownFeatures } from '../features.ts';
 import { membersText } from '../members-document.ts';
 import { clusterFiles } from '../pki/cluster-certificates.ts';
-import { Passes, type ShownPass } from './forwarding-token.ts';
+import { ForwardingTokens, type PresentedForwardingToken } from './forwarding-token.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'pass-'));
 afterAll(() => rmSync(folder, { recursive: true }));
@@ -29,12 +29,12 @@ const text = membersText({
   nodes: { one: { ...member, features: ownFeatures }, older },
 });
 const store = { get: (path: string) => ({ path, text, revision: 1 }) };
-const one = new Passes(store, paths, 'one');
-const two = new Passes(store, paths, 'two');
+const sender = new ForwardingTokens(store, paths, 'one');
+const receiver = new ForwardingTokens(store, paths, 'two');
 
 const holder = { user: 'ann@pve', session: 'abc', remote: '192.0.2.7' };
 const url = '/api2/json/nodes/two/status';
-const shown = (pass: string, more: Partial<ShownPass> = {}): ShownPass => ({
+const presented = (pass: string, more: Partial<PresentedForwardingToken> = {}): PresentedForwardingToken => ({
   pass,
   method: 'GET',
   url,
@@ -44,43 +44,43 @@ const shown = (pass: string, more: Partial<ShownPass> = {}): ShownPass => ({
 });
 
 test('a token identifies the caller and is valid once, for one request to one node', () => {
-  const pass = one.issue('two', holder, 'GET', url);
+  const pass = sender.issue('two', holder, 'GET', url);
   for (const other of [
-    shown(pass, { method: 'POST' }),
-    shown(pass, { url: `${url}?x=1` }),
-    shown(pass, { certificate: 'CC:DD' }),
-    shown(pass, { certificate: undefined }),
-    shown(pass, { upload: 'commit' }),
-    shown(`${pass.slice(0, -4)}AAAA`),
-    shown('x'),
+    presented(pass, { method: 'POST' }),
+    presented(pass, { url: `${url}?x=1` }),
+    presented(pass, { certificate: 'CC:DD' }),
+    presented(pass, { certificate: undefined }),
+    presented(pass, { upload: 'commit' }),
+    presented(`${pass.slice(0, -4)}AAAA`),
+    presented('x'),
   ])
-    expect(() => two.accept(other)).toThrow('not authorized');
-  expect(() => one.accept(shown(pass))).toThrow('not authorized');
-  expect(two.accept(shown(pass))).toEqual(holder);
-  expect(() => two.accept(shown(pass))).toThrow('not authorized');
+    expect(() => receiver.accept(other)).toThrow('not authorized');
+  expect(() => sender.accept(presented(pass))).toThrow('not authorized');
+  expect(receiver.accept(presented(pass))).toEqual(holder);
+  expect(() => receiver.accept(presented(pass))).toThrow('not authorized');
 });
 
 test('accepts a token without a client certificate from a node of the first cluster release', () => {
-  const other = new Passes(store, paths, 'older');
+  const other = new ForwardingTokens(store, paths, 'older');
   const pass = other.issue('two', holder, 'GET', url);
-  expect(() => two.accept(shown(pass, { certificate: 'CC:DD' }))).toThrow('not authorized');
-  expect(two.accept(shown(pass, { certificate: undefined }))).toEqual(holder);
+  expect(() => receiver.accept(presented(pass, { certificate: 'CC:DD' }))).toThrow('not authorized');
+  expect(receiver.accept(presented(pass, { certificate: undefined }))).toEqual(holder);
 });
 
 test('rejects an expired token but lets an upload complete hours later', () => {
   vi.useFakeTimers();
-  const old = one.issue('two', holder, 'GET', url);
-  const upload = one.issue('two', holder, 'GET', url);
-  expect(two.accept(shown(upload, { upload: 'begin' }))).toEqual(holder);
+  const old = sender.issue('two', holder, 'GET', url);
+  const upload = sender.issue('two', holder, 'GET', url);
+  expect(receiver.accept(presented(upload, { upload: 'begin' }))).toEqual(holder);
   vi.advanceTimersByTime(3 * 3600_000);
-  expect(() => two.accept(shown(old))).toThrow('not authorized');
-  expect(two.accept(shown(upload, { upload: 'commit' }))).toEqual(holder);
-  expect(() => two.accept(shown(upload, { upload: 'commit' }))).toThrow('not authorized');
+  expect(() => receiver.accept(presented(old))).toThrow('not authorized');
+  expect(receiver.accept(presented(upload, { upload: 'commit' }))).toEqual(holder);
+  expect(() => receiver.accept(presented(upload, { upload: 'commit' }))).toThrow('not authorized');
 });
 
 test('keeps the token short for a long URL', () => {
   const long = `${url}?text=${'x'.repeat(12_000)}`;
-  const pass = one.issue('two', holder, 'GET', long);
+  const pass = sender.issue('two', holder, 'GET', long);
   expect(pass.length).toBeLessThan(1000);
-  expect(two.accept(shown(pass, { url: long }))).toEqual(holder);
+  expect(receiver.accept(presented(pass, { url: long }))).toEqual(holder);
 });

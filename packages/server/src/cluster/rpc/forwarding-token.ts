@@ -23,12 +23,12 @@ import { readMembers } from '../members-document.ts';
 import { clusterFiles } from '../pki/cluster-certificates.ts';
 
 /** Token lifetime, which is also the maximum tolerated clock skew between nodes. */
-const validFor = 30_000;
+const tokenLifetimeMs = 30_000;
 /** Maximum duration of an upload. Its token is presented again when the file is complete. */
-const uploadFor = 24 * 3600_000;
+const maxUploadMs = 24 * 3600_000;
 
 /** The caller on whose behalf a request is forwarded. */
-export interface PassHolder {
+export interface ForwardedCaller {
   /** `user@realm` or `user@realm!token`. Empty for requests that need no authentication. */
   readonly user: string;
   /** Session ID from the user's ticket. */
@@ -37,7 +37,7 @@ export interface PassHolder {
   readonly remote: string;
 }
 
-interface Claim extends PassHolder {
+interface Claim extends ForwardedCaller {
   readonly node: string;
   readonly target: string;
   readonly method: string;
@@ -46,7 +46,7 @@ interface Claim extends PassHolder {
   readonly time: number;
 }
 
-export interface ShownPass {
+export interface PresentedForwardingToken {
   readonly pass: string;
   readonly method: string;
   readonly url: string;
@@ -55,7 +55,7 @@ export interface ShownPass {
   readonly upload: 'begin' | 'commit' | undefined;
 }
 
-export class Passes {
+export class ForwardingTokens {
   /** Used nonces, mapped to the time after which they can be forgotten. */
   private readonly used = new Map<string, number>();
   /** Nonces of uploads in progress, mapped to their completion deadline. */
@@ -69,7 +69,7 @@ export class Passes {
   ) {}
 
   /** Issues a token for a single request to `target`. */
-  issue(target: string, holder: PassHolder, method: string, url: string): string {
+  issue(target: string, holder: ForwardedCaller, method: string, url: string): string {
     const nonce = randomBytes(12).toString('base64url');
     const claim: Claim = {
       node: this.node,
@@ -78,7 +78,7 @@ export class Passes {
       session: holder.session,
       remote: holder.remote,
       method,
-      url: named(url),
+      url: urlOrDigest(url),
       nonce,
       time: Date.now(),
     };
@@ -91,11 +91,11 @@ export class Passes {
    * Verifies a token and returns the caller. Throws 'unauthenticated' unless the token is valid for exactly
    * this request.
    */
-  accept(shown: ShownPass): PassHolder {
-    const [text = '', signature = ''] = shown.pass.split('.');
+  accept(presented: PresentedForwardingToken): ForwardedCaller {
+    const [text = '', signature = ''] = presented.pass.split('.');
     const claim = readClaim(text);
     const caller = claim && readMembers(this.store)?.nodes[claim.node];
-    const isGood =
+    const isValid =
       caller !== undefined &&
       claim !== undefined &&
       verify(
@@ -105,13 +105,13 @@ export class Passes {
         Buffer.from(signature, 'base64url'),
       ) &&
       // Older nodes do not present a client certificate.
-      (shown.certificate ?? (hasFeature(caller, 'news') ? '' : caller.fingerprint)).toUpperCase() ===
+      (presented.certificate ?? (hasFeature(caller, 'news') ? '' : caller.fingerprint)).toUpperCase() ===
         caller.fingerprint.toUpperCase() &&
       claim.target === this.node &&
-      claim.method === shown.method &&
-      claim.url === named(shown.url) &&
-      this.useUp(claim, shown.upload);
-    if (!isGood || !claim)
+      claim.method === presented.method &&
+      claim.url === urlOrDigest(presented.url) &&
+      this.consumeNonce(claim, presented.upload);
+    if (!isValid || !claim)
       throw new RyokanError(
         'unauthenticated',
         msg('cluster.badPass')`The request from the other node is not authorized`,
@@ -120,7 +120,7 @@ export class Passes {
   }
 
   /** Consumes the nonce. Returns false if the token has expired or was already used. */
-  private useUp({ nonce, time }: Claim, upload: ShownPass['upload']): boolean {
+  private consumeNonce({ nonce, time }: Claim, upload: PresentedForwardingToken['upload']): boolean {
     const now = Date.now();
     for (const list of [this.used, this.uploads])
       for (const [old, until] of list) {
@@ -129,9 +129,9 @@ export class Passes {
         list.delete(old);
       }
     if (upload === 'commit') return this.uploads.delete(nonce);
-    if (Math.abs(now - time) >= validFor || this.used.has(nonce)) return false;
-    this.used.set(nonce, now + 2 * validFor);
-    if (upload === 'begin') this.uploads.set(nonce, now + uploadFor);
+    if (Math.abs(now - time) >= tokenLifetimeMs || this.used.has(nonce)) return false;
+    this.used.set(nonce, now + 2 * tokenLifetimeMs);
+    if (upload === 'begin') this.uploads.set(nonce, now + maxUploadMs);
     return true;
   }
 }
@@ -152,7 +152,7 @@ class ParsedKeys {
 }
 
 /** Replaces a long URL with its digest, because the token must fit in an HTTP header. */
-const named = (url: string): string =>
+const urlOrDigest = (url: string): string =>
   url.length > 1000 ? createHash('sha256').update(url).digest('hex') : url;
 
 function readClaim(text: string): Claim | undefined {

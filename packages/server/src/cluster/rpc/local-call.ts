@@ -12,15 +12,15 @@ export async function callOwnNode<T>(
   { method, path, params }: NodeCall,
   signal: AbortSignal,
 ): Promise<T> {
-  const sent = request({
+  const httpRequest = request({
     socketPath: paths.daemonSocket,
     method,
     path: `/api2/json${path}`,
     signal,
     headers: params ? { 'Content-Type': 'application/json' } : {},
   });
-  sent.end(params && JSON.stringify(params));
-  const [response] = (await once(sent, 'response')) as [IncomingMessage];
+  httpRequest.end(params && JSON.stringify(params));
+  const [response] = (await once(httpRequest, 'response')) as [IncomingMessage];
   const chunks: Buffer[] = [];
   for await (const chunk of response) chunks.push(chunk as Buffer);
   if (response.statusCode !== 200)

@@ -3,16 +3,16 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
 import {
+  forwardingTokenHeader,
   type NodeAddress,
-  NodeAgent,
   type NodeIdentity,
-  passHeader,
+  PeerHttpsAgent,
 } from '../../host/net/peer-https-agent.ts';
 import type { DataPaths } from '../../host/paths.ts';
 import { readMembers } from '../members-document.ts';
 import { loadCertificate } from '../pki/node-certificate.ts';
-import { Passes } from './forwarding-token.ts';
-import { askNode, connectTimeout } from './node-request.ts';
+import { ForwardingTokens } from './forwarding-token.ts';
+import { nodeConnectTimeoutMs, requestNode } from './node-request.ts';
 
 interface CallServices {
   readonly store: ConfigStore;
@@ -34,21 +34,21 @@ export interface NodeCall {
 }
 
 const caller = { user: 'root@pam', remote: '' };
-const timeout = 30_000;
+const timeoutMs = 30_000;
 
 /**
  * Keep-alive agents, keyed by the other node's fingerprint. Tasks poll other nodes frequently, and a TLS
  * handshake takes longer than the request itself.
  */
-const agents = new Map<string, { readonly key: string; readonly agent: NodeAgent }>();
+const agents = new Map<string, { readonly key: string; readonly agent: PeerHttpsAgent }>();
 
-function agentFor(node: NodeAddress, identity: NodeIdentity): NodeAgent {
+function agentFor(node: NodeAddress, identity: NodeIdentity): PeerHttpsAgent {
   const { address, address1 = '', port, fingerprint } = node;
   const key = [address, address1, port, identity.cert].join(' ');
-  const kept = agents.get(fingerprint);
-  if (kept?.key === key) return kept.agent;
-  kept?.agent.destroy();
-  const agent = new NodeAgent(node, { identity, connectTimeout, keepAlive: true });
+  const cached = agents.get(fingerprint);
+  if (cached?.key === key) return cached.agent;
+  cached?.agent.destroy();
+  const agent = new PeerHttpsAgent(node, { identity, connectTimeout: nodeConnectTimeoutMs, keepAlive: true });
   agents.set(fingerprint, { key, agent });
   return agent;
 }
@@ -67,21 +67,26 @@ export async function callNode<T>(
   if (!member) throw new RyokanError('not-found', msg('cluster.noSuchNode')`no such node '${node}'`);
   const url = `/api2/json${path}`;
   const identity = await loadCertificate(paths.pki, settings.node);
-  const answer = await askNode(member, {
+  const response = await requestNode(member, {
     method,
     url,
     headers: {
-      [passHeader]: new Passes(store, paths, settings.node).issue(node, caller, method, url),
+      [forwardingTokenHeader]: new ForwardingTokens(store, paths, settings.node).issue(
+        node,
+        caller,
+        method,
+        url,
+      ),
       ...(params ? { 'Content-Type': 'application/json' } : {}),
     },
     body: params && Buffer.from(JSON.stringify(params)),
-    timeout,
+    timeout: timeoutMs,
     identity,
     // A request on a reused connection may be retried, so reuse connections only where that is safe.
     ...(method === 'GET' || isNext ? { agent: agentFor(member, identity) } : {}),
     ...(signal ? { signal } : {}),
   });
-  if (answer.status !== 200)
-    throw new RyokanError('failed', msg('cluster.nodeRefused')`Node '${node}' responded: ${answer.reason}`);
-  return (JSON.parse(answer.body.toString('utf8')) as { data: T }).data;
+  if (response.status !== 200)
+    throw new RyokanError('failed', msg('cluster.nodeRefused')`Node '${node}' responded: ${response.reason}`);
+  return (JSON.parse(response.body.toString('utf8')) as { data: T }).data;
 }

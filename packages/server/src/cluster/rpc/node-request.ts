@@ -4,12 +4,12 @@ import { type RequestOptions, request } from 'node:https';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import {
   type NodeAddress,
-  NodeAgent,
   type NodeIdentity,
+  PeerHttpsAgent,
   unreachableText,
 } from '../../host/net/peer-https-agent.ts';
 
-export interface NodeAnswer {
+export interface NodeResponse {
   readonly status: number;
   readonly reason: string;
   readonly headers: IncomingMessage['headers'];
@@ -27,39 +27,43 @@ export interface NodeRequest {
   readonly signal?: AbortSignal;
   readonly identity?: NodeIdentity | undefined;
   /** Agent with reusable connections. By default, a new connection is opened. */
-  readonly agent?: NodeAgent | undefined;
+  readonly agent?: PeerHttpsAgent | undefined;
 }
 
-export const connectTimeout = 5000;
+export const nodeConnectTimeoutMs = 5000;
 
 /**
  * Rejects with RyokanError 'unavailable' if the node does not respond in time or its fingerprint does not
  * match.
  */
-export function askNode(node: NodeAddress, options: NodeRequest): Promise<NodeAnswer> {
+export function requestNode(node: NodeAddress, options: NodeRequest): Promise<NodeResponse> {
   return new Promise((resolve, reject) => {
     const { method, url, headers = {}, body, timeout, signal, identity } = options;
-    const sent = request({
+    const httpRequest = request({
       host: node.address,
       port: node.port,
       method,
       path: url,
       headers: { ...headers, ...(body?.length ? { 'Content-Length': body.length } : {}) },
       agent:
-        options.agent ?? new NodeAgent(node, { identity, connectTimeout: Math.min(connectTimeout, timeout) }),
+        options.agent ??
+        new PeerHttpsAgent(node, { identity, connectTimeout: Math.min(nodeConnectTimeoutMs, timeout) }),
       ...(signal ? { signal } : {}),
     });
     const fail = (cause: unknown) => {
       clearTimeout(timer);
       // The other node closed the idle connection before it saw the request, so retry on a new connection.
-      if (sent.reusedSocket && (cause as NodeJS.ErrnoException).code === 'ECONNRESET')
-        return resolve(askNode(node, { ...options, agent: undefined }));
+      if (httpRequest.reusedSocket && (cause as NodeJS.ErrnoException).code === 'ECONNRESET')
+        return resolve(requestNode(node, { ...options, agent: undefined }));
       reject(unreachable(node, cause));
     };
-    const timer = setTimeout(() => sent.destroy(new Error(`no answer within ${timeout / 1000} s`)), timeout);
-    sent.on('error', fail);
-    sent.end(body);
-    sent.on('response', (response) => {
+    const timer = setTimeout(
+      () => httpRequest.destroy(new Error(`no answer within ${timeout / 1000} s`)),
+      timeout,
+    );
+    httpRequest.on('error', fail);
+    httpRequest.end(body);
+    httpRequest.on('response', (response) => {
       const chunks: Buffer[] = [];
       response.on('data', (chunk: Buffer) => chunks.push(chunk));
       response.on('error', fail);

@@ -1,7 +1,7 @@
 /** Reads server-sent events (text/event-stream) from another node. */
 import { request } from 'node:https';
-import { type NodeAddress, NodeAgent, type NodeIdentity } from '../../host/net/peer-https-agent.ts';
-import { connectTimeout } from './node-request.ts';
+import { type NodeAddress, type NodeIdentity, PeerHttpsAgent } from '../../host/net/peer-https-agent.ts';
+import { nodeConnectTimeoutMs } from './node-request.ts';
 
 export interface NodeStreamRequest {
   /** Encoded path and query string. */
@@ -17,7 +17,7 @@ export interface NodeStreamRequest {
 export type OnMessage = (type: string, data: string) => void;
 
 /** Maximum message length in characters. Ryokan never sends longer messages. */
-const longest = 256 * 1024 * 1024;
+const maxMessageLength = 256 * 1024 * 1024;
 
 /** Never resolves. Rejects when the stream ends for any reason or when `signal` aborts. */
 export function readNodeStream(
@@ -26,41 +26,43 @@ export function readNodeStream(
   onMessage: OnMessage,
 ): Promise<never> {
   return new Promise((_resolve, reject) => {
-    const sent = request({
+    const httpRequest = request({
       host: node.address,
       port: node.port,
       path: url,
       headers,
       signal,
-      agent: new NodeAgent(node, { identity, connectTimeout: Math.min(connectTimeout, silence) }),
+      agent: new PeerHttpsAgent(node, { identity, connectTimeout: Math.min(nodeConnectTimeoutMs, silence) }),
     });
-    const lost = () => sent.destroy(new Error(`no answer for ${silence / 1000} s`));
-    let timer = setTimeout(lost, silence);
-    const heard = () => {
+    const onIdleTimeout = () => httpRequest.destroy(new Error(`no answer for ${silence / 1000} s`));
+    let timer = setTimeout(onIdleTimeout, silence);
+    const resetIdleTimer = () => {
       clearTimeout(timer);
-      timer = setTimeout(lost, silence);
+      timer = setTimeout(onIdleTimeout, silence);
     };
-    sent.on('error', reject);
-    sent.once('close', () => {
+    httpRequest.on('error', reject);
+    httpRequest.once('close', () => {
       clearTimeout(timer);
       reject(new Error('the connection was closed'));
     });
-    sent.on('response', (response) => {
+    httpRequest.on('response', (response) => {
       if (response.statusCode !== 200)
-        return void sent.destroy(new Error(`it answered ${response.statusCode} ${response.statusMessage}`));
+        return void httpRequest.destroy(
+          new Error(`it answered ${response.statusCode} ${response.statusMessage}`),
+        );
       response.setEncoding('utf8');
       response.on('error', reject);
       const read = messageReader(onMessage);
       response.on('data', (chunk: string) => {
-        heard();
+        resetIdleTimer();
         try {
           read(chunk);
         } catch (error) {
-          sent.destroy(error instanceof Error ? error : new Error(String(error)));
+          httpRequest.destroy(error instanceof Error ? error : new Error(String(error)));
         }
       });
     });
-    sent.end();
+    httpRequest.end();
   });
 }
 
@@ -76,17 +78,17 @@ export function messageReader(onMessage: OnMessage): (chunk: string) => void {
     const messages = text.split('\n\n');
     const rest = messages.pop() ?? '';
     for (const message of messages) {
-      takeMessage(pieces.join('') + message, onMessage);
+      parseMessage(pieces.join('') + message, onMessage);
       pieces = [];
       length = 0;
     }
     if (rest !== '') pieces.push(rest);
     length += rest.length;
-    if (length > longest) throw new Error('a message is too long');
+    if (length > maxMessageLength) throw new Error('a message is too long');
   };
 }
 
-function takeMessage(text: string, onMessage: OnMessage): void {
+function parseMessage(text: string, onMessage: OnMessage): void {
   let type = '';
   let data: string | undefined;
   for (const line of text.split('\n')) {

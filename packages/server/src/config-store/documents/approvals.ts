@@ -33,12 +33,12 @@ export interface Approvals {
   readonly hookscripts: Readonly<Record<string, ScriptApproval>>;
 }
 
-const none: Approvals = { storageFolders: {}, guestFolders: {}, hookscripts: {} };
+const noApprovals: Approvals = { storageFolders: {}, guestFolders: {}, hookscripts: {} };
 
 /** Returns undefined until the first start of a version with approvals has recorded the existing uses. */
 export function readApprovals(store: ConfigStore): Approvals | undefined {
   const text = store.get(approvalsPath)?.text;
-  return text === undefined ? undefined : { ...none, ...(JSON.parse(text) as Partial<Approvals>) };
+  return text === undefined ? undefined : { ...noApprovals, ...(JSON.parse(text) as Partial<Approvals>) };
 }
 
 export async function changeApprovals(
@@ -47,7 +47,8 @@ export async function changeApprovals(
   edit: (approvals: Approvals) => Approvals,
 ): Promise<void> {
   const write = (text: string | undefined) => {
-    const present = text === undefined ? none : { ...none, ...(JSON.parse(text) as Partial<Approvals>) };
+    const present =
+      text === undefined ? noApprovals : { ...noApprovals, ...(JSON.parse(text) as Partial<Approvals>) };
     return `${JSON.stringify(edit(present), null, 1)}\n`;
   };
   await update(store, approvalsPath, write, { author });

@@ -29,10 +29,10 @@ export class EtcdError extends Error {
 }
 
 /** Minimum time that a member is given to respond before the next member is tried. */
-const shortestAttempt = 1000;
+const minAttemptTimeoutMs = 1000;
 
 /** Response size limit, so that a server that is not etcd cannot exhaust memory. */
-const largestAnswer = 256 * 1024 * 1024;
+const maxResponseBytes = 256 * 1024 * 1024;
 
 export class EtcdClient {
   readonly #endpoints: readonly URL[];
@@ -73,11 +73,11 @@ export class EtcdClient {
       if (left <= 0) throw unavailable(this.#endpoints, reason);
       const index = this.#preferred % this.#endpoints.length;
       try {
-        const time = Math.max(shortestAttempt, left / this.#endpoints.length);
-        return (await this.#once(index, path, body, Math.min(time, left))) as Answer;
+        const attemptTimeoutMs = Math.max(minAttemptTimeoutMs, left / this.#endpoints.length);
+        return (await this.#once(index, path, body, Math.min(attemptTimeoutMs, left))) as Answer;
       } catch (error) {
         if (this.#closed) throw closedError();
-        if (error instanceof EtcdError && !isPassing(error)) throw error;
+        if (error instanceof EtcdError && !isTransient(error)) throw error;
         reason = messageOf(error);
         if (this.#preferred === index) this.#preferred = (index + 1) % this.#endpoints.length;
       }
@@ -98,14 +98,14 @@ export class EtcdClient {
   ): Promise<void> {
     return new Promise((resolve, reject) => {
       this.#watched = this.#preferred;
-      const sent = this.#send(this.#watched, '/v3/watch', request, reject);
+      const httpRequest = this.#send(this.#watched, '/v3/watch', request, reject);
       const stop = (): void => {
-        sent.destroy();
+        httpRequest.destroy();
         resolve();
       };
       signal.addEventListener('abort', stop, { once: true });
-      sent.once('close', () => signal.removeEventListener('abort', stop));
-      sent.on('response', (response) => {
+      httpRequest.once('close', () => signal.removeEventListener('abort', stop));
+      httpRequest.on('response', (response) => {
         response.on('error', reject);
         response.on('close', () => reject(new Error('etcd closed the watch')));
         readLines(response, (line) => {
@@ -113,7 +113,7 @@ export class EtcdClient {
             onMessage(watchMessage(line));
           } catch (error) {
             reject(error);
-            sent.destroy();
+            httpRequest.destroy();
           }
         });
       });
@@ -143,7 +143,7 @@ export class EtcdClient {
       request.once('close', () => clearTimeout(timer));
       request.on('response', (response) => {
         readAll(response)
-          .then((text) => answer(response.statusCode ?? 0, text))
+          .then((text) => parseResponse(response.statusCode ?? 0, text))
           .then(resolve, reject);
       });
     });
@@ -187,7 +187,7 @@ function isLocal(body: object): boolean {
 }
 
 /** Returns true for transient errors, such as no leader or a member that is starting or slow. */
-function isPassing(error: EtcdError): boolean {
+function isTransient(error: EtcdError): boolean {
   return error.code === grpcCode.unavailable || error.code === grpcCode.deadlineExceeded;
 }
 
@@ -207,7 +207,7 @@ function readAll(response: http.IncomingMessage): Promise<string> {
     response.setEncoding('utf8');
     response.on('data', (chunk: string) => {
       text += chunk;
-      if (text.length > largestAnswer)
+      if (text.length > maxResponseBytes)
         response.destroy(new EtcdError(grpcCode.resourceExhausted, 'the answer is too large'));
     });
     response.on('end', () => resolve(text));
@@ -232,7 +232,7 @@ function readLines(response: http.IncomingMessage, onLine: (line: string) => voi
 }
 
 /** Parses a response body. Throws EtcdError for an error response. */
-function answer(status: number, text: string): unknown {
+function parseResponse(status: number, text: string): unknown {
   let body: unknown;
   try {
     body = JSON.parse(text);

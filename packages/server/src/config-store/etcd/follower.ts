@@ -34,12 +34,12 @@ const pageSize = 1000;
 const ping = { interval: 1000, patience: 3000 };
 
 /** Initial and maximum delay before the watch is reopened. */
-const retryDelay = { first: 50, most: 500 };
+const retryDelayMs = { first: 50, most: 500 };
 /** How long a watch must be silent before `renew` may replace it. */
-const longestSilence = 1000;
+const maxSilenceMs = 1000;
 
 /** Time allowed for in-flight watch events to arrive. */
-const eventTime = 1000;
+const eventDelayMs = 1000;
 
 type Events = NonNullable<WatchResponse['events']>;
 
@@ -76,7 +76,7 @@ export class EtcdFollower {
    * watch that is merely busy is left alone, because a new one would have to replay the same changes.
    */
   renew(): void {
-    if (!this.#isTaking && performance.now() - this.#heard > longestSilence) this.#lost?.abort();
+    if (!this.#isTaking && performance.now() - this.#heard > maxSilenceMs) this.#lost?.abort();
   }
 
   async close(): Promise<void> {
@@ -108,7 +108,7 @@ export class EtcdFollower {
   async verify(): Promise<boolean> {
     const all = await this.#load(false);
     // Wait for in-flight events.
-    await sleep(eventTime, undefined, { signal: this.#end.signal });
+    await sleep(eventDelayMs, undefined, { signal: this.#end.signal });
     const { generation, base = 0 } = this.#copy.replica.state() ?? {};
     if (generation !== all.generation) return true;
     const copy = new Map(this.#copy.list('').map(({ path, revision }) => [path, revision - base]));
@@ -136,12 +136,12 @@ export class EtcdFollower {
   }
 
   async #follow(): Promise<void> {
-    let delay = retryDelay.first;
+    let delay = retryDelayMs.first;
     while (!this.#end.signal.aborted) {
       try {
         await this.#resume();
         await this.#watch(() => {
-          delay = retryDelay.first;
+          delay = retryDelayMs.first;
         });
       } catch {
         // Retry after any error. The replica stays readable, and failing commits report the cause to their
@@ -149,7 +149,7 @@ export class EtcdFollower {
         this.#client.avoidMember();
       }
       await sleep(delay * (0.5 + Math.random()), undefined, { signal: this.#end.signal }).catch(() => {});
-      delay = Math.min(delay * 2, retryDelay.most);
+      delay = Math.min(delay * 2, retryDelayMs.most);
     }
   }
 
@@ -165,12 +165,12 @@ export class EtcdFollower {
   }
 
   async #generation(): Promise<{ generation: string; revision: number }> {
-    const answer = await this.#range({ key: generationKey(this.#prefix) });
-    return { generation: generationOf(answer.kvs), revision: toNumber(answer.header?.revision) };
+    const response = await this.#range({ key: generationKey(this.#prefix) });
+    return { generation: generationOf(response.kvs), revision: toNumber(response.header?.revision) };
   }
 
   /** Follows the watch until the connection fails or the follower is closed. */
-  async #watch(onAnswer: () => void): Promise<void> {
+  async #watch(onResponse: () => void): Promise<void> {
     const state = this.#copy.replica.state();
     if (!state) return;
     const lost = new AbortController();
@@ -182,9 +182,9 @@ export class EtcdFollower {
     }, ping.interval);
     let parts: Events = [];
     // Apply batches sequentially without blocking the connection.
-    let taking: Promise<unknown> = Promise.resolve();
+    let applying: Promise<unknown> = Promise.resolve();
     const onMessage = (message: WatchResponse): void => {
-      onAnswer();
+      onResponse();
       this.#heard = performance.now();
       if (message.canceled) {
         this.#stale = message.compact_revision !== undefined;
@@ -196,7 +196,7 @@ export class EtcdFollower {
       if (message.fragment || parts.length === 0) return;
       const transactions = transactionsOf(parts, this.#prefix);
       parts = [];
-      taking = taking.then(() => this.#apply(state.generation, transactions)).catch(() => lost.abort());
+      applying = applying.then(() => this.#apply(state.generation, transactions)).catch(() => lost.abort());
     };
     const create = {
       ...keysUnder(`${this.#prefix}/`),
@@ -210,20 +210,20 @@ export class EtcdFollower {
       if (lost.signal.aborted) throw new Error('the member does not answer');
     } finally {
       clearInterval(timer);
-      await taking;
+      await applying;
     }
   }
 
   async #apply(generation: string, transactions: readonly RemoteTransaction[]): Promise<void> {
     const { replica } = this.#copy;
     this.#isTaking = true;
-    const isOurs = await this.#copy
+    const isSameGeneration = await this.#copy
       .copy(() => replica.apply(generation, transactions))
       .finally(() => {
         this.#isTaking = false;
         this.#heard = performance.now();
       });
-    if (!isOurs) throw new Error('the copy has become one of another generation');
+    if (!isSameGeneration) throw new Error('the copy has become one of another generation');
     this.#copy.announce();
   }
 
@@ -234,14 +234,14 @@ export class EtcdFollower {
   async #load(local: boolean): Promise<{ documents: Doc[]; revision: number; generation: string }> {
     const documents: Doc[] = [];
     const { key, range_end } = keysUnder(`${this.#prefix}/doc/`);
-    const how = local ? { serializable: true } : {};
+    const readOptions = local ? { serializable: true } : {};
     let next = key;
     let limit = pageSize;
-    const first = await this.#range({ key: generationKey(this.#prefix), ...how });
+    const first = await this.#range({ key: generationKey(this.#prefix), ...readOptions });
     const generation = generationOf(first.kvs);
     const revision = first.header?.revision;
     for (;;) {
-      const page = await this.#page({ key: next, range_end, limit: `${limit}`, revision, ...how });
+      const page = await this.#page({ key: next, range_end, limit: `${limit}`, revision, ...readOptions });
       if (page === 'too large' && limit > 1) {
         limit = Math.ceil(limit / 8);
         continue;

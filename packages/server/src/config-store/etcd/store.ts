@@ -51,9 +51,9 @@ export interface EtcdOptions {
  * If its own commit has not arrived after this time, a process assumes that the daemon is down and follows
  * etcd itself.
  */
-const daemonTime = 300;
+const selfFollowDelayMs = 300;
 /** If a commit has not arrived after this time, the watch is assumed to be stuck. */
-const watchTime = 1000;
+const stuckWatchTimeoutMs = 1000;
 
 export class EtcdStore {
   readonly follower: EtcdFollower;
@@ -121,12 +121,12 @@ export class EtcdStore {
     const request = this.#rings.newest(path, limit);
     const { base } = this.#state();
     try {
-      const answer = await this.#client.request<RangeResponse>(
+      const response = await this.#client.request<RangeResponse>(
         '/v3/kv/range',
         request,
         Date.now() + this.#timeout,
       );
-      return (answer.kvs ?? [])
+      return (response.kvs ?? [])
         .map(decodeEntry)
         .map(({ revision, time, author, text }) => ({ revision: base + revision, time, author, text }));
     } catch (error) {
@@ -223,20 +223,20 @@ export class EtcdStore {
     const ranges = unknown.map((path) => ({
       request_range: { ...this.#rings.newest(path, 1), keys_only: true },
     }));
-    const answer = await this.#client.request<TransactionResponse>(
+    const response = await this.#client.request<TransactionResponse>(
       '/v3/kv/txn',
       { compare: [], success: ranges, failure: [] },
       deadline,
     );
     for (const [index, path] of unknown.entries())
-      ends.set(path, this.#rings.end(path, answer.responses?.[index]?.response_range?.kvs?.[0]));
+      ends.set(path, this.#rings.end(path, response.responses?.[index]?.response_range?.kvs?.[0]));
     return ends;
   }
 
   async #transact(plan: Plan, deadline: number): Promise<Outcome> {
     const request = this.#format.request(plan);
-    const answer = await this.#client.request<TransactionResponse>('/v3/kv/txn', request, deadline);
-    return this.#format.outcome(plan, answer);
+    const response = await this.#client.request<TransactionResponse>('/v3/kv/txn', request, deadline);
+    return this.#format.outcome(plan, response);
   }
 
   /** Waits until the commit is visible in the local replica (read-your-writes). */
@@ -259,27 +259,27 @@ export class EtcdStore {
    * the same reason.
    */
   async #caughtUp({ found, at }: Failure, deadline: number): Promise<void> {
-    const shown = ([path, revision]: [string, number]): boolean => {
+    const isVisible = ([path, revision]: [string, number]): boolean => {
       if (revision > 0) return this.#state().applied >= revision;
-      const here = this.#known(path);
-      return here === 0 || here > at;
+      const localRevision = this.#known(path);
+      return localRevision === 0 || localRevision > at;
     };
-    const isShown = () => [...found].every(shown);
+    const allVisible = () => [...found].every(isVisible);
     // The documents are current, so the generation must have changed. The replica is about to be reloaded.
-    if (isShown()) await sleep(10);
-    else await this.#until(isShown, deadline);
+    if (allVisible()) await sleep(10);
+    else await this.#until(allVisible, deadline);
   }
 
   /** Polls until `test` passes. Returns false if `deadline` passes first. */
   async #until(test: () => boolean, deadline: number): Promise<boolean> {
-    const begun = Date.now();
+    const startTime = Date.now();
     for (let wait = 1; !test(); ) {
       const now = Date.now();
       // Poll quickly at first. Most changes arrive within a few ms, and every commit waits for this.
-      if (now - begun > 15) wait = Math.min(wait * 1.5, 20);
+      if (now - startTime > 15) wait = Math.min(wait * 1.5, 20);
       if (this.#closing || now >= deadline) return false;
-      if (now - begun >= daemonTime) this.follower.begin();
-      if (now - begun >= watchTime) this.follower.renew();
+      if (now - startTime >= selfFollowDelayMs) this.follower.begin();
+      if (now - startTime >= stuckWatchTimeoutMs) this.follower.renew();
       await sleep(wait);
     }
     // Notify watchers before the commit resolves.

@@ -92,17 +92,22 @@ export class TransactionFormat {
     return request;
   }
 
-  outcome(plan: Plan, answer: TransactionResponse): Outcome {
-    if (answer.succeeded) return { kind: 'done', revision: toNumber(answer.header?.revision) };
-    const ranges = (answer.responses ?? []).map((response) => response.response_range?.kvs?.[0]);
+  outcome(plan: Plan, txnResponse: TransactionResponse): Outcome {
+    if (txnResponse.succeeded) return { kind: 'done', revision: toNumber(txnResponse.header?.revision) };
+    const ranges = (txnResponse.responses ?? []).map((response) => response.response_range?.kvs?.[0]);
     const paths = [...revisions(plan).keys()];
     const marker = ranges[paths.length];
     const earlier = marker && decodeEntry(marker);
     // An earlier attempt succeeded, but its response was lost.
     if (earlier?.id === plan.id) return { kind: 'done', revision: earlier.revision };
     const found = new Map(paths.map((path, index) => [path, toNumber(ranges[index]?.mod_revision)]));
-    const broken = plan.conditions.find(({ path, revision }) => found.get(path) !== revision);
-    return { kind: 'failed', conflict: broken?.path, found, at: toNumber(answer.header?.revision) };
+    const failedCondition = plan.conditions.find(({ path, revision }) => found.get(path) !== revision);
+    return {
+      kind: 'failed',
+      conflict: failedCondition?.path,
+      found,
+      at: toNumber(txnResponse.header?.revision),
+    };
   }
 
   #document(path: string): string {
@@ -134,17 +139,17 @@ export function effectiveWrites(plan: Plan): PlannedWrite[] {
 }
 
 /** `bytes` is the locally estimated size, or undefined if etcd itself rejected the request. */
-export function tooLarge(bytes: number | undefined, most: number): RyokanError {
+export function tooLarge(bytes: number | undefined, maxBytes: number): RyokanError {
   const mebibytes = (value: number): string => `${(value / 1024 / 1024).toFixed(1)} MiB`;
   return new RyokanError(
     'parameter',
     bytes === undefined
       ? msg(
           'cluster.changeTooLarge',
-        )`The change exceeds the ${mebibytes(most)} that etcd accepts. Shorten the text.`
+        )`The change exceeds the ${mebibytes(maxBytes)} that etcd accepts. Shorten the text.`
       : msg(
           'cluster.changeSize',
-        )`The change needs ${mebibytes(bytes)} with its history entry, but etcd accepts at most ${mebibytes(most)}. Shorten the text.`,
+        )`The change needs ${mebibytes(bytes)} with its history entry, but etcd accepts at most ${mebibytes(maxBytes)}. Shorten the text.`,
   );
 }
 

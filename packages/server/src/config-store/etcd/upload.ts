@@ -6,7 +6,7 @@ import { encodeEntry, type HistoryRings } from './history.ts';
 import { encode, type RequestOperation } from './wire.ts';
 
 /** Half of etcd's transaction limits, because each document also gets a history entry. */
-const most = { documents: 60, characters: 500_000 };
+const batchLimits = { documents: 60, characters: 500_000 };
 
 export async function uploadDocuments(
   client: EtcdClient,
@@ -36,8 +36,8 @@ function* batches(documents: readonly Doc[]): Generator<Doc[]> {
   let characters = 0;
   for (const doc of documents) {
     if (
-      batch.length >= most.documents ||
-      (batch.length > 0 && characters + doc.text.length > most.characters)
+      batch.length >= batchLimits.documents ||
+      (batch.length > 0 && characters + doc.text.length > batchLimits.characters)
     ) {
       yield batch;
       batch = [];

@@ -59,12 +59,18 @@ export const withBase = (generation: string, base: number): string =>
   generationText((JSON.parse(generation) as { id: string }).id, base);
 
 type Set = (path: string, text: string, revision: number) => void;
-type Remember = (revision: number, path: string, time: number, author: string, text: string | null) => void;
+type RecordHistory = (
+  revision: number,
+  path: string,
+  time: number,
+  author: string,
+  text: string | null,
+) => void;
 
 export interface ReplicaTables {
   readonly set: Set;
   readonly remove: (path: string) => number;
-  readonly remember: Remember;
+  readonly remember: RecordHistory;
   readonly list: () => readonly Doc[];
 }
 
@@ -102,7 +108,7 @@ export class Replica {
   }
 
   /** Throws unless local commits are allowed. Called inside the transaction of every local commit. */
-  demandLocal(): void {
+  assertLocalWritable(): void {
     if (this.state()) throw new Replicated('the store has become part of a cluster');
     if (this.#meta.get.get('frozen')) throw new Frozen('the store is being moved into a cluster');
   }
@@ -162,7 +168,7 @@ export class Replica {
   /** Makes the node standalone, keeping the documents for which `keeps` returns true. */
   detach(keeps: (path: string) => boolean): void {
     const documents = this.#tables.list();
-    const revision = documents.reduce((most, doc) => Math.max(most, doc.revision), 0);
+    const revision = documents.reduce((highest, doc) => Math.max(highest, doc.revision), 0);
     const last = Math.max(revision, (this.state()?.base ?? 0) + (this.state()?.applied ?? 0)) + 1;
     for (const { path } of documents) if (!keeps(path)) this.#write(last, Date.now(), '', path, null);
     this.#meta.remove.run('replica');

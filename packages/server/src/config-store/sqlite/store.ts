@@ -41,13 +41,13 @@ export interface SqliteStoreOptions {
  * How long SQLite blocks this process on a lock before the commit falls back to async retries. It is long
  * enough for another process's commit on a fast disk.
  */
-const blockingWait = 10;
+const busyTimeoutMs = 10;
 
 /**
  * History entries younger than this are never pruned, so that a watcher in a busy process does not miss a
  * change.
  */
-const watchGrace = 10_000;
+const watchGraceMs = 10_000;
 
 type DocRow = [path: string, text: string, revision: number];
 type HistoryRow = [revision: number, time: number, author: string, text: string | null];
@@ -58,7 +58,7 @@ type ChangeRow = [revision: number, path: string, text: string | null];
  * if the file is not a config store, or 'unsupported' if a newer version wrote it.
  */
 export function openSqliteStore(file: string, options: SqliteStoreOptions = {}): SqliteStore {
-  const database = openSqlite(file, { busyTimeout: blockingWait, cacheKiB: options.cacheKiB });
+  const database = openSqlite(file, { busyTimeout: busyTimeoutMs, cacheKiB: options.cacheKiB });
   try {
     prepareSchema(database);
     return new SqliteStore(database, options.timeout ?? 5000);
@@ -91,7 +91,7 @@ export class SqliteStore implements ConfigStore {
       remove: (path) => remove.run(path),
       remember: (revision, path, time, author, text) => {
         remember.run(revision, path, time, author, text);
-        forget.run(path, Date.now() - watchGrace);
+        forget.run(path, Date.now() - watchGraceMs);
       },
       list: () => from.all('').map(([path, text, revision]) => ({ path, text, revision })),
     });
@@ -212,7 +212,7 @@ export class SqliteStore implements ConfigStore {
     writes: readonly Write[],
     author: string,
   ): { revision: number; changed: boolean } {
-    this.replica.demandLocal();
+    this.replica.assertLocalWritable();
     const { get, set, remove, remember, forget } = this.#statements;
     for (const { path, revision } of conditions) {
       if ((get.get(path)?.[1] ?? 0) !== revision) throw new ConflictError(path);
@@ -225,7 +225,7 @@ export class SqliteStore implements ConfigStore {
       if (text !== null) set.run(path, text, revision);
       else if (remove.run(path) === 0) continue;
       remember.run(revision, path, time, author, text);
-      forget.run(path, time - watchGrace);
+      forget.run(path, time - watchGraceMs);
       changed = true;
     }
     return { revision: changed ? revision : last, changed };

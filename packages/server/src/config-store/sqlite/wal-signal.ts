@@ -11,7 +11,7 @@ import { recordUnexpected } from '../../host/unexpected-errors.ts';
  * Retry delays for when the log changed but no new commit was readable. SQLite writes the log before the
  * commit becomes visible, and the writer may have died or been stopped before it updated the timestamps.
  */
-const laterLooks = [5, 25, 100, 500, 2000];
+const retryDelaysMs = [5, 25, 100, 500, 2000];
 
 export class WalSignal {
   readonly #file: string;
@@ -40,10 +40,10 @@ export class WalSignal {
    * Calls `poll` whenever there may be new commits. `poll` returns whether it found any. The watcher does not
    * keep the process alive. Throws RyokanError if the inotify watch limit is reached.
    */
-  start(look: () => boolean): void {
+  start(poll: () => boolean): void {
     if (this.#watcher) return;
     try {
-      this.#watcher = watch(this.#file, { persistent: false }, () => this.#look(look, 0));
+      this.#watcher = watch(this.#file, { persistent: false }, () => this.#look(poll, 0));
     } catch (cause) {
       throw new RyokanError(
         'failed',
@@ -61,18 +61,18 @@ export class WalSignal {
     clearTimeout(this.#timer);
   }
 
-  #look(look: () => boolean, attempt: number): void {
+  #look(poll: () => boolean, attempt: number): void {
     if (!this.#watcher) return;
     clearTimeout(this.#timer);
     let found = false;
     try {
-      found = look();
+      found = poll();
     } catch (error) {
       // The database was busy or out of memory. The next poll picks up the missed changes.
       recordUnexpected(error, 'a look for changes of the configuration');
     }
-    const delay = laterLooks[attempt];
+    const delay = retryDelaysMs[attempt];
     if (found || delay === undefined || !this.#watcher) return;
-    this.#timer = setTimeout(() => this.#look(look, attempt + 1), delay).unref();
+    this.#timer = setTimeout(() => this.#look(poll, attempt + 1), delay).unref();
   }
 }

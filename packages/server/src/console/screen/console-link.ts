@@ -21,7 +21,7 @@ export interface ConsoleSettings {
   readonly height: number;
 }
 
-export function writeSettings(settings: ConsoleSettings): Buffer {
+export function encodeSettings(settings: ConsoleSettings): Buffer {
   const text = Buffer.from(JSON.stringify(settings));
   const length = Buffer.alloc(4);
   length.writeUInt32BE(text.length);
@@ -35,14 +35,14 @@ export async function readSettings(reader: ByteReader): Promise<ConsoleSettings>
 }
 
 /** Maximum payload of one input message, in bytes. */
-const longestInput = 64 * 1024;
+const maxInputBytes = 64 * 1024;
 
 /** Encodes text as input messages for the program running in the terminal. */
 export function inputMessages(text: string): Buffer {
   const bytes = Buffer.from(text);
   const parts: Buffer[] = [];
-  for (let at = 0; at < bytes.length; at += longestInput) {
-    const part = bytes.subarray(at, at + longestInput);
+  for (let at = 0; at < bytes.length; at += maxInputBytes) {
+    const part = bytes.subarray(at, at + maxInputBytes);
     parts.push(Buffer.from(`0:${part.length}:`), part);
   }
   return Buffer.concat(parts);

@@ -6,7 +6,7 @@ import { codePointOf, keysym } from './keysyms.ts';
 
 const press = (keys: readonly number[], key: number, applicationCursor = false) => {
   const keyboard = new Keyboard();
-  for (const one of keys) keyboard.press(one, true, false);
+  for (const heldKey of keys) keyboard.press(heldKey, true, false);
   return keyboard.press(key, true, applicationCursor);
 };
 const { controlLeft, altLeft, shiftLeft } = keysym;
@@ -77,12 +77,12 @@ test('maps every keysym that noVNC sends back to the original character', async 
   const lookup = await novncLookup();
   // Skip two inconsistent entries in the noVNC table, which lists ǒ and ≅ under the code points of
   // neighboring characters.
-  const doubtful = new Set([0x01d2, 0x2245]);
+  const inconsistent = new Set([0x01d2, 0x2245]);
   const wrong: string[] = [];
   for (let code = 0x20; code < 0x10000; code++) {
     const isControl = code >= 0x7f && code < 0xa0;
-    const isHalf = code >= 0xd800 && code < 0xe000;
-    if (isControl || isHalf || doubtful.has(code)) continue;
+    const isSurrogate = code >= 0xd800 && code < 0xe000;
+    if (isControl || isSurrogate || inconsistent.has(code)) continue;
     const key = lookup(code);
     if (codePointOf(key) !== code) wrong.push(`${key.toString(16)}: ${String.fromCharCode(code)}`);
   }

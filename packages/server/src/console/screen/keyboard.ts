@@ -141,12 +141,12 @@ export class Keyboard {
     if (code === undefined) return undefined;
     const modifiers = this.#modifiers;
     const char = String.fromCodePoint(code);
-    const sent = modifiers & control ? (controlled(char) ?? char) : char;
+    const sent = modifiers & control ? (toControlCharacter(char) ?? char) : char;
     return modifiers & alt ? `\x1b${sent}` : sent;
   }
 }
 
-function controlled(char: string): string | undefined {
+function toControlCharacter(char: string): string | undefined {
   const special = controlCharacters[char];
   if (special !== undefined) return String.fromCharCode(special);
   return /^[@-_a-z]$/.test(char) ? String.fromCharCode(char.charCodeAt(0) & 0x1f) : undefined;

@@ -26,7 +26,7 @@ export const keysym = {
  * Keysym ranges whose low byte is a character in a legacy charset. Maps the high byte to the name of the
  * charset.
  */
-const codes: Readonly<Record<number, string>> = {
+const legacyCharsets: Readonly<Record<number, string>> = {
   1: 'iso-8859-2',
   2: 'iso-8859-3',
   3: 'iso-8859-4',
@@ -42,7 +42,7 @@ const codes: Readonly<Record<number, string>> = {
  * Keysyms that deviate from their legacy charset or do not belong to one. Each entry holds the first keysym
  * and the characters for consecutive keysyms. A space marks a keysym to skip.
  */
-const runs: ReadonlyArray<readonly [number, string]> = [
+const exceptionRuns: ReadonlyArray<readonly [number, string]> = [
   [0x47e, '‾'],
   [
     0x4a1,
@@ -73,7 +73,7 @@ const runs: ReadonlyArray<readonly [number, string]> = [
 ];
 
 const exceptions = new Map(
-  runs.flatMap(([first, text]) =>
+  exceptionRuns.flatMap(([first, text]) =>
     [...text].flatMap((char, index) =>
       char === ' ' ? [] : [[first + index, char.codePointAt(0) ?? 0] as const],
     ),
@@ -88,7 +88,7 @@ export function codePointOf(key: number): number | undefined {
   if ((key >= 0xffaa && key <= 0xffb9) || key === 0xffbd) return key - 0xff80;
   const exception = exceptions.get(key);
   if (exception !== undefined) return exception;
-  const code = codes[key >> 8];
+  const code = legacyCharsets[key >> 8];
   if (code === undefined) return undefined;
   return new TextDecoder(code).decode(Uint8Array.of(key & 0xff)).codePointAt(0);
 }

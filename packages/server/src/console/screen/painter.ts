@@ -2,9 +2,9 @@
 import type { IBufferCell, Terminal } from '@xterm/headless';
 import { cellHeight, cellWidth, type Font } from './font.ts';
 import type { Framebuffer } from './framebuffer.ts';
-import { defaultBackground, defaultForeground, mixed, paletteColour } from './palette.ts';
+import { blendColors, defaultBackground, defaultForeground, paletteColor } from './palette.ts';
 
-interface Look {
+interface CellAppearance {
   readonly chars: string;
   /** Width in cells. A wide character has width 2, and the placeholder cell after it has width 0. */
   readonly width: number;
@@ -15,14 +15,14 @@ interface Look {
   readonly overline: boolean;
 }
 
-export interface CellPlace {
+export interface CellPosition {
   readonly column: number;
   readonly row: number;
 }
 
 interface PaintOptions {
   /** Undefined when the cursor is hidden. */
-  readonly cursor: CellPlace | undefined;
+  readonly cursor: CellPosition | undefined;
   readonly isMarked: (column: number, row: number) => boolean;
 }
 
@@ -30,7 +30,7 @@ interface PaintOptions {
 const lineRows = { overline: 0, strike: 8, underline: 15 } as const;
 
 export class Painter {
-  readonly #shown: Array<Look | undefined> = [];
+  readonly #shown: Array<CellAppearance | undefined> = [];
   #columns = 0;
 
   constructor(
@@ -51,30 +51,30 @@ export class Painter {
         // If the cursor is on either half of a wide character, highlight the whole character.
         const isCursor =
           row === cursor?.row && column <= cursor.column && cursor.column < column + (cell.getWidth() || 1);
-        this.#show(column, row, lookOf(cell, isCursor !== isMarked(column, row)));
+        this.#show(column, row, appearanceOf(cell, isCursor !== isMarked(column, row)));
       }
     }
   }
 
-  #show(column: number, row: number, look: Look): void {
+  #show(column: number, row: number, cellAppearance: CellAppearance): void {
     const index = row * this.#columns + column;
     const before = this.#shown[index];
-    if (before && isSame(before, look)) return;
-    this.#shown[index] = look;
+    if (before && isSame(before, cellAppearance)) return;
+    this.#shown[index] = cellAppearance;
     // A placeholder cell is drawn as part of the preceding wide character. It is still recorded above, so
     // that the cell is redrawn when the wide character is replaced.
-    if (look.width === 0) return;
-    const width = look.width * cellWidth;
-    drawCell(this.picture, column * cellWidth, row * cellHeight, look, this.font);
+    if (cellAppearance.width === 0) return;
+    const width = cellAppearance.width * cellWidth;
+    drawCell(this.picture, column * cellWidth, row * cellHeight, cellAppearance, this.font);
     this.picture.damage({ x: column * cellWidth, y: row * cellHeight, width, height: cellHeight });
   }
 }
 
-function lookOf(cell: IBufferCell, reversed: boolean): Look {
+function appearanceOf(cell: IBufferCell, reversed: boolean): CellAppearance {
   let foreground = foregroundOf(cell);
-  let background = cell.isBgDefault() ? defaultBackground : colourOf(cell.isBgRGB(), cell.getBgColor());
+  let background = cell.isBgDefault() ? defaultBackground : resolveColor(cell.isBgRGB(), cell.getBgColor());
   if (Boolean(cell.isInverse()) !== reversed) [foreground, background] = [background, foreground];
-  if (cell.isDim()) foreground = mixed(foreground, background);
+  if (cell.isDim()) foreground = blendColors(foreground, background);
   if (cell.isInvisible()) foreground = background;
   return {
     chars: cell.getChars(),
@@ -93,36 +93,42 @@ function lookOf(cell: IBufferCell, reversed: boolean): Look {
  */
 function foregroundOf(cell: IBufferCell): number {
   const bold = cell.isBold() !== 0;
-  if (cell.isFgDefault()) return bold ? paletteColour(15) : defaultForeground;
-  const colour = cell.getFgColor();
-  if (cell.isFgRGB()) return colour;
-  return paletteColour(bold && colour < 8 ? colour + 8 : colour);
+  if (cell.isFgDefault()) return bold ? paletteColor(15) : defaultForeground;
+  const color = cell.getFgColor();
+  if (cell.isFgRGB()) return color;
+  return paletteColor(bold && color < 8 ? color + 8 : color);
 }
 
-const colourOf = (isRgb: boolean, colour: number) => (isRgb ? colour : paletteColour(colour));
+const resolveColor = (isRgb: boolean, color: number) => (isRgb ? color : paletteColor(color));
 
-function isSame(one: Look, other: Look): boolean {
+function isSame(appearance: CellAppearance, other: CellAppearance): boolean {
   return (
-    one.chars === other.chars &&
-    one.width === other.width &&
-    one.foreground === other.foreground &&
-    one.background === other.background &&
-    one.underline === other.underline &&
-    one.strike === other.strike &&
-    one.overline === other.overline
+    appearance.chars === other.chars &&
+    appearance.width === other.width &&
+    appearance.foreground === other.foreground &&
+    appearance.background === other.background &&
+    appearance.underline === other.underline &&
+    appearance.strike === other.strike &&
+    appearance.overline === other.overline
   );
 }
 
 /** Draws a cell whose upper left pixel is at `left`, `top`. */
-function drawCell(picture: Framebuffer, left: number, top: number, look: Look, font: Font): void {
-  const width = Math.min(look.width * cellWidth, picture.width - left);
-  const rows = cellRows(look, font);
+function drawCell(
+  picture: Framebuffer,
+  left: number,
+  top: number,
+  cellAppearance: CellAppearance,
+  font: Font,
+): void {
+  const width = Math.min(cellAppearance.width * cellWidth, picture.width - left);
+  const rows = cellRows(cellAppearance, font);
   for (let y = 0; y < cellHeight; y++) {
     const at = (top + y) * picture.width + left;
     const bits = rows[y] as number;
     for (let x = 0; x < width; x++) {
-      const isInk = bits & (1 << (look.width * cellWidth - 1 - x));
-      picture.pixels[at + x] = isInk ? look.foreground : look.background;
+      const isInk = bits & (1 << (cellAppearance.width * cellWidth - 1 - x));
+      picture.pixels[at + x] = isInk ? cellAppearance.foreground : cellAppearance.background;
     }
   }
 }
@@ -131,18 +137,18 @@ function drawCell(picture: Framebuffer, left: number, top: number, look: Look, f
  * Returns the bitmap of a cell, including combining characters and line decorations. It has 16 rows, with the
  * leftmost pixel in the most significant bit.
  */
-function cellRows(look: Look, font: Font): number[] {
-  const width = look.width * cellWidth;
+function cellRows(cellAppearance: CellAppearance, font: Font): number[] {
+  const width = cellAppearance.width * cellWidth;
   const rows = Array<number>(cellHeight).fill(0);
-  for (const char of look.chars) {
+  for (const char of cellAppearance.chars) {
     const glyph = font.glyph(char.codePointAt(0) ?? 0);
     for (const [y, bits] of glyph.rows.entries())
-      rows[y] = (rows[y] as number) | fitted(bits, glyph.width, width);
+      rows[y] = (rows[y] as number) | fitToWidth(bits, glyph.width, width);
   }
   const full = 2 ** width - 1;
-  if (look.underline) rows[lineRows.underline] = full;
-  if (look.strike) rows[lineRows.strike] = full;
-  if (look.overline) rows[lineRows.overline] = full;
+  if (cellAppearance.underline) rows[lineRows.underline] = full;
+  if (cellAppearance.strike) rows[lineRows.strike] = full;
+  if (cellAppearance.overline) rows[lineRows.overline] = full;
   return rows;
 }
 
@@ -150,7 +156,7 @@ function cellRows(look: Look, font: Font): number[] {
  * Fits a glyph row to the cell width when the font and the terminal disagree on a character's width. A wide
  * glyph is squeezed into one cell, and a narrow glyph is centered in two.
  */
-function fitted(bits: number, from: number, to: number): number {
+function fitToWidth(bits: number, from: number, to: number): number {
   if (from === to) return bits;
   if (from < to) return bits << ((to - from) / 2);
   let squeezed = 0;

@@ -17,21 +17,21 @@ const named = [
 
 const cubeLevels = [0, 95, 135, 175, 215, 255];
 
-export function paletteColour(index: number): number {
-  const colour = named[index];
-  if (colour !== undefined) return colour;
+export function paletteColor(index: number): number {
+  const namedColor = named[index];
+  if (namedColor !== undefined) return namedColor;
   if (index < 232) {
-    const place = index - 16;
-    const [red, green, blue] = [Math.floor(place / 36), Math.floor(place / 6) % 6, place % 6].map(
+    const cubeIndex = index - 16;
+    const [red, green, blue] = [Math.floor(cubeIndex / 36), Math.floor(cubeIndex / 6) % 6, cubeIndex % 6].map(
       (level) => cubeLevels[level] as number,
     ) as [number, number, number];
     return (red << 16) | (green << 8) | blue;
   }
-  const grey = 8 + 10 * (Math.min(index, 255) - 232);
-  return (grey << 16) | (grey << 8) | grey;
+  const gray = 8 + 10 * (Math.min(index, 255) - 232);
+  return (gray << 16) | (gray << 8) | gray;
 }
 
 /** Returns the average of two colors. */
-export function mixed(one: number, other: number): number {
-  return ((one & 0xfefefe) >> 1) + ((other & 0xfefefe) >> 1);
+export function blendColors(color: number, other: number): number {
+  return ((color & 0xfefefe) >> 1) + ((other & 0xfefefe) >> 1);
 }

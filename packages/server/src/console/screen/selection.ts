@@ -1,11 +1,11 @@
 /** Tracks the terminal text selected with the mouse, as a range of cells in reading order. */
 import type { Terminal } from '@xterm/headless';
-import type { CellPlace } from './painter.ts';
+import type { CellPosition } from './painter.ts';
 
 /** A text selection. Rows are counted from the first line of the buffer, including the scrollback. */
 export class Selection {
-  #anchor: CellPlace | undefined;
-  #end: CellPlace | undefined;
+  #anchor: CellPosition | undefined;
+  #end: CellPosition | undefined;
 
   constructor(private readonly terminal: Terminal) {}
 
@@ -15,25 +15,25 @@ export class Selection {
   }
 
   /** Starts a selection, which stays empty until the pointer moves to another cell. */
-  begin(place: CellPlace): void {
-    this.#anchor = place;
+  begin(position: CellPosition): void {
+    this.#anchor = position;
     this.#end = undefined;
   }
 
-  extend(place: CellPlace): void {
+  extend(position: CellPosition): void {
     const anchor = this.#anchor;
     if (!anchor) return;
-    const moved = anchor.column !== place.column || anchor.row !== place.row;
-    if (moved || this.#end) this.#end = place;
+    const moved = anchor.column !== position.column || anchor.row !== position.row;
+    if (moved || this.#end) this.#end = position;
   }
 
-  has({ column, row }: CellPlace): boolean {
+  has({ column, row }: CellPosition): boolean {
     const range = this.#range();
     if (!range) return false;
     const { first, last } = range;
-    const behindStart = row > first.row || (row === first.row && column >= first.column);
+    const afterStart = row > first.row || (row === first.row && column >= first.column);
     const beforeEnd = row < last.row || (row === last.row && column <= last.column);
-    return behindStart && beforeEnd;
+    return afterStart && beforeEnd;
   }
 
   /** Returns the selected text. Soft-wrapped lines are joined. */
@@ -53,10 +53,10 @@ export class Selection {
     return text;
   }
 
-  #range(): { first: CellPlace; last: CellPlace } | undefined {
-    const [one, other] = [this.#anchor, this.#end];
-    if (!one || !other) return undefined;
-    const inOrder = one.row < other.row || (one.row === other.row && one.column <= other.column);
-    return inOrder ? { first: one, last: other } : { first: other, last: one };
+  #range(): { first: CellPosition; last: CellPosition } | undefined {
+    const [anchor, other] = [this.#anchor, this.#end];
+    if (!anchor || !other) return undefined;
+    const inOrder = anchor.row < other.row || (anchor.row === other.row && anchor.column <= other.column);
+    return inOrder ? { first: anchor, last: other } : { first: other, last: anchor };
   }
 }

@@ -4,13 +4,13 @@ import { cellHeight, cellWidth, type Font } from './font.ts';
 import { Framebuffer } from './framebuffer.ts';
 import { Keyboard } from './keyboard.ts';
 import { keysym } from './keysyms.ts';
-import { type CellPlace, Painter } from './painter.ts';
+import { type CellPosition, Painter } from './painter.ts';
 import type { Screen } from './rfb/rfb-session.ts';
 import { Selection } from './selection.ts';
 
 /** Minimum and maximum screen size in pixels. */
-const smallestSize = { width: 16, height: 16 };
-const largestSize = { width: 4096, height: 2160 };
+const minSize = { width: 16, height: 16 };
+const maxSize = { width: 4096, height: 2160 };
 
 /** Number of scrollback lines and, below, the number of lines scrolled per mouse wheel step. */
 const scrollback = 1000;
@@ -75,8 +75,8 @@ export class TerminalScreen implements Screen {
   }
 
   resize(width: number, height: number): boolean {
-    if (width < smallestSize.width || height < smallestSize.height) return false;
-    if (width > largestSize.width || height > largestSize.height) return false;
+    if (width < minSize.width || height < minSize.height) return false;
+    if (width > maxSize.width || height > maxSize.height) return false;
     this.picture = new Framebuffer(width, height);
     this.#painter = new Painter(this.#options.font, this.picture);
     this.#selection.clear();
@@ -107,9 +107,9 @@ export class TerminalScreen implements Screen {
     if (pressed & button.wheelUp) this.#scroll(-wheelLines);
     if (pressed & button.wheelDown) this.#scroll(wheelLines);
     if (pressed & button.middle) this.#paste();
-    const place = this.#placeOf(x, y);
-    if (pressed & button.left) this.#selection.begin(place);
-    else if (buttons & button.left) this.#selection.extend(place);
+    const position = this.#placeOf(x, y);
+    if (pressed & button.left) this.#selection.begin(position);
+    else if (buttons & button.left) this.#selection.extend(position);
     else if (released & button.left) {
       const text = this.#selection.text();
       if (text !== '') {
@@ -167,7 +167,7 @@ export class TerminalScreen implements Screen {
     this.#type(this.#terminal.modes.bracketedPasteMode ? `\x1b[200~${text}\x1b[201~` : text);
   }
 
-  #placeOf(x: number, y: number): CellPlace {
+  #placeOf(x: number, y: number): CellPosition {
     const { cols, rows, buffer } = this.#terminal;
     const column = Math.min(Math.floor(x / cellWidth), cols - 1);
     const row = Math.min(Math.floor(y / cellHeight), rows - 1);

@@ -6,7 +6,7 @@ import type { GuestServices } from './guest-services.ts';
  * Throws 'no-space' if the storage has less than `bytes` available. `what` is the subject of the error
  * message.
  */
-export async function demandFree(
+export async function assertStorageFreeSpace(
   { storage }: Pick<GuestServices, 'storage'>,
   name: string,
   what: string,

@@ -27,7 +27,7 @@ export interface GuestKind {
   isVolumeKey(key: string): boolean;
   /** Returns the key's volume ID, or undefined for CD-ROMs and host directories. */
   volumeOf(key: string, text: string): string | undefined;
-  namesAnywhere(file: GuestConfigFile, volid: string): boolean;
+  referencesVolume(file: GuestConfigFile, volid: string): boolean;
   inSnapshot(file: GuestConfigFile, volid: string): boolean;
   /**
    * Returns the volume-backed disks, excluding unused ones. Throws 'unsupported' if a disk is a host device,
@@ -38,7 +38,7 @@ export interface GuestKind {
    * Returns the key's value with the volume replaced by `volid`. `size` uses the config format. If omitted,
    * the size is unchanged.
    */
-  onVolume(key: string, text: string, volid: string, size?: string): string;
+  withVolume(key: string, text: string, volid: string, size?: string): string;
   isRunning(paths: DataPaths, vmid: number): boolean;
   /** Releases the runtime resources of a guest that has exited. Idempotent. */
   cleanUpAfter(services: GuestServices, vmid: number): Promise<void>;
@@ -57,7 +57,7 @@ export interface GuestKind {
    * Returns the image size in bytes needed to hold the contents of a volume that has no size, that is, a
    * directory without a limit.
    */
-  roomFor(services: GuestServices, volid: string): Promise<number>;
+  requiredImageSize(services: GuestServices, volid: string): Promise<number>;
   /**
    * Copies an idle volume, or one of its snapshots, into a new volume. `vmid` is the owner of the new volume.
    */

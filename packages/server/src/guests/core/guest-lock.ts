@@ -5,28 +5,28 @@ import type { GuestType } from './guest-store.ts';
 export interface GuestLockOptions {
   readonly signal: AbortSignal;
   /** Maximum time to wait for another task to release the lock. See `Locks` for the default. */
-  readonly patience?: number;
+  readonly lockTimeoutMs?: number;
 }
 
 export function guestLock<T>(
   services: Pick<GuestServices, 'locks'>,
   type: GuestType,
   vmid: number,
-  { signal, patience }: GuestLockOptions,
+  { signal, lockTimeoutMs }: GuestLockOptions,
   work: () => Promise<T>,
 ): Promise<T> {
-  const options = patience === undefined ? { signal } : { signal, timeout: patience };
+  const options = lockTimeoutMs === undefined ? { signal } : { signal, timeout: lockTimeoutMs };
   return services.locks.with(`${type}-${vmid}`, work, options);
 }
 
 /** Locks two guests. Always locks the lower VMID first to avoid deadlocks. */
-export function bothLocks<T>(
+export function lockTwoGuests<T>(
   services: Pick<GuestServices, 'locks'>,
   type: GuestType,
-  [one, other]: readonly [number, number],
+  [vmid, other]: readonly [number, number],
   task: { readonly signal: AbortSignal },
   work: () => Promise<T>,
 ): Promise<T> {
-  const [first, second] = [Math.min(one, other), Math.max(one, other)];
+  const [first, second] = [Math.min(vmid, other), Math.max(vmid, other)];
   return guestLock(services, type, first, task, () => guestLock(services, type, second, task, work));
 }

@@ -107,11 +107,11 @@ export function claimGuest(
   author: string,
   lock: 'create' | 'clone' = 'create',
 ): Promise<void> {
-  return placeGuest(store, type, node, vmid, serializeConfigFile(newConfigFile({ lock })), author);
+  return registerGuest(store, type, node, vmid, serializeConfigFile(newConfigFile({ lock })), author);
 }
 
 /** Registers a guest with the given config text, stored verbatim. Throws 'exists' if the VMID is taken. */
-export async function placeGuest(
+export async function registerGuest(
   store: ConfigStore,
   type: GuestType,
   node: string,
@@ -218,7 +218,7 @@ async function commitGuests(
  * Reads, modifies and writes the config of a local guest. Relies on the guest lock to prevent concurrent
  * changes.
  */
-export async function changeFile(
+export async function updateGuestConfigFile(
   { store, settings }: { readonly store: ConfigStore; readonly settings: { readonly node: string } },
   vmid: number,
   author: string,
@@ -230,7 +230,7 @@ export async function changeFile(
 }
 
 /** Returns the config without its `lock` key. */
-export function unlocked(file: GuestConfigFile): GuestConfigFile {
+export function withoutConfigLock(file: GuestConfigFile): GuestConfigFile {
   const { lock: _lock, ...properties } = file.properties;
   return { ...file, properties };
 }
@@ -249,7 +249,7 @@ export function lockOf(
 }
 
 /** Throws 'locked' if the config has a `lock` key. */
-export function demandUnlocked(properties: ConfigProperties, type: GuestType = 'qemu'): void {
+export function assertGuestUnlocked(properties: ConfigProperties, type: GuestType = 'qemu'): void {
   if (properties.lock) {
     throw new RyokanError(
       'locked',

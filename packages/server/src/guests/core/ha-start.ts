@@ -13,7 +13,7 @@ import { readMembers } from '../../cluster/members-document.ts';
 import { parseSections, sectionValue } from '../../config-store/documents/section-document.ts';
 import { type ConfigStore, ConflictError } from '../../config-store/store.ts';
 import { cgroupMounts } from '../../host/process/cgroup.ts';
-import { seizeDisks } from '../storage-fencing.ts';
+import { fenceDisks } from '../storage-fencing.ts';
 import type { GuestKind } from './guest-kind.ts';
 import type { GuestServices } from './guest-services.ts';
 import { claimPath, type GuestType, readGuest } from './guest-store.ts';
@@ -27,7 +27,10 @@ export function haGuests(store: Pick<ConfigStore, 'get'>): Map<number, GuestType
   const sections = parseSections(store.get(resourcesPath)?.text ?? '');
   return new Map(
     sections
-      .filter((one) => (one.type === 'vm' || one.type === 'ct') && sectionValue(one, 'state') !== 'ignored')
+      .filter(
+        (section) =>
+          (section.type === 'vm' || section.type === 'ct') && sectionValue(section, 'state') !== 'ignored',
+      )
       .map(({ type, id }) => [Number(id), type === 'vm' ? 'qemu' : 'lxc']),
   );
 }
@@ -86,7 +89,7 @@ export async function guardedStart(
   { type, label }: Pick<GuestKind, 'type' | 'label'>,
   vmid: number,
   groups: readonly string[],
-  arrives = false,
+  isIncoming = false,
 ): Promise<string[]> {
   if (!haGuests(services.store).has(vmid)) return [];
   if (groups.length === 0)
@@ -103,9 +106,9 @@ export async function guardedStart(
         'ha.notProtected',
       )`${label} ${vmid} is under high availability and can only start while this node is in contact with the majority of the cluster and its watchdog runs. 'ha-manager status' shows the state of the nodes`,
     );
-  if (!arrives) {
+  if (!isIncoming) {
     await beginEpoch(services, type, vmid);
-    await seizeDisks(services, type, vmid);
+    await fenceDisks(services, type, vmid);
   }
   return underGuard(services.paths, vmid, groups);
 }

@@ -31,11 +31,11 @@ export interface HookLog {
 }
 
 /** Maximum run time of a script. Longer work must run in the background. */
-const hookPatience = 300_000;
+const hookTimeoutMs = 300_000;
 /**
  * How long to wait for remaining output after the script exits. A background process may keep the pipes open.
  */
-const outputPatience = 200;
+const outputDrainTimeoutMs = 200;
 
 /**
  * Approves the current contents of a script. Called when root@pam sets the option, which no other user may
@@ -122,8 +122,8 @@ async function runHook(
   log: HookLog,
 ): Promise<void> {
   const script = await readScript(services, volid);
-  await demandApproved(services, vmid, volid, script.sha256);
-  const path = await placeScript(services, volid, script);
+  await assertApproved(services, vmid, volid, script.sha256);
+  const path = await writePrivateCopy(services, volid, script);
   const problem = await runScript(path, [String(vmid), phase], log);
   if (problem !== undefined) {
     throw new RyokanError(
@@ -139,7 +139,7 @@ async function runHook(
 }
 
 /** Throws 'forbidden', with approval instructions for root, unless the digest is approved. */
-async function demandApproved(
+async function assertApproved(
   { store }: GuestServices,
   vmid: number,
   volid: string,
@@ -185,7 +185,7 @@ export async function runApprovedScript(
       { context: { volid } },
     );
   }
-  const problem = await runScript(await placeScript(services, volid, script), args, log, env);
+  const problem = await runScript(await writePrivateCopy(services, volid, script), args, log, env);
   if (problem === undefined) return;
   throw new RyokanError(
     'failed',
@@ -202,7 +202,7 @@ interface Script {
 
 /** Reads a script. Throws 'parameter' if it is not a runnable snippet. */
 async function readScript(services: GuestServices, volid: string): Promise<Script> {
-  const wrong = (problem: Text) =>
+  const unusableError = (problem: Text) =>
     new RyokanError(
       'parameter',
       msg('guest.hookscriptUnusable')`hookscript: '${volid}' cannot be used: ${problem}`,
@@ -210,12 +210,12 @@ async function readScript(services: GuestServices, volid: string): Promise<Scrip
     );
   const volume = await services.storage.info(volid);
   if (volume.content !== 'snippets')
-    throw wrong(
+    throw unusableError(
       msg('guest.hookscriptContent')`its content type is '${volume.content}' instead of 'snippets'`,
     );
   const text = await readFile(await services.storage.path(volid));
   if (!/^(?:#!|\x7fELF)/.test(text.toString('latin1', 0, 4)))
-    throw wrong(
+    throw unusableError(
       msg('guest.hookscriptInterpreter')`its first line does not specify an interpreter, such as #!/bin/sh`,
     );
   return { text, sha256: createHash('sha256').update(text).digest('hex') };
@@ -225,7 +225,7 @@ async function readScript(services: GuestServices, volid: string): Promise<Scrip
  * Writes a copy of the script that only root can modify, and returns its path. The copy is not removed,
  * because the script's background processes may still be reading it.
  */
-async function placeScript({ paths }: GuestServices, volid: string, script: Script): Promise<string> {
+async function writePrivateCopy({ paths }: GuestServices, volid: string, script: Script): Promise<string> {
   const all = join(paths.run, 'hookscripts');
   const folder = join(all, script.sha256);
   await ensureDir(all, { mode: 0o700 });
@@ -246,11 +246,11 @@ function runScript(
     const options = { cwd: '/', env: { ...process.env, ...env } };
     const child = spawn(path, args, { ...options, stdio: ['ignore', 'pipe', 'pipe'] });
     for (const stream of [child.stdout, child.stderr]) eachLine(stream, (line) => log.log(line));
-    let late = false;
+    let timedOut = false;
     const timer = setTimeout(() => {
-      late = true;
+      timedOut = true;
       child.kill('SIGKILL');
-    }, hookPatience);
+    }, hookTimeoutMs);
     const stop = () => child.kill('SIGTERM');
     log.signal?.addEventListener('abort', stop, { once: true });
     const end = (problem: Text | undefined) => {
@@ -260,7 +260,7 @@ function runScript(
         child.stdout.destroy();
         child.stderr.destroy();
         resolve(problem);
-      }, outputPatience);
+      }, outputDrainTimeoutMs);
       child.once('close', () => {
         clearTimeout(done);
         resolve(problem);
@@ -270,7 +270,8 @@ function runScript(
       end(msg('guest.hookNotStarted')`it could not be started (${error.message})`),
     );
     child.once('exit', (code, signal) => {
-      if (late) end(msg('guest.hookTimeout')`it did not end within ${hookPatience / 1000} s and was killed`);
+      if (timedOut)
+        end(msg('guest.hookTimeout')`it did not end within ${hookTimeoutMs / 1000} s and was killed`);
       else if (code === 0) end(undefined);
       else
         end(

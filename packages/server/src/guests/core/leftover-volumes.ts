@@ -7,7 +7,7 @@ import type { StorageManager, Volume } from '../../storage/manager.ts';
 import { isOn } from '../../storage/storage-config.ts';
 
 /** A storage that does not respond within this time is skipped, so that it cannot block guest creation. */
-const storagePatience = 5000;
+const storageTimeoutMs = 5000;
 
 export async function leftoverVolumes(
   storage: Pick<StorageManager, 'configs' | 'list'>,
@@ -16,7 +16,7 @@ export async function leftoverVolumes(
   const searches = storage.configs().map(async (config) => {
     if (isOn(config.properties.disable)) return [];
     const search = storage.list(config.storage, { content: 'images', vmid }).catch(() => []);
-    const found = await Promise.race([search, sleep(storagePatience, [], { ref: false })]);
+    const found = await Promise.race([search, sleep(storageTimeoutMs, [], { ref: false })]);
     return found.map((volume) => ({ ...volume, storage: config.storage }));
   });
   return (await Promise.all(searches)).flat();

@@ -35,7 +35,7 @@ export function mappings(store: ConfigStore, kind: MappingKind): Section[] {
 
 /** Returns a mapping by ID, or throws 'not-found'. */
 export function requireMapping(store: ConfigStore, kind: MappingKind, id: string): Section {
-  const found = mappings(store, kind).find((one) => one.id === id);
+  const found = mappings(store, kind).find((mapping) => mapping.id === id);
   if (!found) {
     throw new RyokanError(
       'not-found',
@@ -90,7 +90,7 @@ export function pciProblems(entry: PciMap, sys = '/sys'): AnyText[] {
     const device = pciDevice(pciFunctions(address, sys)[0] ?? address, sys);
     if (!device)
       return [msg('mapping.noPciDevice')`no PCI device at ${address}; it may have moved to another slot`];
-    const is = `${device.vendor}:${device.device}`.replaceAll('0x', '');
+    const actualId = `${device.vendor}:${device.device}`.replaceAll('0x', '');
     const problems: AnyText[] = [];
     const differs = (what: Text, found: string, wanted: string) =>
       problems.push(
@@ -98,7 +98,7 @@ export function pciProblems(entry: PciMap, sys = '/sys'): AnyText[] {
           'mapping.pciDiffers',
         )`the device at ${address} has ${what} ${found}, but the mapping has ${wanted}`,
       );
-    if (is !== entry.id.toLowerCase()) differs(msg('mapping.deviceId')`the ID`, is, entry.id);
+    if (actualId !== entry.id.toLowerCase()) differs(msg('mapping.deviceId')`the ID`, actualId, entry.id);
     const subsystem = `${device.subsystemVendor ?? ''}:${device.subsystemDevice ?? ''}`.replaceAll('0x', '');
     const wanted = entry['subsystem-id']?.toLowerCase();
     if (wanted !== undefined && subsystem !== wanted)
@@ -114,18 +114,18 @@ export function usbProblems(entry: UsbMap, sys = '/sys'): AnyText[] {
   const devices = usbDevices(sys);
   const id = entry.id.toLowerCase();
   if (entry.path === undefined) {
-    const found = devices.some((one) => `${one.vendor}:${one.product}` === id);
+    const found = devices.some((candidate) => `${candidate.vendor}:${candidate.product}` === id);
     return found ? [] : [msg('mapping.usbNotConnected')`USB device ${entry.id} is not connected`];
   }
-  const device = devices.find((one) => `${one.bus}-${one.path}` === entry.path);
+  const device = devices.find((candidate) => `${candidate.bus}-${candidate.path}` === entry.path);
   if (!device) return [msg('mapping.usbPortEmpty')`no USB device in port ${entry.path}`];
-  const is = `${device.vendor}:${device.product}`;
-  return is === id
+  const actualId = `${device.vendor}:${device.product}`;
+  return actualId === id
     ? []
     : [
         msg(
           'mapping.usbDiffers',
-        )`the USB device in port ${entry.path} is ${is}, but the mapping has ${entry.id}`,
+        )`the USB device in port ${entry.path} is ${actualId}, but the mapping has ${entry.id}`,
       ];
 }
 
@@ -139,7 +139,7 @@ export function dirProblems({ path }: DirMap): AnyText[] {
  * Throws 'parameter' if the entries are empty or conflict. A directory mapping allows only one entry per
  * node, whereas multiple devices on a node are alternatives.
  */
-export function demandConsistent(kind: MappingKind, map: readonly string[]): void {
+export function assertMappingConsistent(kind: MappingKind, map: readonly string[]): void {
   if (map.length === 0)
     throw new ParameterError({ map: msg('mapping.empty')`specify at least one device or directory` });
   if (kind !== 'dir') return;

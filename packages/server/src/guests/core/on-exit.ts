@@ -11,7 +11,7 @@ import { type HookLog, postStop } from './hookscript.ts';
  * Releases the guest's runtime resources and runs the post-stop hook. Idempotent. The caller must hold the
  * guest lock.
  */
-export async function guestEnded(
+export async function handleGuestExit(
   services: GuestServices,
   kind: GuestKind,
   vmid: number,
@@ -28,11 +28,11 @@ export async function guestEnded(
  * Handles a guest exit that happened outside a task. Acquires the guest lock, waiting up to `lockTimeoutMs`,
  * so the caller must not hold it.
  */
-export async function endedOutsideTask(
+export async function handleExitOutsideTask(
   services: GuestServices,
   kind: GuestKind,
   vmid: number,
-  patience: number,
+  lockTimeoutMs: number,
   before: () => Promise<void> = async () => {},
 ): Promise<void> {
   const { locks, log, paths } = services;
@@ -42,7 +42,7 @@ export async function endedOutsideTask(
   };
   const work = async () => {
     await before();
-    if (!kind.isRunning(paths, vmid)) await guestEnded(services, kind, vmid, endLog);
+    if (!kind.isRunning(paths, vmid)) await handleGuestExit(services, kind, vmid, endLog);
   };
-  await locks.with(`${kind.type}-${vmid}`, work, { timeout: patience });
+  await locks.with(`${kind.type}-${vmid}`, work, { timeout: lockTimeoutMs });
 }

@@ -55,7 +55,7 @@ export async function volumeExists(
 }
 
 /** Removes a volume. Returns false if it did not exist. */
-export async function removeIfThere(
+export async function removeVolumeIfExists(
   services: Pick<GuestServices, 'storage'>,
   volid: string,
 ): Promise<boolean> {

@@ -9,12 +9,12 @@ import { msg } from '@ryokan/api/text.ts';
 import { requestReplicaRemoval } from '../../replication/jobs.ts';
 import { textArg, type UndoContext, type UndoTable } from '../../tasks/undo.ts';
 import type { GuestConfigFile } from './config/config-file.ts';
-import { tryReadGuest, whileUndisturbed } from './copy/copy-undos.ts';
+import { tryReadGuest, withGuestLockForUndo } from './copy/copy-undos.ts';
 import { dropVolume } from './copy/volume-switch.ts';
 import type { GuestKind } from './guest-kind.ts';
 import type { ChangeContext, GuestServices } from './guest-services.ts';
 import { guestOwner, removeGuest, writeGuest } from './guest-store.ts';
-import { removeIfThere, volumeExists } from './owned-volumes.ts';
+import { removeVolumeIfExists, volumeExists } from './owned-volumes.ts';
 import { assertNotMoved, removeUnusedVolume } from './undo-volume.ts';
 
 /**
@@ -27,7 +27,9 @@ export function removalUndos(undos: UndoTable, services: GuestServices): void {
   undos.on(settleRemovalUndo, (args, context) => {
     const vmid = Number(args.vmid);
     const volumes = textArg(args, 'volumes').split('\n').filter(Boolean);
-    return whileUndisturbed(services, vmid, (kind) => settleRemoval(services, kind, vmid, volumes, context));
+    return withGuestLockForUndo(services, vmid, (kind) =>
+      settleRemoval(services, kind, vmid, volumes, context),
+    );
   });
 }
 
@@ -44,7 +46,7 @@ export async function removeWithVolumes(
 ): Promise<void> {
   context.undo(settleRemovalUndo, { vmid, volumes: [...volumes].join('\n') });
   for (const volid of volumes) {
-    if (await removeIfThere(services, volid))
+    if (await removeVolumeIfExists(services, volid))
       context.log(msg('storage.volumeRemoved')`removed volume '${volid}'`);
     else context.warn(msg('storage.volumeGone')`volume '${volid}' no longer exists`);
   }
@@ -72,7 +74,7 @@ async function settleRemoval(
       gone.push(volid);
     }
   } catch (error) {
-    await forget(services, kind, vmid, gone);
+    await dropFromConfig(services, kind, vmid, gone);
     throw new RyokanError(
       'state',
       msg(
@@ -86,7 +88,7 @@ async function settleRemoval(
 }
 
 /** Drops removed volumes from the config, so that it lists only the remaining disks. */
-async function forget(
+async function dropFromConfig(
   services: GuestServices,
   kind: GuestKind,
   vmid: number,

@@ -1,5 +1,5 @@
 /** Finds the guests that use a snippet and would therefore be affected by editing it. */
-import { realFolder } from '../../storage/allowed-directories.ts';
+import { resolveRealPath } from '../../storage/allowed-directories.ts';
 import type { GuestServices } from './guest-services.ts';
 
 export interface SnippetUser {
@@ -15,12 +15,12 @@ export async function usersOfSnippet(
   { store, storage }: Pick<GuestServices, 'store' | 'storage'>,
   volid: string,
 ): Promise<SnippetUser[]> {
-  const place = async (one: string) => {
+  const resolvePath = async (snippetVolid: string) => {
     // A snippet on a storage that no longer exists cannot be read, so ignore the error.
-    const path = await storage.path(one).catch(() => undefined);
-    return path === undefined ? undefined : realFolder(path);
+    const path = await storage.path(snippetVolid).catch(() => undefined);
+    return path === undefined ? undefined : resolveRealPath(path);
   };
-  const wanted = await place(volid);
+  const wanted = await resolvePath(volid);
   const found = new Map<string, SnippetUser>();
   for (const { path, text } of store.list('nodes/')) {
     const vmid = Number(/\/(?:qemu-server|lxc)\/(\d+)\.conf$/.exec(path)?.[1]);
@@ -29,7 +29,7 @@ export async function usersOfSnippet(
       // Example: `user=local:snippets/a.yaml,network=local:snippets/b.yaml`
       for (const part of value.split(',')) {
         const name = part.slice(part.indexOf('=') + 1);
-        if (name !== volid && (wanted === undefined || (await place(name)) !== wanted)) continue;
+        if (name !== volid && (wanted === undefined || (await resolvePath(name)) !== wanted)) continue;
         found.set(`${vmid} ${key}`, { vmid, key: key as SnippetUser['key'] });
       }
     }

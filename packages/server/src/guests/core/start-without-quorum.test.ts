@@ -8,7 +8,7 @@ import { dataPaths } from '../../host/paths.ts';
 import { createStorageManager } from '../../storage/storage-manager.ts';
 import { qemuKind } from '../qemu/kind.ts';
 import type { GuestServices } from './guest-services.ts';
-import { demandOnlyCopy } from './start-without-quorum.ts';
+import { assertNotRunningElsewhere } from './start-without-quorum.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'ryokan-lone-'));
 const paths = dataPaths(folder);
@@ -16,12 +16,12 @@ let store: MemoryStore;
 let services: GuestServices;
 
 const write = (path: string, text: string) => store.commit([], [{ path, text }]);
-const setQuorum = (isThere: boolean) => {
+const setQuorum = (hasQuorum: boolean) => {
   const file = join(paths.run, 'no-quorum');
-  if (isThere) rmSync(file, { force: true });
+  if (hasQuorum) rmSync(file, { force: true });
   else writeFileSync(file, JSON.stringify({ time: Date.now(), missing: ['pve2', 'pve3'] }));
 };
-const start = (confirmed = false) => demandOnlyCopy(services, qemuKind, 100, confirmed);
+const start = (confirmed = false) => assertNotRunningElsewhere(services, qemuKind, 100, confirmed);
 
 beforeEach(async () => {
   mkdirSync(paths.run, { recursive: true });

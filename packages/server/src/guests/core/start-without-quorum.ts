@@ -16,7 +16,7 @@ import { readGuest, type StoredGuest, writeGuest } from './guest-store.ts';
  * Throws 'state' if there is no quorum and the guest may be running on another node. `confirmed` means that
  * the user has ruled this out.
  */
-export async function demandOnlyCopy(
+export async function assertNotRunningElsewhere(
   services: GuestServices,
   kind: GuestKind,
   vmid: number,
@@ -41,10 +41,11 @@ async function riskOf(
   vmid: number,
 ): Promise<Text | undefined> {
   const { properties } = readGuest(store, kind.type, settings.node, vmid).file;
-  const names = (path: string, head: string) =>
+  const hasSection = (path: string, head: string) =>
     (store.get(path)?.text ?? '').split('\n').some((line) => new RegExp(`^\\w+: *${head}\\s*$`).test(line));
-  if (names('ha/resources.cfg', String(vmid))) return msg('guest.riskHa')`it is managed by high availability`;
-  if (names('replication.cfg', `${vmid}-\\d+`))
+  if (hasSection('ha/resources.cfg', String(vmid)))
+    return msg('guest.riskHa')`it is managed by high availability`;
+  if (hasSection('replication.cfg', `${vmid}-\\d+`))
     return msg('guest.riskReplica')`it is replicated to another node`;
   const storages = new Set(kind.disksOf(properties).map(({ volid }) => volid.split(':')[0] ?? ''));
   for (const name of storages) {

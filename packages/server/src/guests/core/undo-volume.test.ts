@@ -14,7 +14,7 @@ import { guestUndos } from '../guest-undos.ts';
 import { mirrorUndos } from '../qemu/copy/copy-undos.ts';
 import { copyUndos } from './copy/copy-undos.ts';
 import type { GuestServices } from './guest-services.ts';
-import { type GuestType, guestOwner, placeGuest } from './guest-store.ts';
+import { type GuestType, guestOwner, registerGuest } from './guest-store.ts';
 import { volumeExists } from './owned-volumes.ts';
 import { removalUndos } from './removal.ts';
 
@@ -49,7 +49,7 @@ function shareStorage(): void {
   services.storage.config = () => ({ ...config, properties: { ...config.properties, shared: '1' } });
 }
 const place = (node: string, vmid: number, text: string, type: GuestType = 'qemu') =>
-  placeGuest(services.store, type, node, vmid, text, 'test');
+  registerGuest(services.store, type, node, vmid, text, 'test');
 const exists = () => volumeExists(services, volid);
 async function undo(name: string, args: Record<string, string> = {}): Promise<string> {
   const lines: string[] = [];

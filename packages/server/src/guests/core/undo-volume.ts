@@ -6,7 +6,7 @@ import { type UndoContext, UndoSkipped } from '../../tasks/undo.ts';
 import { type ConfigProperties, salvageConfigFile } from './config/config-file.ts';
 import type { GuestServices } from './guest-services.ts';
 import { guestOwner, guestPath, parseGuestPath } from './guest-store.ts';
-import { removeIfThere, volumeExists } from './owned-volumes.ts';
+import { removeVolumeIfExists, volumeExists } from './owned-volumes.ts';
 
 /** A guest of this node, or one of its snapshots, that is being discarded: its references do not protect the volume. */
 export interface Discarded {
@@ -23,7 +23,7 @@ export async function removeUnusedVolume(
 ): Promise<void> {
   if (!(await volumeExists(services, volid))) return;
   await assertUnused(services, volid, context, discarded);
-  await removeIfThere(services, volid);
+  await removeVolumeIfExists(services, volid);
 }
 
 /** Throws `UndoSkipped` unless an undo may delete this existing volume. */

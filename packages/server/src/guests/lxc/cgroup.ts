@@ -15,15 +15,15 @@ import { type CgroupMounts, cgroupMounts } from '../../host/process/cgroup.ts';
  * Timeout for a container's last processes to exit. Polling is needed because cgroup v1 has no event for
  * this.
  */
-const patience = 5000;
-const pause = 20;
+const exitTimeoutMs = 5000;
+const pollIntervalMs = 20;
 /**
  * Timeout for the kernel to freeze all processes. A process that is blocked on disk I/O freezes only when the
  * I/O completes.
  */
-const freezePatience = 30_000;
+const freezeTimeoutMs = 30_000;
 
-export interface ContainerUse {
+export interface ContainerUsage {
   /** CPU time since the container started, in microseconds. */
   readonly cpuMicroseconds: number;
   /** Memory in bytes, excluding inactive page cache. */
@@ -52,7 +52,7 @@ export interface ContainerCgroup {
   readonly name: string;
   readonly version: 1 | 2;
   readonly countsSwap: boolean;
-  use(): ContainerUse;
+  use(): ContainerUsage;
   /** Undefined if no mounted hierarchy provides a freezer. */
   readonly freezer: Freezer | undefined;
   /** Returns whether all processes of the container are frozen. */
@@ -89,7 +89,9 @@ export function containerCgroup(vmid: number, parent: string): ContainerCgroup {
     version,
     countsSwap,
     use: () =>
-      version === 1 ? useV1((kind, one) => file(v1[kind], one)) : useV2((one) => file(v2?.path, one)),
+      version === 1
+        ? usageV1((kind, fileName) => file(v1[kind], fileName))
+        : usageV2((fileName) => file(v2?.path, fileName)),
     freezer,
     frozen: () => freezer?.held() === true,
     freeze: (signal) => freeze(freezer, signal),
@@ -97,24 +99,24 @@ export function containerCgroup(vmid: number, parent: string): ContainerCgroup {
     async remove() {
       thaw(freezer);
       const trees = hierarchies().flatMap((mount) =>
-        [name, `${name}-monitor`].map((one) => join(mount, one)),
+        [name, `${name}-monitor`].map((group) => join(mount, group)),
       );
-      const end = performance.now() + patience;
-      while (!trees.map(removeTree).every(Boolean) && performance.now() < end) await sleep(pause);
+      const end = performance.now() + exitTimeoutMs;
+      while (!trees.map(removeTree).every(Boolean) && performance.now() < end) await sleep(pollIntervalMs);
     },
   };
 }
 
 /** Returns the cgroup's freezer. Prefers the v1 freezer if both versions are mounted, as LXC does. */
 function freezerOf({ v1, v2 }: CgroupMounts, name: string): Freezer | undefined {
-  const says = (path: string, pattern: RegExp) => () => pattern.test(readTextIfPresent(path) ?? '');
+  const fileMatches = (path: string, pattern: RegExp) => () => pattern.test(readTextIfPresent(path) ?? '');
   if (v1.freezer !== undefined) {
     const path = join(v1.freezer, name, 'freezer.state');
-    return { path, freeze: 'FROZEN', thaw: 'THAWED', held: says(path, /^FROZEN$/m) };
+    return { path, freeze: 'FROZEN', thaw: 'THAWED', held: fileMatches(path, /^FROZEN$/m) };
   }
   if (v2 === undefined) return undefined;
   const group = join(v2.path, name);
-  const held = says(join(group, 'cgroup.events'), /^frozen 1$/m);
+  const held = fileMatches(join(group, 'cgroup.events'), /^frozen 1$/m);
   return { path: join(group, 'cgroup.freeze'), freeze: '1', thaw: '0', held };
 }
 
@@ -125,15 +127,15 @@ async function freeze(freezer: Freezer | undefined, signal: AbortSignal): Promis
       msg('lxc.noFreezer')`This node has no control group freezer, so containers cannot be suspended.`,
     );
   writeFileSync(freezer.path, freezer.freeze);
-  const end = performance.now() + freezePatience;
+  const end = performance.now() + freezeTimeoutMs;
   while (!freezer.held()) {
     if (performance.now() > end) {
       throw new RyokanError(
         'failed',
-        msg('lxc.freezeTimeout')`Some processes could not be frozen within ${freezePatience / 1000} s.`,
+        msg('lxc.freezeTimeout')`Some processes could not be frozen within ${freezeTimeoutMs / 1000} s.`,
       );
     }
-    await sleep(pause, undefined, { signal });
+    await sleep(pollIntervalMs, undefined, { signal });
   }
 }
 
@@ -141,9 +143,9 @@ function thaw(freezer: Freezer | undefined): void {
   if (freezer && existsSync(freezer.path)) writeFileSync(freezer.path, freezer.thaw);
 }
 
-function useV1(
+function usageV1(
   read: (controller: 'cpuacct' | 'memory' | 'blkio', file: string) => string | undefined,
-): ContainerUse {
+): ContainerUsage {
   const memory = Number(read('memory', 'memory.usage_in_bytes') ?? 0);
   const total = Number(read('memory', 'memory.memsw.usage_in_bytes') ?? memory);
   const io =
@@ -158,7 +160,7 @@ function useV1(
   };
 }
 
-function useV2(read: (file: string) => string | undefined): ContainerUse {
+function usageV2(read: (file: string) => string | undefined): ContainerUsage {
   const memory = Number(read('memory.current') ?? 0);
   const io = read('io.stat');
   return {

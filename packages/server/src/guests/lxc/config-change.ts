@@ -28,7 +28,7 @@ export function volumeOf(key: string, text: string): string | undefined {
   return value && volumeKind(value) === 'volume' ? value.volume : undefined;
 }
 
-export const { mergeChange, applyPending, namesAnywhere, inSnapshot, droppedVolumes } = configChanges({
+export const { mergeChange, applyPending, referencesVolume, inSnapshot, droppedVolumes } = configChanges({
   fields: lxcConfigFields,
   immediate,
   unusedKeys: lxcUnusedKeys,

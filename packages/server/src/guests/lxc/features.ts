@@ -5,12 +5,12 @@
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import type { AnyText } from '@ryokan/api/text.ts';
 import type { ConfigProperties } from '../core/config/config-file.ts';
-import { demandLinkable } from '../core/copy/clone.ts';
+import { assertLinkable } from '../core/copy/clone.ts';
 import type { GuestServices } from '../core/guest-services.ts';
-import { demandSnapshotFormat } from '../core/snapshots/operations.ts';
-import { demandCopyable } from './copy/clone.ts';
+import { assertSnapshotFormat } from '../core/snapshots/operations.ts';
+import { assertContainerCopyable } from './copy/clone.ts';
 import { lxcKind } from './kind.ts';
-import { demandContainerSnapshots } from './snapshot/operations.ts';
+import { assertContainerSupportsSnapshots } from './snapshot/operations.ts';
 
 export type ContainerFeature = 'snapshot' | 'clone' | 'copy';
 
@@ -27,11 +27,11 @@ export async function missingFeature(
 ): Promise<AnyText | undefined> {
   try {
     const disks = lxcKind.disksOf(properties);
-    if (feature === 'snapshot') await demandContainerSnapshots(services, properties);
+    if (feature === 'snapshot') await assertContainerSupportsSnapshots(services, properties);
     else if (feature === 'clone') {
-      for (const disk of disks) await demandLinkable(services, lxcKind, disk, snapname);
-    } else if (snapname === undefined) await demandCopyable(services, vmid, properties);
-    else for (const disk of disks) await demandSnapshotFormat(services, lxcKind, disk);
+      for (const disk of disks) await assertLinkable(services, lxcKind, disk, snapname);
+    } else if (snapname === undefined) await assertContainerCopyable(services, vmid, properties);
+    else for (const disk of disks) await assertSnapshotFormat(services, lxcKind, disk);
     return undefined;
   } catch (error) {
     if (error instanceof RyokanError && ['unsupported', 'state'].includes(error.code)) return textOf(error);

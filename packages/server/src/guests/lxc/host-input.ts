@@ -8,10 +8,10 @@ import type { IdRange } from '../../host/process/user-namespace.ts';
  * Staging directory for a container's mounts. It is empty on the host, and each container's mount namespace
  * has its own mounts in it.
  */
-export const stage = '/run/ryokan-ct';
+export const stagingDir = '/run/ryokan-ct';
 
 /** Returns the mount point of a volume in the staging directory. */
-export const stagePath = (key: string): string => `${stage}/${key === 'rootfs' ? 'root' : key}`;
+export const stagePath = (key: string): string => `${stagingDir}/${key === 'rootfs' ? 'root' : key}`;
 
 export interface PreparedMount {
   /** Path of the mount in the namespace from which the container is started. */

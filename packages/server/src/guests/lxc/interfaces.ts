@@ -52,7 +52,7 @@ function toInterface(link: IpLink): ContainerInterface {
     prefix: prefixlen,
   }));
   const first = (type: 'inet' | 'inet6') => {
-    const found = addresses.find((one) => one['ip-address-type'] === type);
+    const found = addresses.find((address) => address['ip-address-type'] === type);
     return found ? { [type]: `${found['ip-address']}/${found.prefix}` } : {};
   };
   const hwaddr = link.address ?? '';

@@ -5,8 +5,8 @@ import { lxcUnusedKeys, lxcVolumeKeys } from '@ryokan/api/schema/lxc-config.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ConfigProperties } from '../core/config/config-file.ts';
 import type { GuestDisk, GuestKind } from '../core/guest-kind.ts';
-import { inSnapshot, isVolumeKey, namesAnywhere, volumeOf } from './config-change.ts';
-import { fillVolume, roomFor } from './copy/fill-volume.ts';
+import { inSnapshot, isVolumeKey, referencesVolume, volumeOf } from './config-change.ts';
+import { fillVolume, imageSizeForDirectory } from './copy/fill-volume.ts';
 import { stopDhcpClients } from './dhcp-client.ts';
 import { cleanUpAfter, isRunning } from './lifecycle/process.ts';
 import { formatVolume, parseVolume, volumeKind } from './volumes/volume-value.ts';
@@ -20,10 +20,10 @@ export const lxcKind: GuestKind = {
   unusedKeys: lxcUnusedKeys,
   isVolumeKey,
   volumeOf,
-  namesAnywhere,
+  referencesVolume,
   inSnapshot,
   disksOf,
-  onVolume(key, text, volid, size) {
+  withVolume(key, text, volid, size) {
     const sized = size === undefined || key.startsWith('unused') ? {} : { size };
     return formatVolume(key, { ...parseVolume(key, text), volume: volid, ...sized });
   },
@@ -40,7 +40,7 @@ export const lxcKind: GuestKind = {
       : linkedClone.includes(format) && snapshot.includes(format),
   // Use the same format as for a new volume, regardless of the source format.
   copyFormat: (_disk, capabilities) => containerFormat(capabilities),
-  roomFor,
+  requiredImageSize: imageSizeForDirectory,
   fill: fillVolume,
 };
 

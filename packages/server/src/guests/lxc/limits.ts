@@ -7,7 +7,7 @@ import type { LxcHost } from './host-input.ts';
 
 const mib = 1024 ** 2;
 /** CPU quota period in microseconds. */
-const period = 100_000;
+const cpuPeriodUs = 100_000;
 
 /** The defaults match those of the config schema. */
 export const memoryOf = (config: LxcConfig): number => (config.memory ?? 512) * mib;
@@ -23,7 +23,7 @@ export function cgroupLimits(
   all = false,
 ): (readonly [file: string, value: string])[] {
   const memory = memoryOf(config);
-  const quota = config.cpulimit ? Math.round(config.cpulimit * period) : undefined;
+  const quota = config.cpulimit ? Math.round(config.cpulimit * cpuPeriodUs) : undefined;
   const cpus = host.cpus === undefined ? [] : ([['cpuset.cpus', host.cpus]] as const);
   if (host.cgroupVersion === 1) {
     return [
@@ -39,7 +39,7 @@ export function cgroupLimits(
   return [
     ['memory.max', String(memory)],
     ...(host.countsSwap ? ([['memory.swap.max', String(swapOf(config))]] as const) : []),
-    ...(quota !== undefined || all ? ([['cpu.max', `${quota ?? 'max'} ${period}`]] as const) : []),
+    ...(quota !== undefined || all ? ([['cpu.max', `${quota ?? 'max'} ${cpuPeriodUs}`]] as const) : []),
     // cgroup v2 accepts weights from 1 to 10000.
     ['cpu.weight', String(Math.min(10_000, Math.max(1, config.cpuunits ?? 100)))],
     ...cpus,

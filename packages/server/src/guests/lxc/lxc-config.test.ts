@@ -10,7 +10,7 @@ import { describe, expect, it } from 'vitest';
 import { hostId, rootOwner } from '../../host/process/user-namespace.ts';
 import { parseConfigFile, serializeConfigFile } from '../core/config/config-file.ts';
 import { type LxcConfig, requireLxcConfig } from './config.ts';
-import { type LxcHost, stage } from './host-input.ts';
+import { type LxcHost, stagingDir } from './host-input.ts';
 import { idRanges, isUnprivileged } from './ids.ts';
 import { chosenCpus } from './lifecycle/start-host.ts';
 import { lxcText } from './lxc-config.ts';
@@ -36,7 +36,7 @@ function exampleHost(config: LxcConfig, cgroupVersion: 1 | 2 = 2): LxcHost {
       const text = config[key];
       if (text === undefined) return [];
       const { mp = '', ro } = parseVolume(key, text);
-      return [{ source: `${stage}/${key}`, target: mp, kind: 'dir', options: ro ? ['ro'] : [] }];
+      return [{ source: `${stagingDir}/${key}`, target: mp, kind: 'dir', options: ro ? ['ro'] : [] }];
     }),
     netDevices: lxcNetKeys.flatMap((key, index) => {
       const text = config[key];

@@ -7,7 +7,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { type LxcConfig, type LxcNet, lxcNetFields } from '@ryokan/api/schema/lxc-config.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { defaultHostname, featuresOf, fieldsOfKey } from './config.ts';
-import { type LxcHost, lxcfsRoot, stage } from './host-input.ts';
+import { type LxcHost, lxcfsRoot, stagingDir } from './host-input.ts';
 import { cgroupLimits } from './limits.ts';
 
 /**
@@ -17,7 +17,7 @@ import { cgroupLimits } from './limits.ts';
 const endHook = `sh -c 'echo "$LXC_TARGET" > "\${LXC_CONFIG_FILE%/config}.ended"; test "$LXC_TARGET" != reboot'`;
 
 /** Device numbers that every container may use: tty, null and random devices, pseudoterminals and FUSE. */
-const ordinaryDevices = '1:3 1:5 1:7 1:8 1:9 5:0 5:1 5:2 136:* 10:229'.split(' ');
+const defaultDevices = '1:3 1:5 1:7 1:8 1:9 5:0 5:1 5:2 136:* 10:229'.split(' ');
 
 /** Capabilities dropped from privileged containers to protect the host. */
 const droppedCapabilities = 'mac_admin mac_override sys_time sys_module sys_rawio';
@@ -34,7 +34,9 @@ export function lxcText(config: LxcConfig, host: LxcHost): string {
     ...mounts(config, host),
     ...netDevices(config, host),
   ];
-  const text = lines.map(([key, value]) => `lxc.${key} = ${oneLine(key, String(value))}\n`).join('');
+  const text = lines
+    .map(([key, value]) => `lxc.${key} = ${requireSingleLine(key, String(value))}\n`)
+    .join('');
   return text + rawLines(config.lxc);
 }
 
@@ -42,9 +44,9 @@ function basics(config: LxcConfig, host: LxcHost): Line[] {
   return [
     ['arch', config.arch ?? 'amd64'],
     ['uts.name', config.hostname ?? defaultHostname(host.vmid)],
-    ['rootfs.path', `dir:${stage}/root`],
+    ['rootfs.path', `dir:${stagingDir}/root`],
     ['init.cmd', config.entrypoint ?? '/sbin/init'],
-    ...(config.env?.split('\0') ?? []).map((one): Line => ['environment', one]),
+    ...(config.env?.split('\0') ?? []).map((variable): Line => ['environment', variable]),
     // Alpine's init uses different shutdown signals than systemd and SysV init.
     ...(config.ostype === 'alpine'
       ? ([
@@ -91,7 +93,7 @@ function deviceRules({ ids, devices, cgroupVersion }: LxcHost): Line[] {
     [`${cgroup}.deny`, 'a'],
     [`${cgroup}.allow`, 'c *:* m'],
     [`${cgroup}.allow`, 'b *:* m'],
-    ...ordinaryDevices
+    ...defaultDevices
       .filter((numbers) => !readOnly.includes(numbers))
       .map((numbers): Line => [`${cgroup}.allow`, `c ${numbers} rwm`]),
     ...devices.map((rule): Line => [`${cgroup}.allow`, rule]),
@@ -150,7 +152,7 @@ function mounts(config: LxcConfig, host: LxcHost): Line[] {
   ];
   return [
     ['mount.auto', `cgroup:mixed proc:mixed ${sys}`],
-    ...entries.map((one): Line => ['mount.entry', `${one} 0 0`]),
+    ...entries.map((entry): Line => ['mount.entry', `${entry} 0 0`]),
   ];
 }
 
@@ -179,17 +181,17 @@ function netDevices(config: LxcConfig, host: LxcHost): Line[] {
 
 /** Returns the static addresses of a host-managed device, which nothing inside the container configures. */
 function addresses(index: number, { ip, gw, ip6, gw6 }: LxcNet): Line[] {
-  const given = (text: string | undefined): text is string => text?.includes('/') === true;
+  const isStatic = (text: string | undefined): text is string => text?.includes('/') === true;
   return [
-    ...(given(ip) ? ([[`net.${index}.ipv4.address`, ip]] as const) : []),
-    ...(given(ip) && gw ? ([[`net.${index}.ipv4.gateway`, gw]] as const) : []),
-    ...(given(ip6) ? ([[`net.${index}.ipv6.address`, ip6]] as const) : []),
-    ...(given(ip6) && gw6 ? ([[`net.${index}.ipv6.gateway`, gw6]] as const) : []),
+    ...(isStatic(ip) ? ([[`net.${index}.ipv4.address`, ip]] as const) : []),
+    ...(isStatic(ip) && gw ? ([[`net.${index}.ipv4.gateway`, gw]] as const) : []),
+    ...(isStatic(ip6) ? ([[`net.${index}.ipv6.address`, ip6]] as const) : []),
+    ...(isStatic(ip6) && gw6 ? ([[`net.${index}.ipv6.gateway`, gw6]] as const) : []),
   ];
 }
 
 /** Throws if a value contains a line break, which would inject a config line. */
-function oneLine(key: string, value: string): string {
+function requireSingleLine(key: string, value: string): string {
   if (!/[\n\r\0]/.test(value)) return value;
   throw new RyokanError('parameter', msg('lxc.lineBreak')`${key}: the value must not contain a line break.`, {
     context: { key },

@@ -15,17 +15,20 @@ import { lxcfsRoot } from './host-input.ts';
 
 const program = '/usr/bin/lxcfs';
 /** Timeout for lxcfs to mount its file system. */
-const patience = 5_000;
-const every = 20;
+const mountTimeoutMs = 5_000;
+const pollIntervalMs = 20;
 
 /**
  * Starts lxcfs if necessary. Returns false if it is unavailable, in which case containers start without it.
  */
 export async function ensureLxcfs({ locks, paths, log }: GuestServices): Promise<boolean> {
-  if (answers()) return true;
+  if (isResponding()) return true;
   if (existsSync('/run/systemd/system') || !existsSync(program)) return false;
   try {
-    return await locks.with('lxcfs', async () => answers() || (await start(join(paths.run, 'lxcfs.pid'))));
+    return await locks.with(
+      'lxcfs',
+      async () => isResponding() || (await start(join(paths.run, 'lxcfs.pid'))),
+    );
   } catch (error) {
     log.warn({ reason: messageOf(error) }, 'lxcfs could not be started');
     return false;
@@ -44,13 +47,17 @@ async function start(pidFile: string): Promise<boolean> {
   });
   child.on('error', () => {});
   child.unref();
-  for (const end = Date.now() + patience; Date.now() < end && child.exitCode === null; await sleep(every))
-    if (answers()) return true;
+  for (
+    const end = Date.now() + mountTimeoutMs;
+    Date.now() < end && child.exitCode === null;
+    await sleep(pollIntervalMs)
+  )
+    if (isResponding()) return true;
   return false;
 }
 
 /** Returns whether lxcfs is working. Reads a file, because the mount remains after the process has died. */
-function answers(): boolean {
+function isResponding(): boolean {
   try {
     return isMounted() && readFileSync(join(lxcfsRoot, 'proc/uptime'), 'utf8') !== '';
   } catch {

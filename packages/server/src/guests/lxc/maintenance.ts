@@ -6,7 +6,13 @@ import { run } from '../../host/process/exec.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { parseSize } from '../core/config/disk-size.ts';
 import type { GuestServices } from '../core/guest-services.ts';
-import { demandUnlocked, readGuest, type StoredGuest, unlocked, writeGuest } from '../core/guest-store.ts';
+import {
+  assertGuestUnlocked,
+  readGuest,
+  type StoredGuest,
+  withoutConfigLock,
+  writeGuest,
+} from '../core/guest-store.ts';
 import { stagePath } from './host-input.ts';
 import { containerLock } from './lifecycle/power.ts';
 import { isRunning, monitorProcess } from './lifecycle/process.ts';
@@ -35,7 +41,7 @@ export async function trimVolumes(
 ): Promise<void> {
   await containerLock(services, vmid, task, async () => {
     const { properties } = read(services, vmid).file;
-    demandUnlocked(properties, 'lxc');
+    assertGuestUnlocked(properties, 'lxc');
     for (const volume of containerVolumes(properties)) {
       if (options.rootOnly && volume.key !== 'rootfs') continue;
       const { format } = await services.storage.info(volume.value.volume);
@@ -78,13 +84,13 @@ export async function checkTarget(
   key: string,
 ): Promise<ContainerVolume> {
   const { properties } = read(services, vmid).file;
-  demandUnlocked(properties, 'lxc');
-  demandStopped(
+  assertGuestUnlocked(properties, 'lxc');
+  assertStopped(
     services,
     vmid,
     msg('lxc.checkRunning')`CT ${vmid} is running. Stop it before you check its file systems.`,
   );
-  const volume = containerVolumes(properties).find((one) => one.key === key);
+  const volume = containerVolumes(properties).find((candidate) => candidate.key === key);
   if (!volume) {
     throw new RyokanError('parameter', msg('lxc.noVolume')`CT ${vmid} has no volume '${key}'.`, {
       context: { key: 'device' },
@@ -120,7 +126,7 @@ export async function mountContainer(
 ): Promise<void> {
   await containerLock(services, vmid, task, async () => {
     const guest = read(services, vmid);
-    demandMountable(services, vmid);
+    assertContainerMountable(services, vmid);
     const volumes = containerVolumes(guest.file.properties);
     const root = await mountVolumes(volumeOwner(services, vmid), volumes, task);
     const { file } = guest;
@@ -131,9 +137,9 @@ export async function mountContainer(
   });
 }
 
-export function demandMountable(services: GuestServices, vmid: number): void {
-  demandUnlocked(read(services, vmid).file.properties, 'lxc');
-  demandStopped(
+export function assertContainerMountable(services: GuestServices, vmid: number): void {
+  assertGuestUnlocked(read(services, vmid).file.properties, 'lxc');
+  assertStopped(
     services,
     vmid,
     msg('lxc.mountRunning')`CT ${vmid} is running. Stop it before you mount its volumes.`,
@@ -149,9 +155,9 @@ export async function unmountContainer(
   await containerLock(services, vmid, task, async () => {
     const guest = read(services, vmid);
     const isMounted = guest.file.properties.lock === mountedLock;
-    if (!isMounted) demandUnlocked(guest.file.properties, 'lxc');
+    if (!isMounted) assertGuestUnlocked(guest.file.properties, 'lxc');
     await unmountAll(services.paths, vmid);
-    if (isMounted) await writeGuest(services.store, guest, unlocked(guest.file), task.user);
+    if (isMounted) await writeGuest(services.store, guest, withoutConfigLock(guest.file), task.user);
   });
 }
 
@@ -165,14 +171,14 @@ export async function unlockContainer(services: GuestServices, vmid: number, aut
     const guest = read(services, vmid);
     await unmountAll(services.paths, vmid);
     if (guest.file.properties.lock !== undefined)
-      await writeGuest(services.store, guest, unlocked(guest.file), author);
+      await writeGuest(services.store, guest, withoutConfigLock(guest.file), author);
   };
   await services.locks.with(`lxc-${vmid}`, work, { timeout: 0 });
 }
 
-function demandStopped({ paths }: GuestServices, vmid: number, refusal: Text): void {
+function assertStopped({ paths }: GuestServices, vmid: number, message: Text): void {
   if (!isRunning(paths, vmid)) return;
-  throw new RyokanError('state', refusal);
+  throw new RyokanError('state', message);
 }
 
 export interface VolumeSpace extends Partial<Pick<MountedSpace, 'used' | 'available'>> {

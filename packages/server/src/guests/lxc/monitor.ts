@@ -9,22 +9,28 @@ import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { isAlive } from '../../host/process/procfs.ts';
 import { waitForExit } from '../../host/process/terminate.ts';
 import type { GuestServices } from '../core/guest-services.ts';
-import { endedOutsideTask } from '../core/on-exit.ts';
+import { handleExitOutsideTask } from '../core/on-exit.ts';
 import type { RunningGuest } from '../core/running-guests.ts';
 import { containerCgroup } from './cgroup.ts';
 import { lxcKind } from './kind.ts';
-import { initProcess, isRunning, lastEnd, leftovers, monitorProcess } from './lifecycle/process.ts';
+import {
+  containersWithPidFile,
+  initProcess,
+  isRunning,
+  lastExitReason,
+  monitorProcess,
+} from './lifecycle/process.ts';
 import { containerReading } from './metrics.ts';
 
 /** Interval between polls of each container. */
-const lookEvery = 5_000;
+const pollIntervalMs = 5_000;
 /** Timeout for the LXC monitor process to exit after the container has exited. */
-const endPatience = 30_000;
+const monitorExitTimeoutMs = 30_000;
 /**
  * How long the cleanup, and the start after a reboot, wait for the container's lock. A backup can hold the
  * lock for hours.
  */
-const lockPatience = 24 * 3600_000;
+const lockTimeoutMs = 24 * 3600_000;
 
 export class LxcMonitor {
   private readonly guests = new Map<number, RunningGuest>();
@@ -51,15 +57,15 @@ export class LxcMonitor {
       const [, vmid, kind] = /^(\d+)\.(pid|ended)$/.exec(name ?? '') ?? [];
       if (vmid === undefined) return;
       if (kind === 'pid') this.attach(Number(vmid));
-      else void this.ended(Number(vmid));
+      else void this.handleExit(Number(vmid));
     });
     this.watcher.on('error', (error) =>
       log.error({ err: error }, 'containers that start are no longer noticed'),
     );
-    this.timer = setInterval(() => this.lookAtAll(), lookEvery);
-    for (const vmid of leftovers(paths)) {
+    this.timer = setInterval(() => this.pollAll(), pollIntervalMs);
+    for (const vmid of containersWithPidFile(paths)) {
       if (isRunning(paths, vmid)) this.attach(vmid);
-      else await this.ended(vmid);
+      else await this.handleExit(vmid);
     }
   }
 
@@ -103,31 +109,31 @@ export class LxcMonitor {
     this.onChange(vmid);
   }
 
-  private lookAtAll(): void {
+  private pollAll(): void {
     for (const { vmid, frozen } of [...this.guests.values()]) {
-      if (!isRunning(this.services.paths, vmid)) void this.ended(vmid);
+      if (!isRunning(this.services.paths, vmid)) void this.handleExit(vmid);
       else if (frozen?.() !== this.frozen.has(vmid)) this.noteFreeze(vmid);
     }
-    for (const vmid of leftovers(this.services.paths)) this.attach(vmid);
+    for (const vmid of containersWithPidFile(this.services.paths)) this.attach(vmid);
   }
 
   /** Handles a container exit. The LXC monitor process exits at the same time or shortly afterward. */
-  private async ended(vmid: number): Promise<void> {
+  private async handleExit(vmid: number): Promise<void> {
     const { paths, log } = this.services;
-    const how = lastEnd(paths, vmid);
+    const exitReason = lastExitReason(paths, vmid);
     const guest = this.guests.get(vmid);
     const monitor = monitorProcess(paths, vmid);
-    if (monitor && how === undefined) return;
-    if (monitor) await waitForExit(monitor, endPatience);
+    if (monitor && exitReason === undefined) return;
+    if (monitor) await waitForExit(monitor, monitorExitTimeoutMs);
     if (this.closed || (monitor && isAlive(monitor.pid, monitor.startTime))) return;
     if (guest && this.guests.get(vmid) === guest) {
       this.guests.delete(vmid);
-      if (how === undefined) this.noteCrash(vmid);
+      if (exitReason === undefined) this.noteCrash(vmid);
     }
     this.onChange(vmid);
     try {
-      await endedOutsideTask(this.services, lxcKind, vmid, lockPatience);
-      if (how === 'reboot' && guest) await this.onReboot(vmid);
+      await handleExitOutsideTask(this.services, lxcKind, vmid, lockTimeoutMs);
+      if (exitReason === 'reboot' && guest) await this.onReboot(vmid);
     } catch (error) {
       log.warn({ vmid, reason: messageOf(error) }, 'could not clean up after a container');
     }

@@ -8,9 +8,9 @@ import type { ConfigStore } from '../../config-store/store.ts';
 import { deviceMtu } from '../../network/bridge.ts';
 import type { FirewallNetDevice } from '../../network/firewall/compile-guest.ts';
 import { guardGuest } from '../../network/firewall/guard.ts';
-import { demandBridge, type TapSettings } from '../../network/tap.ts';
+import { assertBridgeExists, type TapSettings } from '../../network/tap.ts';
 import { createVeth, vethName } from '../../network/veth.ts';
-import { freshMac } from '../core/config/mac-address.ts';
+import { generateUniqueMac } from '../core/config/mac-address.ts';
 import type { GuestServices } from '../core/guest-services.ts';
 import { fieldsOfKey } from './config.ts';
 import type { PreparedNetDevice } from './host-input.ts';
@@ -23,7 +23,7 @@ export const parseNetDevice = (key: string, text: string): LxcNet => fieldsOfKey
 export function completeNetDevice(key: string, text: string, store: ConfigStore, before?: string): string {
   const netDevice = parseNetDevice(key, text);
   const known = before === undefined ? undefined : /hwaddr=([0-9A-Fa-f:]+)/.exec(before)?.[1];
-  const hwaddr = netDevice.hwaddr ?? known ?? freshMac(store);
+  const hwaddr = netDevice.hwaddr ?? known ?? generateUniqueMac(store);
   return formatPropertyString(lxcNetFields, { ...netDevice, hwaddr, type: netDevice.type ?? 'veth' });
 }
 
@@ -31,7 +31,7 @@ export function completeNetDevice(key: string, text: string, store: ConfigStore,
  * Loads the firewall rules for a starting container's network devices, before the devices are created.
  * Rejects if the rules cannot be loaded.
  */
-export async function protectNetDevices(
+export async function loadContainerFirewall(
   services: GuestServices,
   vmid: number,
   config: LxcConfig,
@@ -51,7 +51,9 @@ export function firewallNetDevice(
   if (text === undefined) return undefined;
   const { bridge, firewall, hwaddr, ip, ip6 } = parseNetDevice(key, text);
   if (!firewall || bridge === undefined || hwaddr === undefined) return undefined;
-  const addresses = [ip, ip6].flatMap((one) => (one?.includes('/') ? [one.slice(0, one.indexOf('/'))] : []));
+  const addresses = [ip, ip6].flatMap((cidr) =>
+    cidr?.includes('/') ? [cidr.slice(0, cidr.indexOf('/'))] : [],
+  );
   return {
     key,
     ifname: vethName(vmid, netDeviceIndex(key)),
@@ -73,7 +75,7 @@ export async function makeNetDevice(
   const netDevice = parseNetDevice(key, text);
   if (netDevice.bridge === undefined) return undefined;
   const index = netDeviceIndex(key);
-  demandBridge(netDevice.bridge);
+  assertBridgeExists(netDevice.bridge);
   const mtu = netDevice.mtu ?? deviceMtu(netDevice.bridge);
   const name = vethName(vmid, index);
   const device = await createVeth(name, {

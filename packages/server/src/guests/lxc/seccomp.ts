@@ -13,9 +13,9 @@ const forbidden = [
   'delete_module',
 ] as const;
 
-const notPermitted = 1;
-const notSuchIoctl = 25;
-const notImplemented = 38;
+const errnoEperm = 1;
+const errnoEnotty = 25;
+const errnoEnosys = 38;
 
 /**
  * ioctl(2) requests that create btrfs subvolumes and snapshots (linux/btrfs.h). They are denied because any
@@ -32,13 +32,13 @@ export function seccompText({ keyctl }: { readonly keyctl: boolean }): string {
   const rules = [
     // A forced unmount would also affect the same file system on the host.
     'reject_force_umount',
-    ...forbidden.map((call) => `${call} errno ${notPermitted}`),
+    ...forbidden.map((call) => `${call} errno ${errnoEperm}`),
     // The kernel uses only the lower 32 bits of the request.
     ...btrfsSubvolumes.map(
-      (request) => `ioctl errno ${notSuchIoctl} [1,${request},SCMP_CMP_MASKED_EQ,0xffffffff]`,
+      (request) => `ioctl errno ${errnoEnotty} [1,${request},SCMP_CMP_MASKED_EQ,0xffffffff]`,
     ),
     // Return ENOSYS, because systemd and others work without keyctl if the kernel appears to lack it.
-    ...(keyctl ? [] : [`keyctl errno ${notImplemented}`]),
+    ...(keyctl ? [] : [`keyctl errno ${errnoEnosys}`]),
   ];
   return `2\ndenylist\n[all]\n${rules.join('\n')}\n`;
 }

@@ -3,11 +3,11 @@
 import { digestMismatch, RyokanError } from '@ryokan/api/errors.ts';
 import { lxcNetKeys } from '@ryokan/api/schema/lxc-config.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { rehearsed } from '../../config-store/dry-run.ts';
+import { skipInDryRun } from '../../config-store/dry-run.ts';
 import type { ConfigChange } from '../core/config/config-change.ts';
-import type { Problems } from '../core/config/hotplug-result.ts';
+import type { HotplugProblems } from '../core/config/hotplug-result.ts';
 import type { ChangeContext, GuestServices } from '../core/guest-services.ts';
-import { demandUnlocked, readGuest, writeGuest } from '../core/guest-store.ts';
+import { assertGuestUnlocked, readGuest, writeGuest } from '../core/guest-store.ts';
 import { approveScript } from '../core/hookscript.ts';
 import { requireLxcConfig } from './config.ts';
 import {
@@ -15,7 +15,7 @@ import {
   droppedVolumes,
   isVolumeKey,
   mergeChange,
-  namesAnywhere,
+  referencesVolume,
   volumeOf,
 } from './config-change.ts';
 import { applyToRunning } from './hotplug/apply.ts';
@@ -43,8 +43,8 @@ export async function updateContainer(
   vmid: number,
   options: UpdateOptions,
   context: ChangeContext,
-): Promise<Problems> {
-  return services.locks.with(`lxc-${vmid}`, () => carryOut(services, vmid, options, context));
+): Promise<HotplugProblems> {
+  return services.locks.with(`lxc-${vmid}`, () => applyUpdate(services, vmid, options, context));
 }
 
 /** Dry-run variant of `updateContainer`. Volume creation and removal are only reported. */
@@ -52,44 +52,44 @@ export function planContainerUpdate(
   services: GuestServices,
   vmid: number,
   options: UpdateOptions,
-): Promise<Problems> {
+): Promise<HotplugProblems> {
   const quiet = { log() {}, warn() {}, undo() {}, signal: new AbortController().signal };
-  return carryOut(services, vmid, options, quiet);
+  return applyUpdate(services, vmid, options, quiet);
 }
 
-async function carryOut(
+async function applyUpdate(
   services: GuestServices,
   vmid: number,
   options: UpdateOptions,
   context: ChangeContext,
-): Promise<Problems> {
+): Promise<HotplugProblems> {
   const { store, settings } = services;
   const guest = readGuest(store, 'lxc', settings.node, vmid);
   if (options.digest !== undefined && options.digest !== guest.digest) throw digestMismatch();
-  demandUnlocked(guest.file.properties, 'lxc');
+  assertGuestUnlocked(guest.file.properties, 'lxc');
   const { properties } = guest.file;
-  demandPossible(properties, options.change);
+  assertChangeAllowed(properties, options.change);
   const running = isRunning(services.paths, vmid);
   const set = await prepareValues(services, vmid, options.change.set, properties, context);
   const file = mergeChange(guest.file, { ...options.change, set }, running);
-  demandDistinct(applyPending(file).properties);
+  assertDistinctVolumes(applyPending(file).properties);
   await writeGuest(store, guest, file, options.author);
   const dropped = droppedVolumes(properties, file.properties);
   await removeVolumes(
     services,
     vmid,
-    dropped.filter((volid) => !namesAnywhere(file, volid)),
+    dropped.filter((volid) => !referencesVolume(file, volid)),
     context,
   );
   if (!running) return {};
-  if (rehearsed('changes the running container as far as it takes it; the rest waits for its next start'))
+  if (skipInDryRun('changes the running container as far as it takes it; the rest waits for its next start'))
     return {};
   context.keep?.();
   const keys = [...options.change.delete, ...Object.keys(set)];
   return applyToRunning(services, vmid, keys, options.author, context);
 }
 
-function demandPossible(present: Readonly<Record<string, string>>, change: ConfigChange): void {
+function assertChangeAllowed(current: Readonly<Record<string, string>>, change: ConfigChange): void {
   if (change.delete.includes('rootfs')) {
     throw new RyokanError(
       'parameter',
@@ -97,7 +97,7 @@ function demandPossible(present: Readonly<Record<string, string>>, change: Confi
     );
   }
   const unprivileged = change.set.unprivileged ?? (change.delete.includes('unprivileged') ? '0' : undefined);
-  if (unprivileged !== undefined && unprivileged !== (isUnprivileged(present) ? '1' : '0')) {
+  if (unprivileged !== undefined && unprivileged !== (isUnprivileged(current) ? '1' : '0')) {
     throw new RyokanError(
       'parameter',
       msg(
@@ -106,8 +106,8 @@ function demandPossible(present: Readonly<Record<string, string>>, change: Confi
       { context: { key: 'unprivileged' } },
     );
   }
-  const disk = change.delete.find((key) => isVolumeKey(key) && present[key] !== undefined);
-  if (present.protection === '1' && disk) {
+  const disk = change.delete.find((key) => isVolumeKey(key) && current[key] !== undefined);
+  if (current.protection === '1' && disk) {
     throw new RyokanError(
       'state',
       msg(
@@ -121,7 +121,7 @@ function demandPossible(present: Readonly<Record<string, string>>, change: Confi
  * Throws if two keys reference the same volume. The disk would be mounted twice, and removing one key would
  * delete the other's volume.
  */
-function demandDistinct(properties: Readonly<Record<string, string>>): void {
+function assertDistinctVolumes(properties: Readonly<Record<string, string>>): void {
   const seen = new Map<string, string>();
   for (const [key, text] of Object.entries(properties)) {
     if (!isVolumeKey(key) || key.startsWith('unused')) continue;
@@ -140,18 +140,18 @@ function demandDistinct(properties: Readonly<Record<string, string>>): void {
 async function prepareValues(
   services: GuestServices,
   vmid: number,
-  given: Readonly<Record<string, string>>,
-  present: Readonly<Record<string, string>>,
+  requested: Readonly<Record<string, string>>,
+  current: Readonly<Record<string, string>>,
   context: ChangeContext,
 ): Promise<Record<string, string>> {
-  const values: Record<string, string> = { ...given };
-  if (given.hookscript !== undefined) await approveScript(services, given.hookscript);
+  const values: Record<string, string> = { ...requested };
+  if (requested.hookscript !== undefined) await approveScript(services, requested.hookscript);
   const ids = idRanges(
-    requireLxcConfig({ unprivileged: present.unprivileged ?? '0', ...lxcLines(present) }, vmid),
+    requireLxcConfig({ unprivileged: current.unprivileged ?? '0', ...lxcLines(current) }, vmid),
   );
-  for (const [key, text] of Object.entries(given)) {
+  for (const [key, text] of Object.entries(requested)) {
     if ((lxcNetKeys as readonly string[]).includes(key))
-      values[key] = completeNetDevice(key, text, services.store, present[key]);
+      values[key] = completeNetDevice(key, text, services.store, current[key]);
     else if (isVolumeKey(key)) {
       if (key === 'rootfs' && newVolumeRequest(parseVolume(key, text))) {
         throw new RyokanError(

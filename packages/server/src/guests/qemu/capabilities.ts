@@ -35,11 +35,11 @@ export interface QemuCapabilities {
 export async function qemuCapabilities(cacheFile: string): Promise<QemuCapabilities> {
   const { mtimeMs, size } = statSync(qemuProgram);
   const stamp = `${mtimeMs} ${size}`;
-  const kept = JSON.parse(readTextIfPresent(cacheFile) ?? '{}') as {
+  const cached = JSON.parse(readTextIfPresent(cacheFile) ?? '{}') as {
     stamp?: string;
     found?: QemuCapabilities;
   };
-  if (kept.stamp === stamp && kept.found) return kept.found;
+  if (cached.stamp === stamp && cached.found) return cached.found;
   const [cpus, machines] = await Promise.all([
     run(qemuProgram, ['-cpu', 'help']),
     run(qemuProgram, ['-machine', 'help']),

@@ -4,11 +4,11 @@ import { type GuestConfigFile, newConfigFile, parseConfigFile } from '../core/co
 import {
   applyPending,
   type ConfigChange,
-  changeOf,
   droppedVolumes,
   mergeChange,
-  namesAnywhere,
+  parseVmConfigChange,
   pendingRows,
+  referencesVolume,
 } from './config-change.ts';
 
 const change = (parts: Partial<ConfigChange>): ConfigChange => ({
@@ -24,7 +24,7 @@ const other = 'local:100/vm-100-disk-1.qcow2,size=1G';
 
 describe('parseVmConfigChange', () => {
   test('converts config values to strings and expands the cdrom shorthand', () => {
-    const result = changeOf({
+    const result = parseVmConfigChange({
       node: 'n',
       vmid: 100,
       cores: 2,
@@ -45,7 +45,7 @@ describe('parseVmConfigChange', () => {
   test('validates ipconfig and sshkeys values and converts SSH2-format keys', () => {
     const problem = (params: Record<string, string>) => {
       try {
-        return changeOf(params).set;
+        return parseVmConfigChange(params).set;
       } catch (error) {
         return (error as ParameterError).errors;
       }
@@ -65,8 +65,8 @@ describe('parseVmConfigChange', () => {
   });
 
   test('rejects unknown keys, and a key that is both set and deleted', () => {
-    expect(() => changeOf({ delete: 'nonsense' })).toThrow("unknown option 'nonsense'");
-    expect(() => changeOf({ cores: 2, delete: 'cores' })).toThrow(/in the same call/);
+    expect(() => parseVmConfigChange({ delete: 'nonsense' })).toThrow("unknown option 'nonsense'");
+    expect(() => parseVmConfigChange({ cores: 2, delete: 'cores' })).toThrow(/in the same call/);
   });
 });
 
@@ -111,10 +111,12 @@ describe('mergeChange on a stopped guest', () => {
   test('drops the unused entry of an attached disk, so that deleting the entry cannot destroy the disk', () => {
     const unused = newConfigFile({ unused0: 'local:100/vm-100-disk-0.qcow2' });
     expect(mergeChange(unused, change({ set: { scsi1: disk } }), false).properties).toEqual({ scsi1: disk });
-    const waiting = mergeChange(unused, change({ set: { scsi1: disk } }), true);
-    expect(applyPending(waiting).properties).toEqual({ scsi1: disk });
+    const withPendingChange = mergeChange(unused, change({ set: { scsi1: disk } }), true);
+    expect(applyPending(withPendingChange).properties).toEqual({ scsi1: disk });
     const volid = 'local:100/vm-100-disk-0.qcow2';
-    expect(namesAnywhere(mergeChange(waiting, change({ delete: ['unused0'] }), true), volid)).toBe(true);
+    expect(
+      referencesVolume(mergeChange(withPendingChange, change({ delete: ['unused0'] }), true), volid),
+    ).toBe(true);
   });
 
   test('creates no unused entry for a removed CD-ROM drive', () => {
@@ -146,28 +148,36 @@ describe('mergeChange on a running guest', () => {
   });
 
   test('drops a pending change when it is reverted or set back to the current value', () => {
-    const waiting = mergeChange(before, change({ set: { cores: '4' }, delete: ['scsi0'] }), true);
-    expect(mergeChange(waiting, change({ revert: ['cores', 'scsi0'] }), true).pending).toEqual({
+    const withPendingChange = mergeChange(before, change({ set: { cores: '4' }, delete: ['scsi0'] }), true);
+    expect(mergeChange(withPendingChange, change({ revert: ['cores', 'scsi0'] }), true).pending).toEqual({
       properties: {},
       delete: {},
     });
-    expect(mergeChange(waiting, change({ set: { cores: '1' } }), true).pending.properties).toEqual({});
+    expect(mergeChange(withPendingChange, change({ set: { cores: '1' } }), true).pending.properties).toEqual(
+      {},
+    );
   });
 });
 
 describe('a pending new disk', () => {
-  const waiting = mergeChange(newConfigFile({ cores: '1' }), change({ set: { scsi1: disk } }), true);
+  const withPendingChange = mergeChange(
+    newConfigFile({ cores: '1' }),
+    change({ set: { scsi1: disk } }),
+    true,
+  );
 
   test.each([
     ['reverted', change({ revert: ['scsi1'] })],
     ['removed', change({ delete: ['scsi1'] })],
     ['replaced', change({ set: { scsi1: other } })],
   ])('is kept as unused when it is %s', (_what, next) => {
-    expect(mergeChange(waiting, next, true).properties.unused0).toBe('local:100/vm-100-disk-0.qcow2');
+    expect(mergeChange(withPendingChange, next, true).properties.unused0).toBe(
+      'local:100/vm-100-disk-0.qcow2',
+    );
   });
 
   test('is not marked as unused when only its options change', () => {
-    const after = mergeChange(waiting, change({ set: { scsi1: `${disk},discard=on` } }), true);
+    const after = mergeChange(withPendingChange, change({ set: { scsi1: `${disk},discard=on` } }), true);
     expect(after.properties).toEqual({ cores: '1' });
   });
 });

@@ -12,7 +12,7 @@ import {
 import { requireSshKeys } from '@ryokan/api/schema/ssh-keys.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { type ConfigChange, configChanges, readChange } from '../core/config/config-change.ts';
-import { isCdrom, isCloudInit, namesVolume, salvageDrive } from './drive-value.ts';
+import { isCdrom, isCloudInit, refersToVolume, salvageDrive } from './drive-value.ts';
 
 export {
   allProperties,
@@ -45,7 +45,7 @@ const immediate: ReadonlySet<string> = new Set([
 ]);
 
 /** Builds the config change from API parameters. */
-export function changeOf(params: Readonly<Record<string, unknown>>): ConfigChange {
+export function parseVmConfigChange(params: Readonly<Record<string, unknown>>): ConfigChange {
   const { cdrom, ...rest }: Record<string, unknown> = params;
   // `cdrom` is the legacy shorthand for a CD-ROM drive on ide2.
   if (typeof cdrom === 'string') rest.ide2 = /(^|,)media=/.test(cdrom) ? cdrom : `${cdrom},media=cdrom`;
@@ -53,14 +53,14 @@ export function changeOf(params: Readonly<Record<string, unknown>>): ConfigChang
   const { sshkeys } = change.set;
   return sshkeys === undefined
     ? change
-    : { ...change, set: { ...change.set, sshkeys: checkedKeys(sshkeys) } };
+    : { ...change, set: { ...change.set, sshkeys: normalizeSshKeys(sshkeys) } };
 }
 
 /**
  * Validates the SSH keys and converts keys saved by PuTTY. Without this check, an invalid key would only show
  * up later as a failed login to the guest.
  */
-function checkedKeys(encoded: string): string {
+function normalizeSshKeys(encoded: string): string {
   let text: string;
   try {
     text = decodeURIComponent(encoded);
@@ -78,7 +78,7 @@ export const isVolumeKey = (key: string): boolean =>
 /** Returns the volume ID of a disk, or undefined for CD-ROM drives, empty drives and host paths. */
 export function volumeOf(key: string, text: string): string | undefined {
   const drive = salvageDrive(key, text);
-  return drive && namesVolume(drive) && !isCdrom(drive) ? drive.file : undefined;
+  return drive && refersToVolume(drive) && !isCdrom(drive) ? drive.file : undefined;
 }
 
 /**
@@ -87,10 +87,10 @@ export function volumeOf(key: string, text: string): string | undefined {
  */
 function ownVolumeOf(key: string, text: string): string | undefined {
   const drive = salvageDrive(key, text);
-  return drive && isCloudInit(drive) && namesVolume(drive) ? drive.file : volumeOf(key, text);
+  return drive && isCloudInit(drive) && refersToVolume(drive) ? drive.file : volumeOf(key, text);
 }
 
-export const { mergeChange, applyPending, namesAnywhere, inSnapshot, droppedVolumes } = configChanges({
+export const { mergeChange, applyPending, referencesVolume, inSnapshot, droppedVolumes } = configChanges({
   fields: qemuConfigFields,
   immediate,
   unusedKeys: qemuUnusedKeys,

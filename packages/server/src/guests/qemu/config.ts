@@ -6,7 +6,12 @@ import { type QemuConfig, type QemuConfigKey, qemuStoredFields } from '@ryokan/a
 import type { Static, TObject, TSchema } from '@ryokan/api/schema/types.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import type { ConfigProperties } from '../core/config/config-file.ts';
-import { type ConfigReading, readValues, requireValid, wrongText } from '../core/config/config-values.ts';
+import {
+  type ConfigReading,
+  invalidValuesMessage,
+  readValues,
+  requireValid,
+} from '../core/config/config-values.ts';
 
 const schemas = qemuStoredFields as unknown as Readonly<Record<string, TSchema>>;
 
@@ -31,8 +36,8 @@ export function requireQemuConfig(properties: ConfigProperties, vmid: number): Q
 }
 
 /** Returns a message that lists the invalid values by key, or undefined if all values are valid. */
-export function wrongValues(reading: QemuConfigReading, vmid: number): Text | undefined {
-  return wrongText(reading, `VM ${vmid}`);
+export function describeInvalidVmValues(reading: QemuConfigReading, vmid: number): Text | undefined {
+  return invalidValuesMessage(reading, `VM ${vmid}`);
 }
 
 /**

@@ -6,26 +6,26 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { formatVolumeId, parseVolumeId, tryParseVolumeName } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { rehearsed } from '../../config-store/dry-run.ts';
+import { skipInDryRun } from '../../config-store/dry-run.ts';
 import type { VolumeFormat } from '../../storage/driver.ts';
 import { stagedFileUndo } from '../../storage/uploads/undos.ts';
 import type { ConfigProperties } from '../core/config/config-file.ts';
 import { formatSize } from '../core/config/disk-size.ts';
 import { settleCopyUndo } from '../core/copy/undo-names.ts';
 import type { ChangeContext, GuestServices } from '../core/guest-services.ts';
-import { demandOneCloudInit, makeCloudInitDrive, newCloudInitStorage } from './cloud-init/drive.ts';
+import { assertSingleCloudInitDrive, createCloudInitDrive, newCloudInitStorage } from './cloud-init/drive.ts';
 import { isVolumeKey } from './config-change.ts';
 import {
   type DriveValue,
   formatDrive,
   isCdrom,
   isCloudInit,
-  namesVolume,
   newVolumeRequest,
   parseDrive,
+  refersToVolume,
   salvageDrive,
 } from './drive-value.ts';
-import { fittingEfiDrive, makeEfiDisk } from './efi-disk.ts';
+import { createEfiDisk, withSupportedEfiType } from './efi-disk.ts';
 import { importVolume } from './import-disk.ts';
 
 /** Minimum size of the state volume for a software TPM. */
@@ -45,7 +45,7 @@ export async function prepareDrive(
   const drive = parseDrive(key, text);
   const cloudInit = newCloudInitStorage(drive);
   if (cloudInit !== undefined) {
-    return formatDrive(key, await makeCloudInitDrive(services, vmid, drive, cloudInit, context));
+    return formatDrive(key, await createCloudInitDrive(services, vmid, drive, cloudInit, context));
   }
   const request = newVolumeRequest(drive);
   if (!request && drive['import-from'] !== undefined) {
@@ -54,8 +54,8 @@ export async function prepareDrive(
       msg('qemu.importTarget')`${key}: import-from requires a new disk, such as local:0`,
     );
   }
-  if (request) return formatDrive(key, await makeVolume(services, vmid, key, drive, request, context));
-  if (!namesVolume(drive)) return formatDrive(key, drive);
+  if (request) return formatDrive(key, await createVolume(services, vmid, key, drive, request, context));
+  if (!refersToVolume(drive)) return formatDrive(key, drive);
   return formatDrive(key, await checkVolume(services, vmid, key, drive));
 }
 
@@ -65,15 +65,15 @@ export function planVolumes(values: Readonly<Record<string, string>>): void {
     const drive = isVolumeKey(key) ? salvageDrive(key, text) : undefined;
     const cloudInit = drive && newCloudInitStorage(drive);
     const request = drive && newVolumeRequest(drive);
-    if (cloudInit !== undefined) rehearsed(`makes a cloud-init volume on storage '${cloudInit}' (${key})`);
+    if (cloudInit !== undefined) skipInDryRun(`makes a cloud-init volume on storage '${cloudInit}' (${key})`);
     else if (request && drive['import-from'] !== undefined)
-      rehearsed(`imports '${drive['import-from']}' to storage '${request.storage}' (${key})`);
+      skipInDryRun(`imports '${drive['import-from']}' to storage '${request.storage}' (${key})`);
     else if (request)
-      rehearsed(`makes a volume of ${request.gib} GiB on storage '${request.storage}' (${key})`);
+      skipInDryRun(`makes a volume of ${request.gib} GiB on storage '${request.storage}' (${key})`);
   }
 }
 
-async function makeVolume(
+async function createVolume(
   services: GuestServices,
   vmid: number,
   key: string,
@@ -88,7 +88,7 @@ async function makeVolume(
       msg('qemu.cdromVolume')`${key}: a CD-ROM drive takes an existing ISO image, not a new volume`,
     );
   }
-  storage.demandContent(request.storage, 'images');
+  storage.assertContentAllowed(request.storage, 'images');
   const { capabilities } = await storage.driver(request.storage);
   const format = (drive.format ??
     (key === 'tpmstate0' ? 'raw' : capabilities.imageFormats[0])) as VolumeFormat;
@@ -107,22 +107,22 @@ async function makeVolume(
         )`${key}: with import-from, the size comes from the image; specify ${request.storage}:0`,
       );
     }
-    const wanted = { key, source, storage: request.storage, format, onStaged, onPlaced };
-    const made = await importVolume(services, vmid, wanted, context);
+    const importRequest = { key, source, storage: request.storage, format, onStaged, onPlaced };
+    const created = await importVolume(services, vmid, importRequest, context);
     // Unused disks cannot have options.
-    if (key.startsWith('unused')) return { file: made.volid };
-    return { ...withoutFormat(rest), file: made.volid, size: formatSize(made.size) };
+    if (key.startsWith('unused')) return { file: created.volid };
+    return { ...withoutFormat(rest), file: created.volid, size: formatSize(created.size) };
   }
   if (key === 'efidisk0') {
-    const fitting = fittingEfiDrive(drive);
+    const fitting = withSupportedEfiType(drive);
     if (fitting !== drive)
       context.log(
         msg(
           'qemu.efiTypeForced',
         )`efidisk0: using efitype=4m, the only firmware available for this machine type`,
       );
-    const made = await makeEfiDisk(services, vmid, fitting, request.storage, format, onStaged, onPlaced);
-    return { ...withoutFormat(fitting), file: made.volid, size: formatSize(made.size) };
+    const created = await createEfiDisk(services, vmid, fitting, request.storage, format, onStaged, onPlaced);
+    return { ...withoutFormat(fitting), file: created.volid, size: formatSize(created.size) };
   }
   const size = key === 'tpmstate0' ? tpmBytes : Math.round(request.gib * 1024 ** 3);
   if (size <= 0)
@@ -184,13 +184,13 @@ async function checkVolume(
  * Throws if two drives refer to the same volume, which would corrupt it, or if there are two cloud-init
  * drives.
  */
-export function demandDistinctVolumes(properties: ConfigProperties): void {
-  demandOneCloudInit(properties);
+export function assertDistinctVolumes(properties: ConfigProperties): void {
+  assertSingleCloudInitDrive(properties);
   const seen = new Map<string, string>();
   for (const [key, text] of Object.entries(properties)) {
     if (!isVolumeKey(key) || key.startsWith('unused')) continue;
     const drive = salvageDrive(key, text);
-    if (!drive || newVolumeRequest(drive) || !namesVolume(drive)) continue;
+    if (!drive || newVolumeRequest(drive) || !refersToVolume(drive)) continue;
     const { storage, name } = parseVolumeId(drive.file);
     // The same ISO image may be used in several drives.
     if ((tryParseVolumeName(name)?.kind ?? 'file') === 'file') continue;
@@ -235,7 +235,7 @@ export function ownVolumes(
   const found: { key: string; volid: string }[] = [];
   for (const [key, text] of drives) {
     const drive = salvageDrive(key, text);
-    if (!drive || !namesVolume(drive) || (isCdrom(drive) && !isCloudInit(drive))) continue;
+    if (!drive || !refersToVolume(drive) || (isCdrom(drive) && !isCloudInit(drive))) continue;
     const { name } = parseVolumeId(drive.file);
     if (new RegExp(`(^|/)(vm|base)-${vmid}-`).test(name)) found.push({ key, volid: drive.file });
   }

@@ -67,6 +67,6 @@ export function newVolumeRequest(drive: DriveValue): { storage: string; gib: num
 }
 
 /** Returns true if the drive refers to a storage volume, as opposed to `none`, `cdrom` or a host path. */
-export function namesVolume(drive: DriveValue): boolean {
+export function refersToVolume(drive: DriveValue): boolean {
   return drive.file.includes(':') && !drive.file.startsWith('/');
 }

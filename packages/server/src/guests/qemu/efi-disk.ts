@@ -20,7 +20,7 @@ import { ovmfFolder } from './qemu-facts.ts';
  * is none. Debian 13 ships only the 4 MB firmware, so there a drive without a type gets `4m` instead of the
  * legacy default, and `2m` is rejected. Returns the same object if no change is needed.
  */
-export function fittingEfiDrive(drive: DriveValue, folder = ovmfFolder): DriveValue {
+export function withSupportedEfiType(drive: DriveValue, folder = ovmfFolder): DriveValue {
   const choices = drive.efitype === undefined ? [drive, { ...drive, efitype: '4m' }] : [drive];
   const fitting = choices.find((choice) => existsSync(join(folder, templateOf(choice))));
   if (!fitting) throw missingFirmware(templateOf(drive), folder);
@@ -28,13 +28,13 @@ export function fittingEfiDrive(drive: DriveValue, folder = ovmfFolder): DriveVa
 }
 
 /** Throws 'failed' if the VM needs UEFI firmware that is not installed on this node. */
-export function demandFirmware(config: QemuConfig, folder = ovmfFolder): void {
+export function assertFirmwareInstalled(config: QemuConfig, folder = ovmfFolder): void {
   if (config.bios !== 'ovmf') return;
   const { code } = ovmfFiles(config);
   if (!existsSync(join(folder, code))) throw missingFirmware(code, folder);
 }
 
-export async function makeEfiDisk(
+export async function createEfiDisk(
   services: GuestServices,
   vmid: number,
   drive: DriveValue,

@@ -3,11 +3,11 @@
 export type HotplugFeature = 'network' | 'disk' | 'cpu' | 'memory' | 'usb' | 'cloudinit';
 
 /** Features that are enabled when the key is unset or 1. */
-const usual: readonly HotplugFeature[] = ['network', 'disk', 'usb'];
+const defaultFeatures: readonly HotplugFeature[] = ['network', 'disk', 'usb'];
 
 /** Parses the key's value, which is a list of features, 0 for none or 1 for the defaults. */
 export function hotplugFeatures(text: string | undefined): ReadonlySet<HotplugFeature> {
-  if (text === undefined || text === '1') return new Set(usual);
+  if (text === undefined || text === '1') return new Set(defaultFeatures);
   if (text === '0') return new Set();
   return new Set(text.split(/[,;\s]+/).filter(Boolean) as HotplugFeature[]);
 }

@@ -23,7 +23,7 @@ import { inspectArchive } from '../../storage/import/parser-process.ts';
 import { stagingPath } from '../../storage/uploads/staging.ts';
 import { stagedFileUndo } from '../../storage/uploads/undos.ts';
 import { bandwidthLimit } from '../core/copy/bandwidth.ts';
-import { demandFree } from '../core/free-space.ts';
+import { assertStorageFreeSpace } from '../core/free-space.ts';
 import type { ChangeContext, GuestServices } from '../core/guest-services.ts';
 
 export interface ImportRequest {
@@ -55,7 +55,12 @@ export async function importVolume(
   const origin = await originOf(services, request, context);
   const { virtual } = origin.size;
   const { capabilities } = await services.storage.driver(storage);
-  await demandFree(services, storage, 'the imported disk', capabilities.thin ? origin.size.data : virtual);
+  await assertStorageFreeSpace(
+    services,
+    storage,
+    'the imported disk',
+    capabilities.thin ? origin.size.data : virtual,
+  );
   const volid = await services.storage.allocate(storage, { vmid, format, size: virtual, onStaged, onPlaced });
   context.log(msg('qemu.copyingSource')`${key}: copying '${source}' (${readableSize(virtual)})`);
   const to = await services.storage.imageSource(volid);
@@ -84,19 +89,19 @@ async function originOf(
   context: ChangeContext,
 ): Promise<Origin> {
   const { key, source } = request;
-  if (source.startsWith('/')) return foreign(services, await hostFile(request, context), context);
+  if (source.startsWith('/')) return untrustedOrigin(services, await hostFile(request, context), context);
   const inside = tryParseArchiveMember(source);
   const volume = await services.storage.info(inside?.archive ?? source);
   if (inside) {
     const path = await services.storage.path(inside.archive);
-    return foreign(services, await memberOf(path, inside.member, source, context), context);
+    return untrustedOrigin(services, await memberOf(path, inside.member, source, context), context);
   }
   if (volume.content === 'images') {
     const from = await services.storage.imageSource(source);
     const size = { virtual: volume.size, data: volume.size };
     return { size, read: (work) => work(from) };
   }
-  const format = importableFormats.find((one) => one === volume.format);
+  const format = importableFormats.find((candidate) => candidate === volume.format);
   if (volume.content !== 'import' || !format) {
     throw new RyokanError(
       'parameter',
@@ -104,10 +109,10 @@ async function originOf(
     );
   }
   const path = await services.storage.path(source);
-  return foreign(services, { name: source, path, format }, context);
+  return untrustedOrigin(services, { name: source, path, format }, context);
 }
 
-async function foreign(
+async function untrustedOrigin(
   { paths }: GuestServices,
   image: ForeignImage,
   context: ChangeContext,
@@ -138,7 +143,7 @@ async function memberOf(
     signal: context.signal,
     onProgress: (fraction) => context.progress?.(fraction, 'checksum'),
   });
-  const range = members.find((one) => one.name === member);
+  const range = members.find((entry) => entry.name === member);
   const format = importableFormat(member) ?? range?.format;
   if (!range || !format)
     throw new RyokanError(
@@ -165,10 +170,10 @@ async function hostFile({ key, source }: ImportRequest, context: ChangeContext):
   const name = basename(source);
   const format = importableFormat(name) ?? (name.includes('.') ? undefined : await imageFormatAt(path));
   if (!format) {
-    const endings = importableFormats.map((one) => `.${one}`).join(', ');
+    const extensions = importableFormats.map((extension) => `.${extension}`).join(', ');
     throw new RyokanError(
       'parameter',
-      msg('qemu.importExtension')`${key}: unknown extension of '${source}'. Supported: ${endings}`,
+      msg('qemu.importExtension')`${key}: unknown extension of '${source}'. Supported: ${extensions}`,
     );
   }
   return { name: source, path, format };

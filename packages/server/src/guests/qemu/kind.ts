@@ -2,7 +2,7 @@
 import { qemuUnusedKeys } from '@ryokan/api/schema/qemu-config.ts';
 import { fillImageVolume } from '../core/copy/volume-copy.ts';
 import type { GuestKind } from '../core/guest-kind.ts';
-import { inSnapshot, isVolumeKey, namesAnywhere, volumeOf } from './config-change.ts';
+import { inSnapshot, isVolumeKey, referencesVolume, volumeOf } from './config-change.ts';
 import { disksOf } from './copy/guest-disks.ts';
 import { formatDrive, parseDrive } from './drive-value.ts';
 import { cleanUpAfter, isRunning } from './lifecycle/process.ts';
@@ -15,11 +15,11 @@ export const qemuKind: GuestKind = {
   unusedKeys: qemuUnusedKeys,
   isVolumeKey,
   volumeOf,
-  namesAnywhere,
+  referencesVolume,
   inSnapshot,
   disksOf,
   // Drop the `format` option because the volume name implies it.
-  onVolume(key, text, volid, size) {
+  withVolume(key, text, volid, size) {
     const { format: _format, ...drive } = parseDrive(key, text);
     const sized = size === undefined || key.startsWith('unused') ? {} : { size };
     return formatDrive(key, { ...drive, file: volid, ...sized });
@@ -31,13 +31,14 @@ export const qemuKind: GuestKind = {
   // Clients request a format without checking that the storage supports it, so fall back to one that it does.
   // TPM state is always raw.
   copyFormat({ key, format }, { imageFormats }, wanted) {
-    const wish = key === 'tpmstate0' ? 'raw' : (wanted ?? format);
+    const preferred = key === 'tpmstate0' ? 'raw' : (wanted ?? format);
     // An encrypted disk never falls back to an unencrypted format.
-    if (wish === 'luks') return imageFormats.find((one) => one === wish);
+    if (preferred === 'luks') return imageFormats.find((candidate) => candidate === preferred);
     return (
-      imageFormats.find((one) => one === wish) ?? imageFormats.find((one) => qemuKind.formats.includes(one))
+      imageFormats.find((candidate) => candidate === preferred) ??
+      imageFormats.find((candidate) => qemuKind.formats.includes(candidate))
     );
   },
-  roomFor: async () => 0,
+  requiredImageSize: async () => 0,
   fill: (services, _vmid, plan, target, options) => fillImageVolume(services, plan, target, options),
 };

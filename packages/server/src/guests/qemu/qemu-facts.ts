@@ -8,25 +8,25 @@ export const qemuProgram = '/usr/bin/qemu-system-x86_64';
 /** Firmware directory of Debian's ovmf package. */
 export const ovmfFolder = '/usr/share/OVMF';
 
-let known: Promise<string> | undefined;
+let cachedVersion: Promise<string> | undefined;
 
 /**
  * Returns the installed QEMU version, such as `7.2.9`. Running QEMU takes at least 20 ms, so the result is
  * cached in `cacheFile` until the mtime or size of the binary changes.
  */
 export function qemuVersion(cacheFile: string): Promise<string> {
-  known ??= findVersion(cacheFile).catch((error: unknown) => {
-    known = undefined;
+  cachedVersion ??= findVersion(cacheFile).catch((error: unknown) => {
+    cachedVersion = undefined;
     throw error;
   });
-  return known;
+  return cachedVersion;
 }
 
 async function findVersion(cacheFile: string): Promise<string> {
   const { mtimeMs, size } = statSync(qemuProgram);
   const stamp = `${mtimeMs} ${size}`;
-  const [kept, version] = (readTextIfPresent(cacheFile) ?? '').split('\n');
-  if (kept === stamp && version) return version;
+  const [cachedStamp, version] = (readTextIfPresent(cacheFile) ?? '').split('\n');
+  if (cachedStamp === stamp && version) return version;
   const { stdout } = await run(qemuProgram, ['--version']);
   const found = /version (\d+\.\d+\.\d+)/.exec(stdout)?.[1] ?? '0.0.0';
   if (existsSync(dirname(cacheFile))) await writeFileAtomic(cacheFile, `${stamp}\n${found}\n`);

@@ -11,11 +11,11 @@ import {
   type DriveValue,
   formatDrive,
   isCdrom,
-  namesVolume,
   newVolumeRequest,
   parseDrive,
+  refersToVolume,
 } from './drive-value.ts';
-import { guestLock, withQmp } from './lifecycle/power.ts';
+import { withQmp, withVmLock } from './lifecycle/power.ts';
 import { isRunning } from './lifecycle/process.ts';
 import { rootNode } from './qmp/block-graph.ts';
 
@@ -23,7 +23,7 @@ import { rootNode } from './qmp/block-graph.ts';
  * Throws if a new disk is larger than the free space on its storage. Volumes are thin-provisioned, so a
  * smaller disk may still run out of space later, but a larger one could never fit.
  */
-export async function demandRoomFor(
+export async function assertSpaceForNewDisks(
   services: GuestServices,
   set: Readonly<Record<string, string>>,
 ): Promise<void> {
@@ -31,15 +31,15 @@ export async function demandRoomFor(
     if (!isVolumeKey(key)) continue;
     const request = newVolumeRequest(parseDrive(key, text));
     if (!request) continue;
-    services.storage.demandContent(request.storage, 'images');
+    services.storage.assertContentAllowed(request.storage, 'images');
     const { available } = await services.storage.summary(request.storage);
     const wanted = request.gib * 1024 ** 3;
     if (wanted > available)
-      throw noRoom(msg('qemu.diskOf')`${key}: a disk of`, request.storage, wanted, available);
+      throw noSpaceError(msg('qemu.diskOf')`${key}: a disk of`, request.storage, wanted, available);
   }
 }
 
-function noRoom(what: AnyText, storage: string, wanted: number, available: number): RyokanError {
+function noSpaceError(what: AnyText, storage: string, wanted: number, available: number): RyokanError {
   const gib = (bytes: number) => Number((bytes / 1024 ** 3).toFixed(1));
   return new RyokanError(
     'no-space',
@@ -80,7 +80,7 @@ export async function resizeTarget(
   if (request.digest !== undefined && request.digest !== guest.digest) throw digestMismatch();
   const text = guest.file.properties[request.disk];
   const drive = text === undefined ? undefined : parseDrive(request.disk, text);
-  if (!drive || !namesVolume(drive))
+  if (!drive || !refersToVolume(drive))
     throw new RyokanError('not-found', msg('qemu.noSuchDisk')`disk '${request.disk}' does not exist`);
   if (isCdrom(drive))
     throw new RyokanError('parameter', msg('qemu.cdromSize')`'${request.disk}' is a CD-ROM: it cannot grow`);
@@ -95,8 +95,8 @@ export async function resizeTarget(
     );
   }
   const { available } = await services.storage.summary(storage);
-  const more = wanted - present;
-  if (more > available) throw noRoom(`growing '${request.disk}' by`, storage, more, available);
+  const growth = wanted - present;
+  if (growth > available) throw noSpaceError(`growing '${request.disk}' by`, storage, growth, available);
   return { guest, drive, storage, present, wanted };
 }
 
@@ -107,7 +107,7 @@ export async function resizeDisk(
   context: ChangeContext & { user: string },
 ): Promise<void> {
   const { store, storage, paths } = services;
-  await guestLock(services, vmid, context, async () => {
+  await withVmLock(services, vmid, context, async () => {
     const { guest, drive, present, wanted } = await resizeTarget(services, vmid, request);
     if (wanted === present)
       return context.log(msg('storage.sameSize')`${request.disk} already has this size`);

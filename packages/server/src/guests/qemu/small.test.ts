@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { MemoryStore } from '../../config-store/memory-store.ts';
 import { formatSize, parseSize } from '../core/config/disk-size.ts';
-import { freshMac } from '../core/config/mac-address.ts';
+import { generateUniqueMac } from '../core/config/mac-address.ts';
 import { nextVmid } from '../core/next-vmid.ts';
 import { parseStartup } from '../startup-order.ts';
 import { parseCpuModels, parseMachines } from './capabilities.ts';
@@ -50,7 +50,7 @@ test.each(['02:12', '02:12:', '02:12:34:'])('generates MAC addresses with the pr
   await store.commit([], [{ path: 'datacenter.cfg', text: `keyboard: ja\nmac_prefix: ${prefix}\n` }], {
     author: 'test',
   });
-  const address = freshMac(store);
+  const address = generateUniqueMac(store);
   expect(address).toMatch(/^([0-9A-F]{2}:){5}[0-9A-F]{2}$/);
   expect(address.startsWith(prefix)).toBe(true);
 });
@@ -67,13 +67,13 @@ test("parses QEMU's lists of machine types and CPU models", () => {
   const machines = parseMachines(
     'pc                   Standard PC (alias of pc-i440fx-7.2)\npc-i440fx-2.12       Standard PC\npc-q35-7.2           Standard PC\n',
   );
-  expect(machines.map((one) => one.id)).toEqual(['pc-q35-7.2', 'pc-i440fx-2.12']);
+  expect(machines.map((machine) => machine.id)).toEqual(['pc-q35-7.2', 'pc-i440fx-2.12']);
   // Since version 9, QEMU no longer prints the architecture prefix.
   for (const start of ['x86 ', '  ']) {
     const models = ['EPYC                  (alias)', 'EPYC-v2  x', 'Skylake-Server  y', 'qemu64', 'max  z'];
     const list = models.map((model) => `${start}${model}\n`).join('');
     const cpus = parseCpuModels(`Available CPUs:\n${list}\nRecognized CPUID flags:\n  3dnow aes\n`);
-    expect(cpus.slice(cpus.findIndex((one) => one.name === 'max') + 1)).toEqual([
+    expect(cpus.slice(cpus.findIndex((cpu) => cpu.name === 'max') + 1)).toEqual([
       { name: 'EPYC', vendor: 'AuthenticAMD' },
       { name: 'Skylake-Server', vendor: 'GenuineIntel' },
       { name: 'qemu64', vendor: 'default' },

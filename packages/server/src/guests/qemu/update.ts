@@ -4,11 +4,11 @@ import { join } from 'node:path';
 import { digestMismatch, messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { qemuNetKeys } from '@ryokan/api/schema/qemu-config.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { rehearsed } from '../../config-store/dry-run.ts';
+import { skipInDryRun } from '../../config-store/dry-run.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
-import type { Problems } from '../core/config/hotplug-result.ts';
+import type { HotplugProblems } from '../core/config/hotplug-result.ts';
 import type { ChangeContext, GuestServices } from '../core/guest-services.ts';
-import { demandUnlocked, readGuest, type StoredGuest, writeGuest } from '../core/guest-store.ts';
+import { assertGuestUnlocked, readGuest, type StoredGuest, writeGuest } from '../core/guest-store.ts';
 import { approveScript } from '../core/hookscript.ts';
 import { hasChanges, recordChanges } from './cloud-init/changes.ts';
 import { cloudInitKey } from './cloud-init/drive.ts';
@@ -20,20 +20,20 @@ import {
   droppedVolumes,
   isVolumeKey,
   mergeChange,
-  namesAnywhere,
+  referencesVolume,
 } from './config-change.ts';
-import { demandDistinctVolumes, planVolumes, prepareDrive, removeVolumes } from './disks.ts';
+import { assertDistinctVolumes, planVolumes, prepareDrive, removeVolumes } from './disks.ts';
 import {
   formatDrive,
   isCdrom,
-  namesVolume,
   newVolumeRequest,
   parseDrive,
+  refersToVolume,
   salvageDrive,
 } from './drive-value.ts';
 import { guestAccount } from './guest-account.ts';
 import { hashGuestPassword } from './guest-password.ts';
-import { applyToRunning } from './hotplug/apply.ts';
+import { hotplugPendingChanges } from './hotplug/apply.ts';
 import { hotplugFeatures } from './hotplug-features.ts';
 import { withMac } from './lifecycle/create.ts';
 import { isRunning } from './lifecycle/process.ts';
@@ -55,32 +55,32 @@ export interface UpdateOptions {
  * rest stay pending until the next start. Returns the hotplug failures by key. Those changes also stay
  * pending.
  */
-export async function updateGuest(
+export async function updateVm(
   services: GuestServices,
   vmid: number,
   options: UpdateOptions,
   context: ChangeContext,
-): Promise<Problems> {
+): Promise<HotplugProblems> {
   const { store } = services;
   return services.locks.with(`qemu-${vmid}`, async () => {
-    const guest = changeableGuest(services, vmid, options);
+    const guest = requireChangeableVm(services, vmid, options);
     const running = isRunning(services.paths, vmid);
     const set = await prepareValues(services, vmid, options.change.set, guest.file.properties, context);
     const file = recordChanges(guest.file, mergeChange(guest.file, { ...options.change, set }, running));
-    demandDistinctVolumes(applyPending(file).properties);
+    assertDistinctVolumes(applyPending(file).properties);
     await writeGuest(store, guest, file, options.author);
     const dropped = droppedVolumes(guest.file.properties, file.properties);
     await removeVolumes(
       services,
       vmid,
-      dropped.filter((volid) => !namesAnywhere(file, volid)),
+      dropped.filter((volid) => !referencesVolume(file, volid)),
       context,
     );
     if (!running) return {};
     context.keep?.();
     const keys = [...options.change.delete, ...Object.keys(set)];
-    const problems = await applyToRunning(services, vmid, keys, options.author, context);
-    return { ...problems, ...(await showCloudInit(services, vmid, context)) };
+    const problems = await hotplugPendingChanges(services, vmid, keys, options.author, context);
+    return { ...problems, ...(await hotplugCloudInit(services, vmid, context)) };
   });
 }
 
@@ -90,32 +90,32 @@ export async function planUpdate(
   vmid: number,
   options: UpdateOptions,
 ): Promise<void> {
-  const guest = changeableGuest(services, vmid, options);
+  const guest = requireChangeableVm(services, vmid, options);
   planVolumes(options.change.set);
   const running = isRunning(services.paths, vmid);
   const file = recordChanges(guest.file, mergeChange(guest.file, options.change, running));
   await writeGuest(services.store, guest, file, options.author);
   for (const volid of droppedVolumes(guest.file.properties, file.properties))
-    if (!namesAnywhere(file, volid)) rehearsed(`removes the volume '${volid}'`);
+    if (!referencesVolume(file, volid)) skipInDryRun(`removes the volume '${volid}'`);
   if (running)
-    rehearsed('changes the running guest as far as it takes it; the rest waits for its next start');
+    skipInDryRun('changes the running guest as far as it takes it; the rest waits for its next start');
 }
 
 /** Reads the VM's config, and throws if the change is not allowed right now. */
-function changeableGuest(services: GuestServices, vmid: number, options: UpdateOptions): StoredGuest {
+function requireChangeableVm(services: GuestServices, vmid: number, options: UpdateOptions): StoredGuest {
   const guest = readGuest(services.store, 'qemu', services.settings.node, vmid);
   if (options.digest !== undefined && options.digest !== guest.digest) throw digestMismatch();
-  if (!options.skiplock && options.change.set.lock === undefined) demandUnlocked(guest.file.properties);
-  demandUnprotectedDisks(guest.file.properties, options.change);
+  if (!options.skiplock && options.change.set.lock === undefined) assertGuestUnlocked(guest.file.properties);
+  assertDisksUnprotected(guest.file.properties, options.change);
   return guest;
 }
 
 /** Regenerates the cloud-init image of a running VM immediately if `hotplug` includes `cloudinit`. */
-async function showCloudInit(
+async function hotplugCloudInit(
   services: GuestServices,
   vmid: number,
   context: ChangeContext,
-): Promise<Problems> {
+): Promise<HotplugProblems> {
   const { file } = readGuest(services.store, 'qemu', services.settings.node, vmid);
   const key = cloudInitKey(file.properties);
   if (key === undefined || !hasChanges(file)) return {};
@@ -147,7 +147,7 @@ async function prepareValues(
         services,
         vmid,
         key,
-        withPresentVolume(key, text, present[key]),
+        withExistingSize(key, text, present[key]),
         context,
       );
   }
@@ -168,7 +168,7 @@ function keepMac(store: ConfigStore, text: string, before: string | undefined): 
  * Carries over the stored `size` if the new value refers to the same volume and only changes options. A value
  * such as `local:32` replaces the disk and is returned unchanged.
  */
-function withPresentVolume(key: string, text: string, before: string | undefined): string {
+function withExistingSize(key: string, text: string, before: string | undefined): string {
   const drive = parseDrive(key, text);
   if (before === undefined || newVolumeRequest(drive)) return text;
   const old = salvageDrive(key, before);
@@ -177,7 +177,7 @@ function withPresentVolume(key: string, text: string, before: string | undefined
     : text;
 }
 
-function demandUnprotectedDisks(properties: Readonly<Record<string, string>>, change: ConfigChange): void {
+function assertDisksUnprotected(properties: Readonly<Record<string, string>>, change: ConfigChange): void {
   if (properties.protection !== '1') return;
   const disk = change.delete.find(
     (key) => isVolumeKey(key) && properties[key] !== undefined && ownsVolume(key, properties[key]),
@@ -194,5 +194,5 @@ function demandUnprotectedDisks(properties: Readonly<Record<string, string>>, ch
 
 function ownsVolume(key: string, text: string | undefined): boolean {
   const drive = salvageDrive(key, text ?? '');
-  return drive !== undefined && namesVolume(drive) && !isCdrom(drive);
+  return drive !== undefined && refersToVolume(drive) && !isCdrom(drive);
 }

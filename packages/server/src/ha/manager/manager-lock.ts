@@ -3,15 +3,15 @@
  * Safety does not depend on it, because each decision is a separate transaction.
  */
 
-import { keys, put, read, readAll, remove, sightPrefixes, unchanged } from '../../cluster/fencing/keys.ts';
-import type { HeartbeatSight } from '../../cluster/fencing/peer-liveness.ts';
+import { keys, livenessPrefixes, put, read, readAll, remove, unchanged } from '../../cluster/fencing/keys.ts';
+import type { PeerLiveness } from '../../cluster/fencing/peer-liveness.ts';
 import type { EtcdClient } from '../../config-store/etcd/client.ts';
 import type { TransactionResponse } from '../../config-store/etcd/wire.ts';
 import { toNumber } from '../../config-store/etcd/wire.ts';
 
 /** Time without a renewal after which another node may take over the lock. */
-const holdTime = 5000;
-const patience = 2000;
+const lockExpiryMs = 5000;
+const etcdTimeoutMs = 2000;
 
 export class ManagerLock {
   /** Revision of this node's last write to the lock key, or 0 if it does not hold the lock. */
@@ -20,7 +20,7 @@ export class ManagerLock {
   constructor(
     private readonly node: string,
     private readonly client: () => Pick<EtcdClient, 'request'> | undefined,
-    private readonly sight: Pick<HeartbeatSight, 'manager' | 'see' | 'seeAnswers'>,
+    private readonly liveness: Pick<PeerLiveness, 'manager' | 'see' | 'seeResponses'>,
   ) {}
 
   get isHeld(): boolean {
@@ -28,15 +28,19 @@ export class ManagerLock {
   }
 
   async hold(): Promise<boolean> {
-    const holder = this.sight.manager;
-    const isOthers = holder !== undefined && holder.revision !== this.revision && holder.node !== this.node;
-    if (this.revision === 0 && isOthers && performance.now() - holder.at < holdTime) return false;
+    const holder = this.liveness.manager;
+    const isHeldByOther =
+      holder !== undefined && holder.revision !== this.revision && holder.node !== this.node;
+    if (this.revision === 0 && isHeldByOther && performance.now() - holder.at < lockExpiryMs) return false;
     const before = this.revision === 0 ? (holder?.revision ?? 0) : this.revision;
-    const answer = await this.transact([put(keys.manager, this.node), ...sightPrefixes.map(readAll)], before);
-    this.revision = answer?.succeeded ? toNumber(answer.header?.revision) : 0;
-    if (answer?.succeeded) this.sight.seeAnswers(answer.responses);
-    for (const { response_range } of answer?.succeeded ? [] : (answer?.responses ?? []))
-      for (const found of response_range?.kvs ?? []) this.sight.see(found);
+    const response = await this.transact(
+      [put(keys.manager, this.node), ...livenessPrefixes.map(readAll)],
+      before,
+    );
+    this.revision = response?.succeeded ? toNumber(response.header?.revision) : 0;
+    if (response?.succeeded) this.liveness.seeResponses(response.responses);
+    for (const { response_range } of response?.succeeded ? [] : (response?.responses ?? []))
+      for (const found of response_range?.kvs ?? []) this.liveness.see(found);
     return this.isHeld;
   }
 
@@ -53,7 +57,7 @@ export class ManagerLock {
   ): Promise<TransactionResponse | undefined> {
     const request = { compare: [unchanged(keys.manager, revision)], success, failure: [read(keys.manager)] };
     return this.client()
-      ?.request<TransactionResponse>('/v3/kv/txn', request, Date.now() + patience)
+      ?.request<TransactionResponse>('/v3/kv/txn', request, Date.now() + etcdTimeoutMs)
       .catch(() => undefined);
   }
 }

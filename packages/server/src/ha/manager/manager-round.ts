@@ -34,7 +34,7 @@ export interface RoundView {
 }
 
 /** Upper bound on the state transitions of a service in one round. It is never reached in practice. */
-const mostSteps = 6;
+const maxSteps = 6;
 
 export class ManagerRound {
   private readonly view: RoundView;
@@ -58,7 +58,7 @@ export class ManagerRound {
       rules,
       seats: services.seats,
       usage,
-      obstacle: (sid, node) => env.obstacle(sid, node),
+      blockingReason: (sid, node) => env.blockingReason(sid, node),
     });
     this.view = { env, configuration, rules, services, nodes, placement, usage, memory, options };
     this.steps = new ServiceSteps(this.view);
@@ -69,11 +69,11 @@ export class ManagerRound {
     const { services, nodes } = this.view;
     const lines = this.env.commands();
     const commands = lines.flatMap((line) => this.read(line) ?? []);
-    for (const command of commands) this.obey(command);
+    for (const command of commands) this.applyCommand(command);
     if (this.disarm) this.proceedDisarming(this.disarm);
     else this.syncWithConfiguration();
     for (const command of commands) if ('sid' in command) this.steps.command(command);
-    for (let step = 0; step < mostSteps && this.steps.advance(this.disarm !== undefined); step++);
+    for (let step = 0; step < maxSteps && this.steps.advance(this.disarm !== undefined); step++);
     await this.steps.recover();
     if (!this.disarm) new Rebalancer(this.view).run();
     return {
@@ -114,7 +114,7 @@ export class ManagerRound {
    * Applies a command for a node or for HA as a whole. Service commands are applied later, after new services
    * have been added.
    */
-  private obey(command: CrmCommand): void {
+  private applyCommand(command: CrmCommand): void {
     if (command.kind === 'maintenance') this.view.nodes.request(command.node, command.on);
     if (command.kind === 'disarm') this.disarm = { mode: command.mode, state: 'disarming' };
     if (command.kind === 'arm') this.disarm = undefined;
@@ -148,7 +148,7 @@ export class ManagerRound {
   private proceedDisarming({ mode, state }: Disarm): void {
     if (state === 'disarmed') return;
     const { services, nodes } = this.view;
-    if (services.all.some((one) => isUnderWay.has(one.state))) return;
+    if (services.all.some((service) => transitionalStates.has(service.state))) return;
     for (const [sid, status] of services.entries()) {
       if (mode === 'ignore') services.remove(sid, 'HA is disarmed');
       else if (status.state !== 'freeze')
@@ -161,7 +161,7 @@ export class ManagerRound {
   }
 }
 
-const isUnderWay: ReadonlySet<string> = new Set([
+const transitionalStates: ReadonlySet<string> = new Set([
   'fence',
   'recovery',
   'migrate',
@@ -169,14 +169,14 @@ const isUnderWay: ReadonlySet<string> = new Set([
   'request_start_balance',
 ]);
 
-const known = new WeakMap<Configuration, { readonly nodes: string; readonly rules: EffectiveRules }>();
+const rulesCache = new WeakMap<Configuration, { readonly nodes: string; readonly rules: EffectiveRules }>();
 
 /** Returns the effective rules, cached until the config or the node list changes. */
 function rulesOf(configuration: Configuration, nodes: readonly string[]): EffectiveRules {
   const key = nodes.join(' ');
-  const before = known.get(configuration);
+  const before = rulesCache.get(configuration);
   if (before?.nodes === key) return before.rules;
   const rules = effectiveRules(configuration.rules, nodes);
-  known.set(configuration, { nodes: key, rules });
+  rulesCache.set(configuration, { nodes: key, rules });
   return rules;
 }

@@ -40,7 +40,7 @@ export interface ManagerMemory {
 }
 
 /** Interval at which an unchanged status is rewritten to show that the manager is alive. */
-const signOfLife = 10;
+const statusIntervalSeconds = 10;
 
 export class Manager {
   role: ManagerRole = 'wait_for_quorum';
@@ -53,10 +53,11 @@ export class Manager {
 
   async round(): Promise<void> {
     const { env } = this;
-    if (!env.hasQuorum()) return this.take(this.role === 'master' ? 'lost_manager_lock' : 'wait_for_quorum');
-    if (!this.isNeeded()) return this.take('slave');
-    if (!(await env.holdManagerLock())) return this.take('slave');
-    this.take('master');
+    if (!env.hasQuorum())
+      return this.setRole(this.role === 'master' ? 'lost_manager_lock' : 'wait_for_quorum');
+    if (!this.isNeeded()) return this.setRole('slave');
+    if (!(await env.holdManagerLock())) return this.setRole('slave');
+    this.setRole('master');
     const before = env.managerStatus();
     const round = new ManagerRound(env, before, this.memory, this.options);
     const { status, handledCommands, failures } = await round.run();
@@ -68,7 +69,7 @@ export class Manager {
   /** Releases the manager lock before a shutdown, so that another node can take over immediately. */
   async release(): Promise<void> {
     if (this.role !== 'master') return;
-    this.take('slave');
+    this.setRole('slave');
     await this.env.releaseManagerLock();
   }
 
@@ -81,7 +82,7 @@ export class Manager {
     );
   }
 
-  private take(role: ManagerRole): void {
+  private setRole(role: ManagerRole): void {
     if (role === this.role) return;
     this.env.log('info', `status change ${this.role} => ${role}`);
     this.role = role;
@@ -97,6 +98,6 @@ const newMemory = (): ManagerMemory => ({
 });
 
 function isSame(before: ManagerStatus, after: ManagerStatus): boolean {
-  if (after.timestamp - before.timestamp >= signOfLife) return false;
+  if (after.timestamp - before.timestamp >= statusIntervalSeconds) return false;
   return JSON.stringify({ ...before, timestamp: 0 }) === JSON.stringify({ ...after, timestamp: 0 });
 }

@@ -18,12 +18,14 @@ export class NodeTable {
     private readonly memory: ManagerMemory,
     private readonly options: ManagerOptions,
   ) {
-    const sights = env.nodes();
-    this.members = sights.map(({ name }) => name);
-    this.online = sights.filter(({ online }) => online).map(({ name }) => name);
+    const liveness = env.nodes();
+    this.members = liveness.map(({ name }) => name);
+    this.online = liveness.filter(({ online }) => online).map(({ name }) => name);
     this.before = before?.node_status ?? {};
     const requests = Object.entries(before?.node_request ?? {});
-    this.maintenance = new Set(requests.filter(([, one]) => one.maintenance === 1).map(([name]) => name));
+    this.maintenance = new Set(
+      requests.filter(([, request]) => request.maintenance === 1).map(([name]) => name),
+    );
     for (const name of this.online) memory.offlineSince.delete(name);
     const offline = [...this.members, ...Object.keys(this.before)].filter(
       (name) => !this.online.includes(name),

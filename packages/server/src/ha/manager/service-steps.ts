@@ -4,7 +4,7 @@ import { isRunning } from '../placement/load.ts';
 import type { AgentResult, ServiceState, ServiceStatus } from '../status.ts';
 import type { CrmCommand } from './crm-commands.ts';
 import type { RoundView } from './manager-round.ts';
-import type { Particulars } from './service-table.ts';
+import type { ServiceDetails } from './service-table.ts';
 
 type ServiceCommand = Extract<CrmCommand, { readonly sid: string }>;
 
@@ -65,9 +65,9 @@ export class ServiceSteps {
   }
 
   private step(sid: string, status: ServiceStatus, config: ServiceConfig, owner: string): void {
-    if (moving.has(status.state) && owner === status.target) return this.arrive(sid, status, config);
+    if (moving.has(status.state) && owner === status.target) return this.completeMove(sid, status, config);
     if (owner !== status.node) return this.adopt(sid, status, config, owner);
-    if (this.loseNode(sid, status) || this.freeze(sid, status)) return;
+    if (this.handleOfflineNode(sid, status) || this.freeze(sid, status)) return;
     switch (status.state) {
       case 'request_start':
         return this.requestStart(sid, status, config);
@@ -97,15 +97,16 @@ export class ServiceSteps {
    */
   private adopt(sid: string, status: ServiceStatus, config: ServiceConfig, owner: string): void {
     this.log('info', `service '${sid}' belongs to node '${owner}' now`);
-    const state = status.state === 'stopped' || status.state === 'error' ? status.state : resumed(config, {});
-    this.change(sid, state, { ...kept(status), node: owner });
+    const state =
+      status.state === 'stopped' || status.state === 'error' ? status.state : resumedState(config, {});
+    this.change(sid, state, { ...persistentDetails(status), node: owner });
   }
 
-  private loseNode(sid: string, status: ServiceStatus): boolean {
+  private handleOfflineNode(sid: string, status: ServiceStatus): boolean {
     const { nodes } = this.view;
     const { node, state } = status;
     if (!needsNode.has(state) || nodes.isOnline(node)) return false;
-    if (nodes.isLost(node)) this.change(sid, 'fence', keptInPlace(status));
+    if (nodes.isLost(node)) this.change(sid, 'fence', inPlaceDetails(status));
     return true;
   }
 
@@ -116,34 +117,35 @@ export class ServiceSteps {
     const { nodes } = this.view;
     const isSteady = ['request_start', 'started', 'request_stop', 'stopped'].includes(status.state);
     if (!isSteady || !nodes.isOnline(status.node) || nodes.agentMode(status.node) !== 'restart') return false;
-    this.change(sid, 'freeze', keptInPlace(status));
+    this.change(sid, 'freeze', inPlaceDetails(status));
     return true;
   }
 
   private thaw(sid: string, status: ServiceStatus, config: ServiceConfig): void {
     const { nodes } = this.view;
     if (!nodes.isOnline(status.node) || nodes.agentMode(status.node) === 'restart') return;
-    this.change(sid, resumed(config, status), keptInPlace(status));
+    this.change(sid, resumedState(config, status), inPlaceDetails(status));
   }
 
   private requestStart(sid: string, status: ServiceStatus, config: ServiceConfig): void {
     const { configuration, nodes, placement, env } = this.view;
     if (config.state !== 'started') return this.change(sid, 'request_stop');
     // The guest is already running. If it has to move, it is migrated live later.
-    if (isRunning(env.load(), sid, status.node)) return this.change(sid, 'started', kept(status));
+    if (isRunning(env.load(), sid, status.node))
+      return this.change(sid, 'started', persistentDetails(status));
     const mayStay =
       nodes.available.includes(status.node) && placement.refusal(sid, status.node) === undefined;
-    const isFree = configuration.scheduling.rebalanceOnStart && status.cmd === undefined;
+    const mayRebalance = configuration.scheduling.rebalanceOnStart && status.cmd === undefined;
     const verdict = placement.judge(sid, status.node);
-    const isRight = mayStay && (verdict === 'stay' || (verdict === 'should' && !config.failback));
-    if (isRight && !isFree) return this.change(sid, 'started', kept(status));
+    const isWellPlaced = mayStay && (verdict === 'stay' || (verdict === 'should' && !config.failback));
+    if (isWellPlaced && !mayRebalance) return this.change(sid, 'started', persistentDetails(status));
     const target = this.hasJustFailed(sid)
       ? undefined
-      : placement.choose(sid, isFree ? {} : { prefer: status.node });
+      : placement.choose(sid, mayRebalance ? {} : { prefer: status.node });
     if (target !== undefined && target !== status.node)
-      return this.change(sid, 'request_start_balance', { ...kept(status), target });
-    if (mayStay) return this.change(sid, 'started', kept(status));
-    if (!this.makeRoom(sid)) this.wait(sid, 'no node can start it at present');
+      return this.change(sid, 'request_start_balance', { ...persistentDetails(status), target });
+    if (mayStay) return this.change(sid, 'started', persistentDetails(status));
+    if (!this.evictBlocker(sid)) this.wait(sid, 'no node can start it at present');
   }
 
   private started(sid: string, status: ServiceStatus, config: ServiceConfig): void {
@@ -159,8 +161,13 @@ export class ServiceSteps {
     // The agent of a node that is shutting down stops its own services, and other nodes then take them over.
     if (nodes.agentMode(status.node) === 'shutdown') return;
     if (command)
-      return this.obey(sid, status, argument, command === 'migrate' ? this.usualMove(sid) : 'relocate');
-    this.improve(sid, services.get(sid) ?? status, config);
+      return this.executeMoveCommand(
+        sid,
+        status,
+        argument,
+        command === 'migrate' ? this.defaultMoveKind(sid) : 'relocate',
+      );
+    this.moveToBetterNode(sid, services.get(sid) ?? status, config);
   }
 
   /** Handles a start that failed after the agent used up its retries. */
@@ -181,30 +188,36 @@ export class ServiceSteps {
         'warning',
         `service ${sid} has failed to start on ${nodes}; trying again on node '${status.node}'`,
       );
-      return this.change(sid, 'started', { ...kept(status), failed_nodes: failed });
+      return this.change(sid, 'started', { ...persistentDetails(status), failed_nodes: failed });
     }
     this.log('warning', `starting service ${sid} on node '${status.node}' failed, relocating service.`);
-    this.change(sid, 'relocate', { ...kept(status), target, failed_nodes: failed });
+    this.change(sid, 'relocate', { ...persistentDetails(status), target, failed_nodes: failed });
     for (const other of placement.groupOf(sid))
       if (other !== sid) services.note(other, { cmd: ['migrate', target] });
   }
 
   /** Moves a running service if there is a better node for it. */
-  private improve(sid: string, status: ServiceStatus, config: ServiceConfig): void {
+  private moveToBetterNode(sid: string, status: ServiceStatus, config: ServiceConfig): void {
     const { services, nodes, placement } = this.view;
     const { node, maintenance_node: home } = status;
     if (this.hasJustFailed(sid)) return;
     if (home !== undefined && nodes.available.includes(home)) {
       if (home === node) services.note(sid, { maintenance_node: undefined });
-      else if (placement.refusal(sid, home) === undefined) return this.order(sid, home, this.usualMove(sid));
+      else if (placement.refusal(sid, home) === undefined)
+        return this.order(sid, home, this.defaultMoveKind(sid));
     }
     const verdict = placement.judge(sid, node);
     if (verdict === 'stay' || (verdict === 'should' && !config.failback)) return;
     const target = placement.choose(sid, { without: [node] });
     if (target === undefined)
       return this.wait(sid, `it should leave node '${node}', but no other node can run it`);
-    const isAway = nodes.isInMaintenance(node);
-    this.order(sid, target, this.usualMove(sid), isAway ? { maintenance_node: home ?? node } : {});
+    const isEvacuating = nodes.isInMaintenance(node);
+    this.order(
+      sid,
+      target,
+      this.defaultMoveKind(sid),
+      isEvacuating ? { maintenance_node: home ?? node } : {},
+    );
   }
 
   private requestStop(sid: string, status: ServiceStatus): void {
@@ -232,11 +245,16 @@ export class ServiceSteps {
     const [command, argument = ''] = status.cmd ?? [];
     if (command === 'stop') this.view.services.note(sid, { cmd: undefined });
     else if (command && this.view.nodes.isOnline(status.node))
-      return this.obey(sid, status, argument, 'relocate');
-    if (config.state === 'started') this.change(sid, 'request_start', kept(status));
+      return this.executeMoveCommand(sid, status, argument, 'relocate');
+    if (config.state === 'started') this.change(sid, 'request_start', persistentDetails(status));
   }
 
-  private obey(sid: string, status: ServiceStatus, target: string, kind: 'migrate' | 'relocate'): void {
+  private executeMoveCommand(
+    sid: string,
+    status: ServiceStatus,
+    target: string,
+    kind: 'migrate' | 'relocate',
+  ): void {
     const { nodes, placement } = this.view;
     // Check again, because the cluster may have changed since the command was accepted.
     const isPossible = nodes.available.includes(target) && placement.refusal(sid, target) === undefined;
@@ -256,18 +274,22 @@ export class ServiceSteps {
     this.change(sid, state, { maintenance_node, failed_nodes });
   }
 
-  private arrive(sid: string, status: ServiceStatus, config: ServiceConfig): void {
-    this.change(sid, wanted(config), { ...kept(status), node: status.target ?? status.node });
+  private completeMove(sid: string, status: ServiceStatus, config: ServiceConfig): void {
+    this.change(sid, targetState(config), {
+      ...persistentDetails(status),
+      node: status.target ?? status.node,
+    });
   }
 
   private fence(sid: string, status: ServiceStatus, config: ServiceConfig): void {
     const { nodes, env } = this.view;
     // The node was only briefly offline. Its agent restarts any guests that the guard killed in the meantime.
-    if (nodes.isOnline(status.node)) return this.change(sid, resumed(config, status), keptInPlace(status));
+    if (nodes.isOnline(status.node))
+      return this.change(sid, resumedState(config, status), inPlaceDetails(status));
     if (!env.isFenced(status.node)) return;
     this.log('info', `fencing: acknowledged - node '${status.node}' runs no HA guests`);
     this.fenced.set(sid, status.node);
-    this.change(sid, 'recovery', kept(status));
+    this.change(sid, 'recovery', persistentDetails(status));
   }
 
   /** Reassigns the services of fenced nodes to other nodes. */
@@ -277,18 +299,18 @@ export class ServiceSteps {
       const config = configuration.services.get(sid);
       if (status.state !== 'recovery' || config?.node !== status.node) continue;
       if (nodes.isOnline(status.node)) {
-        this.change(sid, resumed(config, status), kept(status));
+        this.change(sid, resumedState(config, status), persistentDetails(status));
         continue;
       }
       const target = placement.choose(sid);
       if (target === undefined) {
-        if (!this.makeRoom(sid)) this.wait(sid, 'no node can take it over at present');
+        if (!this.evictBlocker(sid)) this.wait(sid, 'no node can take it over at present');
         continue;
       }
       const move = { sid, from: status.node, to: target, epoch: env.epoch(sid) };
       if (!(await env.takeOver(move))) continue;
       this.log('info', `recover service '${sid}' from fenced node '${status.node}' to node '${target}'`);
-      this.change(sid, wanted(config), { ...kept(status), node: target });
+      this.change(sid, targetState(config), { ...persistentDetails(status), node: target });
     }
   }
 
@@ -297,7 +319,7 @@ export class ServiceSteps {
    * blocked too, its blocker is moved first. The remaining moves follow in later rounds while `sid` keeps
    * waiting.
    */
-  private makeRoom(sid: string, tried = new Set([sid])): boolean {
+  private evictBlocker(sid: string, tried = new Set([sid])): boolean {
     const { nodes, placement, services } = this.view;
     for (const node of nodes.available) {
       if (placement.refusal(sid, node) !== 'resource-affinity') continue;
@@ -315,11 +337,11 @@ export class ServiceSteps {
         tried.add(opponent);
         const target = placement.choose(opponent, { without: [node] });
         if (target === undefined) {
-          if (this.makeRoom(opponent, tried)) return true;
+          if (this.evictBlocker(opponent, tried)) return true;
           continue;
         }
         this.log('info', `service '${opponent}' makes room for '${sid}'`);
-        this.order(opponent, target, this.usualMove(opponent));
+        this.order(opponent, target, this.defaultMoveKind(opponent));
         return true;
       }
     }
@@ -330,14 +352,14 @@ export class ServiceSteps {
     sid: string,
     target: string,
     kind: 'migrate' | 'relocate',
-    particulars: Particulars = {},
+    details: ServiceDetails = {},
   ): void {
     this.log('info', `${kind} service '${sid}' to node '${target}'`);
-    this.change(sid, kind, { target, ...particulars });
+    this.change(sid, kind, { target, ...details });
   }
 
   /** Returns the default kind of move. Containers cannot be migrated live. */
-  private usualMove(sid: string): 'migrate' | 'relocate' {
+  private defaultMoveKind(sid: string): 'migrate' | 'relocate' {
     return sid.startsWith('vm:') ? 'migrate' : 'relocate';
   }
 
@@ -352,9 +374,9 @@ export class ServiceSteps {
     return time !== undefined && env.now() - time < options.moveRetry;
   }
 
-  private change(sid: string, state: ServiceState, particulars: Particulars = {}): void {
+  private change(sid: string, state: ServiceState, details: ServiceDetails = {}): void {
     this.view.memory.waiting.delete(sid);
-    this.view.services.change(sid, state, particulars);
+    this.view.services.change(sid, state, details);
   }
 
   /** Logs why a service cannot make progress, once per reason. */
@@ -370,13 +392,14 @@ export class ServiceSteps {
   }
 }
 
-const wanted = ({ state }: ServiceConfig): ServiceState => (state === 'started' ? 'started' : 'request_stop');
+const targetState = ({ state }: ServiceConfig): ServiceState =>
+  state === 'started' ? 'started' : 'request_stop';
 
 /**
  * Returns the state in which a service resumes on its current node. A guest that is not running goes through
  * placement first.
  */
-function resumed(config: ServiceConfig, { running }: Pick<ServiceStatus, 'running'>): ServiceState {
+function resumedState(config: ServiceConfig, { running }: Pick<ServiceStatus, 'running'>): ServiceState {
   if (config.state !== 'started') return 'request_stop';
   return running ? 'started' : 'request_start';
 }
@@ -385,13 +408,13 @@ function resumed(config: ServiceConfig, { running }: Pick<ServiceStatus, 'runnin
  * Like `persistentDetails`, but also records whether the service was running, so that it resumes on the same
  * node.
  */
-const keptInPlace = (status: ServiceStatus): Particulars => ({
-  ...kept(status),
+const inPlaceDetails = (status: ServiceStatus): ServiceDetails => ({
+  ...persistentDetails(status),
   running: status.state === 'started' || moving.has(status.state) ? 1 : status.running,
 });
 
 /** Returns the status fields that carry over to the next state until they have been acted on. */
-function kept(status: ServiceStatus | undefined): Particulars {
+function persistentDetails(status: ServiceStatus | undefined): ServiceDetails {
   if (!status) return {};
   const { cmd, failed_nodes, maintenance_node } = status;
   return { cmd, failed_nodes, maintenance_node };

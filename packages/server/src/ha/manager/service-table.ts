@@ -1,16 +1,16 @@
 /** Tracks the status of the services during one manager round, and the capacity they use on each node. */
 import type { ManagerEnv, Revised } from '../env.ts';
-import type { Seat } from '../placement/placement.ts';
+import type { ServiceLocation } from '../placement/placement.ts';
 import type { Usage } from '../placement/usage.ts';
 import type { ManagerStatus, ServiceState, ServiceStatus } from '../status.ts';
 
 /** Status fields that accompany a new state. All other fields of the old status are dropped. */
-export type Particulars = {
+export type ServiceDetails = {
   readonly [Key in keyof Omit<ServiceStatus, 'state' | 'uid'>]?: ServiceStatus[Key] | undefined;
 };
 
 /** States in which a guest is running, may still be running, or is about to start. */
-const seated: ReadonlySet<ServiceState> = new Set([
+const occupyingStates: ReadonlySet<ServiceState> = new Set([
   'started',
   'request_stop',
   'request_start_balance',
@@ -25,11 +25,11 @@ const seated: ReadonlySet<ServiceState> = new Set([
  * Returns whether the service counts toward its node's load. A service in the error state is running only if
  * it could not be stopped.
  */
-const takesRoom = ({ state, running }: ServiceStatus): boolean =>
-  seated.has(state) || (state === 'error' && running === 1);
+const occupiesNode = ({ state, running }: ServiceStatus): boolean =>
+  occupyingStates.has(state) || (state === 'error' && running === 1);
 
 export class ServiceTable {
-  readonly seats = new Map<string, Seat>();
+  readonly seats = new Map<string, ServiceLocation>();
   /** Nodes that each service's load is counted on. */
   private readonly places = new Map<string, readonly string[]>();
   private readonly services: Map<string, ServiceStatus>;
@@ -48,8 +48,8 @@ export class ServiceTable {
   ) {
     this.services = new Map(Object.entries(before?.value.service_status ?? {}));
     this.revision = before?.revision ?? 0;
-    usage.addOthers(this.services);
-    for (const [sid, status] of this.services) this.sit(sid, status);
+    usage.addUnmanagedGuests(this.services);
+    for (const [sid, status] of this.services) this.addLoad(sid, status);
   }
 
   get(sid: string): ServiceStatus | undefined {
@@ -70,16 +70,16 @@ export class ServiceTable {
   }
 
   remove(sid: string, reason: string): void {
-    this.leave(sid);
+    this.removeLoad(sid);
     this.services.delete(sid);
     this.env.log('info', `removing stale service '${sid}' (${reason})`);
   }
 
   /** Issues a new order to the agent. Only the node and the fields in `details` are kept. */
-  change(sid: string, state: ServiceState, particulars: Particulars = {}): void {
+  change(sid: string, state: ServiceState, details: ServiceDetails = {}): void {
     const before = this.services.get(sid);
     if (!before) return;
-    const after = withoutEmpty({ state, node: before.node, uid: this.nextUid(), ...particulars });
+    const after = withoutEmpty({ state, node: before.node, uid: this.nextUid(), ...details });
     this.put(sid, after);
     const change =
       before.state === state ? `new order '${state}'` : `state changed from '${before.state}' to '${state}'`;
@@ -87,9 +87,9 @@ export class ServiceTable {
   }
 
   /** Updates fields of the current order without issuing a new one. */
-  note(sid: string, particulars: Particulars): void {
+  note(sid: string, details: ServiceDetails): void {
     const before = this.services.get(sid);
-    if (before) this.put(sid, withoutEmpty({ ...before, ...particulars }));
+    if (before) this.put(sid, withoutEmpty({ ...before, ...details }));
   }
 
   toRecord(): Record<string, ServiceStatus> {
@@ -97,13 +97,13 @@ export class ServiceTable {
   }
 
   private put(sid: string, status: ServiceStatus): void {
-    this.leave(sid);
+    this.removeLoad(sid);
     this.services.set(sid, status);
-    this.sit(sid, status);
+    this.addLoad(sid, status);
   }
 
-  private sit(sid: string, status: ServiceStatus): void {
-    if (!takesRoom(status)) return;
+  private addLoad(sid: string, status: ServiceStatus): void {
+    if (!occupiesNode(status)) return;
     const { node, target, state } = status;
     this.seats.set(sid, { node, target });
     // A moving guest counts toward the load of both nodes.
@@ -113,7 +113,7 @@ export class ServiceTable {
     for (const place of places) this.usage.add(sid, place);
   }
 
-  private leave(sid: string): void {
+  private removeLoad(sid: string): void {
     for (const place of this.places.get(sid) ?? []) this.usage.remove(sid, place);
     this.places.delete(sid);
     this.seats.delete(sid);
@@ -139,7 +139,7 @@ function detailsOf(before: ServiceStatus, { state, node, target }: ServiceStatus
 }
 
 /** Drops undefined fields as JSON does, so that a status compares equal after being written and read back. */
-const withoutEmpty = (status: Particulars & Pick<ServiceStatus, 'state' | 'uid'>): ServiceStatus =>
+const withoutEmpty = (status: ServiceDetails & Pick<ServiceStatus, 'state' | 'uid'>): ServiceStatus =>
   Object.fromEntries(
     Object.entries(status).filter(([, value]) => value !== undefined),
   ) as unknown as ServiceStatus;

@@ -3,7 +3,7 @@
  * preview them.
  */
 
-import type { Present } from '../forecast.ts';
+import type { HaClusterState } from '../forecast.ts';
 import { effectiveRules } from './effective-rules.ts';
 import { Placement } from './placement.ts';
 import { bestMove, imbalanceOf } from './rebalance.ts';
@@ -17,9 +17,9 @@ export interface PlannedMove {
   readonly imbalance: number;
 }
 
-const mostMoves = 10;
+const maxMoves = 10;
 
-export function balancePlan(present: Present): {
+export function balancePlan(present: HaClusterState): {
   readonly imbalance: number;
   readonly moves: readonly PlannedMove[];
 } {
@@ -27,7 +27,7 @@ export function balancePlan(present: Present): {
   const { scheduling } = configuration;
   const nodes = present.nodes.filter(({ online }) => online).map(({ name }) => name);
   const usage = new Usage(scheduling.mode === 'static' ? 'static' : 'dynamic', load);
-  usage.addOthers(new Set());
+  usage.addUnmanagedGuests(new Set());
   const rules = effectiveRules(
     configuration.rules,
     present.nodes.map(({ name }) => name),
@@ -41,15 +41,15 @@ export function balancePlan(present: Present): {
     rules,
     seats,
     usage,
-    obstacle: present.obstacle,
+    blockingReason: present.blockingReason,
   });
   const imbalance = imbalanceOf(usage, nodes);
   const moves: PlannedMove[] = [];
-  const settled = new Set<string>();
-  while (moves.length < mostMoves && imbalanceOf(usage, nodes) > scheduling.threshold) {
+  const alreadyMoved = new Set<string>();
+  while (moves.length < maxMoves && imbalanceOf(usage, nodes) > scheduling.threshold) {
     const candidates = [...seats].flatMap(([sid, { node }]) => {
-      const group = placement.groupOf(sid).filter((one) => seats.has(one));
-      if (group[0] !== sid || settled.has(sid)) return [];
+      const group = placement.groupOf(sid).filter((member) => seats.has(member));
+      if (group[0] !== sid || alreadyMoved.has(sid)) return [];
       const targets = nodes.filter(
         (other) =>
           other !== node &&
@@ -60,7 +60,7 @@ export function balancePlan(present: Present): {
     });
     const move = bestMove(candidates, usage, nodes, scheduling);
     if (!move) break;
-    settled.add(move.sid);
+    alreadyMoved.add(move.sid);
     for (const sid of placement.groupOf(move.sid)) {
       if (!seats.has(sid)) continue;
       usage.shift(sid, move.from, move.to);

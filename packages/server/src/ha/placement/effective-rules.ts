@@ -38,7 +38,7 @@ class RuleCheck {
     this.dropDoubleNodeRules();
     this.dropContradictions();
     const nodeRules = this.nodeRules();
-    this.dropAgainstNodes(nodeRules);
+    this.dropUnsatisfiable(nodeRules);
     const groups = this.groups();
     const opponents = this.opponents(groups);
     return { nodeRules, groups, opponents, problems: this.problems };
@@ -64,7 +64,7 @@ class RuleCheck {
     this.drop((rule) => {
       if (rule.type !== 'node-affinity') return undefined;
       const other = all.find(
-        (one) => one !== rule && one.resources.some((sid) => rule.resources.includes(sid)),
+        (candidate) => candidate !== rule && candidate.resources.some((sid) => rule.resources.includes(sid)),
       );
       return (
         other && msg('ha.ruleSameResource')`rule '${other.id}' also assigns nodes to one of its resources`
@@ -78,37 +78,41 @@ class RuleCheck {
     this.drop((rule) => {
       if (rule.type !== 'resource-affinity') return undefined;
       const other = all.find(
-        (one) =>
-          one.affinity !== rule.affinity &&
-          one.resources.filter((sid) => rule.resources.includes(sid)).length >= 2,
+        (candidate) =>
+          candidate.affinity !== rule.affinity &&
+          candidate.resources.filter((sid) => rule.resources.includes(sid)).length >= 2,
       );
       return other && msg('ha.ruleContradiction')`it contradicts rule '${other.id}'`;
     });
     // Conflicts can also be transitive: A is with B, B is with C, but A must be apart from C.
     const groups = this.groups();
-    const torn = this.resourceRules().filter(
+    const violatedRules = this.resourceRules().filter(
       ({ affinity, resources }) =>
         affinity === 'negative' &&
         new Set(resources.map((sid) => groups.get(sid) ?? sid)).size < resources.length,
     );
     this.drop((rule) => {
       if (rule.type !== 'resource-affinity') return undefined;
-      const involved = torn.find((one) => one === rule || isTornBy(one, rule, groups));
+      const involved = violatedRules.find(
+        (negativeRule) => negativeRule === rule || isViolatedBy(negativeRule, rule, groups),
+      );
       const other =
-        involved === rule ? this.resourceRules().find((one) => isTornBy(rule, one, groups)) : involved;
+        involved === rule
+          ? this.resourceRules().find((candidate) => isViolatedBy(rule, candidate, groups))
+          : involved;
       return involved && msg('ha.ruleContradiction')`it contradicts rule '${other?.id ?? involved.id}'`;
     });
   }
 
-  private dropAgainstNodes(nodeRules: ReadonlyMap<string, NodeRule>): void {
+  private dropUnsatisfiable(nodeRules: ReadonlyMap<string, NodeRule>): void {
     this.drop((rule) => {
       if (rule.type !== 'resource-affinity') return undefined;
       const own = rule.resources.flatMap((sid) => nodeRules.get(sid) ?? []);
-      const graded = own.find((one) => new Set(one.nodes.values()).size > 1);
-      if (graded)
+      const prioritizedRule = own.find((nodeRule) => new Set(nodeRule.nodes.values()).size > 1);
+      if (prioritizedRule)
         return msg(
           'ha.rulePriorities',
-        )`rule '${graded.id}' gives nodes different priorities to one of its resources`;
+        )`rule '${prioritizedRule.id}' gives nodes different priorities to one of its resources`;
       const allowed = rule.resources.map((sid) => this.nodesOf(nodeRules.get(sid)));
       const isPossible =
         rule.affinity === 'positive'
@@ -155,10 +159,10 @@ class RuleCheck {
     const groupOf = (sid: string) => groups.get(sid) ?? [sid];
     for (const { affinity, resources } of this.resourceRules()) {
       if (affinity !== 'negative') continue;
-      for (const one of resources)
+      for (const resource of resources)
         for (const other of resources)
-          if (one !== other)
-            for (const sid of groupOf(one)) {
+          if (resource !== other)
+            for (const sid of groupOf(resource)) {
               const set = opponents.get(sid) ?? new Set();
               for (const opponent of groupOf(other)) set.add(opponent);
               opponents.set(sid, set);
@@ -177,7 +181,7 @@ class RuleCheck {
 /**
  * Returns whether `rule` is a positive rule whose group contains two resources that `negative` keeps apart.
  */
-function isTornBy(
+function isViolatedBy(
   negative: ResourceRule,
   rule: ResourceRule,
   groups: ReadonlyMap<string, readonly string[]>,

@@ -3,7 +3,7 @@ import type { EffectiveRules } from './effective-rules.ts';
 import type { Usage } from './usage.ts';
 
 /** Current node of a service and, if it is moving, its target node. */
-export interface Seat {
+export interface ServiceLocation {
   readonly node: string;
   readonly target?: string | undefined;
 }
@@ -13,13 +13,13 @@ export interface PlacementView {
   available(): readonly string[];
   readonly rules: EffectiveRules;
   /** Locations of the services that are running or about to start. */
-  readonly seats: ReadonlyMap<string, Seat>;
+  readonly seats: ReadonlyMap<string, ServiceLocation>;
   readonly usage: Usage;
   /** Returns why a node cannot run a guest. See `ManagerEnv`. */
-  obstacle(sid: string, node: string): string | undefined;
+  blockingReason(sid: string, node: string): string | undefined;
 }
 
-export interface Wishes {
+export interface PlacementPreferences {
   /** Nodes to exclude, because the service has to leave them. */
   readonly without?: readonly string[];
   /**
@@ -38,7 +38,7 @@ export class Placement {
   constructor(private readonly view: PlacementView) {}
 
   /** Returns the node on which a service should start, or undefined if no node is currently suitable. */
-  choose(sid: string, { without = [], failed = [], prefer }: Wishes = {}): string | undefined {
+  choose(sid: string, { without = [], failed = [], prefer }: PlacementPreferences = {}): string | undefined {
     const free = this.view
       .available()
       .filter((node) => !without.includes(node) && this.refusal(sid, node) === undefined);
@@ -60,14 +60,17 @@ export class Placement {
       this.meetsOpponent(sid, node, 'later')
     )
       return 'must';
-    const free = available.filter((one) => one === node || this.refusal(sid, one) === undefined);
+    const free = available.filter(
+      (candidate) => candidate === node || this.refusal(sid, candidate) === undefined,
+    );
     const best = this.preferred(sid, free);
     if (!best.includes(node)) {
       // Keeping the group together takes precedence. If some members are already on a better node, the others
       // must follow.
-      const isTorn =
-        best.some((one) => this.membersOn(sid, one) > 0) || !this.companionsAllow(sid, node, free);
-      return isTorn ? 'must' : 'should';
+      const isGroupSplit =
+        best.some((candidate) => this.membersOn(sid, candidate) > 0) ||
+        !this.companionsAllow(sid, node, free);
+      return isGroupSplit ? 'must' : 'should';
     }
     return this.companionsAllow(sid, node, best) ? 'stay' : 'must';
   }
@@ -75,9 +78,11 @@ export class Placement {
   /** Returns why the service, together with its group, may not run on the node, or undefined if it may. */
   refusal(sid: string, node: string): Refusal | undefined {
     const group = this.groupOf(sid);
-    if (group.some((one) => this.forbiddenByRule(one, node))) return 'node-affinity';
+    if (group.some((member) => this.forbiddenByRule(member, node))) return 'node-affinity';
     if (this.meetsOpponent(sid, node, 'now')) return 'resource-affinity';
-    return group.some((one) => this.view.obstacle(one, node) !== undefined) ? 'obstacle' : undefined;
+    return group.some((member) => this.view.blockingReason(member, node) !== undefined)
+      ? 'obstacle'
+      : undefined;
   }
 
   /** Returns whether the rules give `other` at least the same priority as `node`. */
@@ -94,8 +99,8 @@ export class Placement {
    * services that are leaving the node are ignored.
    */
   opponentsOn(sid: string, node: string, when: 'now' | 'later' = 'now'): string[] {
-    return [...(this.view.rules.opponents.get(sid) ?? [])].filter((one) => {
-      const seat = this.view.seats.get(one);
+    return [...(this.view.rules.opponents.get(sid) ?? [])].filter((opponent) => {
+      const seat = this.view.seats.get(opponent);
       if (!seat) return false;
       const { target = seat.node } = seat;
       return target === node || (when === 'now' && seat.node === node);
@@ -125,8 +130,8 @@ export class Placement {
     const group = this.groupOf(sid);
     const priority = (node: string) =>
       Math.min(
-        ...group.map((one) =>
-          this.view.rules.nodeRules.has(one) ? (this.priority(one, node) ?? -1) : Number.MAX_VALUE,
+        ...group.map((member) =>
+          this.view.rules.nodeRules.has(member) ? (this.priority(member, node) ?? -1) : Number.MAX_VALUE,
         ),
       );
     const highest = Math.max(...nodes.map(priority));
@@ -139,10 +144,10 @@ export class Placement {
    */
   private withCompanions(sid: string, nodes: readonly string[]): readonly string[] {
     const counts = nodes.map((node) => this.membersOn(sid, node));
-    const most = Math.max(...counts);
-    if (most <= 0) return nodes;
+    const maxCount = Math.max(...counts);
+    if (maxCount <= 0) return nodes;
     return nodes
-      .filter((_node, index) => counts[index] === most)
+      .filter((_node, index) => counts[index] === maxCount)
       .sort()
       .slice(0, 1);
   }
@@ -154,8 +159,8 @@ export class Placement {
   private membersOn(sid: string, node: string): number {
     const group = this.groupOf(sid);
     if (group.length < 2) return 0;
-    return group.filter((one) => {
-      const seat = this.view.seats.get(one);
+    return group.filter((member) => {
+      const seat = this.view.seats.get(member);
       return seat && (seat.target ?? seat.node) === node;
     }).length;
   }

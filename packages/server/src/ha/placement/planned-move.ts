@@ -1,6 +1,6 @@
 /** Checks a move that the user requested against the HA rules, before the move is ordered. */
 
-import type { Present } from '../forecast.ts';
+import type { HaClusterState } from '../forecast.ts';
 import { effectiveRules } from './effective-rules.ts';
 
 export interface PlannedMove {
@@ -13,7 +13,7 @@ export interface PlannedMove {
 }
 
 export function plannedMove(
-  { configuration, nodes, managerStatus }: Present,
+  { configuration, nodes, managerStatus }: HaClusterState,
   sid: string,
   node: string,
 ): PlannedMove {
@@ -23,21 +23,21 @@ export function plannedMove(
   );
   const group = rules.groups.get(sid) ?? [sid];
   const services = managerStatus?.value.service_status ?? {};
-  const forbidden = group.filter((one) => {
-    const rule = rules.nodeRules.get(one);
+  const forbidden = group.filter((member) => {
+    const rule = rules.nodeRules.get(member);
     return rule?.strict && rule.nodes.has(node) !== (rule.affinity === 'positive');
   });
-  const opponents = [...(rules.opponents.get(sid) ?? [])].filter((one) => {
-    const status = services[one];
+  const opponents = [...(rules.opponents.get(sid) ?? [])].filter((opponent) => {
+    const status = services[opponent];
     return (
       status !== undefined && status.state !== 'stopped' && (status.node === node || status.target === node)
     );
   });
   return {
-    companions: group.filter((one) => one !== sid && configuration.services.has(one)),
+    companions: group.filter((member) => member !== sid && configuration.services.has(member)),
     blocking: [
-      ...forbidden.map((one) => ({ sid: one, cause: 'node-affinity' as const })),
-      ...opponents.map((one) => ({ sid: one, cause: 'resource-affinity' as const })),
+      ...forbidden.map((member) => ({ sid: member, cause: 'node-affinity' as const })),
+      ...opponents.map((opponent) => ({ sid: opponent, cause: 'resource-affinity' as const })),
     ],
   };
 }

@@ -23,10 +23,10 @@ export class Rebalancer {
     const { configuration, memory, env, options, services } = this.view;
     const { scheduling } = configuration;
     if (!scheduling.autoRebalance || scheduling.mode === 'basic') return;
-    const isCalm = services.all.every(({ state }) =>
+    const isStable = services.all.every(({ state }) =>
       ['started', 'stopped', 'error', 'freeze'].includes(state),
     );
-    if (!isCalm || this.imbalance() <= scheduling.threshold) {
+    if (!isStable || this.imbalance() <= scheduling.threshold) {
       memory.imbalancedSince = undefined;
       return;
     }
@@ -59,10 +59,10 @@ export class Rebalancer {
   private candidates(): Candidate[] {
     const { services, configuration, placement, nodes } = this.view;
     return services.entries().flatMap(([sid, status]) => {
-      const group = placement.groupOf(sid).filter((one) => services.get(one));
+      const group = placement.groupOf(sid).filter((member) => services.get(member));
       if (group[0] !== sid || status.state !== 'started') return [];
       const isMovable = group.every(
-        (one) => services.get(one)?.running === 1 && configuration.services.get(one)?.autoRebalance,
+        (member) => services.get(member)?.running === 1 && configuration.services.get(member)?.autoRebalance,
       );
       if (!isMovable || !nodes.available.includes(status.node)) return [];
       const targets = nodes.available.filter(
@@ -88,9 +88,9 @@ export function imbalanceOf(usage: Usage, nodes: readonly string[]): number {
     const { cpu, memory } = usage.fill(node);
     return (cpu + memory) / 2;
   });
-  const average = fills.reduce((sum, one) => sum + one, 0) / Math.max(fills.length, 1);
+  const average = fills.reduce((sum, fill) => sum + fill, 0) / Math.max(fills.length, 1);
   if (average <= 0) return 0;
-  return Math.sqrt(fills.reduce((sum, one) => sum + (one - average) ** 2, 0) / fills.length) / average;
+  return Math.sqrt(fills.reduce((sum, fill) => sum + (fill - average) ** 2, 0) / fills.length) / average;
 }
 
 /** Returns the best move, or undefined if no single move improves the balance enough. */
@@ -149,7 +149,7 @@ function closestToIdeal(moves: readonly WeighedMove[]): WeighedMove | undefined 
     return { move, score: toBest + toWorst === 0 ? 1 : toWorst / (toBest + toWorst) };
   });
   return scored.reduce<(typeof scored)[number] | undefined>(
-    (best, one) => (!best || one.score > best.score + 1e-9 ? one : best),
+    (best, candidate) => (!best || candidate.score > best.score + 1e-9 ? candidate : best),
     undefined,
   )?.move;
 }

@@ -22,7 +22,7 @@ export class Usage {
    * Adds the load of running guests that are not under HA. The caller adds the HA `services` itself with
    * `add`. Nodes with a measured load are skipped, because the measurement already includes their guests.
    */
-  addOthers(services: { has(sid: string): boolean }): void {
+  addUnmanagedGuests(services: { has(sid: string): boolean }): void {
     for (const [sid, guest] of this.load.guests)
       if (guest.running && !services.has(sid) && !this.isMeasured(guest.node)) this.add(sid, guest.node);
   }
@@ -47,8 +47,8 @@ export class Usage {
     const cost = this.mode === 'basic' ? this.countOn : (node: string) => this.costOf(sid, node);
     let best: { readonly node: string; readonly cost: number } | undefined;
     for (const node of [...nodes].sort()) {
-      const own = cost(node);
-      if (!best || own < best.cost - 1e-9) best = { node, cost: own };
+      const nodeCost = cost(node);
+      if (!best || nodeCost < best.cost - 1e-9) best = { node, cost: nodeCost };
     }
     return best?.node;
   }
@@ -100,11 +100,11 @@ export class Usage {
     this.change(node, weight, 1);
     const fills = this.nodes.map((name) => this.fill(name));
     this.change(node, weight, -1);
-    const memory = fills.map((one) => one.memory);
-    const cpu = fills.map((one) => one.cpu);
-    return 8 * Math.max(...memory) + 4 * squareMean(memory) + 2 * Math.max(...cpu) + squareMean(cpu);
+    const memory = fills.map((fill) => fill.memory);
+    const cpu = fills.map((fill) => fill.cpu);
+    return 8 * Math.max(...memory) + 4 * rootMeanSquare(memory) + 2 * Math.max(...cpu) + rootMeanSquare(cpu);
   }
 }
 
-const squareMean = (values: readonly number[]): number =>
+const rootMeanSquare = (values: readonly number[]): number =>
   Math.sqrt(values.reduce((sum, value) => sum + value ** 2, 0) / Math.max(values.length, 1));

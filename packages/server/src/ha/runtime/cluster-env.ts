@@ -5,34 +5,34 @@
 import { uptime } from 'node:os';
 import { messageOf } from '@ryokan/api/errors.ts';
 import { keys, put, unchanged } from '../../cluster/fencing/keys.ts';
-import { HeartbeatSight } from '../../cluster/fencing/peer-liveness.ts';
+import { PeerLiveness } from '../../cluster/fencing/peer-liveness.ts';
 import { clusterTls } from '../../cluster/pki/cluster-certificates.ts';
 import { datacenterOption } from '../../config-store/documents/datacenter-options.ts';
 import { EtcdClient } from '../../config-store/etcd/client.ts';
 import type { TransactionResponse } from '../../config-store/etcd/wire.ts';
 import type { Write } from '../../config-store/store.ts';
-import { guestOwner, lockOf, unlocked } from '../../guests/core/guest-store.ts';
+import { guestOwner, lockOf, withoutConfigLock } from '../../guests/core/guest-store.ts';
 import { epochOf } from '../../guests/core/ha-start.ts';
 import { handOver } from '../../guests/core/ownership.ts';
 import type { Services } from '../../guests/core/services.ts';
 import { kindOf } from '../../guests/guest-kinds.ts';
 import { notify } from '../../notifications/outbox.ts';
 import { type Configuration, haPaths, readConfiguration, vmidOf } from '../configuration.ts';
-import type { Ending, Env, NodeSight, Outcome, Revised, Sid, Work } from '../env.ts';
+import type { Ending, Env, NodeLiveness, Outcome, Revised, Sid, Work } from '../env.ts';
 import { ManagerLock } from '../manager/manager-lock.ts';
 import type { Load } from '../placement/load.ts';
 import type { AgentStatus, ManagerStatus } from '../status.ts';
 import { failureEvent, type NodeFailure } from './failure-report.ts';
-import { GuestWork } from './guest-actions.ts';
-import { nodeObstacle } from './node-eligibility.ts';
+import { GuestActions } from './guest-actions.ts';
+import { nodeBlockingReason } from './node-eligibility.ts';
 import { Protection } from './protection.ts';
 
 /**
  * Time without a heartbeat after which a node counts as offline. It allows for an etcd leader election, which
  * delays the heartbeats of all nodes.
  */
-const offlineAfter = 5000;
-const patience = 2000;
+const offlineAfterMs = 5000;
+const etcdTimeoutMs = 2000;
 const author = 'ha';
 
 export interface ClusterEnvParts {
@@ -42,18 +42,18 @@ export interface ClusterEnvParts {
   readonly hasQuorum: () => boolean;
   readonly load: () => Load;
   /** Called on any event that the manager or the agent may be waiting for. */
-  readonly onNews: () => void;
+  readonly onChange: () => void;
 }
 
 export class ClusterEnv implements Env {
   readonly node: string;
   readonly protection: Protection;
   private readonly services: Services;
-  private readonly sight: HeartbeatSight;
+  private readonly liveness: PeerLiveness;
   private readonly lock: ManagerLock;
-  private readonly work: GuestWork;
+  private readonly work: GuestActions;
   private client: { readonly etcd: EtcdClient; readonly connection: string } | undefined;
-  private known: { readonly key: string; readonly value: Configuration } | undefined;
+  private cachedConfiguration: { readonly key: string; readonly value: Configuration } | undefined;
   private readonly parsed = new Map<string, { readonly revision: number; readonly value: unknown }>();
   private end: Ending | undefined;
   private stopWatches: readonly (() => void)[] = [];
@@ -61,28 +61,28 @@ export class ClusterEnv implements Env {
   constructor(private readonly parts: ClusterEnvParts) {
     this.services = parts.services;
     this.node = parts.services.settings.node;
-    this.sight = new HeartbeatSight(parts.onNews);
+    this.liveness = new PeerLiveness(parts.onChange);
     this.protection = new Protection(parts.services);
-    this.lock = new ManagerLock(this.node, () => this.etcd(), this.sight);
-    this.work = new GuestWork(parts.services, parts.onNews);
+    this.lock = new ManagerLock(this.node, () => this.etcd(), this.liveness);
+    this.work = new GuestActions(parts.services, parts.onChange);
   }
 
   open(): void {
     this.protection.open();
-    void this.sight.follow(() => this.etcd());
+    void this.liveness.follow(() => this.etcd());
     const { store } = this.services;
     this.stopWatches = [
-      store.watch('ha/', () => this.parts.onNews()),
+      store.watch('ha/', () => this.parts.onChange()),
       // Watch the status reports of the agents.
       store.watch('nodes/', (changes) => {
-        if (changes.some(({ path }) => path.endsWith('/lrm_status'))) this.parts.onNews();
+        if (changes.some(({ path }) => path.endsWith('/lrm_status'))) this.parts.onChange();
       }),
     ];
   }
 
   close(): void {
     this.protection.close();
-    this.sight.close();
+    this.liveness.close();
     for (const stop of this.stopWatches) stop();
     this.client?.etcd.close();
   }
@@ -93,7 +93,7 @@ export class ClusterEnv implements Env {
    */
   prepareEnd(end: Ending | undefined): void {
     this.end = end;
-    this.parts.onNews();
+    this.parts.onChange();
   }
 
   /**
@@ -131,8 +131,9 @@ export class ClusterEnv implements Env {
       head.replace(/ /g, ''),
     );
     const key = JSON.stringify([documents, sids.map(nodeOf)]);
-    if (this.known?.key !== key) this.known = { key, value: readConfiguration(documents, nodeOf) };
-    return this.known.value;
+    if (this.cachedConfiguration?.key !== key)
+      this.cachedConfiguration = { key, value: readConfiguration(documents, nodeOf) };
+    return this.cachedConfiguration.value;
   }
 
   log(level: 'info' | 'warning' | 'error', text: string): void {
@@ -140,16 +141,16 @@ export class ClusterEnv implements Env {
     log[level === 'warning' ? 'warn' : level]({ part: 'ha' }, text);
   }
 
-  nodes(): NodeSight[] {
+  nodes(): NodeLiveness[] {
     const members = Object.keys(this.services.membership.members?.nodes ?? { [this.node]: undefined });
     return members.map((name) => ({ name, online: this.isOnline(name) }));
   }
 
   private isOnline(name: string): boolean {
     if (!this.isClustered) return name === this.node;
-    if (this.sight.fences.has(name)) return false;
-    const silence = this.sight.silence(name);
-    if (silence !== undefined) return silence < offlineAfter;
+    if (this.liveness.fences.has(name)) return false;
+    const silence = this.liveness.silence(name);
+    if (silence !== undefined) return silence < offlineAfterMs;
     return name === this.node || this.parts.isOnline(name);
   }
 
@@ -160,7 +161,7 @@ export class ClusterEnv implements Env {
 
   releaseManagerLock = (): Promise<void> => this.lock.release();
 
-  isFenced = (node: string): boolean => this.sight.fences.has(node);
+  isFenced = (node: string): boolean => this.liveness.fences.has(node);
 
   commands = (): readonly string[] => lines(this.services.store.get(haPaths.commands)?.text);
 
@@ -173,17 +174,17 @@ export class ClusterEnv implements Env {
     const { store } = this.services;
     const queue = store.get(haPaths.commands);
     const rest = lines(queue?.text).slice(handledCommands);
-    const taken: Write[] =
+    const queueWrites: Write[] =
       handledCommands === 0
         ? []
         : [{ path: haPaths.commands, text: rest.length === 0 ? null : `${rest.join('\n')}\n` }];
     const conditions = [
       { path: haPaths.managerStatus, revision },
-      ...(taken.length === 0 ? [] : [{ path: haPaths.commands, revision: queue?.revision ?? 0 }]),
+      ...(queueWrites.length === 0 ? [] : [{ path: haPaths.commands, revision: queue?.revision ?? 0 }]),
     ];
     return this.commit(conditions, [
       { path: haPaths.managerStatus, text: `${JSON.stringify(status)}\n` },
-      ...taken,
+      ...queueWrites,
     ]);
   }
 
@@ -197,13 +198,13 @@ export class ClusterEnv implements Env {
     const vmid = vmidOf(sid);
     const owner = guestOwner(store, vmid);
     if (owner?.node !== from || epochOf(store, vmid) !== epoch) return false;
-    if (!this.sight.guarded(from).has(vmid)) {
+    if (!this.liveness.guarded(from).has(vmid)) {
       this.log('warning', `the guard of node '${from}' did not know of '${sid}': it may still run there`);
       return false;
     }
     if (!(await this.confirmFence(from)) || epochOf(store, vmid) !== epoch) return false;
     try {
-      await handOver(store, { type: owner.type, vmid, from, to }, author, unlocked);
+      await handOver(store, { type: owner.type, vmid, from, to }, author, withoutConfigLock);
       return true;
     } catch (error) {
       this.log('warning', `'${sid}' was not taken over: ${messageOf(error)}`);
@@ -212,7 +213,7 @@ export class ClusterEnv implements Env {
   }
 
   private async confirmFence(node: string): Promise<boolean> {
-    const fence = this.sight.fences.get(node);
+    const fence = this.liveness.fences.get(node);
     if (!fence) return false;
     const { by, time, revision } = fence;
     const request = {
@@ -220,15 +221,15 @@ export class ClusterEnv implements Env {
       success: [put(keys.fence(node), JSON.stringify({ by, time }))],
       failure: [],
     };
-    const answer = await this.etcd()
-      ?.request<TransactionResponse>('/v3/kv/txn', request, Date.now() + patience)
+    const response = await this.etcd()
+      ?.request<TransactionResponse>('/v3/kv/txn', request, Date.now() + etcdTimeoutMs)
       .catch(() => undefined);
-    return answer?.succeeded === true;
+    return response?.succeeded === true;
   }
 
   reportFailure(failure: NodeFailure): void {
     // A node that fenced itself has shut down cleanly.
-    if (this.sight.fences.get(failure.node)?.by === failure.node) return;
+    if (this.liveness.fences.get(failure.node)?.by === failure.node) return;
     notify(this.services, failureEvent(failure, Date.now())).catch((error: unknown) =>
       this.log('warning', `nobody was told of the failure of node '${failure.node}': ${messageOf(error)}`),
     );
@@ -237,10 +238,10 @@ export class ClusterEnv implements Env {
   epoch = (sid: Sid): number => epochOf(this.services.store, vmidOf(sid));
   load = (): Load => this.parts.load();
 
-  obstacle(sid: Sid, node: string): string | undefined {
+  blockingReason(sid: Sid, node: string): string | undefined {
     const vmid = vmidOf(sid);
     const owner = guestOwner(this.services.store, vmid)?.node;
-    return nodeObstacle(this.services, vmid, node, owner !== undefined && this.isOnline(owner));
+    return nodeBlockingReason(this.services, vmid, node, owner !== undefined && this.isOnline(owner));
   }
 
   writeAgentStatus = (status: AgentStatus): Promise<boolean> =>
@@ -250,19 +251,20 @@ export class ClusterEnv implements Env {
     return !this.isClustered || this.protection.hold();
   }
 
-  isGuarded = (sid: Sid): boolean => !this.isClustered || this.sight.guarded(this.node).has(vmidOf(sid));
+  isGuarded = (sid: Sid): boolean => !this.isClustered || this.liveness.guarded(this.node).has(vmidOf(sid));
 
   /**
    * The guard keeps running on a node without HA guests, because it measures how long the other nodes have
    * been silent.
    */
-  async releaseProtection(guestsStay: boolean): Promise<void> {
-    if (this.isClustered && (this.end !== undefined || guestsStay)) await this.endGuard(guestsStay);
+  async releaseProtection(keepGuestsRunning: boolean): Promise<void> {
+    if (this.isClustered && (this.end !== undefined || keepGuestsRunning))
+      await this.endGuard(keepGuestsRunning);
   }
 
-  private async endGuard(guestsStay: boolean): Promise<boolean> {
+  private async endGuard(keepGuestsRunning: boolean): Promise<boolean> {
     try {
-      await this.protection.release(guestsStay);
+      await this.protection.release(keepGuestsRunning);
       return true;
     } catch (error) {
       this.log('warning', messageOf(error));

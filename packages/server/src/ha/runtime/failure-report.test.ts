@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { play, textOfLine } from '../simulator/play.ts';
+import { formatLogLine, play } from '../simulator/play.ts';
 import { readScenario } from '../simulator/scenario.ts';
 
 const scenario = (commands: unknown): Record<string, unknown> => ({
@@ -15,7 +15,7 @@ async function emails(commands: unknown): Promise<string[]> {
   const files = scenario(commands);
   const read = (name: string) => (files[name] === undefined ? undefined : JSON.stringify(files[name]));
   const log: string[] = [];
-  await play(readScenario(read), { timing: 'ryokan', log: (line) => log.push(textOfLine(line)) });
+  await play(readScenario(read), { timing: 'ryokan', log: (line) => log.push(formatLogLine(line)) });
   return log.filter((line) => line.includes('email:')).map((line) => line.slice(line.indexOf('email:')));
 }
 

@@ -9,7 +9,7 @@ import { lxcMigrate } from '@ryokan/api/methods/migration/lxc-migration.ts';
 import { qemuMigrate } from '@ryokan/api/methods/migration/qemu-migration.ts';
 import { nodeReplicationRun } from '@ryokan/api/methods/migration/replication.ts';
 import { qemuShutdown, qemuStart, qemuStop } from '@ryokan/api/methods/qemu/qemu.ts';
-import { demandUnlocked, guestOwner } from '../../guests/core/guest-store.ts';
+import { assertGuestUnlocked, guestOwner } from '../../guests/core/guest-store.ts';
 import { epochOf } from '../../guests/core/ha-start.ts';
 import { handOver } from '../../guests/core/ownership.ts';
 import type { Services } from '../../guests/core/services.ts';
@@ -25,9 +25,9 @@ const methods = {
   lxc: { start: lxcStart, stop: lxcStop, shutdown: lxcShutdown },
 } as const;
 /** Maximum number of outcomes to keep. */
-const mostOutcomes = 1000;
+const maxOutcomes = 1000;
 
-export class GuestWork {
+export class GuestActions {
   private readonly outcomes = new Map<string, Outcome>();
 
   constructor(
@@ -42,12 +42,12 @@ export class GuestWork {
   begin(work: Work): void {
     this.outcomes.set(work.id, 'running');
     for (const [id, outcome] of this.outcomes)
-      if (this.outcomes.size > mostOutcomes && outcome !== 'running') this.outcomes.delete(id);
+      if (this.outcomes.size > maxOutcomes && outcome !== 'running') this.outcomes.delete(id);
     const end = (outcome: Outcome) => {
       this.outcomes.set(work.id, outcome);
       this.onEnd();
     };
-    this.carryOut(work).then(end, (error: unknown) => {
+    this.execute(work).then(end, (error: unknown) => {
       const reason = messageOf(error);
       this.services.log.warn({ sid: work.sid, work: work.kind, reason }, 'HA could not carry this out');
       end(this.isOurs(work) ? 'failed' : 'stale');
@@ -58,7 +58,7 @@ export class GuestWork {
     return guestOwner(this.services.store, vmidOf(sid))?.node === this.services.settings.node;
   }
 
-  private async carryOut(work: Work): Promise<Outcome> {
+  private async execute(work: Work): Promise<Outcome> {
     const { store } = this.services;
     const vmid = vmidOf(work.sid);
     // The start checks the owner and epoch again in its own transaction (guests/core/ha-start.ts).
@@ -71,38 +71,42 @@ export class GuestWork {
   private async start(vmid: number): Promise<Outcome> {
     const { tasks, settings } = this.services;
     const { start } = this.methodsOf(vmid);
-    return this.ended(await tasks.start(start, { node: settings.node, vmid }, author));
+    return this.waitForTask(await tasks.start(start, { node: settings.node, vmid }, author));
   }
 
   private async stop(vmid: number, timeout: number | undefined): Promise<Outcome> {
     const { tasks, settings } = this.services;
     const { stop, shutdown } = this.methodsOf(vmid);
     const target = { node: settings.node, vmid };
-    const patience = timeout === undefined ? {} : { timeout };
-    return this.ended(
+    const timeoutOption = timeout === undefined ? {} : { timeout };
+    return this.waitForTask(
       timeout === 0
         ? await tasks.start(stop, { ...target, 'overrule-shutdown': true }, author)
-        : await tasks.start(shutdown, { ...target, ...patience, forceStop: true }, author),
+        : await tasks.start(shutdown, { ...target, ...timeoutOption, forceStop: true }, author),
     );
   }
 
   private async move(vmid: number, to: string, isOnline: boolean): Promise<Outcome> {
     const { store, tasks, settings, paths } = this.services;
     const runs = () => kindOf(this.services, vmid).isRunning(paths, vmid);
-    const job = replicationJobs(store).find((one) => one.vmid === vmid && one.target === to);
+    const job = replicationJobs(store).find(
+      (candidate) => candidate.vmid === vmid && candidate.target === to,
+    );
     // Replicate before stopping the guest, to shorten the downtime.
     if (job && runs() && !isOnline)
-      await this.ended(await tasks.start(nodeReplicationRun, { node: settings.node, id: job.id }, author));
+      await this.waitForTask(
+        await tasks.start(nodeReplicationRun, { node: settings.node, id: job.id }, author),
+      );
     if (runs() && !isOnline && (await this.stop(vmid, undefined)) === 'failed') return 'failed';
     const from = settings.node;
     if (!this.isContainer(vmid))
-      return this.ended(
+      return this.waitForTask(
         await tasks.start(qemuMigrate, { node: from, vmid, target: to, online: runs() }, author),
       );
-    if (job) return this.ended(await tasks.start(lxcMigrate, { node: from, vmid, target: to }, author));
+    if (job) return this.waitForTask(await tasks.start(lxcMigrate, { node: from, vmid, target: to }, author));
     // All volumes must be on shared storage, because the target would otherwise have been rejected.
     await handOver(store, { type: 'lxc', vmid, from, to }, author, (file) => {
-      demandUnlocked(file.properties, 'lxc');
+      assertGuestUnlocked(file.properties, 'lxc');
       return file;
     });
     return 'done';
@@ -116,7 +120,7 @@ export class GuestWork {
     return methods[guestOwner(this.services.store, vmid)?.type ?? 'qemu'];
   }
 
-  private async ended(upid: string): Promise<Outcome> {
+  private async waitForTask(upid: string): Promise<Outcome> {
     const { status = '' } = await this.services.tasks.wait(upid);
     return status === 'OK' || status.startsWith('WARNINGS') ? 'done' : 'failed';
   }

@@ -6,15 +6,15 @@ import type { Env } from '../env.ts';
 import { Manager } from '../manager/manager.ts';
 
 /** Normal interval between rounds, and the minimum interval when an event triggers a round early. */
-const every = 1000;
-const soonest = 100;
+const roundIntervalMs = 1000;
+const minIntervalMs = 100;
 
-export class HaRounds {
+export class HaLoop {
   readonly manager: Manager;
   readonly agent: Agent;
   private running: Promise<void> | undefined;
   private closed = false;
-  private news = new AbortController();
+  private wakeUp = new AbortController();
 
   constructor(env: Env) {
     this.manager = new Manager(env);
@@ -27,7 +27,7 @@ export class HaRounds {
 
   /** Triggers the next round early because something has changed. */
   wake(): void {
-    this.news.abort();
+    this.wakeUp.abort();
   }
 
   /** Stops after the current round. Guests and the guard process are left running. */
@@ -42,22 +42,22 @@ export class HaRounds {
    * Waits until HA no longer needs this node. Returns false if that takes longer than `timeoutMs`. Call it
    * before a daemon restart or node shutdown, once `env.ending()` reports it.
    */
-  async untilDone(patience: number): Promise<boolean> {
-    const end = Date.now() + patience;
-    while (!this.agent.isDone() && Date.now() < end) await sleep(every / 4);
+  async waitForDone(timeoutMs: number): Promise<boolean> {
+    const end = Date.now() + timeoutMs;
+    while (!this.agent.isDone() && Date.now() < end) await sleep(roundIntervalMs / 4);
     return this.agent.isDone();
   }
 
   private async run(): Promise<void> {
     while (!this.closed) {
       const begin = Date.now();
-      this.news = new AbortController();
+      this.wakeUp = new AbortController();
       // A failure in the manager must not block the agent, and vice versa.
       await this.manager.round().catch((error: unknown) => recordUnexpected(error, 'the HA manager'));
       await this.agent.round().catch((error: unknown) => recordUnexpected(error, 'the HA agent'));
-      await sleep(soonest, undefined, { ref: false });
-      const rest = Math.max(0, every - (Date.now() - begin));
-      await sleep(rest, undefined, { ref: false, signal: this.news.signal }).catch(() => {});
+      await sleep(minIntervalMs, undefined, { ref: false });
+      const rest = Math.max(0, roundIntervalMs - (Date.now() - begin));
+      await sleep(rest, undefined, { ref: false, signal: this.wakeUp.signal }).catch(() => {});
     }
   }
 }

@@ -5,14 +5,14 @@ import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { guestOwner, readGuest } from '../../guests/core/guest-store.ts';
 import { kindOf } from '../../guests/guest-kinds.ts';
 import { hasDevice, nodeDevices } from '../../migration/qemu/node-devices.ts';
-import { replicaObstacle, replicationJobs } from '../../replication/jobs.ts';
+import { replicaBlockingReason, replicationJobs } from '../../replication/jobs.ts';
 import { isForNode, isOn, isShared } from '../../storage/storage-config.ts';
 
 /**
  * Returns why the node cannot run the guest, or undefined if no reason is known. `isPlanned` means that the
  * guest's node is online and will update the replica before the move, so the replica's age does not matter.
  */
-export function nodeObstacle(
+export function nodeBlockingReason(
   services: GuestServices,
   vmid: number,
   node: string,
@@ -32,7 +32,7 @@ export function nodeObstacle(
     const isReplicated = replicationJobs(store).some((job) => job.vmid === vmid && job.target === node);
     if (isReplicated && local.length > 0) {
       const volids = local.map(({ volid }) => volid);
-      const problem = replicaObstacle(store, { vmid, node, volids, atAnyAge: isPlanned });
+      const problem = replicaBlockingReason(store, { vmid, node, volids, atAnyAge: isPlanned });
       if (problem) return String(problem);
     }
     for (const { key, volid } of disks) {

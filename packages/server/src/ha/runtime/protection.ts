@@ -7,11 +7,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { messageOf, RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import {
-  askGuard,
   endGuard,
   type GuardStatus,
   guardStatus,
   isGuardRunning,
+  sendGuardRequest,
   startGuard,
 } from '../../cluster/fencing/guard.ts';
 import { limits } from '../../cluster/fencing/keys.ts';
@@ -20,13 +20,13 @@ import { guestOwner } from '../../guests/core/guest-store.ts';
 import { haGuests } from '../../guests/core/ha-start.ts';
 import type { Services } from '../../guests/core/services.ts';
 import { readTextIfPresent, writeFileAtomic } from '../../host/files.ts';
-import { demandWatchdog } from '../../host/hardware/watchdog.ts';
+import { requireWatchdog } from '../../host/hardware/watchdog.ts';
 import { recordUnexpected } from '../../host/unexpected-errors.ts';
-import { acceptSingleLink, demandSecondLink, hasOneLink } from '../single-link.ts';
+import { acceptSingleLink, assertSecondLink, hasOneLink } from '../single-link.ts';
 import { resetReason } from './reset-reason.ts';
-import { demandTested, isOfLab } from './watchdog-test.ts';
+import { assertWatchdogTested, isLabWatchdog } from './watchdog-test.ts';
 
-const every = 1000;
+const pollIntervalMs = 1000;
 
 export class Protection {
   private status: GuardStatus | undefined;
@@ -62,14 +62,14 @@ export class Protection {
   }
 
   /** Reason why HA guests cannot run on this node. */
-  get obstacle(): AnyText | undefined {
+  get blockingReason(): AnyText | undefined {
     return this.missing;
   }
 
   async hold(): Promise<boolean> {
     this.released = false;
     if (!this.isHeld)
-      await this.exclusively(() => this.round()).catch((error: unknown) => this.complain(error));
+      await this.exclusively(() => this.round()).catch((error: unknown) => this.reportError(error));
     return this.isHeld;
   }
 
@@ -77,15 +77,15 @@ export class Protection {
    * Stops the guard. If `keepGuestsRunning` is true, HA guests keep running without it, and no other node may
    * take them over.
    */
-  async release(guestsStay: boolean): Promise<void> {
+  async release(keepGuestsRunning: boolean): Promise<void> {
     this.released = true;
-    await this.exclusively(() => this.end(guestsStay ? 'open' : 'fenced'));
+    await this.exclusively(() => this.end(keepGuestsRunning ? 'open' : 'fenced'));
   }
 
   private async run(): Promise<void> {
     while (!this.closed) {
-      await this.exclusively(() => this.round()).catch((error: unknown) => this.complain(error));
-      await sleep(every, undefined, { ref: false });
+      await this.exclusively(() => this.round()).catch((error: unknown) => this.reportError(error));
+      await sleep(pollIntervalMs, undefined, { ref: false });
     }
   }
 
@@ -95,7 +95,7 @@ export class Protection {
     return next;
   }
 
-  private complain(error: unknown): void {
+  private reportError(error: unknown): void {
     if (!(error instanceof RyokanError)) return recordUnexpected(error, 'the protection of HA guests');
     this.missing = textOf(error);
     const text = messageOf(error);
@@ -109,7 +109,7 @@ export class Protection {
     if (guests.size === 0 && isGuardRunning(paths)) {
       // The guard cannot end without the cluster, as after a forced leave, and would keep killing the guests on its old list.
       this.listed = undefined;
-      await askGuard(paths, 'guests');
+      await sendGuardRequest(paths, 'guests');
       await this.end('open');
     }
     if (guests.size === 0 || this.released) {
@@ -119,16 +119,16 @@ export class Protection {
     await this.writeSettings();
     if (!isGuardRunning(paths)) {
       this.listed = undefined;
-      const watchdog = await demandWatchdog(settings.watchdog);
-      if (!(await isOfLab(watchdog))) {
-        demandTested(this.services, watchdog);
-        demandSecondLink(store);
+      const watchdog = await requireWatchdog(settings.watchdog);
+      if (!(await isLabWatchdog(watchdog))) {
+        assertWatchdogTested(this.services, watchdog);
+        assertSecondLink(store);
       }
       startGuard(paths, settings.controlGroup, watchdog.path);
     }
     const words = [...guests.keys()].map((vmid) => `${vmid}${this.needsReset(vmid) ? '!' : ''}`);
     const list = ['guests', ...words].join(' ');
-    if (list !== this.listed && (await askGuard(paths, list)) === 'ok') this.listed = list;
+    if (list !== this.listed && (await sendGuardRequest(paths, list)) === 'ok') this.listed = list;
     this.status = await guardStatus(paths);
     this.missing = undefined;
     this.keepAcceptance();

@@ -15,22 +15,22 @@ import type { Watchdog } from '../../host/hardware/watchdog.ts';
 import { changeSettings, readSettings } from '../../host/node-settings.ts';
 import type { DataPaths } from '../../host/paths.ts';
 
-interface Trial {
+interface TestMarker {
   readonly identity: string;
   readonly boot: string;
 }
 
-const trialFile = (paths: DataPaths): string => join(paths.root, 'watchdog-test.json');
+const markerFile = (paths: DataPaths): string => join(paths.root, 'watchdog-test.json');
 const bootId = (): string => (readTextIfPresent('/proc/sys/kernel/random/boot_id') ?? '').trim();
 
 /**
  * Returns whether this is the fake watchdog of `./ryokan lab`, which is a socket. In the lab, HA needs no
  * further setup.
  */
-export const isOfLab = async ({ path }: Watchdog): Promise<boolean> => (await stat(path)).isSocket();
+export const isLabWatchdog = async ({ path }: Watchdog): Promise<boolean> => (await stat(path)).isSocket();
 
 /** Throws 'state' if the watchdog has never reset this machine in a test. */
-export function demandTested(
+export function assertWatchdogTested(
   { paths, settings }: Pick<Services, 'paths' | 'settings'>,
   { identity }: Watchdog,
 ): void {
@@ -45,8 +45,8 @@ export function demandTested(
 
 /** Makes the watchdog reset this machine within seconds. All guests must be stopped first. */
 export async function testWatchdog(paths: DataPaths, { path, identity }: Watchdog): Promise<void> {
-  const trial: Trial = { identity, boot: bootId() };
-  await writeFileAtomic(trialFile(paths), JSON.stringify(trial));
+  const marker: TestMarker = { identity, boot: bootId() };
+  await writeFileAtomic(markerFile(paths), JSON.stringify(marker));
   const [program, ...args] = testWatchdogCommand(path) as [string, ...string[]];
   spawn(program, args, { detached: true, stdio: 'ignore', cwd: '/' })
     .on('error', () => {})
@@ -57,15 +57,15 @@ export async function testWatchdog(paths: DataPaths, { path, identity }: Watchdo
  * Runs at daemon startup and marks the watchdog as tested if a test has reset the machine. A clean shutdown
  * removes the marker, so it does not count as a reset.
  */
-export async function concludeTest({ paths, log }: Pick<Services, 'paths' | 'log'>): Promise<void> {
-  const text = readTextIfPresent(trialFile(paths));
+export async function concludeWatchdogTest({ paths, log }: Pick<Services, 'paths' | 'log'>): Promise<void> {
+  const text = readTextIfPresent(markerFile(paths));
   if (text === undefined) return;
-  const { identity, boot } = JSON.parse(text) as Trial;
+  const { identity, boot } = JSON.parse(text) as TestMarker;
   if (boot === bootId()) return;
   await changeSettings(paths, { testedWatchdog: identity });
-  await rm(trialFile(paths), { force: true });
+  await rm(markerFile(paths), { force: true });
   log.info({ watchdog: identity }, 'the watchdog has reset this node in its test');
 }
 
 /** Removes the test marker when the daemon exits cleanly, because a normal reboot may follow. */
-export const forgetTest = (paths: DataPaths): Promise<void> => rm(trialFile(paths), { force: true });
+export const cancelWatchdogTest = (paths: DataPaths): Promise<void> => rm(markerFile(paths), { force: true });

@@ -37,8 +37,8 @@ const commands: Readonly<Record<string, Command | undefined>> = {
    * `cfs node1 rw fail` makes the node's copy of the config unwritable, and `cfs node1 update fail` stops it
    * from being updated. `work` instead of `fail` clears the fault.
    */
-  cfs: ({ world }, [node = '', what = '', state]) => {
-    const key = what.startsWith('u') ? 'updated' : 'writable';
+  cfs: ({ world }, [node = '', faultKind = '', state]) => {
+    const key = faultKind.startsWith('u') ? 'updated' : 'writable';
     world.node(node)[key] = isOn(state);
     return undefined;
   },

@@ -1,5 +1,5 @@
 /** The environment of the manager and agent on a simulated node. */
-import type { Ending, Env, NodeSight, Outcome, Revised, Work } from '../env.ts';
+import type { Ending, Env, NodeLiveness, Outcome, Revised, Work } from '../env.ts';
 import type { Load } from '../placement/load.ts';
 import { failureEvent, type NodeFailure } from '../runtime/failure-report.ts';
 import type { AgentStatus, ManagerStatus } from '../status.ts';
@@ -7,7 +7,7 @@ import { type Documents, moveGuest, type SimulatedNode, type World } from './wor
 
 export class NodeEnv implements Env {
   source = '';
-  going: Ending | undefined;
+  pendingEnding: Ending | undefined;
 
   constructor(
     readonly node: string,
@@ -33,7 +33,7 @@ export class NodeEnv implements Env {
     this.world.log(level, `${this.node}/${this.source}`, text);
   }
 
-  nodes(): readonly NodeSight[] {
+  nodes(): readonly NodeLiveness[] {
     const reachable = new Set(this.world.partition(this.node).map(({ name }) => name));
     return [...this.world.nodes.keys()].map((name) => ({ name, online: reachable.has(name) }));
   }
@@ -91,7 +91,7 @@ export class NodeEnv implements Env {
   load(): Load {
     return this.world.loadOf(this.seen.load);
   }
-  obstacle(sid: string, node: string): string | undefined {
+  blockingReason(sid: string, node: string): string | undefined {
     return this.world.obstacle(sid, node);
   }
 
@@ -112,13 +112,13 @@ export class NodeEnv implements Env {
     return yes;
   }
   isGuarded = (): boolean => true;
-  releaseProtection(guestsStay: boolean): Promise<void> {
+  releaseProtection(keepGuestsRunning: boolean): Promise<void> {
     this.own.beat = undefined;
-    this.own.unguarded = guestsStay;
+    this.own.unguarded = keepGuestsRunning;
     return Promise.resolve();
   }
   ending(): Ending | undefined {
-    return this.going;
+    return this.pendingEnding;
   }
   isRunning(sid: string): boolean {
     return this.world.isRunning(sid, this.node);

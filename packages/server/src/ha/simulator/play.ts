@@ -21,7 +21,7 @@ export interface PlayOptions {
 }
 
 /** Simulated time of the first group of commands. */
-const beginning = 20;
+const firstCommandTime = 20;
 
 export async function play(scenario: Scenario, { timing, log, faults }: PlayOptions): Promise<Outcome[]> {
   const { nodes, documents, on, withoutNetwork, commands, locks, running } = scenario;
@@ -31,7 +31,7 @@ export async function play(scenario: Scenario, { timing, log, faults }: PlayOpti
   for (const node of withoutNetwork) simulation.world.node(node).network = false;
   for (const [sid, lock] of locks) simulation.world.locks.set(sid, lock);
   for (const [sid, node] of running) simulation.world.run(sid, node);
-  let time = beginning;
+  let time = firstCommandTime;
   let last = time;
   for (const group of commands) {
     await simulation.runUntil(time);
@@ -71,13 +71,13 @@ function tryToExecute(simulation: Simulation, command: string): Pause | undefine
 
 export function outcomes({ world }: Simulation): Outcome[] {
   const { configuration, managerStatus } = world.documents;
-  const isLeft = managerStatus?.value.disarm?.mode === 'ignore';
+  const isUnmanaged = managerStatus?.value.disarm?.mode === 'ignore';
   return [...configuration.services.values()].map(({ sid, node = '', state }) => ({
     sid,
     node,
     state:
       managerStatus?.value.service_status[sid]?.state ??
-      (state === 'ignored' || isLeft ? 'ignored' : 'queued'),
+      (state === 'ignored' || isUnmanaged ? 'ignored' : 'queued'),
     runs: [...(world.running.get(sid) ?? [])],
   }));
 }
@@ -85,5 +85,5 @@ export function outcomes({ world }: Simulation): Outcome[] {
 const levels: Readonly<Record<LogLine['level'], string>> = { info: 'info', warning: 'warn', error: 'err' };
 
 /** Formats a log line like the Proxmox VE simulator: `info    120    node1/crm: text`. */
-export const textOfLine = ({ time, level, source, text }: LogLine): string =>
+export const formatLogLine = ({ time, level, source, text }: LogLine): string =>
   `${levels[level].padEnd(5)} ${String(Math.floor(time)).padStart(5)} ${source.padStart(12)}: ${text}`;

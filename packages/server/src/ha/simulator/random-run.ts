@@ -7,20 +7,20 @@ import type { ServiceConfig } from '../configuration.ts';
 import { effectiveRules } from '../placement/effective-rules.ts';
 import { parseRules } from '../rules.ts';
 import { execute } from './commands.ts';
-import { textOfLine } from './play.ts';
+import { formatLogLine } from './play.ts';
 import { serviceOf } from './scenario.ts';
 import { Simulation } from './simulation.ts';
 import { timings } from './timing.ts';
 import type { Documents, World } from './world.ts';
 
 /** Duration of the fault phase, and maximum duration of the recovery phase that follows. */
-const troubled = 240;
-const quiet = 250;
+const faultPhaseSeconds = 240;
+const maxRecoverySeconds = 250;
 /**
  * Time without any change after which the cluster counts as stable. It exceeds every delay in the manager and
  * the agents.
  */
-const calm = 66;
+const stableSeconds = 66;
 
 /** Use three-second rounds, so that 10,000 runs finish in reasonable time. */
 const timing = { ...timings.ryokan, round: 3 };
@@ -31,31 +31,31 @@ export async function randomRun(seed: number): Promise<void> {
   const log: string[] = [];
   const nodes = ['n1', 'n2', 'n3', 'n4', 'n5'].slice(0, random.pick([3, 3, 4, 5]));
   const documents = randomDocuments(random, nodes);
-  let isTroubled = true;
+  let injectFaults = true;
   const simulation = new Simulation({
     documents,
     nodes,
     timing,
-    log: (line) => log.push(textOfLine(line)),
+    log: (line) => log.push(formatLogLine(line)),
     faults: {
-      fails: () => isTroubled && random.chance(0.04),
-      losesAnswer: () => isTroubled && random.chance(0.01),
+      fails: () => injectFaults && random.chance(0.04),
+      losesAnswer: () => injectFaults && random.chance(0.01),
     },
   });
   const { world } = simulation;
-  world.onRun = (sid, node) => demandRightPlace(world, nodes, sid, node);
+  world.onRun = (sid, node) => assertValidPlacement(world, nodes, sid, node);
   const act = (command: string) => {
     log.push(`        ${world.time}: ${command}`);
     execute(simulation, command);
   };
   try {
     for (const node of nodes) act(`power ${node} on`);
-    for (let time = 0; time < troubled; time += random.number(25)) {
+    for (let time = 0; time < faultPhaseSeconds; time += random.number(25)) {
       await simulation.runUntil(time);
       act(randomCommand(random, nodes, documents));
     }
-    await simulation.runUntil(troubled);
-    isTroubled = false;
+    await simulation.runUntil(faultPhaseSeconds);
+    injectFaults = false;
     // Cancel pending shutdowns. With the `migrate` policy, a shutdown waits forever if a strict rule pins a
     // service to the node.
     for (const node of nodes) simulation.end(node, undefined);
@@ -67,7 +67,7 @@ export async function randomRun(seed: number): Promise<void> {
     await simulation.runUntil(world.time + 30);
     for (const sid of documents.configuration.services.keys()) act(`service ${sid} started`);
     await settle(simulation);
-    demandAllRun(world);
+    assertAllRunning(world);
   } catch (error) {
     log.push(describe(documents));
     const reason = error instanceof Error ? error.message : String(error);
@@ -84,15 +84,15 @@ async function settle(simulation: Simulation): Promise<void> {
       [...world.running].map(([sid, nodes]) => [sid, ...nodes]),
     ]);
   let last = '';
-  for (const end = world.time + quiet; world.time < end; ) {
-    await simulation.runUntil(Math.min(end, world.time + calm));
+  for (const end = world.time + maxRecoverySeconds; world.time < end; ) {
+    await simulation.runUntil(Math.min(end, world.time + stableSeconds));
     const now = state();
     if (now === last) return;
     last = now;
   }
 }
 
-function demandRightPlace(
+function assertValidPlacement(
   { running, documents }: World,
   nodes: readonly string[],
   sid: string,
@@ -108,7 +108,7 @@ function demandRightPlace(
     if (running.get(opponent)?.has(node)) throw new Error(`${sid} runs on ${node} together with ${opponent}`);
 }
 
-function demandAllRun({ running, documents }: World): void {
+function assertAllRunning({ running, documents }: World): void {
   const { services, rules } = documents.configuration;
   const groups = effectiveRules(rules, [...documents.load.nodes.keys()]).groups;
   for (const { sid, node = '' } of services.values()) {
@@ -185,10 +185,10 @@ function randomDocuments(random: Random, nodes: readonly string[]): Documents {
       ...options,
     });
   });
-  const some = (all: readonly string[], least: number) =>
+  const some = (all: readonly string[], minCount: number) =>
     random
       .shuffle(all)
-      .slice(0, least + random.number(all.length - least + 1))
+      .slice(0, minCount + random.number(all.length - minCount + 1))
       .join(',');
   const sids = services.map(({ sid }) => sid);
   const rules = Array.from({ length: random.number(4) }, (_one, index) =>
@@ -200,7 +200,7 @@ function randomDocuments(random: Random, nodes: readonly string[]): Documents {
   const load = () => ({ cpu: 1 + random.number(4), memory: (1 + random.number(8)) * 2 ** 30 });
   return {
     configuration: {
-      services: new Map(services.map((one) => [one.sid, one])),
+      services: new Map(services.map((service) => [service.sid, service])),
       rules: parseRules(rules.join('\n')),
       scheduling: {
         mode: random.pick(['basic', 'static', 'dynamic']),
@@ -251,8 +251,8 @@ class Random {
 
   shuffle<T>(all: readonly T[]): T[] {
     return all
-      .map((one) => [this.next(), one] as const)
+      .map((item) => [this.next(), item] as const)
       .sort(([a], [b]) => a - b)
-      .map(([, one]) => one);
+      .map(([, item]) => item);
   }
 }

@@ -3,7 +3,7 @@
  * commands.
  */
 import { expect, it } from 'vitest';
-import { play, textOfLine } from './play.ts';
+import { formatLogLine, play } from './play.ts';
 import { readScenario } from './scenario.ts';
 
 interface Files {
@@ -17,7 +17,7 @@ async function run(files: Files): Promise<{ services: string[]; log: string[] }>
     return content === undefined || typeof content === 'string' ? content : JSON.stringify(content);
   });
   const log: string[] = [];
-  const services = await play(scenario, { timing: 'pve', log: (line) => log.push(textOfLine(line)) });
+  const services = await play(scenario, { timing: 'pve', log: (line) => log.push(formatLogLine(line)) });
   return { log, services: services.map(({ sid, state, node }) => `${sid} ${state} ${node}`) };
 }
 

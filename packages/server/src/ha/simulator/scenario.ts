@@ -38,13 +38,13 @@ type Values = Readonly<Record<string, unknown>>;
 /** Parses a scenario. `file` returns the contents of a file by name, for example from a directory. */
 export function readScenario(file: (name: string) => string | undefined): Scenario {
   const json = (name: string): Values => objectOf(parseJson(name, file(name)));
-  const hardware = file('hardware_status') === undefined ? usualNodes : json('hardware_status');
+  const hardware = file('hardware_status') === undefined ? defaultNodes : json('hardware_status');
   const nodes = Object.keys(hardware).sort();
   if (nodes.length === 0) throw new Error("the scenario has no nodes: its file 'hardware_status' names them");
   const is = (node: string, key: string) => isOn(String(objectOf(hardware[node])[key] ?? 'off'));
   const groups = parseSections(file('groups') ?? '');
   const configured = Object.entries(
-    file('service_config') === undefined ? usualServices : json('service_config'),
+    file('service_config') === undefined ? defaultServices : json('service_config'),
   ).map(([sid, values]) => [sid, objectOf(values)] as const);
   const services = configured.map(([sid, values]) => serviceOf(sid, values, groups));
   services.sort((a, b) => vmidOf(a.sid) - vmidOf(b.sid));
@@ -65,7 +65,7 @@ export function readScenario(file: (name: string) => string | undefined): Scenar
     ),
     documents: {
       configuration: {
-        services: new Map(services.map((one) => [one.sid, one])),
+        services: new Map(services.map((service) => [service.sid, service])),
         rules: [...parseRules(rulesText(file('rules_config'))), ...groupsAsRules(groups, services)],
         scheduling,
         shutdownPolicy,
@@ -83,8 +83,8 @@ export function readScenario(file: (name: string) => string | undefined): Scenar
 }
 
 /** Defaults for scenarios without a `hardware_status` or `service_config` file. */
-const usualNodes: Values = { node1: {}, node2: {}, node3: {} };
-const usualServices: Values = Object.fromEntries(
+const defaultNodes: Values = { node1: {}, node2: {}, node3: {} };
+const defaultServices: Values = Object.fromEntries(
   [1, 2, 3, 4, 5, 6].map((number) => {
     const node = `node${((number - 1) % 3) + 1}`;
     return [`vm:10${number}`, { node, group: `prefer_${node}` }];
@@ -101,12 +101,12 @@ export const fileReader =
 export function serviceOf(sid: string, values: Values, groups: readonly Section[] = []): ServiceConfig {
   const text = (key: string) => (values[key] === undefined ? undefined : String(values[key]));
   const group = text('group');
-  const staysAway = groups.some((one) => one.id === group && isSet(one, 'nofailback'));
+  const hasNoFailback = groups.some((candidate) => candidate.id === group && isSet(candidate, 'nofailback'));
   return {
     sid,
     state: requestedState(text('state') ?? 'disabled'),
     node: text('node'),
-    failback: isOn(text('failback') ?? (staysAway ? '0' : '1')),
+    failback: isOn(text('failback') ?? (hasNoFailback ? '0' : '1')),
     maxRestart: Number(values.max_restart ?? 1),
     maxRelocate: Number(values.max_relocate ?? 1),
     autoRebalance: isOn(text('auto-rebalance') ?? '1'),
@@ -182,14 +182,14 @@ function numberOf(values: Values, keys: readonly string[]): number | undefined {
 const cpuKeys = ['maxcpu', 'cpus', 'cpu', 'cores'];
 const memoryKeys = ['maxmem', 'memory', 'mem'];
 /** Default size of a node, in cores and bytes. */
-const usualNode = { cpu: 24, memory: 128 * 2 ** 30 };
+const defaultNodeSize = { cpu: 24, memory: 128 * 2 ** 30 };
 
 function nodeLoad(values: Values): NodeLoad {
   const memory = numberOf(values, memoryKeys);
   return {
     size: {
-      cpu: numberOf(values, cpuKeys) ?? usualNode.cpu,
-      memory: memory === undefined ? usualNode.memory : bytes(memory),
+      cpu: numberOf(values, cpuKeys) ?? defaultNodeSize.cpu,
+      memory: memory === undefined ? defaultNodeSize.memory : bytes(memory),
     },
   };
 }
@@ -208,7 +208,7 @@ function guestLoads(
     [...sids].map((sid) => [
       sid,
       {
-        node: services.find((one) => one.sid === sid)?.node ?? '',
+        node: services.find((service) => service.sid === sid)?.node ?? '',
         running: false,
         size: amount(objectOf(fixed[sid])),
         ...(measured[sid] === undefined ? {} : { used: amount({ ...objectOf(measured[sid]) }) }),

@@ -5,7 +5,7 @@
 import { readdirSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { expect, it } from 'vitest';
-import { play, textOfLine } from './play.ts';
+import { formatLogLine, play } from './play.ts';
 import { fileReader, readScenario } from './scenario.ts';
 import { type TimingName, timings } from './timing.ts';
 
@@ -18,14 +18,14 @@ it.each(runs)('scenario %s reaches the expected state with %s timing', async (na
   const read = fileReader(`${directory}${name}`);
   const expected = JSON.parse(read('expect') ?? '') as Record<string, string>;
   const log: string[] = [];
-  const services = await play(readScenario(read), { timing, log: (line) => log.push(textOfLine(line)) });
+  const services = await play(readScenario(read), { timing, log: (line) => log.push(formatLogLine(line)) });
   const problems = services.filter(({ sid, state, node, runs: on }) => {
     const [wantedState, wantedNode] = expected[sid]?.split(' ') ?? [];
-    const isAs = (wanted: string | undefined, found: string) => wanted === '*' || wanted === found;
-    const runsRightly =
+    const matches = (wanted: string | undefined, found: string) => wanted === '*' || wanted === found;
+    const runsAsExpected =
       wantedState === '*' ||
       (state === 'started' ? on.length === 1 && on[0] === node : state !== 'stopped' || on.length === 0);
-    return !isAs(wantedState, state) || !isAs(wantedNode, node) || !runsRightly;
+    return !matches(wantedState, state) || !matches(wantedNode, node) || !runsAsExpected;
   });
   expect(problems, log.join('\n')).toEqual([]);
   expect(services.map(({ sid }) => sid).sort()).toEqual(Object.keys(expected).sort());

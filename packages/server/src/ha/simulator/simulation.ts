@@ -37,8 +37,22 @@ export class Simulation {
   private readonly actors: ReadonlyMap<string, Actor>;
   private nextRound = 0;
 
-  constructor({ documents, nodes, timing, log, faults, isQuorum, obstacle }: SimulationOptions) {
-    const options = { timing, onLog: log, faults: { ...noFaults, ...faults }, isQuorum, obstacle };
+  constructor({
+    documents,
+    nodes,
+    timing,
+    log,
+    faults,
+    isQuorum,
+    obstacle: blockingReason,
+  }: SimulationOptions) {
+    const options = {
+      timing,
+      onLog: log,
+      faults: { ...noFaults, ...faults },
+      isQuorum,
+      obstacle: blockingReason,
+    };
     this.world = new SimulatedWorld(documents, nodes, options);
     this.actors = new Map(nodes.map((name) => [name, this.boot(name)]));
   }
@@ -79,7 +93,7 @@ export class Simulation {
    * Pass undefined to cancel the request.
    */
   end(name: string, ending: Ending | undefined): void {
-    this.actor(name).env.going = ending;
+    this.actor(name).env.pendingEnding = ending;
   }
 
   skip(name: string, part: 'manager' | 'agent', rounds: number): void {
@@ -143,15 +157,15 @@ export class Simulation {
   private async finish(actor: Actor): Promise<void> {
     const { env, manager } = actor;
     const { world } = this;
-    if (env.going === 'daemon') {
-      env.going = undefined;
+    if (env.pendingEnding === 'daemon') {
+      env.pendingEnding = undefined;
       actor.agent = new Agent(env, world.timing.agent);
       env.log('info', 'restarted');
       return;
     }
     env.source = 'crm';
     await manager.release();
-    const isReboot = env.going === 'reboot';
+    const isReboot = env.pendingEnding === 'reboot';
     world.log('info', 'hardware', `node '${env.node}' ${isReboot ? 'reboots' : 'is off'}`);
     this.power(env.node, false);
     if (isReboot) actor.restartsAt = world.time + world.timing.round;

@@ -128,7 +128,7 @@ export class World {
 
   /** Advances the clock to `time`, firing watchdogs and finishing jobs in chronological order. */
   advance(time: number): void {
-    for (const at of this.momentsUntil(time)) {
+    for (const at of this.eventTimesUntil(time)) {
       this.time = at;
       for (const node of this.nodes.values()) this.checkWatchdog(node);
       for (const job of this.active) if (job.ends <= at) this.end(job);
@@ -239,21 +239,21 @@ export class World {
    */
   private claim(name: string, { sid, epoch }: Work): boolean {
     const node = this.node(name);
-    const isMade = this.transact(name, (documents) => {
+    const committed = this.transact(name, (documents) => {
       const isOwn = documents.configuration.services.get(sid)?.node === name;
       if (!isOwn || (documents.epochs[sid] ?? 0) !== epoch || node.beat === undefined || node.expired)
         return undefined;
       return { ...documents, epochs: { ...documents.epochs, [sid]: epoch + 1 } };
     });
-    if (isMade) this.run(sid, name);
-    return isMade;
+    if (committed) this.run(sid, name);
+    return committed;
   }
 
   private end(job: Job): void {
     const { work, node } = job;
     const isLocked = this.locks.has(work.sid) && work.kind !== 'stop';
     if (isLocked) this.log('warning', `${node}/guest`, `${work.sid} is locked (${this.locks.get(work.sid)})`);
-    const fails = isLocked || this.isMeantToFail(work, node) || this.faults.fails(work, node);
+    const fails = isLocked || this.hasInjectedFailure(work, node) || this.faults.fails(work, node);
     if (work.kind === 'start') {
       if (fails) this.runsOn(work.sid).delete(node);
       // The guard may have killed the guest in the meantime.
@@ -264,10 +264,14 @@ export class World {
     } else job.outcome = !fails && this.handOver(node, work) ? 'done' : 'failed';
   }
 
-  private isMeantToFail({ sid, kind }: Work, on: string): boolean {
+  private hasInjectedFailure({ sid, kind }: Work, on: string): boolean {
     if (this.fakes.fails({ sid, kind }, on)) return true;
     const failure = this.failures.find(
-      (one) => one.sid === sid && one.kind === kind && one.left > 0 && (one.node ?? on) === on,
+      (candidate) =>
+        candidate.sid === sid &&
+        candidate.kind === kind &&
+        candidate.left > 0 &&
+        (candidate.node ?? on) === on,
     );
     if (failure) failure.left--;
     return failure !== undefined;
@@ -279,13 +283,13 @@ export class World {
     const isReachable = this.partition(node).some(({ name }) => name === target);
     if (!isReachable || !this.hasQuorum(target) || !this.hasQuorum(node)) return false;
     const { beat, expired } = this.node(target);
-    const goesOn = online && this.isRunning(sid, node);
-    if (goesOn && (beat === undefined || expired)) return false;
+    const staysRunning = online && this.isRunning(sid, node);
+    if (staysRunning && (beat === undefined || expired)) return false;
     const before = this.documents;
     this.transact(target, (documents) => moveGuest(documents, sid, node, target));
     if (this.documents === before) return false;
     this.runsOn(sid).delete(node);
-    if (goesOn) this.run(sid, target);
+    if (staysRunning) this.run(sid, target);
     return true;
   }
 
@@ -323,14 +327,14 @@ export class World {
    * Returns the sorted times of all job completions and watchdog expiries before `time`, followed by `time`
    * itself.
    */
-  private momentsUntil(time: number): readonly number[] {
-    const moments = new Set<number>([time]);
-    for (const { ends } of this.active) if (ends > this.time && ends < time) moments.add(ends);
+  private eventTimesUntil(time: number): readonly number[] {
+    const times = new Set<number>([time]);
+    for (const { ends } of this.active) if (ends > this.time && ends < time) times.add(ends);
     for (const { power, beat, expired } of this.nodes.values()) {
       const expiry = (beat ?? 0) + this.timing.watchdog;
-      if (power && beat !== undefined && !expired && expiry > this.time && expiry < time) moments.add(expiry);
+      if (power && beat !== undefined && !expired && expiry > this.time && expiry < time) times.add(expiry);
     }
-    return [...moments].sort((a, b) => a - b);
+    return [...times].sort((a, b) => a - b);
   }
 }
 

@@ -67,7 +67,7 @@ describe('loadAccelerator', () => {
     const first = await loadAccelerator(options());
     expect(first.accelerator).toBe('tcg');
     // Alter the cached result to detect whether the next call reads it.
-    mark('kvm');
+    setCachedAccelerator('kvm');
     expect((await loadAccelerator(options())).accelerator).toBe('kvm');
     expect(readAccelerator(options().stateFile, 'auto')).toBe('kvm');
     expect((await loadAccelerator({ ...options(), force: true })).accelerator).toBe('tcg');
@@ -78,14 +78,14 @@ describe('loadAccelerator', () => {
     ['QEMU is installed', () => writeFileSync(join(folder, 'qemu'), 'not a program')],
   ])('reruns the self-test when %s', async (_what, change) => {
     await loadAccelerator(options());
-    mark('kvm');
+    setCachedAccelerator('kvm');
     change();
     expect((await loadAccelerator(options())).accelerator).toBe('tcg');
   });
 
   it("reruns the self-test when the guest user's group changes", async () => {
     await loadAccelerator(options());
-    mark('kvm');
+    setCachedAccelerator('kvm');
     expect((await loadAccelerator({ ...options(), gid: 12345 })).accelerator).toBe('tcg');
   });
 
@@ -99,8 +99,8 @@ describe('loadAccelerator', () => {
     },
   );
 
-  function mark(accelerator: string): void {
-    const kept = JSON.parse(readFileSync(options().stateFile, 'utf8'));
-    writeFileSync(options().stateFile, JSON.stringify({ ...kept, accelerator }));
+  function setCachedAccelerator(accelerator: string): void {
+    const cached = JSON.parse(readFileSync(options().stateFile, 'utf8'));
+    writeFileSync(options().stateFile, JSON.stringify({ ...cached, accelerator }));
   }
 });

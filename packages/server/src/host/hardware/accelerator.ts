@@ -7,7 +7,7 @@ import { readFileSync, statSync } from 'node:fs';
 import { chmod, mkdtemp, rm, truncate, writeFile } from 'node:fs/promises';
 import { release, tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
-import { type AnyText, msg, type Text, textOfWire } from '@ryokan/api/text.ts';
+import { type AnyText, msg, type Text, textFromWire } from '@ryokan/api/text.ts';
 import { readTextIfPresent, writeFileAtomic } from '../files.ts';
 import { ExecError, run } from '../process/exec.ts';
 import { parseCpuInfo } from '../process/procfs.ts';
@@ -43,7 +43,7 @@ export interface TestOptions {
   readonly cpu?: string;
 }
 
-const defaultTimeout = 2_500;
+const defaultTimeoutMs = 2_500;
 const defaultQemu = 'qemu-system-x86_64';
 const defaultKvmDevice = '/dev/kvm';
 
@@ -51,7 +51,7 @@ const defaultKvmDevice = '/dev/kvm';
  * Time in ms to wait for a killed QEMU to exit. A process that is stuck in the kernel must not block the
  * node.
  */
-const killGrace = 400;
+const killGraceMs = 400;
 
 /**
  * The BIOS does not boot from a disk smaller than one cylinder. The image is sparse after the boot sector.
@@ -88,7 +88,7 @@ const noDevice = (device: string): Text =>
 
 /** Returns undefined if the test guest passed, or the reason why it failed. */
 async function runTestGuest(accelerator: Accelerator, options: TestOptions): Promise<Text | undefined> {
-  const timeout = options.timeout ?? defaultTimeout;
+  const timeout = options.timeout ?? defaultTimeoutMs;
   const qemu = options.qemu ?? defaultQemu;
   const folder = await mkdtemp(join(tmpdir(), 'ryokan-accelerator-'));
   try {
@@ -105,7 +105,7 @@ async function runTestGuest(accelerator: Accelerator, options: TestOptions): Pro
       ...(uid === undefined ? {} : { uid }),
       ...(gid === undefined ? {} : { gid }),
     }).then(() => undefined);
-    return await Promise.race([guest, unkillable(timeout + killGrace)]);
+    return await Promise.race([guest, hangTimeout(timeout + killGraceMs)]);
   } catch (error) {
     return explain(error, accelerator, options, timeout);
   } finally {
@@ -113,9 +113,9 @@ async function runTestGuest(accelerator: Accelerator, options: TestOptions): Pro
   }
 }
 
-function unkillable(after: number): Promise<Text> {
+function hangTimeout(delayMs: number): Promise<Text> {
   const text = msg('kvm.hangs')`The test guest under KVM hangs in the kernel and cannot be ended`;
-  return new Promise((resolve) => setTimeout(() => resolve(text), after).unref());
+  return new Promise((resolve) => setTimeout(() => resolve(text), delayMs).unref());
 }
 
 /** Returns the QEMU arguments for a minimal PC. */
@@ -177,7 +177,7 @@ export interface LoadOptions extends TestOptions {
   readonly force?: boolean;
 }
 
-interface KeptResult extends AcceleratorResult {
+interface CachedResult extends AcceleratorResult {
   readonly key: string;
 }
 
@@ -191,10 +191,10 @@ export async function loadAccelerator(options: LoadOptions): Promise<Accelerator
     // An explicit setting is not cached. `readAccelerator` reads the state file only for `auto`.
     return { accelerator: options.setting, reason, tookMs: 0 };
   }
-  const key = circumstances(options);
-  const kept = readKept(options.stateFile);
-  if (kept && kept.key === key && !options.force) {
-    const { key: _, ...result } = kept;
+  const key = cacheKey(options);
+  const cached = readCachedResult(options.stateFile);
+  if (cached && cached.key === key && !options.force) {
+    const { key: _, ...result } = cached;
     return result;
   }
   const result = await testAccelerator(options);
@@ -207,21 +207,21 @@ export async function loadAccelerator(options: LoadOptions): Promise<Accelerator
  * the self-test. Used by workers that start guests. Falls back to tcg, which works everywhere.
  */
 export function readAccelerator(stateFile: string, setting: AcceleratorSetting): Accelerator {
-  return setting === 'auto' ? (readKept(stateFile)?.accelerator ?? 'tcg') : setting;
+  return setting === 'auto' ? (readCachedResult(stateFile)?.accelerator ?? 'tcg') : setting;
 }
 
-function readKept(stateFile: string): KeptResult | undefined {
+function readCachedResult(stateFile: string): CachedResult | undefined {
   try {
-    const kept = JSON.parse(readTextIfPresent(stateFile) ?? 'null') as Partial<KeptResult> | null;
-    if (kept?.accelerator !== 'kvm' && kept?.accelerator !== 'tcg') return undefined;
-    const reason = textOfWire(kept.reason);
+    const cached = JSON.parse(readTextIfPresent(stateFile) ?? 'null') as Partial<CachedResult> | null;
+    if (cached?.accelerator !== 'kvm' && cached?.accelerator !== 'tcg') return undefined;
+    const reason = textFromWire(cached.reason);
     // Ignore results from older versions, whose reason is not translatable, so that the self-test reruns.
-    if (typeof kept.key !== 'string' || !reason) return undefined;
+    if (typeof cached.key !== 'string' || !reason) return undefined;
     return {
-      accelerator: kept.accelerator,
+      accelerator: cached.accelerator,
       reason,
-      key: kept.key,
-      tookMs: Number(kept.tookMs ?? 0),
+      key: cached.key,
+      tookMs: Number(cached.tookMs ?? 0),
     };
   } catch {
     // Ignore a truncated file from an older version, so that the self-test reruns.
@@ -233,7 +233,7 @@ function readKept(stateFile: string): KeptResult | undefined {
  * Returns a cache key that covers everything the result depends on. A stat of the QEMU binary detects
  * upgrades more cheaply than querying its version.
  */
-function circumstances(options: TestOptions): string {
+function cacheKey(options: TestOptions): string {
   const cpu = parseCpuInfo(readFileSync('/proc/cpuinfo', 'utf8')).model;
   const boot = readTextIfPresent('/proc/sys/kernel/random/boot_id')?.trim();
   const qemu = statText(findProgram(options.qemu ?? defaultQemu));

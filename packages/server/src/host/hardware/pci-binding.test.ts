@@ -12,7 +12,13 @@ import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { pciDevice } from './pci.ts';
-import { bindToVfio, demandWholeGroup, mediatedUuid, type PciHost, restoreDriver } from './pci-binding.ts';
+import {
+  assertIommuGroupAvailable,
+  bindToVfio,
+  mediatedUuid,
+  type PciHost,
+  restoreDriver,
+} from './pci-binding.ts';
 
 let sys: string;
 let host: PciHost;
@@ -70,10 +76,10 @@ describe('PCI device binding', () => {
 
   it('rejects passthrough while the node uses another device in the IOMMU group', async () => {
     await bindToVfio(card, host);
-    expect(() => demandWholeGroup(7, new Set([card]), host)).toThrow(
+    expect(() => assertIommuGroupAvailable(7, new Set([card]), host)).toThrow(
       /0000:01:00.1 are in the same IOMMU group/,
     );
-    expect(() => demandWholeGroup(7, new Set([card, sound]), host)).not.toThrow();
+    expect(() => assertIommuGroupAvailable(7, new Set([card, sound]), host)).not.toThrow();
   });
 
   it('reports a disabled IOMMU with a remedy, and reports a missing device', async () => {

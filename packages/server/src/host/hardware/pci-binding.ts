@@ -31,7 +31,7 @@ export const vfioDriver = 'vfio-pci';
  * Returns the device at `address`. Throws if it does not exist or if no IOMMU isolates it from the node's
  * memory.
  */
-export function demandPassable(
+export function requirePassthroughDevice(
   address: string,
   host: PciHost = realPciHost,
 ): PciDevice & { iommuGroup: number } {
@@ -58,7 +58,7 @@ export function demandPassable(
  * Throws if the node still uses a device in the IOMMU group, because VFIO can only open whole groups.
  * `passed` contains the addresses that are passed through to the guest.
  */
-export function demandWholeGroup(
+export function assertIommuGroupAvailable(
   group: number,
   passed: ReadonlySet<string>,
   host: PciHost = realPciHost,
@@ -82,7 +82,7 @@ export function demandWholeGroup(
  * already bound to vfio-pci.
  */
 export async function bindToVfio(address: string, host: PciHost = realPciHost): Promise<string | undefined> {
-  const { driver } = demandPassable(address, host);
+  const { driver } = requirePassthroughDevice(address, host);
   if (driver === vfioDriver) return undefined;
   if (!existsSync(join(host.sys, 'bus/pci/drivers', vfioDriver))) {
     await host.loadDriver(vfioDriver).catch((cause: Error) => {
@@ -99,13 +99,13 @@ export async function bindToVfio(address: string, host: PciHost = realPciHost): 
   host.write(join(folder, 'driver_override'), vfioDriver);
   if (driver !== undefined) host.write(join(folder, 'driver/unbind'), address);
   host.write(join(host.sys, 'bus/pci/drivers_probe'), address);
-  const now = pciDevice(address, host.sys)?.driver;
-  if (now !== vfioDriver) {
+  const currentDriver = pciDevice(address, host.sys)?.driver;
+  if (currentDriver !== vfioDriver) {
     throw new RyokanError(
       'failed',
       msg(
         'pci.notBound',
-      )`${vfioDriver} did not bind to PCI device ${address} (current driver: ${now ?? 'none'}); see dmesg`,
+      )`${vfioDriver} did not bind to PCI device ${address} (current driver: ${currentDriver ?? 'none'}); see dmesg`,
       {
         context: { address },
       },
@@ -138,7 +138,7 @@ export function mediatedUuid(vmid: number, index: number): string {
 }
 
 /** Creates a mediated device and returns its sysfs directory. */
-export function makeMediated(
+export function createMediatedDevice(
   parent: string,
   type: string,
   uuid: string,
@@ -154,13 +154,13 @@ export function makeMediated(
       },
     );
   }
-  const made = join(host.sys, 'bus/mdev/devices', uuid);
-  if (!existsSync(made)) host.write(join(folder, 'create'), uuid);
-  return made;
+  const devicePath = join(host.sys, 'bus/mdev/devices', uuid);
+  if (!existsSync(devicePath)) host.write(join(folder, 'create'), uuid);
+  return devicePath;
 }
 
 /** Removes the mediated devices of a stopped guest. Idempotent. */
-export function removeMediated(vmid: number, host: PciHost = realPciHost): void {
+export function removeMediatedDevices(vmid: number, host: PciHost = realPciHost): void {
   const folder = join(host.sys, 'bus/mdev/devices');
   if (!existsSync(folder)) return;
   const tail = mediatedUuid(vmid, 0).slice(-12);

@@ -32,7 +32,7 @@ export interface MediatedType {
 const defaultSys = '/sys';
 
 export function pciDevices(sys = defaultSys): PciDevice[] {
-  return names(join(sys, 'bus/pci/devices'))
+  return listDirectory(join(sys, 'bus/pci/devices'))
     .sort()
     .map((address) => pciDevice(address, sys))
     .filter((device) => device !== undefined);
@@ -44,8 +44,8 @@ export function pciDevice(address: string, sys = defaultSys): PciDevice | undefi
   const read = (name: string) => readTextIfPresent(join(folder, name))?.trim();
   const [cls, vendor, device] = [read('class'), read('vendor'), read('device')];
   if (!cls || !vendor || !device) return undefined;
-  const group = link(join(folder, 'iommu_group'));
-  const driver = link(join(folder, 'driver'));
+  const group = linkTargetName(join(folder, 'iommu_group'));
+  const driver = linkTargetName(join(folder, 'driver'));
   const subsystemVendor = read('subsystem_vendor');
   const subsystemDevice = read('subsystem_device');
   return {
@@ -73,21 +73,21 @@ export function fullAddress(address: string): string {
 export function pciFunctions(address: string, sys = defaultSys): string[] {
   const full = fullAddress(address);
   if (/\.[0-9a-f]$/.test(full)) return [full];
-  return names(join(sys, 'bus/pci/devices'))
+  return listDirectory(join(sys, 'bus/pci/devices'))
     .filter((name) => name.startsWith(`${full}.`))
     .sort();
 }
 
 /** Returns the devices in an IOMMU group, excluding bridges. They can only be passed through together. */
 export function groupMembers(group: number, sys = defaultSys): string[] {
-  return names(join(sys, 'kernel/iommu_groups', String(group), 'devices'))
+  return listDirectory(join(sys, 'kernel/iommu_groups', String(group), 'devices'))
     .filter((address) => !pciDevice(address, sys)?.class.startsWith('0x06'))
     .sort();
 }
 
 export function mediatedTypes(address: string, sys = defaultSys): MediatedType[] {
   const folder = join(deviceFolder(address, sys), 'mdev_supported_types');
-  return names(folder).map((type) => {
+  return listDirectory(folder).map((type) => {
     const read = (name: string) => readTextIfPresent(join(folder, type, name))?.trim();
     const name = read('name');
     return {
@@ -103,7 +103,7 @@ export function deviceFolder(address: string, sys = defaultSys): string {
   return join(sys, 'bus/pci/devices', address);
 }
 
-function names(folder: string): string[] {
+function listDirectory(folder: string): string[] {
   try {
     return readdirSync(folder);
   } catch {
@@ -112,7 +112,7 @@ function names(folder: string): string[] {
 }
 
 /** Returns the base name of a symlink's target. */
-function link(path: string): string | undefined {
+function linkTargetName(path: string): string | undefined {
   try {
     return basename(readlinkSync(path));
   } catch {
@@ -148,16 +148,16 @@ export class PciNames {
   }
 
   vendor(id: string): string | undefined {
-    return this.vendors.get(bare(id))?.name;
+    return this.vendors.get(normalizeId(id))?.name;
   }
 
   device(vendor: string, device: string): string | undefined {
-    return this.vendors.get(bare(vendor))?.devices.get(bare(device));
+    return this.vendors.get(normalizeId(vendor))?.devices.get(normalizeId(device));
   }
 
   subsystem(vendor: string, device: string): string | undefined {
-    return this.subsystems.get(`${bare(vendor)}:${bare(device)}`);
+    return this.subsystems.get(`${normalizeId(vendor)}:${normalizeId(device)}`);
   }
 }
 
-const bare = (id: string): string => id.replace(/^0x/, '').toLowerCase();
+const normalizeId = (id: string): string => id.replace(/^0x/, '').toLowerCase();

@@ -41,7 +41,7 @@ export function watchdogs(root = '/sys/class/watchdog'): Watchdog[] {
  * Returns the watchdog for HA, or throws if there is none. `wanted` is an identity or a device path. By
  * default, prefers a hardware watchdog and falls back to loading the softdog module.
  */
-export async function demandWatchdog(wanted: string | undefined): Promise<Watchdog> {
+export async function requireWatchdog(wanted: string | undefined): Promise<Watchdog> {
   const watchdog = await chooseWatchdog(wanted);
   if (watchdog) return watchdog;
   throw new RyokanError(
@@ -54,9 +54,9 @@ export async function demandWatchdog(wanted: string | undefined): Promise<Watchd
 
 async function chooseWatchdog(wanted: string | undefined): Promise<Watchdog | undefined> {
   if (wanted?.startsWith('/')) return { path: wanted, identity: wanted };
-  const fits = () => watchdogs().find(({ identity }) => wanted === undefined || identity === wanted);
-  const present = fits();
+  const findMatch = () => watchdogs().find(({ identity }) => wanted === undefined || identity === wanted);
+  const present = findMatch();
   if (present || (wanted !== undefined && !software.test(wanted))) return present;
   await run('modprobe', ['softdog'], { okCodes: [0, 1] }).catch(() => undefined);
-  return fits();
+  return findMatch();
 }

@@ -20,18 +20,18 @@ export interface Frame {
   readonly body: Buffer;
 }
 
-const prefix = 13;
-const none = Buffer.alloc(0);
+const prefixBytes = 13;
+const emptyBody = Buffer.alloc(0);
 /**
  * Maximum frame size. A larger frame indicates a broken peer, because request bodies are limited to 512 KiB
  * and responses stay far below this size.
  */
-const maxFrame = 256 * 1024 * 1024;
+const maxFrameBytes = 256 * 1024 * 1024;
 
 /**
  * Bodies up to this size are copied into the same buffer as the head, because one write is cheaper than two.
  */
-const copied = 16 * 1024;
+const maxInlineBodyBytes = 16 * 1024;
 
 /** Sends and receives frames on a connected socket. */
 export class FrameConnection {
@@ -47,17 +47,17 @@ export class FrameConnection {
   }
 
   /** Queues a frame. Returns false on backpressure, in which case the caller should wait for `drained`. */
-  send(channel: number, type: FrameType, head?: unknown, body: Buffer = none): boolean {
+  send(channel: number, type: FrameType, head?: unknown, body: Buffer = emptyBody): boolean {
     const text = head === undefined ? '' : JSON.stringify(head);
     const headLength = Buffer.byteLength(text);
-    const inline = body.length <= copied ? body.length : 0;
-    const start = Buffer.allocUnsafe(prefix + headLength + inline);
-    start.writeUInt32BE(prefix - 4 + headLength + body.length, 0);
+    const inline = body.length <= maxInlineBodyBytes ? body.length : 0;
+    const start = Buffer.allocUnsafe(prefixBytes + headLength + inline);
+    start.writeUInt32BE(prefixBytes - 4 + headLength + body.length, 0);
     start.writeUInt32BE(channel, 4);
     start.writeUInt8(type, 8);
     start.writeUInt32BE(headLength, 9);
-    start.write(text, prefix);
-    if (inline > 0) body.copy(start, prefix + headLength);
+    start.write(text, prefixBytes);
+    if (inline > 0) body.copy(start, prefixBytes + headLength);
     if (this.outgoing.length === 0) setImmediate(() => this.flush());
     this.outgoing.push(start);
     if (body.length > inline) this.outgoing.push(body);
@@ -95,7 +95,7 @@ export class FrameConnection {
     this.buffered += chunk.length;
     while (this.buffered >= 4) {
       const length = this.peekLength();
-      if (length > maxFrame || length < prefix - 4) {
+      if (length > maxFrameBytes || length < prefixBytes - 4) {
         this.socket.destroy(new Error(`frame of ${length} bytes`));
         return;
       }

@@ -3,7 +3,7 @@
  * calling one in the remote process runs it in the original process and always returns a promise.
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
-import { textOfWire, type WireText } from '@ryokan/api/text.ts';
+import { textFromWire, type WireText } from '@ryokan/api/text.ts';
 import { errorCode } from '../files.ts';
 
 /** An IPC endpoint, implemented by both `process` and ChildProcess. */
@@ -15,7 +15,7 @@ export interface Channel {
 
 type Target = Readonly<Record<string, (...args: never[]) => unknown>>;
 
-interface Problem {
+interface SerializedError {
   readonly message: string;
   readonly code: string;
   readonly text?: WireText;
@@ -23,18 +23,18 @@ interface Problem {
 
 type Message =
   | { readonly call: number; readonly to: string | number; readonly args: readonly unknown[] }
-  | { readonly reply: number; readonly value?: unknown; readonly problem?: Problem };
+  | { readonly reply: number; readonly value?: unknown; readonly problem?: SerializedError };
 
 /** Wire representation of a function argument. */
-interface FunctionMark {
+interface FunctionRef {
   readonly $function: number;
 }
 
-const isMark = (value: unknown): value is FunctionMark =>
-  typeof value === 'object' && value !== null && typeof (value as FunctionMark).$function === 'number';
+const isFunctionRef = (value: unknown): value is FunctionRef =>
+  typeof value === 'object' && value !== null && typeof (value as FunctionRef).$function === 'number';
 
 export class RemoteCalls {
-  private readonly waiting = new Map<
+  private readonly pending = new Map<
     number,
     { resolve(value: unknown): void; reject(error: unknown): void }
   >();
@@ -52,26 +52,26 @@ export class RemoteCalls {
   /** Calls a function in the other process and resolves to its result. Errors keep their code and text. */
   call(name: string | number, args: readonly unknown[]): Promise<unknown> {
     const call = ++this.next;
-    const given: number[] = [];
+    const callbackIds: number[] = [];
     const result = new Promise((resolve, reject) => {
-      this.waiting.set(call, { resolve, reject });
-      this.send({ call, to: name, args: args.map((one) => this.pack(one, given)) }, reject);
+      this.pending.set(call, { resolve, reject });
+      this.send({ call, to: name, args: args.map((arg) => this.pack(arg, callbackIds)) }, reject);
     });
     return result.finally(() => {
-      this.waiting.delete(call);
-      for (const id of given) this.functions.delete(id);
+      this.pending.delete(call);
+      for (const id of callbackIds) this.functions.delete(id);
     });
   }
 
   /** Rejects all pending calls. Call this when the other process has exited. */
   close(reason: Error): void {
-    for (const { reject } of this.waiting.values()) reject(reason);
+    for (const { reject } of this.pending.values()) reject(reason);
   }
 
   private async receive(message: Message): Promise<void> {
     if ('reply' in message) {
-      const caller = this.waiting.get(message.reply);
-      if (message.problem) caller?.reject(errorOf(message.problem));
+      const caller = this.pending.get(message.reply);
+      if (message.problem) caller?.reject(deserializeError(message.problem));
       else caller?.resolve(message.value);
       return;
     }
@@ -79,10 +79,10 @@ export class RemoteCalls {
     try {
       const work = typeof to === 'number' ? this.functions.get(to) : this.target[to];
       if (!work) throw new Error(`there is nothing to call by '${to}'`);
-      const value = await (work as (...args: unknown[]) => unknown)(...args.map((one) => this.unpack(one)));
+      const value = await (work as (...args: unknown[]) => unknown)(...args.map((arg) => this.unpack(arg)));
       this.send({ reply, value }, () => {});
     } catch (error) {
-      this.send({ reply, problem: problemOf(error) }, () => {});
+      this.send({ reply, problem: serializeError(error) }, () => {});
     }
   }
 
@@ -91,18 +91,18 @@ export class RemoteCalls {
     else this.channel.send(message, (error) => error && onError(error));
   }
 
-  private pack(value: unknown, given: number[]): unknown {
+  private pack(value: unknown, callbackIds: number[]): unknown {
     if (typeof value === 'function') {
       const id = ++this.next;
-      given.push(id);
+      callbackIds.push(id);
       this.functions.set(id, value as (...args: unknown[]) => unknown);
       return { $function: id };
     }
-    return eachEntry(value, (one) => this.pack(one, given));
+    return mapEntries(value, (entry) => this.pack(entry, callbackIds));
   }
 
   private unpack(value: unknown): unknown {
-    if (!isMark(value)) return eachEntry(value, (one) => this.unpack(one));
+    if (!isFunctionRef(value)) return mapEntries(value, (entry) => this.unpack(entry));
     const call = (...args: unknown[]) => this.call(value.$function, args);
     return (...args: unknown[]) => {
       const result = call(...args);
@@ -113,20 +113,21 @@ export class RemoteCalls {
   }
 }
 
-function eachEntry(value: unknown, change: (value: unknown) => unknown): unknown {
+function mapEntries(value: unknown, change: (value: unknown) => unknown): unknown {
   if (Array.isArray(value)) return value.map(change);
   if (typeof value !== 'object' || value === null) return value;
-  return Object.fromEntries(Object.entries(value).map(([key, one]) => [key, change(one)]));
+  return Object.fromEntries(Object.entries(value).map(([key, entry]) => [key, change(entry)]));
 }
 
-function problemOf(error: unknown): Problem {
+function serializeError(error: unknown): SerializedError {
   const message = error instanceof Error ? error.message : String(error);
   if (!(error instanceof RyokanError)) return { message, code: errorCode(error) };
   return { message, code: `ryokan:${error.code}`, ...(error.text ? { text: error.text.toJSON() } : {}) };
 }
 
-function errorOf({ message, code, text }: Problem): Error {
-  const [, own] = /^ryokan:(.+)$/.exec(code) ?? [];
-  if (own !== undefined) return new RyokanError(own as RyokanError['code'], textOfWire(text) ?? message);
+function deserializeError({ message, code, text }: SerializedError): Error {
+  const [, ryokanCode] = /^ryokan:(.+)$/.exec(code) ?? [];
+  if (ryokanCode !== undefined)
+    return new RyokanError(ryokanCode as RyokanError['code'], textFromWire(text) ?? message);
   return Object.assign(new Error(message), { code });
 }

@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest';
-import { ReceivedBodies, SentBodies } from './response-cache.ts';
+import { ReceivedBodyCache, SentBodyCache } from './response-cache.ts';
 
 const large = (byte: number) => Buffer.alloc(10_000, byte);
 
 test('transfers a named body once and again only when it is replaced', () => {
-  const sender = new SentBodies();
-  const receiver = new ReceivedBodies();
+  const sender = new SentBodyCache();
+  const receiver = new ReceivedBodyCache();
   let passed = 0;
   /** Simulates the connection, which transfers either a copy of the body or no bytes. */
   const send = (name: string, body: Buffer): Buffer => {
@@ -29,15 +29,15 @@ test('transfers a named body once and again only when it is replaced', () => {
 });
 
 test('does not cache unnamed or small bodies', () => {
-  const sender = new SentBodies();
+  const sender = new SentBodyCache();
   expect(sender.mark(undefined, large(1))).toBeUndefined();
   expect(sender.mark('a', Buffer.from('{"data":[]}'))).toBeUndefined();
 });
 
 test('starts each connection with an empty cache', () => {
   const body = large(1);
-  expect(new SentBodies().mark('a', body)?.repeat).toBe(false);
-  expect(() => new ReceivedBodies().resolve({ name: 'a', repeat: true }, Buffer.alloc(0))).toThrow(
+  expect(new SentBodyCache().mark('a', body)?.repeat).toBe(false);
+  expect(() => new ReceivedBodyCache().resolve({ name: 'a', repeat: true }, Buffer.alloc(0))).toThrow(
     /never came/,
   );
 });

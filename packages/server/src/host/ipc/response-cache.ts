@@ -8,26 +8,26 @@
  */
 
 /** Minimum body size for caching. Smaller bodies are not worth it. */
-const worthKeeping = 4096;
+const minCachedBytes = 4096;
 
 /**
  * Cache reference in a frame's head. If `repeat` is true, the frame has no body and the receiver uses the one
  * cached under `name`.
  */
-export interface KeptMark {
+export interface CachedBodyRef {
   readonly name: string;
   readonly repeat: boolean;
 }
 
 /** Tracks which bodies the receiver of a connection has cached. */
-export class SentBodies {
+export class SentBodyCache {
   private readonly sent = new Map<string, Buffer>();
 
   /**
    * Returns the cache reference for the frame that carries `body`, or undefined if the body is not cacheable.
    */
-  mark(name: string | undefined, body: Buffer): KeptMark | undefined {
-    if (name === undefined || body.length < worthKeeping) return undefined;
+  mark(name: string | undefined, body: Buffer): CachedBodyRef | undefined {
+    if (name === undefined || body.length < minCachedBytes) return undefined;
     const repeat = this.sent.get(name) === body;
     if (!repeat) this.sent.set(name, body);
     return { name, repeat };
@@ -35,13 +35,13 @@ export class SentBodies {
 }
 
 /** Caches the bodies received on a connection. */
-export class ReceivedBodies {
+export class ReceivedBodyCache {
   private readonly kept = new Map<string, Buffer>();
 
   /**
    * Returns the body of a frame with this cache reference. Repeated bodies return the same Buffer instance.
    */
-  resolve({ name, repeat }: KeptMark, body: Buffer): Buffer {
+  resolve({ name, repeat }: CachedBodyRef, body: Buffer): Buffer {
     if (!repeat) {
       this.kept.set(name, body);
       return body;

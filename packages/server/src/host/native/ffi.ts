@@ -20,7 +20,7 @@ export interface NativeFunction {
 const inUse = new Set<readonly unknown[]>();
 
 /** Calls a native function on the thread pool and resolves with its return value. */
-export function onThread(work: NativeFunction, ...args: readonly unknown[]): Promise<unknown> {
+export function callOnThreadPool(work: NativeFunction, ...args: readonly unknown[]): Promise<unknown> {
   return new Promise((resolve, reject) => {
     inUse.add(args);
     work.async(...args, (error: unknown, result: unknown) => {

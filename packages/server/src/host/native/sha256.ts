@@ -3,7 +3,7 @@
  * either hashes on the main thread, which leaves the pool waiting, or first copies the data (Web Crypto),
  * which costs more than hashing it.
  */
-import { type NativeFunction, nativeLibrary, onThread } from './ffi.ts';
+import { callOnThreadPool, type NativeFunction, nativeLibrary } from './ffi.ts';
 
 const digestSize = 32;
 
@@ -13,25 +13,25 @@ const library = nativeLibrary('libcrypto.so.3', (crypto) => {
   const end = crypto.func('int EVP_DigestFinal_ex(void *context, void *digest, void *length)');
   return {
     newContext: crypto.func('void *EVP_MD_CTX_new()') as () => unknown,
-    begin: (context: unknown) => succeed(begin(context, algorithm, null)),
+    begin: (context: unknown) => assertSuccess(begin(context, algorithm, null)),
     update: crypto.func('int EVP_DigestUpdate(void *context, void *data, size_t length)') as NativeFunction,
-    end: (context: unknown, digest: Buffer) => succeed(end(context, digest, null)),
+    end: (context: unknown, digest: Buffer) => assertSuccess(end(context, digest, null)),
   };
 });
 
-function succeed(result: unknown): void {
+function assertSuccess(result: unknown): void {
   if (result !== 1) throw new Error('libcrypto could not calculate a checksum');
 }
 
 const free: unknown[] = [];
 
 /** Hashes `data`, followed by an optional short `suffix`. */
-export async function sha256OnThread(data: Buffer, behind?: Buffer): Promise<Buffer> {
+export async function sha256OnThread(data: Buffer, suffix?: Buffer): Promise<Buffer> {
   const { newContext, begin, update, end } = await library();
   const context = free.pop() ?? newContext();
   begin(context);
-  succeed(await onThread(update, context, data, data.length));
-  if (behind) succeed(update(context, behind, behind.length));
+  assertSuccess(await callOnThreadPool(update, context, data, data.length));
+  if (suffix) assertSuccess(update(context, suffix, suffix.length));
   const digest = Buffer.alloc(digestSize);
   end(context, digest);
   free.push(context);

@@ -3,10 +3,10 @@
  * final sync.
  */
 import type { FileHandle } from 'node:fs/promises';
-import { nativeLibrary, onThread } from './ffi.ts';
+import { callOnThreadPool, nativeLibrary } from './ffi.ts';
 
 /** SYNC_FILE_RANGE_WRITE */
-const startsWriting = 2;
+const syncFileRangeWrite = 2;
 
 const syncRange = nativeLibrary('libc.so.6', (library) =>
   library.func('int sync_file_range(int file, int64_t offset, int64_t length, uint flags)'),
@@ -17,5 +17,5 @@ const syncRange = nativeLibrary('libc.so.6', (library) =>
  * where errors are reported. A `length` of 0 means up to the end of the file.
  */
 export async function beginWriteBack(file: FileHandle, offset = 0, length = 0): Promise<void> {
-  await onThread(await syncRange(), file.fd, offset, length, startsWriting);
+  await callOnThreadPool(await syncRange(), file.fd, offset, length, syncFileRangeWrite);
 }

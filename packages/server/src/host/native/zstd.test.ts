@@ -7,11 +7,11 @@ const text = Buffer.from('a line of text that is there many times\n'.repeat(5000
 
 it('compresses and decompresses into a caller-provided buffer', async () => {
   const memory = Buffer.alloc(text.length);
-  const packed = await compress(text, memory);
-  expect(packed?.buffer).toBe(memory.buffer);
-  expect(packed?.length).toBeLessThan(1000);
+  const compressed = await compress(text, memory);
+  expect(compressed?.buffer).toBe(memory.buffer);
+  expect(compressed?.length).toBeLessThan(1000);
   const target = Buffer.alloc(text.length + 5);
-  const content = await decompress(Buffer.from(packed as Buffer), target);
+  const content = await decompress(Buffer.from(compressed as Buffer), target);
   expect(content.equals(text)).toBe(true);
   expect(content.buffer).toBe(target.buffer);
 });
@@ -23,22 +23,22 @@ it('returns undefined for incompressible data', async () => {
 
 it('decompresses a large frame that does not state its content size', async () => {
   const long = Buffer.alloc(9 * 1024 ** 2, text);
-  const packed = execFileSync('zstd', ['-q', '-c'], { input: long, maxBuffer: long.length });
-  expect((await decompress(packed)).equals(long)).toBe(true);
-  expect((await decompress(packed, Buffer.alloc(100))).equals(long)).toBe(true);
+  const compressed = execFileSync('zstd', ['-q', '-c'], { input: long, maxBuffer: long.length });
+  expect((await decompress(compressed)).equals(long)).toBe(true);
+  expect((await decompress(compressed, Buffer.alloc(100))).equals(long)).toBe(true);
 });
 
 it('handles many buffers concurrently', async () => {
   const pieces = Array.from({ length: 40 }, (_, number) => Buffer.from(`${number} `.repeat(20_000)));
-  const packed = await Promise.all(pieces.map((piece) => compress(piece)));
-  const back = await Promise.all(packed.map((piece) => decompress(piece as Buffer)));
-  expect(back.every((piece, number) => piece.equals(pieces[number] as Buffer))).toBe(true);
+  const compressed = await Promise.all(pieces.map((piece) => compress(piece)));
+  const restored = await Promise.all(compressed.map((piece) => decompress(piece as Buffer)));
+  expect(restored.every((piece, number) => piece.equals(pieces[number] as Buffer))).toBe(true);
 });
 
 it('rejects truncated frames, non-zstd data and excessive content sizes', async () => {
-  const packed = (await compress(text)) as Buffer;
-  const cut = packed.subarray(0, packed.length - 3);
-  const huge = Buffer.from(packed);
+  const compressed = (await compress(text)) as Buffer;
+  const cut = compressed.subarray(0, compressed.length - 3);
+  const huge = Buffer.from(compressed);
   // Frame header: the magic number, a descriptor that selects an 8-byte content size, and the size.
   const header = Buffer.concat([huge.subarray(0, 4), Buffer.from([0xe0]), Buffer.alloc(8, 0x7f)]);
   for (const data of [cut, Buffer.from('no frame at all'), Buffer.alloc(0), header])

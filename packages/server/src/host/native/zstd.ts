@@ -6,10 +6,10 @@
  * because the kernel zeroes every page.
  */
 
-import { type NativeFunction, nativeLibrary, onThread } from './ffi.ts';
+import { callOnThreadPool, type NativeFunction, nativeLibrary } from './ffi.ts';
 
 /** Calls libzstd on the thread pool. Resolves to the number of bytes written or a negative error code. */
-type Work = (target: Buffer, room: number, source: Buffer, ...level: number[]) => Promise<number>;
+type Work = (target: Buffer, capacity: number, source: Buffer, ...level: number[]) => Promise<number>;
 
 interface Zstd {
   readonly pack: Work;
@@ -29,20 +29,20 @@ const tooSmall = -70;
  * Initial and maximum output sizes. The initial size is tried first for frames that do not state their size.
  * No datastore blob exceeds the maximum.
  */
-const usualSize = 4 * 1024 ** 2;
-const largestSize = 128 * 1024 ** 2;
+const initialOutputBytes = 4 * 1024 ** 2;
+const maxOutputBytes = 128 * 1024 ** 2;
 
 const zstd = nativeLibrary('libzstd.so.1', (library): Zstd => {
-  const places = 'void *context, void *target, size_t room, void *source, size_t length';
+  const commonParameters = 'void *context, void *target, size_t room, void *source, size_t length';
   const contentSize = library.func('int64_t ZSTD_getFrameContentSize(void *frame, size_t length)');
   return {
     pack: onThreads(
       library.func('void *ZSTD_createCCtx()'),
-      library.func(`int64_t ZSTD_compressCCtx(${places}, int level)`),
+      library.func(`int64_t ZSTD_compressCCtx(${commonParameters}, int level)`),
     ),
     unpack: onThreads(
       library.func('void *ZSTD_createDCtx()'),
-      library.func(`int64_t ZSTD_decompressDCtx(${places})`),
+      library.func(`int64_t ZSTD_decompressDCtx(${commonParameters})`),
     ),
     contentSize: (frame) => Number(contentSize(frame, frame.length)),
   };
@@ -50,9 +50,9 @@ const zstd = nativeLibrary('libzstd.so.1', (library): Zstd => {
 
 function onThreads(newContext: () => unknown, work: NativeFunction): Work {
   const free: unknown[] = [];
-  return async (target, room, source, ...levels) => {
+  return async (target, capacity, source, ...levels) => {
     const context = free.pop() ?? newContext();
-    const result = await onThread(work, context, target, room, source, source.length, ...levels);
+    const result = await callOnThreadPool(work, context, target, capacity, source, source.length, ...levels);
     free.push(context);
     return Number(result);
   };
@@ -64,10 +64,10 @@ function onThreads(newContext: () => unknown, work: NativeFunction): Work {
  */
 export async function compress(data: Buffer, memory?: Buffer): Promise<Buffer | undefined> {
   const { pack } = await zstd();
-  const room = data.length - 1;
-  if (room <= 0) return undefined;
-  const target = roomIn(memory, room);
-  const length = await pack(target, room, data, level);
+  const capacity = data.length - 1;
+  if (capacity <= 0) return undefined;
+  const target = bufferFor(memory, capacity);
+  const length = await pack(target, capacity, data, level);
   if (length >= 0) return target.subarray(0, length);
   if (length === tooSmall) return undefined;
   throw new Error(`zstd could not pack the data: error ${-length}`);
@@ -78,14 +78,14 @@ export async function decompress(data: Buffer, memory?: Buffer): Promise<Buffer>
   const { unpack, contentSize } = await zstd();
   const stated = contentSize(data);
   if (stated === noFrame) throw new Error('the data is damaged: it is no zstd frame');
-  for (let room = stated < 0 ? usualSize : stated; room <= largestSize; room *= 2) {
-    const target = roomIn(memory, room);
-    const length = await unpack(target, room, data);
+  for (let capacity = stated < 0 ? initialOutputBytes : stated; capacity <= maxOutputBytes; capacity *= 2) {
+    const target = bufferFor(memory, capacity);
+    const length = await unpack(target, capacity, data);
     if (length >= 0) return target.subarray(0, length);
     if (length !== tooSmall || stated >= 0) throw new Error(`the data is damaged: zstd error ${-length}`);
   }
   throw new Error('the data is damaged: it would be too large');
 }
 
-const roomIn = (memory: Buffer | undefined, room: number): Buffer =>
-  memory && memory.length >= room ? memory : Buffer.allocUnsafeSlow(room);
+const bufferFor = (memory: Buffer | undefined, capacity: number): Buffer =>
+  memory && memory.length >= capacity ? memory : Buffer.allocUnsafeSlow(capacity);

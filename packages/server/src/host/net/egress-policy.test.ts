@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { isReachable, reachOptions } from './egress-policy.ts';
+import { egressConnectOptions, isEgressAllowed } from './egress-policy.ts';
 
 test.each([
   ['127.0.0.1', false, false],
@@ -27,9 +27,9 @@ test.each([
   ['no address', false, false],
 ])('%s is allowed under policy network: %s, under policy public: %s', (address, network, open) => {
   expect([
-    isReachable(address, 'network'),
-    isReachable(address, 'public'),
-    isReachable(address, 'any'),
+    isEgressAllowed(address, 'network'),
+    isEgressAllowed(address, 'public'),
+    isEgressAllowed(address, 'any'),
   ]).toEqual([network, open, true]);
 });
 
@@ -42,14 +42,14 @@ test.each([
   'http://[::ffff:127.0.0.1]/',
 ])('blocks the loopback URL %s unless the policy is any', (text) => {
   const { hostname } = new URL(text);
-  expect(() => reachOptions(hostname, 'network')).toThrow('Sys.Modify');
-  expect(() => reachOptions(hostname, 'any')).not.toThrow();
+  expect(() => egressConnectOptions(hostname, 'network')).toThrow('Sys.Modify');
+  expect(() => egressConnectOptions(hostname, 'any')).not.toThrow();
 });
 
 test('blocks a host name that resolves to a loopback address', async () => {
   const resolve = (reach: 'any' | 'network') =>
     new Promise((done, fail) =>
-      reachOptions('localhost', reach).lookup('localhost', {}, (error, address) =>
+      egressConnectOptions('localhost', reach).lookup('localhost', {}, (error, address) =>
         error ? fail(error) : done(address),
       ),
     );

@@ -15,7 +15,7 @@ import { msg } from '@ryokan/api/text.ts';
  *   services use.
  * - `public`: also blocks private networks (RFC 1918, RFC 6598, RFC 4193).
  */
-export type Reach = 'any' | 'network' | 'public';
+export type EgressPolicy = 'any' | 'network' | 'public';
 
 function listOf(ranges: readonly string[]): BlockList {
   const list = new BlockList();
@@ -26,7 +26,7 @@ function listOf(ranges: readonly string[]): BlockList {
   return list;
 }
 
-const ownRanges = [
+const localRanges = [
   '0.0.0.0/8',
   '127.0.0.0/8',
   '169.254.0.0/16',
@@ -43,22 +43,22 @@ const privateRanges = [
   'fc00::/7',
   'fec0::/10',
 ];
-const refusedBy: Readonly<Record<Exclude<Reach, 'any'>, BlockList>> = {
-  network: listOf(ownRanges),
-  public: listOf([...ownRanges, ...privateRanges]),
+const blockLists: Readonly<Record<Exclude<EgressPolicy, 'any'>, BlockList>> = {
+  network: listOf(localRanges),
+  public: listOf([...localRanges, ...privateRanges]),
 };
 
 /**
  * Returns true if the policy allows connections to this IP address. IPv4-mapped and NAT64 addresses are
  * checked as IPv4.
  */
-export function isReachable(address: string, reach: Reach): boolean {
+export function isEgressAllowed(address: string, reach: EgressPolicy): boolean {
   if (reach === 'any') return true;
   const [plain = ''] = address.split('%');
   const ipv4 = embeddedIpv4(plain);
-  if (ipv4 !== undefined) return isReachable(ipv4, reach);
+  if (ipv4 !== undefined) return isEgressAllowed(ipv4, reach);
   const family = isIP(plain);
-  return family !== 0 && !refusedBy[reach].check(plain, family === 6 ? 'ipv6' : 'ipv4');
+  return family !== 0 && !blockLists[reach].check(plain, family === 6 ? 'ipv6' : 'ipv4');
 }
 
 /** Extracts the IPv4 address from any notation of ::ffff:a.b.c.d or 64:ff9b::a.b.c.d. */
@@ -78,10 +78,10 @@ function embeddedIpv4(address: string): string | undefined {
  * rebinding. Throws 'forbidden' for a blocked IP address. For a blocked name, the connection fails with that
  * error.
  */
-export function reachOptions(host: string, reach: Reach): { readonly lookup: LookupFunction } {
+export function egressConnectOptions(host: string, reach: EgressPolicy): { readonly lookup: LookupFunction } {
   const plain = host.replace(/^\[(.*)\]$/, '$1');
-  if (isIP(plain) !== 0 && !isReachable(plain, reach)) throw outOfReach(plain);
-  return { lookup: reachableLookup(reach) };
+  if (isIP(plain) !== 0 && !isEgressAllowed(plain, reach)) throw blockedAddressError(plain);
+  return { lookup: filteredLookup(reach) };
 }
 
 /**
@@ -89,28 +89,28 @@ export function reachOptions(host: string, reach: Reach): { readonly lookup: Loo
  * because their error messages are less clear. An unresolvable name passes, because the program's proxy may
  * be able to resolve it.
  */
-export async function demandReach(host: string, reach: Reach): Promise<void> {
-  const { lookup: resolve } = reachOptions(host, reach);
+export async function assertEgressAllowed(host: string, reach: EgressPolicy): Promise<void> {
+  const { lookup: resolve } = egressConnectOptions(host, reach);
   if (isIP(host) !== 0) return;
   const error = await new Promise<Error | null>((done) => resolve(host, { all: true }, done));
   if (error instanceof RyokanError) throw error;
 }
 
 /** Returns a DNS lookup function that filters out blocked addresses. */
-function reachableLookup(reach: Reach): LookupFunction {
+function filteredLookup(reach: EgressPolicy): LookupFunction {
   return (hostname, options, callback) => {
     lookup(hostname, { ...options, all: true }, (error, addresses) => {
       if (error) return callback(error, '');
-      const allowed = addresses.filter((one) => isReachable(one.address, reach));
+      const allowed = addresses.filter((entry) => isEgressAllowed(entry.address, reach));
       const [first] = allowed;
-      if (!first) callback(outOfReach(hostname), '');
+      if (!first) callback(blockedAddressError(hostname), '');
       else if (options.all) callback(null, allowed);
       else callback(null, first.address, first.family);
     });
   };
 }
 
-const outOfReach = (host: string): RyokanError =>
+const blockedAddressError = (host: string): RyokanError =>
   new RyokanError(
     'forbidden',
     msg(

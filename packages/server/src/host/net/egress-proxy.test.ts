@@ -4,7 +4,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { Reach } from './egress-policy.ts';
+import type { EgressPolicy } from './egress-policy.ts';
 import { withEgressProxy } from './egress-proxy.ts';
 
 let server: Server;
@@ -20,25 +20,25 @@ afterAll(() => void server.close());
  * Sends a GET with an absolute URL or a CONNECT through the proxy. Returns the status, followed by the body
  * for GET.
  */
-const ask = (proxy: string, method: 'GET' | 'CONNECT', path: string): Promise<string> =>
+const proxyRequest = (proxy: string, method: 'GET' | 'CONNECT', path: string): Promise<string> =>
   new Promise((resolve, reject) => {
-    const asked = request(proxy, { method, path, agent: false });
-    asked.on('response', async (answer) => {
+    const outgoing = request(proxy, { method, path, agent: false });
+    outgoing.on('response', async (reply) => {
       let text = '';
-      for await (const part of answer) text += String(part);
-      resolve(`${answer.statusCode} ${text}`);
+      for await (const part of reply) text += String(part);
+      resolve(`${reply.statusCode} ${text}`);
     });
-    asked.on('connect', (answer, socket) => {
+    outgoing.on('connect', (reply, socket) => {
       socket.destroy();
-      resolve(String(answer.statusCode));
+      resolve(String(reply.statusCode));
     });
-    asked.on('error', reject);
-    asked.end();
+    outgoing.on('error', reject);
+    outgoing.end();
   });
 
 test("applies the user's network restrictions to both GET and CONNECT", async () => {
-  const through = (reach: Reach, method: 'GET' | 'CONNECT', path: string) =>
-    withEgressProxy(reach, 'loopback', (proxy) => ask(proxy, method, path));
+  const through = (reach: EgressPolicy, method: 'GET' | 'CONNECT', path: string) =>
+    withEgressProxy(reach, 'loopback', (proxy) => proxyRequest(proxy, method, path));
   expect(await through('any', 'GET', `http://${host}/`)).toBe('200 inside');
   expect(await through('any', 'CONNECT', host)).toBe('200');
   const local = host.replace('127.0.0.1', 'localhost');
@@ -53,7 +53,7 @@ test("applies the user's network restrictions to both GET and CONNECT", async ()
 test("reports a blocked address instead of the program's error and removes its socket", async () => {
   const folder = await mkdtemp(join(tmpdir(), 'ryokan-egress-'));
   const work = withEgressProxy('network', 'loopback', async (proxy) => {
-    await ask(proxy, 'CONNECT', host);
+    await proxyRequest(proxy, 'CONNECT', host);
     throw new Error('the program failed');
   });
   await expect(work).rejects.toMatchObject({ code: 'forbidden' });

@@ -15,7 +15,7 @@ import {
 import { type AddressInfo, connect, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
-import { type Reach, reachOptions } from './egress-policy.ts';
+import { type EgressPolicy, egressConnectOptions } from './egress-policy.ts';
 
 /** Path of the proxy socket inside a sandbox. See egress-relay.ts. */
 export const proxySocket = '/egress.sock';
@@ -26,7 +26,7 @@ export const proxySocket = '/egress.sock';
  * report it poorly.
  */
 export async function withEgressProxy<T>(
-  reach: Reach,
+  reach: EgressPolicy,
   where: { readonly folder: string } | 'loopback',
   work: (proxy: string) => Promise<T>,
 ): Promise<T> {
@@ -52,7 +52,7 @@ export async function withEgressProxy<T>(
   }
 }
 
-function egressProxy(reach: Reach, onRefusal: (error: RyokanError) => void): Server {
+function egressProxy(reach: EgressPolicy, onRefusal: (error: RyokanError) => void): Server {
   const explain = (error: unknown): { readonly status: number; readonly text: string } => {
     const refused = error instanceof RyokanError && error.code === 'forbidden';
     if (refused) onRefusal(error);
@@ -69,7 +69,7 @@ function egressProxy(reach: Reach, onRefusal: (error: RyokanError) => void): Ser
     try {
       const { hostname, port } = new URL(`http://${request.url}`);
       const host = hostname.replace(/^\[(.*)\]$/, '$1');
-      const target = connect({ host, port: Number(port || 80), ...reachOptions(host, reach) });
+      const target = connect({ host, port: Number(port || 80), ...egressConnectOptions(host, reach) });
       let connected = false;
       target.on('connect', () => {
         connected = true;
@@ -90,7 +90,7 @@ function egressProxy(reach: Reach, onRefusal: (error: RyokanError) => void): Ser
 function forward(
   request: IncomingMessage,
   response: ServerResponse,
-  reach: Reach,
+  reach: EgressPolicy,
   explain: (error: unknown) => { readonly status: number; readonly text: string },
 ): void {
   const fail = (error: unknown) => {
@@ -106,13 +106,13 @@ function forward(
       method: request.method,
       headers: Object.fromEntries(headers),
       agent: false,
-      ...reachOptions(url.hostname, reach),
+      ...egressConnectOptions(url.hostname, reach),
     });
     outgoing.on('error', fail);
-    outgoing.on('response', (answer) => {
-      response.writeHead(answer.statusCode ?? 502, answer.headers);
-      answer.pipe(response);
-      answer.on('error', () => response.destroy());
+    outgoing.on('response', (upstreamResponse) => {
+      response.writeHead(upstreamResponse.statusCode ?? 502, upstreamResponse.headers);
+      upstreamResponse.pipe(response);
+      upstreamResponse.on('error', () => response.destroy());
     });
     response.on('close', () => outgoing.destroy());
     request.pipe(outgoing);

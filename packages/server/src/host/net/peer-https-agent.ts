@@ -30,7 +30,7 @@ export interface Destination extends NodeAddress {
   readonly connectTimeout: number;
 }
 
-export const passHeader = 'ryokan-pass';
+export const forwardingTokenHeader = 'ryokan-pass';
 
 /** Certificate and key of the calling node, in PEM format. */
 export interface NodeIdentity {
@@ -50,7 +50,7 @@ export const nodeServerName = 'node.ryokan.internal';
  */
 export class ConnectError extends Error {}
 
-export interface NodeAgentOptions {
+export interface PeerHttpsAgentOptions {
   readonly identity?: NodeIdentity | undefined;
   /** Connection timeout in ms. */
   readonly connectTimeout: number;
@@ -59,12 +59,12 @@ export interface NodeAgentOptions {
 }
 
 /** Delay in ms before the second link is tried in parallel with the first. */
-const firstLinkTime = 700;
+const fallbackDelayMs = 700;
 
-export class NodeAgent extends Agent {
+export class PeerHttpsAgent extends Agent {
   constructor(
     private readonly node: NodeAddress,
-    private readonly settings: NodeAgentOptions,
+    private readonly settings: PeerHttpsAgentOptions,
   ) {
     super({ keepAlive: settings.keepAlive ?? false, maxFreeSockets: 16 });
   }
@@ -94,7 +94,7 @@ export class NodeAgent extends Agent {
       isTried = true;
       this.open(address1, settle);
     };
-    const timer = setTimeout(tryOther, firstLinkTime);
+    const timer = setTimeout(tryOther, fallbackDelayMs);
     this.open(address, settle);
   }
 

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { type DataPaths, dataPaths } from '../paths.ts';
-import { chooseControlGroup, controlGroupName, ownName } from './cgroup-name.ts';
+import { chooseControlGroup, controlGroupName, uniqueCgroupName } from './cgroup-name.ts';
 import { claimPidFile, removePidFile } from './pidfile.ts';
 
 let paths: DataPaths;
@@ -14,9 +14,9 @@ beforeEach(() => {
 afterEach(() => rmSync(paths.root, { recursive: true, force: true }));
 
 test('adds a hash of the data directory to the cgroup name, except for the default directory', () => {
-  expect(ownName('/var/lib/ryokan/', 'pve1')).toBe('ryokan-pve1');
-  expect(ownName('/tmp/a', 'pve1')).toMatch(/^ryokan-pve1-[0-9a-f]{8}$/);
-  expect(ownName('/tmp/a', 'pve1')).not.toBe(ownName('/tmp/b', 'pve1'));
+  expect(uniqueCgroupName('/var/lib/ryokan/', 'pve1')).toBe('ryokan-pve1');
+  expect(uniqueCgroupName('/tmp/a', 'pve1')).toMatch(/^ryokan-pve1-[0-9a-f]{8}$/);
+  expect(uniqueCgroupName('/tmp/a', 'pve1')).not.toBe(uniqueCgroupName('/tmp/b', 'pve1'));
 });
 
 test('keeps the legacy cgroup name while guests run and switches on the first start without any', async () => {
@@ -26,8 +26,8 @@ test('keeps the legacy cgroup name while guests run and switches on the first st
   expect(controlGroupName(paths, 'pve1')).toBe('ryokan-pve1');
   removePidFile(guest);
   await chooseControlGroup(paths, 'pve1');
-  expect(controlGroupName(paths, 'pve1')).toBe(ownName(paths.root, 'pve1'));
+  expect(controlGroupName(paths, 'pve1')).toBe(uniqueCgroupName(paths.root, 'pve1'));
   claimPidFile(guest);
   await chooseControlGroup(paths, 'pve1');
-  expect(controlGroupName(paths, 'pve1')).toBe(ownName(paths.root, 'pve1'));
+  expect(controlGroupName(paths, 'pve1')).toBe(uniqueCgroupName(paths.root, 'pve1'));
 });

@@ -9,16 +9,16 @@ import { readTextIfPresent, writeFileAtomic } from '../files.ts';
 import type { DataPaths } from '../paths.ts';
 import { readPidFile } from './pidfile.ts';
 
-const usualFolder = '/var/lib/ryokan';
+const defaultDataDir = '/var/lib/ryokan';
 
 /** Returns the name without a hash, which earlier releases use for every data directory. */
 const plainName = (node: string): string => `ryokan-${node}`;
 
 const fileOf = (paths: DataPaths): string => join(paths.run, 'control-group');
 
-export function ownName(folder: string, node: string): string {
+export function uniqueCgroupName(folder: string, node: string): string {
   const path = resolve(folder);
-  if (path === usualFolder) return plainName(node);
+  if (path === defaultDataDir) return plainName(node);
   return `${plainName(node)}-${createHash('sha256').update(path).digest('hex').slice(0, 8)}`;
 }
 
@@ -32,11 +32,13 @@ export const controlGroupName = (paths: DataPaths, node: string): string =>
  */
 export async function chooseControlGroup(paths: DataPaths, node: string): Promise<void> {
   const inUse = controlGroupName(paths, node);
-  const name = [paths.qemuRun, paths.lxcRun].some(hasRunning) ? inUse : ownName(paths.root, node);
+  const name = [paths.qemuRun, paths.lxcRun].some(hasRunningGuests)
+    ? inUse
+    : uniqueCgroupName(paths.root, node);
   if (readTextIfPresent(fileOf(paths))?.trim() !== name) await writeFileAtomic(fileOf(paths), `${name}\n`);
 }
 
-function hasRunning(folder: string): boolean {
+function hasRunningGuests(folder: string): boolean {
   return namesIn(folder).some((name) => /^\d+\.pid$/.test(name) && readPidFile(join(folder, name)));
 }
 

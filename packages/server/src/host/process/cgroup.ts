@@ -121,7 +121,9 @@ class CgroupV1 implements GuestCgroup {
   constructor(mounts: CgroupMounts['v1'], name: string) {
     this.mounts = mounts;
     this.name = name;
-    const used = new Set(controllers.map((one) => mounts[one]).filter((one) => one !== undefined));
+    const used = new Set(
+      controllers.map((controller) => mounts[controller]).filter((mountPoint) => mountPoint !== undefined),
+    );
     this.folders = [...used].map((mount) => join(mount, name));
   }
 
@@ -164,7 +166,8 @@ class CgroupV1 implements GuestCgroup {
 
   private create(): AnyText[] {
     const warnings: AnyText[] = [];
-    for (const folder of this.folders) for (const one of [dirname(folder), folder]) makeFolder(one, warnings);
+    for (const folder of this.folders)
+      for (const directory of [dirname(folder), folder]) makeFolder(directory, warnings);
     const cpu = this.folderOf('cpu');
     // Give all guests combined the weight of one host process per CPU. The default would be that of a single
     // process.
@@ -178,7 +181,7 @@ class CgroupV1 implements GuestCgroup {
   private applyAffinity(affinity: string | undefined, warnings: AnyText[]): void {
     const folder = this.folderOf('cpuset');
     if (!folder) {
-      if (affinity) warnings.push(missing('affinity', 'cpuset'));
+      if (affinity) warnings.push(missingControllerWarning('affinity', 'cpuset'));
       return;
     }
     const cpus = affinity ?? (readTextIfPresent(join(folder, '..', 'cpuset.cpus')) ?? '').trim();
@@ -217,10 +220,10 @@ class CgroupV2 implements GuestCgroup {
         settings.affinity !== undefined,
       ],
     ];
-    for (const [controller, option, file, value, asked] of wanted) {
+    for (const [controller, option, file, value, isRequested] of wanted) {
       const path = folder && join(folder, file);
-      if (path && existsSync(path)) set(path, value, asked ? option : undefined, warnings);
-      else if (asked) warnings.push(missing(option, controller));
+      if (path && existsSync(path)) set(path, value, isRequested ? option : undefined, warnings);
+      else if (isRequested) warnings.push(missingControllerWarning(option, controller));
     }
     return warnings;
   }
@@ -269,7 +272,7 @@ function clamp(value: number, minimum: number, maximum: number): number {
   return Math.min(maximum, Math.max(minimum, Math.round(value)));
 }
 
-function missing(option: string, controller: string): AnyText {
+function missingControllerWarning(option: string, controller: string): AnyText {
   return msg('node.noControlGroup')`${option} has no effect: this node has no control group '${controller}'`;
 }
 

@@ -2,21 +2,21 @@ import { expect, it } from 'vitest';
 import { run } from './exec.ts';
 
 it('rejects on timeout even if a grandchild process keeps the output open', async () => {
-  const begun = performance.now();
+  const startedAt = performance.now();
   // Simulates a program blocked on a dead disk, whose output stays open after the kill.
   const work = run('sh', ['-c', 'sleep 20 & wait'], { timeout: 100 });
   await expect(work).rejects.toThrow('sh did not end within 0.1 seconds');
-  expect(performance.now() - begun).toBeLessThan(15_000);
+  expect(performance.now() - startedAt).toBeLessThan(15_000);
 });
 
 it('streams input to a program without leaking event listeners', async () => {
   const warnings: string[] = [];
-  const note = ({ name }: Error) => void warnings.push(name);
-  process.on('warning', note);
+  const recordWarning = ({ name }: Error) => void warnings.push(name);
+  process.on('warning', recordWarning);
   const inputFrom = (async function* () {
     for (let part = 0; part < 20; part++) yield Buffer.alloc(1024 ** 2);
   })();
   expect((await run('sh', ['-c', 'wc -c'], { inputFrom })).stdout.trim()).toBe(String(20 * 1024 ** 2));
-  process.off('warning', note);
+  process.off('warning', recordWarning);
   expect(warnings).toEqual([]);
 });

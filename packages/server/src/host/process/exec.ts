@@ -5,7 +5,7 @@
 import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process';
 import type { Readable, Writable } from 'node:stream';
 import { readTextIfPresent } from '../files.ts';
-import { holdProgram, type MustWait } from './pause-when-full.ts';
+import { type MustWait, pauseProcessWhile } from './pause-when-full.ts';
 import { processStat } from './procfs.ts';
 
 export interface RunOptions {
@@ -32,7 +32,7 @@ export interface RunOptions {
    * On abort, reject only after the program and all its descendants have exited, so that the caller can
    * unmount their files. Requires a program whose descendants die with it.
    */
-  readonly untilGone?: boolean;
+  readonly waitForExitOnAbort?: boolean;
   /** Called for each line of stdout and stderr as it arrives. */
   readonly onLine?: (line: string, stream: 'stdout' | 'stderr') => void;
   /** Exit codes that count as success. Defaults to 0 only. */
@@ -41,7 +41,7 @@ export interface RunOptions {
    * Run the program in its own process group, so that it can finish when this process's group is killed, as
    * happens to a dead worker.
    */
-  readonly ownGroup?: boolean;
+  readonly ownProcessGroup?: boolean;
   readonly uid?: number;
   readonly gid?: number;
   /** Umask for the program. Defaults to the umask of this process. */
@@ -72,26 +72,26 @@ export class ExecError extends Error {
 }
 
 /** Maximum length of collected output per stream. Collected output is not meant for bulk data. */
-const keptOutput = 8 * 1024 * 1024;
+const maxOutputLength = 8 * 1024 * 1024;
 
 /** Time in ms to wait for a killed program to exit. */
-const deathTime = 2000;
+const killGraceMs = 2000;
 
 /**
  * Maximum line length. Longer lines are truncated, because an untrusted input file may control a program's
  * output.
  */
-const longestLine = 64 * 1024;
+const maxLineLength = 64 * 1024;
 
 /** Runs `program` to completion. Rejects with ExecError on failure. */
 export function run(program: string, args: readonly string[], options: RunOptions = {}): Promise<RunResult> {
   return new Promise((resolve, reject) => {
-    if (options.untilGone) options.signal?.throwIfAborted();
+    if (options.waitForExitOnAbort) options.signal?.throwIfAborted();
     let child: ChildProcess | undefined;
     // Register before Node.js adds its own abort listener, because the program's children cannot be listed
     // once it has been killed.
-    const onAbort = () => endChildren(child?.pid);
-    if (options.untilGone) options.signal?.addEventListener('abort', onAbort);
+    const onAbort = () => killChildren(child?.pid);
+    if (options.waitForExitOnAbort) options.signal?.addEventListener('abort', onAbort);
     const spawnOptions: SpawnOptions = {
       stdio: [
         options.stdin ?? (options.input === undefined && !options.inputFrom ? 'ignore' : 'pipe'),
@@ -104,50 +104,53 @@ export function run(program: string, args: readonly string[], options: RunOption
       signal: options.signal,
       timeout: options.timeout,
       killSignal: 'SIGKILL',
-      detached: options.ownGroup ?? false,
+      detached: options.ownProcessGroup ?? false,
       ...(options.uid === undefined ? {} : { uid: options.uid }),
       ...(options.gid === undefined ? {} : { gid: options.gid }),
     };
     child = withUmask(options.umask, () => spawn(program, args, spawnOptions));
-    if (options.mustWait) holdProgram(child, options.mustWait);
+    if (options.mustWait) pauseProcessWhile(child, options.mustWait);
     const output = { stdout: '', stderr: '' };
     // If a caller's callback throws, kill the program and reject with that error.
-    const onBadLine = (error: unknown) => {
+    const onCallbackError = (error: unknown) => {
       reject(error);
       child?.kill('SIGKILL');
     };
     for (const name of ['stdout', 'stderr'] as const) {
       const stream = child[name];
       if (!stream || (name === 'stdout' && options.onData)) continue;
-      collect(stream, name, output, lineReader(options.onLine, onBadLine));
+      collect(stream, name, output, lineReader(options.onLine, onCallbackError));
     }
     const { onData } = options;
-    const passed = child.stdout && onData ? passOn(child.stdout, onData).catch(onBadLine) : undefined;
+    const outputConsumed =
+      child.stdout && onData ? consumeStream(child.stdout, onData).catch(onCallbackError) : undefined;
     child.stdin?.on('error', () => {});
-    if (child.stdin && options.inputFrom) passIn(options.inputFrom, child.stdin).catch(onBadLine);
+    if (child.stdin && options.inputFrom) pipeToStdin(options.inputFrom, child.stdin).catch(onCallbackError);
     else child.stdin?.end(options.input);
     // Do not rely on `close` after a timeout. A program blocked on a dead disk cannot be killed, and a
     // descendant may keep the output pipes open.
     const { timeout } = options;
-    const isStuck = () =>
+    const rejectAsStuck = () =>
       reject(
         new ExecError(program, -1, output.stderr, `did not end within ${(timeout ?? 0) / 1000} seconds`),
       );
-    const late =
-      timeout === undefined || options.untilGone ? undefined : setTimeout(isStuck, timeout + deathTime);
+    const stuckTimer =
+      timeout === undefined || options.waitForExitOnAbort
+        ? undefined
+        : setTimeout(rejectAsStuck, timeout + killGraceMs);
     let failure: ExecError | undefined;
     child.on('error', (cause) => {
-      clearTimeout(late);
+      clearTimeout(stuckTimer);
       failure = new ExecError(program, -1, output.stderr, `could not run (${cause.message})`);
-      if (!options.untilGone || child?.pid === undefined) reject(failure);
+      if (!options.waitForExitOnAbort || child?.pid === undefined) reject(failure);
     });
     child.on('close', (code, signal) => {
-      clearTimeout(late);
+      clearTimeout(stuckTimer);
       options.signal?.removeEventListener('abort', onAbort);
       if (failure) reject(failure);
       else if (code !== null && (options.okCodes ?? [0]).includes(code))
         // Wait until `onData` has consumed the remaining output.
-        void Promise.resolve(passed).then(() => resolve({ code, ...output }));
+        void Promise.resolve(outputConsumed).then(() => resolve({ code, ...output }));
       else
         reject(
           new ExecError(
@@ -166,31 +169,31 @@ export function run(program: string, args: readonly string[], options: RunOption
  * signal only shortly after the fork, so killing bubblewrap in that window would leave an orphan that waits
  * forever.
  */
-function endChildren(pid: number | undefined): void {
+function killChildren(pid: number | undefined): void {
   if (pid === undefined) return;
   try {
     process.kill(pid, 'SIGSTOP');
-    untilStopped(pid);
+    waitForStopped(pid);
     const children = readTextIfPresent(`/proc/${pid}/task/${pid}/children`) ?? '';
-    for (const one of children.split(' ').filter(Boolean)) process.kill(Number(one), 'SIGKILL');
+    for (const childPid of children.split(' ').filter(Boolean)) process.kill(Number(childPid), 'SIGKILL');
   } catch {
     // The process has already exited.
   }
 }
 
 /** Maximum time in ms to wait for a process to stop. A process blocked on a dead disk never does. */
-const stopTime = 200;
-const nobodyWakes = new Int32Array(new SharedArrayBuffer(4));
+const stopTimeoutMs = 200;
+const sleepBuffer = new Int32Array(new SharedArrayBuffer(4));
 
 /**
  * Waits until a process is stopped. SIGSTOP does not interrupt a fork in progress, which takes milliseconds
  * with new namespaces, so listing the children right away could miss one. This is synchronous because Node.js
  * kills the program as soon as the caller returns.
  */
-function untilStopped(pid: number): void {
-  const end = performance.now() + stopTime;
+function waitForStopped(pid: number): void {
+  const end = performance.now() + stopTimeoutMs;
   while (/^[^tTZX]/.test(processStat(pid)?.state ?? 'X') && performance.now() < end)
-    Atomics.wait(nobodyWakes, 0, 0, 1);
+    Atomics.wait(sleepBuffer, 0, 0, 1);
 }
 
 /**
@@ -211,26 +214,26 @@ function withUmask<T>(umask: number | undefined, start: () => T): T {
  * Streams `source` to stdin. Returns silently if the program closes stdin early, because its exit status
  * reports the reason.
  */
-async function passIn(source: AsyncIterable<Buffer>, stdin: Writable): Promise<void> {
+async function pipeToStdin(source: AsyncIterable<Buffer>, stdin: Writable): Promise<void> {
   for await (const bytes of source) {
     if (stdin.destroyed) return;
     if (!stdin.write(bytes)) {
       await new Promise<void>((resolve) => {
         // Remove both listeners when either fires. Otherwise streaming a whole disk would leak one listener
         // per wait.
-        const goOn = () => {
-          stdin.off('drain', goOn).off('close', goOn);
+        const resume = () => {
+          stdin.off('drain', resume).off('close', resume);
           resolve();
         };
-        stdin.on('drain', goOn).on('close', goOn);
+        stdin.on('drain', resume).on('close', resume);
       });
     }
   }
   stdin.end();
 }
 
-async function passOn(stream: Readable, take: (bytes: Buffer) => Promise<void>): Promise<void> {
-  for await (const bytes of stream) await take(bytes as Buffer);
+async function consumeStream(stream: Readable, consume: (bytes: Buffer) => Promise<void>): Promise<void> {
+  for await (const bytes of stream) await consume(bytes as Buffer);
 }
 
 function lineReader(onLine: RunOptions['onLine'], onError: (error: unknown) => void): RunOptions['onLine'] {
@@ -253,11 +256,11 @@ function collect(
   stream.setEncoding('utf8');
   let rest = '';
   stream.on('data', (text: string) => {
-    if (output[name].length < keptOutput) output[name] += text;
+    if (output[name].length < maxOutputLength) output[name] += text;
     if (!onLine) return;
     // Progress meters end their lines with a carriage return.
     const lines = (rest + text).split(/\r\n|\n|\r/);
-    rest = (lines.pop() ?? '').slice(0, longestLine);
+    rest = (lines.pop() ?? '').slice(0, maxLineLength);
     for (const line of lines) onLine(line, name);
   });
   stream.on('end', () => {

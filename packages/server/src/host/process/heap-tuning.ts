@@ -7,13 +7,13 @@
 const name = 'MALLOC_TRIM_THRESHOLD_';
 
 /** Environment variables for long-running processes. */
-export const returnsMemory = { [name]: '131072' };
+export const mallocTrimEnv = { [name]: '131072' };
 
 /**
  * Removes the variable from this process's environment, so that child processes, especially guests, use the
  * default allocator settings.
  */
-export function keepMemorySettings(): void {
+export function unsetMallocTrimEnv(): void {
   delete process.env[name];
 }
 

@@ -5,20 +5,20 @@ import { withDiskPriority } from './ionice.ts';
 
 const priorityOf = async (id: string | number) =>
   (await run('ionice', ['-p', String(id)])).stdout.trim().replace(/:.*/, '');
-const ofChild = async () => (await run('ionice', [])).stdout.trim().replace(/:.*/, '');
+const childPriority = async () => (await run('ionice', [])).stdout.trim().replace(/:.*/, '');
 
 test('lowers the I/O priority of pool threads, and of child processes only on request', async () => {
   await readFile('/proc/self/stat');
   // A thread from another test may exit during the check. The pool threads are stable.
-  const others = async () => {
+  const otherThreadPriorities = async () => {
     const ids = (await readdir('/proc/self/task')).filter((id) => id !== String(process.pid));
     return Promise.all(ids.map((id) => priorityOf(id).catch(() => 'idle')));
   };
   await withDiskPriority(8, { children: false }, async () => {
-    expect(new Set(await others())).toEqual(new Set(['idle']));
-    expect(await ofChild()).not.toBe('idle');
+    expect(new Set(await otherThreadPriorities())).toEqual(new Set(['idle']));
+    expect(await childPriority()).not.toBe('idle');
   });
-  await withDiskPriority(8, { children: true }, async () => expect(await ofChild()).toBe('idle'));
-  expect(await ofChild()).not.toBe('idle');
-  expect(await others()).not.toContain('idle');
+  await withDiskPriority(8, { children: true }, async () => expect(await childPriority()).toBe('idle'));
+  expect(await childPriority()).not.toBe('idle');
+  expect(await otherThreadPriorities()).not.toContain('idle');
 });

@@ -6,12 +6,13 @@ import { run } from './exec.ts';
  * Returns the ionice arguments for a priority. 0 (highest) to 7 select the best-effort class, and 8 selects
  * the idle class.
  */
-const classOf = (ionice: number): string[] => (ionice >= 8 ? ['-c', '3'] : ['-c', '2', '-n', String(ionice)]);
+const priorityArgs = (ionice: number): string[] =>
+  ionice >= 8 ? ['-c', '3'] : ['-c', '2', '-n', String(ionice)];
 const unset = ['-c', '0'];
 
-export const politely = (ionice: number, command: readonly string[]): [string, string[]] => [
+export const ioniceCommand = (ionice: number, command: readonly string[]): [string, string[]] => [
   'ionice',
-  [...classOf(ionice), ...command],
+  [...priorityArgs(ionice), ...command],
 ];
 
 /**
@@ -23,7 +24,7 @@ export async function withDiskPriority<T>(
   { children }: { readonly children: boolean },
   work: () => Promise<T>,
 ): Promise<T> {
-  await setPriority(classOf(ionice), children);
+  await setPriority(priorityArgs(ionice), children);
   try {
     return await work();
   } finally {
@@ -35,9 +36,9 @@ export async function withDiskPriority<T>(
  * I/O priority is per thread. File I/O runs on the thread pool, while child processes inherit from the main
  * thread.
  */
-async function setPriority(priority: readonly string[], withFirst: boolean): Promise<void> {
+async function setPriority(priority: readonly string[], includeMainThread: boolean): Promise<void> {
   const threads = await readdir('/proc/self/task');
-  const meant = threads.filter((id) => withFirst || id !== String(process.pid));
+  const targetThreads = threads.filter((id) => includeMainThread || id !== String(process.pid));
   // Ignore failures, because a backup works just as well without the priority.
-  await run('ionice', ['-t', ...priority, '-p', ...meant]).catch(() => {});
+  await run('ionice', ['-t', ...priority, '-p', ...targetThreads]).catch(() => {});
 }

@@ -15,7 +15,7 @@ afterAll(() => rm(folder, { recursive: true, force: true }));
 async function linesOf(script: string): Promise<string[]> {
   const path = join(folder, 'pipe');
   const lines: string[] = [];
-  await withLinePipe({ path, every: 5, onLine: (line) => lines.push(line) }, (stdout) =>
+  await withLinePipe({ path, intervalMs: 5, onLine: (line) => lines.push(line) }, (stdout) =>
     run('sh', ['-c', script], { stdout }),
   );
   expect(existsSync(path)).toBe(false);

@@ -10,7 +10,7 @@ export interface LinePipeOptions {
   /** Path for the temporary FIFO. It must not exist. */
   readonly path: string;
   /** Polling interval in ms. The program blocks if it writes more than 64 KiB within one interval. */
-  readonly every: number;
+  readonly intervalMs: number;
   readonly onLine: (line: string) => void;
 }
 
@@ -19,7 +19,7 @@ export interface LinePipeOptions {
  * delivered.
  */
 export async function withLinePipe<T>(
-  { path, every, onLine }: LinePipeOptions,
+  { path, intervalMs: every, onLine }: LinePipeOptions,
   work: (file: number) => Promise<T>,
 ): Promise<T> {
   await run('mkfifo', ['-m', '600', path]);
@@ -29,13 +29,13 @@ export async function withLinePipe<T>(
     open.push(from);
     const to = openSync(path, constants.O_WRONLY);
     open.push(to);
-    const take = taker(from, onLine);
-    const timer = setInterval(take, every);
+    const readBatch = createLineReader(from, onLine);
+    const timer = setInterval(readBatch, every);
     try {
       return await work(to);
     } finally {
       clearInterval(timer);
-      take();
+      readBatch();
     }
   } finally {
     rmSync(path, { force: true });
@@ -47,12 +47,12 @@ export async function withLinePipe<T>(
  * Returns a function that reads the available data and delivers complete lines. A line longer than the pipe
  * buffer is delivered in pieces.
  */
-function taker(file: number, onLine: (line: string) => void): () => void {
+function createLineReader(file: number, onLine: (line: string) => void): () => void {
   const buffer = Buffer.alloc(64 * 1024);
   const decoder = new StringDecoder('utf8');
   let rest = '';
   return () => {
-    const lines = (rest + decoder.write(buffer.subarray(0, readPresent(file, buffer)))).split('\n');
+    const lines = (rest + decoder.write(buffer.subarray(0, readAvailable(file, buffer)))).split('\n');
     rest = lines.pop() ?? '';
     if (rest.length >= buffer.length) {
       lines.push(rest);
@@ -63,7 +63,7 @@ function taker(file: number, onLine: (line: string) => void): () => void {
 }
 
 /** Returns the number of bytes read, or 0 if no data is available. */
-function readPresent(file: number, buffer: Buffer): number {
+function readAvailable(file: number, buffer: Buffer): number {
   try {
     return readSync(file, buffer);
   } catch (error) {

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { run } from './exec.ts';
-import { heldInput, holdWhile } from './pause-when-full.ts';
+import { pausableInput, pauseWriterWhile } from './pause-when-full.ts';
 
 beforeEach(() => void vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] }));
 afterEach(() => void vi.useRealTimers());
@@ -35,10 +35,10 @@ it('pauses a program and its children while mustWait returns true', async () => 
 });
 
 it('stays paused when the check fails and resumes when monitoring stops', async () => {
-  const answers = [async () => true, () => Promise.reject(new Error('no answer')), async () => true];
+  const results = [async () => true, () => Promise.reject(new Error('no answer')), async () => true];
   const held: boolean[] = [];
-  const end = holdWhile(
-    () => (answers.shift() ?? (async () => true))(),
+  const end = pauseWriterWhile(
+    () => (results.shift() ?? (async () => true))(),
     (isHeld) => void held.push(isHeld),
   );
   await vi.advanceTimersByTimeAsync(12_000);
@@ -54,9 +54,9 @@ it('passes a stream through, pauses it when required and aborts while paused', a
     yield* [1, 2];
   };
   const stop = new AbortController();
-  const free = heldInput(input(), async () => false, stop.signal);
+  const free = pausableInput(input(), async () => false, stop.signal);
   expect([(await free.next()).value, (await free.next()).value]).toEqual([1, 2]);
-  const held = heldInput(input(), async () => true, stop.signal).next();
+  const held = pausableInput(input(), async () => true, stop.signal).next();
   await expect(Promise.race([held, new Promise((resolve) => setTimeout(resolve, 50, 'held'))])).resolves.toBe(
     'held',
   );

@@ -6,29 +6,29 @@ import { readTextIfPresent } from '../files.ts';
 /** Returns true if the writer must pause. Polled every few seconds. */
 export type MustWait = () => Promise<boolean>;
 
-const lookEvery = 5000;
+const pollIntervalMs = 5000;
 
 /**
  * Polls `mustWait` and calls `setPaused` whenever the result changes. The returned function stops polling and
  * resumes a paused writer.
  */
-export function holdWhile(mustWait: MustWait, hold: (isHeld: boolean) => void): () => void {
-  let isHeld = false;
-  let isOver = false;
+export function pauseWriterWhile(mustWait: MustWait, setPaused: (isPaused: boolean) => void): () => void {
+  let isPaused = false;
+  let isStopped = false;
   let timer: NodeJS.Timeout | undefined;
-  const look = async () => {
+  const poll = async () => {
     // Keep the current state if the check fails.
-    const wanted = await mustWait().catch(() => isHeld);
-    if (isOver) return;
-    if (wanted !== isHeld) hold(wanted);
-    isHeld = wanted;
-    timer = setTimeout(look, lookEvery);
+    const wanted = await mustWait().catch(() => isPaused);
+    if (isStopped) return;
+    if (wanted !== isPaused) setPaused(wanted);
+    isPaused = wanted;
+    timer = setTimeout(poll, pollIntervalMs);
   };
-  void look();
+  void poll();
   return () => {
-    isOver = true;
+    isStopped = true;
     clearTimeout(timer);
-    if (isHeld) hold(false);
+    if (isPaused) setPaused(false);
   };
 }
 
@@ -36,10 +36,10 @@ export function holdWhile(mustWait: MustWait, hold: (isHeld: boolean) => void): 
  * Suspends a child process and its descendants while `mustWait` returns true. They can still be killed while
  * suspended.
  */
-export function holdProgram(child: ChildProcess, mustWait: MustWait): void {
-  const end = holdWhile(mustWait, (isHeld) => {
+export function pauseProcessWhile(child: ChildProcess, mustWait: MustWait): void {
+  const end = pauseWriterWhile(mustWait, (isPaused) => {
     if (child.exitCode === null && child.signalCode === null)
-      signalAll(child.pid, isHeld ? 'SIGSTOP' : 'SIGCONT');
+      signalProcessTree(child.pid, isPaused ? 'SIGSTOP' : 'SIGCONT');
   });
   child.once('exit', end).once('error', end);
 }
@@ -48,7 +48,7 @@ export function holdProgram(child: ChildProcess, mustWait: MustWait): void {
  * Signals a process and all its descendants, because the real writer may run inside a wrapper such as a
  * sandbox. Parents are signaled first so that they cannot fork new children.
  */
-function signalAll(pid: number | undefined, signal: 'SIGSTOP' | 'SIGCONT'): void {
+function signalProcessTree(pid: number | undefined, signal: 'SIGSTOP' | 'SIGCONT'): void {
   if (pid === undefined) return;
   try {
     process.kill(pid, signal);
@@ -57,22 +57,22 @@ function signalAll(pid: number | undefined, signal: 'SIGSTOP' | 'SIGCONT'): void
     return;
   }
   const children = readTextIfPresent(`/proc/${pid}/task/${pid}/children`) ?? '';
-  for (const one of children.split(' ').filter(Boolean)) signalAll(Number(one), signal);
+  for (const childPid of children.split(' ').filter(Boolean)) signalProcessTree(Number(childPid), signal);
 }
 
 /**
  * Pauses a stream while `mustWait` returns true. Use this when the consuming program must not be suspended.
  */
-export async function* heldInput<T>(
+export async function* pausableInput<T>(
   input: AsyncIterable<T>,
   mustWait: MustWait,
   signal: AbortSignal,
 ): AsyncGenerator<T> {
-  let nextLook = 0;
+  let nextCheckAt = 0;
   for await (const part of input) {
-    while (Date.now() >= nextLook) {
-      if (await mustWait().catch(() => false)) await sleep(lookEvery, undefined, { signal });
-      else nextLook = Date.now() + lookEvery;
+    while (Date.now() >= nextCheckAt) {
+      if (await mustWait().catch(() => false)) await sleep(pollIntervalMs, undefined, { signal });
+      else nextCheckAt = Date.now() + pollIntervalMs;
     }
     yield part;
   }

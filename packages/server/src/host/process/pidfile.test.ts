@@ -4,7 +4,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { claimPidFile, passPidFile, readPidFile, releasePidFile, removePidFile } from './pidfile.ts';
+import { claimPidFile, readPidFile, releasePidFile, removePidFile, transferPidFile } from './pidfile.ts';
 import { processStat } from './procfs.ts';
 
 let folder = '';
@@ -73,7 +73,7 @@ test('rejects a claim for a nonexistent process', () => {
 
 test('transfers a PID file to another process', () => {
   claimPidFile(path);
-  passPidFile(path, otherPid);
+  transferPidFile(path, otherPid);
   expect(readPidFile(path)?.pid).toBe(otherPid);
   expect(claimPidFile(path)?.pid).toBe(otherPid);
   expect(readdirSync(folder)).toEqual(['x.pid']);

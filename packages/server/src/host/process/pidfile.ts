@@ -40,7 +40,7 @@ export function claimPidFile(path: string, pid: number = process.pid): ProcessId
       } catch (error) {
         if (errorCode(error) !== 'EEXIST') throw error;
       }
-      const holder = readPidFile(path) ?? setStaleAside(path);
+      const holder = readPidFile(path) ?? evictStale(path);
       if (holder) return holder.pid === pid ? undefined : holder;
     }
   } finally {
@@ -49,7 +49,7 @@ export function claimPidFile(path: string, pid: number = process.pid): ProcessId
 }
 
 /** Atomically transfers a PID file that the caller holds to another process. */
-export function passPidFile(path: string, toPid: number): void {
+export function transferPidFile(path: string, toPid: number): void {
   const temporary = writeTemporary(path, toPid);
   renameSync(temporary, path);
 }
@@ -65,9 +65,9 @@ export function releasePidFile(path: string, pid: number = process.pid): void {
  * ensure that there are no concurrent writers.
  */
 export function removePidFile(path: string): void {
-  const beside = `${basename(path)}.`;
+  const prefix = `${basename(path)}.`;
   for (const name of readdirSync(dirname(path))) {
-    if (name.startsWith(beside) && /^\d+\.(?:tmp|old)$/.test(name.slice(beside.length)))
+    if (name.startsWith(prefix) && /^\d+\.(?:tmp|old)$/.test(name.slice(prefix.length)))
       removeStale(join(dirname(path), name));
   }
   removeStale(path);
@@ -86,7 +86,7 @@ function writeTemporary(path: string, pid: number): string {
  * Removes a stale PID file. Another caller may have replaced it since it was read, so the file is renamed and
  * then checked again. If its process is alive, the file is restored and that process is returned.
  */
-function setStaleAside(path: string): ProcessId | undefined {
+function evictStale(path: string): ProcessId | undefined {
   const aside = `${path}.${process.pid}.old`;
   try {
     renameSync(path, aside);

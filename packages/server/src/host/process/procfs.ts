@@ -101,8 +101,8 @@ export function memoryInfo(): MemoryInfo {
 
 /** Returns the 1, 5 and 15 minute load averages. */
 export function loadAverage(): readonly [number, number, number] {
-  const [one, five, fifteen] = readFileSync('/proc/loadavg', 'utf8').split(' ').map(Number);
-  return [one ?? 0, five ?? 0, fifteen ?? 0];
+  const [oneMinute, five, fifteen] = readFileSync('/proc/loadavg', 'utf8').split(' ').map(Number);
+  return [oneMinute ?? 0, five ?? 0, fifteen ?? 0];
 }
 
 /** Returns the seconds since boot. */

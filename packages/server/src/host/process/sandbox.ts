@@ -45,10 +45,10 @@ export async function sandboxed(
       { cause },
     );
   });
-  for (const path of Object.values(sandbox.read)) await demandReadable(path);
+  for (const path of Object.values(sandbox.read)) await assertReadable(path);
   return {
     program: prlimit,
-    args: [...limits(sandbox), bubblewrap, ...view(sandbox), '--', program, ...args],
+    args: [...limits(sandbox), bubblewrap, ...bubblewrapArgs(sandbox), '--', program, ...args],
   };
 }
 
@@ -56,7 +56,7 @@ export async function sandboxed(
  * Throws if the sandbox cannot read `path`. Without capabilities, even root can read only its own and
  * world-readable files.
  */
-async function demandReadable(path: string): Promise<void> {
+async function assertReadable(path: string): Promise<void> {
   const { uid, mode } = await stat(path);
   if (uid === process.getuid?.() || (mode & 0o004) !== 0) return;
   throw new RyokanError(
@@ -75,7 +75,7 @@ function limits({ memory, cpu }: Sandbox): string[] {
   ];
 }
 
-function view({ read, tryRead = [], write = {}, network = false }: Sandbox): string[] {
+function bubblewrapArgs({ read, tryRead = [], write = {}, network = false }: Sandbox): string[] {
   const bind = (option: string, paths: Readonly<Record<string, string>>) =>
     Object.entries(paths).flatMap(([inside, outside]) => [option, outside, inside]);
   return [

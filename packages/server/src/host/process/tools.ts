@@ -32,7 +32,7 @@ export async function runTool(
   } catch (error) {
     if (!(error instanceof ExecError) || error.code !== -1 || !error.message.includes('ENOENT')) throw error;
     const [name = tool] =
-      Object.entries(packages).find(([, tools]) => tools.some((one) => one === tool)) ?? [];
+      Object.entries(packages).find(([, tools]) => tools.some((candidate) => candidate === tool)) ?? [];
     throw new RyokanError(
       'state',
       msg(

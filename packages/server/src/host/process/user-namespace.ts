@@ -65,13 +65,13 @@ export async function withUserNamespace<T>(
  */
 async function openUserNamespace(ids: readonly IdRange[]): Promise<number> {
   const holder = spawn('/usr/bin/unshare', ['--user', '/usr/bin/cat'], { stdio: ['pipe', 'pipe', 'pipe'] });
-  let complaint = '';
+  let stderrText = '';
   holder.stderr.on('data', (data) => {
-    complaint += String(data);
+    stderrText += String(data);
   });
   holder.stdin.on('error', () => {});
   const failed = Promise.race([once(holder, 'error'), once(holder, 'close')]).then(([reason]: unknown[]) => {
-    throw new Error(`cannot make a user namespace: ${complaint.trim() || String(reason)}`);
+    throw new Error(`cannot make a user namespace: ${stderrText.trim() || String(reason)}`);
   });
   failed.catch(() => {});
   try {

@@ -13,7 +13,7 @@ import { isRunning } from '../../guests/lxc/lifecycle/process.ts';
 import { parseVolume, volumeKind } from '../../guests/lxc/volumes/volume-value.ts';
 import type { VolumeFormat } from '../../storage/driver.ts';
 import { isShared } from '../../storage/storage-config.ts';
-import { demandStorages, isOnNode } from '../../transfer/local-volumes.ts';
+import { assertStoragesOnTarget, isOnNode } from '../../transfer/local-volumes.ts';
 
 export interface ContainerMigrationRequest {
   readonly vmid: number;
@@ -69,31 +69,31 @@ export async function planContainerMigration(
   const { vmid, target } = request;
   const { file } = readGuest(services.store, 'lxc', services.settings.node, vmid);
   const running = isRunning(services.paths, vmid);
-  if (running && !request.restart) demandRestart(request.online);
+  if (running && !request.restart) throwRestartRequired(request.online);
   const bound = boundMounts(file)[0];
   if (bound)
-    throw refuse(
+    throw stateError(
       msg(
         'migration.boundMount',
       )`cannot migrate local ${bound.kind} mount point '${bound.key}'. Remove it, or set shared=1 if all nodes have the same content there`,
     );
-  demandStorages(services, vmid, target, (node) => missingStoragesOf(services, file, node));
+  assertStoragesOnTarget(services, vmid, target, (node) => missingStoragesOf(services, file, node));
   const local = localTrees(services, file);
   const placed = await Promise.all(
-    local.map((one) => placeOf(services, request, one, lxcKind.inSnapshot(file, one.volid))),
+    local.map((tree) => planVolume(services, request, tree, lxcKind.inSnapshot(file, tree.volid))),
   );
   const isReplica = ({ volid, storage }: MovingTree) =>
     storage === parseVolumeId(volid).storage && (request.replicas ?? []).includes(withoutBase(volid));
-  for (const volume of placed) demandMovable(file, volume, isReplica(volume));
+  for (const volume of placed) assertMovable(file, volume, isReplica(volume));
   return {
     running,
-    volumes: placed.filter((one) => !isReplica(one)),
+    volumes: placed.filter((tree) => !isReplica(tree)),
     replicas: placed.filter(isReplica).map(({ volid }) => volid),
   };
 }
 
-function demandRestart(isOnline: boolean): never {
-  throw refuse(
+function throwRestartRequired(isOnline: boolean): never {
+  throw stateError(
     isOnline
       ? msg(
           'migration.containerOnline',
@@ -149,23 +149,23 @@ export function usedVolumes(file: GuestConfigFile): UsedVolume[] {
  * Throws if a local volume cannot be migrated. `isReplica` means that the target node also has the volume's
  * snapshots.
  */
-function demandMovable(file: GuestConfigFile, { volid }: UsedVolume, isReplica: boolean): void {
+function assertMovable(file: GuestConfigFile, { volid }: UsedVolume, isReplica: boolean): void {
   if (!isReplica && lxcKind.inSnapshot(file, volid))
-    throw refuse(
+    throw stateError(
       msg(
         'migration.localSnapshots',
       )`Disk '${volid}' has snapshots and is excluded from replication. Remove its option replicate=0, or the replication job to the target node`,
     );
   const name = parseVolumeName(parseVolumeId(volid).name);
   if (name.kind === 'image' && name.isBase)
-    throw refuse(
+    throw stateError(
       msg(
         'migration.localBase',
       )`'${volid}' belongs to a template and is on a local storage. Clone the template and migrate the clone`,
     );
 }
 
-async function placeOf(
+async function planVolume(
   services: GuestServices,
   { target, storages }: ContainerMigrationRequest,
   { key, volid }: UsedVolume,
@@ -174,15 +174,22 @@ async function placeOf(
 ): Promise<MovingTree> {
   const from = parseVolumeId(volid).storage;
   const storage = inSnapshot ? from : (storages.get(from) ?? storages.get('*') ?? from);
-  services.storage.demandContent(storage, lxcKind.content);
+  services.storage.assertContentAllowed(storage, lxcKind.content);
   if (!isOnNode(services, storage, target))
-    throw refuse(
+    throw stateError(
       msg(
         'migration.noStorage',
       )`Storage '${storage}' is not available on node '${target}'. Choose a target storage for '${volid}'`,
     );
   const { format, size } = await services.storage.info(volid);
-  return { key, volid, format, size, room: size || (await lxcKind.roomFor(services, volid)), storage };
+  return {
+    key,
+    volid,
+    format,
+    size,
+    room: size || (await lxcKind.requiredImageSize(services, volid)),
+    storage,
+  };
 }
 
-const refuse = (problem: Text): RyokanError => new RyokanError('state', problem);
+const stateError = (problem: Text): RyokanError => new RyokanError('state', problem);

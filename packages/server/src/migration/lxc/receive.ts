@@ -7,28 +7,33 @@ import { msg } from '@ryokan/api/text.ts';
 import type { GuestConfigFile } from '../../guests/core/config/config-file.ts';
 import { formatSize } from '../../guests/core/config/disk-size.ts';
 import { settleCopyUndo } from '../../guests/core/copy/undo-names.ts';
-import { makeTarget } from '../../guests/core/copy/volume-copy.ts';
+import { allocateCopyTarget } from '../../guests/core/copy/volume-copy.ts';
 import { replaceVolume } from '../../guests/core/copy/volume-switch.ts';
 import { guestLock } from '../../guests/core/guest-lock.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
-import { changeFile, type StoredGuest, unlocked } from '../../guests/core/guest-store.ts';
-import { removeIfThere } from '../../guests/core/owned-volumes.ts';
+import { type StoredGuest, updateGuestConfigFile, withoutConfigLock } from '../../guests/core/guest-store.ts';
+import { removeVolumeIfExists } from '../../guests/core/owned-volumes.ts';
 import { handOver } from '../../guests/core/ownership.ts';
 import { lxcKind } from '../../guests/lxc/kind.ts';
 import { startContainer } from '../../guests/lxc/lifecycle/start.ts';
-import { makeTree } from '../../guests/lxc/volumes/volumes.ts';
-import { removeUnnamed } from '../../replication/target/promote.ts';
-import { forgetReplica, readReplica, takeReplica, writeReplica } from '../../replication/target/replica.ts';
-import { namedAsHere } from '../../replication/target/snapshots.ts';
+import { initEmptyVolume } from '../../guests/lxc/volumes/volumes.ts';
+import { removeIfUnreferenced } from '../../replication/target/promote.ts';
+import {
+  markReplicaTaken,
+  readReplica,
+  removeReplicaMetadata,
+  writeReplica,
+} from '../../replication/target/replica.ts';
+import { withLocalVolumeIds } from '../../replication/target/snapshots.ts';
 import type { VolumeFormat } from '../../storage/driver.ts';
 import { listenForNode } from '../../storage/streams/node-stream.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import { announceLanding, isSent, removeLanding } from '../../transfer/endpoint-file.ts';
+import { announceTargetEndpoint, isSent, removeTargetEndpoint } from '../../transfer/endpoint-file.ts';
 import { withMountedTrees } from '../../transfer/mounted-trees.ts';
 import { receiveTree } from '../../transfer/rsync.ts';
-import { addressFor, untilLocked, watchOrigin } from '../../transfer/source-node.ts';
+import { migrationAddress, waitForLockedConfig, watchSourceLock } from '../../transfer/source-node.ts';
 import { takeOver } from '../handover.ts';
-import { endArrivalUndo, finishContainerUndo } from '../undo-names.ts';
+import { cleanUpMigrationTargetUndo, finishContainerUndo } from '../undo-names.ts';
 import type { ContainerOffer } from './offer.ts';
 import type { MovingTree } from './plan.ts';
 
@@ -36,7 +41,7 @@ import type { MovingTree } from './plan.ts';
  * Interval between checks for the end of the transfer. It is short because the container is down during this
  * time.
  */
-const lookEvery = 20;
+const pollIntervalMs = 20;
 
 interface PlacedTree extends MovingTree {
   /** Volume ID on this node. */
@@ -53,32 +58,32 @@ export async function receiveContainer(
   task: TaskContext,
 ): Promise<void> {
   await guestLock(services, 'lxc', vmid, task, async () => {
-    const origin = await untilLocked(services, 'lxc', vmid, offer, task.signal);
-    task.undo(endArrivalUndo, { vmid });
-    const taken = new AbortController();
-    const signal = AbortSignal.any([task.signal, taken.signal]);
-    const watching = watchOrigin(services, origin, taken, signal);
+    const origin = await waitForLockedConfig(services, 'lxc', vmid, offer, task.signal);
+    task.undo(cleanUpMigrationTargetUndo, { vmid });
+    const watchAbort = new AbortController();
+    const signal = AbortSignal.any([task.signal, watchAbort.signal]);
+    const watching = watchSourceLock(services, origin, watchAbort, signal);
     let trees: readonly PlacedTree[] = [];
     try {
-      trees = await placeTrees(services, vmid, offer.volumes, task);
+      trees = await allocateTrees(services, vmid, offer.volumes, task);
       await receiveTrees(services, vmid, trees, offer, signal);
     } finally {
-      taken.abort();
+      watchAbort.abort();
       await watching;
-      removeLanding(services.paths, vmid);
+      removeTargetEndpoint(services.paths, vmid);
     }
     const { replication, restart } = offer;
     const replica = replication === undefined ? undefined : readReplica(services.paths, replication);
     const copied = replica?.volumes ?? [];
-    const file = await namedAsHere(services, lxcKind, withPlaced(origin.file, trees), copied);
-    if (replication !== undefined) await takeReplica(services.paths, replication);
+    const file = await withLocalVolumeIds(services, lxcKind, withPlaced(origin.file, trees), copied);
+    if (replication !== undefined) await markReplicaTaken(services.paths, replication);
     await takeOver(services, 'lxc', origin, file, task.user, task.signal, restart);
     task.keep();
     try {
-      if (restart) await startHere(services, offer, origin, trees, task);
-      else if (replication !== undefined) await forgetReplica(services.paths, replication);
+      if (restart) await startOnTarget(services, offer, origin, trees, task);
+      else if (replication !== undefined) await removeReplicaMetadata(services.paths, replication);
       // Remove the replicas of volumes that were migrated to a different storage.
-      await removeUnnamed(services, vmid, copied).catch((error: unknown) => task.warn(textOf(error)));
+      await removeIfUnreferenced(services, vmid, copied).catch((error: unknown) => task.warn(textOf(error)));
     } catch (error) {
       // The source node owns the container again, so the local volumes become its replica again.
       if (replication !== undefined && replica) await writeReplica(services.paths, replication, replica);
@@ -87,7 +92,7 @@ export async function receiveContainer(
   });
 }
 
-async function placeTrees(
+async function allocateTrees(
   services: GuestServices,
   vmid: number,
   volumes: readonly MovingTree[],
@@ -113,11 +118,11 @@ async function placeTrees(
       format: placedFormat,
       size: placedFormat === 'subvol' ? size : room,
     };
-    const onPlaced = (made: string) => task.undo(settleCopyUndo, { vmid, volid: made });
-    const made = await makeTarget(services, plan, vmid, task, onPlaced);
+    const onPlaced = (created: string) => task.undo(settleCopyUndo, { vmid, volid: created });
+    const created = await allocateCopyTarget(services, plan, vmid, task, onPlaced);
     // The root directory gets its owner and mode from the transferred files.
-    if (placedFormat === 'raw') await makeTree(await services.storage.path(made.volid), 'raw', []);
-    placed.push({ ...volume, placed: made.volid, placedFormat, placedSize: made.size });
+    if (placedFormat === 'raw') await initEmptyVolume(await services.storage.path(created.volid), 'raw', []);
+    placed.push({ ...volume, placed: created.volid, placedFormat, placedSize: created.size });
   }
   return placed;
 }
@@ -140,14 +145,14 @@ async function receiveTrees(
   { network }: ContainerOffer,
   signal: AbortSignal,
 ): Promise<void> {
-  const { server, address } = await listenForNode(addressFor(services, network));
-  const arriving = trees.map(({ key, placed, placedFormat }) => ({
+  const { server, address } = await listenForNode(migrationAddress(services, network));
+  const incoming = trees.map(({ key, placed, placedFormat }) => ({
     key,
     volid: placed,
     format: placedFormat,
   }));
   try {
-    await withMountedTrees(services, arriving, async (placeOf) => {
+    await withMountedTrees(services, incoming, async (placeOf) => {
       const open = new Set<Promise<void>>();
       server.on('secureConnection', (connection) => {
         connection.on('error', () => {});
@@ -159,8 +164,8 @@ async function receiveTrees(
           });
         open.add(work);
       });
-      announceLanding(services.paths, vmid, address);
-      while (!isSent(services.paths, vmid)) await sleep(lookEvery, undefined, { signal });
+      announceTargetEndpoint(services.paths, vmid, address);
+      while (!isSent(services.paths, vmid)) await sleep(pollIntervalMs, undefined, { signal });
       await Promise.all(open);
     });
   } finally {
@@ -172,7 +177,7 @@ async function receiveTrees(
  * Starts the container after the takeover. It stays locked until it is running, so that it can be handed back
  * to the source node if the start fails.
  */
-async function startHere(
+async function startOnTarget(
   services: GuestServices,
   { source }: ContainerOffer,
   origin: StoredGuest,
@@ -186,9 +191,9 @@ async function startHere(
     await startContainer(services, vmid, { skiplock: true }, task);
   } catch (error) {
     await handOver(store, { type: 'lxc', vmid, from: settings.node, to: source }, task.user, () => file);
-    for (const { placed } of trees) await removeIfThere(services, placed);
+    for (const { placed } of trees) await removeVolumeIfExists(services, placed);
     throw error;
   }
-  await changeFile(services, vmid, task.user, unlocked);
+  await updateGuestConfigFile(services, vmid, task.user, withoutConfigLock);
   task.keep();
 }

@@ -13,7 +13,7 @@ import { mountOf } from '../../guests/lxc/copy/fill-volume.ts';
 import { stagePath } from '../../guests/lxc/host-input.ts';
 import { shutDown } from '../../guests/lxc/lifecycle/power.ts';
 import { monitorProcess } from '../../guests/lxc/lifecycle/process.ts';
-import { untilReleased } from '../../guests/lxc/volumes/foreign-use.ts';
+import { waitForImageUnmount } from '../../guests/lxc/volumes/foreign-use.ts';
 import { MountNamespace } from '../../guests/lxc/volumes/mount-namespace.ts';
 import type { MustWait } from '../../host/process/pause-when-full.ts';
 import type { ReplicationJob } from '../../replication/jobs.ts';
@@ -22,10 +22,15 @@ import { openStream } from '../../storage/streams/node-stream.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { flushTree, type SentTree, sendTree } from '../../transfer/rsync.ts';
 import { targetMustWait } from '../../transfer/target-space.ts';
-import { type Arrival, beginArrival, untilEnded, untilListening } from '../../transfer/target-task.ts';
+import {
+  startTargetTask,
+  type TargetTask,
+  waitForTargetEndpoint,
+  waitForTargetTask,
+} from '../../transfer/target-task.ts';
 import { lockForMigration } from '../handover.ts';
-import type { Landing } from '../protocol.ts';
-import { removeLeft, untilGone } from '../source-cleanup.ts';
+import type { TargetEndpoint } from '../protocol.ts';
+import { removeSourceVolumes, waitForConfigHandover } from '../source-cleanup.ts';
 import { settleContainerUndo } from '../undo-names.ts';
 import type { ContainerOffer } from './offer.ts';
 import {
@@ -52,8 +57,8 @@ export interface ContainerMigrationOptions extends ContainerMigrationRequest {
  * If a sync pass of the running container takes longer than this, another pass follows to reduce the
  * downtime.
  */
-const longCopy = 10_000;
-const mostCopies = 4;
+const resyncThresholdMs = 10_000;
+const maxSyncPasses = 4;
 
 export async function migrateContainer(
   services: GuestServices,
@@ -75,15 +80,15 @@ export async function migrateContainer(
       ...(replication ? { replication: replication.job.id } : {}),
     };
     const path = `/nodes/${target}/lxc/${vmid}/arrival`;
-    const arrival: Arrival = { services, target, path, task };
-    const upid = await beginArrival(arrival, offer);
+    const targetTask: TargetTask = { services, target, path, task };
+    const upid = await startTargetTask(targetTask, offer);
     task.log(msg('migration.preparesContainer')`node '${target}' is preparing CT ${vmid}: ${upid}`);
-    const landing = await untilListening(arrival, upid);
+    const endpoint = await waitForTargetEndpoint(targetTask, upid);
     const mustWait = targetMustWait(
-      arrival,
+      targetTask,
       volumes.map(({ storage }) => storage),
     );
-    const sending = { services, options, volumes, landing, mustWait, task };
+    const sending = { services, options, volumes, endpoint, mustWait, task };
     if (running) {
       await replication?.update();
       await sendWhileRunning(sending);
@@ -96,10 +101,10 @@ export async function migrateContainer(
     await replication?.update();
     await sendStopped(sending);
     await callNode(services, target, { method: 'DELETE', path }, task.signal);
-    await untilEnded(arrival, upid);
+    await waitForTargetTask(targetTask, upid);
     const interruption = Math.round(performance.now() - begin);
     if (running) task.log(msg('migration.interruption')`the container was down for ${interruption} ms`);
-    await untilGone(services, guest);
+    await waitForConfigHandover(services, guest);
     task.keep();
     const isOver = replication?.job.removal !== undefined;
     if (replication && !isOver)
@@ -107,21 +112,21 @@ export async function migrateContainer(
         file: guest.file,
         volids: replicas,
       });
-    await removeLeft(services, isOver ? [...volids, ...replicas] : volids, task);
+    await removeSourceVolumes(services, isOver ? [...volids, ...replicas] : volids, task);
     task.log(msg('migration.containerMoved')`CT ${vmid} is on node '${target}'`);
   });
 }
 
 async function releaseImage({ storage }: GuestServices, volid: string): Promise<void> {
   const path = await storage.path(volid);
-  if (statSync(path, { throwIfNoEntry: false })?.isFile()) await untilReleased(path);
+  if (statSync(path, { throwIfNoEntry: false })?.isFile()) await waitForImageUnmount(path);
 }
 
-interface Sending {
+interface SendContext {
   readonly services: GuestServices;
   readonly options: ContainerMigrationOptions;
   readonly volumes: readonly MovingTree[];
-  readonly landing: Landing;
+  readonly endpoint: TargetEndpoint;
   readonly mustWait: MustWait;
   readonly task: TaskContext;
 }
@@ -130,11 +135,11 @@ interface Sending {
  * Syncs the volumes from the running container's mounts. Unused and pending volumes are sent after the
  * shutdown.
  */
-async function sendWhileRunning(sending: Sending): Promise<void> {
+async function sendWhileRunning(sending: SendContext): Promise<void> {
   const { services, options, volumes, task } = sending;
   const mounted = volumes.filter(({ key }) => !key.startsWith('unused'));
   if (mounted.length === 0) return;
-  for (let copies = 1; copies <= mostCopies; copies++) {
+  for (let copies = 1; copies <= maxSyncPasses; copies++) {
     const begin = performance.now();
     for (const volume of mounted) {
       const monitor = monitorProcess(services.paths, options.vmid);
@@ -146,17 +151,17 @@ async function sendWhileRunning(sending: Sending): Promise<void> {
       await flushTree(place);
       await send(sending, volume, { ...place, isInUse: true });
     }
-    const took = performance.now() - begin;
+    const elapsedMs = performance.now() - begin;
     task.log(
       msg(
         'migration.copiedRunning',
-      )`copied the files of the running container in ${Math.round(took / 1000)} s`,
+      )`copied the files of the running container in ${Math.round(elapsedMs / 1000)} s`,
     );
-    if (took < longCopy) return;
+    if (elapsedMs < resyncThresholdMs) return;
   }
 }
 
-async function sendStopped(sending: Sending): Promise<void> {
+async function sendStopped(sending: SendContext): Promise<void> {
   const { services, volumes, task } = sending;
   if (volumes.length === 0) return;
   const namespace = await MountNamespace.open([], services.paths.lxcRun);
@@ -178,13 +183,13 @@ async function sendStopped(sending: Sending): Promise<void> {
 }
 
 async function send(
-  { volumes, landing, mustWait, options, task }: Sending,
+  { volumes, endpoint, mustWait, options, task }: SendContext,
   { key, volid }: MovingTree,
   place: Omit<SentTree, 'key'>,
 ): Promise<void> {
-  const { host, port = 0, key: secret = '' } = landing;
+  const { host, port = 0, key: secret = '' } = endpoint;
   const connection = await openStream({ host, port, key: secret }, task.signal);
-  const done = volumes.findIndex((one) => one.key === key);
+  const done = volumes.findIndex((volume) => volume.key === key);
   const note = msg('migration.copying')`copying '${parseVolumeId(volid).name}'`;
   try {
     await sendTree(

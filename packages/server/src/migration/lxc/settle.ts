@@ -1,14 +1,19 @@
 /** Recovers from interrupted container migrations. The config determines which node owns the container. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
-import { changeFile, guestOwner, readGuest, unlocked } from '../../guests/core/guest-store.ts';
+import {
+  guestOwner,
+  readGuest,
+  updateGuestConfigFile,
+  withoutConfigLock,
+} from '../../guests/core/guest-store.ts';
 import { removeUnusedVolume } from '../../guests/core/undo-volume.ts';
 import { isRunning } from '../../guests/lxc/lifecycle/process.ts';
 import { startContainer } from '../../guests/lxc/lifecycle/start.ts';
 import { textArg, type UndoArgs, type UndoContext } from '../../tasks/undo.ts';
 
 /** Timeout for the target node to start the container or hand it back. */
-const startPatience = 120_000;
+const startTimeoutMs = 120_000;
 
 /**
  * Recovery on the source node. If this node owns the container, restores its previous run state. Otherwise,
@@ -22,10 +27,10 @@ export async function settleContainer(
   const vmid = Number(args.vmid);
   const { store, settings } = services;
   const owner = () => guestOwner(store, vmid)?.node;
-  for (const end = Date.now() + startPatience; Date.now() < end; await sleep(100)) {
+  for (const end = Date.now() + startTimeoutMs; Date.now() < end; await sleep(100)) {
     if (owner() === settings.node) {
       try {
-        return await comeBack(services, vmid, args.running === 1);
+        return await unlockAndRestart(services, vmid, args.running === 1);
       } catch (error) {
         // Ignore the error if the target node won the race and took over the container.
         if (owner() === settings.node) throw error;
@@ -47,7 +52,7 @@ export async function settleContainer(
 export async function finishContainer(services: GuestServices, args: UndoArgs): Promise<void> {
   const vmid = Number(args.vmid);
   if (guestOwner(services.store, vmid)?.node === services.settings.node && isLocked(services, vmid))
-    await comeBack(services, vmid, true);
+    await unlockAndRestart(services, vmid, true);
 }
 
 function isLocked({ store }: GuestServices, vmid: number): boolean {
@@ -57,9 +62,9 @@ function isLocked({ store }: GuestServices, vmid: number): boolean {
   );
 }
 
-async function comeBack(services: GuestServices, vmid: number, wasRunning: boolean): Promise<void> {
-  await changeFile(services, vmid, 'undo', (file) =>
-    file.properties.lock === 'migrate' ? unlocked(file) : file,
+async function unlockAndRestart(services: GuestServices, vmid: number, wasRunning: boolean): Promise<void> {
+  await updateGuestConfigFile(services, vmid, 'undo', (file) =>
+    file.properties.lock === 'migrate' ? withoutConfigLock(file) : file,
   );
   if (!wasRunning || isRunning(services.paths, vmid)) return;
   const { log, warn } = logOf(services, vmid);

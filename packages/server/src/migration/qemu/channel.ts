@@ -60,7 +60,7 @@ const keyFolder = (paths: DataPaths, vmid: number): string => join(paths.qemuRun
 export function writeKey(paths: DataPaths, vmid: number, key: string): void {
   const folder = keyFolder(paths, vmid);
   const { uid, gid } = guestAccount();
-  forgetKey(paths, vmid);
+  removeMigrationKey(paths, vmid);
   mkdirSync(folder, { mode: 0o700 });
   const files = { 'keys.psk': `${keyUser}:${key}\n`, 'dh-params.pem': dhParameters };
   for (const [name, text] of Object.entries(files)) {
@@ -102,7 +102,7 @@ export async function removeCredentials(qmp: QmpClient): Promise<void> {
   await Promise.all(ids.map((id) => qmp.execute('object-del', { id }).catch(() => {})));
 }
 
-export function forgetKey(paths: DataPaths, vmid: number): void {
+export function removeMigrationKey(paths: DataPaths, vmid: number): void {
   rmSync(keyFolder(paths, vmid), { recursive: true, force: true });
 }
 

@@ -11,7 +11,7 @@ import { forgetConnections, trackedConnections } from '../../network/tracked-con
 import type { TaskContext } from '../../tasks/task.ts';
 
 /** Maximum number of characters per request. The request body limit is half a MiB. */
-const longestCall = 400_000;
+const maxBatchLength = 400_000;
 
 /**
  * Returns the VM's addresses on firewalled network devices, collected from cloud-init, the host's neighbor
@@ -25,16 +25,16 @@ export async function protectedAddresses(
   const netDevices = guardedNetDevices(services.paths, vmid);
   if (netDevices.length === 0) return [];
   const macs = new Set(netDevices.map(({ mac }) => mac.toLowerCase()));
-  const [neighbours, reported] = await Promise.all([
-    neighboursWith(macs),
+  const [neighbors, reported] = await Promise.all([
+    neighborsWith(macs),
     reportedAddresses(services, vmid, macs, qmp).catch(() => []),
   ]);
   const configured = netDevices.flatMap(({ addresses = [] }) => addresses);
-  const all = [...configured, ...neighbours, ...reported].map((address) => address.toLowerCase());
+  const all = [...configured, ...neighbors, ...reported].map((address) => address.toLowerCase());
   return [...new Set(all)].filter((address) => !/^(?:fe80:|169\.254\.)/.test(address));
 }
 
-async function neighboursWith(macs: ReadonlySet<string>): Promise<string[]> {
+async function neighborsWith(macs: ReadonlySet<string>): Promise<string[]> {
   const { stdout } = await run('ip', ['-json', 'neighbour', 'show']);
   const rows = JSON.parse(stdout || '[]') as { dst: string; lladdr?: string }[];
   return rows.filter(({ lladdr = '' }) => macs.has(lladdr.toLowerCase())).map(({ dst }) => dst);
@@ -51,12 +51,12 @@ async function reportedAddresses(
     services,
     vmid,
     (agent) => agent.call<readonly Reported[]>('guest-network-get-interfaces', {}, { timeout: 2_000 }),
-    { patience: 1_000, qmp: async () => qmp },
+    { lockTimeoutMs: 1_000, qmp: async () => qmp },
   );
   return interfaces
-    .filter((one) => macs.has((one['hardware-address'] ?? '').toLowerCase()))
-    .flatMap((one) => one['ip-addresses'] ?? [])
-    .map((one) => one['ip-address']);
+    .filter((iface) => macs.has((iface['hardware-address'] ?? '').toLowerCase()))
+    .flatMap((iface) => iface['ip-addresses'] ?? [])
+    .map((entry) => entry['ip-address']);
 }
 
 /**
@@ -74,7 +74,7 @@ export async function sendConnections(
   try {
     const lines = await trackedConnections(addresses);
     const path = `/nodes/${target}/qemu/${vmid}/arrival/connections`;
-    for (const connections of partsOf(lines, longestCall))
+    for (const connections of batchLines(lines, maxBatchLength))
       await callNode(services, target, { method: 'POST', path, params: { connections } }, task.signal);
     task.log(msg('migration.connections')`transferred ${lines.length} tracked connections`);
   } catch (error) {
@@ -87,11 +87,11 @@ export async function sendConnections(
 }
 
 /** Joins whole lines into batches of at most `maxLength` characters. */
-export function partsOf(lines: readonly string[], longest: number): string[] {
+export function batchLines(lines: readonly string[], maxLength: number): string[] {
   const parts: string[] = [];
   for (const line of lines) {
     const last = parts.at(-1);
-    if (last !== undefined && last.length + line.length < longest)
+    if (last !== undefined && last.length + line.length < maxLength)
       parts[parts.length - 1] = `${last}\n${line}`;
     else parts.push(line);
   }
@@ -99,5 +99,5 @@ export function partsOf(lines: readonly string[], longest: number): string[] {
 }
 
 /** Removes the local conntrack entries after the guest has moved to another node. */
-export const endConnections = (addresses: readonly string[]): Promise<void> =>
+export const removeSourceConntrack = (addresses: readonly string[]): Promise<void> =>
   addresses.length === 0 ? Promise.resolve() : forgetConnections(addresses).catch(() => {});

@@ -3,38 +3,45 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { guestOwner, type StoredGuest } from '../../guests/core/guest-store.ts';
 import type { JsonObject, QmpClient } from '../../guests/qemu/qmp/client.ts';
 import { targetMustWait } from '../../transfer/target-space.ts';
-import { untilListening } from '../../transfer/target-task.ts';
-import { isWritten, type Landing, type MovingVolume, type Offer } from '../protocol.ts';
-import { departureName, endDeparted, untilGone } from '../source-cleanup.ts';
-import { addCredentials, credentials, credentialsFor, forgetKey, keyUseFor, writeKey } from './channel.ts';
+import { waitForTargetEndpoint } from '../../transfer/target-task.ts';
+import { isWritten, type MovingVolume, type Offer, type TargetEndpoint } from '../protocol.ts';
+import { killSourceQemu, migrationJobName, waitForConfigHandover } from '../source-cleanup.ts';
+import {
+  addCredentials,
+  credentials,
+  credentialsFor,
+  keyUseFor,
+  removeMigrationKey,
+  writeKey,
+} from './channel.ts';
 import { protectedAddresses, sendConnections } from './conntrack.ts';
 import { beginDifference, type Difference, endDifferences, sendDifferences } from './replica-difference.ts';
 import { type Destination, prepareSending, sendRunningGuest } from './send-running.ts';
-import type { Departure } from './source-state.ts';
+import type { SourceState } from './source-state.ts';
 
 const uses = ['memory', 'disks'] as const;
 
 /** Sends the running VM. Returns the addresses whose conntrack entries were transferred. */
 export async function sendRunning(
-  departure: Departure,
+  source: SourceState,
   qmp: QmpClient,
   upid: string,
 ): Promise<readonly string[]> {
-  const { services, vmid, offer, options, task } = departure;
-  const [landing, addresses] = await Promise.all([
-    untilListening(departure, upid),
-    prepareHere(departure, qmp),
+  const { services, vmid, offer, options, task } = source;
+  const [endpoint, addresses] = await Promise.all([
+    waitForTargetEndpoint(source, upid),
+    prepareSource(source, qmp),
   ]);
   let connections: Promise<void> | undefined;
   // A target node on an older version generates its own key.
-  if (landing.key !== undefined && landing.key !== offer.key) {
-    writeKey(services.paths, vmid, landing.key);
+  if (endpoint.key !== undefined && endpoint.key !== offer.key) {
+    writeKey(services.paths, vmid, endpoint.key);
     await addCredentials(qmp, services.paths, vmid, uses);
   }
-  const differences = await beginDifferences(qmp, offer, landing);
+  const differences = await beginDifferences(qmp, offer, endpoint);
   const copied = offer.volumes.filter(isWritten);
   const mustWait = targetMustWait(
-    departure,
+    source,
     copied.map(({ storage }) => storage),
   );
   if (differences.size > 0)
@@ -44,15 +51,15 @@ export async function sendRunning(
     });
   const mirrored = copied.filter(({ key }) => !differences.has(key));
   const sizes = new Map(mirrored.map(({ key, size }) => [key, size]));
-  const host = landing.host.includes(':') ? `[${landing.host}]` : landing.host;
+  const host = endpoint.host.includes(':') ? `[${endpoint.host}]` : endpoint.host;
   const destination: Destination = {
-    uri: `tcp:${host}:${landing.port}`,
-    disk: (key, name) => diskTarget(landing, { key, size: sizes.get(key) ?? 0 }, name),
+    uri: `tcp:${host}:${endpoint.port}`,
+    disk: (key, name) => diskTarget(endpoint, { key, size: sizes.get(key) ?? 0 }, name),
   };
   const keys = mirrored.map(({ key }) => key);
   await sendRunningGuest(qmp, keys, destination, { ...options, mustWait }, task, async () => {
     // Awaited later, so that it does not add to the downtime.
-    connections = sendConnections(services, vmid, departure.target, addresses, task);
+    connections = sendConnections(services, vmid, source.target, addresses, task);
     if (differences.size === 0) return;
     await sendDifferences(qmp, [...differences.values()], undefined, task);
     await endDifferences(qmp, [...differences.values()]);
@@ -65,8 +72,8 @@ export async function sendRunning(
  * Prepares the source while the target node starts its QEMU. Returns the addresses whose conntrack entries
  * must be transferred.
  */
-async function prepareHere(
-  { services, vmid, offer, options }: Departure,
+async function prepareSource(
+  { services, vmid, offer, options }: SourceState,
   qmp: QmpClient,
 ): Promise<readonly string[]> {
   if (offer.key !== undefined) {
@@ -80,15 +87,15 @@ async function prepareHere(
 async function beginDifferences(
   qmp: QmpClient,
   { volumes, replication }: Offer,
-  landing: Landing,
+  endpoint: TargetEndpoint,
 ): Promise<ReadonlyMap<string, Difference>> {
   const differences = new Map<string, Difference>();
   for (const volume of volumes) {
     const { key, isReplica } = volume;
     if (!replication || !isReplica || !isWritten(volume)) continue;
-    const name = departureName(key);
+    const name = migrationJobName(key);
     const copy = { job: name, nodes: [name] };
-    const target = diskTarget(landing, volume, name);
+    const target = diskTarget(endpoint, volume, name);
     const begun = await beginDifference(qmp, key, replication.job, target, copy);
     if (begun) differences.set(key, begun);
   }
@@ -97,7 +104,7 @@ async function beginDifferences(
 
 /** Returns the block node options through which the local QEMU writes to a disk on the target node. */
 const diskTarget = (
-  landing: Landing,
+  endpoint: TargetEndpoint,
   { key, size }: Pick<MovingVolume, 'key' | 'size'>,
   name: string,
 ): JsonObject => ({
@@ -105,8 +112,8 @@ const diskTarget = (
   'node-name': name,
   export: key,
   discard: 'unmap',
-  server: { type: 'inet', host: landing.host, port: String(landing.diskPort) },
-  ...(landing.key === undefined ? {} : { 'tls-creds': credentialsFor(keyUseFor(size)) }),
+  server: { type: 'inet', host: endpoint.host, port: String(endpoint.diskPort) },
+  ...(endpoint.key === undefined ? {} : { 'tls-creds': credentialsFor(keyUseFor(size)) }),
 });
 
 /**
@@ -114,23 +121,23 @@ const diskTarget = (
  * target resuming it. `ended` resolves when the target's task finishes, which may happen before the config
  * update arrives.
  */
-export async function endHere(
-  { services, vmid, target, task }: Departure,
+export async function killSourceAfterHandover(
+  { services, vmid, target, task }: SourceState,
   guest: StoredGuest,
   ended: Promise<void>,
 ): Promise<void> {
-  let isOver = false;
-  const over = () => {
-    isOver = true;
+  let targetTaskDone = false;
+  const markDone = () => {
+    targetTaskDone = true;
   };
-  ended.then(over, over);
-  const isTheirs = () => guestOwner(services.store, vmid)?.node === target;
-  while (!isOver && !isTheirs()) await sleep(3);
-  if (!isTheirs()) {
+  ended.then(markDone, markDone);
+  const targetOwnsGuest = () => guestOwner(services.store, vmid)?.node === target;
+  while (!targetTaskDone && !targetOwnsGuest()) await sleep(3);
+  if (!targetOwnsGuest()) {
     await ended;
-    await untilGone(services, guest);
+    await waitForConfigHandover(services, guest);
   }
   task.keep();
-  await endDeparted(services, vmid, task);
-  forgetKey(services.paths, vmid);
+  await killSourceQemu(services, vmid, task);
+  removeMigrationKey(services.paths, vmid);
 }

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import type { ConfigStore } from '../../config-store/store.ts';
-import { boundWhileRunning, hasDevice, nodeDevices } from './node-devices.ts';
+import { hasDevice, liveMigrationBlockers, nodeDevices } from './node-devices.ts';
 
 const documents: Readonly<Record<string, string>> = {
   'mapping/pci.cfg': `pci: gpu
@@ -30,9 +30,11 @@ it('lists the host devices of a VM and which of them exist on another node', () 
     'hostpci2 nic',
     'virtiofs0 data',
   ]);
-  expect(devices.filter((one) => hasDevice(store, one, 'pve2')).map(({ key }) => key)).toEqual(['hostpci0']);
+  expect(devices.filter((device) => hasDevice(store, device, 'pve2')).map(({ key }) => key)).toEqual([
+    'hostpci0',
+  ]);
 });
 
 it('lists the devices that block live migration, except those with a live-migration-capable mapping', () => {
-  expect(boundWhileRunning(store, properties)).toEqual(['hostpci0', 'hostpci1', 'virtiofs0']);
+  expect(liveMigrationBlockers(store, properties)).toEqual(['hostpci0', 'hostpci1', 'virtiofs0']);
 });

@@ -57,16 +57,16 @@ export const mappedDevices = (devices: readonly NodeDevice[]): Required<NodeDevi
  * Returns whether the device's mapping is marked as live-migration-capable. QEMU then migrates the device
  * state through the driver.
  */
-export function canMoveRunning(store: ConfigStore, { mapping }: NodeDevice): boolean {
+export function isLiveMigratable(store: ConfigStore, { mapping }: NodeDevice): boolean {
   if (mapping?.kind !== 'pci') return false;
   const section = mappings(store, 'pci').find(({ id }) => id === mapping.id);
   return section !== undefined && sectionValue(section, 'live-migration-capable') === '1';
 }
 
 /** Returns the keys of the devices that prevent live migration. */
-export const boundWhileRunning = (store: ConfigStore, properties: ConfigProperties): string[] =>
+export const liveMigrationBlockers = (store: ConfigStore, properties: ConfigProperties): string[] =>
   nodeDevices(properties)
-    .filter((device) => !canMoveRunning(store, device))
+    .filter((device) => !isLiveMigratable(store, device))
     .map(({ key }) => key);
 
 /**

@@ -9,14 +9,14 @@ import { isRunning } from '../../guests/qemu/lifecycle/process.ts';
 import type { StreamFormat } from '../../storage/streams/format.ts';
 import { sendFormats } from '../../storage/streams/volume-streams.ts';
 import {
-  demandStorages,
+  assertStoragesOnTarget,
   isOnNode,
   type LocalVolume,
   localVolumes,
   missingStorages,
 } from '../../transfer/local-volumes.ts';
 import type { MovingVolume } from '../protocol.ts';
-import { boundWhileRunning, nodeDevices } from './node-devices.ts';
+import { liveMigrationBlockers, nodeDevices } from './node-devices.ts';
 
 export interface MigrationRequest {
   readonly vmid: number;
@@ -57,50 +57,50 @@ export async function planMigration(
   const guest = readGuest(services.store, 'qemu', services.settings.node, vmid);
   const running = isRunning(services.paths, vmid);
   if (running && !request.online)
-    throw refuse(
+    throw stateError(
       msg('migration.running')`VM ${vmid} is running. Use online migration (--online), or shut it down first`,
     );
-  const bound = boundWhileRunning(services.store, guest.file.properties);
+  const bound = liveMigrationBlockers(services.store, guest.file.properties);
   if (running && bound.length > 0)
-    throw refuse(
+    throw stateError(
       msg(
         'migration.boundResources',
       )`can't migrate VM which uses local devices: ${bound.join(', ')}. Shut it down first, or detach them`,
     );
   const unmapped = nodeDevices(guest.file.properties).filter(({ mapping }) => !mapping);
   if (unmapped.length > 0 && !request.force)
-    throw refuse(
+    throw stateError(
       msg(
         'migration.unmappedDevices',
       )`can't migrate VM which uses local devices: ${unmapped.map(({ key }) => key).join(', ')}. Detach them, or use resource mappings with devices of both nodes`,
     );
-  demandStorages(services, vmid, target, (node) => missingStorages(services, guest.file, node));
+  assertStoragesOnTarget(services, vmid, target, (node) => missingStorages(services, guest.file, node));
   const local = localVolumes(services, guest.file);
-  for (const volume of local) demandMovable(volume, running && !isCopied(request, volume));
+  for (const volume of local) assertMovable(volume, running && !hasUsableReplica(request, volume));
   const moving = local.filter(
-    (volume) => volume.kind !== 'cloudinit' && (request.copiesFirst || !isCopied(request, volume)),
+    (volume) => volume.kind !== 'cloudinit' && (request.copiesFirst || !hasUsableReplica(request, volume)),
   );
   if (running && moving.length > 0 && !request.withLocalDisks)
-    throw refuse(
+    throw stateError(
       msg(
         'migration.localDisks',
       )`can't live migrate attached local disks without with-local-disks option: ${moving.map(({ volid }) => volid).join(', ')}`,
     );
   return {
     running,
-    volumes: await Promise.all(local.map((one) => placeOf(services, request, one, running))),
+    volumes: await Promise.all(local.map((volume) => planVolume(services, request, volume, running))),
   };
 }
 
-function demandMovable({ key, volid, kind, inSnapshot }: LocalVolume, running: boolean): void {
+function assertMovable({ key, volid, kind, inSnapshot }: LocalVolume, running: boolean): void {
   if (kind === 'cdrom')
-    throw refuse(
+    throw stateError(
       msg(
         'migration.localDisc',
       )`The disc '${volid}' in drive '${key}' exists only on this node. Eject it first`,
     );
   if (running && inSnapshot && kind !== 'memory')
-    throw refuse(
+    throw stateError(
       msg(
         'migration.snapshotsRunning',
       )`Disk '${volid}' has snapshots and is excluded from replication. Remove its option replicate=0 or the replication job to the target node, or shut the VM down`,
@@ -108,7 +108,7 @@ function demandMovable({ key, volid, kind, inSnapshot }: LocalVolume, running: b
 }
 
 /** Returns whether the target node has a replica that can be used as the volume. */
-function isCopied(
+function hasUsableReplica(
   { replicas, storages }: MigrationRequest,
   { volid, inSnapshot }: Pick<LocalVolume, 'volid' | 'inSnapshot'>,
 ): boolean {
@@ -117,7 +117,7 @@ function isCopied(
   return wanted === from && replicas?.includes(withoutBase(volid)) === true;
 }
 
-async function placeOf(
+async function planVolume(
   services: GuestServices,
   request: MigrationRequest,
   volume: LocalVolume,
@@ -126,13 +126,13 @@ async function placeOf(
   const { target, storages } = request;
   const { key, volid, kind } = volume;
   const from = parseVolumeId(volid).storage;
-  const isReplica = isCopied(request, volume);
+  const isReplica = hasUsableReplica(request, volume);
   const stream = isReplica ? undefined : await streamOf(services, volume, running);
   // Streamed and replicated volumes keep their storage, because snapshots reference them by ID.
   const storage = stream || isReplica ? from : (storages.get(from) ?? storages.get('*') ?? from);
-  services.storage.demandContent(storage, qemuKind.content);
+  services.storage.assertContentAllowed(storage, qemuKind.content);
   if (!isOnNode(services, storage, target))
-    throw refuse(
+    throw stateError(
       msg(
         'migration.noStorage',
       )`Storage '${storage}' is not available on node '${target}'. Choose a target storage for '${volid}'`,
@@ -168,11 +168,11 @@ async function streamOf(
   const volume = await services.storage.info(volid);
   const [format] = await sendFormats(services, volume, withSnapshots ? { withSnapshots } : {});
   if (format) return format;
-  throw refuse(
+  throw stateError(
     msg(
       'migration.snapshotsStay',
     )`Storage '${parseVolumeId(volid).storage}' cannot send '${volid}' with its snapshots. Delete the snapshots, or move the disk to a shared storage first`,
   );
 }
 
-const refuse = (problem: Text): RyokanError => new RyokanError('state', problem);
+const stateError = (problem: Text): RyokanError => new RyokanError('state', problem);

@@ -13,12 +13,12 @@ import type { GuestServices } from '../../guests/core/guest-services.ts';
 import type { ImageSource } from '../../storage/driver.ts';
 import { imageOptions, keyObjects } from '../../storage/images/qemu-img.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import { announceLanding, isSent } from '../../transfer/endpoint-file.ts';
+import { announceTargetEndpoint, isSent } from '../../transfer/endpoint-file.ts';
 import { credentials, credentialsOption, freePort, newKey, writeKey } from './channel.ts';
 
 const program = 'qemu-storage-daemon';
 /** Interval between checks for the end of the transfer. */
-const lookEvery = 100;
+const pollIntervalMs = 100;
 
 /** Resolves once the source node reports completion and the data is on disk. */
 export async function receiveImages(
@@ -46,28 +46,31 @@ export async function receiveImages(
   rmSync(ready, { force: true });
   args.push('--pidfile', ready);
   const server = spawn(program, args, { stdio: ['ignore', 'ignore', 'pipe'] });
-  let words = '';
+  let stderrText = '';
   server.stderr.on('data', (chunk: Buffer) => {
-    words = (words + chunk.toString('utf8')).slice(-2000);
+    stderrText = (stderrText + chunk.toString('utf8')).slice(-2000);
   });
   const exited = once(server, 'exit');
   exited.catch(() => {});
-  const until = async (done: () => boolean): Promise<void> => {
+  const waitFor = async (done: () => boolean): Promise<void> => {
     while (!done()) {
-      await sleep(lookEvery, undefined, { signal: task.signal });
+      await sleep(pollIntervalMs, undefined, { signal: task.signal });
       if (server.exitCode !== null)
-        throw new RyokanError('failed', msg('migration.imagesFailed')`${program} ended: ${words.trim()}`);
+        throw new RyokanError(
+          'failed',
+          msg('migration.imagesFailed')`${program} ended: ${stderrText.trim()}`,
+        );
     }
   };
   try {
     // The storage daemon writes its pid file once it is listening.
-    await until(() => existsSync(ready));
-    announceLanding(services.paths, vmid, {
+    await waitFor(() => existsSync(ready));
+    announceTargetEndpoint(services.paths, vmid, {
       host,
       diskPort: port,
       ...(key === undefined ? {} : { key }),
     });
-    await until(() => isSent(services.paths, vmid));
+    await waitFor(() => isSent(services.paths, vmid));
   } finally {
     // SIGTERM makes the storage daemon flush its data before it exits.
     if (server.exitCode === null) server.kill('SIGTERM');

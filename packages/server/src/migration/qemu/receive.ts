@@ -7,47 +7,52 @@ import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestConfigFile } from '../../guests/core/config/config-file.ts';
 import { settleCopyUndo } from '../../guests/core/copy/undo-names.ts';
-import { makeTarget } from '../../guests/core/copy/volume-copy.ts';
+import { allocateCopyTarget } from '../../guests/core/copy/volume-copy.ts';
 import { replaceVolume } from '../../guests/core/copy/volume-switch.ts';
 import { guestLock } from '../../guests/core/guest-lock.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import type { StoredGuest } from '../../guests/core/guest-store.ts';
-import { makeCloudInitDrive } from '../../guests/qemu/cloud-init/drive.ts';
+import { createCloudInitDrive } from '../../guests/qemu/cloud-init/drive.ts';
 import { writeCloudInit } from '../../guests/qemu/cloud-init/refresh.ts';
-import { guestMemory } from '../../guests/qemu/command-line/context.ts';
+import { vmMemoryMib } from '../../guests/qemu/command-line/context.ts';
 import { requireQemuConfig } from '../../guests/qemu/config.ts';
 import { parseDrive } from '../../guests/qemu/drive-value.ts';
 import { guestAccount } from '../../guests/qemu/guest-account.ts';
 import { qemuKind } from '../../guests/qemu/kind.ts';
-import { startGuest } from '../../guests/qemu/lifecycle/start.ts';
+import { startVm } from '../../guests/qemu/lifecycle/start.ts';
 import { rootNode } from '../../guests/qemu/qmp/block-graph.ts';
 import type { QmpClient } from '../../guests/qemu/qmp/client.ts';
-import { untilStatus } from '../../guests/qemu/qmp/migration-job.ts';
+import { waitForMigrationStatus } from '../../guests/qemu/qmp/migration-job.ts';
 import { savedHardware } from '../../guests/qemu/saved-state/load.ts';
 import { memoryInfo } from '../../host/process/procfs.ts';
-import { removeUnnamed } from '../../replication/target/promote.ts';
-import { forgetReplica, mergeIncrement, readReplica, takeReplica } from '../../replication/target/replica.ts';
-import { namedAsHere } from '../../replication/target/snapshots.ts';
+import { removeIfUnreferenced } from '../../replication/target/promote.ts';
+import {
+  markReplicaTaken,
+  mergeIncrement,
+  readReplica,
+  removeReplicaMetadata,
+} from '../../replication/target/replica.ts';
+import { withLocalVolumeIds } from '../../replication/target/snapshots.ts';
 import type { StreamFormat } from '../../storage/streams/format.ts';
 import { openStream, type StreamAddress } from '../../storage/streams/node-stream.ts';
 import { receiveVolume } from '../../storage/streams/volume-streams.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import { announceLanding, removeLanding } from '../../transfer/endpoint-file.ts';
-import { addressFor, untilLocked, watchOrigin } from '../../transfer/source-node.ts';
-import { takeOver, withGuestHere } from '../handover.ts';
-import { isWritten, type Landing, type MovingVolume, type Offer } from '../protocol.ts';
-import { endArrivalUndo } from '../undo-names.ts';
+import { announceTargetEndpoint, removeTargetEndpoint } from '../../transfer/endpoint-file.ts';
+import { migrationAddress, waitForLockedConfig, watchSourceLock } from '../../transfer/source-node.ts';
+import { storeWithIncomingGuest, takeOver } from '../handover.ts';
+import { isWritten, type MovingVolume, type Offer, type TargetEndpoint } from '../protocol.ts';
+import { cleanUpMigrationTargetUndo } from '../undo-names.ts';
 import {
   addCredentials,
   credentials,
-  forgetKey,
   freePort,
   newKey,
   removeCredentials,
+  removeMigrationKey,
   writeKey,
 } from './channel.ts';
 import { receiveImages } from './receive-images.ts';
-import { trackFromHere } from './replica-difference.ts';
+import { startReverseDirtyBitmaps } from './replica-difference.ts';
 
 export async function receiveGuest(
   services: GuestServices,
@@ -56,33 +61,33 @@ export async function receiveGuest(
   task: TaskContext,
 ): Promise<void> {
   await guestLock(services, 'qemu', vmid, task, async () => {
-    const origin = await untilLocked(services, 'qemu', vmid, offer, task.signal);
-    task.undo(endArrivalUndo, { vmid });
+    const origin = await waitForLockedConfig(services, 'qemu', vmid, offer, task.signal);
+    task.undo(cleanUpMigrationTargetUndo, { vmid });
     const { replication } = offer;
     if (replication) {
       await mergeIncrement(services, replication.job, task);
-      await takeReplica(services.paths, replication.job);
+      await markReplicaTaken(services.paths, replication.job);
     }
     const copied = replication ? (readReplica(services.paths, replication.job)?.volumes ?? []) : [];
-    const file = await placeVolumes(services, vmid, origin.file, offer, task);
-    const taken = new AbortController();
-    const signal = AbortSignal.any([task.signal, taken.signal]);
-    const watching = watchOrigin(services, origin, taken, signal);
+    const file = await createTargetVolumes(services, vmid, origin.file, offer, task);
+    const watchAbort = new AbortController();
+    const signal = AbortSignal.any([task.signal, watchAbort.signal]);
+    const watching = watchSourceLock(services, origin, watchAbort, signal);
     try {
       const arrival = { services, vmid, offer, origin, file, task: { ...task, signal } };
       await (offer.running ? receiveRunning(arrival) : receiveStopped(arrival));
       // Remove the replicas of disks that were migrated to a different storage.
-      await removeUnnamed(services, vmid, copied).catch((error: unknown) => task.warn(textOf(error)));
+      await removeIfUnreferenced(services, vmid, copied).catch((error: unknown) => task.warn(textOf(error)));
     } finally {
-      taken.abort();
+      watchAbort.abort();
       await watching;
-      removeLanding(services.paths, vmid);
-      forgetKey(services.paths, vmid);
+      removeTargetEndpoint(services.paths, vmid);
+      removeMigrationKey(services.paths, vmid);
     }
   });
 }
 
-interface ArrivingGuest {
+interface IncomingGuest {
   readonly services: GuestServices;
   readonly vmid: number;
   readonly offer: Offer;
@@ -93,7 +98,7 @@ interface ArrivingGuest {
   readonly task: TaskContext;
 }
 
-async function placeVolumes(
+async function createTargetVolumes(
   services: GuestServices,
   vmid: number,
   file: GuestConfigFile,
@@ -103,13 +108,13 @@ async function placeVolumes(
   let placed = file;
   for (const volume of volumes) {
     if (volume.stream) await fetchVolume(services, vmid, volume, volume.stream, streams[volume.volid], task);
-    if (volume.isReplica) placed = await namedAsHere(services, qemuKind, placed, [volume.volid]);
+    if (volume.isReplica) placed = await withLocalVolumeIds(services, qemuKind, placed, [volume.volid]);
     if (volume.isReplica || volume.stream) continue;
     const { key, volid, storage, format, size } = volume;
     const moved = volume.generated
       ? await placeCloudInit(services, vmid, file, volume, task)
       : (
-          await makeTarget(
+          await allocateCopyTarget(
             services,
             {
               key,
@@ -120,7 +125,7 @@ async function placeVolumes(
             },
             vmid,
             task,
-            (made) => task.undo(settleCopyUndo, { vmid, volid: made }),
+            (createdVolid) => task.undo(settleCopyUndo, { vmid, volid: createdVolid }),
           )
         ).volid;
     placed = replaceVolume(qemuKind, placed, volid, moved);
@@ -153,8 +158,13 @@ async function fetchVolume(
     vmid,
     name: name.slice(name.lastIndexOf('/') + 1),
   };
-  const made = await receiveVolume(services, wanted, await openStream(address, task.signal), undoable);
-  task.log(msg('storage.volumeCreated')`created volume '${made}'`);
+  const createdVolid = await receiveVolume(
+    services,
+    wanted,
+    await openStream(address, task.signal),
+    undoable,
+  );
+  task.log(msg('storage.volumeCreated')`created volume '${createdVolid}'`);
 }
 
 async function placeCloudInit(
@@ -170,16 +180,16 @@ async function placeCloudInit(
     undo: (_name: string, { volid }: Readonly<Record<string, string | number>>) =>
       task.undo(settleCopyUndo, { vmid, volid: String(volid) }),
   };
-  const { file } = await makeCloudInitDrive(services, vmid, drive, storage, undoable);
+  const { file } = await createCloudInitDrive(services, vmid, drive, storage, undoable);
   await writeCloudInit(services, vmid, requireQemuConfig(properties, vmid), file, guestAccount(), task);
   return file;
 }
 
-async function receiveRunning({ services, vmid, offer, origin, file, task }: ArrivingGuest): Promise<void> {
+async function receiveRunning({ services, vmid, offer, origin, file, task }: IncomingGuest): Promise<void> {
   const { store, settings, paths } = services;
   const running = offer.running as NonNullable<Offer['running']>;
-  demandFreeMemory(file, vmid, settings.node);
-  const host = addressFor(services, offer.network);
+  assertEnoughMemory(file, vmid, settings.node);
+  const host = migrationAddress(services, offer.network);
   const key = offer.encrypted ? (offer.key ?? newKey()) : undefined;
   const prepare = async () => {
     // Connect to the cluster store early, because the guest is paused during the takeover transaction below.
@@ -187,34 +197,37 @@ async function receiveRunning({ services, vmid, offer, origin, file, task }: Arr
     if (key !== undefined) writeKey(paths, vmid, key);
   };
   const receive = async (qmp: QmpClient): Promise<boolean> => {
-    const landing = await listen(qmp, paths, vmid, offer, host, key);
-    announceLanding(paths, vmid, landing);
-    await untilStatus(qmp, 'completed', task);
+    const endpoint = await listen(qmp, paths, vmid, offer, host, key);
+    announceTargetEndpoint(paths, vmid, endpoint);
+    await waitForMigrationStatus(qmp, 'completed', task);
     // After the takeover, this node owns the guest, even if a later step fails.
     await takeOver(services, 'qemu', origin, file, task.user, task.signal);
     task.keep();
     if (offer.replication) {
-      await forgetReplica(paths, offer.replication.job);
-      const copied = offer.volumes.filter((one) => one.isReplica && isWritten(one));
+      await removeReplicaMetadata(paths, offer.replication.job);
+      const copied = offer.volumes.filter((volume) => volume.isReplica && isWritten(volume));
       const keys = copied.map(({ key }) => key);
-      if (!offer.replication.isOver) await trackFromHere(qmp, keys, offer.replication);
+      if (!offer.replication.isOver) await startReverseDirtyBitmaps(qmp, keys, offer.replication);
     }
-    if (landing.diskPort !== undefined) await qmp.execute('nbd-server-stop');
+    if (endpoint.diskPort !== undefined) await qmp.execute('nbd-server-stop');
     // Not awaited, so that it does not add to the downtime.
     void removeCredentials(qmp);
     return !running.paused;
   };
-  const here = { ...services, store: withGuestHere(store, 'qemu', settings.node, origin, file) };
+  const incomingServices = {
+    ...services,
+    store: storeWithIncomingGuest(store, 'qemu', settings.node, origin, file),
+  };
   const hardware = { ...savedHardware({ ...running.hardware }), incoming: true };
-  await startGuest(here, vmid, { skiplock: true, arrival: { hardware, prepare, receive } }, task);
+  await startVm(incomingServices, vmid, { skiplock: true, arrival: { hardware, prepare, receive } }, task);
 }
 
 /**
  * Throws if the node lacks free memory for the VM. A live migration fills all guest memory at once, so the
  * OOM killer would otherwise kill other guests.
  */
-function demandFreeMemory({ properties }: GuestConfigFile, vmid: number, node: string): void {
-  const wanted = guestMemory(requireQemuConfig(properties, vmid));
+function assertEnoughMemory({ properties }: GuestConfigFile, vmid: number, node: string): void {
+  const wanted = vmMemoryMib(requireQemuConfig(properties, vmid));
   const free = Math.floor(memoryInfo().available / 1024 ** 2);
   if (wanted <= free) return;
   throw new RyokanError(
@@ -233,7 +246,7 @@ async function listen(
   { volumes }: Offer,
   host: string,
   key: string | undefined,
-): Promise<Landing> {
+): Promise<TargetEndpoint> {
   const [port] = await Promise.all([
     freePort(host),
     key === undefined ? undefined : addCredentials(qmp, paths, vmid, ['server']),
@@ -261,15 +274,22 @@ async function listen(
   return { ...own, diskPort };
 }
 
-async function receiveStopped({ services, vmid, offer, origin, file, task }: ArrivingGuest): Promise<void> {
-  const images = offer.volumes.filter((one) => !one.generated && !one.isReplica && !one.stream);
+async function receiveStopped({ services, vmid, offer, origin, file, task }: IncomingGuest): Promise<void> {
+  const images = offer.volumes.filter((volume) => !volume.generated && !volume.isReplica && !volume.stream);
   if (images.length > 0) {
     const volids = new Map(
       images.map(({ key }) => [key, parseDrive(key, file.properties[key] ?? '').file] as const),
     );
-    await receiveImages(services, vmid, volids, offer.encrypted, addressFor(services, offer.network), task);
+    await receiveImages(
+      services,
+      vmid,
+      volids,
+      offer.encrypted,
+      migrationAddress(services, offer.network),
+      task,
+    );
   }
   await takeOver(services, 'qemu', origin, file, task.user, task.signal);
   task.keep();
-  if (offer.replication) await forgetReplica(services.paths, offer.replication.job);
+  if (offer.replication) await removeReplicaMetadata(services.paths, offer.replication.job);
 }

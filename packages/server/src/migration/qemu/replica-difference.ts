@@ -7,8 +7,8 @@
 import {
   closeTargets,
   type Mirror,
-  untilJobs,
   type WatchOptions,
+  waitForBlockJobs,
 } from '../../guests/qemu/copy/block-jobs.ts';
 import { imageNode } from '../../guests/qemu/qmp/block-graph.ts';
 import type { JsonObject, QmpClient } from '../../guests/qemu/qmp/client.ts';
@@ -47,7 +47,7 @@ export async function beginDifference(
 ): Promise<Difference | undefined> {
   const { name: node } = await imageNode(qmp, key);
   const nodes = await qmp.execute<BlockNodeInfo[]>('query-named-block-nodes', { flat: true });
-  const known = nodes.find((one) => one['node-name'] === node)?.['dirty-bitmaps'] ?? [];
+  const known = nodes.find((info) => info['node-name'] === node)?.['dirty-bitmaps'] ?? [];
   const last = known.find(
     ({ name, recording }) => recording && name?.startsWith(replicationBitmap(job)),
   )?.name;
@@ -78,7 +78,7 @@ export async function sendDifferences(
       speed,
     });
   const copies = differences.map(({ copy }) => copy);
-  await untilJobs(qmp, copies, ['concluded'], options);
+  await waitForBlockJobs(qmp, copies, ['concluded'], options);
   for (const { job } of copies) await qmp.execute('job-dismiss', { id: job });
 }
 
@@ -94,7 +94,7 @@ export async function endDifferences(qmp: QmpClient, differences: readonly Diffe
  * Starts dirty bitmaps for the reversed replication job, so that future writes on this node are replicated to
  * the former source.
  */
-export async function trackFromHere(
+export async function startReverseDirtyBitmaps(
   qmp: QmpClient,
   keys: readonly string[],
   { job, moment }: { readonly job: string; readonly moment: string },

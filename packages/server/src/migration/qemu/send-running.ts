@@ -5,16 +5,21 @@
 import { msg } from '@ryokan/api/text.ts';
 import {
   closeTargets,
-  endReady,
+  finishReadyMirrors,
   type Mirror,
   startMirror,
-  untilJobs,
+  waitForBlockJobs,
 } from '../../guests/qemu/copy/block-jobs.ts';
 import type { JsonObject, QmpClient } from '../../guests/qemu/qmp/client.ts';
-import { type Migration, noLimit, stopEmulated, untilStatus } from '../../guests/qemu/qmp/migration-job.ts';
+import {
+  type Migration,
+  noLimit,
+  pauseIfEmulated,
+  waitForMigrationStatus,
+} from '../../guests/qemu/qmp/migration-job.ts';
 import type { MustWait } from '../../host/process/pause-when-full.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import { departureName } from '../source-cleanup.ts';
+import { migrationJobName } from '../source-cleanup.ts';
 
 export interface Destination {
   /** QMP migration URI on which the target QEMU listens. */
@@ -33,7 +38,7 @@ export interface SendOptions {
 }
 
 /** Returns false if the VM is paused. */
-export const isGoing = async (qmp: QmpClient): Promise<boolean> =>
+export const isVmExecuting = async (qmp: QmpClient): Promise<boolean> =>
   (await qmp.execute<{ running: boolean }>('query-status')).running;
 
 /**
@@ -47,32 +52,32 @@ export async function sendRunningGuest(
   destination: Destination,
   options: SendOptions,
   task: TaskContext,
-  whileStill: () => Promise<void> = async () => {},
+  whilePaused: () => Promise<void> = async () => {},
 ): Promise<void> {
   const mirrors: Mirror[] = [];
   for (const key of keys) {
-    const name = departureName(key);
+    const name = migrationJobName(key);
     const mirror = { job: name, nodes: [name] };
     await startMirror(qmp, key, destination.disk(key, name), mirror, { speed: options.rateLimit });
     mirrors.push(mirror);
   }
   if (mirrors.length > 0) {
-    await untilJobs(qmp, mirrors, ['ready'], {
+    await waitForBlockJobs(qmp, mirrors, ['ready'], {
       signal: task.signal,
       ...(options.mustWait ? { mustWait: options.mustWait } : {}),
       onProgress: (fraction) => task.progress(fraction / 2, msg('task.copyingDisks')`copying disks`),
     });
     task.log(msg('migration.copiedDisks')`disks copied: ${mirrors.length}`);
   }
-  await stopEmulated(qmp, task);
+  await pauseIfEmulated(qmp, task);
   await qmp.execute('migrate', { uri: destination.uri });
-  await untilStatus(qmp, 'pre-switchover', task, progress(task));
+  await waitForMigrationStatus(qmp, 'pre-switchover', task, progress(task));
   // The guest is paused, so the mirrors are in sync with the disks.
-  await endReady(qmp, mirrors);
+  await finishReadyMirrors(qmp, mirrors);
   await closeTargets(qmp, mirrors);
-  await whileStill();
+  await whilePaused();
   await qmp.execute('migrate-continue', { state: 'pre-switchover' });
-  const { downtime, ram } = await untilStatus(qmp, 'completed', task);
+  const { downtime, ram } = await waitForMigrationStatus(qmp, 'completed', task);
   const sent = Math.ceil((ram?.transferred ?? 0) / 1024 ** 2);
   task.log(
     msg('migration.sentMemory')`sent ${sent} MiB of memory; the guest was paused for ${downtime ?? 0} ms`,

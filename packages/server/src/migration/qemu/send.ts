@@ -14,25 +14,32 @@ import type { StreamFormat } from '../../storage/streams/format.ts';
 import { offerStream, type StreamOffer } from '../../storage/streams/node-stream.ts';
 import { sendVolume } from '../../storage/streams/volume-streams.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import { addressFor } from '../../transfer/source-node.ts';
+import { migrationAddress } from '../../transfer/source-node.ts';
 import { targetMustWait } from '../../transfer/target-space.ts';
 import {
-  beginArrival,
-  callAhead,
-  cancelArrival,
-  untilEnded,
-  untilListening,
+  cancelTargetTask,
+  preconnectToTarget,
+  startTargetTask,
+  waitForTargetEndpoint,
+  waitForTargetTask,
 } from '../../transfer/target-task.ts';
-import { beginLock, type ComingLock } from '../handover.ts';
+import { beginLock, type PendingMigrationLock } from '../handover.ts';
 import type { MovingVolume, Offer } from '../protocol.ts';
-import { removeLeft, untilGone } from '../source-cleanup.ts';
-import { settleDepartureUndo } from '../undo-names.ts';
-import { credentialsFor, credentialsOption, forgetKey, keyUseFor, newKey, writeKey } from './channel.ts';
-import { endConnections } from './conntrack.ts';
-import { endHere, sendRunning } from './live.ts';
+import { removeSourceVolumes, waitForConfigHandover } from '../source-cleanup.ts';
+import { recoverMigrationSourceUndo } from '../undo-names.ts';
+import {
+  credentialsFor,
+  credentialsOption,
+  keyUseFor,
+  newKey,
+  removeMigrationKey,
+  writeKey,
+} from './channel.ts';
+import { removeSourceConntrack } from './conntrack.ts';
+import { killSourceAfterHandover, sendRunning } from './live.ts';
 import { planMigration } from './plan.ts';
-import { isGoing } from './send-running.ts';
-import type { Departure, MigrationOptions } from './source-state.ts';
+import { isVmExecuting } from './send-running.ts';
+import type { MigrationOptions, SourceState } from './source-state.ts';
 
 export async function migrateVm(
   services: GuestServices,
@@ -41,14 +48,16 @@ export async function migrateVm(
 ): Promise<void> {
   const { vmid, target } = options;
   await guestLock(services, 'qemu', vmid, task, async () => {
-    const connected = callAhead({ services, target });
+    const connected = preconnectToTarget({ services, target });
     // Query QEMU in parallel with planning.
     const [state, { running: isRunning, volumes }] = await Promise.all([
-      withQmpIfRunning(services, vmid, async (qmp) => (qmp ? presentState(services, vmid, qmp) : undefined)),
+      withQmpIfRunning(services, vmid, async (qmp) =>
+        qmp ? currentRunState(services, vmid, qmp) : undefined,
+      ),
       planMigration(services, options),
     ]);
     const running = isRunning ? state : undefined;
-    task.undo(settleDepartureUndo, { vmid, paused: running?.paused ? 1 : 0 });
+    task.undo(recoverMigrationSourceUndo, { vmid, paused: running?.paused ? 1 : 0 });
     const lock = beginLock(services, 'qemu', vmid, task.user);
     const replication = options.replication && {
       job: options.replication.job.id,
@@ -72,29 +81,29 @@ export async function migrateVm(
       ...(streams.length > 0 ? { streams: Object.fromEntries(streams.map(addressOfStream)) } : {}),
     };
     const path = `/nodes/${target}/qemu/${vmid}/arrival`;
-    const departure = { services, vmid, target, offer, options, task, path, connected };
-    const { guest, upid } = await beginWhileLocking(departure, lock);
+    const sourceState = { services, vmid, target, offer, options, task, path, connected };
+    const { guest, upid } = await beginWhileLocking(sourceState, lock);
     task.log(msg('migration.prepares')`node '${target}' is preparing VM ${vmid}: ${upid}`);
-    await sendStreams(departure, streams, upid);
+    await sendStreams(sourceState, streams, upid);
     const addresses = running
-      ? await withQmp(services, vmid, (qmp) => sendRunning(departure, qmp, upid))
+      ? await withQmp(services, vmid, (qmp) => sendRunning(sourceState, qmp, upid))
       : [];
-    if (!running) await sendStopped(departure, upid);
-    const ended = untilEnded(departure, upid);
-    if (running) await endHere(departure, guest, ended);
+    if (!running) await sendStopped(sourceState, upid);
+    const ended = waitForTargetTask(sourceState, upid);
+    if (running) await killSourceAfterHandover(sourceState, guest, ended);
     await ended;
-    await leave(departure, guest);
-    await endConnections(addresses);
+    await cleanUpSource(sourceState, guest);
+    await removeSourceConntrack(addresses);
   });
 }
 
-async function presentState(
+async function currentRunState(
   services: GuestServices,
   vmid: number,
   qmp: QmpClient,
 ): Promise<NonNullable<Offer['running']>> {
-  const [hardware, going] = await Promise.all([runningHardware(services, vmid, qmp), isGoing(qmp)]);
-  return { hardware, paused: !going };
+  const [hardware, executing] = await Promise.all([runningHardware(services, vmid, qmp), isVmExecuting(qmp)]);
+  return { hardware, paused: !executing };
 }
 
 /**
@@ -102,13 +111,16 @@ async function presentState(
  * steps can overlap.
  */
 async function beginWhileLocking(
-  departure: Departure,
-  lock: ComingLock,
+  sourceState: SourceState,
+  lock: PendingMigrationLock,
 ): Promise<{ guest: StoredGuest; upid: string }> {
-  const [locked, begun] = await Promise.allSettled([lock.written, beginArrival(departure, departure.offer)]);
+  const [locked, begun] = await Promise.allSettled([
+    lock.written,
+    startTargetTask(sourceState, sourceState.offer),
+  ]);
   if (locked.status === 'fulfilled' && begun.status === 'fulfilled')
     return { guest: locked.value, upid: begun.value };
-  if (begun.status === 'fulfilled') await cancelArrival(departure, begun.value).catch(() => {});
+  if (begun.status === 'fulfilled') await cancelTargetTask(sourceState, begun.value).catch(() => {});
   throw locked.status === 'rejected' ? locked.reason : (begun as PromiseRejectedResult).reason;
 }
 
@@ -128,22 +140,23 @@ async function offerStreams(
 ): Promise<OfferedVolume[]> {
   const offered: OfferedVolume[] = [];
   for (const { volid, stream: format } of volumes)
-    if (format) offered.push({ volid, format, stream: await offerStream(addressFor(services, network)) });
+    if (format)
+      offered.push({ volid, format, stream: await offerStream(migrationAddress(services, network)) });
   return offered;
 }
 
 /** Resolves once the target node has fetched all streams. */
 async function sendStreams(
-  departure: Departure,
+  sourceState: SourceState,
   streams: readonly OfferedVolume[],
   upid: string,
 ): Promise<void> {
   if (streams.length === 0) return;
-  const { services, task } = departure;
-  const over = new AbortController();
-  const signal = AbortSignal.any([task.signal, over.signal]);
+  const { services, task } = sourceState;
+  const controller = new AbortController();
+  const signal = AbortSignal.any([task.signal, controller.signal]);
   // Also watch the target's task, because a failed target never fetches the streams.
-  const given = untilEnded({ ...departure, task: { ...task, signal } }, upid);
+  const targetDone = waitForTargetTask({ ...sourceState, task: { ...task, signal } }, upid);
   const sent = Promise.all(
     streams.map(async ({ volid, format, stream }) => {
       const withSnapshots = format === 'raw+size' ? {} : ({ withSnapshots: true } as const);
@@ -155,23 +168,23 @@ async function sendStreams(
     }),
   );
   try {
-    await Promise.race([sent, given]);
+    await Promise.race([sent, targetDone]);
   } finally {
-    over.abort();
+    controller.abort();
     for (const { stream } of streams) stream.close();
-    await Promise.allSettled([sent, given]);
+    await Promise.allSettled([sent, targetDone]);
   }
 }
 
-async function sendStopped(departure: Departure, upid: string): Promise<void> {
-  const { services, vmid, target, offer, options, path, task } = departure;
+async function sendStopped(sourceState: SourceState, upid: string): Promise<void> {
+  const { services, vmid, target, offer, options, path, task } = sourceState;
   // Skip replicas. Their source volumes have not been written to since the last update.
-  const images = offer.volumes.filter((one) => !one.generated && !one.isReplica && !one.stream);
+  const images = offer.volumes.filter((volume) => !volume.generated && !volume.isReplica && !volume.stream);
   if (images.length === 0) return;
-  const landing = await untilListening(departure, upid);
-  if (landing.key !== undefined) writeKey(services.paths, vmid, landing.key);
+  const endpoint = await waitForTargetEndpoint(sourceState, upid);
+  if (endpoint.key !== undefined) writeKey(services.paths, vmid, endpoint.key);
   const mustWait = targetMustWait(
-    departure,
+    sourceState,
     images.map(({ storage }) => storage),
   );
   for (const [index, { key, volid, size }] of images.entries()) {
@@ -185,12 +198,12 @@ async function sendStopped(departure: Departure, upid: string): Promise<void> {
           driver: 'nbd',
           export: key,
           'server.type': 'inet',
-          'server.host': landing.host,
-          'server.port': String(landing.diskPort),
-          ...(landing.key === undefined ? {} : { 'tls-creds': credentialsFor(use) }),
+          'server.host': endpoint.host,
+          'server.port': String(endpoint.diskPort),
+          ...(endpoint.key === undefined ? {} : { 'tls-creds': credentialsFor(use) }),
         },
       },
-      ...(landing.key === undefined ? {} : { object: credentialsOption(services.paths, vmid, use) }),
+      ...(endpoint.key === undefined ? {} : { object: credentialsOption(services.paths, vmid, use) }),
       zeroed: false,
       signal: task.signal,
       onProgress: (fraction) =>
@@ -203,22 +216,22 @@ async function sendStopped(departure: Departure, upid: string): Promise<void> {
 }
 
 /** Cleans up the source node after the guest has moved. */
-async function leave(
-  { services, vmid, target, offer, options, task }: Departure,
+async function cleanUpSource(
+  { services, vmid, target, offer, options, task }: SourceState,
   guest: StoredGuest,
 ): Promise<void> {
-  await untilGone(services, guest);
+  await waitForConfigHandover(services, guest);
   task.keep();
-  forgetKey(services.paths, vmid);
-  const [kept, left] = [true, false].map((isReplica) =>
-    offer.volumes.filter((one) => (one.isReplica ?? false) === isReplica).map(({ volid }) => volid),
+  removeMigrationKey(services.paths, vmid);
+  const [kept, obsolete] = [true, false].map((isReplica) =>
+    offer.volumes.filter((volume) => (volume.isReplica ?? false) === isReplica).map(({ volid }) => volid),
   ) as [string[], string[]];
-  if (offer.replication?.isOver) left.push(...kept);
+  if (offer.replication?.isOver) obsolete.push(...kept);
   else if (options.replication && offer.replication)
     await becomeReplica(services, options.replication.job, offer.replication.moment, {
       file: guest.file,
       volids: kept,
     });
-  await removeLeft(services, left, task);
+  await removeSourceVolumes(services, obsolete, task);
   task.log(msg('migration.moved')`VM ${vmid} is on node '${target}'`);
 }

@@ -1,6 +1,6 @@
 /** Source-side state of a VM migration. */
 import type { ReplicationJob } from '../../replication/jobs.ts';
-import type { Arrival } from '../../transfer/target-task.ts';
+import type { TargetTask } from '../../transfer/target-task.ts';
 import type { Offer } from '../protocol.ts';
 import type { MigrationRequest } from './plan.ts';
 import type { SendOptions } from './send-running.ts';
@@ -17,7 +17,7 @@ export interface MigrationOptions extends MigrationRequest, SendOptions {
   readonly replication?: { readonly job: ReplicationJob; update(): Promise<void> } | undefined;
 }
 
-export interface Departure extends Arrival {
+export interface SourceState extends TargetTask {
   readonly vmid: number;
   readonly offer: Offer;
   readonly options: MigrationOptions;

@@ -4,7 +4,7 @@ import { connect, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { listenHeld } from './backpressure-socket.ts';
+import { listenWithBackpressure } from './backpressure-socket.ts';
 
 it('forwards data in both directions and holds it back while storage is full', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'ryokan-held-'));
@@ -18,7 +18,7 @@ it('forwards data in both directions and holds it back while storage is full', a
   }).listen(inside);
   let isFull = false;
   const stop = new AbortController();
-  const held = await listenHeld(outside, inside, async () => isFull, stop.signal);
+  const proxy = await listenWithBackpressure(outside, inside, async () => isFull, stop.signal);
   try {
     const free = connect(outside);
     free.write('one');
@@ -32,7 +32,7 @@ it('forwards data in both directions and holds it back while storage is full', a
     stop.abort();
     await once(waiting, 'close');
   } finally {
-    held.close();
+    proxy.close();
     echo.close();
     rmSync(folder, { recursive: true });
   }

@@ -3,33 +3,33 @@ import { once } from 'node:events';
 import { rmSync } from 'node:fs';
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { pipeline } from 'node:stream/promises';
-import { heldInput, type MustWait } from '../../host/process/pause-when-full.ts';
+import { type MustWait, pausableInput } from '../../host/process/pause-when-full.ts';
 
 /**
  * Proxies connections from `path` to `upstream`, and resolves once it is listening. Aborting `signal` closes
  * connections that are being held back.
  */
-export async function listenHeld(
+export async function listenWithBackpressure(
   path: string,
-  behind: string,
+  upstream: string,
   mustWait: MustWait,
   signal: AbortSignal,
 ): Promise<Server> {
   rmSync(path, { force: true });
   const server = createServer((from) => {
-    const to = connect(behind);
+    const to = connect(upstream);
     endTogether(from, to);
     to.pipe(from);
     // Keep the socket open after its input ends, so that responses can still be delivered.
     const bytes = from.iterator({ destroyOnReturn: false });
-    pipeline(heldInput(bytes, mustWait, signal), to).catch(() => from.destroy());
+    pipeline(pausableInput(bytes, mustWait, signal), to).catch(() => from.destroy());
   });
   server.listen(path);
   await once(server, 'listening');
   return server;
 }
 
-function endTogether(one: Socket, other: Socket): void {
-  one.on('error', () => {}).on('close', () => other.destroy());
-  other.on('error', () => {}).on('close', () => one.end());
+function endTogether(client: Socket, other: Socket): void {
+  client.on('error', () => {}).on('close', () => other.destroy());
+  other.on('error', () => {}).on('close', () => client.end());
 }

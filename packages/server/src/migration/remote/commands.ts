@@ -6,18 +6,19 @@ import { createInterface } from 'node:readline';
 import type { Duplex } from 'node:stream';
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { writeInPieces } from './endpoint.ts';
+import { writeInTunnelChunks } from './endpoint.ts';
 
 type Values = Readonly<Record<string, unknown>>;
 
 /**
  * Serves commands until the connection closes. If `handle` rejects, the error message is sent to the peer.
  */
-export async function answerCommands(
+export async function serveTunnelCommands(
   connection: Duplex,
   handle: (command: string, params: Values) => Promise<Values>,
 ): Promise<void> {
-  const reply = (values: Values) => writeInPieces(connection, Buffer.from(`${JSON.stringify(values)}\n`));
+  const reply = (values: Values) =>
+    writeInTunnelChunks(connection, Buffer.from(`${JSON.stringify(values)}\n`));
   for await (const line of createInterface({ input: connection })) {
     try {
       const { cmd, ...params } = JSON.parse(line) as Values;
@@ -43,21 +44,21 @@ export class TunnelCommands {
    * After any other error, it is unknown whether the peer executed the command.
    */
   run<T>(cmd: string, params: Values = {}): Promise<T> {
-    const answer = this.last.then(() => this.ask<T>(cmd, params));
-    this.last = answer.catch(() => {});
-    return answer;
+    const response = this.last.then(() => this.send<T>(cmd, params));
+    this.last = response.catch(() => {});
+    return response;
   }
 
-  private async ask<T>(cmd: string, params: Values): Promise<T> {
-    await writeInPieces(this.connection, Buffer.from(`${JSON.stringify({ cmd, ...params })}\n`));
+  private async send<T>(cmd: string, params: Values): Promise<T> {
+    await writeInTunnelChunks(this.connection, Buffer.from(`${JSON.stringify({ cmd, ...params })}\n`));
     const { value, done } = await this.lines.next();
     if (done)
       throw new RyokanError(
         'unavailable',
         msg('remote.tunnelClosed')`The other cluster has closed the tunnel`,
       );
-    const { success, msg: reason, ...answer } = JSON.parse(value) as Values;
-    if (success) return answer as T;
+    const { success, msg: reason, ...response } = JSON.parse(value) as Values;
+    if (success) return response as T;
     throw new RyokanError(
       'failed',
       msg('remote.commandFailed')`The other cluster reports: ${String(reason)}`,

@@ -8,16 +8,16 @@ import type { Duplex } from 'node:stream';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import WebSocket, { createWebSocketStream } from 'ws';
-import { vouchedFingerprint } from '../../cluster/join-client.ts';
-import { askNode } from '../../cluster/rpc/node-request.ts';
-import { isReachable, type Reach, reachOptions } from '../../host/net/egress-policy.ts';
-import { type NodeAddress, NodeAgent } from '../../host/net/peer-https-agent.ts';
+import { fetchTrustedFingerprint } from '../../cluster/join-client.ts';
+import { requestNode } from '../../cluster/rpc/node-request.ts';
+import { type EgressPolicy, egressConnectOptions, isEgressAllowed } from '../../host/net/egress-policy.ts';
+import { type NodeAddress, PeerHttpsAgent } from '../../host/net/peer-https-agent.ts';
 
 const defaultPort = 8006;
-const connectTimeout = 10_000;
-const callTimeout = 60_000;
+const connectTimeoutMs = 10_000;
+const callTimeoutMs = 60_000;
 /** Maximum message size that gateways accept. */
-const longestMessage = 64 * 1024;
+const maxMessageBytes = 64 * 1024;
 
 export interface EndpointOptions {
   readonly host: string;
@@ -60,10 +60,10 @@ export class RemoteCluster {
   /** Rejects with 'forbidden' if the caller is not allowed to connect this node to the host. */
   static async open(
     { host, port, token, fingerprint }: EndpointOptions,
-    reach: Reach,
+    reach: EgressPolicy,
   ): Promise<RemoteCluster> {
     const address = await addressOf(host, reach);
-    const known = fingerprint ?? (await vouchedFingerprint(host, port));
+    const known = fingerprint ?? (await fetchTrustedFingerprint(host, port));
     return new RemoteCluster({ address, port, fingerprint: known }, token);
   }
 
@@ -74,7 +74,7 @@ export class RemoteCluster {
   ): Promise<T> {
     const query = new URLSearchParams(params).toString();
     const isPost = method === 'POST';
-    const { status, reason, body } = await askNode(this.node, {
+    const { status, reason, body } = await requestNode(this.node, {
       method,
       url: `/api2/json${path}${isPost || query === '' ? '' : `?${query}`}`,
       headers: {
@@ -82,7 +82,7 @@ export class RemoteCluster {
         ...(isPost ? { 'Content-Type': 'application/x-www-form-urlencoded' } : {}),
       },
       body: isPost ? Buffer.from(query) : undefined,
-      timeout: callTimeout,
+      timeout: callTimeoutMs,
     });
     if (status === 200) return (JSON.parse(body.toString('utf8')) as { data: T }).data;
     throw new RyokanError(
@@ -97,7 +97,7 @@ export class RemoteCluster {
     const host = isIP(address) === 6 ? `[${address}]` : address;
     const url = `wss://${host}:${port}/api2/json${path}?${new URLSearchParams(params)}`;
     const socket = new WebSocket(url, 'binary', {
-      agent: new NodeAgent(this.node, { connectTimeout }),
+      agent: new PeerHttpsAgent(this.node, { connectTimeout: connectTimeoutMs }),
       headers: this.headers,
       perMessageDeflate: false,
     });
@@ -121,18 +121,18 @@ export class RemoteCluster {
 }
 
 /** Writes data in chunks that are small enough for gateways. Resolves when the stream is ready for more. */
-export async function writeInPieces(stream: Duplex, bytes: Buffer): Promise<void> {
-  for (let at = 0; at < bytes.length; at += longestMessage)
+export async function writeInTunnelChunks(stream: Duplex, bytes: Buffer): Promise<void> {
+  for (let at = 0; at < bytes.length; at += maxMessageBytes)
     await new Promise<void>((resolve, reject) => {
       if (stream.destroyed) return reject(new Error('the tunnel was closed'));
-      stream.write(bytes.subarray(at, at + longestMessage), (error) => (error ? reject(error) : resolve()));
+      stream.write(bytes.subarray(at, at + maxMessageBytes), (error) => (error ? reject(error) : resolve()));
     });
 }
 
-async function addressOf(host: string, reach: Reach): Promise<string> {
-  reachOptions(host, reach);
+async function addressOf(host: string, reach: EgressPolicy): Promise<string> {
+  egressConnectOptions(host, reach);
   if (isIP(host) !== 0) return host;
-  const found = (await lookup(host, { all: true })).find(({ address }) => isReachable(address, reach));
+  const found = (await lookup(host, { all: true })).find(({ address }) => isEgressAllowed(address, reach));
   if (found) return found.address;
   throw new RyokanError(
     'forbidden',

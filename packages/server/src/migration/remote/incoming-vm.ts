@@ -7,22 +7,22 @@ import { rmSync } from 'node:fs';
 import type { Server } from 'node:net';
 import { join } from 'node:path';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
-import { startGuest } from '../../guests/qemu/lifecycle/start.ts';
+import { startVm } from '../../guests/qemu/lifecycle/start.ts';
 import { rootNode } from '../../guests/qemu/qmp/block-graph.ts';
 import type { QmpClient } from '../../guests/qemu/qmp/client.ts';
-import { untilStatus } from '../../guests/qemu/qmp/migration-job.ts';
+import { waitForMigrationStatus } from '../../guests/qemu/qmp/migration-job.ts';
 import { savedHardware } from '../../guests/qemu/saved-state/load.ts';
 import type { DataPaths } from '../../host/paths.ts';
 import type { MustWait } from '../../host/process/pause-when-full.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import { listenHeld } from './backpressure-socket.ts';
+import { listenWithBackpressure } from './backpressure-socket.ts';
 
 export type Params = Readonly<Record<string, unknown>>;
 
 /**
  * Returns the sockets of the receiving QEMU, each with the name that Proxmox VE expects and its real path.
  */
-export const arrivalSockets = (paths: DataPaths, vmid: number) => ({
+export const incomingVmSockets = (paths: DataPaths, vmid: number) => ({
   memory: { name: `/run/qemu-server/${vmid}.migrate`, path: join(paths.qemuRun, `${vmid}.arrive`) },
   disks: { name: `/run/qemu-server/${vmid}_nbd.migrate`, path: join(paths.qemuRun, `${vmid}.arrive-nbd`) },
 });
@@ -34,18 +34,18 @@ const objectIn = (params: Params, key: string): Params => {
 
 /** The source's pending decision on whether to resume the VM. */
 class Decision {
-  readonly made: Promise<boolean>;
-  make: (goesOn: boolean) => void = () => {};
+  readonly promise: Promise<boolean>;
+  resolve: (resume: boolean) => void = () => {};
 
   constructor() {
-    this.made = new Promise((resolve) => {
-      this.make = resolve;
+    this.promise = new Promise((resolve) => {
+      this.resolve = resolve;
     });
   }
 }
 
-export class ArrivingVm {
-  private readonly sockets: ReturnType<typeof arrivalSockets>;
+export class IncomingRemoteVm {
+  private readonly sockets: ReturnType<typeof incomingVmSockets>;
   /** Socket of QEMU's NBD server, behind the backpressure proxy. */
   private readonly diskSocket: string;
   private readonly end = new AbortController();
@@ -62,7 +62,7 @@ export class ArrivingVm {
     private readonly mustWait: MustWait,
     private readonly task: TaskContext,
   ) {
-    this.sockets = arrivalSockets(services.paths, vmid);
+    this.sockets = incomingVmSockets(services.paths, vmid);
     this.diskSocket = `${this.sockets.disks.path}-qemu`;
   }
 
@@ -80,21 +80,21 @@ export class ArrivingVm {
     );
     const hardware = { ...savedHardware(Object.fromEntries(texts)), incoming: true };
     const signal = AbortSignal.any([task.signal, this.end.signal]);
-    let listens = () => {};
+    let resolveListening = () => {};
     const listening = new Promise<void>((resolve) => {
-      listens = resolve;
+      resolveListening = resolve;
     });
     const receive = async (qmp: QmpClient): Promise<boolean> => {
       this.qmp = qmp;
       await this.listen(qmp, keys);
-      this.arrived = untilStatus(qmp, 'completed', { signal });
-      listens();
+      this.arrived = waitForMigrationStatus(qmp, 'completed', { signal });
+      resolveListening();
       await this.arrived;
       const ended = once(signal, 'abort').then(() => signal.throwIfAborted());
-      return (await Promise.race([this.decision.made, ended])) === true;
+      return (await Promise.race([this.decision.promise, ended])) === true;
     };
     const options = { skiplock: true, arrival: { hardware, receive } };
-    this.started = startGuest(services, vmid, options, { ...task, signal });
+    this.started = startVm(services, vmid, options, { ...task, signal });
     this.started.catch(() => {});
     await Promise.race([listening, this.started]);
     const drives = keys.map((key) => [
@@ -117,7 +117,7 @@ export class ArrivingVm {
     await qmp.execute('migrate-incoming', { uri: `unix:${memory.path}` });
     if (keys.length === 0) return;
     await qmp.execute('nbd-server-start', { addr: { type: 'unix', data: { path: this.diskSocket } } });
-    this.server = await listenHeld(disks.path, this.diskSocket, this.mustWait, this.end.signal);
+    this.server = await listenWithBackpressure(disks.path, this.diskSocket, this.mustWait, this.end.signal);
     for (const key of keys)
       await qmp.execute('block-export-add', {
         type: 'nbd',
@@ -135,8 +135,8 @@ export class ArrivingVm {
   }
 
   /** Resumes the VM or leaves it paused, and resolves when the start has completed. */
-  async settle(goesOn: boolean): Promise<void> {
-    this.decision.make(goesOn);
+  async settle(resume: boolean): Promise<void> {
+    this.decision.resolve(resume);
     await this.started;
   }
 

@@ -18,7 +18,12 @@ import {
 import { formatSize } from '../../guests/core/config/disk-size.ts';
 import type { GuestKind } from '../../guests/core/guest-kind.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
-import { changeFile, readGuest, unlocked, writeGuest } from '../../guests/core/guest-store.ts';
+import {
+  readGuest,
+  updateGuestConfigFile,
+  withoutConfigLock,
+  writeGuest,
+} from '../../guests/core/guest-store.ts';
 import { startContainer } from '../../guests/lxc/lifecycle/start.ts';
 import type { DataPaths } from '../../host/paths.ts';
 import { guestFirewall } from '../../network/firewall/documents.ts';
@@ -29,20 +34,20 @@ import { stagedFileUndo } from '../../storage/uploads/undos.ts';
 import { mustWaitFor } from '../../storage/waiting-for-space.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { withTimeLimit } from '../../util/timeout.ts';
-import { answerCommands } from './commands.ts';
-import { ArrivingVm, arrivalSockets, type Params } from './incoming-vm.ts';
+import { serveTunnelCommands } from './commands.ts';
+import { IncomingRemoteVm, incomingVmSockets, type Params } from './incoming-vm.ts';
 
-export interface TunnelRights {
+export interface TunnelPermissions {
   /** Throws 'forbidden' unless the caller may create volumes on the storage. */
-  demandStorage(storage: string): void;
+  authorizeStorage(storage: string): void;
   /** Throws 'forbidden' unless the caller may create a guest with this config. */
-  demandConfig(properties: ConfigProperties): void;
+  authorizeConfig(properties: ConfigProperties): void;
   /** Issues a ticket for one of the tunnel's sockets. */
   ticketFor(socket: string): string;
 }
 
 /** Timeout for the source cluster to connect. It normally connects as soon as it has its ticket. */
-const patience = 60_000;
+const connectTimeoutMs = 60_000;
 /** Protocol version (`api`) and the number of earlier versions that are also supported (`age`). */
 const version = { api: 2, age: 0 };
 
@@ -54,13 +59,13 @@ const importSocket = (paths: DataPaths, vmid: number): string => join(paths.qemu
  * Resolves the socket name in a ticket to its local path. Returns undefined if the name is not a tunnel
  * socket.
  */
-export function socketBehind(paths: DataPaths, vmid: number, name: string): string | undefined {
+export function resolveTunnelSocket(paths: DataPaths, vmid: number, name: string): string | undefined {
   if (name === tunnelSocket(paths, vmid) || name === importSocket(paths, vmid)) return name;
-  return Object.values(arrivalSockets(paths, vmid)).find((one) => one.name === name)?.path;
+  return Object.values(incomingVmSockets(paths, vmid)).find((socket) => socket.name === name)?.path;
 }
 
-export async function untilTunnelListens(paths: DataPaths, vmid: number, tries = 500): Promise<void> {
-  for (let left = tries; left > 0 && !existsSync(tunnelSocket(paths, vmid)); left--)
+export async function waitForTunnelSocket(paths: DataPaths, vmid: number, maxAttempts = 500): Promise<void> {
+  for (let left = maxAttempts; left > 0 && !existsSync(tunnelSocket(paths, vmid)); left--)
     await new Promise((resolve) => setTimeout(resolve, 20));
 }
 
@@ -69,17 +74,17 @@ export async function receiveFromCluster(
   services: GuestServices,
   kind: GuestKind,
   vmid: number,
-  rights: TunnelRights,
+  permissions: TunnelPermissions,
   task: TaskContext,
 ): Promise<void> {
   const server = await listen(tunnelSocket(services.paths, vmid));
   try {
-    const connection = await firstConnection(server, withTimeLimit(task.signal, patience));
-    const tunnel = new ArrivalTunnel(services, kind, vmid, rights, task);
+    const connection = await firstConnection(server, withTimeLimit(task.signal, connectTimeoutMs));
+    const tunnel = new IncomingTunnel(services, kind, vmid, permissions, task);
     const abort = () => connection.destroy();
     task.signal.addEventListener('abort', abort);
     try {
-      await answerCommands(connection, (command, params) => tunnel.handle(command, params));
+      await serveTunnelCommands(connection, (command, params) => tunnel.handle(command, params));
     } finally {
       task.signal.removeEventListener('abort', abort);
       await tunnel.close();
@@ -114,20 +119,20 @@ interface Import {
   problem?: string;
 }
 
-class ArrivalTunnel {
+class IncomingTunnel {
   hasArrived = false;
   private isOver = false;
   private isSettled = false;
   private import: Import | undefined;
   /** Set during the live migration of a VM. */
-  private vm: ArrivingVm | undefined;
+  private vm: IncomingRemoteVm | undefined;
   private readonly volumes = new Set<string>();
 
   constructor(
     private readonly services: GuestServices,
     private readonly kind: GuestKind,
     private readonly vmid: number,
-    private readonly rights: TunnelRights,
+    private readonly rights: TunnelPermissions,
     private readonly task: TaskContext,
   ) {}
 
@@ -156,14 +161,14 @@ class ArrivalTunnel {
       case 'ticket': {
         const path = text('path');
         const isOpen = path === importSocket(this.services.paths, this.vmid) ? this.import : this.vm;
-        if (!isOpen || !socketBehind(this.services.paths, this.vmid, path))
+        if (!isOpen || !resolveTunnelSocket(this.services.paths, this.vmid, path))
           throw new Error(`Not allowed to generate ticket for unknown socket '${path}'`);
         return { ticket: this.rights.ticketFor(path) };
       }
       case 'config':
-        return this.takeConfig(text('conf'), params['firewall-config']);
+        return this.storeConfig(text('conf'), params['firewall-config']);
       case 'disk':
-        return this.placeDisk(text('storage'), text('format') as VolumeFormat, params.drive);
+        return this.allocateDisk(text('storage'), text('format') as VolumeFormat, params.drive);
       case 'nbdstop':
         await this.vm?.closeDisks();
         return {};
@@ -178,14 +183,14 @@ class ArrivalTunnel {
       case 'unlock':
         // If the source has not sent 'resume' by now, the VM was paused and stays paused.
         await this.settle(false);
-        await changeFile(this.services, this.vmid, this.task.user, unlocked);
+        await updateGuestConfigFile(this.services, this.vmid, this.task.user, withoutConfigLock);
         this.hasArrived = true;
         return {};
       case 'start':
         if (this.kind.type === 'qemu') {
           const storages = [...this.volumes].map((volid) => parseVolumeId(volid).storage);
           const mustWait = mustWaitFor(this.services.storage, storages);
-          this.vm = new ArrivingVm(this.services, this.vmid, mustWait, this.task);
+          this.vm = new IncomingRemoteVm(this.services, this.vmid, mustWait, this.task);
           return this.vm.start(params);
         }
         await startContainer(this.services, this.vmid, { skiplock: true }, this.task);
@@ -200,9 +205,9 @@ class ArrivalTunnel {
   }
 
   /** Commits a live migration. From here on, the source cluster has given up the VM. */
-  private async settle(goesOn: boolean): Promise<void> {
+  private async settle(resume: boolean): Promise<void> {
     if (!this.vm || this.isSettled) return;
-    await this.vm.settle(goesOn);
+    await this.vm.settle(resume);
     this.task.keep();
     this.isSettled = true;
     this.hasArrived = true;
@@ -212,9 +217,9 @@ class ArrivalTunnel {
    * Allocates an empty volume as the mirror target for a disk in use. `drive` holds the disk's options in the
    * parsed form that Proxmox VE uses internally.
    */
-  private async placeDisk(storage: string, format: VolumeFormat, drive: unknown): Promise<Params> {
+  private async allocateDisk(storage: string, format: VolumeFormat, drive: unknown): Promise<Params> {
     const { services, kind, vmid, task } = this;
-    this.demandPlace(storage);
+    this.authorizeTargetStorage(storage);
     const { size, file: _file, interface: _bus, index: _index, ...options } = drive as Params;
     const { capabilities } = await services.storage.driver(storage);
     const volume = kind.copyFormat({ key: 'disk', format }, capabilities, undefined);
@@ -224,7 +229,7 @@ class ArrivalTunnel {
       format: volume,
       size,
       onStaged: (path) => task.undo(stagedFileUndo, { path }),
-      onPlaced: (made) => task.undo('volume.remove', { volid: made }),
+      onPlaced: (created) => task.undo('volume.remove', { volid: created }),
     });
     task.log(msg('storage.volumeCreated')`created volume '${volid}'`);
     this.volumes.add(volid);
@@ -232,21 +237,21 @@ class ArrivalTunnel {
     return { volid, drivestr: [volid, ...texts, `size=${formatSize(size)}`].join(',') };
   }
 
-  private demandPlace(storage: string): void {
-    this.rights.demandStorage(storage);
-    this.services.storage.demandContent(storage, this.kind.content);
+  private authorizeTargetStorage(storage: string): void {
+    this.rights.authorizeStorage(storage);
+    this.services.storage.assertContentAllowed(storage, this.kind.content);
   }
 
   private async beginImport(storage: string, format: VolumeFormat, offered: string): Promise<Params> {
     if (this.import) throw new Error('disk import already running');
     const { services, kind, vmid, task } = this;
-    this.demandPlace(storage);
+    this.authorizeTargetStorage(storage);
     const { capabilities } = await services.storage.driver(storage);
     const volume = kind.copyFormat({ key: 'disk', format }, capabilities, undefined);
     if (!volume) throw new Error(`storage '${storage}' does not support a format that the guest can use`);
     const known = await receiveFormats(services, storage, volume);
-    const stream = splitList(offered).find((one): one is StreamFormat =>
-      streamFormats.some((own) => own === one && known.includes(own)),
+    const stream = splitList(offered).find((candidate): candidate is StreamFormat =>
+      streamFormats.some((own) => own === candidate && known.includes(own)),
     );
     if (!stream) throw new Error(`no common export format for storage '${storage}': ${offered}`);
     const socket = importSocket(services.paths, vmid);
@@ -276,7 +281,7 @@ class ArrivalTunnel {
     return { status: 'complete', volid };
   }
 
-  private async takeConfig(text: string, firewall: unknown): Promise<Params> {
+  private async storeConfig(text: string, firewall: unknown): Promise<Params> {
     const { services, kind, vmid, task } = this;
     const { properties } = parseConfigFile(text, `${vmid}.conf`);
     const { lock: _lock, parent: _parent, digest: _digest, ...own } = properties;
@@ -285,7 +290,7 @@ class ArrivalTunnel {
       if (volid !== undefined && !this.volumes.has(volid))
         throw new Error(`failed to handle 'config' command - '${key}': volume '${volid}' was not sent`);
     }
-    this.rights.demandConfig(own);
+    this.rights.authorizeConfig(own);
     const guest = readGuest(services.store, kind.type, services.settings.node, vmid);
     // The lock tells the undo step that the guest is incomplete.
     await writeGuest(services.store, guest, newConfigFile({ ...own, lock: 'create' }), task.user);

@@ -15,34 +15,37 @@ import { guestAccount } from '../../guests/qemu/guest-account.ts';
 import { withQmp } from '../../guests/qemu/lifecycle/power.ts';
 import { type RunningHardware, runningHardware } from '../../guests/qemu/saved-state/save.ts';
 import { type Destination, prepareSending, sendRunningGuest } from '../qemu/send-running.ts';
-import { endDeparted, settleDeparture } from '../source-cleanup.ts';
-import { type Sending, sendVolumes, storageFor } from './send-volumes.ts';
+import { killSourceQemu, recoverMigrationSource } from '../source-cleanup.ts';
+import { type RemoteSendContext, sendVolumes, storageFor } from './send-volumes.ts';
 
 /** Target for the final pause of the migration. QEMU can only estimate this in advance. */
-const downtime = 100;
+const downtimeLimitMs = 100;
 
 /** A disk that the target cluster has allocated. */
-interface PlacedDisk {
+interface RemoteDisk {
   /** The drive value for the config on the target. */
   readonly drivestr: string;
   readonly volid: string;
 }
 
-interface Waiting {
+interface RemoteStartResponse {
   readonly migrate: { readonly addr: string };
   readonly drives?: Readonly<Record<string, { readonly nbd_uri: string }>>;
 }
 
 export interface MovingVm {
   readonly file: GuestConfigFile;
-  readonly disks: ReadonlyMap<string, PlacedDisk>;
+  readonly disks: ReadonlyMap<string, RemoteDisk>;
 }
 
 /**
  * Asks the target cluster to allocate an empty disk of the same size for each disk in use. Unused disks are
  * copied offline.
  */
-export async function placeDisks(sending: Sending, file: GuestConfigFile): Promise<MovingVm> {
+export async function allocateRemoteDisks(
+  sending: RemoteSendContext,
+  file: GuestConfigFile,
+): Promise<MovingVm> {
   const { services, kind, tunnel, options } = sending;
   const inUse = kind.disksOf(file.properties);
   const placed = await sendVolumes(
@@ -50,13 +53,13 @@ export async function placeDisks(sending: Sending, file: GuestConfigFile): Promi
     file,
     inUse.map(({ key }) => key),
   );
-  const disks = new Map<string, PlacedDisk>();
+  const disks = new Map<string, RemoteDisk>();
   const properties: Record<string, string> = { ...placed.properties };
   for (const { key, volid } of inUse) {
     const { format, size } = await services.storage.info(volid);
     const storage = storageFor(options, parseVolumeId(volid).storage);
-    const drive = { ...optionsOfDrive(properties[key] ?? ''), ...placeOfDrive(key), file: volid, size };
-    const disk = await tunnel.run<PlacedDisk>('disk', { format, storage, drive });
+    const drive = { ...optionsOfDrive(properties[key] ?? ''), ...busAndIndexOf(key), file: volid, size };
+    const disk = await tunnel.run<RemoteDisk>('disk', { format, storage, drive });
     disks.set(key, disk);
     properties[key] = disk.drivestr;
   }
@@ -74,7 +77,7 @@ const optionsOfDrive = (text: string): Record<string, string> =>
       }),
   );
 
-function placeOfDrive(key: string): { readonly interface: string; readonly index: number } {
+function busAndIndexOf(key: string): { readonly interface: string; readonly index: number } {
   const [, bus = key, index = '0'] = /^([a-z]+)(\d+)$/.exec(key) ?? [];
   return { interface: bus, index: Number(index) };
 }
@@ -83,12 +86,16 @@ function placeOfDrive(key: string): { readonly interface: string; readonly index
  * Migrates the VM and resolves once it is running on the target. Until then this node owns the VM and resumes
  * it on failure.
  */
-export async function sendVm(sending: Sending, { disks }: MovingVm, wasPaused: boolean): Promise<void> {
+export async function sendVm(
+  sending: RemoteSendContext,
+  { disks }: MovingVm,
+  wasPaused: boolean,
+): Promise<void> {
   const { services, options, tunnel, task } = sending;
   const { vmid, rateLimit } = options;
-  const waiting = await withQmp(services, vmid, async (qmp) => {
+  const started = await withQmp(services, vmid, async (qmp) => {
     const hardware = await runningHardware(services, vmid, qmp);
-    return tunnel.run<Waiting>('start', startParams(hardware, disks));
+    return tunnel.run<RemoteStartResponse>('start', startParams(hardware, disks));
   });
   const folder = services.paths.qemuRun;
   const sockets = {
@@ -96,9 +103,9 @@ export async function sendVm(sending: Sending, { disks }: MovingVm, wasPaused: b
     disks: join(folder, `${vmid}.away-nbd`),
   };
   const exports = new Map(
-    Object.entries(waiting.drives ?? {}).map(([key, one]) => [key, exportOf(one.nbd_uri)]),
+    Object.entries(started.drives ?? {}).map(([key, drive]) => [key, exportOf(drive.nbd_uri)]),
   );
-  const ends = [await forward(sending, sockets.memory, waiting.migrate.addr)];
+  const ends = [await forward(sending, sockets.memory, started.migrate.addr)];
   try {
     const [first] = exports.values();
     if (first) ends.push(await forward(sending, sockets.disks, first.socket));
@@ -113,13 +120,13 @@ export async function sendVm(sending: Sending, { disks }: MovingVm, wasPaused: b
       }),
     };
     await withQmp(services, vmid, async (qmp) => {
-      const sending = { rateLimit, downtime };
+      const sending = { rateLimit, downtime: downtimeLimitMs };
       // No TLS is needed because the tunnel is already encrypted.
       await prepareSending(qmp, undefined, sending);
       await sendRunningGuest(qmp, [...disks.keys()], destination, sending, task);
     });
     if (disks.size > 0) await tunnel.run('nbdstop');
-    await letGoOn(sending, wasPaused);
+    await handOverToTarget(sending, wasPaused);
   } finally {
     for (const end of ends) end();
   }
@@ -127,7 +134,7 @@ export async function sendVm(sending: Sending, { disks }: MovingVm, wasPaused: b
 
 function startParams(
   { runningmachine, runningcpu, 'running-nets-host-mtu': mtus }: RunningHardware,
-  disks: ReadonlyMap<string, PlacedDisk>,
+  disks: ReadonlyMap<string, RemoteDisk>,
 ) {
   return {
     start_params: {
@@ -153,7 +160,7 @@ function exportOf(uri: string): { readonly socket: string; readonly name: string
  * function that stops forwarding.
  */
 async function forward(
-  { cluster, socketPath, tunnel }: Sending,
+  { cluster, socketPath, tunnel }: RemoteSendContext,
   path: string,
   socket: string,
 ): Promise<() => void> {
@@ -190,14 +197,17 @@ async function forward(
  * sent, only the response shows whether the VM is running there. Without a response the VM stays paused here,
  * because two running copies would be worse than none.
  */
-async function letGoOn({ services, options, tunnel, task }: Sending, wasPaused: boolean): Promise<void> {
+async function handOverToTarget(
+  { services, options, tunnel, task }: RemoteSendContext,
+  wasPaused: boolean,
+): Promise<void> {
   const { vmid } = options;
   task.keep();
   try {
     await tunnel.run(wasPaused ? 'unlock' : 'resume');
   } catch (error) {
     if (error instanceof RyokanError && error.code === 'failed') {
-      await settleDeparture(services, { vmid, paused: wasPaused ? 1 : 0 });
+      await recoverMigrationSource(services, { vmid, paused: wasPaused ? 1 : 0 });
       throw error;
     }
     throw new RyokanError(
@@ -208,5 +218,5 @@ async function letGoOn({ services, options, tunnel, task }: Sending, wasPaused: 
       { cause: error },
     );
   }
-  await endDeparted(services, vmid, task);
+  await killSourceQemu(services, vmid, task);
 }

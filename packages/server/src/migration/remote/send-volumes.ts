@@ -7,16 +7,16 @@ import { type GuestConfigFile, newConfigFile } from '../../guests/core/config/co
 import { replaceVolume } from '../../guests/core/copy/volume-switch.ts';
 import type { GuestKind } from '../../guests/core/guest-kind.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
-import type { Reach } from '../../host/net/egress-policy.ts';
+import type { EgressPolicy } from '../../host/net/egress-policy.ts';
 import { sendFormats, sendVolume } from '../../storage/streams/volume-streams.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import type { TunnelCommands } from './commands.ts';
-import { type EndpointOptions, type RemoteCluster, writeInPieces } from './endpoint.ts';
+import { type EndpointOptions, type RemoteCluster, writeInTunnelChunks } from './endpoint.ts';
 
 export interface RemoteMigration {
   readonly vmid: number;
   readonly endpoint: EndpointOptions;
-  readonly reach: Reach;
+  readonly reach: EgressPolicy;
   readonly targetVmid: number;
   /**
    * Maps local names to names on the target. The key `*` matches all other names, and an empty map keeps the
@@ -36,7 +36,7 @@ export interface RemoteMigration {
   readonly rateLimit: number | undefined;
 }
 
-export interface Sending {
+export interface RemoteSendContext {
   readonly services: GuestServices;
   readonly kind: GuestKind;
   readonly options: RemoteMigration;
@@ -69,7 +69,7 @@ export function withoutDiscs(kind: GuestKind, file: GuestConfigFile): GuestConfi
 
 /** Sends all volumes except those whose keys are in `without`. Returns the config for the target cluster. */
 export async function sendVolumes(
-  sending: Sending,
+  sending: RemoteSendContext,
   file: GuestConfigFile,
   without: readonly string[] = [],
 ): Promise<GuestConfigFile> {
@@ -90,15 +90,15 @@ export function storageFor({ storages }: RemoteMigration, storage: string): stri
   );
 }
 
-async function sendOne(sending: Sending, volid: string): Promise<string> {
+async function sendOne(sending: RemoteSendContext, volid: string): Promise<string> {
   const { services, options, cluster, socketPath, tunnel, task } = sending;
   const { storage, name } = parseVolumeId(volid);
   const target = storageFor(options, storage);
   const volume = await services.storage.info(volid);
   const formats = (await sendFormats(services, volume)).filter(
-    (one) => one === 'raw+size' || one === 'tar+size',
+    (candidate) => candidate === 'raw+size' || candidate === 'tar+size',
   );
-  const wish = {
+  const importRequest = {
     volname: name.slice(name.lastIndexOf('/') + 1),
     format: volume.format,
     storage: target,
@@ -106,13 +106,13 @@ async function sendOne(sending: Sending, volid: string): Promise<string> {
     with_snapshots: 0,
     allow_rename: 1,
   };
-  const { socket } = await tunnel.run<{ socket: string }>('disk-import', wish);
+  const { socket } = await tunnel.run<{ socket: string }>('disk-import', importRequest);
   const { ticket } = await tunnel.run<{ ticket: string }>('ticket', { path: socket });
   const connection = await cluster.connect(socketPath, { ticket, socket });
   const begin = performance.now();
   let sent = 0;
   const sink = async (bytes: Buffer) => {
-    await writeInPieces(connection, bytes);
+    await writeInTunnelChunks(connection, bytes);
     sent += bytes.length;
     const due =
       options.rateLimit === undefined ? 0 : (sent / options.rateLimit) * 1000 - (performance.now() - begin);

@@ -8,7 +8,7 @@ import { type GuestConfigFile, serializeConfigFile } from '../../guests/core/con
 import type { GuestKind } from '../../guests/core/guest-kind.ts';
 import { guestLock } from '../../guests/core/guest-lock.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
-import { changeFile, readGuest, unlocked } from '../../guests/core/guest-store.ts';
+import { readGuest, updateGuestConfigFile, withoutConfigLock } from '../../guests/core/guest-store.ts';
 import { haGuests } from '../../guests/core/ha-start.ts';
 import { removeWithVolumes } from '../../guests/core/removal.ts';
 import { shutDown } from '../../guests/lxc/lifecycle/power.ts';
@@ -18,15 +18,15 @@ import { replicationJobs } from '../../replication/jobs.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { lockForMigration } from '../handover.ts';
 import { nodeDevices } from '../qemu/node-devices.ts';
-import { isGoing } from '../qemu/send-running.ts';
-import { settleContainerUndo, settleDepartureUndo } from '../undo-names.ts';
+import { isVmExecuting } from '../qemu/send-running.ts';
+import { recoverMigrationSourceUndo, settleContainerUndo } from '../undo-names.ts';
 import { TunnelCommands } from './commands.ts';
 import { RemoteCluster } from './endpoint.ts';
-import { placeDisks, sendVm } from './send-vm.ts';
-import { type RemoteMigration, type Sending, sendVolumes, volumesOf } from './send-volumes.ts';
+import { allocateRemoteDisks, sendVm } from './send-vm.ts';
+import { type RemoteMigration, type RemoteSendContext, sendVolumes, volumesOf } from './send-volumes.ts';
 
 /** Throws if the guest cannot be migrated to another cluster. */
-export function demandRemotelyMovable(
+export function assertRemotelyMigratable(
   { store, paths, settings }: GuestServices,
   kind: GuestKind,
   { vmid, storages, restartWithin, online }: RemoteMigration,
@@ -71,11 +71,11 @@ export async function migrateToCluster(
 ): Promise<void> {
   const { vmid, targetVmid, storages, bridges } = options;
   await guestLock(services, kind.type, vmid, task, async () => {
-    demandRemotelyMovable(services, kind, options);
+    assertRemotelyMigratable(services, kind, options);
     const wasRunning = kind.isRunning(services.paths, vmid);
     const isLive = wasRunning && kind.type === 'qemu';
-    const wasPaused = isLive && !(await withQmp(services, vmid, isGoing));
-    if (isLive) task.undo(settleDepartureUndo, { vmid, paused: wasPaused ? 1 : 0 });
+    const wasPaused = isLive && !(await withQmp(services, vmid, isVmExecuting));
+    if (isLive) task.undo(recoverMigrationSourceUndo, { vmid, paused: wasPaused ? 1 : 0 });
     else task.undo(settleContainerUndo, { vmid, running: wasRunning ? 1 : 0, volids: '' });
     const guest = await lockForMigration(services, kind.type, vmid, task.user);
     const cluster = await RemoteCluster.open(options.endpoint, options.reach);
@@ -92,8 +92,8 @@ export async function migrateToCluster(
       task.log(msg('remote.connected')`connected to the other cluster (protocol version ${api})`);
       if (wasRunning && !isLive)
         await shutDown(services, vmid, { timeout: options.restartWithin, forceStop: true }, task);
-      const sending: Sending = { services, kind, options, cluster, socketPath, tunnel, task };
-      const vm = isLive ? await placeDisks(sending, guest.file) : undefined;
+      const sending: RemoteSendContext = { services, kind, options, cluster, socketPath, tunnel, task };
+      const vm = isLive ? await allocateRemoteDisks(sending, guest.file) : undefined;
       const file = vm?.file ?? (await sendVolumes(sending, guest.file));
       const firewall = services.store.get(guestFirewall(vmid))?.text;
       const conf = serializeConfigFile(withBridges(file, bridges), kind.type);
@@ -116,7 +116,7 @@ export async function migrateToCluster(
     if (options.remove) {
       const volumes = new Set(volumesOf(kind, guest.file).map(({ volid }) => volid));
       await removeWithVolumes(services, kind, vmid, volumes, task);
-    } else await changeFile(services, vmid, task.user, unlocked);
+    } else await updateGuestConfigFile(services, vmid, task.user, withoutConfigLock);
   });
 }
 

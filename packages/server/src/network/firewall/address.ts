@@ -101,21 +101,21 @@ export function effectiveRanges(entries: readonly SetEntry[], family: Family): A
     );
   let ranges: AddressRange[] = [];
   for (const { range, nomatch } of ordered) {
-    ranges = ranges.flatMap((one) => without(one, range));
+    ranges = ranges.flatMap((existing) => subtractRange(existing, range));
     if (!nomatch) ranges.push(range);
   }
-  return joined(ranges);
+  return mergeRanges(ranges);
 }
 
-function without(one: AddressRange, taken: AddressRange): AddressRange[] {
-  if (taken.last < one.first || taken.first > one.last) return [one];
+function subtractRange(source: AddressRange, removed: AddressRange): AddressRange[] {
+  if (removed.last < source.first || removed.first > source.last) return [source];
   const rest: AddressRange[] = [];
-  if (one.first < taken.first) rest.push({ ...one, last: taken.first - 1n });
-  if (one.last > taken.last) rest.push({ ...one, first: taken.last + 1n });
+  if (source.first < removed.first) rest.push({ ...source, last: removed.first - 1n });
+  if (source.last > removed.last) rest.push({ ...source, first: removed.last + 1n });
   return rest;
 }
 
-function joined(ranges: readonly AddressRange[]): AddressRange[] {
+function mergeRanges(ranges: readonly AddressRange[]): AddressRange[] {
   const result: AddressRange[] = [];
   for (const range of [...ranges].sort((a, b) => (a.first < b.first ? -1 : 1))) {
     const before = result.at(-1);

@@ -1,7 +1,7 @@
 /** Pure functions that compile the options, rules, logging and policy shared by guest and node chains. */
 import { textOf } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
-import { type Direction, type Names, ruleMatches } from './compile-rule.ts';
+import { type Direction, type FirewallNameScope, ruleMatches } from './compile-rule.ts';
 import { entries, entryLines, type FirewallDocument, sections, validEntries } from './document.ts';
 import { logLevels, type Rule, type Verdict, verdicts } from './rule.ts';
 
@@ -15,7 +15,7 @@ export interface ChainInput {
 }
 
 /** Describes a chain and the traffic that it filters. */
-export interface ChainPlace {
+export interface ChainContext {
   readonly direction: Direction;
   /** Chain name as shown in the log. */
   readonly name: string;
@@ -56,24 +56,24 @@ export function isEnabled(document: FirewallDocument): boolean {
  */
 export function ruleStatements(
   input: ChainInput,
-  place: ChainPlace,
+  chain: ChainContext,
   document: FirewallDocument,
-  names: Names,
+  names: FirewallNameScope,
   where: string,
 ): string[] {
   return entryLines(document, 'rules').flatMap(({ entry: rule, problem }, pos) => {
     if (!rule?.enable || problem !== undefined) return [];
-    const match = rule.iface === undefined ? '' : place.interfaceMatch(rule.iface);
+    const match = rule.iface === undefined ? '' : chain.interfaceMatch(rule.iface);
     if (match === undefined) return [];
-    if (rule.type === 'group') return groupStatements(input, place, match, rule.action, where);
-    return oneRule(input, place, match, rule, names, `${where} rule ${pos}`);
+    if (rule.type === 'group') return groupStatements(input, chain, match, rule.action, where);
+    return compileRule(input, chain, match, rule, names, `${where} rule ${pos}`);
   });
 }
 
 /** Compiles a security group's rules, which can refer only to datacenter aliases and IP sets. */
 function groupStatements(
   input: ChainInput,
-  place: ChainPlace,
+  chain: ChainContext,
   match: string,
   name: string,
   where: string,
@@ -89,24 +89,24 @@ function groupStatements(
   const names = { dc: input.cluster, report: input.report };
   return validEntries(input.cluster, 'group', name)
     .filter((rule) => rule.enable && rule.type !== 'group')
-    .flatMap((rule) => oneRule(input, place, match, rule, names, `firewall/cluster.fw group ${name}`));
+    .flatMap((rule) => compileRule(input, chain, match, rule, names, `firewall/cluster.fw group ${name}`));
 }
 
-function oneRule(
+function compileRule(
   input: ChainInput,
-  place: ChainPlace,
+  chain: ChainContext,
   prefix: string,
   rule: Rule,
-  names: Names,
+  names: FirewallNameScope,
   where: string,
 ): string[] {
-  if (rule.type !== place.direction) return [];
+  if (rule.type !== chain.direction) return [];
   try {
     return ruleMatches(rule, names).flatMap((found) => {
       const match = `${prefix} ${found}`.trim();
       return [
-        ...logStatement(input, place, rule.log, `${rule.action}`, match),
-        `${match} ${verdict(place, rule.action)}`.trim(),
+        ...logStatement(input, chain, rule.log, `${rule.action}`, match),
+        `${match} ${verdict(chain, rule.action)}`.trim(),
       ];
     });
   } catch (error) {
@@ -128,13 +128,13 @@ export interface Policy {
  */
 export function policyStatements(
   input: ChainInput,
-  place: ChainPlace,
+  chain: ChainContext,
   { configured, fallback, log }: Policy,
   where: string,
 ): string[] {
-  const valid = verdicts.find((one) => one === configured);
+  const valid = verdicts.find((candidate) => candidate === configured);
   if (configured !== undefined && valid === undefined) {
-    const option = `policy_${place.direction}`;
+    const option = `policy_${chain.direction}`;
     input.report?.(
       msg(
         'firewall.invalidPolicy',
@@ -143,13 +143,13 @@ export function policyStatements(
   }
   const action = valid ?? fallback;
   return [
-    ...(action === 'ACCEPT' ? [] : logStatement(input, place, log, `policy ${action}`, '')),
-    verdict(place, action),
+    ...(action === 'ACCEPT' ? [] : logStatement(input, chain, log, `policy ${action}`, '')),
+    verdict(chain, action),
   ];
 }
 
-export function verdict(place: ChainPlace, action: string): string {
-  return action === 'ACCEPT' ? 'accept' : action === 'REJECT' ? place.refuse : 'drop';
+export function verdict(chain: ChainContext, action: string): string {
+  return action === 'ACCEPT' ? 'accept' : action === 'REJECT' ? chain.refuse : 'drop';
 }
 
 /** Returns the syslog number of a log level. `nolog` is not a syslog level. */
@@ -161,7 +161,7 @@ const levelNumber = (level: string): number => (logLevels as readonly string[]).
  */
 export function logStatement(
   input: ChainInput,
-  { vmid, name }: Pick<ChainPlace, 'vmid' | 'name'>,
+  { vmid, name }: Pick<ChainContext, 'vmid' | 'name'>,
   level: string | undefined,
   what: string,
   match: string,

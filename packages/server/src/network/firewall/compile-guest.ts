@@ -7,14 +7,14 @@
  */
 import { effectiveRanges, type Family, formatRange, linkLocalAddress, parseAddress } from './address.ts';
 import {
+  type ChainContext,
   type ChainInput,
-  type ChainPlace,
   isOn,
   optionsOf,
   policyStatements,
   ruleStatements,
 } from './compile-chain.ts';
-import { blacklisted, braces, type Names, setRanges } from './compile-rule.ts';
+import { blacklistStatements, type FirewallNameScope, nftSet, setRanges } from './compile-rule.ts';
 import { type FirewallDocument, sections } from './document.ts';
 
 /** A network device that the firewall applies to. */
@@ -49,14 +49,14 @@ export interface BridgeFeatures {
 }
 
 /** Packet marks, using bits that other software rarely uses. */
-export const knownMark = '0x10000000';
+export const establishedMark = '0x10000000';
 export const invalidMark = '0x20000000';
 
-const known: Readonly<Record<BridgeFeatures['tracking'], readonly string[]>> = {
+const establishedStatements: Readonly<Record<BridgeFeatures['tracking'], readonly string[]>> = {
   bridge: [
     'meta protocol { ip, ip6 } ct state vmap { established : accept, related : accept, invalid : drop }',
   ],
-  marks: [`meta mark & ${knownMark} != 0 accept`, `meta mark & ${invalidMark} != 0 drop`],
+  marks: [`meta mark & ${establishedMark} != 0 accept`, `meta mark & ${invalidMark} != 0 drop`],
 };
 
 /** Returns the statements of a network device's chain for one direction. */
@@ -70,7 +70,7 @@ export function netDeviceStatements(
   const options = optionsOf(guest.document);
   const out = direction === 'out';
   const where = `firewall/${guest.vmid}.fw`;
-  const place: ChainPlace = {
+  const chain: ChainContext = {
     direction,
     name: `${netDevice.ifname}-${direction}`,
     vmid: guest.vmid,
@@ -85,14 +85,14 @@ export function netDeviceStatements(
     ...dhcp(options, out),
     ...(out && !isOn(options.radv, false) ? ['meta protocol ip6 icmpv6 type nd-router-advert drop'] : []),
     ...(out ? ipFilter(options, netDevice, names, layer2) : []),
-    ...neighbours(options, out),
+    ...neighborDiscovery(options, out),
     'meta protocol arp accept',
-    ...known[input.tracking],
-    ...(out ? [] : blacklisted(input)),
-    ...ruleStatements(input, place, guest.document, names, where),
+    ...establishedStatements[input.tracking],
+    ...(out ? [] : blacklistStatements(input)),
+    ...ruleStatements(input, chain, guest.document, names, where),
     ...policyStatements(
       input,
-      place,
+      chain,
       {
         configured: options[`policy_${direction}`],
         fallback: out ? 'ACCEPT' : 'DROP',
@@ -129,7 +129,7 @@ function dhcp(options: Record<string, string>, out: boolean): string[] {
  * Returns the rules that allow neighbor discovery, which is enabled by default. The guest may receive router
  * advertisements, but may send them only with `radv`.
  */
-function neighbours(options: Record<string, string>, out: boolean): string[] {
+function neighborDiscovery(options: Record<string, string>, out: boolean): string[] {
   if (!isOn(options.ndp, true)) return [];
   const types = ['nd-router-solicit', 'nd-neighbor-solicit', 'nd-neighbor-advert'];
   if (!out || isOn(options.radv, false)) types.push('nd-router-advert');
@@ -143,26 +143,26 @@ function neighbours(options: Record<string, string>, out: boolean): string[] {
 function ipFilter(
   options: Record<string, string>,
   netDevice: FirewallNetDevice,
-  names: Names,
+  names: FirewallNameScope,
   layer2: boolean,
 ): string[] {
   const set = `ipfilter-${netDevice.key}`;
   const hasSet = names.guest !== undefined && sections(names.guest, 'ipset', set).length > 0;
   if (!hasSet && !isOn(options.ipfilter, false)) return [];
-  const senders = (family: Family, ...implied: string[]): string => {
+  const allowedSources = (family: Family, ...implied: string[]): string => {
     const own = [...(netDevice.addresses ?? []), ...implied].flatMap((text) => {
       const range = parseAddress(text);
       return range ? [{ range, nomatch: false }] : [];
     });
     const listed = hasSet ? setRanges(names, 'guest', set, family) : [];
     const all = [...own, ...listed.map((range) => ({ range, nomatch: false }))];
-    return braces(effectiveRanges(all, family).map(formatRange));
+    return nftSet(effectiveRanges(all, family).map(formatRange));
   };
   // A guest that has no address yet sends requests from the unspecified address.
-  const v4 = senders(4, '0.0.0.0');
+  const v4 = allowedSources(4, '0.0.0.0');
   return [
     `meta protocol ip ip saddr != ${v4} drop`,
     ...(layer2 ? [`meta protocol arp arp saddr ip != ${v4} drop`] : []),
-    `meta protocol ip6 ip6 saddr != ${senders(6, '::', linkLocalAddress(netDevice.mac))} drop`,
+    `meta protocol ip6 ip6 saddr != ${allowedSources(6, '::', linkLocalAddress(netDevice.mac))} drop`,
   ];
 }

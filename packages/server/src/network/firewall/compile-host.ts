@@ -8,15 +8,22 @@ import { msg } from '@ryokan/api/text.ts';
 import { clientPort, peerPort } from '../../cluster/members-document.ts';
 import { type AddressRange, effectiveRanges, type Family, parseAddress } from './address.ts';
 import {
+  type ChainContext,
   type ChainInput,
-  type ChainPlace,
   isEnabled,
   isOn,
   optionsOf,
   policyStatements,
   ruleStatements,
 } from './compile-chain.ts';
-import { addressMatch, blacklisted, braces, type Direction, type Names, setRanges } from './compile-rule.ts';
+import {
+  addressMatch,
+  blacklistStatements,
+  type Direction,
+  type FirewallNameScope,
+  nftSet,
+  setRanges,
+} from './compile-rule.ts';
 import { helperChains, namedHelpers } from './connection-helpers.ts';
 import { entries, type FirewallDocument, sections } from './document.ts';
 import { smurfs, synFlood, tcpFlags } from './host-protection.ts';
@@ -68,7 +75,7 @@ function localRanges(
   node: Pick<FirewallNode, 'localNetworks'>,
   family: Family,
 ): AddressRange[] {
-  const alias = entries(cluster, 'aliases').find((one) => one.name.toLowerCase() === 'local_network');
+  const alias = entries(cluster, 'aliases').find((entry) => entry.name.toLowerCase() === 'local_network');
   const local = (alias ? [alias.cidr] : node.localNetworks).flatMap((text) => {
     const range = parseAddress(text);
     return range ? [{ range, nomatch: false }] : [];
@@ -100,7 +107,7 @@ export function managementRanges(
 /** Returns the node's chains by name, each with its hook and statements. */
 export function hostChains(input: ChainInput, node: FirewallNode): Record<string, string[]> {
   const { helpers = [] } = node;
-  for (const name of namedHelpers(optionsOf(node.document)).filter((one) => !helpers.includes(one)))
+  for (const name of namedHelpers(optionsOf(node.document)).filter((helper) => !helpers.includes(helper)))
     input.report?.(
       msg(
         'firewall.noHelper',
@@ -116,68 +123,68 @@ export function hostChains(input: ChainInput, node: FirewallNode): Record<string
 
 function inbound(input: ChainInput, node: FirewallNode): string[] {
   const options = optionsOf(node.document);
-  const place = placeOf('in');
+  const chain = chainContext('in');
   return [
     'iifname "lo" accept',
-    knownConnections(options),
-    olderConnections,
-    ...neighbours(options),
+    establishedConnections(options),
+    preexistingConnections,
+    ...neighborDiscovery(options),
     ...clusterTraffic(node, 'in'),
-    ...blacklisted(input),
-    ...smurfs(input, place, options),
-    ...tcpFlags(input, place, options),
+    ...blacklistStatements(input),
+    ...smurfs(input, chain, options),
+    ...tcpFlags(input, chain, options),
     ...synFlood(options),
     'meta l4proto 2 accept',
     ...natServers(node, 'in'),
-    ...rules(input, node, place),
+    ...rules(input, node, chain),
     ...([4, 6] as const).flatMap((family) => {
       const match = addressMatch('saddr', managementRanges(input.cluster, node, family, input.report));
       return match === undefined
         ? []
-        : [`${match} tcp dport ${braces(managementPorts(node.apiPort))} accept`];
+        : [`${match} tcp dport ${nftSet(managementPorts(node.apiPort))} accept`];
     }),
-    ...policy(input, place, options, 'DROP'),
+    ...policy(input, chain, options, 'DROP'),
   ];
 }
 
 function outbound(input: ChainInput, node: FirewallNode): string[] {
   const options = optionsOf(node.document);
-  const place = placeOf('out');
+  const chain = chainContext('out');
   return [
     'oifname "lo" accept',
-    knownConnections(options),
-    olderConnections,
-    ...neighbours(options),
+    establishedConnections(options),
+    preexistingConnections,
+    ...neighborDiscovery(options),
     ...clusterTraffic(node, 'out'),
     'meta l4proto 2 accept',
     ...natServers(node, 'out'),
-    ...rules(input, node, place),
+    ...rules(input, node, chain),
     // Regardless of the policy, the node may connect to the management ports in its local networks, which
     // includes its peers.
     ...([4, 6] as const).flatMap((family) => {
       const match = addressMatch('daddr', localRanges(input.cluster, node, family));
       return match === undefined
         ? []
-        : [`${match} tcp dport ${braces(managementPorts(node.apiPort))} accept`];
+        : [`${match} tcp dport ${nftSet(managementPorts(node.apiPort))} accept`];
     }),
-    ...policy(input, place, options, 'ACCEPT'),
+    ...policy(input, chain, options, 'ACCEPT'),
   ];
 }
 
 function routed(input: ChainInput, node: FirewallNode): string[] {
   const options = optionsOf(node.document);
-  const place = placeOf('forward');
+  const chain = chainContext('forward');
   return [
     // With br_netfilter, traffic within a bridge also passes this hook. Leave that traffic to the guests'
     // chains.
     ...node.bridges.map((bridge) => `iifname "${bridge}" oifname "${bridge}" accept`),
-    knownConnections(options),
-    ...rules(input, node, place),
-    ...policy(input, place, options, 'ACCEPT'),
+    establishedConnections(options),
+    ...rules(input, node, chain),
+    ...policy(input, chain, options, 'ACCEPT'),
   ];
 }
 
-const placeOf = (direction: Direction): ChainPlace => ({
+const chainContext = (direction: Direction): ChainContext => ({
   direction,
   name: `host-${direction}`,
   vmid: 0,
@@ -185,26 +192,26 @@ const placeOf = (direction: Direction): ChainPlace => ({
   interfaceMatch: (iface) => `${direction === 'out' ? 'oifname' : 'iifname'} "${iface}"`,
 });
 
-const namesOf = ({ cluster, report }: ChainInput): Names => ({ dc: cluster, report });
+const namesOf = ({ cluster, report }: ChainInput): FirewallNameScope => ({ dc: cluster, report });
 
 /** Compiles the node's rules before the datacenter's, so that the node can override them. */
-const rules = (input: ChainInput, node: FirewallNode, place: ChainPlace): string[] => [
-  ...ruleStatements(input, place, node.document, namesOf(input), node.path),
-  ...ruleStatements(input, place, input.cluster, namesOf(input), 'firewall/cluster.fw'),
+const rules = (input: ChainInput, node: FirewallNode, chain: ChainContext): string[] => [
+  ...ruleStatements(input, chain, node.document, namesOf(input), node.path),
+  ...ruleStatements(input, chain, input.cluster, namesOf(input), 'firewall/cluster.fw'),
 ];
 
 function policy(
   input: ChainInput,
-  place: ChainPlace,
+  chain: ChainContext,
   options: Record<string, string>,
   fallback: Verdict,
 ): string[] {
-  const configured = optionsOf(input.cluster)[`policy_${place.direction}`];
-  const log = options[`log_level_${place.direction}`];
-  return policyStatements(input, place, { configured, fallback, log }, 'firewall/cluster.fw');
+  const configured = optionsOf(input.cluster)[`policy_${chain.direction}`];
+  const log = options[`log_level_${chain.direction}`];
+  return policyStatements(input, chain, { configured, fallback, log }, 'firewall/cluster.fw');
 }
 
-const knownConnections = (options: Record<string, string>): string =>
+const establishedConnections = (options: Record<string, string>): string =>
   `ct state vmap { established : accept, related : accept${isOn(options.nf_conntrack_allow_invalid, false) ? '' : ', invalid : drop'} }`;
 
 /**
@@ -212,10 +219,10 @@ const knownConnections = (options: Record<string, string>): string =>
  * next packet as new, so inbound packets on a connection that the node opened would be dropped until the node
  * sends something. A node that only watches etcd would then miss all changes.
  */
-const olderConnections = 'ct state new tcp flags & (fin | syn | rst | ack) == ack accept';
+const preexistingConnections = 'ct state new tcp flags & (fin | syn | rst | ack) == ack accept';
 
 /** Returns the rules that allow neighbor discovery, which is enabled by default. */
-const neighbours = (options: Record<string, string>): string[] =>
+const neighborDiscovery = (options: Record<string, string>): string[] =>
   isOn(options.ndp, true)
     ? [
         'icmpv6 type { nd-router-solicit, nd-router-advert, nd-neighbor-solicit, nd-neighbor-advert } accept',
@@ -234,13 +241,14 @@ function clusterTraffic(node: FirewallNode, direction: 'in' | 'out'): string[] {
   const migration = parseAddress(migrationNetwork ?? '');
   const fromMigration = migration && addressMatch(field, [migration]);
   const toPeers = ([4, 6] as const).flatMap((family) => {
-    const here = peers.filter(({ address }) => parseAddress(address)?.family === family);
-    const ranges = here.flatMap(({ address }) => parseAddress(address) ?? []);
+    const familyPeers = peers.filter(({ address }) => parseAddress(address)?.family === family);
+    const ranges = familyPeers.flatMap(({ address }) => parseAddress(address) ?? []);
     const match = addressMatch(field, ranges);
-    if (here.length === 0 || match === undefined) return [];
-    const apiPorts = direction === 'in' ? [apiPort] : here.map(({ port }) => port).filter((port) => port > 0);
+    if (familyPeers.length === 0 || match === undefined) return [];
+    const apiPorts =
+      direction === 'in' ? [apiPort] : familyPeers.map(({ port }) => port).filter((port) => port > 0);
     const ports = [...new Set([...apiPorts, clientPort, peerPort])].map(String);
-    return [`${match} tcp dport ${braces([...ports, migrationPorts])} accept`];
+    return [`${match} tcp dport ${nftSet([...ports, migrationPorts])} accept`];
   });
   return [...toPeers, ...(fromMigration ? [`${fromMigration} tcp dport ${migrationPorts} accept`] : [])];
 }

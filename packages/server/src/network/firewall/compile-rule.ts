@@ -20,7 +20,7 @@ export type Direction = 'in' | 'out' | 'forward';
 /**
  * Documents in which a rule's aliases and IP sets are looked up. Security groups see only the datacenter's.
  */
-export interface Names {
+export interface FirewallNameScope {
   readonly dc: FirewallDocument;
   readonly guest?: FirewallDocument | undefined;
   /** Called with the reason whenever an IP set member is skipped. */
@@ -28,9 +28,11 @@ export interface Names {
 }
 
 /** Resolves an alias to its address range. Throws if the alias does not exist. */
-function aliasRange(names: Names, scope: Scope | undefined, name: string): AddressRange {
+function aliasRange(names: FirewallNameScope, scope: Scope | undefined, name: string): AddressRange {
   for (const document of documentsOf(names, scope)) {
-    const alias = entries(document, 'aliases').find((one) => one.name.toLowerCase() === name.toLowerCase());
+    const alias = entries(document, 'aliases').find(
+      (entry) => entry.name.toLowerCase() === name.toLowerCase(),
+    );
     const range = alias && parseAddress(alias.cidr);
     if (range) return range;
   }
@@ -45,12 +47,14 @@ function aliasRange(names: Names, scope: Scope | undefined, name: string): Addre
  * does not exist.
  */
 export function setRanges(
-  names: Names,
+  names: FirewallNameScope,
   scope: Scope | undefined,
   name: string,
   family: Family,
 ): AddressRange[] {
-  const document = documentsOf(names, scope).find((one) => sections(one, 'ipset', name).length > 0);
+  const document = documentsOf(names, scope).find(
+    (candidate) => sections(candidate, 'ipset', name).length > 0,
+  );
   if (!document)
     throw new RyokanError(
       'parameter',
@@ -67,18 +71,18 @@ export function setRanges(
   return effectiveRanges(members, family);
 }
 
-function documentsOf({ dc, guest }: Names, scope: Scope | undefined): FirewallDocument[] {
+function documentsOf({ dc, guest }: FirewallNameScope, scope: Scope | undefined): FirewallDocument[] {
   const own = guest && scope !== 'dc' ? [guest] : [];
   return scope === 'guest' ? own : [...own, dc];
 }
 
-function rangeOf(names: Names, part: AddressPart): AddressRange {
+function rangeOf(names: FirewallNameScope, part: AddressPart): AddressRange {
   if (part.kind === 'range') return part.range;
   return aliasRange(names, part.scope, part.name);
 }
 
 /** Resolves a rule's source or destination to its address ranges in one family. The result may be empty. */
-export function addressRanges(names: Names, text: string, family: Family): AddressRange[] {
+export function addressRanges(names: FirewallNameScope, text: string, family: Family): AddressRange[] {
   const parts = splitAddresses(text);
   const [first] = parts;
   if (first?.kind === 'ipset') return setRanges(names, first.scope, first.name, family);
@@ -90,11 +94,11 @@ export function addressRanges(names: Names, text: string, family: Family): Addre
 
 interface BlacklistInput {
   readonly cluster: FirewallDocument;
-  readonly report?: Names['report'];
+  readonly report?: FirewallNameScope['report'];
 }
 
 /** Returns rules that drop packets from the datacenter's `blacklist` IP set, if it exists. */
-export function blacklisted({ cluster: dc, report }: BlacklistInput): string[] {
+export function blacklistStatements({ cluster: dc, report }: BlacklistInput): string[] {
   if (sections(dc, 'ipset', 'blacklist').length === 0) return [];
   return ([4, 6] as const).flatMap((family) => {
     const match = addressMatch('saddr', setRanges({ dc, report }, 'dc', 'blacklist', family));
@@ -110,17 +114,17 @@ export function addressMatch(field: 'saddr' | 'daddr', ranges: readonly AddressR
   const [first] = ranges;
   if (!first) return undefined;
   const ip = first.family === 4 ? 'ip' : 'ip6';
-  return `meta protocol ${ip} ${ip} ${field} ${braces(ranges.map(formatRange))}`;
+  return `meta protocol ${ip} ${ip} ${field} ${nftSet(ranges.map(formatRange))}`;
 }
 
-export const braces = (values: readonly string[]): string =>
+export const nftSet = (values: readonly string[]): string =>
   values.length === 1 ? (values[0] ?? '') : `{ ${values.join(', ')} }`;
 
 /**
  * Returns a rule's match expressions, one per resulting nft rule. `''` matches every packet. An empty array
  * means that the rule matches nothing, as with an empty IP set. Throws on unknown names.
  */
-export function ruleMatches(rule: Rule, names: Names): string[] {
+export function ruleMatches(rule: Rule, names: FirewallNameScope): string[] {
   const families = addressFamilies(rule, names);
   const macro = rule.macro === undefined ? undefined : findMacro(rule.macro);
   if (rule.macro !== undefined && !macro)
@@ -134,7 +138,7 @@ export function ruleMatches(rule: Rule, names: Names): string[] {
       )
       .map(({ family, match }) =>
         [match, family === undefined ? protocol.prefix : '', protocol.match]
-          .filter((one) => one !== '')
+          .filter((expression) => expression !== '')
           .join(' '),
       );
   });
@@ -150,7 +154,10 @@ const ownPart = (rule: Rule): Partial<MacroPart> => ({
  * Returns one match for each address family in which the rule's addresses exist. A rule without addresses
  * yields a single match for all families.
  */
-function addressFamilies(rule: Rule, names: Names): { family: Family | undefined; match: string }[] {
+function addressFamilies(
+  rule: Rule,
+  names: FirewallNameScope,
+): { family: Family | undefined; match: string }[] {
   const fields = (['source', 'dest'] as const).filter((field) => rule[field] !== undefined);
   if (fields.length === 0) return [{ family: undefined, match: '' }];
   return ([4, 6] as const).flatMap((family) => {
@@ -158,7 +165,7 @@ function addressFamilies(rule: Rule, names: Names): { family: Family | undefined
       const values = addressRanges(names, rule[field] ?? '', family).map(formatRange);
       return values.length === 0
         ? undefined
-        : `${family === 4 ? 'ip' : 'ip6'} ${field === 'source' ? 'saddr' : 'daddr'} ${braces(values)}`;
+        : `${family === 4 ? 'ip' : 'ip6'} ${field === 'source' ? 'saddr' : 'daddr'} ${nftSet(values)}`;
     });
     if (matches.includes(undefined)) return [];
     return [{ family, match: [`meta protocol ${family === 4 ? 'ip' : 'ip6'}`, ...matches].join(' ') }];
@@ -191,8 +198,8 @@ function protocolMatch(
     prefix: '',
     match: [
       match,
-      ...(sport === undefined ? [] : [`th sport ${braces(parsePorts(sport))}`]),
-      ...(part.dport === undefined ? [] : [`th dport ${braces(parsePorts(part.dport))}`]),
+      ...(sport === undefined ? [] : [`th sport ${nftSet(parsePorts(sport))}`]),
+      ...(part.dport === undefined ? [] : [`th dport ${nftSet(parsePorts(part.dport))}`]),
     ].join(' '),
   };
 }
@@ -202,10 +209,10 @@ function icmpMatch(family: Family, match: string, part: Partial<MacroPart>): str
   if (name === undefined) return match;
   const found = icmpType(family, name);
   if (!found) throw invalid(msg('firewall.unknownIcmpType')`unknown ICMP type '${name}'`);
-  const word = family === 4 ? 'icmp' : 'icmpv6';
+  const keyword = family === 4 ? 'icmp' : 'icmpv6';
   return [
     match,
-    ...(found.type === undefined ? [] : [`${word} type ${found.type}`]),
-    ...(found.code === undefined ? [] : [`${word} code ${found.code}`]),
+    ...(found.type === undefined ? [] : [`${keyword} type ${found.type}`]),
+    ...(found.code === undefined ? [] : [`${keyword} code ${found.code}`]),
   ].join(' ');
 }

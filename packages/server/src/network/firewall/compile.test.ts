@@ -5,7 +5,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
-import { type CompileProblem, compileFirewall, type FirewallInput, removalText } from './compile.ts';
+import { type CompileProblem, compileFirewall, deleteTablesScript, type FirewallInput } from './compile.ts';
 import { parseDocument } from './document.ts';
 
 const file = (name: string) =>
@@ -58,7 +58,7 @@ const compiled = (change: Partial<FirewallInput>) =>
   compileFirewall({ ...base(), node: undefined, ...change });
 
 test('generates no rules unless the datacenter, guest and network device are all enabled', () => {
-  const removal = removalText('ryokan_fw');
+  const removal = deleteTablesScript('ryokan_fw');
   const off = parseDocument('[OPTIONS]\nenable: 0\n');
   const rules = (change: Partial<FirewallInput>) => compiled(change).text;
   expect(rules({ cluster: off, node: base().node })).toBe(removal);
@@ -85,13 +85,15 @@ const badLines = [
   ['IN ACCEPT -p tcp -dport x', 'line 5'],
   ['who knows', 'line 5'],
 ] as const;
-const around = (line: string) =>
+const documentWithLine = (line: string) =>
   parseDocument(
     `[OPTIONS]\nenable: 1\n[RULES]\nIN ACCEPT -p tcp -dport 81\n${line}\nIN ACCEPT -p tcp -dport 82\n`,
   );
 
 test.each(badLines)('skips and reports %s in a guest config and applies the other rules', (line, reason) => {
-  const { text, problems } = compiled({ guests: [{ ...guest(100, 'full.fw'), document: around(line) }] });
+  const { text, problems } = compiled({
+    guests: [{ ...guest(100, 'full.fw'), document: documentWithLine(line) }],
+  });
   expect(english(problems)).toEqual([{ vmid: 100, text: expect.stringContaining(reason) }]);
   expect(String(problems[0]?.text)).toContain('firewall/100.fw');
   expect(chain(text, 'tap100i0-in')).toMatch(/th dport 81 accept\n.*th dport 82 accept\n.*drop$/);
@@ -101,7 +103,10 @@ test.each(badLines)(
   'skips and reports %s in the node config and keeps the firewall active',
   (line, reason) => {
     const { node } = base();
-    const { text, problems } = compiled({ guests: [], node: node && { ...node, document: around(line) } });
+    const { text, problems } = compiled({
+      guests: [],
+      node: node && { ...node, document: documentWithLine(line) },
+    });
     expect(english(problems)).toEqual([{ vmid: 0, text: expect.stringContaining(reason) }]);
     expect(chain(text, 'host-in')).toMatch(/th dport 81 accept\n.*th dport 82 accept\n[\s\S]*drop$/);
   },
@@ -118,7 +123,7 @@ test('skips invalid datacenter options, IP set members and group rules', () => {
     node: node && { ...node, document: parseDocument('') },
     guests: [],
   });
-  expect(problems.map((one) => String(one.text))).toEqual([
+  expect(problems.map((problem) => String(problem.text))).toEqual([
     expect.stringMatching(/^firewall\/cluster.fw line 4: /),
     "IP set blacklist: there is no alias 'nobody'",
     "firewall/cluster.fw group web: there is no alias 'nobody'",

@@ -11,10 +11,10 @@ import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { type ChainInput, isEnabled } from './compile-chain.ts';
 import {
   type BridgeFeatures,
+  establishedMark,
   type FirewallGuest,
   type FirewallNetDevice,
   invalidMark,
-  knownMark,
   netDeviceStatements,
 } from './compile-guest.ts';
 import { type FirewallNode, hostChains, isNodeEnabled } from './compile-host.ts';
@@ -43,7 +43,7 @@ export interface CompiledFirewall {
 }
 
 /** Returns an nft script that deletes the node's tables and also succeeds if they do not exist. */
-export function removalText(table: string): string {
+export function deleteTablesScript(table: string): string {
   return ['bridge', 'inet']
     .map((family) => `table ${family} ${table} {}\ndelete table ${family} ${table}\n`)
     .join('');
@@ -110,7 +110,7 @@ class Compiler {
     };
     const bridge = { ...(reject ? { refuse: refuseStatements } : {}), ...this.#bridge, ...this.#entrances() };
     return [
-      removalText(table).trimEnd(),
+      deleteTablesScript(table).trimEnd(),
       ...(Object.keys(inet).length > 0 ? tableLines('inet', table, inet, this.#objects) : []),
       ...(this.#netDevices.length > 0 ? tableLines('bridge', table, bridge) : []),
       '',
@@ -141,7 +141,7 @@ class Compiler {
    */
   #reporter(vmid: number): (text: AnyText) => void {
     return (text) => {
-      if (!this.problems.some((one) => one.vmid === vmid && String(one.text) === String(text)))
+      if (!this.problems.some((existing) => existing.vmid === vmid && String(existing.text) === String(text)))
         this.problems.push({ vmid, text });
     };
   }
@@ -168,7 +168,7 @@ const marksChains: Chains = Object.fromEntries(
     hook,
     [
       `type filter hook ${hook} priority -150; policy accept;`,
-      `ct state established,related meta mark set meta mark | ${knownMark}`,
+      `ct state established,related meta mark set meta mark | ${establishedMark}`,
       `ct state invalid meta mark set meta mark | ${invalidMark}`,
     ],
   ]),

@@ -31,13 +31,13 @@ export async function setConnectionLimits(
   const remembered = { ...before };
   for (const key of keys) {
     const path = join(kernel, key);
-    const present = existsSync(path) ? readTextIfPresent(path)?.trim() : undefined;
+    const currentValue = existsSync(path) ? readTextIfPresent(path)?.trim() : undefined;
     const wanted = options[key] ?? before[key];
     if (wanted === undefined) continue;
     try {
-      if (present !== wanted) await writeFile(path, wanted);
+      if (currentValue !== wanted) await writeFile(path, wanted);
       if (options[key] === undefined) delete remembered[key];
-      else remembered[key] ??= present ?? wanted;
+      else remembered[key] ??= currentValue ?? wanted;
     } catch (error) {
       problems.push(msg('firewall.limitNotSet')`${key} could not be set to ${wanted}: ${textOf(error)}`);
     }

@@ -112,9 +112,12 @@ test('builds a document from scratch', () => {
 });
 
 test("changes a list's digest only when that list changes", () => {
-  const [one, two] = [parseDocument(sample), parseDocument(sample.replace('2001:db8::1', '2001:db8::2'))];
-  expect(digestOf(entryLines(one, 'rules'))).toBe(digestOf(entryLines(two, 'rules')));
-  expect(digestOf(entryLines(one, 'aliases'))).not.toBe(digestOf(entryLines(two, 'aliases')));
+  const [original, two] = [
+    parseDocument(sample),
+    parseDocument(sample.replace('2001:db8::1', '2001:db8::2')),
+  ];
+  expect(digestOf(entryLines(original, 'rules'))).toBe(digestOf(entryLines(two, 'rules')));
+  expect(digestOf(entryLines(original, 'aliases'))).not.toBe(digestOf(entryLines(two, 'aliases')));
 });
 
 test.each([

@@ -59,7 +59,7 @@ export interface Section<K extends SectionKind = SectionKind> {
 
 export interface FirewallDocument {
   /** Lines before the first section. */
-  readonly lead: string[];
+  readonly preamble: string[];
   readonly sections: Section[];
 }
 
@@ -127,7 +127,7 @@ function splitComment(text: string): [string, string | undefined] {
 
 /** Parses a document. Never throws, because problems are recorded on the affected lines. */
 export function parseDocument(text: string): FirewallDocument {
-  const document: FirewallDocument = { lead: [], sections: [] };
+  const document: FirewallDocument = { preamble: [], sections: [] };
   let section: Section | undefined;
   for (const line of text.split('\n')) {
     const header = parseHeader(line);
@@ -135,7 +135,7 @@ export function parseDocument(text: string): FirewallDocument {
       section = header;
       document.sections.push(section);
     } else if (section) section.lines.push(parseLine(section.kind, line));
-    else document.lead.push(line);
+    else document.preamble.push(line);
   }
   return document;
 }
@@ -172,7 +172,7 @@ function parseLine(kind: SectionKind | 'unknown', text: string): Line<Entries[Se
 
 /** Serializes a document. Unchanged lines are reproduced byte for byte. */
 export function formatDocument(document: FirewallDocument): string {
-  const lines = [...document.lead];
+  const lines = [...document.preamble];
   for (const { header, lines: body } of document.sections)
     lines.push(header, ...body.map((line) => line.text));
   return lines.join('\n');
@@ -181,7 +181,7 @@ export function formatDocument(document: FirewallDocument): string {
 /** Returns the invalid lines in document order. */
 export function documentProblems(document: FirewallDocument): DocumentProblem[] {
   const problems: DocumentProblem[] = [];
-  let number = document.lead.length;
+  let number = document.preamble.length;
   for (const section of document.sections) {
     number++;
     for (const line of section.lines) {
@@ -205,7 +205,7 @@ export function sections<K extends SectionKind>(
 ): Section<K>[] {
   const wanted = name?.toLowerCase();
   return document.sections.filter(
-    (one) => one.kind === kind && (wanted === undefined || one.name?.toLowerCase() === wanted),
+    (section) => section.kind === kind && (wanted === undefined || section.name?.toLowerCase() === wanted),
   ) as unknown as Section<K>[];
 }
 
@@ -270,7 +270,7 @@ export function setEntry<K extends SectionKind>(kind: K, line: Line<Entries[K]>,
  * Insert position of a line. The line goes in front of `before`, or by default after the section's last
  * non-blank line.
  */
-interface LinePlace<K extends SectionKind> {
+interface InsertPosition<K extends SectionKind> {
   readonly name?: string | undefined;
   readonly before?: Line<Entries[K]> | undefined;
 }
@@ -280,7 +280,7 @@ export function addEntry<K extends SectionKind>(
   document: FirewallDocument,
   kind: K,
   entry: Entries[K],
-  options: LinePlace<K> = {},
+  options: InsertPosition<K> = {},
 ): void {
   const line: Line<Entries[K]> = { text: '' };
   setEntry(kind, line, entry);
@@ -292,14 +292,14 @@ export function insertLine<K extends SectionKind>(
   document: FirewallDocument,
   kind: K,
   line: Line<Entries[K]>,
-  options: LinePlace<K> = {},
+  options: InsertPosition<K> = {},
 ): void {
   const found = sections(document, kind, options.name);
   const section =
-    found.find((one) => options.before !== undefined && one.lines.includes(options.before)) ??
+    found.find((candidate) => options.before !== undefined && candidate.lines.includes(options.before)) ??
     found.at(-1) ??
     addSection(document, kind, options.name);
-  const last = section.lines.findLastIndex((one) => one.text.trim() !== '');
+  const last = section.lines.findLastIndex((existing) => existing.text.trim() !== '');
   const at = options.before === undefined ? last + 1 : section.lines.indexOf(options.before);
   section.lines.splice(at, 0, line);
 }
@@ -338,8 +338,8 @@ export function addSection<K extends SectionKind>(
   };
   setHeader(section, comment);
   if (document.sections.length === 0) {
-    while (document.lead.length > 0 && document.lead.at(-1)?.trim() === '') document.lead.pop();
-    if (document.lead.length > 0) document.lead.push('');
+    while (document.preamble.length > 0 && document.preamble.at(-1)?.trim() === '') document.preamble.pop();
+    if (document.preamble.length > 0) document.preamble.push('');
   }
   if (kind === 'options') document.sections.unshift(section as unknown as Section);
   else {

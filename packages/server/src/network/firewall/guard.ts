@@ -17,7 +17,12 @@ import type { DataPaths } from '../../host/paths.ts';
 import { ExecError, run } from '../../host/process/exec.ts';
 import { uptime } from '../../host/process/procfs.ts';
 import type { Locks } from '../../tasks/locks.ts';
-import { type CompiledFirewall, type CompileProblem, compileFirewall, removalText } from './compile.ts';
+import {
+  type CompiledFirewall,
+  type CompileProblem,
+  compileFirewall,
+  deleteTablesScript,
+} from './compile.ts';
 import { isEnabled, isOn, optionsOf } from './compile-chain.ts';
 import type { BridgeFeatures, FirewallNetDevice } from './compile-guest.ts';
 import { namedHelpers, usableHelpers } from './connection-helpers.ts';
@@ -26,7 +31,7 @@ import type { FirewallDocument } from './document.ts';
 import { clusterFirewall, guestFirewall, nodeFirewall, readDocument, withLocalNetwork } from './documents.ts';
 import { firewallFeatures, prepareMarks } from './kernel-features.ts';
 import { nodeFacts } from './node-facts.ts';
-import { keepPacketLog, logGroup } from './packet-log.ts';
+import { logGroup, syncPacketLogger } from './packet-log.ts';
 
 export interface FirewallHost {
   readonly paths: Pick<DataPaths, 'root' | 'run'>;
@@ -51,7 +56,7 @@ export interface FirewallState {
 }
 
 /** The timeout is long because many guests may start at once, each with its own transaction. */
-const lockPatience = 120_000;
+const lockTimeoutMs = 120_000;
 
 /**
  * Returns the name of the node's nftables tables. It is unique per data directory, because nodes can share a
@@ -69,7 +74,7 @@ const stateFile = (paths: Paths) => join(folder(paths), 'state.json');
 
 /** Returns the currently loaded ruleset as a script for `nft -f`. */
 export const loadedRules = (paths: Paths): string =>
-  readTextIfPresent(loadedRulesFile(paths)) || removalText(firewallTable(paths.root));
+  readTextIfPresent(loadedRulesFile(paths)) || deleteTablesScript(firewallTable(paths.root));
 
 /**
  * Sets the complete list of a guest's protected network devices. Call this before their taps carry traffic.
@@ -95,7 +100,7 @@ export function guardNetDevice(
   netDevice: FirewallNetDevice | undefined,
 ): Promise<void> {
   return changeNetDevices(host, vmid, (netDevices) => [
-    ...netDevices.filter((one) => one.key !== key),
+    ...netDevices.filter((existing) => existing.key !== key),
     ...(netDevice ? [netDevice] : []),
   ]);
 }
@@ -118,7 +123,7 @@ export function forgetGuest(paths: Paths, vmid: number): void {
  * `firewallState`. Rejects with RyokanError 'failed' if the rules could not be loaded.
  */
 export async function applyFirewall(host: FirewallHost): Promise<FirewallState> {
-  return host.locks.with('firewall', () => load(host, true), { timeout: lockPatience });
+  return host.locks.with('firewall', () => load(host, true), { timeout: lockTimeoutMs });
 }
 
 /** Reloads the rules if they are outdated or missing, because other programs may flush all tables. */
@@ -126,8 +131,8 @@ export async function checkFirewall(host: FirewallHost): Promise<void> {
   const table = firewallTable(host.paths.root);
   const present = (await run('nft', ['list', 'tables'])).stdout.includes(` ${table}\n`);
   const expected = readTextIfPresent(loadedRulesFile(host.paths)) ?? '';
-  const lost = !present && expected !== '' && expected !== removalText(table);
-  await host.locks.with('firewall', () => load(host, lost), { timeout: lockPatience });
+  const lost = !present && expected !== '' && expected !== deleteTablesScript(table);
+  await host.locks.with('firewall', () => load(host, lost), { timeout: lockTimeoutMs });
 }
 
 export function firewallState(paths: Paths): FirewallState {
@@ -143,12 +148,12 @@ async function changeNetDevices(
   const file = netDevicesFile(paths, vmid);
   // Skip the node-wide lock for the common case of a guest without a firewall. This is safe because only the
   // holder of the guest's lock writes the file.
-  const isFree = () => change([]).length === 0 && !existsSync(file) && !hasChains(paths, vmid);
-  if (isFree()) return;
+  const isUnprotected = () => change([]).length === 0 && !existsSync(file) && !hasChains(paths, vmid);
+  if (isUnprotected()) return;
   const work = async () => {
     const before = readTextIfPresent(file);
     const netDevices = change(guardedNetDevices(paths, vmid));
-    if (isFree()) return;
+    if (isUnprotected()) return;
     await store(file, netDevices.length === 0 ? undefined : JSON.stringify(netDevices));
     try {
       await load(host, netDevices.length > 0);
@@ -157,7 +162,7 @@ async function changeNetDevices(
       throw error;
     }
   };
-  await locks.with('firewall', work, { timeout: lockPatience });
+  await locks.with('firewall', work, { timeout: lockTimeoutMs });
 }
 
 /**
@@ -184,28 +189,28 @@ async function load(host: FirewallHost, force: boolean): Promise<FirewallState> 
   try {
     const cluster = readDocument(host.store, clusterFirewall);
     const loaded = readTextIfPresent(loadedRulesFile(paths)) ?? '';
-    const nothing = removalText(firewallTable(paths.root));
+    const emptyRuleset = deleteTablesScript(firewallTable(paths.root));
     const off = !isEnabled(cluster);
     if (!off) features = await kernelFeatures(host, force);
     const { text, problems } = off
-      ? { text: nothing, problems: [] }
+      ? { text: emptyRuleset, problems: [] }
       : await compile(host, cluster, features as BridgeFeatures);
-    if (!(text === (loaded || nothing) && (!force || text === nothing))) {
+    if (!(text === (loaded || emptyRuleset) && (!force || text === emptyRuleset))) {
       await run('nft', ['-f', '-'], { input: text });
       loadedAt = uptime();
       await store(loadedRulesFile(paths), text);
     }
-    const own = off ? {} : optionsOf(readDocument(host.store, nodeFirewall(host.settings.node)));
-    const log = await keepPacketLog(host, {
+    const nodeOptions = off ? {} : optionsOf(readDocument(host.store, nodeFirewall(host.settings.node)));
+    const log = await syncPacketLogger(host, {
       packets: / log prefix /.test(text),
-      connections: isOn(own.log_nf_conntrack, false),
+      connections: isOn(nodeOptions.log_nf_conntrack, false),
     });
-    const limits = await setConnectionLimits(paths.run, own);
+    const limits = await setConnectionLimits(paths.run, nodeOptions);
     const all = [...problems, ...limits.map((text) => ({ vmid: 0, text }))];
-    return await remember(paths, { problems: all, log, features, loadedAt });
+    return await saveState(paths, { problems: all, log, features, loadedAt });
   } catch (cause) {
     const reason = cause instanceof ExecError ? cause.stderr.trim().split('\n')[0] : messageOf(cause);
-    await remember(paths, { problems: [], failure: reason || messageOf(cause), features, loadedAt });
+    await saveState(paths, { problems: [], failure: reason || messageOf(cause), features, loadedAt });
     throw new RyokanError(
       'failed',
       msg(
@@ -218,7 +223,7 @@ async function load(host: FirewallHost, force: boolean): Promise<FirewallState> 
   }
 }
 
-async function remember(paths: Paths, state: FirewallState): Promise<FirewallState> {
+async function saveState(paths: Paths, state: FirewallState): Promise<FirewallState> {
   const text = JSON.stringify(state);
   if (readTextIfPresent(stateFile(paths)) !== text) await store(stateFile(paths), text);
   return state;
@@ -228,9 +233,9 @@ async function remember(paths: Paths, state: FirewallState): Promise<FirewallSta
  * Returns the kernel's capabilities. Probes them if `probe` is set or none are cached, so that periodic
  * checks reuse the last result.
  */
-async function kernelFeatures({ paths }: FirewallHost, ask: boolean): Promise<BridgeFeatures> {
+async function kernelFeatures({ paths }: FirewallHost, probe: boolean): Promise<BridgeFeatures> {
   const before = firewallState(paths).features;
-  const features = before && !ask ? before : await firewallFeatures();
+  const features = before && !probe ? before : await firewallFeatures();
   if (features.tracking === 'marks') await prepareMarks();
   return features;
 }

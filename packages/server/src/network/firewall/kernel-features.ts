@@ -28,7 +28,9 @@ export async function firewallFeatures(accepts = nftAccepts): Promise<BridgeFeat
   };
 }
 
-const switches = ['iptables', 'ip6tables'].map((name) => `/proc/sys/net/bridge/bridge-nf-call-${name}`);
+const bridgeNetfilterSysctls = ['iptables', 'ip6tables'].map(
+  (name) => `/proc/sys/net/bridge/bridge-nf-call-${name}`,
+);
 
 /**
  * Enables br_netfilter, so that bridged packets pass the IP hooks, where established connections are marked.
@@ -36,10 +38,10 @@ const switches = ['iptables', 'ip6tables'].map((name) => `/proc/sys/net/bridge/b
  * tracking.
  */
 export async function prepareMarks(): Promise<void> {
-  if (!switches.every(existsSync)) {
+  if (!bridgeNetfilterSysctls.every(existsSync)) {
     await run('modprobe', ['br_netfilter'], { okCodes: [0, 1] }).catch(() => undefined);
   }
-  for (const file of switches) {
+  for (const file of bridgeNetfilterSysctls) {
     if (!existsSync(file)) {
       throw new RyokanError(
         'unsupported',

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { parseDocument } from './document.ts';
-import { demandReachable } from './lock-out.ts';
+import { assertNoLockout } from './lock-out.ts';
 
 const node = (text = '') => ({
   path: 'nodes/one/host.fw',
@@ -10,11 +10,11 @@ const node = (text = '') => ({
   bridges: [],
 });
 const on = '[OPTIONS]\nenable: 1\n';
-const far = '198.51.100.7';
+const remoteAddress = '198.51.100.7';
 
-const refuses = (cluster: string, host?: string, remote = far): boolean => {
+const refuses = (cluster: string, host?: string, remote = remoteAddress): boolean => {
   try {
-    demandReachable(parseDocument(cluster), node(host), remote);
+    assertNoLockout(parseDocument(cluster), node(host), remote);
     return false;
   } catch (error) {
     expect(error).toMatchObject({ code: 'state', message: expect.stringContaining(remote) });
@@ -58,9 +58,9 @@ test('always allows callers on the local network or the node itself', () => {
 test('rejects a change that blocks neighbor discovery for an IPv6 caller', () => {
   const off = '[OPTIONS]\nndp: 0\n';
   const set = `${on}[IPSET management]\n2001:db8::/32\n`;
-  const refusesNeighbour = (cluster: string, host = off) => refuses(cluster, host, '2001:db8::7');
-  expect(refusesNeighbour(set)).toBe(true);
-  expect(refusesNeighbour(set, '')).toBe(false);
-  expect(refusesNeighbour(`${set}[RULES]\nIN NeighborDiscovery(ACCEPT)\n`)).toBe(false);
+  const refusesIpv6Caller = (cluster: string, host = off) => refuses(cluster, host, '2001:db8::7');
+  expect(refusesIpv6Caller(set)).toBe(true);
+  expect(refusesIpv6Caller(set, '')).toBe(false);
+  expect(refusesIpv6Caller(`${set}[RULES]\nIN NeighborDiscovery(ACCEPT)\n`)).toBe(false);
   expect(refuses(`${on}[IPSET management]\n198.51.100.0/24\n`, off)).toBe(false);
 });

@@ -20,10 +20,10 @@ const icmpv6 = 58;
  * Throws RyokanError 'state' if the API would become unreachable from `remote`. Local callers (`local` or
  * loopback) always pass, so the command line can make any change.
  */
-export function demandReachable(cluster: FirewallDocument, node: FirewallNode, remote: string): void {
+export function assertNoLockout(cluster: FirewallDocument, node: FirewallNode, remote: string): void {
   const source = parseAddress(remote.replace(/^::ffff:(?=\d+\.)/i, ''));
   if (!source || isLoopback(source)) return;
-  if (source.family === 6 && isNodeEnabled(cluster, node.document) && !findsNeighbours(cluster, node))
+  if (source.family === 6 && isNodeEnabled(cluster, node.document) && !allowsNeighborDiscovery(cluster, node))
     throw new RyokanError(
       'state',
       msg(
@@ -48,7 +48,7 @@ const isLoopback = ({ family, first }: AddressRange): boolean =>
  * Returns true if the rules allow neighbor discovery. Without it, new connections keep working for a few
  * seconds while the neighbor cache is valid, which would hide the lockout.
  */
-function findsNeighbours(cluster: FirewallDocument, node: FirewallNode): boolean {
+function allowsNeighborDiscovery(cluster: FirewallDocument, node: FirewallNode): boolean {
   if (isOn(optionsOf(node.document).ndp, true) || optionsOf(cluster).policy_in === 'ACCEPT') return true;
   return [...validEntries(node.document, 'rules'), ...validEntries(cluster, 'rules')].some(
     ({ enable, type, action, macro, proto }) =>
@@ -109,13 +109,18 @@ function verdictOf(
  */
 function matches(cluster: FirewallDocument, rule: Rule, port: number, source: AddressRange): boolean {
   try {
-    return isAbout(cluster, rule, port, source);
+    return matchesConnection(cluster, rule, port, source);
   } catch {
     return false;
   }
 }
 
-function isAbout(cluster: FirewallDocument, rule: Rule, port: number, source: AddressRange): boolean {
+function matchesConnection(
+  cluster: FirewallDocument,
+  rule: Rule,
+  port: number,
+  source: AddressRange,
+): boolean {
   const parts = rule.macro === undefined ? [rule] : (findMacro(rule.macro)?.parts ?? []);
   const hit = parts.some(
     ({ proto, dport }) =>

@@ -156,7 +156,7 @@ function readServices(): Map<string, number> {
     const [name, port, ...aliases] = (line.split('#')[0] ?? '').trim().split(/\s+/);
     const number = Number(port?.split('/')[0]);
     if (!name || !Number.isInteger(number)) continue;
-    for (const one of [name, ...aliases]) if (!found.has(one)) found.set(one, number);
+    for (const serviceName of [name, ...aliases]) if (!found.has(serviceName)) found.set(serviceName, number);
   }
   return found;
 }

@@ -43,7 +43,7 @@ async function localNetworks(nat: string | undefined): Promise<string[]> {
     .map((route) => route.device);
   const networks = Object.entries(networkInterfaces()).flatMap(([name, addresses = []]) => {
     const counts = uplinks.length > 0 ? uplinks.includes(name) : name !== nat;
-    return counts ? addresses.filter((one) => !one.internal && !isLinkLocal(one.address)) : [];
+    return counts ? addresses.filter((info) => !info.internal && !isLinkLocal(info.address)) : [];
   });
   const known = networks.flatMap(({ cidr }) => {
     const range = cidr === null ? undefined : parseAddress(cidr);

@@ -21,7 +21,7 @@ interface LogPaths {
 }
 
 /** Size at which the log is rotated. One previous file is kept. */
-const longLog = 8 * 1024 * 1024;
+const maxLogBytes = 8 * 1024 * 1024;
 /** Bit masks of conntrack events. */
 const newConnection = 1;
 const endOfConnection = 4;
@@ -39,7 +39,7 @@ export function logGroup(dataDir: string): number {
 export const packetLogFile = (dataDir: string): string => join(dataDir, 'log', 'firewall.json');
 
 /** Selects what to log. */
-export interface Logged {
+export interface PacketLogOptions {
   /** Log packets that match rules with logging enabled. */
   readonly packets: boolean;
   /** Log the start and end of every connection. */
@@ -50,17 +50,20 @@ export interface Logged {
  * Starts, restarts or stops ulogd to match `logged`. Resolves with an error message on failure instead of
  * rejecting, because the rules work without logging.
  */
-export async function keepPacketLog(host: LogPaths, logged: Logged): Promise<AnyText | undefined> {
+export async function syncPacketLogger(
+  host: LogPaths,
+  logged: PacketLogOptions,
+): Promise<AnyText | undefined> {
   const { paths } = host;
   const pidFile = join(paths.run, 'firewall', 'ulogd.pid');
   const config = join(paths.run, 'firewall', 'ulogd.conf');
   const pid = loggerPid(pidFile);
   const wanted = logged.packets || logged.connections ? loggerConfig(paths.root, logged) : undefined;
-  const isRight = pid !== undefined && readTextIfPresent(config) === wanted;
+  const isUpToDate = pid !== undefined && readTextIfPresent(config) === wanted;
   try {
-    if (pid !== undefined && !isRight) await endLogger(pid);
+    if (pid !== undefined && !isUpToDate) await stopLogger(pid);
     if (wanted !== undefined) await rotate(packetLogFile(paths.root));
-    if (wanted !== undefined && !isRight) await startLogger(paths.root, { config, text: wanted, pidFile });
+    if (wanted !== undefined && !isUpToDate) await startLogger(paths.root, { config, text: wanted, pidFile });
     return undefined;
   } catch (error) {
     const reason = error instanceof ExecError ? error.message : String(error);
@@ -71,7 +74,7 @@ export async function keepPacketLog(host: LogPaths, logged: Logged): Promise<Any
 }
 
 /** Stops ulogd and waits for it to exit, because a replacement has to bind the same NFLOG group. */
-async function endLogger(pid: number): Promise<void> {
+async function stopLogger(pid: number): Promise<void> {
   process.kill(pid, 'SIGTERM');
   for (let waited = 0; waited < 2000 && isAlive(pid); waited += 20) await sleep(20);
 }
@@ -95,7 +98,7 @@ const messagesFile = (root: string): string => join(root, 'log', 'ulogd.log');
 /**
  * Returns the ulogd config. Packets and connections go to the same file, which is flushed after every line.
  */
-const loggerConfig = (root: string, { packets, connections }: Logged): string => `[global]
+const loggerConfig = (root: string, { packets, connections }: PacketLogOptions): string => `[global]
 logfile="${messagesFile(root)}"
 loglevel=7
 ${packets ? 'stack=packets:NFLOG,base:BASE,interfaces:IFINDEX,addresses:IP2STR,hardware:HWHDR,file:JSON\n' : ''}${
@@ -114,7 +117,7 @@ function loggerPid(pidFile: string): number | undefined {
 
 /** Rotates by copying and truncating. ulogd writes in append mode, so it continues in the emptied file. */
 async function rotate(log: string): Promise<void> {
-  if ((statSync(log, { throwIfNoEntry: false })?.size ?? 0) < longLog) return;
+  if ((statSync(log, { throwIfNoEntry: false })?.size ?? 0) < maxLogBytes) return;
   await copyFile(log, `${log}.1`);
   truncateSync(log);
 }
@@ -201,9 +204,9 @@ const months = ['Jan', 'Feb', 'Mar', 'Apr', 'May', 'Jun', 'Jul', 'Aug', 'Sep', '
 /** Formats a time in UTC, such as `21/Nov/2026:15:56:06 +0000`. */
 function formatTime(seconds: number): string {
   const date = new Date(seconds * 1000);
-  const two = (number: number) => String(number).padStart(2, '0');
-  const day = `${two(date.getUTCDate())}/${months[date.getUTCMonth()]}/${date.getUTCFullYear()}`;
-  return `${day}:${two(date.getUTCHours())}:${two(date.getUTCMinutes())}:${two(date.getUTCSeconds())} +0000`;
+  const pad = (number: number) => String(number).padStart(2, '0');
+  const day = `${pad(date.getUTCDate())}/${months[date.getUTCMonth()]}/${date.getUTCFullYear()}`;
+  return `${day}:${pad(date.getUTCHours())}:${pad(date.getUTCMinutes())}:${pad(date.getUTCSeconds())} +0000`;
 }
 
 const protocolNames: Readonly<Record<string, string>> = { 1: 'ICMP', 6: 'TCP', 17: 'UDP', 58: 'ICMPv6' };

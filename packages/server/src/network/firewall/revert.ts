@@ -12,7 +12,7 @@ export interface DocumentChange {
 const fuzzFactor = 3;
 
 /** Returns the text with the change reverted, or undefined if a later edit conflicts with it. */
-export function takeBack(
+export function revertDocumentChange(
   current: string | null,
   { path, before, after }: DocumentChange,
 ): string | null | undefined {

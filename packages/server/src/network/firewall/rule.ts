@@ -67,7 +67,7 @@ export function parseRule(line: string): Rule {
   const [, off, body = '', comment] =
     /^(\|)?([^#]*)(?:#(.*))?$/.exec(line.trim())?.map((part) => part?.trim()) ?? [];
   const [typeText = '', actionText = '', ...words] = body.split(/\s+/);
-  const type = ruleTypes.find((one) => one === typeText.toLowerCase());
+  const type = ruleTypes.find((candidate) => candidate === typeText.toLowerCase());
   if (!type)
     throw invalid(
       msg('firewall.ruleStart')`a rule starts with IN, OUT, FORWARD or GROUP, not with '${typeText}'`,
@@ -133,14 +133,14 @@ export function ruleProblems(rule: Rule): Record<string, AnyText> {
       )`A rule that inserts a security group cannot have a macro.`;
     return problems;
   }
-  if (!verdicts.some((one) => one === rule.action)) {
+  if (!verdicts.some((verdict) => verdict === rule.action)) {
     problems.action = msg(
       'firewall.unknownAction',
     )`unknown action '${rule.action}'. Allowed: ${verdicts.join(', ')}`;
   }
   if (rule.macro !== undefined && !findMacro(rule.macro))
     problems.macro = msg('firewall.unknownMacro')`unknown macro '${rule.macro}'`;
-  if (rule.log !== undefined && !logLevels.some((one) => one === rule.log)) {
+  if (rule.log !== undefined && !logLevels.some((level) => level === rule.log)) {
     problems.log = msg(
       'firewall.unknownLogLevel',
     )`unknown log level '${rule.log}'. Allowed: ${logLevels.join(', ')}`;

@@ -18,15 +18,15 @@ import { run } from '../../host/process/exec.ts';
 import { claimPidFile, releasePidFile } from '../../host/process/pidfile.ts';
 import { uptime } from '../../host/process/procfs.ts';
 import { bootId } from '../host/trial/state.ts';
-import { demandNewConnection } from '../new-connection.ts';
+import { assertNewConnection } from '../new-connection.ts';
 import { clusterFirewall, nodeFirewall } from './documents.ts';
 import { type FirewallHost, loadedRules } from './guard.ts';
-import { type DocumentChange, takeBack } from './revert.ts';
+import { type DocumentChange, revertDocumentChange } from './revert.ts';
 
 /** Time to confirm a trial, counted from its latest change. */
 export const firewallTrialSeconds = 30;
 /** Seconds after the deadline within which the daemon must revert. After that it is presumed dead. */
-const grace = 5;
+const graceSeconds = 5;
 
 interface TrialState {
   readonly boot: string;
@@ -66,7 +66,7 @@ let lastChange: Promise<void> = Promise.resolve();
  * Runs `change` as part of a trial. The first change starts the trial and saves the documents, and later ones
  * extend the deadline. If `change` throws, rejects with its error and adds nothing to the trial.
  */
-export function tryFirewall(host: FirewallHost, change: () => Promise<void>): Promise<void> {
+export function changeFirewallOnTrial(host: FirewallHost, change: () => Promise<void>): Promise<void> {
   // Serialize changes, so that each one's diff contains only its own edits.
   const done = lastChange.then(() => tryChange(host, change));
   lastChange = done.catch(() => {});
@@ -94,16 +94,16 @@ async function tryChange(host: FirewallHost, change: () => Promise<void>): Promi
   }));
   // If the earlier changes are unknown, leave `changes` unset so that a revert restores the documents in
   // full.
-  if (earlier) await save([...earlier, ...own.filter((one) => one.before !== one.after)]);
+  if (earlier) await save([...earlier, ...own.filter((diff) => diff.before !== diff.after)]);
 }
 
 /**
  * Waits for a running trial to end. Call this before a change that is not part of the trial, because a revert
  * could undo it. A local caller does not need a trial and ends it immediately.
  */
-export async function awaitTrialEnd(host: TrialHost, isLocal: boolean): Promise<void> {
+export async function waitForFirewallTrialEnd(host: TrialHost, isLocal: boolean): Promise<void> {
   if (isLocal) return end(host);
-  const latest = Date.now() + (firewallTrialSeconds + grace) * 1000;
+  const latest = Date.now() + (firewallTrialSeconds + graceSeconds) * 1000;
   while (readState(folderOf(host)) && Date.now() < latest) await sleep(200);
 }
 
@@ -139,29 +139,32 @@ async function begin(host: FirewallHost, found: TrialState | undefined): Promise
  * Returns the time in ms until the revert, or undefined if no trial is running. Returns 0 after a reboot,
  * because the caller can no longer confirm.
  */
-export function firewallTrialRest(host: TrialHost): number | undefined {
+export function firewallTrialRemainingMs(host: TrialHost): number | undefined {
   const state = readState(folderOf(host));
   if (!state) return undefined;
   return state.boot === bootId() ? Math.max(0, (state.deadline - uptime()) * 1000) : 0;
 }
 
 /**
- * Confirms the trial. `connectedAt` is passed to `demandNewConnection`, whose errors propagate. Throws
+ * Confirms the trial. `connectedAt` is passed to `assertNewConnection`, whose errors propagate. Throws
  * 'conflict' if the changes were already reverted.
  */
-export async function keepFirewallTrial(host: FirewallHost, connectedAt: number | undefined): Promise<void> {
+export async function confirmFirewallTrial(
+  host: FirewallHost,
+  connectedAt: number | undefined,
+): Promise<void> {
   // Past the deadline, the previous rules may already be loaded even though the documents have not been
   // reverted yet.
-  if (firewallTrialRest(host) === 0) await revertFirewallTrial(host);
-  demandNotReverted(host);
+  if (firewallTrialRemainingMs(host) === 0) await revertFirewallTrial(host);
+  assertNotReverted(host);
   if (!readState(folderOf(host))) return;
-  await demandNewConnection(host, connectedAt);
+  await assertNewConnection(host, connectedAt);
   // The trial may have expired during the check.
-  demandNotReverted(host);
+  assertNotReverted(host);
   end(host);
 }
 
-function demandNotReverted(host: TrialHost): void {
+function assertNotReverted(host: TrialHost): void {
   if (!existsSync(filesOf(folderOf(host)).reverted)) return;
   throw new RyokanError(
     'conflict',
@@ -174,7 +177,7 @@ function demandNotReverted(host: TrialHost): void {
 /** Reverts the trial's changes if its deadline has passed. Otherwise does nothing. */
 export async function revertFirewallTrial(host: FirewallHost): Promise<void> {
   const state = readState(folderOf(host));
-  if (!state || firewallTrialRest(host) !== 0) return;
+  if (!state || firewallTrialRemainingMs(host) !== 0) return;
   const current = documentsOf(host);
   const writes = Object.entries(state.documents)
     .map(([path, before]) => {
@@ -195,7 +198,7 @@ function withoutChanges(
 ): string | null | undefined {
   const own = changes?.filter((change) => change.path === path).reverse();
   return own?.reduce<string | null | undefined>(
-    (text, change) => (text === undefined ? undefined : takeBack(text, change)),
+    (text, change) => (text === undefined ? undefined : revertDocumentChange(text, change)),
     current,
   );
 }
@@ -208,7 +211,7 @@ export async function guardFirewallTrial(folder: string): Promise<void> {
   if (claimPidFile(files.pid)) return;
   try {
     for (let state = readState(folder); state; state = readState(folder)) {
-      if (uptime() > state.deadline + grace) return void (await run('nft', ['-f', files.rules]));
+      if (uptime() > state.deadline + graceSeconds) return void (await run('nft', ['-f', files.rules]));
       await sleep(500);
     }
   } finally {

@@ -8,12 +8,12 @@ import { datacenterOptionsPath } from '../../config-store/documents/datacenter-o
 import type { Logger } from '../../host/log.ts';
 import { nodeFirewall } from './documents.ts';
 import { applyFirewall, checkFirewall, type FirewallHost, firewallState } from './guard.ts';
-import { firewallTrialRest, revertFirewallTrial } from './trial.ts';
+import { firewallTrialRemainingMs, revertFirewallTrial } from './trial.ts';
 
 /** Time in ms for which changes are batched, so that setting ten rules causes only one transaction. */
-const gatherTime = 100;
+const batchDelayMs = 100;
 /** Interval in ms for polling the kernel's tables, because the daemon gets no notification of a flush. */
-const checkEvery = 30_000;
+const checkIntervalMs = 30_000;
 
 export class FirewallWatch {
   readonly #host: FirewallHost;
@@ -43,13 +43,13 @@ export class FirewallWatch {
     }
     // Revert an expired trial first, so that rules that caused a lockout before the restart are not loaded
     // again.
-    if (firewallTrialRest(this.#host) === 0) await this.#apply(() => revertFirewallTrial(this.#host));
+    if (firewallTrialRemainingMs(this.#host) === 0) await this.#apply(() => revertFirewallTrial(this.#host));
     await this.#apply(() => applyFirewall(this.#host));
-    const look = async () => {
-      if (firewallTrialRest(this.#host) === 0) await revertFirewallTrial(this.#host);
+    const periodicCheck = async () => {
+      if (firewallTrialRemainingMs(this.#host) === 0) await revertFirewallTrial(this.#host);
       await checkFirewall(this.#host);
     };
-    const check = setInterval(() => void this.#apply(look), checkEvery);
+    const check = setInterval(() => void this.#apply(periodicCheck), checkIntervalMs);
     check.unref();
     this.#stops.push(() => clearInterval(check));
   }
@@ -66,7 +66,7 @@ export class FirewallWatch {
     this.#timer ??= setTimeout(() => {
       this.#timer = undefined;
       void this.#apply(() => applyFirewall(this.#host));
-    }, gatherTime);
+    }, batchDelayMs);
   }
 
   #apply(work: () => Promise<unknown>): Promise<void> {
@@ -85,17 +85,17 @@ export class FirewallWatch {
   /** Schedules the revert of an unconfirmed trial for its deadline. */
   #followTrial(): void {
     clearTimeout(this.#trial);
-    const rest = firewallTrialRest(this.#host);
+    const remainingMs = firewallTrialRemainingMs(this.#host);
     // If a revert fails, for example without quorum, the next periodic check retries it.
-    if (rest === undefined || rest === 0) return;
-    this.#trial = setTimeout(() => void this.#apply(() => revertFirewallTrial(this.#host)), rest + 50);
+    if (remainingMs === undefined || remainingMs === 0) return;
+    this.#trial = setTimeout(() => void this.#apply(() => revertFirewallTrial(this.#host)), remainingMs + 50);
   }
 
   #tell(): void {
     const { problems, failure, log } = firewallState(this.#host.paths);
-    const told = JSON.stringify([problems, failure, log]);
-    if (told === this.#told) return;
-    this.#told = told;
+    const serialized = JSON.stringify([problems, failure, log]);
+    if (serialized === this.#told) return;
+    this.#told = serialized;
     for (const { text } of problems)
       this.#log.warn({ reason: String(text) }, 'a firewall document is broken');
     this.#onChange();

@@ -57,10 +57,10 @@ export interface InterfaceDefinition extends Partial<Record<OptionField, string>
  * `up` command that emulates the IPv6 method `auto`, which ifupdown2 lacks. Without it, the kernel ignores
  * router advertisements on nodes that forward packets.
  */
-export const acceptRouters = 'sysctl -qw net/ipv6/conf/$IFACE/accept_ra=2';
+export const acceptRaCommand = 'sysctl -qw net/ipv6/conf/$IFACE/accept_ra=2';
 
 /** Option keys that map to a field, normalized to use `-` instead of `_`. */
-const known = new Set([
+const mappedKeys = new Set([
   ...Object.values(optionKeys).map((key) => key.replaceAll('_', '-')),
   ...['address', 'netmask', 'gateway', 'mtu', 'ovs-mtu', 'bridge-vlan-aware', 'vlan-id', 'ovs-type'],
   ...['ovs-options', 'slaves', 'bridge-ports-condone-regex', 'ovs-ports-condone-regex'],
@@ -71,7 +71,7 @@ const known = new Set([
  * counts as `inet`.
  */
 export const stanzasOf = (file: InterfacesFile, name: string, family: 'inet' | 'inet6'): IfaceStanza[] =>
-  file.ifaces(name).filter((one) => one.family === family);
+  file.ifaces(name).filter((stanza) => stanza.family === family);
 
 /** Returns all interfaces defined in the file except `lo`, in file order. */
 export function definitionsIn(file: InterfacesFile): InterfaceDefinition[] {
@@ -102,7 +102,9 @@ function definitionOf(file: InterfacesFile, iface: string): InterfaceDefinition 
     ...fields,
     ...family(file, iface, 'inet'),
     ...family(file, iface, 'inet6'),
-    families: (['inet', 'inet6'] as const).filter((one) => stanzasOf(file, iface, one).length > 0),
+    families: (['inet', 'inet6'] as const).filter(
+      (addressFamily) => stanzasOf(file, iface, addressFamily).length > 0,
+    ),
     ...(mtu > 0 ? { mtu } : {}),
     ...(aware ? { bridge_vlan_aware: true as const } : {}),
     ...(vlan ? { 'vlan-id': vlan.id, 'vlan-raw-device': vlan.device } : {}),
@@ -128,11 +130,11 @@ function family(file: InterfacesFile, name: string, which: 'inet' | 'inet6'): Fa
   const comments = stanzas.map((stanza) => file.comments(stanza)).join('');
   const others = stanzas
     .flatMap((stanza) => file.options(stanza))
-    .filter(({ key, value }) => !known.has(key.replaceAll('_', '-')) && value !== acceptRouters)
+    .filter(({ key, value }) => !mappedKeys.has(key.replaceAll('_', '-')) && value !== acceptRaCommand)
     .map(({ key, value }) => `${key} ${value}`.trim());
   const fields: Record<string, unknown> = {
-    [`method${end}`]: (which === 'inet6' ? file.ifaces(name) : []).some((one) =>
-      file.values(one, 'up').includes(acceptRouters),
+    [`method${end}`]: (which === 'inet6' ? file.ifaces(name) : []).some((ifaceStanza) =>
+      file.values(ifaceStanza, 'up').includes(acceptRaCommand),
     )
       ? 'auto'
       : methodOf(stanzas[0]?.method),
@@ -147,7 +149,7 @@ function family(file: InterfacesFile, name: string, which: 'inet' | 'inet6'): Fa
 }
 
 const methodOf = (word: string | undefined): AddressMethod =>
-  addressMethods.find((one) => one === word) ?? (word === 'tunnel' ? 'static' : 'manual');
+  addressMethods.find((method) => method === word) ?? (word === 'tunnel' ? 'static' : 'manual');
 
 /**
  * Returns the address in CIDR notation, such as `192.0.2.1/24`, using the separate netmask option if

@@ -49,7 +49,10 @@ export function sourcedDefinitions(
   file: InterfacesFile,
 ): (InterfaceDefinition & { readonly file: string })[] {
   return sourcedFiles(file).flatMap((path) =>
-    definitionsIn(InterfacesFile.parse(readTextIfPresent(path) ?? '')).map((one) => ({ ...one, file: path })),
+    definitionsIn(InterfacesFile.parse(readTextIfPresent(path) ?? '')).map((definition) => ({
+      ...definition,
+      file: path,
+    })),
   );
 }
 
@@ -57,7 +60,7 @@ function sourcedFiles(file: InterfacesFile): string[] {
   return file.stanzas().flatMap((stanza) => {
     if (stanza.kind !== 'list' || !stanza.keyword.startsWith('source')) return [];
     const isFolder = stanza.keyword !== 'source';
-    return stanza.words.flatMap((word) => matching(isFolder ? join(word, '*') : word));
+    return stanza.words.flatMap((word) => expandGlob(isFolder ? join(word, '*') : word));
   });
 }
 
@@ -65,7 +68,7 @@ function sourcedFiles(file: InterfacesFile): string[] {
  * Expands a glob with `*` and `?` in its last component. Relative patterns are resolved against the main
  * file's directory.
  */
-function matching(pattern: string): string[] {
+function expandGlob(pattern: string): string[] {
   const path = pattern.startsWith('/etc/')
     ? systemFile(pattern.slice('/etc/'.length))
     : join(pattern.startsWith('/') ? '/' : dirname(interfacesPath()), pattern);
@@ -74,9 +77,9 @@ function matching(pattern: string): string[] {
   const name = new RegExp(`^${escaped.replaceAll('*', '.*').replaceAll('?', '.')}$`);
   try {
     return readdirSync(dirname(path))
-      .filter((one) => name.test(one) && !one.startsWith('.') && !one.endsWith('~'))
+      .filter((entry) => name.test(entry) && !entry.startsWith('.') && !entry.endsWith('~'))
       .sort()
-      .map((one) => join(dirname(path), one));
+      .map((entry) => join(dirname(path), entry));
   } catch {
     return [];
   }

@@ -30,11 +30,11 @@ const edited = (text: string, edit: (file: InterfacesFile) => void): string => {
   edit(file);
   return file.toString();
 };
-const one = (text: string, iface: string) =>
+const findDefinition = (text: string, iface: string) =>
   definitionsIn(InterfacesFile.parse(text)).find((definition) => definition.iface === iface);
 
 test('converts interface stanzas to API fields', () => {
-  expect(one(sample, 'vmbr0')).toEqual({
+  expect(findDefinition(sample, 'vmbr0')).toEqual({
     iface: 'vmbr0',
     type: 'bridge',
     autostart: true,
@@ -48,8 +48,12 @@ test('converts interface stanzas to API fields', () => {
     comments: 'rack 3, port 12\n',
     options: ['up ip route add 198.51.100.0/24 via 192.0.2.254'],
   });
-  expect(one(sample, 'eno1.20')).toMatchObject({ type: 'vlan', 'vlan-id': 20, 'vlan-raw-device': 'eno1' });
-  expect(one(sample, 'eno1')).toMatchObject({ type: 'eth', autostart: false, method: 'manual' });
+  expect(findDefinition(sample, 'eno1.20')).toMatchObject({
+    type: 'vlan',
+    'vlan-id': 20,
+    'vlan-raw-device': 'eno1',
+  });
+  expect(findDefinition(sample, 'eno1')).toMatchObject({ type: 'eth', autostart: false, method: 'manual' });
 });
 
 test('rewrites only the lines of changed fields', () => {
@@ -75,8 +79,8 @@ test('enables and disables IPv6 autoconfiguration with a sysctl instead of the u
   const auto = change(sample, { method6: 'auto' });
   expect(auto).toContain('192.0.2.254\n\tup sysctl -qw net/ipv6/conf/$IFACE/accept_ra=2\n');
   expect(auto).not.toContain('inet6');
-  expect(one(auto, 'vmbr0')).toMatchObject({ method6: 'auto', method: 'static' });
-  expect(one(auto, 'vmbr0')?.options).toEqual(['up ip route add 198.51.100.0/24 via 192.0.2.254']);
+  expect(findDefinition(auto, 'vmbr0')).toMatchObject({ method6: 'auto', method: 'static' });
+  expect(findDefinition(auto, 'vmbr0')?.options).toEqual(['up ip route add 198.51.100.0/24 via 192.0.2.254']);
   expect(change(auto, { mtu: 9000 })).toContain('accept_ra');
   expect(change(auto, { cidr6: '2001:db8::10/64' })).not.toContain('accept_ra');
   expect(change(auto, { method6: 'manual' })).not.toContain('inet6');
@@ -89,7 +93,7 @@ test('updates the address method when addresses are added, changed or removed', 
   expect(dhcp).toContain('iface vmbr0 inet dhcp\n\tbridge_ports eno1');
   expect(dhcp).not.toMatch(/address|netmask|gateway/);
   const fixed = change(dhcp, { cidr: '192.0.2.11/25', gateway: '192.0.2.1' });
-  expect(one(fixed, 'vmbr0')).toMatchObject({
+  expect(findDefinition(fixed, 'vmbr0')).toMatchObject({
     method: 'static',
     cidr: '192.0.2.11/25',
     gateway: '192.0.2.1',
@@ -99,7 +103,9 @@ test('updates the address method when addresses are added, changed or removed', 
     '\niface vmbr0 inet6 static\n\taddress 2001:db8::2/64\n\tgateway 2001:db8::1\n\niface eno1.20',
   );
   expect(change(both, {}, 'cidr6,gateway6')).toBe(fixed);
-  expect(one(change(fixed, {}, 'address,netmask,gateway'), 'vmbr0')).toMatchObject({ method: 'manual' });
+  expect(findDefinition(change(fixed, {}, 'address,netmask,gateway'), 'vmbr0')).toMatchObject({
+    method: 'manual',
+  });
 });
 
 test('creates bonds, bridges, VLANs and Open vSwitch interfaces', () => {
@@ -154,8 +160,8 @@ iface mgmt inet static
 	ovs_options tag=5
 `);
   const vlan = { type: 'vlan', 'vlan-id': 7, 'vlan-raw-device': 'vmbr0' };
-  expect(one(text, 'vmbr0.7')).toMatchObject(vlan);
-  expect(one(text, 'mgmt')).toMatchObject({ type: 'OVSIntPort', ovs_tag: 5 });
+  expect(findDefinition(text, 'vmbr0.7')).toMatchObject(vlan);
+  expect(findDefinition(text, 'mgmt')).toMatchObject({ type: 'OVSIntPort', ovs_tag: 5 });
   expect(edited(text, keepGuestPorts)).toBe(text);
   expect(edited(text, (file) => removeInterface(file, 'mgmt'))).not.toContain('mgmt');
 });
@@ -215,25 +221,29 @@ test('preserves handwritten content through a change and its reversal', () => {
       if (file.ifaces('vmbr7').length > 0) changeInterface(file, 'vmbr7', { mtu: 1400 }, undefined, false);
     });
     for (const line of text.split('\n')) expect(changed.split('\n'), `seed ${seed}`).toContain(line);
-    const back = edited(changed, (file) => {
+    const reverted = edited(changed, (file) => {
       removeInterface(file, 'vmbr9');
       if (file.ifaces('vmbr7').length > 0) changeInterface(file, 'vmbr7', {}, 'mtu', false);
     });
-    expect(back.replace(/\n+$/, ''), `seed ${seed}`).toBe(text.replace(/\n+$/, ''));
+    expect(reverted.replace(/\n+$/, ''), `seed ${seed}`).toBe(text.replace(/\n+$/, ''));
   }
 });
 
 test('marks the ports of an Open vSwitch bridge as OVSPort and unmarks them on removal', () => {
-  const made = edited(sample, (file) =>
+  const withBridge = edited(sample, (file) =>
     addInterface(file, 'vmbr1', { type: 'OVSBridge', ovs_ports: 'eno1 eno2' }),
   );
   for (const port of ['eno1', 'eno2'])
-    expect(one(made, port)).toMatchObject({ type: 'OVSPort', ovs_bridge: 'vmbr1', autostart: true });
-  const left = edited(made, (file) =>
+    expect(findDefinition(withBridge, port)).toMatchObject({
+      type: 'OVSPort',
+      ovs_bridge: 'vmbr1',
+      autostart: true,
+    });
+  const left = edited(withBridge, (file) =>
     changeInterface(file, 'vmbr1', { ovs_ports: 'eno2' }, undefined, false),
   );
-  expect(one(left, 'eno1')).toMatchObject({ type: 'eth' });
-  expect(one(left, 'eno2')).toMatchObject({ type: 'OVSPort' });
+  expect(findDefinition(left, 'eno1')).toMatchObject({ type: 'eth' });
+  expect(findDefinition(left, 'eno2')).toMatchObject({ type: 'OVSPort' });
 });
 
 test('rejects incomplete VLANs and overlong interface names', () => {
@@ -252,5 +262,5 @@ test('rejects incomplete VLANs and overlong interface names', () => {
 });
 
 test('treats an address option without a value as no address', () => {
-  expect(one(sample.replace('address 192.0.2.10\n', 'address\n'), 'vmbr0')?.cidr).toBeUndefined();
+  expect(findDefinition(sample.replace('address 192.0.2.10\n', 'address\n'), 'vmbr0')?.cidr).toBeUndefined();
 });

@@ -10,7 +10,7 @@ import type { AddressMethod, InterfaceType } from '@ryokan/api/schema/network.ts
 import { msg } from '@ryokan/api/text.ts';
 import type { IfaceStanza, InterfacesFile } from '../interfaces-file.ts';
 import {
-  acceptRouters,
+  acceptRaCommand,
   definitionsIn,
   type InterfaceDefinition,
   type OptionField,
@@ -27,13 +27,13 @@ export type InterfaceFields = Partial<Omit<ParamsOf<typeof nodeNetworkCreate>, '
  * Pattern for the ports of running guests. ifupdown2 removes every bridge port that is neither listed nor
  * matched by this pattern.
  */
-export const guestPorts = '^(tap|veth|fwpr)';
+export const guestPortPattern = '^(tap|veth|fwpr)';
 
 const exists = () => new ParameterError({ iface: msg('network.ifaceExists')`interface already exists` });
 const missing = () => new ParameterError({ iface: msg('network.ifaceMissing')`interface does not exist` });
 
 /** Returns `type`, or throws if it is a type that only SDN can create. */
-function definable(type: NonNullable<InterfaceFields['type']>): InterfaceType {
+function requireDefinableType(type: NonNullable<InterfaceFields['type']>): InterfaceType {
   if (type === 'vnet' || type === 'fabric' || type === 'unknown')
     throw new ParameterError({
       type: msg('network.typeUnsupported')`interfaces of type '${type}' cannot be defined here`,
@@ -44,19 +44,19 @@ function definable(type: NonNullable<InterfaceFields['type']>): InterfaceType {
 const isDefined = (file: InterfacesFile, iface: string): boolean => file.ifaces(iface).length > 0;
 
 /** Maximum interface name length that the kernel accepts. */
-const maxName = 15;
+const maxNameLength = 15;
 
 /** Adds an interface. Throws ParameterError if it is already defined or the fields are invalid. */
 export function addInterface(file: InterfacesFile, iface: string, fields: InterfaceFields): void {
   if (isDefined(file, iface)) throw exists();
-  if (iface.length > maxName)
+  if (iface.length > maxNameLength)
     throw new ParameterError({
-      iface: msg('network.nameTooLong')`names of network interfaces have at most ${maxName} characters`,
+      iface: msg('network.nameTooLong')`names of network interfaces have at most ${maxNameLength} characters`,
     });
-  const type = definable(fields.type ?? 'eth');
-  file.addIface({ name: iface, family: 'inet', method: 'manual' }, firstOptions(type));
+  const type = requireDefinableType(fields.type ?? 'eth');
+  file.addIface({ name: iface, family: 'inet', method: 'manual' }, defaultOptions(type));
   setFields(file, iface, type, fields);
-  if (type === 'vlan') demandVlan(file, iface, fields);
+  if (type === 'vlan') assertVlanComplete(file, iface, fields);
   joinBridge(file, iface, type, fields.ovs_bridge);
   if (type === 'OVSBridge') definePorts(file, iface);
 }
@@ -65,8 +65,9 @@ export function addInterface(file: InterfacesFile, iface: string, fields: Interf
  * Throws if the VLAN's parent device or ID is missing. The name can supply both (`eno1.5`) or only the ID
  * (`vlan5`).
  */
-function demandVlan(file: InterfacesFile, iface: string, fields: InterfaceFields): void {
-  if (definitionsIn(file).some((one) => one.iface === iface && one.type === 'vlan')) return;
+function assertVlanComplete(file: InterfacesFile, iface: string, fields: InterfaceFields): void {
+  if (definitionsIn(file).some((definition) => definition.iface === iface && definition.type === 'vlan'))
+    return;
   throw new ParameterError(
     fields['vlan-raw-device'] === undefined
       ? { 'vlan-raw-device': msg('network.vlanNoDevice')`specify the interface that carries the VLAN` }
@@ -89,14 +90,14 @@ export function changeInterface(
     if (!isPhysical) throw missing();
     return addInterface(file, iface, { ...fields, type: 'eth' });
   }
-  const type = definitionsIn(file).find((one) => one.iface === iface)?.type ?? 'eth';
+  const type = definitionsIn(file).find((definition) => definition.iface === iface)?.type ?? 'eth';
   if (fields.type !== undefined && fields.type !== type)
     throw new ParameterError({
       type: msg(
         'network.otherType',
       )`'${iface}' is of type ${type}, which cannot be changed. Remove it and create it again.`,
     });
-  setFields(file, iface, type, { ...cleared(removed), ...given(fields) });
+  setFields(file, iface, type, { ...cleared(removed), ...definedFields(fields) });
   if (type === 'OVSBridge') definePorts(file, iface);
 }
 
@@ -108,7 +109,9 @@ export function removeInterface(file: InterfacesFile, iface: string): void {
   if (!isDefined(file, iface)) throw missing();
   file.setAuto(iface, false);
   for (const stanza of file.ifaces(iface)) file.removeIface(stanza);
-  for (const bridge of definitionsIn(file).filter((one) => portsOf(one.ovs_ports).includes(iface)))
+  for (const bridge of definitionsIn(file).filter((definition) =>
+    portsOf(definition.ovs_ports).includes(iface),
+  ))
     setOption(
       file,
       bridge.iface,
@@ -125,13 +128,13 @@ export function keepGuestPorts(file: InterfacesFile): void {
     const key = type === 'OVSBridge' ? 'ovs_ports_condone_regex' : 'bridge-ports-condone-regex';
     if (type !== 'bridge' && type !== 'OVSBridge') continue;
     if (file.ifaces(iface).every((stanza) => file.values(stanza, key).length === 0))
-      setOption(file, iface, key, guestPorts);
+      setOption(file, iface, key, guestPortPattern);
   }
 }
 
 type Values = { [K in keyof InterfaceFields]: InterfaceFields[K] | null };
 
-const given = (fields: InterfaceFields): Values =>
+const definedFields = (fields: InterfaceFields): Values =>
   Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined));
 
 /** Maps each field to delete to null. `address` is treated as `cidr`, which also covers the netmask. */
@@ -143,7 +146,7 @@ function cleared(removed: string | undefined): Values {
 }
 
 /** Returns the default options for a new interface of a type, in their conventional order. */
-function firstOptions(type: InterfaceType): (readonly [string, string])[] {
+function defaultOptions(type: InterfaceType): (readonly [string, string])[] {
   switch (type) {
     case 'bridge':
       return [
@@ -173,8 +176,8 @@ function firstOptions(type: InterfaceType): (readonly [string, string])[] {
  */
 function setAcceptRouters(file: InterfacesFile, iface: string, on: boolean): void {
   for (const [at, stanza] of file.ifaces(iface).entries()) {
-    const others = file.values(stanza, 'up').filter((one) => one !== acceptRouters);
-    file.setValues(stanza, 'up', on && at === 0 ? [...others, acceptRouters] : others);
+    const others = file.values(stanza, 'up').filter((command) => command !== acceptRaCommand);
+    file.setValues(stanza, 'up', on && at === 0 ? [...others, acceptRaCommand] : others);
   }
 }
 
@@ -267,7 +270,7 @@ function setFamily(
     file.setValues(stanza, 'gateway', gateway && addressed ? [gateway] : []);
   if (comments !== undefined) file.setComments(stanza, withoutContinuation(comments ?? ''));
   const isEmpty = file.options(stanza).length === 0 && file.comments(stanza) === '';
-  if (family === 'inet6' && method === 'manual' && isEmpty && others.some((one) => one.family === 'inet'))
+  if (family === 'inet6' && method === 'manual' && isEmpty && others.some((other) => other.family === 'inet'))
     file.removeIface(stanza);
 }
 
@@ -294,7 +297,7 @@ function setVlanAware(file: InterfacesFile, iface: string, fields: Values): void
   const { bridge_vlan_aware: aware, bridge_vids: vids } = fields;
   if (aware === undefined) return;
   setOption(file, iface, 'bridge-vlan-aware', aware ? 'yes' : '');
-  const present = definitionsIn(file).find((one) => one.iface === iface)?.bridge_vids;
+  const present = definitionsIn(file).find((definition) => definition.iface === iface)?.bridge_vids;
   if (!aware) setOption(file, iface, 'bridge-vids', '');
   else if (!vids && present === undefined) setOption(file, iface, 'bridge-vids', '2-4094');
 }
@@ -302,7 +305,8 @@ function setVlanAware(file: InterfacesFile, iface: string, fields: Values): void
 /** Writes `ovs_options`, which also holds the port's VLAN tag. */
 function setOvsOptions(file: InterfacesFile, iface: string, fields: Values): void {
   if (fields.ovs_tag === undefined && fields.ovs_options === undefined) return;
-  const present: Partial<InterfaceDefinition> = definitionsIn(file).find((one) => one.iface === iface) ?? {};
+  const present: Partial<InterfaceDefinition> =
+    definitionsIn(file).find((definition) => definition.iface === iface) ?? {};
   const tag = fields.ovs_tag === undefined ? present.ovs_tag : fields.ovs_tag;
   const others = fields.ovs_options === undefined ? present.ovs_options : fields.ovs_options;
   const words = [...(tag ? [`tag=${tag}`] : []), ...(others ? [others] : [])];
@@ -324,8 +328,8 @@ function definePorts(file: InterfacesFile, bridge: string): void {
     setOption(file, port, 'ovs_bridge', bridge);
     file.setAuto(port, true);
   }
-  const left = all.filter((one) => one.type === 'OVSPort' && one.ovs_bridge === bridge);
-  for (const { iface } of left.filter((one) => !ports.includes(one.iface))) {
+  const left = all.filter((definition) => definition.type === 'OVSPort' && definition.ovs_bridge === bridge);
+  for (const { iface } of left.filter((definition) => !ports.includes(definition.iface))) {
     setOption(file, iface, 'ovs_type', '');
     setOption(file, iface, 'ovs_bridge', '');
   }
@@ -339,6 +343,6 @@ function joinBridge(
   bridge: string | undefined,
 ): void {
   if (bridge === undefined || !type.startsWith('OVS')) return;
-  const ports = portsOf(definitionsIn(file).find((one) => one.iface === bridge)?.ovs_ports);
+  const ports = portsOf(definitionsIn(file).find((definition) => definition.iface === bridge)?.ovs_ports);
   if (!ports.includes(iface)) setOption(file, bridge, 'ovs_ports', [...ports, iface].join(' '));
 }

@@ -67,13 +67,13 @@ async function portVlans(): Promise<Map<string, Pick<TapSettings, 'tag' | 'trunk
 
 /** The inverse of `portVlanCommands`. */
 export function vlanSettings(vlans: PortVlans['vlans']): Pick<TapSettings, 'tag' | 'trunks'> {
-  const own = vlans.find(({ flags = [] }) => flags.includes('PVID'))?.vlan ?? 1;
+  const pvid = vlans.find(({ flags = [] }) => flags.includes('PVID'))?.vlan ?? 1;
   const tagged = vlans
     .filter(({ flags = [] }) => !flags.includes('Egress Untagged'))
     .map(({ vlan, vlanEnd = vlan }) => (vlanEnd === vlan ? String(vlan) : `${vlan}-${vlanEnd}`));
   const trunks = tagged.join(';');
   return {
-    ...(own === 1 ? {} : { tag: own }),
+    ...(pvid === 1 ? {} : { tag: pvid }),
     ...(trunks === '' || trunks === '2-4094' ? {} : { trunks }),
   };
 }

@@ -38,7 +38,7 @@ export function ifupdown2Setting(name: string): string | undefined {
 }
 
 /** Throws RyokanError 'unsupported' with the reason if the network is read-only. */
-export function demandChangeable(): void {
+export function assertNetworkEditable(): void {
   const reason = readOnlyReason();
   if (reason) throw new RyokanError('unsupported', reason);
 }
@@ -72,12 +72,12 @@ export function otherManager(): NetworkManager | undefined {
  * Returns true if a manager's state file for a physical interface matches `pattern`. The files are named by
  * interface index. Guest and loopback interfaces are ignored.
  */
-const manages = (folder: string, sign: RegExp): boolean => {
+const manages = (folder: string, pattern: RegExp): boolean => {
   const physical = filesIn('/sys/class/net')
-    .filter((name) => existsSync(`/sys/class/net/${name}/device`) || isCable(name))
+    .filter((name) => existsSync(`/sys/class/net/${name}/device`) || isNodeVeth(name))
     .map((name) => attribute(name, 'ifindex'));
   return filesIn(folder).some(
-    (name) => physical.includes(name) && sign.test(readTextIfPresent(join(folder, name)) ?? ''),
+    (name) => physical.includes(name) && pattern.test(readTextIfPresent(join(folder, name)) ?? ''),
   );
 };
 
@@ -91,7 +91,7 @@ const attribute = (name: string, key: string): string | undefined =>
  * Returns true for a veth that belongs to the node rather than a guest, such as the only interface of a node
  * running in a container.
  */
-const isCable = (name: string): boolean =>
+const isNodeVeth = (name: string): boolean =>
   !/^(vet|fw|ifb|dummy|ovs-)/.test(name) &&
   attribute(name, 'type') === ethernet &&
   !attribute(name, 'uevent')?.includes('DEVTYPE=') &&

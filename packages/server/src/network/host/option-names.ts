@@ -33,13 +33,13 @@ xfrm-physdev
     .split(/\s+/),
 );
 /** Stanza keywords are included because a mistyped one is parsed as an option. */
-const beginnings = ['iface', 'auto'];
+const stanzaKeywords = ['iface', 'auto'];
 
 /**
  * Suggests the option that `key` is probably a typo of. Returns undefined for known options and for those
  * without a close match, such as options for custom scripts.
  */
-export function meantOption(key: string): string | undefined {
+export function suggestInterfaceOption(key: string): string | undefined {
   const name = key.replaceAll('_', '-');
-  return known.has(name) ? undefined : nearest(name, [...known, ...beginnings], 1)[0];
+  return known.has(name) ? undefined : nearest(name, [...known, ...stanzaKeywords], 1)[0];
 }

@@ -11,7 +11,7 @@ import { connectedGuests } from './guest-ports.ts';
 import { hasProgram, ifupdown2Setting } from './manager.ts';
 import { pendingManagerChange } from './migration/migration.ts';
 import { isError, type NetworkProblem, networkProblems } from './problems.ts';
-import { syntaxComplaint } from './syntax.ts';
+import { checkInterfacesSyntax } from './syntax.ts';
 
 export interface HostNetwork {
   readonly links: readonly NetworkInterface[];
@@ -48,7 +48,8 @@ export async function problemsOf(
   const bridges = before.filter(({ type }) => /^(OVSB|b)ridge$/.test(type)).map(({ iface }) => iface);
   const file = draft === undefined ? interfacesPath() : draftPath();
   const unknownLines = InterfacesFile.parse(draft ?? current).problems;
-  const complaint = unknownLines.length > 0 ? undefined : await syntaxComplaint(file, draft ?? current);
+  const syntaxError =
+    unknownLines.length > 0 ? undefined : await checkInterfacesSyntax(file, draft ?? current);
   const found = networkProblems(definitions, {
     file,
     unknownLines,
@@ -59,15 +60,18 @@ export async function problemsOf(
       .map(({ name }) => name),
     guestBridges: bridges.filter((name) => connectedGuests(name).length > 0),
     clusterAddress: addressesOf(before).includes(clusterAddress ?? '') ? clusterAddress : undefined,
-    hadGateway: before.some((one) => (one.gateway ?? one.gateway6) !== undefined || one.method === 'dhcp'),
+    hadGateway: before.some(
+      (definition) =>
+        (definition.gateway ?? definition.gateway6) !== undefined || definition.method === 'dhcp',
+    ),
     hasDhcpClient: hasProgram('dhclient'),
     hasOpenVSwitch: hasProgram('ovs-vsctl'),
     manyVlanAware: ifupdown2Setting('multiple_vlan_aware_bridge_support') === '1',
   });
-  const all = complaint ? [...found, { severity: 'error' as const, text: complaint }] : found;
+  const all = syntaxError ? [...found, { severity: 'error' as const, text: syntaxError }] : found;
   // Without a draft, drop the other warnings, because they describe the effects of a change.
   return draft === undefined
-    ? all.filter((one) => isError(one) || one.text.id === 'network.unknownOption')
+    ? all.filter((problem) => isError(problem) || problem.text.id === 'network.unknownOption')
     : all;
 }
 

@@ -6,7 +6,7 @@ import { isIpv4 } from '@ryokan/api/schema/formats.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { type AddressRange, parseAddress } from '../firewall/address.ts';
 import { type InterfaceDefinition, portsOf } from './definition.ts';
-import { meantOption } from './option-names.ts';
+import { suggestInterfaceOption } from './option-names.ts';
 
 export interface NetworkProblem {
   /** An error prevents the config from being applied. */
@@ -55,49 +55,49 @@ export function networkProblems(
         'network.unknownLine',
       )`Line ${line} of ${facts.file} cannot be parsed: '${text}'. Correct the file on the node.`,
     );
-  const byName = new Map(all.map((one) => [one.iface, one]));
+  const byName = new Map(all.map((definition) => [definition.iface, definition]));
   const known = new Set([...facts.present, ...byName.keys()]);
   portProblems(all, byName, known, report);
-  for (const one of all) {
-    mtuProblems(one, byName, report);
-    addressProblems(one, report);
-    optionProblems(one, report);
+  for (const definition of all) {
+    mtuProblems(definition, byName, report);
+    addressProblems(definition, report);
+    optionProblems(definition, report);
   }
   vlanProblems(all, known, facts, report);
-  const onSwitch = all.find(({ type }) => type.startsWith('OVS'));
-  if (onSwitch && !facts.hasOpenVSwitch)
+  const ovsInterface = all.find(({ type }) => type.startsWith('OVS'));
+  if (ovsInterface && !facts.hasOpenVSwitch)
     report(
       'error',
       msg(
         'network.noOpenVSwitch',
-      )`${onSwitch.iface} requires Open vSwitch, which is not installed. Run 'apt install openvswitch-switch' on the node.`,
-      onSwitch.iface,
+      )`${ovsInterface.iface} requires Open vSwitch, which is not installed. Run 'apt install openvswitch-switch' on the node.`,
+      ovsInterface.iface,
     );
-  reachProblems(all, facts, report);
+  reachabilityProblems(all, facts, report);
   return problems;
 }
 
 function optionProblems({ iface, options = [], options6 = [] }: InterfaceDefinition, report: Report): void {
   for (const line of [...options, ...options6]) {
     const key = line.split(' ')[0] ?? '';
-    const meant = meantOption(key);
-    if (meant !== undefined)
+    const suggestion = suggestInterfaceOption(key);
+    if (suggestion !== undefined)
       report(
         'warning',
         msg(
           'network.unknownOption',
-        )`${iface}: ifupdown2 ignores the unknown option '${key}'. Did you mean '${meant}'?`,
+        )`${iface}: ifupdown2 ignores the unknown option '${key}'. Did you mean '${suggestion}'?`,
         iface,
       );
   }
 }
 
 /** Returns the member ports of a bridge or bond. */
-const partsOf = (one: InterfaceDefinition): string[] => [
-  ...portsOf(one.bridge_ports),
-  ...portsOf(one.slaves),
-  ...portsOf(one.ovs_bonds),
-  ...(one.type === 'OVSBridge' ? portsOf(one.ovs_ports) : []),
+const partsOf = (definition: InterfaceDefinition): string[] => [
+  ...portsOf(definition.bridge_ports),
+  ...portsOf(definition.slaves),
+  ...portsOf(definition.ovs_bonds),
+  ...(definition.type === 'OVSBridge' ? portsOf(definition.ovs_ports) : []),
 ];
 
 function portProblems(
@@ -141,40 +141,47 @@ function portProblems(
   }
 }
 
-const dhcpOf = (one: InterfaceDefinition): string | undefined =>
-  [one.method, one.method6].find((method) => method === 'dhcp');
+const dhcpOf = (definition: InterfaceDefinition): string | undefined =>
+  [definition.method, definition.method6].find((method) => method === 'dhcp');
 
 const defaultMtu = 1500;
 
 /** Reports an interface whose MTU exceeds that of an underlying interface. */
 function mtuProblems(
-  one: InterfaceDefinition,
+  definition: InterfaceDefinition,
   byName: ReadonlyMap<string, InterfaceDefinition>,
   report: Report,
 ): void {
-  const below = [...partsOf(one), ...(one['vlan-raw-device'] ? [one['vlan-raw-device']] : [])];
+  const below = [
+    ...partsOf(definition),
+    ...(definition['vlan-raw-device'] ? [definition['vlan-raw-device']] : []),
+  ];
   for (const name of below) {
     const lower = byName.get(name)?.mtu ?? defaultMtu;
     // A bond sets its own MTU on its ports.
-    if (one.mtu === undefined || one.mtu <= lower || one.type === 'bond') continue;
+    if (definition.mtu === undefined || definition.mtu <= lower || definition.type === 'bond') continue;
     report(
       'error',
       msg(
         'network.mtuMismatch',
-      )`${one.iface} has MTU ${one.mtu}, but ${name} below it only ${lower}. Set the MTU of ${name} first.`,
-      one.iface,
+      )`${definition.iface} has MTU ${definition.mtu}, but ${name} below it only ${lower}. Set the MTU of ${name} first.`,
+      definition.iface,
     );
   }
 }
 
-function addressProblems(one: InterfaceDefinition, report: Report): void {
+function addressProblems(definition: InterfaceDefinition, report: Report): void {
   for (const [cidr, gateway] of [
-    [one.cidr, one.gateway],
-    [one.cidr6, one.gateway6],
+    [definition.cidr, definition.gateway],
+    [definition.cidr6, definition.gateway6],
   ] as const) {
     const network = cidr === undefined ? undefined : parseAddress(cidr);
     if (cidr !== undefined && !network)
-      report('error', msg('network.badAddress')`${one.iface}: '${cidr}' is not an address.`, one.iface);
+      report(
+        'error',
+        msg('network.badAddress')`${definition.iface}: '${cidr}' is not an address.`,
+        definition.iface,
+      );
     const target = gateway === undefined ? undefined : parseAddress(gateway);
     if (gateway === undefined || !network) continue;
     if (!target || (!contains(network, target) && !isLinkLocal(gateway)))
@@ -182,8 +189,8 @@ function addressProblems(one: InterfaceDefinition, report: Report): void {
         'error',
         msg(
           'network.gatewayOutside',
-        )`${one.iface}: the gateway ${gateway} is not in the network of ${cidr ?? ''}.`,
-        one.iface,
+        )`${definition.iface}: the gateway ${gateway} is not in the network of ${cidr ?? ''}.`,
+        definition.iface,
       );
     const own = parseAddress(cidr?.split('/')[0] ?? '');
     if (target && own?.first === target.first)
@@ -191,31 +198,31 @@ function addressProblems(one: InterfaceDefinition, report: Report): void {
         'error',
         msg(
           'network.gatewaySelf',
-        )`${one.iface}: the gateway ${gateway} is the address of the interface itself.`,
-        one.iface,
+        )`${definition.iface}: the gateway ${gateway} is the address of the interface itself.`,
+        definition.iface,
       );
     if (cidr !== undefined && isNetworkAddress(cidr, network))
       report(
         'error',
         msg(
           'network.addressOfNetwork',
-        )`${one.iface}: ${cidr} is the network or broadcast address, not that of a host.`,
-        one.iface,
+        )`${definition.iface}: ${cidr} is the network or broadcast address, not that of a host.`,
+        definition.iface,
       );
   }
-  if (one.method === 'dhcp' && one.cidr6 !== undefined)
+  if (definition.method === 'dhcp' && definition.cidr6 !== undefined)
     report(
       'error',
       msg(
         'network.dhcpWithIpv6',
-      )`${one.iface}: ifupdown2 cannot combine an IPv4 address from DHCP with a fixed IPv6 address. Set a fixed IPv4 address, or get the IPv6 address from the router.`,
-      one.iface,
+      )`${definition.iface}: ifupdown2 cannot combine an IPv4 address from DHCP with a fixed IPv6 address. Set a fixed IPv4 address, or get the IPv6 address from the router.`,
+      definition.iface,
     );
-  if (one.type === 'bridge' && !one.autostart)
+  if (definition.type === 'bridge' && !definition.autostart)
     report(
       'warning',
-      msg('network.notAuto')`${one.iface} does not start automatically. Applying does not change it.`,
-      one.iface,
+      msg('network.notAuto')`${definition.iface} does not start automatically. Applying does not change it.`,
+      definition.iface,
     );
 }
 
@@ -238,36 +245,36 @@ function vlanProblems(
   report: Report,
 ): void {
   const taken = new Map<string, string>();
-  for (const one of all.filter(({ type }) => type === 'vlan')) {
-    const device = one['vlan-raw-device'] ?? '';
-    const key = `${device}.${one['vlan-id'] ?? ''}`;
+  for (const vlan of all.filter(({ type }) => type === 'vlan')) {
+    const device = vlan['vlan-raw-device'] ?? '';
+    const key = `${device}.${vlan['vlan-id'] ?? ''}`;
     const other = taken.get(key);
     if (other !== undefined)
       report(
         'error',
         msg(
           'network.vlanTwice',
-        )`VLAN ${one['vlan-id'] ?? ''} of ${device} is used by both ${other} and ${one.iface}.`,
-        one.iface,
+        )`VLAN ${vlan['vlan-id'] ?? ''} of ${device} is used by both ${other} and ${vlan.iface}.`,
+        vlan.iface,
       );
-    taken.set(key, one.iface);
-    const id = one['vlan-id'] ?? 0;
+    taken.set(key, vlan.iface);
+    const id = vlan['vlan-id'] ?? 0;
     if (id < 1 || id > 4094)
       report(
         'error',
-        msg('network.badVlanId')`${one.iface}: ${id} is not a VLAN ID. VLAN IDs are 1 to 4094.`,
-        one.iface,
+        msg('network.badVlanId')`${vlan.iface}: ${id} is not a VLAN ID. VLAN IDs are 1 to 4094.`,
+        vlan.iface,
       );
     if (!known.has(device))
       report(
         'error',
         msg(
           'network.vlanDeviceMissing',
-        )`${one.iface} is a VLAN of ${device}, which does not exist on this node.`,
-        one.iface,
+        )`${vlan.iface} is a VLAN of ${device}, which does not exist on this node.`,
+        vlan.iface,
       );
   }
-  const aware = all.filter((one) => one.type === 'bridge' && one.bridge_vlan_aware);
+  const aware = all.filter((definition) => definition.type === 'bridge' && definition.bridge_vlan_aware);
   if (aware.length > 1 && !facts.manyVlanAware)
     report(
       'error',
@@ -282,12 +289,20 @@ function vlanProblems(
  * Reports changes that would make the node unreachable for users or cluster peers, or would disconnect
  * guests.
  */
-function reachProblems(all: readonly InterfaceDefinition[], facts: NodeNetworkFacts, report: Report): void {
-  const addresses = all.flatMap(({ cidr, cidr6 }) => [cidr, cidr6]).filter((one) => one !== undefined);
-  const automatic = all.some((one) => dhcpOf(one) !== undefined || one.method6 === 'auto');
+function reachabilityProblems(
+  all: readonly InterfaceDefinition[],
+  facts: NodeNetworkFacts,
+  report: Report,
+): void {
+  const addresses = all
+    .flatMap(({ cidr, cidr6 }) => [cidr, cidr6])
+    .filter((address) => address !== undefined);
+  const automatic = all.some(
+    (definition) => dhcpOf(definition) !== undefined || definition.method6 === 'auto',
+  );
   if (addresses.length === 0 && !automatic)
     report('error', msg('network.noAddress')`No interface has an address. The node would not be reachable.`);
-  const byDhcp = all.find((one) => dhcpOf(one) !== undefined);
+  const byDhcp = all.find((definition) => dhcpOf(definition) !== undefined);
   if (byDhcp && !facts.hasDhcpClient)
     report(
       'error',
@@ -296,21 +311,25 @@ function reachProblems(all: readonly InterfaceDefinition[], facts: NodeNetworkFa
       )`${byDhcp.iface} would not get an address from DHCP, because the package isc-dhcp-client is not installed. Run 'apt install isc-dhcp-client' on the node.`,
       byDhcp.iface,
     );
-  const twice = addresses.find((one, at) => addresses.indexOf(one) !== at);
-  if (twice !== undefined)
-    report('error', msg('network.addressTwice')`The address ${twice} is used by two interfaces.`);
+  const duplicate = addresses.find((address, at) => addresses.indexOf(address) !== at);
+  if (duplicate !== undefined)
+    report('error', msg('network.addressTwice')`The address ${duplicate} is used by two interfaces.`);
   for (const field of ['gateway', 'gateway6'] as const) {
-    const with_ = all.filter((one) => one[field] !== undefined);
-    if (with_.length > 1)
+    const withGateway = all.filter((definition) => definition[field] !== undefined);
+    if (withGateway.length > 1)
       report(
         'error',
         msg(
           'network.gatewayTwice',
-        )`Default gateway already exists on interface '${with_[0]?.iface ?? ''}'. ${with_[1]?.iface ?? ''} cannot have one as well.`,
-        with_[1]?.iface,
+        )`Default gateway already exists on interface '${withGateway[0]?.iface ?? ''}'. ${withGateway[1]?.iface ?? ''} cannot have one as well.`,
+        withGateway[1]?.iface,
       );
   }
-  if (facts.hadGateway && !automatic && all.every((one) => (one.gateway ?? one.gateway6) === undefined))
+  if (
+    facts.hadGateway &&
+    !automatic &&
+    all.every((definition) => (definition.gateway ?? definition.gateway6) === undefined)
+  )
     report(
       'warning',
       msg(
@@ -321,7 +340,7 @@ function reachProblems(all: readonly InterfaceDefinition[], facts: NodeNetworkFa
   if (
     clusterAddress !== undefined &&
     !automatic &&
-    !addresses.some((one) => one.split('/')[0] === clusterAddress)
+    !addresses.some((address) => address.split('/')[0] === clusterAddress)
   )
     report(
       'error',
@@ -330,7 +349,7 @@ function reachProblems(all: readonly InterfaceDefinition[], facts: NodeNetworkFa
       )`The other cluster nodes connect to this node at ${clusterAddress}, but no interface would have this address anymore.`,
     );
   const bridges = new Set(all.map(({ iface }) => iface));
-  for (const bridge of facts.guestBridges.filter((one) => !bridges.has(one)))
+  for (const bridge of facts.guestBridges.filter((name) => !bridges.has(name)))
     report(
       'error',
       msg('network.bridgeInUse')`Running guests are connected to ${bridge}, which would be removed.`,

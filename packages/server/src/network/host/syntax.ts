@@ -3,7 +3,7 @@ import { msg, type Text } from '@ryokan/api/text.ts';
 import { run } from '../../host/process/exec.ts';
 
 /** Exit code of ifupdown2 when another instance is running. */
-export const busy = 89;
+export const ifupdownBusyExitCode = 89;
 
 let last: { readonly text: string; readonly complaint: Text | undefined } | undefined;
 
@@ -12,11 +12,14 @@ let last: { readonly text: string; readonly complaint: Text | undefined } | unde
  * the result for the last `text` is cached. Warnings are ignored, because even the common `bridge-ports none`
  * causes one.
  */
-export async function syntaxComplaint(path: string, text: string): Promise<Text | undefined> {
+export async function checkInterfacesSyntax(path: string, text: string): Promise<Text | undefined> {
   if (last?.text === text) return last.complaint;
   const command = ['--all', '--syntax-check', '--interfaces', path];
-  const { stderr, code } = await run('ifup', command, { timeout: 60_000, okCodes: [0, 1, busy] });
-  if (code === busy) return undefined;
+  const { stderr, code } = await run('ifup', command, {
+    timeout: 60_000,
+    okCodes: [0, 1, ifupdownBusyExitCode],
+  });
+  if (code === ifupdownBusyExitCode) return undefined;
   const errors = [...stderr.matchAll(/^error: *(.+)/gm)].map(([, line = '']) => line);
   const complaint =
     errors.length === 0

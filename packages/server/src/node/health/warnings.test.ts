@@ -4,7 +4,7 @@ import { Series } from '../../metrics/series.ts';
 import { storageWarnings, storeWarnings } from './warnings.ts';
 
 const day = 24 * 3600;
-const well: MemberState = {
+const healthy: MemberState = {
   id: '1',
   version: '3.4.23',
   leader: '1',
@@ -19,7 +19,7 @@ const well: MemberState = {
   certificateExpiry: Date.now() / 1000 + 400 * day,
 };
 const warningsOf = (state: Partial<MemberState>) =>
-  storeWarnings({ name: 'pve1', url: 'https://10.0.0.1:2379', state: { ...well, ...state } }).map(
+  storeWarnings({ name: 'pve1', url: 'https://10.0.0.1:2379', state: { ...healthy, ...state } }).map(
     ({ id, severity }) => `${id} ${severity}`,
   );
 

@@ -6,7 +6,7 @@ import { type AnyText, msg, type TextsByProperty, withTexts } from '@ryokan/api/
 import type { DaemonServices } from '../../api/daemon-services.ts';
 import type { MemberHealth } from '../../cluster/etcd/health.ts';
 import { type UseToReview, usesToReview } from '../../guests/legacy-approvals.ts';
-import { littleSpace, type NodeSpace } from '../../host/space-reserve.ts';
+import { lowSpaceBytes, type NodeSpace } from '../../host/space-reserve.ts';
 import { unexpectedErrors } from '../../host/unexpected-errors.ts';
 import { isBridge } from '../../network/bridge.ts';
 import { type FirewallState, firewallState } from '../../network/firewall/guard.ts';
@@ -60,17 +60,17 @@ export async function nodeWarningsOf(services: DaemonServices): Promise<NodeWarn
     ...reviews,
     ...spaceWarnings(services.space(), services.paths.root),
     ...storageWarnings(services),
-    ...storeWarnings(services.care.current.find(({ name }) => name === services.settings.node)),
-    ...haWarnings(services.ha.env.protection.obstacle),
+    ...storeWarnings(services.etcdMaintenance.current.find(({ name }) => name === services.settings.node)),
+    ...haWarnings(services.ha.env.protection.blockingReason),
     ...unexpectedWarnings(),
     ...firewallWarnings(firewallState(services.paths)),
   ];
 }
 
-const haWarnings = (obstacle: AnyText | undefined): NodeWarning[] =>
-  obstacle === undefined
+const haWarnings = (blockingReason: AnyText | undefined): NodeWarning[] =>
+  blockingReason === undefined
     ? []
-    : [warning('ha', 'warning', msg('node.noHa')`HA guests cannot run on this node: ${obstacle}`)];
+    : [warning('ha', 'warning', msg('node.noHa')`HA guests cannot run on this node: ${blockingReason}`)];
 
 function spaceWarnings({ free, onReserve }: NodeSpace, folder: string): NodeWarning[] {
   if (onReserve) {
@@ -79,7 +79,7 @@ function spaceWarnings({ free, onReserve }: NodeSpace, folder: string): NodeWarn
     )`The file system of ${folder} is full (${readableSize(free)} free). Guests whose disks grow are paused, and changes may fail. Delete ISO images, templates or unused disks, or enlarge the file system.`;
     return [warning('disk-full', 'danger', text)];
   }
-  if (free >= littleSpace) return [];
+  if (free >= lowSpaceBytes) return [];
   const text = msg(
     'node.diskNearlyFull',
   )`The file system of ${folder} has only ${readableSize(free)} free. Delete ISO images, templates or unused disks, or enlarge the file system.`;
@@ -130,7 +130,7 @@ function metadataWarning(
 }
 
 /** Fsync latency in ms above which a warning is shown. This is one tenth of the etcd election timeout. */
-const slowWrites = 100;
+const slowFsyncMs = 100;
 const monthSeconds = 30 * 24 * 3600;
 
 /** Returns warnings about this node's etcd member. */
@@ -138,7 +138,7 @@ export function storeWarnings(member: MemberHealth | undefined): NodeWarning[] {
   if (!member?.state) return [];
   const { fsync = 0, used, quota, certificateExpiry = Number.POSITIVE_INFINITY } = member.state;
   const warnings: NodeWarning[] = [];
-  if (fsync > slowWrites) {
+  if (fsync > slowFsyncMs) {
     const text = msg(
       'node.slowClusterDisk',
     )`The disk of the configuration store is slow: writes take up to ${Math.round(fsync)} ms. Above 1000 ms the cluster refuses changes. Move the data folder to an SSD that guests do not use.`;

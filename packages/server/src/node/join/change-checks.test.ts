@@ -1,6 +1,6 @@
 import { createServer } from 'node:net';
 import { expect, test } from 'vitest';
-import { checkLink, demandPossible } from './change-checks.ts';
+import { assertChecksPassed, checkLink } from './change-checks.ts';
 
 const textOf = async (...args: Parameters<typeof checkLink>) => {
   const { state, text } = await checkLink(...args);
@@ -20,7 +20,7 @@ test('reports an etcd port that is in use before anything changes', async () => 
   const port = typeof address === 'object' && address ? address.port : 0;
   const found = await checkLink('127.0.0.1', '0.0.0.0', [port]);
   expect(found.state).toBe('error');
-  expect(() => demandPossible([found])).toThrow(`Nothing was changed. Address: port ${port}`);
+  expect(() => assertChecksPassed([found])).toThrow(`Nothing was changed. Address: port ${port}`);
   await new Promise((resolve) => server.close(resolve));
   expect((await checkLink('127.0.0.1', '0.0.0.0', [port])).state).toBe('ok');
 });

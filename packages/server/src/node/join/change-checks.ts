@@ -14,12 +14,12 @@ import {
 import type { Self } from '../../cluster/membership.ts';
 import { isOwnAddress } from '../../cluster/pki/cluster-certificates.ts';
 import { quorumLoss } from '../../cluster/quorum.ts';
-import { askNode } from '../../cluster/rpc/node-request.ts';
+import { requestNode } from '../../cluster/rpc/node-request.ts';
 import { guestPrefix, parseGuestPath } from '../../guests/core/guest-store.ts';
 import type { Services } from '../../guests/core/services.ts';
 import { errorCode } from '../../host/files.ts';
 import type { NodeAddress } from '../../host/net/peer-https-agent.ts';
-import { reach } from './port-probe.ts';
+import { probePort } from './port-probe.ts';
 import {
   type Check,
   check,
@@ -27,20 +27,20 @@ import {
   checkDisk,
   checkMember,
   checkOwnName,
-  sentences,
+  joinMessages,
 } from './preflight.ts';
 
 type Report = (result: Check) => void;
 type Parts = Pick<Services, 'membership' | 'settings' | 'paths' | 'store' | 'storage'>;
 
 /** Throws 'state' if any of the checks reported an error. */
-export function demandPossible(checks: readonly Check[]): void {
+export function assertChecksPassed(checks: readonly Check[]): void {
   const failed = checks.filter(({ state }) => state === 'error').map(({ text }) => text);
   if (failed.length > 0)
-    throw new RyokanError('state', msg('preflight.blocked')`Nothing was changed. ${sentences(failed)}`);
+    throw new RyokanError('state', msg('preflight.blocked')`Nothing was changed. ${joinMessages(failed)}`);
 }
 
-export async function checkFounding(
+export async function checkClusterCreation(
   { membership, settings, paths }: Pick<Parts, 'membership' | 'settings' | 'paths'>,
   self: Self,
   report: Report,
@@ -109,7 +109,7 @@ async function checkEtcd(): Promise<Check> {
  * Checks that a node can leave the cluster. `how` is 'left' if the node takes its guests with it, or
  * 'removed' if the other nodes remove it and keep its guest configs.
  */
-export async function checkDeparture(
+export async function checkNodeRemoval(
   parts: Parts,
   { name, how }: { readonly name: string; readonly how: 'removed' | 'left' },
   report: Report,
@@ -121,13 +121,13 @@ export async function checkDeparture(
   if (loss?.text) report(check('error', loss.text));
   const voters = votersOf(members);
   const rest = [...allMembers(members)].filter(([other]) => other !== name && other !== settings.node);
-  const answers = rest.map(async ([other, member]) => {
+  const memberChecks = rest.map(async ([other, member]) => {
     const reached = await checkMember(other, addressesOf(member), voters.includes(other));
     // An unreachable member is only a warning. It learns of the change when it comes back.
     if (reached.state === 'error') return [check('warning', reached.text)];
     return member.port === 0 ? [reached] : [reached, ...(await clockOf(member))];
   });
-  for (const results of await Promise.all(answers)) for (const result of results) report(result);
+  for (const results of await Promise.all(memberChecks)) for (const result of results) report(result);
   if (how === 'removed') for (const result of await checkRemoved(parts, members, name)) report(result);
   else for (const result of await checkGuestsThatLeave(parts)) report(result);
   report(checkRemainingVotes(members, name));
@@ -140,8 +140,8 @@ export async function checkDeparture(
 async function clockOf(member: NodeAddress): Promise<Check[]> {
   const sent = Date.now();
   const url = `/api2/json/cluster/config/former?authority=${'0'.repeat(64)}`;
-  const answer = await askNode(member, { method: 'GET', url, timeout: 3000 }).catch(() => undefined);
-  const time = Date.parse(answer?.headers.date ?? '');
+  const response = await requestNode(member, { method: 'GET', url, timeout: 3000 }).catch(() => undefined);
+  const time = Date.parse(response?.headers.date ?? '');
   return Number.isNaN(time) ? [] : [checkClock(time, sent, Date.now(), 999)];
 }
 
@@ -149,7 +149,7 @@ async function checkRemoved({ store }: Parts, members: Members, name: string): P
   const node = members.nodes[name];
   if (!node) return [];
   const found: Check[] = [];
-  const times = await Promise.all(addressesOf(node).map((address) => reach(address, node.port, true)));
+  const times = await Promise.all(addressesOf(node).map((address) => probePort(address, node.port, true)));
   if (times.some((time) => time !== undefined))
     found.push(
       check(

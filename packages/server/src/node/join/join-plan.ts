@@ -99,14 +99,14 @@ function planGuests({ node, own, cluster, isRunning }: PlanParts, blockers: Text
   const renames = new Map<number, number>();
   const taken = new Set([...usedVmids(cluster as ConfigStore), ...usedVmids(own as ConfigStore)]);
   for (const vmid of usedVmids(own as ConfigStore)) {
-    const there = guestOwner(cluster as ConfigStore, vmid);
-    if (!there || there.node === node) continue;
+    const inCluster = guestOwner(cluster as ConfigStore, vmid);
+    if (!inCluster || inCluster.node === node) continue;
     const name = nameOfGuest(own, vmid);
     if (isRunning(vmid)) {
       blockers.push(
         msg(
           'join.runningGuest',
-        )`VMID ${vmid} (${name}) is in use on node '${there.node}', and the guest on this node is running: shut it down, so that it can get another VMID`,
+        )`VMID ${vmid} (${name}) is in use on node '${inCluster.node}', and the guest on this node is running: shut it down, so that it can get another VMID`,
       );
       continue;
     }
@@ -117,7 +117,7 @@ function planGuests({ node, own, cluster, isRunning }: PlanParts, blockers: Text
     conflicts.push(
       msg(
         'join.guest',
-      )`VMID ${vmid} (${name}) is in use on node '${there.node}': the guest on this node gets VMID ${free}`,
+      )`VMID ${vmid} (${name}) is in use on node '${inCluster.node}': the guest on this node gets VMID ${free}`,
     );
   }
   return renames;
@@ -130,30 +130,30 @@ function nameOfGuest(own: Documents, vmid: number): string {
 }
 
 /** Properties that describe how a storage is used rather than where it is located. */
-const usage = new Set([
+const usageKeys = new Set([
   ...['bwlimit', 'content', 'content-dirs', 'disable', 'format', 'maxfiles', 'nodes', 'preallocation'],
   ...['prune-backups', 'shared', 'max-protected-backups', 'mkdir', 'create-base-path', 'create-subdirs'],
 ]);
 
-function placeOf({ type, properties }: StorageConfig): string {
-  const place = Object.entries(properties).filter(([key]) => !usage.has(key));
-  return JSON.stringify([type, place.sort(([a], [b]) => (a < b ? -1 : 1))]);
+function locationKeyOf({ type, properties }: StorageConfig): string {
+  const location = Object.entries(properties).filter(([key]) => !usageKeys.has(key));
+  return JSON.stringify([type, location.sort(([a], [b]) => (a < b ? -1 : 1))]);
 }
 
 function planStorages({ node, own, cluster }: PlanParts, conflicts: Text[]): Map<string, string> {
-  const theirs = new Map(storagesOf(cluster).map((one) => [one.storage, one]));
+  const theirs = new Map(storagesOf(cluster).map((config) => [config.storage, config]));
   const mine = storagesOf(own);
   const names = new Set([...theirs.keys(), ...mine.map(({ storage }) => storage)]);
   const renames = new Map<string, string>();
-  for (const one of mine) {
-    const there = theirs.get(one.storage);
-    if (!there || placeOf(there) === placeOf(one)) continue;
-    const name = freeName(one.storage, node, names);
-    renames.set(one.storage, name);
+  for (const ownStorage of mine) {
+    const inCluster = theirs.get(ownStorage.storage);
+    if (!inCluster || locationKeyOf(inCluster) === locationKeyOf(ownStorage)) continue;
+    const name = freeName(ownStorage.storage, node, names);
+    renames.set(ownStorage.storage, name);
     conflicts.push(
       msg(
         'join.storage',
-      )`The cluster has a different storage '${one.storage}': that of this node is renamed to '${name}'`,
+      )`The cluster has a different storage '${ownStorage.storage}': that of this node is renamed to '${name}'`,
     );
   }
   return renames;
@@ -172,12 +172,12 @@ function freeName(name: string, node: string, taken: Set<string>): string {
 
 function planJobs({ node, own, cluster }: PlanParts, conflicts: Text[]): Map<string, string> {
   const jobs = (store: Documents) => parseSections(store.get('jobs.cfg')?.text ?? '');
-  const theirs = new Map(jobs(cluster).map((one) => [one.id, JSON.stringify(one)]));
+  const theirs = new Map(jobs(cluster).map((clusterJob) => [clusterJob.id, JSON.stringify(clusterJob)]));
   const names = new Set([...theirs.keys(), ...jobs(own).map(({ id }) => id)]);
   const renames = new Map<string, string>();
   for (const job of jobs(own)) {
-    const there = theirs.get(job.id);
-    if (there === undefined || there === JSON.stringify(job)) continue;
+    const inCluster = theirs.get(job.id);
+    if (inCluster === undefined || inCluster === JSON.stringify(job)) continue;
     const name = freeName(job.id, node, names);
     renames.set(job.id, name);
     conflicts.push(
@@ -197,8 +197,8 @@ function planGroups(node: string, users: UserConfig, theirs: UserConfig, conflic
   for (const [id, group] of users.groups) {
     // An identical group is not a conflict. A rejoining node still has the groups that it got from this
     // cluster.
-    const there = theirs.groups.get(id);
-    if (!there || sameGroup(group, there)) continue;
+    const inCluster = theirs.groups.get(id);
+    if (!inCluster || sameGroup(group, inCluster)) continue;
     const name = freeName(id, node, names);
     renames.set(id, name);
     conflicts.push(
@@ -208,8 +208,8 @@ function planGroups(node: string, users: UserConfig, theirs: UserConfig, conflic
   return renames;
 }
 
-const sameGroup = (one: Group, other: Group): boolean =>
-  [...one.users].sort().join() === [...other.users].sort().join();
+const sameGroup = (group: Group, other: Group): boolean =>
+  [...group.users].sort().join() === [...other.users].sort().join();
 
 function planRoles(node: string, users: UserConfig, theirs: UserConfig, conflicts: Text[]) {
   const names = new Set([...theirs.roles.keys(), ...users.roles.keys()]);
@@ -241,6 +241,6 @@ function planUsers(users: UserConfig, theirs: UserConfig, conflicts: Text[]): vo
   }
 }
 
-const sameUser = (one: User, other: User | undefined): boolean =>
-  JSON.stringify({ ...one, tokens: [...one.tokens.keys()] }) ===
+const sameUser = (user: User, other: User | undefined): boolean =>
+  JSON.stringify({ ...user, tokens: [...user.tokens.keys()] }) ===
   JSON.stringify({ ...other, tokens: [...(other?.tokens.keys() ?? [])] });

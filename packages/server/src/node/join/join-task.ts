@@ -18,7 +18,7 @@ import { textArg, type UndoTable } from '../../tasks/undo.ts';
 import { checkLink } from './change-checks.ts';
 import { type Documents, type JoinPlan, planJoin, type Renames } from './join-plan.ts';
 import { ownDocuments, sharedDocuments } from './merged-documents.ts';
-import { type Check, checkCluster, checkDisk, checkOwnName, checkVotes, sentences } from './preflight.ts';
+import { type Check, checkCluster, checkDisk, checkOwnName, checkVotes, joinMessages } from './preflight.ts';
 import { renameVolumes } from './rename-volumes.ts';
 
 const withdrawJoin = 'cluster.withdraw-join';
@@ -65,9 +65,9 @@ export async function prepareJoin(
 }
 
 export function documentsOf(documents: readonly { path: string; text: string }[]): Documents {
-  const all = documents.map((one) => ({ ...one, revision: 1 }));
+  const all = documents.map((document) => ({ ...document, revision: 1 }));
   return {
-    get: (path) => all.find((one) => one.path === path),
+    get: (path) => all.find((document) => document.path === path),
     list: (prefix) => all.filter(({ path }) => path.startsWith(prefix)),
   };
 }
@@ -86,7 +86,7 @@ export async function joinCluster(
     else task.log(result.text);
   });
   const failed = checks.filter(({ state }) => state === 'error').map(({ text }) => text);
-  demandResolved([...failed, ...plan.blockers], plan, request.resolve);
+  assertResolved([...failed, ...plan.blockers], plan, request.resolve);
   for (const text of [...plan.conflicts, ...plan.notes]) task.log(text);
 
   const backup = await backUp(paths, 'join');
@@ -101,7 +101,9 @@ export async function joinCluster(
       'join.admitted',
     )`The cluster '${admission.cluster}' has admitted this node; waiting until its members accept it`,
   );
-  await membership.enter(admission.endpoints, (cluster) => bring(services, plan.renames, cluster));
+  await membership.enter(admission.endpoints, (cluster) =>
+    importIntoCluster(services, plan.renames, cluster),
+  );
   task.keep();
   // The node now uses the cluster's users, so its initial password is no longer valid.
   await rm(paths.initialPassword, { force: true });
@@ -109,18 +111,18 @@ export async function joinCluster(
   for (const vmids of plan.renames.vmids) await renameVolumes({ ...services, store }, vmids, task);
 }
 
-function demandResolved(blockers: readonly Text[], plan: JoinPlan, resolve: boolean): void {
+function assertResolved(blockers: readonly Text[], plan: JoinPlan, resolve: boolean): void {
   if (blockers.length > 0)
     throw new RyokanError(
       'state',
-      msg('join.blocked')`This node cannot join yet, and nothing was changed. ${sentences(blockers)}`,
+      msg('join.blocked')`This node cannot join yet, and nothing was changed. ${joinMessages(blockers)}`,
     );
   if (plan.conflicts.length > 0 && !resolve)
     throw new RyokanError(
       'conflict',
       msg(
         'join.conflicts',
-      )`The configurations of this node and the cluster conflict, and nothing was changed. ${sentences(plan.conflicts)}. To join with these changes, add '--resolve 1'`,
+      )`The configurations of this node and the cluster conflict, and nothing was changed. ${joinMessages(plan.conflicts)}. To join with these changes, add '--resolve 1'`,
     );
 }
 
@@ -128,7 +130,11 @@ function demandResolved(blockers: readonly Text[], plan: JoinPlan, resolve: bool
  * Writes the node's documents to the cluster store. The node's own config is not modified, so this can be
  * retried or rolled back.
  */
-async function bring({ store, settings }: Services, renames: Renames, cluster: ConfigStore): Promise<void> {
+async function importIntoCluster(
+  { store, settings }: Services,
+  renames: Renames,
+  cluster: ConfigStore,
+): Promise<void> {
   const { node } = settings;
   const parts = { node, own: store, cluster };
   for (const batch of ownDocuments(parts, renames)) {
@@ -154,8 +160,8 @@ function conditionsFor(writes: readonly Write[], cluster: ConfigStore, node: str
   return writes
     .filter(({ path }) => path.startsWith('vmlist/'))
     .map(({ path }) => {
-      const there = cluster.get(path);
-      if (there && !there.text.trim().endsWith(` ${node}`)) throw new ConflictError(path);
-      return { path, revision: there?.revision ?? 0 };
+      const inCluster = cluster.get(path);
+      if (inCluster && !inCluster.text.trim().endsWith(` ${node}`)) throw new ConflictError(path);
+      return { path, revision: inCluster?.revision ?? 0 };
     });
 }

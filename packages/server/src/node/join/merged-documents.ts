@@ -92,16 +92,18 @@ function mergeStorages({ node, own, cluster }: Parts, { storages }: Renames): st
     ({ properties }) => withNode(properties.nodes, node) === properties.nodes,
   );
   const shared = new Set(mine.map(({ storage }) => storage).filter((storage) => !storages.has(storage)));
-  const theirs = storagesOf(cluster).map((one) => {
-    const nodes = shared.has(one.storage) ? withNode(one.properties.nodes, node) : one.properties.nodes;
-    return { ...one, properties: { ...one.properties, ...(nodes === undefined ? {} : { nodes }) } };
+  const theirs = storagesOf(cluster).map((config) => {
+    const nodes = shared.has(config.storage)
+      ? withNode(config.properties.nodes, node)
+      : config.properties.nodes;
+    return { ...config, properties: { ...config.properties, ...(nodes === undefined ? {} : { nodes }) } };
   });
   const known = new Set(theirs.map(({ storage }) => storage));
   const added = mine
-    .map((one) => ({ ...one, storage: storages.get(one.storage) ?? one.storage }))
+    .map((config) => ({ ...config, storage: storages.get(config.storage) ?? config.storage }))
     .filter(({ storage }) => !known.has(storage))
     // Restrict the storage to this node, because the other nodes are not known to have it.
-    .map((one) => ({ ...one, properties: { ...one.properties, nodes: node } }));
+    .map((config) => ({ ...config, properties: { ...config.properties, nodes: node } }));
   return formatStorageConfig([...theirs, ...added]);
 }
 

@@ -2,22 +2,22 @@
 import { connect } from 'node:net';
 import { errorCode } from '../../host/files.ts';
 
-const patience = 3000;
+const connectTimeoutMs = 3000;
 
 /**
  * Returns the response time in ms, or undefined if there is no response. A refused connection counts as a
  * response, because etcd may not be running there yet. With `listening`, only an accepted connection counts.
  */
-export function reach(host: string, port: number, listening = false): Promise<number | undefined> {
+export function probePort(host: string, port: number, listening = false): Promise<number | undefined> {
   return new Promise((resolve) => {
     const begin = performance.now();
     const socket = connect({ host, port });
-    const end = (isThere: boolean) => {
+    const end = (isReachable: boolean) => {
       clearTimeout(timer);
       socket.destroy();
-      resolve(isThere ? performance.now() - begin : undefined);
+      resolve(isReachable ? performance.now() - begin : undefined);
     };
-    const timer = setTimeout(() => end(false), patience);
+    const timer = setTimeout(() => end(false), connectTimeoutMs);
     socket.once('connect', () => end(true));
     socket.once('error', (error) => end(!listening && errorCode(error) === 'ECONNREFUSED'));
   });

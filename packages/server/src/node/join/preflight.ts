@@ -17,7 +17,7 @@ import {
 } from '../../cluster/members-document.ts';
 import { type Applicant, upgradeFirst } from '../../cluster/membership.ts';
 import { apiVersion } from '../../host/version.ts';
-import { reach } from './port-probe.ts';
+import { probePort } from './port-probe.ts';
 
 export interface Check {
   readonly state: 'ok' | 'warning' | 'error';
@@ -28,15 +28,15 @@ export interface Check {
 export const joinApiVersion = 2;
 
 /** Clock offset thresholds in ms. Calls between nodes are refused if their clocks differ by 30 s. */
-const clock = { warning: 1000, error: 10_000 };
+const clockOffsetLimitsMs = { warning: 1000, error: 10_000 };
 /** Latency thresholds for warnings. etcd members must exchange heartbeats ten times per second. */
-const slowNetwork = 20;
-const slowDisk = 25;
+const slowNetworkMs = 20;
+const slowDiskMs = 25;
 
 export const check = (state: Check['state'], text: Text): Check => ({ state, text });
 
 /** Joins several messages with semicolons. */
-export const sentences = (texts: readonly Text[]): Text => {
+export const joinMessages = (texts: readonly Text[]): Text => {
   const [first, ...rest] = texts;
   return rest.reduce<Text>((all, text) => msg('join.list')`${all}; ${text}`, first ?? msg('join.nothing')``);
 };
@@ -58,12 +58,12 @@ export async function checkDisk(folder: string): Promise<Check> {
       await file.close();
     }
     const time = slowest.toFixed(1);
-    return slowest > slowDisk
+    return slowest > slowDiskMs
       ? check(
           'warning',
           msg(
             'preflight.slowDisk',
-          )`Disk: a write took ${time} ms to be durable. Above ${slowDisk} ms, the cluster can lose its leader under load`,
+          )`Disk: a write took ${time} ms to be durable. Above ${slowDiskMs} ms, the cluster can lose its leader under load`,
         )
       : check('ok', msg('preflight.disk')`Disk: writes are durable within ${time} ms`);
   } finally {
@@ -151,10 +151,10 @@ export function checkClock(time: number, sent: number, received: number, accurac
   // The remote time was read at some point between `sent` and `received`.
   const difference = Math.max(0, sent - time - accuracy, time - received);
   const seconds = (difference / 1000).toFixed(1);
-  if (difference < clock.warning)
+  if (difference < clockOffsetLimitsMs.warning)
     return check('ok', msg('preflight.clock')`Clock: the difference is ${seconds} s`);
   return check(
-    difference < clock.error ? 'warning' : 'error',
+    difference < clockOffsetLimitsMs.error ? 'warning' : 'error',
     msg(
       'preflight.clockDiffers',
     )`Clock: differs from the cluster by ${seconds} s. Set up time synchronization (chrony) on both`,
@@ -167,24 +167,24 @@ export async function checkMember(
   votes: boolean,
 ): Promise<Check> {
   const ports = votes ? [clientPort, peerPort] : [peerPort];
-  const places = addresses.flatMap((host) => ports.map((port) => ({ host, port })));
-  const times = await Promise.all(places.map(({ host, port }) => reach(host, port)));
-  const missing = places.filter((_place, index) => times[index] === undefined);
+  const endpoints = addresses.flatMap((host) => ports.map((port) => ({ host, port })));
+  const times = await Promise.all(endpoints.map(({ host, port }) => probePort(host, port)));
+  const missing = endpoints.filter((_place, index) => times[index] === undefined);
   if (missing.length > 0)
     return check(
-      missing.length === places.length ? 'error' : 'warning',
+      missing.length === endpoints.length ? 'error' : 'warning',
       msg(
         'preflight.noWayThere',
       )`Reachability: no response from '${name}' at ${missing.map(({ host, port }) => `${host}:${port}`).join(', ')}`,
     );
   const slowest = Math.max(...times.map((time) => time ?? 0));
   const text = slowest.toFixed(1);
-  return slowest > slowNetwork
+  return slowest > slowNetworkMs
     ? check(
         'warning',
         msg(
           'preflight.slowNetwork',
-        )`Latency: '${name}' responds after ${text} ms. Above ${slowNetwork} ms, changes are slow and elections likely`,
+        )`Latency: '${name}' responds after ${text} ms. Above ${slowNetworkMs} ms, changes are slow and elections likely`,
       )
     : check('ok', msg('preflight.latency')`Latency: '${name}' responds after ${text} ms`);
 }

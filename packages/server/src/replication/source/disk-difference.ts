@@ -3,9 +3,9 @@
  * states of a disk.
  */
 
-import { longestRange, type NbdClient } from '../../storage/nbd/client.ts';
+import { maxNbdRangeBytes, type NbdClient } from '../../storage/nbd/client.ts';
 import type { ReadDisk } from '../compared-disk.ts';
-import { type IncrementRecord, longestRecord } from '../increment.ts';
+import { type IncrementRecord, maxRecordBytes } from '../increment.ts';
 
 export interface Range {
   readonly offset: number;
@@ -19,7 +19,7 @@ export async function* rangesIn(
 ): AsyncGenerator<Range> {
   if (!changes) return yield { offset: 0, length: size };
   for (let offset = 0; offset < size; ) {
-    for (const { length, zero } of await changes.extents(offset, Math.min(longestRange, size - offset))) {
+    for (const { length, zero } of await changes.extents(offset, Math.min(maxNbdRangeBytes, size - offset))) {
       const end = Math.min(size, offset + length);
       if (!zero) yield { offset, length: end - offset };
       offset = end;
@@ -34,10 +34,10 @@ export async function* piecesIn(
 ): AsyncGenerator<Range & { readonly zero: boolean }> {
   const last = range.offset + range.length;
   for (let offset = range.offset; offset < last; ) {
-    for (const extent of await disk.extents(offset, Math.min(longestRange, last - offset))) {
+    for (const extent of await disk.extents(offset, Math.min(maxNbdRangeBytes, last - offset))) {
       const end = Math.min(last, offset + extent.length);
       while (offset < end) {
-        const length = Math.min(extent.zero ? longestRange : longestRecord, end - offset);
+        const length = Math.min(extent.zero ? maxNbdRangeBytes : maxRecordBytes, end - offset);
         yield { offset, length, zero: extent.zero };
         offset += length;
       }
@@ -72,15 +72,16 @@ async function* differingBlocks(
   before: ReadDisk,
   after: ReadDisk,
 ): AsyncGenerator<IncrementRecord> {
-  const [old, now] = [Buffer.allocUnsafe(length), Buffer.allocUnsafe(length)];
-  await Promise.all([before.read(offset, old), after.read(offset, now)]);
-  if (old.equals(now)) return;
-  const isSame = (at: number) => old.subarray(at, at + blockSize).equals(now.subarray(at, at + blockSize));
+  const [old, current] = [Buffer.allocUnsafe(length), Buffer.allocUnsafe(length)];
+  await Promise.all([before.read(offset, old), after.read(offset, current)]);
+  if (old.equals(current)) return;
+  const isSame = (at: number) =>
+    old.subarray(at, at + blockSize).equals(current.subarray(at, at + blockSize));
   for (let begin = 0; begin < length; begin += blockSize) {
     if (isSame(begin)) continue;
     let end = begin + blockSize;
     while (end < length && !isSame(end)) end += blockSize;
-    const data = now.subarray(begin, end);
+    const data = current.subarray(begin, end);
     yield { disk, offset: offset + begin, length: data.length, data };
     begin = end - blockSize;
   }

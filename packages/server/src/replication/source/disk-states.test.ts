@@ -10,7 +10,7 @@ import { IncrementWriter, type SentDisk } from './increment-writer.ts';
 const block = 64 * 1024;
 
 /** Returns a seeded random number generator, so that failures are reproducible. */
-function dice(seed: number): (sides: number) => number {
+function seededRandom(seed: number): (sides: number) => number {
   let state = seed;
   return (sides) => {
     state = (state * 1_103_515_245 + 12_345) % 2 ** 31;
@@ -18,7 +18,7 @@ function dice(seed: number): (sides: number) => number {
   };
 }
 
-function reading(data: Buffer): ReadDisk {
+function readableDisk(data: Buffer): ReadDisk {
   return {
     size: data.length,
     extents: async (offset, length) => {
@@ -42,11 +42,11 @@ class Disks {
   readonly now = new Map<string, Buffer>();
   readonly kept = new Map<string, Buffer>();
 
-  write(volid: string, roll: (sides: number) => number): void {
+  write(volid: string, random: (sides: number) => number): void {
     const data = this.now.get(volid) ?? Buffer.alloc(0);
-    for (let times = roll(6); times >= 0; times--) {
-      const begin = roll(data.length / block) * block;
-      data.fill(roll(3), begin, Math.min(data.length, begin + block * (1 + roll(4))));
+    for (let times = random(6); times >= 0; times--) {
+      const begin = random(data.length / block) * block;
+      data.fill(random(3), begin, Math.min(data.length, begin + block * (1 + random(4))));
     }
   }
 
@@ -63,9 +63,9 @@ class Disks {
     this.now.set(volid, data);
   }
 
-  copyVolumes(volumes: readonly ReplicaVolume[], mayGo = () => true): CopyVolumes<WriteDisk[]> {
+  copyVolumes(volumes: readonly ReplicaVolume[], hasPower = () => true): CopyVolumes<WriteDisk[]> {
     const step = () => {
-      if (!mayGo()) throw new Error('power failure');
+      if (!hasPower()) throw new Error('power failure');
     };
     return {
       open: (work) =>
@@ -121,7 +121,7 @@ async function partsOf(
       if (modes[number] === 'compare') {
         const copy = Buffer.alloc(sizes[number] ?? 0);
         target.now.get(volid)?.copy(copy);
-        for await (const { digest } of digestedParts(reading(copy), new AbortController().signal))
+        for await (const { digest } of digestedParts(readableDisk(copy), new AbortController().signal))
           yield digest;
       }
   })();
@@ -139,7 +139,7 @@ async function partsOf(
     modes,
     open: ({ volid }, snapshot, work) => {
       const data = snapshot ? source.kept.get(`${volid}@${snapshot.name}`) : source.now.get(volid);
-      return work(reading(data as Buffer), changes.get(volid));
+      return work(readableDisk(data as Buffer), changes.get(volid));
     },
     onProgress: () => {},
     onSent: () => {},
@@ -150,19 +150,19 @@ async function partsOf(
   );
 }
 
-const each = async function* (parts: readonly IncrementPart[]) {
+const toAsyncIterable = async function* (parts: readonly IncrementPart[]) {
   yield* parts;
 };
 
 it.each(Array.from({ length: 8 }, (_, seed) => seed))(
   'replicates disks and snapshots correctly despite power failures (seed %i)',
   async (seed) => {
-    const roll = dice(seed + 1);
+    const random = seededRandom(seed + 1);
     const volids = ['local:a', 'local:b'];
     const [source, target] = [new Disks(), new Disks()];
     for (const volid of volids) {
-      source.resize(volid, (4 + roll(30)) * block);
-      source.write(volid, roll);
+      source.resize(volid, (4 + random(30)) * block);
+      source.write(volid, random);
       target.resize(volid, source.now.get(volid)?.length ?? 0);
     }
     let isFirst = true;
@@ -170,15 +170,15 @@ it.each(Array.from({ length: 8 }, (_, seed) => seed))(
     for (let run = 0; run < 4; run++) {
       const before = new Map(volids.map((volid) => [volid, Buffer.from(target.now.get(volid) ?? '')]));
       const missing: ReplicaSnapshot[] = [];
-      for (let taken = roll(4); taken > 0; taken--) {
-        const disks = volids.filter(() => roll(4) > 0);
+      for (let taken = random(4); taken > 0; taken--) {
+        const disks = volids.filter(() => random(4) > 0);
         const sized = disks.map((volid) => ({ volid, size: source.now.get(volid)?.length ?? 0 }));
         const snapshot = { name: `s${count++}`, time: count, disks: sized };
         source.take(snapshot);
         if (disks.length > 0) missing.push(snapshot);
         for (const volid of volids) {
-          if (roll(5) === 0) source.resize(volid, (source.now.get(volid)?.length ?? 0) + roll(5) * block);
-          source.write(volid, roll);
+          if (random(5) === 0) source.resize(volid, (source.now.get(volid)?.length ?? 0) + random(5) * block);
+          source.write(volid, random);
         }
       }
       const volumes: ReplicaVolume[] = volids.map((volid) => ({
@@ -198,33 +198,35 @@ it.each(Array.from({ length: 8 }, (_, seed) => seed))(
             state ? [changesFrom(before.get(volid) as Buffer, state)] : [],
           );
           const extents = async (offset: number, length: number) => {
-            const found = await Promise.all(all.map((one) => one?.extents(offset, length)));
-            const isSame = found.every((one) => one?.[0]?.zero || (one?.[0]?.length ?? 0) <= 0);
+            const found = await Promise.all(all.map((tracker) => tracker?.extents(offset, length)));
+            const isSame = found.every(
+              (reported) => reported?.[0]?.zero || (reported?.[0]?.length ?? 0) <= 0,
+            );
             return [{ length: Math.min(block, length), zero: isSame }];
           };
           return [volid, isFirst ? undefined : { extents }] as const;
         }),
       );
-      const mode: SendMode = isFirst ? 'all' : roll(2) === 0 ? 'changes' : 'compare';
+      const mode: SendMode = isFirst ? 'all' : random(2) === 0 ? 'changes' : 'compare';
       const known = mode === 'changes' ? changes : new Map<string, undefined>();
       const modes = volids.map(() => mode);
       const parts = await partsOf(source, target, volumes, missing, modes, known);
       const ends = await target.copyVolumes(volumes).fit(sizesFrom({ volumes, missing }, 0));
       for (let failure = 0; failure < 3; failure++) {
-        let steps = roll(parts.length + 3);
+        let steps = random(parts.length + 3);
         const broken = target.copyVolumes(volumes, () => steps-- > 0);
-        await applyParts(broken, each([...ends, ...parts])).catch(() => {});
+        await applyParts(broken, toAsyncIterable([...ends, ...parts])).catch(() => {});
       }
-      await applyParts(target.copyVolumes(volumes), each([...ends, ...parts]));
+      await applyParts(target.copyVolumes(volumes), toAsyncIterable([...ends, ...parts]));
       for (const { volid } of volumes)
         expect(target.now.get(volid)?.equals(source.now.get(volid) as Buffer)).toBe(true);
       for (const snapshot of missing)
-        for (const volid of volids.filter((one) => hasDisk(snapshot, one))) {
+        for (const volid of volids.filter((candidate) => hasDisk(snapshot, candidate))) {
           const key = `${volid}@${snapshot.name}`;
           expect(target.kept.get(key)?.equals(source.kept.get(key) as Buffer), key).toBe(true);
         }
       isFirst = false;
-      for (const volid of volids) source.write(volid, roll);
+      for (const volid of volids) source.write(volid, random);
     }
   },
 );

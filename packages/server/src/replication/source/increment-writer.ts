@@ -1,7 +1,7 @@
 /** Sends the parts of a disk that the target does not have yet. */
 import type { TLSSocket } from 'node:tls';
 import type { NbdClient } from '../../storage/nbd/client.ts';
-import { endedEarly } from '../../storage/streams/format.ts';
+import { streamTruncatedError } from '../../storage/streams/format.ts';
 import type { ByteReader } from '../../util/byte-reader.ts';
 import type { RateLimit } from '../../util/rate-limit.ts';
 import { digestedParts, digestSize, type ReadDisk } from '../compared-disk.ts';
@@ -24,7 +24,7 @@ export interface SentDisk {
 }
 
 /** Maximum number of concurrent reads. */
-const ahead = 4;
+const maxConcurrentReads = 4;
 
 export class IncrementWriter {
   constructor(
@@ -46,7 +46,7 @@ export class IncrementWriter {
         : this.changed(sent);
     for await (const record of records) {
       this.signal.throwIfAborted();
-      await this.limit.pass(record.data?.length ?? 0, this.signal);
+      await this.limit.throttle(record.data?.length ?? 0, this.signal);
       await this.add(record);
       bytes += record.data?.length ?? 0;
       onProgress(record.offset / disk.size);
@@ -72,7 +72,7 @@ export class IncrementWriter {
   private async *differing(number: number, disk: SentDisk['disk']): AsyncGenerator<IncrementRecord> {
     for await (const { offset, length, digest, data } of digestedParts(disk, this.signal)) {
       const other = await this.input.read(digestSize);
-      if (other.length < digestSize) throw endedEarly();
+      if (other.length < digestSize) throw streamTruncatedError();
       if (!other.equals(digest)) yield { disk: number, offset, length, ...(data ? { data } : {}) };
     }
   }
@@ -88,7 +88,7 @@ export class IncrementWriter {
         // The error is handled when this read is awaited in order.
         record.catch(() => {});
         reading.push(record);
-        if (reading.length >= ahead) yield (await reading.shift()) as IncrementRecord;
+        if (reading.length >= maxConcurrentReads) yield (await reading.shift()) as IncrementRecord;
       }
     }
     for (const record of reading) yield await record;

@@ -7,26 +7,31 @@ import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { readGuest } from '../../guests/core/guest-store.ts';
 import { mountOf } from '../../guests/lxc/copy/fill-volume.ts';
-import { withMoment } from '../../guests/lxc/copy/point-in-time.ts';
+import { withPointInTime } from '../../guests/lxc/copy/point-in-time.ts';
 import { isRunning } from '../../guests/lxc/lifecycle/process.ts';
-import { demandContainerSnapshots } from '../../guests/lxc/snapshot/operations.ts';
+import { assertContainerSupportsSnapshots } from '../../guests/lxc/snapshot/operations.ts';
 import { MountNamespace } from '../../guests/lxc/volumes/mount-namespace.ts';
 import { containerVolumes } from '../../guests/lxc/volumes/task-mount.ts';
 import { openStream, type StreamAddress } from '../../storage/streams/node-stream.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { sendTree } from '../../transfer/rsync.ts';
-import { type Arrival, beginArrival, untilEnded, untilListening } from '../../transfer/target-task.ts';
+import {
+  startTargetTask,
+  type TargetTask,
+  waitForTargetEndpoint,
+  waitForTargetTask,
+} from '../../transfer/target-task.ts';
 import { ByteReader } from '../../util/byte-reader.ts';
 import type { ReplicationJob, ReplicationState } from '../jobs.ts';
 import { readLine } from '../lines.ts';
 import type { ReplicaOffer, ReplicaVolume } from '../target/receive.ts';
 import type { TreesGreeting } from '../target/receive-trees.ts';
-import { hasDisk, isSame } from '../target/snapshots.ts';
+import { hasDisk, isSameReplicaSnapshot } from '../target/snapshots.ts';
 import { replicatedGuest } from '../volumes.ts';
-import { olderNode, type SyncResult } from './send.ts';
+import { olderNodeError, type SyncResult } from './send.ts';
 
 /** Name of the temporary volume snapshots that the run reads from. */
-const momentName = 'replication';
+const tempSnapshotName = 'replication';
 
 /** Replicates a container. The caller must hold the guest lock. */
 export async function sendContainer(
@@ -48,22 +53,22 @@ export async function sendContainer(
     ...(network === undefined ? {} : { network }),
   };
   const path = `/nodes/${target}/replication/${id}/arrival`;
-  const arrival: Arrival = { services, target, path, task };
-  const upid = await beginArrival(arrival, offer);
-  const { host, port = 0, key = '' } = await untilListening(arrival, upid);
+  const targetTask: TargetTask = { services, target, path, task };
+  const upid = await startTargetTask(targetTask, offer);
+  const { host, port = 0, key = '' } = await waitForTargetEndpoint(targetTask, upid);
   const address = { host, port, key };
   const control = await openStream(address, task.signal);
   let lastSync = Math.floor(Date.now() / 1000);
   try {
     const input = new ByteReader(control);
     const greeting = await readLine(input);
-    if (!greeting.startsWith('{') && job.removal !== undefined) throw olderNode(target);
+    if (!greeting.startsWith('{') && job.removal !== undefined) throw olderNodeError(target);
     // Nodes on older releases do not accept snapshots, so treat them all as already present.
     const known = greeting.startsWith('{') ? (JSON.parse(greeting) as TreesGreeting).snapshots : snapshots;
     const send = (sent: readonly ReplicaVolume[], snapshot?: string) =>
       sendTrees(services, job, sent, address, snapshot, task);
     for (const snapshot of snapshots) {
-      if (known.some((one) => isSame(one, snapshot))) continue;
+      if (known.some((existing) => isSameReplicaSnapshot(existing, snapshot))) continue;
       const sent = volumes.filter(({ volid }) => hasDisk(snapshot, volid));
       await send(sent, snapshot.name);
       control.write(`${JSON.stringify(snapshot)}\n`);
@@ -74,12 +79,14 @@ export async function sendContainer(
     // Volumes that only snapshots refer to are never written, so they need no temporary snapshot.
     await send(volumes.filter((volume) => !mounted.includes(volume)));
     if (isRunning(services.paths, vmid)) {
-      await demandContainerSnapshots(services, properties);
+      await assertContainerSupportsSnapshots(services, properties);
       lastSync = Math.floor(Date.now() / 1000);
-      await withMoment(services, vmid, momentName, mounted, task, (moment) => send(mounted, moment));
+      await withPointInTime(services, vmid, tempSnapshotName, mounted, task, (tempSnapshot) =>
+        send(mounted, tempSnapshot),
+      );
     } else await send(mounted);
     control.write(`${randomBytes(16).toString('hex')}\n`);
-    await untilEnded(arrival, upid);
+    await waitForTargetTask(targetTask, upid);
   } finally {
     control.destroy();
   }
@@ -118,7 +125,7 @@ async function sendTrees(
         connection.destroy();
         await namespace.unmount(folder);
       }
-      const state = snapshot === undefined || snapshot === momentName ? volid : `${volid}@${snapshot}`;
+      const state = snapshot === undefined || snapshot === tempSnapshotName ? volid : `${volid}@${snapshot}`;
       task.log(msg('migration.copied')`copied '${state}'`);
     }
   } finally {

@@ -20,7 +20,12 @@ import { readableSize } from '../../storage/images/image-names.ts';
 import { withImage } from '../../storage/images/image-server.ts';
 import { openStream } from '../../storage/streams/node-stream.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import { type Arrival, beginArrival, untilEnded, untilListening } from '../../transfer/target-task.ts';
+import {
+  startTargetTask,
+  type TargetTask,
+  waitForTargetEndpoint,
+  waitForTargetTask,
+} from '../../transfer/target-task.ts';
 import { ByteReader } from '../../util/byte-reader.ts';
 import { RateLimit } from '../../util/rate-limit.ts';
 import type { ReadDisk } from '../compared-disk.ts';
@@ -33,7 +38,7 @@ import type {
   ReplicaVolume,
   SendMode,
 } from '../target/receive.ts';
-import { isSame } from '../target/snapshots.ts';
+import { isSameReplicaSnapshot } from '../target/snapshots.ts';
 import { type ReplicatedGuest, replicatedGuest } from '../volumes.ts';
 import { type OpenState, sendStates, sizesFrom } from './disk-states.ts';
 import { IncrementWriter, type SentDisk } from './increment-writer.ts';
@@ -69,16 +74,16 @@ export async function sendVm(
     ...(network === undefined ? {} : { network }),
   };
   const path = `/nodes/${target}/replication/${id}/arrival`;
-  const arrival: Arrival = { services, target, path, task };
-  const upid = await beginArrival(arrival, offer);
-  const { host, port = 0, key = '' } = await untilListening(arrival, upid);
+  const targetTask: TargetTask = { services, target, path, task };
+  const upid = await startTargetTask(targetTask, offer);
+  const { host, port = 0, key = '' } = await waitForTargetEndpoint(targetTask, upid);
   const connection = await openStream({ host, port, key }, task.signal);
-  const ended = () => untilEnded(arrival, upid);
+  const waitForTarget = () => waitForTargetTask(targetTask, upid);
   try {
-    await sendTo(services, job, guest, connection, ended, task);
+    await sendTo(services, job, guest, connection, waitForTarget, task);
   } catch (error) {
     // Prefer the error of the target's task, which explains why it closed the connection.
-    if (!task.signal.aborted && connection.destroyed) await ended();
+    if (!task.signal.aborted && connection.destroyed) await waitForTarget();
     throw error;
   } finally {
     connection.destroy();
@@ -91,20 +96,23 @@ async function sendTo(
   job: ReplicationJob,
   { volumes, snapshots }: ReplicatedGuest,
   connection: TLSSocket,
-  ended: () => Promise<void>,
+  waitForTarget: () => Promise<void>,
   task: TaskContext,
 ): Promise<void> {
   const { id, vmid, rate } = job;
   const input = new ByteReader(connection);
   const greeting = JSON.parse(await readLine(input)) as ReplicaGreeting;
-  if (!greeting.snapshots) demandPlain(services, job);
+  if (!greeting.snapshots) assertOlderTargetCompatible(services, job);
   const series = `replication-${id}`;
   const { properties } = readGuest(services.store, 'qemu', services.settings.node, vmid).file;
   const attached = new Set(disksOf(properties).map(({ key }) => key));
   const disks = volumes.filter(({ key }) => attached.has(key));
-  const since = await knownMoments(services, vmid, series, disks, greeting);
+  const since = await findSyncPoints(services, vmid, series, disks, greeting);
   const known = greeting.snapshots ?? snapshots;
-  const states = { volumes, missing: snapshots.filter((one) => !known.some((other) => isSame(one, other))) };
+  const states = {
+    volumes,
+    missing: snapshots.filter((candidate) => !known.some((other) => isSameReplicaSnapshot(candidate, other))),
+  };
   const head: ReplicaHead = {
     moment: randomBytes(16).toString('hex'),
     modes: volumes.map((volume) => modeOf(volume, since, greeting)),
@@ -118,7 +126,7 @@ async function sendTo(
     tracking: { storage: series, uuid: head.moment, since, granularity },
   };
   await readVm(services, vmid, options, task, async ({ open }) => {
-    const openNow: OpenState = (volume, _none, work) =>
+    const openCurrent: OpenState = (volume, _none, work) =>
       attached.has(volume.key)
         ? open(volume, work)
         : readVolume(services, volume.volid, undefined, task, (disk) => work(disk));
@@ -127,10 +135,12 @@ async function sendTo(
       ...states,
       modes: head.modes,
       open(volume, snapshot, work) {
-        if (!snapshot) return openNow(volume, undefined, work);
+        if (!snapshot) return openCurrent(volume, undefined, work);
         const read = (changes?: SentDisk['changes']) =>
           readVolume(services, volume.volid, snapshot.name, task, (disk) => work(disk, changes));
-        return since.has(volume.key) ? openNow(volume, undefined, (_disk, changes) => read(changes)) : read();
+        return since.has(volume.key)
+          ? openCurrent(volume, undefined, (_disk, changes) => read(changes))
+          : read();
       },
       onProgress: (fraction, { key }) => task.progress(fraction, key),
       onSent: ({ key, size }, snapshot, bytes) =>
@@ -142,7 +152,7 @@ async function sendTo(
     });
     await writer.end();
     // Wait for the target to finish before QEMU discards the dirty bitmaps.
-    await ended();
+    await waitForTarget();
   });
 }
 
@@ -150,13 +160,16 @@ async function sendTo(
  * Throws if the job needs features that older nodes lack. They accept neither renamed copies (linked clones)
  * nor snapshots, and a replica for a migration must include the snapshots.
  */
-function demandPlain({ store, settings }: GuestServices, { vmid, target, removal }: ReplicationJob): void {
+function assertOlderTargetCompatible(
+  { store, settings }: GuestServices,
+  { vmid, target, removal }: ReplicationJob,
+): void {
   const { properties } = readGuest(store, 'qemu', settings.node, vmid).file;
   if (removal === undefined && disksOf(properties).every(({ volid }) => withoutBase(volid) === volid)) return;
-  throw olderNode(target);
+  throw olderNodeError(target);
 }
 
-export const olderNode = (target: string): RyokanError =>
+export const olderNodeError = (target: string): RyokanError =>
   new RyokanError(
     'unsupported',
     msg(
@@ -195,7 +208,7 @@ async function readVolume(
 /**
  * Returns, for each disk, the newest point in time that the target has and for which QEMU has a dirty bitmap.
  */
-async function knownMoments(
+async function findSyncPoints(
   services: GuestServices,
   vmid: number,
   series: string,
@@ -208,7 +221,7 @@ async function knownMoments(
     for (const { key } of disks) {
       if (key === 'tpmstate0' || fresh.includes(key) || unfinished.includes(key)) continue;
       const tracked = await trackedSince(qmp, key, series);
-      const moment = moments.find((one) => tracked.includes(one));
+      const moment = moments.find((candidate) => tracked.includes(candidate));
       if (moment !== undefined) since.set(key, moment);
     }
   });

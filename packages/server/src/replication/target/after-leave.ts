@@ -2,15 +2,15 @@
 import { msg, type Text } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { guestOwner } from '../../guests/core/guest-store.ts';
-import { readReplica, replicasHere } from './replica.ts';
+import { localReplicaJobs, readReplica } from './replica.ts';
 
 /** VMIDs of the guests that this node holds a replica of. Taken from the job IDs, so that an unreadable replica counts too. */
 export const replicatedGuests = ({ paths }: GuestServices): ReadonlySet<number> =>
-  new Set(replicasHere(paths).map((id) => Number.parseInt(id, 10)));
+  new Set(localReplicaJobs(paths).map((id) => Number.parseInt(id, 10)));
 
 /** Describes each replica that stays on this node after it has left, and what the user can do with it. */
 export function keptReplicaNotices({ paths, store, settings }: GuestServices): Text[] {
-  return replicasHere(paths).flatMap((id) => {
+  return localReplicaJobs(paths).flatMap((id) => {
     const replica = readReplica(paths, id);
     if (!replica) return [];
     const { vmid } = replica;

@@ -5,7 +5,7 @@
 
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { withImage } from '../../storage/images/image-server.ts';
-import { longestRange, type NbdClient } from '../../storage/nbd/client.ts';
+import { maxNbdRangeBytes, type NbdClient } from '../../storage/nbd/client.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import {
   applyRecord,
@@ -14,7 +14,7 @@ import {
   isMark,
   type SnapshotMark,
 } from '../increment.ts';
-import { type ReplicaSnapshot, takeOfCopy } from './snapshots.ts';
+import { type ReplicaSnapshot, takeReplicaSnapshot } from './snapshots.ts';
 
 type CopyTask = Pick<TaskContext, 'signal' | 'undo'>;
 
@@ -38,21 +38,21 @@ export interface CopyVolumes<Disks extends WrittenDisks> {
 export async function applyParts<Disks extends WrittenDisks>(
   copy: CopyVolumes<Disks>,
   parts: AsyncIterable<IncrementPart>,
-  beside: (disks: Disks) => Promise<void> = async () => {},
+  concurrentWork: (disks: Disks) => Promise<void> = async () => {},
 ): Promise<void> {
-  const left = parts[Symbol.asyncIterator]();
+  const iterator = parts[Symbol.asyncIterator]();
   let mark = await copy.open(async (disks) => {
-    const other = beside(disks);
-    const next = await untilMark(disks, left);
+    const other = concurrentWork(disks);
+    const next = await applyUpToMark(disks, iterator);
     await other;
     return next;
   });
   while (mark) {
     await copy.take(mark.snapshot);
-    const ends = await copy.fit(mark.sizes);
+    const tailRecords = await copy.fit(mark.sizes);
     mark = await copy.open(async (disks) => {
-      for (const one of ends) await applyTo(disks, one);
-      return untilMark(disks, left);
+      for (const record of tailRecords) await applyTo(disks, record);
+      return applyUpToMark(disks, iterator);
     });
   }
 }
@@ -62,19 +62,19 @@ export const applyIncrement = (
   volids: readonly string[],
   parts: AsyncIterable<IncrementPart>,
   task: CopyTask,
-  beside?: (disks: readonly NbdClient[]) => Promise<void>,
+  concurrentWork?: (disks: readonly NbdClient[]) => Promise<void>,
 ): Promise<void> =>
   applyParts(
     {
       open: (work) => withVolumes(services, volids, task, work),
-      take: (snapshot) => takeOfCopy(services, snapshot),
+      take: (snapshot) => takeReplicaSnapshot(services, snapshot),
       fit: (sizes) => fitVolumes(services, volids, sizes),
     },
     parts,
-    beside,
+    concurrentWork,
   );
 
-async function untilMark(
+async function applyUpToMark(
   disks: WrittenDisks,
   parts: AsyncIterator<IncrementPart>,
 ): Promise<SnapshotMark | undefined> {
@@ -102,16 +102,16 @@ export async function fitVolumes(
   volids: readonly string[],
   sizes: readonly number[],
 ): Promise<IncrementRecord[]> {
-  const ends: IncrementRecord[] = [];
+  const tailRecords: IncrementRecord[] = [];
   for (const [disk, volid] of volids.entries()) {
     const wanted = sizes[disk] ?? 0;
     if (wanted === 0) continue;
     const { size } = await storage.info(volid);
     if (size < wanted) await storage.resize(volid, wanted);
-    for (let offset = wanted; offset < size; offset += longestRange)
-      ends.push({ disk, offset, length: Math.min(longestRange, size - offset) });
+    for (let offset = wanted; offset < size; offset += maxNbdRangeBytes)
+      tailRecords.push({ disk, offset, length: Math.min(maxNbdRangeBytes, size - offset) });
   }
-  return ends;
+  return tailRecords;
 }
 
 /** Opens local volumes for writing and runs `work`. All writes are flushed to disk when this resolves. */

@@ -3,12 +3,12 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { MemoryStore } from '../../config-store/memory-store.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
-import { placeGuest } from '../../guests/core/guest-store.ts';
+import { registerGuest } from '../../guests/core/guest-store.ts';
 import { removeWithVolumes } from '../../guests/core/removal.ts';
 import { dataPaths } from '../../host/paths.ts';
 import { replicationJobs } from '../jobs.ts';
 import { ReplicationScheduler } from '../scheduler.ts';
-import { placeVolumes } from './receive.ts';
+import { prepareReplicaVolumes } from './receive.ts';
 import { readReplica, removeReplica, writeReplica } from './replica.ts';
 
 const volid = 'local:100/vm-100-disk-0.raw';
@@ -64,7 +64,7 @@ async function runScheduler(): Promise<void> {
 
 test.each([
   ['its guest is missing', () => addJob()],
-  ['its job is missing', () => placeGuest(services.store, 'qemu', 'pve1', 100, '', 'test')],
+  ['its job is missing', () => registerGuest(services.store, 'qemu', 'pve1', 100, '', 'test')],
   ['its job is removed with --keep', () => addJob('\tremove_job local\n')],
 ])('keeps a replica when %s', async (_title, prepare) => {
   await prepare();
@@ -75,17 +75,17 @@ test.each([
 test('a later job with the same ID neither overwrites nor removes an orphaned replica', async () => {
   await runScheduler();
   const offer = { vmid: 100, volumes: [], hadGuest: true };
-  await expect(placeVolumes(services, '100-0', offer, {} as never)).rejects.toThrow(/last copy/);
+  await expect(prepareReplicaVolumes(services, '100-0', offer, {} as never)).rejects.toThrow(/last copy/);
   await removeReplica(services, '100-0');
   expect(volumes).toContain(volid);
   volumes.clear();
-  const { replica } = await placeVolumes(services, '100-0', offer, {} as never);
+  const { replica } = await prepareReplicaVolumes(services, '100-0', offer, {} as never);
   expect(replica.moments).toEqual([]);
 });
 
 test('removes the replica of a guest that was destroyed while the target was offline', async () => {
   await addJob();
-  await placeGuest(services.store, 'qemu', 'pve1', 100, '', 'test');
+  await registerGuest(services.store, 'qemu', 'pve1', 100, '', 'test');
   const source = { ...services, settings: { node: 'pve1' } } as never;
   await removeWithVolumes(source, { type: 'qemu' } as never, 100, new Set(), {
     undo() {},

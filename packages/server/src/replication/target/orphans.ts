@@ -8,11 +8,17 @@ import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { guestOwner } from '../../guests/core/guest-store.ts';
 import { volumeExists } from '../../guests/core/owned-volumes.ts';
 import { replicationJobs } from '../jobs.ts';
-import { forgetReplica, type Replica, readReplica, replicasHere, writeReplica } from './replica.ts';
+import {
+  localReplicaJobs,
+  type Replica,
+  readReplica,
+  removeReplicaMetadata,
+  writeReplica,
+} from './replica.ts';
 
 /** Marks new orphans, so that a later guest or job with the same ID does not take them for its own replica. */
 export async function markOrphanedReplicas(services: GuestServices): Promise<void> {
-  for (const id of replicasHere(services.paths))
+  for (const id of localReplicaJobs(services.paths))
     await markIfOrphaned(services, id).catch((error: unknown) =>
       services.log.warn({ job: id, reason: messageOf(error) }, 'a replica could not be checked'),
     );
@@ -44,7 +50,7 @@ function newOrphan({ paths, store, settings: { node } }: GuestServices, id: stri
 /** Throws while an orphaned replica of this VMID has volumes. Forgets orphans whose volumes the user has removed. */
 export async function assertNoOrphan(services: GuestServices, vmid: number): Promise<void> {
   const { paths, settings } = services;
-  for (const id of replicasHere(paths).filter((one) => one.startsWith(`${vmid}-`))) {
+  for (const id of localReplicaJobs(paths).filter((one) => one.startsWith(`${vmid}-`))) {
     const replica = readReplica(paths, id);
     if (!replica?.isOrphaned) continue;
     for (const volid of replica.volumes)
@@ -55,6 +61,6 @@ export async function assertNoOrphan(services: GuestServices, vmid: number): Pro
             'replication.orphanExists',
           )`Volume '${volid}' on node '${settings.node}' was kept from an earlier replication job and may be the last copy of its data. If you no longer need it, remove it there with 'pvesm free'`,
         );
-    await forgetReplica(paths, id);
+    await removeReplicaMetadata(paths, id);
   }
 }

@@ -6,40 +6,40 @@ import type { GuestConfigFile } from '../../guests/core/config/config-file.ts';
 import { renameVolumes } from '../../guests/core/copy/volume-switch.ts';
 import type { GuestKind } from '../../guests/core/guest-kind.ts';
 import type { ChangeContext, GuestServices } from '../../guests/core/guest-services.ts';
-import { changeFile, readGuest } from '../../guests/core/guest-store.ts';
-import { removeIfThere, volumeExists } from '../../guests/core/owned-volumes.ts';
+import { readGuest, updateGuestConfigFile } from '../../guests/core/guest-store.ts';
+import { removeVolumeIfExists, volumeExists } from '../../guests/core/owned-volumes.ts';
 import { sectionOf, withoutSnapshot } from '../../guests/core/snapshots/section.ts';
 import { kindOf } from '../../guests/guest-kinds.ts';
 import {
-  forgetReplica,
-  isWhole,
+  isReplicaVolumeComplete,
+  localReplicaJobs,
   mergeIncrement,
   type Replica,
   readReplica,
-  replicasHere,
+  removeReplicaMetadata,
 } from './replica.ts';
-import { disksIn, namedAsHere, removeFromCopy } from './snapshots.ts';
+import { disksIn, removeReplicaSnapshots, withLocalVolumeIds } from './snapshots.ts';
 
 /**
  * Promotes the guest's replica on this node. Merges the last increment if it is complete, and updates the
  * config to match the replica. The caller must hold the guest lock. Does nothing if there is no replica.
  */
-export async function adoptReplica(
+export async function promoteReplica(
   services: GuestServices,
   vmid: number,
   task: Pick<ChangeContext, 'signal' | 'undo' | 'warn'>,
 ): Promise<void> {
   const { paths } = services;
-  for (const job of replicasHere(paths)) {
+  for (const job of localReplicaJobs(paths)) {
     if (readReplica(paths, job)?.vmid !== vmid) continue;
     await mergeIncrement(services, job, task);
     const replica = readReplica(paths, job);
-    if (replica && !replica.isTaken) await describeCopy(services, replica, task);
-    await forgetReplica(paths, job);
+    if (replica && !replica.isTaken) await syncConfigWithReplica(services, replica, task);
+    await removeReplicaMetadata(paths, job);
   }
 }
 
-async function describeCopy(
+async function syncConfigWithReplica(
   services: GuestServices,
   replica: Replica,
   task: Pick<ChangeContext, 'warn'>,
@@ -49,7 +49,10 @@ async function describeCopy(
   const { file } = readGuest(services.store, kind.type, services.settings.node, vmid);
   const broken = kind
     .disksOf(file.properties)
-    .find(({ volid }) => volumes.includes(withoutBase(volid)) && !isWhole(replica, withoutBase(volid)));
+    .find(
+      ({ volid }) =>
+        volumes.includes(withoutBase(volid)) && !isReplicaVolumeComplete(replica, withoutBase(volid)),
+    );
   if (broken)
     throw new RyokanError(
       'state',
@@ -61,27 +64,28 @@ async function describeCopy(
   for (const name of lost) {
     // Disks on shared storage still have the snapshot.
     for (const { volid } of disksIn(kind, sectionOf(file, name)))
-      await removeFromCopy(services, volid, (one) => one === name);
+      await removeReplicaSnapshots(services, volid, (snapshot) => snapshot === name);
     task.warn(
       msg(
         'replication.snapshotLost',
       )`Snapshot '${name}' of ${kind.label} ${vmid} was taken after the last replication, and no longer exists`,
     );
   }
-  const left = lost.reduce(withoutSnapshot, file);
+  const pruned = lost.reduce(withoutSnapshot, file);
   const present: string[] = [];
   for (const volid of volumes) if (await volumeExists(services, volid)) present.push(volid);
-  const described = await namedAsHere(services, kind, left, present);
+  const described = await withLocalVolumeIds(services, kind, pruned, present);
   // An orphan may stem from another guest with this VMID, whose disks and snapshots this configuration does not list.
-  if (replica.isOrphaned) return changeFile(services, vmid, 'replication', () => described);
+  if (replica.isOrphaned) return updateGuestConfigFile(services, vmid, 'replication', () => described);
   // Remove the snapshots that were deleted on the source after the last replication.
-  for (const volid of present) await removeFromCopy(services, volid, (name) => !(name in left.snapshots));
-  await changeFile(services, vmid, 'replication', () => described);
-  await removeUnnamed(services, vmid, present);
+  for (const volid of present)
+    await removeReplicaSnapshots(services, volid, (name) => !(name in pruned.snapshots));
+  await updateGuestConfigFile(services, vmid, 'replication', () => described);
+  await removeIfUnreferenced(services, vmid, present);
 }
 
 /** Removes the replica volumes that the guest does not reference. The guest must now belong to this node. */
-export async function removeUnnamed(
+export async function removeIfUnreferenced(
   services: GuestServices,
   vmid: number,
   volids: readonly string[],
@@ -92,7 +96,8 @@ export async function removeUnnamed(
   const plain = renameVolumes(kind, file, withoutBase);
   const memory = Object.values(file.snapshots).map(({ vmstate }) => vmstate);
   for (const volid of volids)
-    if (!kind.namesAnywhere(plain, volid) && !memory.includes(volid)) await removeIfThere(services, volid);
+    if (!kind.referencesVolume(plain, volid) && !memory.includes(volid))
+      await removeVolumeIfExists(services, volid);
 }
 
 /** Returns the snapshots in the config that are missing from the replica or are incomplete. */
@@ -102,7 +107,9 @@ export function lostSnapshots(
   { volumes, snapshots: copied = [] }: Pick<Replica, 'volumes' | 'snapshots'>,
 ): string[] {
   return Object.entries(snapshots).flatMap(([name, section]) => {
-    const isHere = copied.some((one) => one.name === name && one.time === Number(section.snaptime));
+    const isHere = copied.some(
+      (snapshot) => snapshot.name === name && snapshot.time === Number(section.snaptime),
+    );
     const isOfCopy = disksIn(kind, section).some(({ volid }) => volumes.includes(volid));
     return isOfCopy && (!isHere || section.snapstate !== undefined) ? [name] : [];
   });

@@ -7,17 +7,21 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { growUnmounted } from '../../guests/lxc/volumes/file-system.ts';
-import { makeTree } from '../../guests/lxc/volumes/volumes.ts';
+import { initEmptyVolume } from '../../guests/lxc/volumes/volumes.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { withMountedTrees } from '../../transfer/mounted-trees.ts';
 import { receiveTree } from '../../transfer/rsync.ts';
 import { ByteReader } from '../../util/byte-reader.ts';
 import { readLine } from '../lines.ts';
-import { placeVolumes, type ReplicaOffer, type ReplicaVolume } from './receive.ts';
-import { mergeIncrement, withMoment, writeReplica } from './replica.ts';
-import { type ReplicaSnapshot, takeOfCopy } from './snapshots.ts';
+import { prepareReplicaVolumes, type ReplicaOffer, type ReplicaVolume } from './receive.ts';
+import { mergeIncrement, withPointInTime, writeReplica } from './replica.ts';
+import { type ReplicaSnapshot, takeReplicaSnapshot } from './snapshots.ts';
 import { withSource } from './source-connection.ts';
-import { forgetState, keepState, keepsStates } from './tree-snapshots.ts';
+import {
+  createReplicaCheckpoint,
+  removeReplicaCheckpoint,
+  supportsReplicaCheckpoint,
+} from './tree-snapshots.ts';
 
 /** The first line that the target sends, listing the snapshots it has. Older nodes send `ready` instead. */
 export interface TreesGreeting {
@@ -37,23 +41,23 @@ export async function receiveTrees(
 ): Promise<void> {
   const work = async () => {
     await mergeIncrement(services, job, task);
-    const { replica, fresh } = await placeVolumes(services, job, offer, task);
-    for (const { volid } of offer.volumes) await demandStates(services, volid);
+    const { replica, fresh } = await prepareReplicaVolumes(services, job, offer, task);
+    for (const { volid } of offer.volumes) await assertCheckpointSupported(services, volid);
     for (const volume of offer.volumes) await prepareTree(services, volume, fresh.includes(volume.key));
-    const isWhole = (replica.unfinished ?? []).length < replica.volumes.length;
-    if (isWhole) await keepState(services, job, replica.volumes);
+    const hasCompleteVolume = (replica.unfinished ?? []).length < replica.volumes.length;
+    if (hasCompleteVolume) await createReplicaCheckpoint(services, job, replica.volumes);
     await writeReplica(services.paths, job, { ...replica, trees: 'syncing' });
     try {
       const { volumes, snapshots = [], network } = offer;
       const known = { volumes, snapshots: replica.snapshots ?? [] };
       const moment = await withSource(services, { job, network }, task, (control, server) =>
-        untilMoment(services, server, control, known, task),
+        receiveUpToPointInTime(services, server, control, known, task),
       );
       await writeReplica(services.paths, job, {
-        ...withMoment(replica, { moment, snapshots }),
+        ...withPointInTime(replica, { moment, snapshots }),
         trees: 'whole',
       });
-      await forgetState(services, job, replica.volumes);
+      await removeReplicaCheckpoint(services, job, replica.volumes);
     } catch (error) {
       await mergeIncrement(services, job, task);
       throw error;
@@ -62,8 +66,8 @@ export async function receiveTrees(
   await services.locks.with(`replica-${job}`, work, { signal: task.signal });
 }
 
-async function demandStates(services: GuestServices, volid: string): Promise<void> {
-  if (await keepsStates(services, volid)) return;
+async function assertCheckpointSupported(services: GuestServices, volid: string): Promise<void> {
+  if (await supportsReplicaCheckpoint(services, volid)) return;
   throw new RyokanError(
     'unsupported',
     msg(
@@ -81,7 +85,7 @@ async function prepareTree(
   const isLarger = !isFresh && size > 0 && (await storage.info(volid)).size < size;
   if (isLarger) await storage.resize(volid, size);
   if (format !== 'raw') return;
-  if (isFresh) await makeTree(await storage.path(volid), 'raw', []);
+  if (isFresh) await initEmptyVolume(await storage.path(volid), 'raw', []);
   else if (isLarger) await growUnmounted(await storage.path(volid));
 }
 
@@ -89,7 +93,7 @@ async function prepareTree(
  * Receives trees and takes snapshots in between, until the source sends the final point-in-time ID. Returns
  * that ID.
  */
-async function untilMoment(
+async function receiveUpToPointInTime(
   services: GuestServices,
   server: Server,
   control: TLSSocket,
@@ -98,11 +102,11 @@ async function untilMoment(
 ): Promise<string> {
   const input = new ByteReader(control);
   const greeting: TreesGreeting = { snapshots };
-  let answer = JSON.stringify(greeting);
+  let response = JSON.stringify(greeting);
   for (;;) {
     const line = await withMountedTrees(services, volumes, async (placeOf) => {
       const open = new Set<Promise<void>>();
-      const take = (connection: TLSSocket) => {
+      const accept = (connection: TLSSocket) => {
         connection.on('error', () => {});
         const work = receiveTree(connection, placeOf, signal)
           .catch((error: unknown) => services.log.warn({ error }, 'a tree was not received'))
@@ -112,17 +116,17 @@ async function untilMoment(
           });
         open.add(work);
       };
-      server.on('secureConnection', take);
+      server.on('secureConnection', accept);
       try {
-        control.write(`${answer}\n`);
+        control.write(`${response}\n`);
         return await readLine(input);
       } finally {
-        server.off('secureConnection', take);
+        server.off('secureConnection', accept);
         await Promise.all(open);
       }
     });
     if (!line.startsWith('{')) return line;
-    await takeOfCopy(services, JSON.parse(line) as ReplicaSnapshot);
-    answer = 'taken';
+    await takeReplicaSnapshot(services, JSON.parse(line) as ReplicaSnapshot);
+    response = 'taken';
   }
 }

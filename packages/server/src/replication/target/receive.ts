@@ -19,15 +19,21 @@ import { IncrementFile } from './increment-file.ts';
 import { assertNoOrphan } from './orphans.ts';
 import {
   commitIncrement,
-  isWhole,
+  isReplicaVolumeComplete,
   mergeIncrement,
   type Replica,
   readReplica,
   replicaPaths,
-  withMoment,
+  withPointInTime,
   writeReplica,
 } from './replica.ts';
-import { hasDisk, isSame, type ReplicaSnapshot, removeFromCopy, volumesIn } from './snapshots.ts';
+import {
+  hasDisk,
+  isSameReplicaSnapshot,
+  type ReplicaSnapshot,
+  removeReplicaSnapshots,
+  volumesIn,
+} from './snapshots.ts';
 import { withSource } from './source-connection.ts';
 
 export interface ReplicaVolume {
@@ -98,7 +104,7 @@ export async function receiveReplica(
     `replica-${job}`,
     async () => {
       await mergeIncrement(services, job, task);
-      const { replica, fresh } = await placeVolumes(services, job, offer, task);
+      const { replica, fresh } = await prepareReplicaVolumes(services, job, offer, task);
       await withSource(services, { job, network: offer.network }, task, (connection) =>
         receive(services, job, { offer, replica, fresh }, connection, task),
       );
@@ -107,19 +113,19 @@ export async function receiveReplica(
   );
 }
 
-interface Arrival {
+interface ReceiveState {
   readonly offer: ReplicaOffer;
   readonly replica: Replica;
   readonly fresh: readonly string[];
 }
 
 /** Creates missing volumes, and removes the volumes and snapshots that the guest no longer has. */
-export async function placeVolumes(
+export async function prepareReplicaVolumes(
   services: GuestServices,
   job: string,
   offer: ReplicaOffer,
   task: TaskContext,
-): Promise<Omit<Arrival, 'offer'>> {
+): Promise<Omit<ReceiveState, 'offer'>> {
   const { vmid, volumes, hadGuest } = offer;
   const { storage, store, settings, paths } = services;
   if (guestOwner(store, vmid)?.node === settings.node) throw new Error(`guest ${vmid} belongs to this node`);
@@ -140,7 +146,7 @@ export async function placeVolumes(
         )`Volume '${volid}' already exists on node '${settings.node}' and is no copy of this guest. Remove or rename it there`,
       );
     }
-    await makeVolume(services, offer, volume, task);
+    await createVolume(services, offer, volume, task);
     fresh.push(key);
   }
   const replica = replicaFor(offer, known, fresh);
@@ -149,8 +155,8 @@ export async function placeVolumes(
     const isLeft = replica.unfinished?.includes(volid) && !fresh.includes(key);
     if (!isLeft && replica.snapshots?.length === known?.snapshots?.length) continue;
     const isWanted = (name: string) =>
-      replica.snapshots?.some((one) => one.name === name && hasDisk(one, volid));
-    await removeFromCopy(services, volid, (name) => !isWanted(name));
+      replica.snapshots?.some((snapshot) => snapshot.name === name && hasDisk(snapshot, volid));
+    await removeReplicaSnapshots(services, volid, (name) => !isWanted(name));
   }
   return { replica, fresh };
 }
@@ -165,19 +171,22 @@ export function replicaFor(
   fresh: readonly string[],
 ): Replica {
   const unfinished = volumes.flatMap(({ key, volid }) =>
-    known && !fresh.includes(key) && isWhole(known, volid) ? [] : [volid],
+    known && !fresh.includes(key) && isReplicaVolumeComplete(known, volid) ? [] : [volid],
   );
   const before = known?.snapshots ?? [];
   const snapshots = before.filter(
-    (one) =>
-      wanted?.some((other) => isSame(one, other)) &&
-      !volumesIn(one).some((volid) => unfinished.includes(volid)),
+    (snapshot) =>
+      wanted?.some((other) => isSameReplicaSnapshot(snapshot, other)) &&
+      !volumesIn(snapshot).some((volid) => unfinished.includes(volid)),
   );
   // If a snapshot older than the replica must be sent again, the recent changes are not enough to rebuild it.
   // Dropping the known points in time forces a full comparison.
   const isOld = ({ name, time }: ReplicaSnapshot) =>
-    known?.snapshots === undefined || before.some((one) => one.name === name && one.time === time);
-  const comesAgain = wanted?.some((one) => isOld(one) && !snapshots.some((other) => isSame(one, other)));
+    known?.snapshots === undefined ||
+    before.some((existing) => existing.name === name && existing.time === time);
+  const resendsOldSnapshot = wanted?.some(
+    (snapshot) => isOld(snapshot) && !snapshots.some((other) => isSameReplicaSnapshot(snapshot, other)),
+  );
   // Older nodes assume that a replica with any known point in time has all its disks.
   const isComparable = wanted !== undefined || unfinished.length === 0;
   return {
@@ -185,32 +194,32 @@ export function replicaFor(
     volumes: volumes.map(({ volid }) => volid),
     unfinished,
     snapshots,
-    moments: !comesAgain && isComparable ? (known?.moments ?? []) : [],
+    moments: !resendsOldSnapshot && isComparable ? (known?.moments ?? []) : [],
   };
 }
 
-async function makeVolume(
+async function createVolume(
   { storage }: GuestServices,
   { vmid, snapshots = [] }: ReplicaOffer,
   { volid, format, size }: ReplicaVolume,
   task: TaskContext,
 ): Promise<void> {
-  const { storage: place, name } = parseVolumeId(volid);
+  const { storage: storageId, name } = parseVolumeId(volid);
   // Start with the size that the volume had in its oldest snapshot.
   const first = snapshots.flatMap(({ disks }) => disks.filter((disk) => disk.volid === volid))[0];
-  const made = await storage.allocate(place, {
+  const created = await storage.allocate(storageId, {
     vmid,
     format,
     size: first?.size || size,
     name: name.slice(name.lastIndexOf('/') + 1),
   });
-  task.log(msg('storage.volumeCreated')`created volume '${made}'`);
+  task.log(msg('storage.volumeCreated')`created volume '${created}'`);
 }
 
 async function receive(
   services: GuestServices,
   job: string,
-  { offer, replica, fresh }: Arrival,
+  { offer, replica, fresh }: ReceiveState,
   connection: TLSSocket,
   task: TaskContext,
 ): Promise<void> {
@@ -225,7 +234,7 @@ async function receive(
   connection.write(`${JSON.stringify(greeting)}\n`);
   const input = new ByteReader(connection);
   const head = JSON.parse(await readLine(input)) as ReplicaHead;
-  const ends = await fitVolumes(services, volids, head.sizes ?? offer.volumes.map(({ size }) => size));
+  const tailRecords = await fitVolumes(services, volids, head.sizes ?? offer.volumes.map(({ size }) => size));
   // An incomplete volume has no consistent state to protect, so its data is written directly instead of being
   // staged.
   const isDirect = (volid: string) => unfinished.includes(volid);
@@ -234,7 +243,7 @@ async function receive(
     : new IncrementFile(replicaPaths(services.paths, job).increment);
   try {
     const parts = (async function* () {
-      yield* ends;
+      yield* tailRecords;
       yield* readRecords(input);
     })();
     const direct = directParts(parts, volids, isDirect, file);
@@ -252,7 +261,7 @@ async function receive(
   if (file) {
     await commitIncrement(services.paths, job, { ...result, volumes: volids });
     await mergeIncrement(services, job, task);
-  } else await writeReplica(services.paths, job, withMoment(replica, result));
+  } else await writeReplica(services.paths, job, withPointInTime(replica, result));
 }
 
 /** Yields the parts that are written directly to volumes, and stages all others in `file`. */

@@ -15,7 +15,7 @@ import { withoutBase } from '@ryokan/api/schema/volume-id.ts';
 import type { GuestConfigFile } from '../../guests/core/config/config-file.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { guestOwner } from '../../guests/core/guest-store.ts';
-import { removeIfThere } from '../../guests/core/owned-volumes.ts';
+import { removeVolumeIfExists } from '../../guests/core/owned-volumes.ts';
 import { kindOf } from '../../guests/guest-kinds.ts';
 import { readTextIfPresent, writeFileAtomic } from '../../host/files.ts';
 import type { DataPaths } from '../../host/paths.ts';
@@ -25,7 +25,7 @@ import { readRecords } from '../increment.ts';
 import { type ReplicationJob, reverseJob } from '../jobs.ts';
 import { applyIncrement } from './apply-increment.ts';
 import { type ReplicaSnapshot, replicaSnapshots } from './snapshots.ts';
-import { forgetState, takeBackState } from './tree-snapshots.ts';
+import { removeReplicaCheckpoint, rollBackToReplicaCheckpoint } from './tree-snapshots.ts';
 
 export interface Replica {
   readonly vmid: number;
@@ -58,14 +58,14 @@ export interface Replica {
  * Number of points in time to remember. More than one is needed because the source may have missed the
  * confirmation of a completed run.
  */
-const rememberedMoments = 5;
+const maxPointsInTime = 5;
 
-interface ReplicaMoment {
+interface ReplicaPointInTime {
   readonly moment: string;
   readonly snapshots?: readonly ReplicaSnapshot[];
 }
 
-interface PendingIncrement extends ReplicaMoment {
+interface PendingIncrement extends ReplicaPointInTime {
   /** Volume IDs in the order of the increment's disk numbers. */
   readonly volumes: readonly string[];
 }
@@ -121,30 +121,33 @@ export async function mergeIncrement(
   const pending = read<PendingIncrement>(files.pending);
   const replica = readReplica(paths, job);
   if (replica?.trees === 'syncing') {
-    await takeBackState(services, job, replica.volumes, replica.snapshots ?? []);
+    await rollBackToReplicaCheckpoint(services, job, replica.volumes, replica.snapshots ?? []);
     await writeReplica(paths, job, { ...replica, trees: 'whole' });
-  } else if (replica?.trees) await forgetState(services, job, replica.volumes);
+  } else if (replica?.trees) await removeReplicaCheckpoint(services, job, replica.volumes);
   if (pending && replica) {
     const parts = readRecords(new ByteReader(createReadStream(files.increment)));
     await applyIncrement(services, pending.volumes, parts, task);
-    await writeReplica(paths, job, withMoment(replica, pending));
+    await writeReplica(paths, job, withPointInTime(replica, pending));
   }
   await rm(files.pending, { force: true });
   await rm(files.increment, { force: true });
 }
 
-export const withMoment = (replica: Replica, { moment, snapshots = [] }: ReplicaMoment): Replica => ({
+export const withPointInTime = (
+  replica: Replica,
+  { moment, snapshots = [] }: ReplicaPointInTime,
+): Replica => ({
   ...replica,
   unfinished: [],
   snapshots,
-  moments: [moment, ...replica.moments].slice(0, rememberedMoments),
+  moments: [moment, ...replica.moments].slice(0, maxPointsInTime),
 });
 
-export const isWhole = ({ volumes, moments, unfinished }: Replica, volid: string): boolean =>
+export const isReplicaVolumeComplete = ({ volumes, moments, unfinished }: Replica, volid: string): boolean =>
   volumes.includes(volid) && !(unfinished ?? (moments.length > 0 ? [] : volumes)).includes(volid);
 
 /** Returns the IDs of the jobs that have a complete or partial replica on this node. */
-export function replicasHere(paths: DataPaths): string[] {
+export function localReplicaJobs(paths: DataPaths): string[] {
   const folder = replicationFolder(paths);
   return existsSync(folder) ? readdirSync(folder) : [];
 }
@@ -153,13 +156,13 @@ export function replicasHere(paths: DataPaths): string[] {
  * Marks an up-to-date replica as being written to by a migration. If the migration fails, the next
  * replication run repairs the replica.
  */
-export async function takeReplica(paths: DataPaths, job: string): Promise<void> {
+export async function markReplicaTaken(paths: DataPaths, job: string): Promise<void> {
   const replica = readReplica(paths, job);
   if (replica) await writeReplica(paths, job, { ...replica, isTaken: true });
 }
 
 /** Removes the replica's metadata but keeps its volumes. */
-export const forgetReplica = (paths: DataPaths, job: string): Promise<void> =>
+export const removeReplicaMetadata = (paths: DataPaths, job: string): Promise<void> =>
   rm(replicaPaths(paths, job).folder, { recursive: true, force: true });
 
 /**
@@ -192,7 +195,7 @@ export async function removeReplica(services: GuestServices, job: string): Promi
   const replica = readReplica(paths, job);
   if (replica?.isOrphaned) return;
   if (replica && guestOwner(store, replica.vmid)?.node === settings.node) return;
-  if (replica?.trees) await forgetState(services, job, replica.volumes);
-  for (const volid of replica?.volumes ?? []) await removeIfThere(services, volid);
-  await forgetReplica(paths, job);
+  if (replica?.trees) await removeReplicaCheckpoint(services, job, replica.volumes);
+  for (const volid of replica?.volumes ?? []) await removeVolumeIfExists(services, volid);
+  await removeReplicaMetadata(paths, job);
 }

@@ -32,7 +32,7 @@ vmstate: ${memory}
 `,
   'x',
 );
-const [one, two] = [
+const [first, two] = [
   { name: 'one', time: 7, disks: [{ volid: disk, size: 1024 ** 3 }] },
   { name: 'two', time: 7, disks: [{ volid: disk, size: 2 * 1024 ** 3 }], memory },
 ];
@@ -40,17 +40,17 @@ const volumes = [
   { key: 'scsi0', volid: disk, format: 'qcow2', size: 2 * 1024 ** 3 },
   { key: 'two.vmstate', volid: memory, format: 'raw', size: 1024 },
 ] as const;
-const offer: ReplicaOffer = { vmid: 100, volumes, snapshots: [one, two], hadGuest: false };
+const offer: ReplicaOffer = { vmid: 100, volumes, snapshots: [first, two], hadGuest: false };
 const copy: Replica = {
   vmid: 100,
   moments: ['m'],
   volumes: [disk, memory],
   unfinished: [],
-  snapshots: [one, two],
+  snapshots: [first, two],
 };
 
 it('lists complete snapshots oldest first, using volume IDs without the clone base', () => {
-  expect(replicaSnapshots(qemuKind, file, () => true)).toEqual([one, two]);
+  expect(replicaSnapshots(qemuKind, file, () => true)).toEqual([first, two]);
   expect(replicaSnapshots(qemuKind, file, (volid) => volid === disk)[1]).not.toHaveProperty('memory');
 });
 
@@ -59,17 +59,17 @@ it('keeps an up-to-date replica unchanged', () => {
 });
 
 it('keeps existing disks complete when a new volume is added', () => {
-  const before = { ...copy, volumes: [disk], snapshots: [one] };
+  const before = { ...copy, volumes: [disk], snapshots: [first] };
   const now = replicaFor(offer, before, ['two.vmstate']);
-  expect(now).toMatchObject({ unfinished: [memory], snapshots: [one], moments: ['m'] });
+  expect(now).toMatchObject({ unfinished: [memory], snapshots: [first], moments: ['m'] });
 });
 
 it('forces a disk comparison when an old snapshot must be sent again', () => {
-  expect(replicaFor(offer, copy, ['two.vmstate'])).toMatchObject({ snapshots: [one], moments: [] });
+  expect(replicaFor(offer, copy, ['two.vmstate'])).toMatchObject({ snapshots: [first], moments: [] });
   const { snapshots: _none, ...older } = copy;
   expect(replicaFor(offer, older, [])).toMatchObject({ snapshots: [], moments: [], unfinished: [] });
   // A new snapshot that reuses the name is newer than the replica, so no comparison is needed.
-  const again = { ...offer, snapshots: [{ ...one, time: 8 }, two] };
+  const again = { ...offer, snapshots: [{ ...first, time: 8 }, two] };
   expect(replicaFor(again, copy, [])).toMatchObject({ snapshots: [two], moments: ['m'] });
 });
 
@@ -80,7 +80,7 @@ it('treats all volumes as unfinished if an older node recorded no point in time'
 
 it('lists the snapshots that were lost with a failed node', () => {
   expect(lostSnapshots(qemuKind, file, copy)).toEqual(['half']);
-  const last = { ...copy, snapshots: [one, { ...two, time: 3 }] };
+  const last = { ...copy, snapshots: [first, { ...two, time: 3 }] };
   expect(lostSnapshots(qemuKind, file, last).sort()).toEqual(['half', 'two']);
   expect(lostSnapshots(qemuKind, file, { volumes: ['local:100/other.qcow2'] })).toEqual([]);
 });

@@ -72,13 +72,16 @@ export const hasDisk = (snapshot: ReplicaSnapshot, volid: string): boolean =>
   snapshot.disks.some((disk) => disk.volid === volid);
 
 /** Returns true if both are the same snapshot and cover the same volumes. */
-export const isSame = (one: ReplicaSnapshot, other: ReplicaSnapshot): boolean =>
-  one.name === other.name &&
-  one.time === other.time &&
-  volumesIn(one).sort().join() === volumesIn(other).sort().join();
+export const isSameReplicaSnapshot = (snapshot: ReplicaSnapshot, other: ReplicaSnapshot): boolean =>
+  snapshot.name === other.name &&
+  snapshot.time === other.time &&
+  volumesIn(snapshot).sort().join() === volumesIn(other).sort().join();
 
 /** Takes the snapshot on the volumes that do not have it yet. The volumes must not be open in any process. */
-export async function takeOfCopy(services: GuestServices, { name, disks }: ReplicaSnapshot): Promise<void> {
+export async function takeReplicaSnapshot(
+  services: GuestServices,
+  { name, disks }: ReplicaSnapshot,
+): Promise<void> {
   for (const { volid } of disks) {
     if (await hasSnapshot(services, volid, name)) continue;
     const { driver, name: volume } = await driverOf(services, volid);
@@ -87,24 +90,24 @@ export async function takeOfCopy(services: GuestServices, { name, disks }: Repli
 }
 
 /** Removes the snapshots of a volume that match the predicate. Does nothing if the volume does not exist. */
-export async function removeFromCopy(
+export async function removeReplicaSnapshots(
   services: GuestServices,
   volid: string,
-  isGone: (snapshot: string) => boolean,
+  shouldRemove: (snapshot: string) => boolean,
 ): Promise<void> {
   if (!(await volumeExists(services, volid))) return;
   const { driver, name } = await driverOf(services, volid);
   const { format } = await driver.info(name);
   if (!driver.capabilities.snapshot.includes(format)) return;
   for (const snapshot of await driver.snapshotList(name))
-    if (isGone(snapshot)) await driver.snapshotDelete(name, snapshot);
+    if (shouldRemove(snapshot)) await driver.snapshotDelete(name, snapshot);
 }
 
 /**
  * Returns the config with each replica volume renamed to its ID on this node. A linked clone on the source
  * may be a standalone volume here.
  */
-export async function namedAsHere(
+export async function withLocalVolumeIds(
   { storage }: Pick<GuestServices, 'storage'>,
   kind: GuestKind,
   file: GuestConfigFile,

@@ -4,14 +4,14 @@ import type { Server, TLSSocket } from 'node:tls';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { listenForNode } from '../../storage/streams/node-stream.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import { announceLanding, removeLanding } from '../../transfer/endpoint-file.ts';
-import { addressFor } from '../../transfer/source-node.ts';
+import { announceTargetEndpoint, removeTargetEndpoint } from '../../transfer/endpoint-file.ts';
+import { migrationAddress } from '../../transfer/source-node.ts';
 import { withTimeLimit } from '../../util/timeout.ts';
 
 /** Timeout for the source to connect. */
-const patience = 60_000;
+const connectTimeoutMs = 60_000;
 
-export const landingName = (job: string): string => `replica-${job}`;
+export const replicaEndpointName = (job: string): string => `replica-${job}`;
 
 /**
  * Waits for the source and passes its first connection to `work`, along with the server that accepts further
@@ -23,10 +23,10 @@ export async function withSource<T>(
   task: TaskContext,
   work: (connection: TLSSocket, server: Server) => Promise<T>,
 ): Promise<T> {
-  const { server, address } = await listenForNode(addressFor(services, network));
+  const { server, address } = await listenForNode(migrationAddress(services, network));
   try {
-    announceLanding(services.paths, landingName(job), address);
-    const signal = withTimeLimit(task.signal, patience);
+    announceTargetEndpoint(services.paths, replicaEndpointName(job), address);
+    const signal = withTimeLimit(task.signal, connectTimeoutMs);
     const [connection] = (await once(server, 'secureConnection', { signal })) as [TLSSocket];
     connection.on('error', () => {});
     const abort = () => connection.destroy();
@@ -38,7 +38,7 @@ export async function withSource<T>(
       connection.destroy();
     }
   } finally {
-    removeLanding(services.paths, landingName(job));
+    removeTargetEndpoint(services.paths, replicaEndpointName(job));
     server.close();
   }
 }

@@ -6,18 +6,18 @@
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { driverOf, hasSnapshot } from '../../guests/core/snapshots/operations.ts';
-import { hasDisk, type ReplicaSnapshot, removeFromCopy } from './snapshots.ts';
+import { hasDisk, type ReplicaSnapshot, removeReplicaSnapshots } from './snapshots.ts';
 
 const snapshotOf = (job: string): string => `replica-${job}`;
 
 /** Returns true if the volume supports the snapshots needed for a checkpoint. */
-export async function keepsStates({ storage }: GuestServices, volid: string): Promise<boolean> {
+export async function supportsReplicaCheckpoint({ storage }: GuestServices, volid: string): Promise<boolean> {
   const { capabilities } = await storage.driver(parseVolumeId(volid).storage);
   const { format } = await storage.info(volid);
   return capabilities.snapshot.includes(format);
 }
 
-export async function keepState(
+export async function createReplicaCheckpoint(
   services: GuestServices,
   job: string,
   volids: readonly string[],
@@ -33,25 +33,26 @@ export async function keepState(
  * Rolls the volumes back to their checkpoint. Idempotent, because volumes without a checkpoint are skipped.
  * `snapshots` lists the guest snapshots that the replica had before the run.
  */
-export async function takeBackState(
+export async function rollBackToReplicaCheckpoint(
   services: GuestServices,
   job: string,
   volids: readonly string[],
   snapshots: readonly ReplicaSnapshot[],
 ): Promise<void> {
   const isNew = (volid: string, name: string) =>
-    name !== snapshotOf(job) && !snapshots.some((one) => one.name === name && hasDisk(one, volid));
+    name !== snapshotOf(job) &&
+    !snapshots.some((snapshot) => snapshot.name === name && hasDisk(snapshot, volid));
   for (const volid of volids) {
     if (!(await hasSnapshot(services, volid, snapshotOf(job)))) continue;
     // Some storages can only roll back to the most recent snapshot.
-    await removeFromCopy(services, volid, (name) => isNew(volid, name));
+    await removeReplicaSnapshots(services, volid, (name) => isNew(volid, name));
     const { driver, name } = await driverOf(services, volid);
     await driver.snapshotRollback(name, snapshotOf(job));
   }
-  await forgetState(services, job, volids);
+  await removeReplicaCheckpoint(services, job, volids);
 }
 
-export async function forgetState(
+export async function removeReplicaCheckpoint(
   services: GuestServices,
   job: string,
   volids: readonly string[],

@@ -7,7 +7,7 @@ import { crc32 } from 'node:zlib';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { compress, decompress } from '../../host/native/zstd.ts';
-import { withMemory } from '../../util/buffer-pool.ts';
+import { withPooledBuffer } from '../../util/buffer-pool.ts';
 import { DamageError } from './damage.ts';
 import type { DataKey } from './data-key.ts';
 
@@ -30,7 +30,7 @@ const tagSize = 16;
  * given.
  */
 export const encodeBlob = (data: Buffer, key?: DataKey): Promise<Buffer> =>
-  withMemory(async (memory) => Buffer.concat(await blobParts(data, memory, key)));
+  withPooledBuffer(async (memory) => Buffer.concat(await blobParts(data, memory, key)));
 
 /**
  * Like `encodeBlob`, but returns the parts separately so that the caller can write them without a copy. The
@@ -38,16 +38,21 @@ export const encodeBlob = (data: Buffer, key?: DataKey): Promise<Buffer> =>
  */
 export async function blobParts(data: Buffer, memory: Buffer, key?: DataKey): Promise<readonly Buffer[]> {
   const packed = await compress(data, memory);
-  const isShorter = packed !== undefined;
+  const isCompressed = packed !== undefined;
   const content = packed ?? data;
-  if (!key) return blobOf(isShorter ? 'packed' : 'plain', content);
+  if (!key) return blobOf(isCompressed ? 'packed' : 'plain', content);
   const iv = randomBytes(ivSize);
   // Web Crypto encrypts off the main thread and returns the ciphertext followed by the tag.
   const sealed = Buffer.from(
     await webcrypto.subtle.encrypt({ name: 'AES-GCM', iv }, await importKey(key), content),
   );
   const end = sealed.length - tagSize;
-  return blobOf(isShorter ? 'packedAndSealed' : 'sealed', sealed.subarray(0, end), iv, sealed.subarray(end));
+  return blobOf(
+    isCompressed ? 'packedAndSealed' : 'sealed',
+    sealed.subarray(0, end),
+    iv,
+    sealed.subarray(end),
+  );
 }
 
 function blobOf(kind: Kind, content: Buffer, ...extra: readonly Buffer[]): readonly Buffer[] {
@@ -68,7 +73,7 @@ function importKey(key: DataKey): Promise<webcrypto.CryptoKey> {
 const kindOf = (blob: Buffer): Kind | undefined =>
   kinds.find((kind) => magics[kind].equals(blob.subarray(0, 8)));
 
-export const isSealed = (blob: Buffer): boolean => /sealed/i.test(kindOf(blob) ?? '');
+export const isEncryptedBlob = (blob: Buffer): boolean => /sealed/i.test(kindOf(blob) ?? '');
 
 /**
  * Decodes a blob. Rejects with 'failed' if the blob is corrupt, and with 'unsupported' if it is encrypted and
@@ -77,23 +82,23 @@ export const isSealed = (blob: Buffer): boolean => /sealed/i.test(kindOf(blob) ?
  */
 export async function decodeBlob(blob: Buffer, key?: DataKey, memory?: Buffer): Promise<Buffer> {
   const kind = kindOf(blob);
-  if (kind === undefined || blob.length < headerSize) throw damaged();
-  const sealed = isSealed(blob);
+  if (kind === undefined || blob.length < headerSize) throw corruptBlobError();
+  const sealed = isEncryptedBlob(blob);
   const begin = sealed ? headerSize + ivSize + tagSize : headerSize;
-  if (blob.length < begin || crc32(blob.subarray(begin)) !== blob.readUInt32LE(8)) throw damaged();
-  const content = sealed ? opened(blob, key) : blob.subarray(begin);
-  if (kind === 'plain' || kind === 'sealed') return memory ? copied(content, memory) : content;
+  if (blob.length < begin || crc32(blob.subarray(begin)) !== blob.readUInt32LE(8)) throw corruptBlobError();
+  const content = sealed ? decryptBlob(blob, key) : blob.subarray(begin);
+  if (kind === 'plain' || kind === 'sealed') return memory ? copyInto(content, memory) : content;
   // The checksum matched, so a failure here (out of memory, for example) does not prove that the stored blob is corrupt.
   return decompress(content, memory).catch((cause: unknown) =>
     Promise.reject(new RyokanError('failed', damagedText, { cause })),
   );
 }
 
-const copied = (content: Buffer, memory: Buffer): Buffer =>
+const copyInto = (content: Buffer, memory: Buffer): Buffer =>
   memory.length < content.length ? Buffer.from(content) : memory.subarray(0, content.copy(memory));
 
-function opened(blob: Buffer, key: DataKey | undefined): Buffer {
-  if (!key) throw noKey();
+function decryptBlob(blob: Buffer, key: DataKey | undefined): Buffer {
+  if (!key) throw missingKeyError();
   const [iv, tag, content] = [
     blob.subarray(headerSize, headerSize + ivSize),
     blob.subarray(headerSize + ivSize, headerSize + ivSize + tagSize),
@@ -105,12 +110,12 @@ function opened(blob: Buffer, key: DataKey | undefined): Buffer {
     cipher.final();
   } catch (cause) {
     // The CRC was valid, so the key must be wrong.
-    throw noKey(cause);
+    throw missingKeyError(cause);
   }
   return data;
 }
 
-export const noKey = (cause?: unknown) =>
+export const missingKeyError = (cause?: unknown) =>
   new RyokanError(
     'unsupported',
     msg(
@@ -120,4 +125,4 @@ export const noKey = (cause?: unknown) =>
   );
 
 const damagedText = msg('backup.blobDamaged')`A part of the backup is damaged. Restore another backup`;
-const damaged = () => new DamageError(damagedText);
+const corruptBlobError = () => new DamageError(damagedText);

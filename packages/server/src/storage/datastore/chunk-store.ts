@@ -10,9 +10,9 @@ import { msg } from '@ryokan/api/text.ts';
 import { errorCode } from '../../host/files.ts';
 import { beginWriteBack } from '../../host/native/write-back.ts';
 import { run } from '../../host/process/exec.ts';
-import { withMemory } from '../../util/buffer-pool.ts';
-import { blobParts, decodeBlob, isSealed } from './blob.ts';
-import { DamageError, missingChunk, unlessMissing } from './damage.ts';
+import { withPooledBuffer } from '../../util/buffer-pool.ts';
+import { blobParts, decodeBlob, isEncryptedBlob } from './blob.ts';
+import { DamageError, ignoreMissing, missingChunk } from './damage.ts';
 import type { DataKey } from './data-key.ts';
 import { digestOf } from './datastore.ts';
 
@@ -20,11 +20,11 @@ import { digestOf } from './datastore.ts';
 export const datastoreOwner = { uid: 34, gid: 34 };
 
 /** Maximum number of chunks to fsync individually. Above this limit, the whole file system is synced. */
-const mostSyncs = 2000;
-const syncsAtOnce = 8;
+const maxIndividualSyncs = 2000;
+const syncConcurrency = 8;
 
 /** Marker file indicating that backups have been removed since the last garbage collection. */
-export const collectFile = '.collect';
+export const gcMarkerFile = '.collect';
 
 export class ChunkStore {
   readonly chunks: string;
@@ -68,7 +68,7 @@ export class ChunkStore {
 
   /** Stores a new chunk and returns its size on disk. */
   insert(digest: string, content: Buffer): Promise<number> {
-    return withMemory(async (memory) => this.write(digest, await blobParts(content, memory, this.key)));
+    return withPooledBuffer(async (memory) => this.write(digest, await blobParts(content, memory, this.key)));
   }
 
   private async write(digest: string, parts: readonly Buffer[]): Promise<number> {
@@ -87,18 +87,18 @@ export class ChunkStore {
   }
 
   /** Flushes all inserted chunks to disk. */
-  async settle(): Promise<void> {
+  async flush(): Promise<void> {
     const paths = this.written;
     this.written = [];
-    let isAll = paths.length <= mostSyncs;
-    const lane = async () => {
-      for (let path = paths.pop(); path !== undefined && isAll; path = paths.pop())
+    let syncIndividually = paths.length <= maxIndividualSyncs;
+    const worker = async () => {
+      for (let path = paths.pop(); path !== undefined && syncIndividually; path = paths.pop())
         // Garbage collection may have moved the chunk to the trash in the meantime.
-        if (!(await syncFile(path))) isAll = false;
+        if (!(await syncFile(path))) syncIndividually = false;
     };
-    if (isAll) await Promise.all(Array.from({ length: syncsAtOnce }, lane));
+    if (syncIndividually) await Promise.all(Array.from({ length: syncConcurrency }, worker));
     // This also waits for unrelated writes by other programs to the same file system.
-    if (!isAll) await run('sync', ['--file-system', this.root]);
+    if (!syncIndividually) await run('sync', ['--file-system', this.root]);
   }
 
   /**
@@ -107,30 +107,32 @@ export class ChunkStore {
    */
   async read(digest: string, memory?: Buffer): Promise<Buffer> {
     if (!memory) return openChunk(await this.blob(digest), digest, this.key);
-    return withMemory(async (blob) => openChunk(await this.blob(digest, blob), digest, this.key, memory));
+    return withPooledBuffer(async (blob) =>
+      openChunk(await this.blob(digest, blob), digest, this.key, memory),
+    );
   }
 
   /** Records that backups were removed, so that the next garbage collection scans for unreferenced chunks. */
-  async wantCollection(): Promise<void> {
-    await writeFile(join(this.root, collectFile), '');
+  async requestGarbageCollection(): Promise<void> {
+    await writeFile(join(this.root, gcMarkerFile), '');
   }
 
   /** Lists the trash directories of garbage collections that have not completed. */
   async collections(): Promise<string[]> {
-    return (await readdir(this.trash).catch(unlessMissing)) ?? [];
+    return (await readdir(this.trash).catch(ignoreMissing)) ?? [];
   }
 
   /** Returns the chunk as stored, without decoding it. Rejects if the chunk is missing. */
   async blob(digest: string, memory?: Buffer): Promise<Buffer> {
-    const look = () => readWhole(this.path(digest), memory).catch(unlessMissing);
-    const found = (await look()) ?? (await this.setAside(digest)) ?? (await look());
+    const tryRead = () => readWhole(this.path(digest), memory).catch(ignoreMissing);
+    const found = (await tryRead()) ?? (await this.readFromTrash(digest)) ?? (await tryRead());
     if (found) return found;
     throw missingChunk(digest);
   }
 
-  private async setAside(digest: string): Promise<Buffer | undefined> {
-    for (const one of await this.collections()) {
-      const blob = await readFile(join(this.trash, one, digest)).catch(unlessMissing);
+  private async readFromTrash(digest: string): Promise<Buffer | undefined> {
+    for (const collection of await this.collections()) {
+      const blob = await readFile(join(this.trash, collection, digest)).catch(ignoreMissing);
       if (blob) return blob;
     }
     return undefined;
@@ -140,16 +142,16 @@ export class ChunkStore {
    * Trash directories, listed only once. If a later garbage collection trashes a chunk during this backup,
    * the chunk is simply stored again and no data is lost.
    */
-  private setAsideAtBegin: Promise<string[]> | undefined;
+  private initialTrashDirs: Promise<string[]> | undefined;
 
   private async recover(digest: string): Promise<boolean> {
-    this.setAsideAtBegin ??= this.collections();
-    for (const one of await this.setAsideAtBegin) {
-      const isBack = await rename(join(this.trash, one, digest), this.path(digest)).then(
+    this.initialTrashDirs ??= this.collections();
+    for (const collection of await this.initialTrashDirs) {
+      const restored = await rename(join(this.trash, collection, digest), this.path(digest)).then(
         () => true,
         () => false,
       );
-      if (isBack) return true;
+      if (restored) return true;
     }
     return false;
   }
@@ -184,7 +186,7 @@ async function readWhole(path: string, memory?: Buffer): Promise<Buffer> {
 
 /** Syncs a file to disk. Returns false if the file does not exist. */
 async function syncFile(path: string): Promise<boolean> {
-  const file = await open(path, 'r').catch(unlessMissing);
+  const file = await open(path, 'r').catch(ignoreMissing);
   await file?.sync().finally(() => file.close());
   return file !== undefined;
 }
@@ -197,7 +199,7 @@ export async function openChunk(
   memory?: Buffer,
 ): Promise<Buffer> {
   const content = await decodeBlob(blob, key, memory);
-  const found = await digestOf(content, isSealed(blob) ? key : undefined);
+  const found = await digestOf(content, isEncryptedBlob(blob) ? key : undefined);
   if (found.toString('hex') === digest) return content;
   throw new DamageError(
     msg('backup.chunkDamaged')`The chunk '${digest}' of the datastore is damaged. Restore another backup`,

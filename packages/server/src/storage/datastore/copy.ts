@@ -1,12 +1,12 @@
 /** Copies a backup between datastores. Only chunks that the target lacks are read and transferred. */
 
-import { withMemory } from '../../util/buffer-pool.ts';
-import { inLanes } from '../../util/map-concurrent.ts';
+import { withPooledBuffer } from '../../util/buffer-pool.ts';
+import { mapConcurrent } from '../../util/map-concurrent.ts';
 import { addChunk, type NewBackup, type NewIndex, type StoredBackup } from './datastore.ts';
 import { DynamicIndex, FixedIndex } from './index-file.ts';
 import { type ManifestEntry, masterBlob } from './manifest.ts';
 
-const atOnce = 4;
+const copyConcurrency = 4;
 
 export interface CopyOptions {
   readonly signal: AbortSignal;
@@ -82,17 +82,17 @@ async function copyChunks(
   chunks: readonly { readonly digest: Buffer }[],
   { signal, onProgress }: CopyOptions,
 ): Promise<CopiedChunks> {
-  const present = entry['crypt-mode'] === 'encrypt' ? source.key?.fingerprint : undefined;
-  const keepsNames = present === sink.key?.fingerprint;
+  const sourceFingerprint = entry['crypt-mode'] === 'encrypt' ? source.key?.fingerprint : undefined;
+  const sameKey = sourceFingerprint === sink.key?.fingerprint;
   const digests = [...new Set(chunks.map(({ digest }) => digest.toString('hex')))];
   const names = new Map<string, Buffer>();
   let [done, stored] = [0, 0];
-  await inLanes(digests.length, atOnce, async (number) => {
+  await mapConcurrent(digests.length, copyConcurrency, async (number) => {
     signal.throwIfAborted();
     const digest = digests[number] as string;
     const copy = <T>(add: (content: Buffer) => Promise<T>) =>
-      withMemory(async (memory) => add(await source.chunk(digest, memory)));
-    if (!keepsNames) {
+      withPooledBuffer(async (memory) => add(await source.chunk(digest, memory)));
+    if (!sameKey) {
       const added = await copy((content) => addChunk(sink, content));
       names.set(digest, added.digest);
       stored += added.stored;

@@ -22,7 +22,7 @@ export function unlessDamaged(error: unknown): undefined {
 }
 
 /** For `catch`: returns undefined if the file does not exist and rethrows every other error. */
-export function unlessMissing(error: unknown): undefined {
+export function ignoreMissing(error: unknown): undefined {
   if (errorCode(error) === 'ENOENT') return undefined;
   throw error;
 }

@@ -41,7 +41,7 @@ export class DataKey {
   }
 
   /** Returns the key file encrypted with the master key, or undefined if there is no master key. */
-  forMaster(): Buffer | undefined {
+  encryptWithMasterKey(): Buffer | undefined {
     if (this.master === undefined) return undefined;
     const options = { key: this.master, padding: constants.RSA_PKCS1_PADDING };
     return publicEncrypt(options, Buffer.from(formatKeyFile(this)));
@@ -73,8 +73,8 @@ export function formatKeyFile(key: DataKey, created = new Date()): string {
 }
 
 /** Returns a newly generated key file if the value is `autogen`, and otherwise the value itself. */
-export const keyFileFor = (wanted: string): string =>
-  wanted === 'autogen' ? formatKeyFile(DataKey.create()) : wanted;
+export const keyFileFor = (value: string): string =>
+  value === 'autogen' ? formatKeyFile(DataKey.create()) : value;
 
 /**
  * Parses a key file. Throws a `ParameterError` for `encryption-key` if the file is invalid or has a
@@ -103,17 +103,17 @@ export function parseKeyFile(text: string, master?: string): DataKey {
 }
 
 /** Minimum RSA key size that is large enough to encrypt a key file. */
-const masterBits = 3072;
+const minMasterKeyBits = 3072;
 
 /**
  * Parses a master key given as PEM or base64-encoded PEM. Throws a `ParameterError` for `master-pubkey` if
  * the key is invalid.
  */
-export function parseMasterKey(given: string): string {
-  const text = given.includes('-----BEGIN') ? given : Buffer.from(given, 'base64').toString('latin1');
+export function parseMasterKey(input: string): string {
+  const text = input.includes('-----BEGIN') ? input : Buffer.from(input, 'base64').toString('latin1');
   try {
     const key = createPublicKey(text);
-    if (key.asymmetricKeyType === 'rsa' && (key.asymmetricKeyDetails?.modulusLength ?? 0) >= masterBits)
+    if (key.asymmetricKeyType === 'rsa' && (key.asymmetricKeyDetails?.modulusLength ?? 0) >= minMasterKeyBits)
       return key.export({ type: 'spki', format: 'pem' }).toString();
   } catch {
     // Fall through to the error below.
@@ -121,6 +121,6 @@ export function parseMasterKey(given: string): string {
   throw new ParameterError({
     'master-pubkey': msg(
       'backup.notMasterKey',
-    )`not a public RSA key in PEM format with at least ${masterBits} bits`,
+    )`not a public RSA key in PEM format with at least ${minMasterKeyBits} bits`,
   });
 }

@@ -13,7 +13,7 @@ import { ChunkStore } from './chunk-store.ts';
 import { DataKey, formatKeyFile, parseKeyFile, parseMasterKey } from './data-key.ts';
 import { addChunk } from './datastore.ts';
 import { FolderDatastore, type NewFolderBackup } from './folder-datastore.ts';
-import { collect } from './garbage-collection.ts';
+import { collectGarbage } from './garbage-collection.ts';
 import { chunkSize, DynamicIndex, digestsIn, FixedIndex, sha256 } from './index-file.ts';
 import { newManifest } from './manifest.ts';
 import { changeManifest, listSnapshots, readManifest, removeSnapshot } from './snapshots.ts';
@@ -34,14 +34,14 @@ test('encodes blobs like Proxmox Backup Server and detects corruption', async ()
   const packed = Buffer.from('31b958426fb6a37fa94afe2128b52ffd2028450000107a7a01001f8005', 'hex');
   expect(await decodeBlob(packed)).toEqual(zzz);
   expect(await decodeBlob(await encodeBlob(zzz))).toEqual(zzz);
-  for (let place = 0; place < packed.length; place++) {
+  for (let offset = 0; offset < packed.length; offset++) {
     const damaged = Buffer.from(packed);
-    damaged[place] = (damaged[place] ?? 0) ^ 1;
+    damaged[offset] = (damaged[offset] ?? 0) ^ 1;
     await expect(decodeBlob(damaged)).rejects.toThrow(/damaged/);
   }
 });
 
-const key = new DataKey(Buffer.from(Array.from({ length: 32 }, (_, place) => place)));
+const key = new DataKey(Buffer.from(Array.from({ length: 32 }, (_, offset) => offset)));
 
 test('matches Proxmox Backup Server for keys, encrypted blobs and signatures', async () => {
   expect(key.fingerprint.replaceAll(':', '')).toBe(
@@ -81,25 +81,25 @@ test('matches Proxmox Backup Server for keys, encrypted blobs and signatures', a
 });
 
 test('lists an encrypted backup without its key but requires the key to read it', async () => {
-  const made = await backUp(100, ['one', 'two'], 1000, key);
-  await made.finish();
+  const created = await backUp(100, ['one', 'two'], 1000, key);
+  await created.finish();
   expect(await listSnapshots(root)).toMatchObject([{ encrypted: key.fingerprint }]);
-  const name = addedName('one', key);
+  const name = keyedDigest('one', key);
   expect(name).not.toBe(hash(Buffer.from('one')));
-  expect((await (await new FolderDatastore(root, { key }).open(made.name)).chunk(name)).toString()).toBe(
+  expect((await (await new FolderDatastore(root, { key }).open(created.name)).chunk(name)).toString()).toBe(
     'one',
   );
-  const without = await new FolderDatastore(root).open(made.name);
+  const without = await new FolderDatastore(root).open(created.name);
   await expect(without.chunk(name)).rejects.toThrow(/encrypted/);
   await expect(without.blob('pct.conf')).rejects.toThrow(/encrypted/);
   // Only a backup with the same key can reuse these chunks.
   const plain = await new FolderDatastore(root).begin({ type: 'ct', vmid: 100, time: 2000 });
   expect(await plain.previous('root.tar.didx')).toBeUndefined();
   const next = await new FolderDatastore(root, { key }).begin({ type: 'ct', vmid: 100, time: 2000 });
-  expect(await next.previous('root.tar.didx')).toMatchObject({ uuid: made.uuid });
+  expect(await next.previous('root.tar.didx')).toMatchObject({ uuid: created.uuid });
 });
 
-const addedName = (text: string, by: DataKey) => hash(Buffer.concat([Buffer.from(text), by.idKey]));
+const keyedDigest = (text: string, by: DataKey) => hash(Buffer.concat([Buffer.from(text), by.idKey]));
 
 test('stores a copy of the encryption key that the private master key can decrypt', async () => {
   const { publicKey, privateKey } = generateKeyPairSync('rsa', { modulusLength: 3072 });
@@ -108,10 +108,10 @@ test('stores a copy of the encryption key that the private master key can decryp
   const small = generateKeyPairSync('rsa', { modulusLength: 1024 }).publicKey;
   for (const text of ['rubbish', small.export({ type: 'spki', format: 'pem' }).toString()])
     expect(() => parseMasterKey(text)).toThrow(ParameterError);
-  const made = await backUp(100, ['one'], 1000, parseKeyFile(formatKeyFile(key), pem));
-  await made.finish();
+  const created = await backUp(100, ['one'], 1000, parseKeyFile(formatKeyFile(key), pem));
+  await created.finish();
   // Open the backup without the data key, which is the case that the master key is meant for.
-  const backup = await new FolderDatastore(root).open(made.name);
+  const backup = await new FolderDatastore(root).open(created.name);
   const sealed = (await backup.blob('rsa-encrypted.key')) ?? Buffer.alloc(0);
   const [file, master] = [join(root, 'sealed'), join(root, 'master.pem')];
   await writeFile(file, sealed);
@@ -122,9 +122,9 @@ test('stores a copy of the encryption key that the private master key can decryp
 
 test('keeps the immutability deadline of a backup after its manifest is updated', async () => {
   const store = new FolderDatastore(root, { immutableDays: 3 });
-  const made = await store.begin({ type: 'ct', vmid: 100, time: 1000 });
-  await made.finish();
-  await changeManifest(made.folder, { notes: 'a' });
+  const created = await store.begin({ type: 'ct', vmid: 100, time: 1000 });
+  await created.finish();
+  await changeManifest(created.folder, { notes: 'a' });
   const [found] = await listSnapshots(root);
   expect(found?.immutableUntil).toBeGreaterThan(Date.now() / 1000 + 2 * 86_400);
 });
@@ -143,7 +143,7 @@ test('encodes indexes like Proxmox Backup Server and detects truncation', () => 
   expect(hash(dynamic)).toBe('4fa3af5e27e27c055a207581a7d7376bb524361e676e686a74cad8f4a903c972');
   expect([...DynamicIndex.decode(dynamic)]).toEqual([...stream]);
   for (const file of [fixed, dynamic]) {
-    expect([...digestsIn(file)].map((one) => one.toString('hex'))).toContain(hash(hello));
+    expect([...digestsIn(file)].map((digest) => digest.toString('hex'))).toContain(hash(hello));
     expect(() => [...digestsIn(file.subarray(0, -1))]).toThrow(/damaged/);
   }
 });
@@ -169,7 +169,8 @@ async function backUp(
   const snapshot = await new FolderDatastore(root, { key }).begin({ type: 'ct', vmid, time });
   const index = new DynamicIndex();
   const files = await snapshot.beginIndex('root.tar');
-  for (const one of contents) index.add((await addChunk(files, Buffer.from(one))).digest, one.length);
+  for (const content of contents)
+    index.add((await addChunk(files, Buffer.from(content))).digest, content.length);
   await snapshot.addBlob('pct.conf', Buffer.from('hostname: a\n'));
   await files.finish(index);
   return snapshot;
@@ -178,7 +179,7 @@ async function backUp(
 const stored = async () => {
   const store = new ChunkStore(root);
   const groups = await readdir(store.chunks);
-  return (await Promise.all(groups.map((one) => readdir(join(store.chunks, one))))).flat();
+  return (await Promise.all(groups.map((group) => readdir(join(store.chunks, group))))).flat();
 };
 
 test('lists a backup once it is finished and reads its files through the manifest', async () => {
@@ -216,20 +217,20 @@ test('garbage-collects unreferenced chunks but keeps those that a running backup
   const first = await backUp(100, ['shared', 'first']);
   await first.finish();
   await (await backUp(101, ['shared', 'second'])).finish();
-  expect(await collect(root)).toEqual({ chunks: 0, bytes: 0, waitsFor: [] });
+  expect(await collectGarbage(root)).toEqual({ chunks: 0, bytes: 0, waitsFor: [] });
   const running = await backUp(102, ['first', 'new']);
   // Simulate a backup that has not written its index yet, so the chunks it relies on are unknown.
   const late = await readFile(join(running.folder, 'root.tar.didx'));
   await rm(join(running.folder, 'root.tar.didx'));
   await removeSnapshot(root, first.name);
-  expect((await collect(root)).waitsFor).toEqual([running.name]);
+  expect((await collectGarbage(root)).waitsFor).toEqual([running.name]);
   expect((await running.store.read(hash(Buffer.from('first')))).toString()).toBe('first');
   await writeFile(join(running.folder, 'root.tar.didx'), late);
   await running.finish();
-  expect(await collect(root)).toMatchObject({ chunks: 0, waitsFor: [] });
+  expect(await collectGarbage(root)).toMatchObject({ chunks: 0, waitsFor: [] });
   expect((await stored()).length).toBe(4);
   await removeSnapshot(root, running.name);
-  expect(await collect(root)).toMatchObject({ chunks: 2, waitsFor: [] });
+  expect(await collectGarbage(root)).toMatchObject({ chunks: 2, waitsFor: [] });
   expect((await stored()).sort()).toEqual([hash(Buffer.from('shared')), hash(Buffer.from('second'))].sort());
   expect(await running.store.collections()).toEqual([]);
 });
@@ -239,11 +240,11 @@ test('restores a trashed chunk when a new backup needs it', async () => {
   await first.finish();
   const holding = await backUp(101, ['two']);
   await removeSnapshot(root, first.name);
-  await collect(root);
+  await collectGarbage(root);
   expect(await stored()).toEqual([hash(Buffer.from('two'))]);
   await (await backUp(102, ['one'])).finish();
   await holding.finish();
-  expect(await collect(root)).toMatchObject({ chunks: 0, waitsFor: [] });
+  expect(await collectGarbage(root)).toMatchObject({ chunks: 0, waitsFor: [] });
   expect((await stored()).length).toBe(2);
 });
 
@@ -251,7 +252,7 @@ test('discards an interrupted backup when the next backup of the guest starts', 
   await backUp(100, ['lost']);
   await (await backUp(100, ['kept'], 2000)).finish();
   expect((await listSnapshots(root)).length).toBe(1);
-  expect(await collect(root)).toMatchObject({ chunks: 1, waitsFor: [] });
+  expect(await collectGarbage(root)).toMatchObject({ chunks: 1, waitsFor: [] });
 });
 
 test('deletes no chunks when garbage collection cannot read an index', async () => {
@@ -261,7 +262,7 @@ test('deletes no chunks when garbage collection cannot read an index', async () 
   await second.finish();
   await writeFile(join(second.folder, 'root.tar.didx'), 'rubbish');
   await removeSnapshot(root, first.name);
-  await expect(collect(root)).rejects.toThrow(/damaged/);
+  await expect(collectGarbage(root)).rejects.toThrow(/damaged/);
   expect((await stored()).length).toBe(2);
 });
 

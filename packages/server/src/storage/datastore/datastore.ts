@@ -21,7 +21,7 @@ export interface Datastore {
    * Starts a backup. The caller must hold the guest lock, so any other unfinished backup of the guest is left
    * over from an interrupted run. `onName` is called with the backup name before anything is created.
    */
-  begin(wish: NewBackupWish, onName?: (name: string) => void): Promise<NewBackup>;
+  begin(request: NewBackupRequest, onName?: (name: string) => void): Promise<NewBackup>;
   /** Opens a backup for reading. Rejects with 'not-found' if it does not exist. */
   open(name: string): Promise<StoredBackup>;
   /** Removes the remains of an interrupted backup. Does nothing if the backup is finished. */
@@ -34,17 +34,17 @@ export interface Datastore {
    */
   keepFile?(name: string, data: Buffer): Promise<void>;
   /** Frees the space of removed backups. Not implemented if the server runs its own garbage collection. */
-  collect?(signal?: AbortSignal): Promise<Collected>;
+  collect?(signal?: AbortSignal): Promise<GarbageCollectionResult>;
 }
 
-export interface NewBackupWish {
+export interface NewBackupRequest {
   readonly type: SnapshotType;
   readonly vmid: number;
   /** Seconds since the epoch. */
   readonly time: number;
 }
 
-export interface Collected {
+export interface GarbageCollectionResult {
   /** Number of chunks deleted and, below, the bytes freed. */
   readonly chunks: number;
   readonly bytes: number;

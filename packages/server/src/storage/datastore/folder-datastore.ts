@@ -5,12 +5,26 @@ import { dirname, join } from 'node:path';
 import { errorCode, writeFileAtomic } from '../../host/files.ts';
 import { decodeBlob, encodeBlob } from './blob.ts';
 import { ChunkStore, datastoreOwner } from './chunk-store.ts';
-import { unlessMissing } from './damage.ts';
+import { ignoreMissing } from './damage.ts';
 import type { DataKey } from './data-key.ts';
-import type { Collected, Datastore, NewBackup, NewBackupWish, NewIndex, StoredBackup } from './datastore.ts';
-import { collect } from './garbage-collection.ts';
+import type {
+  Datastore,
+  GarbageCollectionResult,
+  NewBackup,
+  NewBackupRequest,
+  NewIndex,
+  StoredBackup,
+} from './datastore.ts';
+import { collectGarbage } from './garbage-collection.ts';
 import { type DynamicIndex, type FixedIndex, sha256, uuidOf, zerosDigest } from './index-file.ts';
-import { addMasterBlob, demandIndex, entryOf, keyFor, type ManifestEntry, newManifest } from './manifest.ts';
+import {
+  addMasterBlob,
+  entryOf,
+  keyFor,
+  type ManifestEntry,
+  newManifest,
+  requireValidIndex,
+} from './manifest.ts';
 import {
   changeManifest,
   dropUnfinished,
@@ -46,16 +60,16 @@ export class FolderDatastore implements Datastore {
   }
 
   async begin(
-    { type, vmid, time }: NewBackupWish,
+    { type, vmid, time }: NewBackupRequest,
     onName?: (name: string) => void,
   ): Promise<NewFolderBackup> {
     const { place: root } = this;
     for (const name of await snapshotFolders(root, vmid))
       if (name.startsWith(`${type}/`)) await dropUnfinished(root, name);
     // Keep timestamps increasing even if the clock has been set back.
-    const last = (await listSnapshots(root, vmid)).filter((one) => one.type === type).at(-1);
-    const wish = { type, vmid, time: Math.max(time, (last?.time ?? 0) + 1) };
-    const backup = new NewFolderBackup(new ChunkStore(root, this.key), wish, last, this.immutableDays);
+    const last = (await listSnapshots(root, vmid)).filter((snapshot) => snapshot.type === type).at(-1);
+    const request = { type, vmid, time: Math.max(time, (last?.time ?? 0) + 1) };
+    const backup = new NewFolderBackup(new ChunkStore(root, this.key), request, last, this.immutableDays);
     onName?.(backup.name);
     await backup.makeFolder();
     return backup;
@@ -75,8 +89,8 @@ export class FolderDatastore implements Datastore {
     await writeFileAtomic(join(this.place, name, 'client.log.blob'), blob, { owner: datastoreOwner });
   }
 
-  collect(signal?: AbortSignal): Promise<Collected> {
-    return collect(this.place, signal);
+  collect(signal?: AbortSignal): Promise<GarbageCollectionResult> {
+    return collectGarbage(this.place, signal);
   }
 }
 
@@ -86,7 +100,7 @@ export class NewFolderBackup implements NewBackup {
 
   constructor(
     readonly store: ChunkStore,
-    private readonly wish: NewBackupWish,
+    private readonly wish: NewBackupRequest,
     private readonly last: SnapshotInfo | undefined,
     private readonly immutableDays: number | undefined,
   ) {}
@@ -130,7 +144,7 @@ export class NewFolderBackup implements NewBackup {
     const folder = join(this.store.root, last.name);
     const file = await readFile(join(folder, filename)).catch(() => undefined);
     const { files } = await readManifest(folder);
-    return file && { file: demandIndex(files, filename, file), uuid: uuidOf(file) };
+    return file && { file: requireValidIndex(files, filename, file), uuid: uuidOf(file) };
   }
 
   async addBlob(name: string, data: Buffer): Promise<void> {
@@ -150,18 +164,18 @@ export class NewFolderBackup implements NewBackup {
 
   async finish(): Promise<void> {
     await addMasterBlob(this, this.store.key);
-    await this.store.settle();
+    await this.store.flush();
     const unprotected = this.immutableDays ? immutableFor(this.immutableDays) : {};
-    const { wish, files, store } = this;
-    await writeManifest(this.folder, newManifest({ ...wish, files, key: store.key, unprotected }));
+    const { wish: request, files, store } = this;
+    await writeManifest(this.folder, newManifest({ ...request, files, key: store.key, unprotected }));
   }
 
   close(): void {}
 
   private async addIndex(name: string, index: FixedIndex | DynamicIndex): Promise<void> {
-    const ending = 'digests' in index ? 'fidx' : 'didx';
+    const extension = 'digests' in index ? 'fidx' : 'didx';
     const file = index.encode(this.wish.time, this.id);
-    await this.write(`${name}.${ending}`, file, index.size, index.checksum());
+    await this.write(`${name}.${extension}`, file, index.size, index.checksum());
   }
 
   private async write(filename: string, data: Buffer, size: number, csum: string): Promise<void> {
@@ -182,13 +196,13 @@ class FolderBackup implements StoredBackup {
   }
 
   async blob(name: string): Promise<Buffer | undefined> {
-    const blob = await readFile(this.path(`${name}.blob`)).catch(unlessMissing);
+    const blob = await readFile(this.path(`${name}.blob`)).catch(ignoreMissing);
     return blob && decodeBlob(blob, this.store.key);
   }
 
   async index(filename: string): Promise<Buffer> {
-    const file = await readFile(this.path(filename)).catch(unlessMissing);
-    return demandIndex(this.files, filename, file);
+    const file = await readFile(this.path(filename)).catch(ignoreMissing);
+    return requireValidIndex(this.files, filename, file);
   }
 
   chunk(digest: string, memory?: Buffer): Promise<Buffer> {
@@ -196,12 +210,12 @@ class FolderBackup implements StoredBackup {
   }
 
   zeros(length: number): readonly string[] {
-    return zeroNames(length, this.store.key);
+    return zeroChunkDigests(length, this.store.key);
   }
 
   async quarantine(digest: string): Promise<void> {
     const path = this.store.path(digest);
-    await rename(path, `${path}.0.bad`).catch(unlessMissing);
+    await rename(path, `${path}.0.bad`).catch(ignoreMissing);
   }
 
   async noteVerification(state: 'ok' | 'failed', upid: string): Promise<void> {
@@ -216,5 +230,5 @@ class FolderBackup implements StoredBackup {
 }
 
 /** Returns the digests of an all-zero chunk, both unencrypted and, if `key` is given, encrypted. */
-export const zeroNames = (length: number, key: DataKey | undefined): readonly string[] =>
-  (key ? [undefined, key] : [undefined]).map((one) => zerosDigest(length, one).toString('hex'));
+export const zeroChunkDigests = (length: number, key: DataKey | undefined): readonly string[] =>
+  (key ? [undefined, key] : [undefined]).map((candidate) => zerosDigest(length, candidate).toString('hex'));

@@ -5,7 +5,7 @@ import type { TaskContext } from '../../tasks/task.ts';
 import { readableSize } from '../images/image-names.ts';
 import type { StorageManager } from '../manager.ts';
 
-export async function freeSpace(
+export async function collectStorageGarbage(
   storages: StorageManager,
   storage: string,
   task: Pick<TaskContext, 'log' | 'warn' | 'signal'>,

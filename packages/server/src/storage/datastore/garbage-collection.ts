@@ -13,9 +13,9 @@ import type { Dirent } from 'node:fs';
 import { mkdir, readdir, readFile, rename, rm, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { writeFileAtomic } from '../../host/files.ts';
-import { ChunkStore, collectFile } from './chunk-store.ts';
-import { unlessMissing } from './damage.ts';
-import type { Collected } from './datastore.ts';
+import { ChunkStore, gcMarkerFile } from './chunk-store.ts';
+import { ignoreMissing } from './damage.ts';
+import type { GarbageCollectionResult } from './datastore.ts';
 import { digestsIn } from './index-file.ts';
 import { manifestFile } from './manifest.ts';
 import { snapshotFolders } from './snapshots.ts';
@@ -23,7 +23,7 @@ import { snapshotFolders } from './snapshots.ts';
 /** File in each trash directory that records what the collection is waiting for. */
 const waitingFile = 'waiting.json';
 
-interface Waiting {
+interface PendingCollection {
   /** Names of the backups that were unfinished when the chunks were trashed. */
   readonly backups: readonly string[];
   /** Temporary chunk files to delete once those backups have ended. */
@@ -34,39 +34,39 @@ interface Waiting {
  * Runs any pending garbage collection. This is cheap if no backup has been removed. If an index cannot be
  * read, rejects without deleting any chunks.
  */
-export async function collect(root: string, signal?: AbortSignal): Promise<Collected> {
+export async function collectGarbage(root: string, signal?: AbortSignal): Promise<GarbageCollectionResult> {
   const store = new ChunkStore(root);
-  const isWanted = await rm(join(root, collectFile)).then(
+  const isRequested = await rm(join(root, gcMarkerFile)).then(
     () => true,
     () => false,
   );
   try {
-    if (isWanted) await setAside(store, signal);
+    if (isRequested) await trashUnreferencedChunks(store, signal);
     const total = { chunks: 0, bytes: 0, waitsFor: [] as string[] };
-    for (const one of await store.collections()) {
-      const { chunks, bytes, waitsFor } = await complete(store, one, signal);
+    for (const collection of await store.collections()) {
+      const { chunks, bytes, waitsFor } = await complete(store, collection, signal);
       total.chunks += chunks;
       total.bytes += bytes;
       total.waitsFor.push(...waitsFor);
     }
     return total;
   } catch (error) {
-    if (isWanted) await store.wantCollection();
+    if (isRequested) await store.requestGarbageCollection();
     throw error;
   }
 }
 
-async function setAside(store: ChunkStore, signal: AbortSignal | undefined): Promise<void> {
+async function trashUnreferencedChunks(store: ChunkStore, signal: AbortSignal | undefined): Promise<void> {
   const folder = join(store.trash, randomUUID());
   await mkdir(folder, { recursive: true, mode: 0o750 });
-  const named = await digestsInUse(store.root, signal);
+  const referenced = await digestsInUse(store.root, signal);
   const files: string[] = [];
-  for (const group of (await readdir(store.chunks).catch(unlessMissing)) ?? []) {
+  for (const group of (await readdir(store.chunks).catch(ignoreMissing)) ?? []) {
     signal?.throwIfAborted();
     for (const name of await readdir(join(store.chunks, group))) {
       const path = join(store.chunks, group, name);
       if (/^[0-9a-f]{64}$/.test(name)) {
-        if (!named.has(name)) await rename(path, join(folder, name)).catch(unlessMissing);
+        if (!referenced.has(name)) await rename(path, join(folder, name)).catch(ignoreMissing);
       } else if (name.includes('.tmp_')) files.push(`${group}/${name}`);
     }
   }
@@ -77,32 +77,40 @@ async function setAside(store: ChunkStore, signal: AbortSignal | undefined): Pro
  * Records the backups that are currently unfinished, since they may rely on trashed chunks. Backups that
  * start later find those chunks in the trash themselves.
  */
-async function writeWaiting(store: ChunkStore, folder: string, files: readonly string[]): Promise<Waiting> {
-  const waiting: Waiting = { backups: await unfinished(store.root), files };
+async function writeWaiting(
+  store: ChunkStore,
+  folder: string,
+  files: readonly string[],
+): Promise<PendingCollection> {
+  const waiting: PendingCollection = { backups: await listUnfinishedBackups(store.root), files };
   await writeFileAtomic(join(folder, waitingFile), JSON.stringify(waiting));
   return waiting;
 }
 
-async function complete(store: ChunkStore, name: string, signal?: AbortSignal): Promise<Collected> {
+async function complete(
+  store: ChunkStore,
+  name: string,
+  signal?: AbortSignal,
+): Promise<GarbageCollectionResult> {
   const folder = join(store.trash, name);
-  const text = await readFile(join(folder, waitingFile), 'utf8').catch(unlessMissing);
+  const text = await readFile(join(folder, waitingFile), 'utf8').catch(ignoreMissing);
   // The file is missing if the collection was interrupted before it recorded the unfinished backups.
-  const waiting = text ? (JSON.parse(text) as Waiting) : await writeWaiting(store, folder, []);
-  const present = new Set(await unfinished(store.root));
-  const waitsFor = waiting.backups.filter((one) => present.has(one));
+  const waiting = text ? (JSON.parse(text) as PendingCollection) : await writeWaiting(store, folder, []);
+  const stillUnfinished = new Set(await listUnfinishedBackups(store.root));
+  const waitsFor = waiting.backups.filter((backup) => stillUnfinished.has(backup));
   if (waitsFor.length > 0) return { chunks: 0, bytes: 0, waitsFor };
-  const named = await digestsInUse(store.root, signal);
+  const referenced = await digestsInUse(store.root, signal);
   let [chunks, bytes] = [0, 0];
   for (const digest of await readdir(folder)) {
     signal?.throwIfAborted();
     if (digest === waitingFile) continue;
     const path = join(folder, digest);
-    if (named.has(digest)) {
+    if (referenced.has(digest)) {
       // Without the folder, the rename would fail as if the chunk were gone, and the chunk would be removed below.
       await mkdir(dirname(store.path(digest)), { recursive: true, mode: 0o750 });
-      await rename(path, store.path(digest)).catch(unlessMissing);
+      await rename(path, store.path(digest)).catch(ignoreMissing);
     } else {
-      bytes += (await stat(path).catch(unlessMissing))?.size ?? 0;
+      bytes += (await stat(path).catch(ignoreMissing))?.size ?? 0;
       chunks++;
       await rm(path, { force: true });
     }
@@ -112,10 +120,10 @@ async function complete(store: ChunkStore, name: string, signal?: AbortSignal): 
   return { chunks, bytes, waitsFor: [] };
 }
 
-async function unfinished(root: string): Promise<string[]> {
+async function listUnfinishedBackups(root: string): Promise<string[]> {
   const names: string[] = [];
   for (const name of await snapshotFolders(root))
-    if (!(await stat(join(root, name, manifestFile)).catch(unlessMissing))) names.push(name);
+    if (!(await stat(join(root, name, manifestFile)).catch(ignoreMissing))) names.push(name);
   return names;
 }
 
@@ -127,13 +135,13 @@ async function digestsInUse(root: string, signal: AbortSignal | undefined): Prom
   const found = new Set<string>();
   const visit = async (folder: string): Promise<void> => {
     signal?.throwIfAborted();
-    const entries: Dirent[] = (await readdir(folder, { withFileTypes: true }).catch(unlessMissing)) ?? [];
+    const entries: Dirent[] = (await readdir(folder, { withFileTypes: true }).catch(ignoreMissing)) ?? [];
     for (const entry of entries) {
       const path = join(folder, entry.name);
       if (entry.name.startsWith('.')) continue;
       if (entry.isDirectory()) await visit(path);
       else if (/\.[fd]idx$/.test(entry.name)) {
-        const file = await readFile(path).catch(unlessMissing);
+        const file = await readFile(path).catch(ignoreMissing);
         if (file) for (const digest of digestsIn(file)) found.add(digest.toString('hex'));
       }
     }

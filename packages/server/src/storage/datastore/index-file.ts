@@ -15,8 +15,8 @@ export const digestSize = 32;
 const fixedMagic = Buffer.from('2f7f41ed91fd0fcd', 'hex');
 const dynamicMagic = Buffer.from('1c914ea519bab3cd', 'hex');
 const headerSize = 4096;
-const at = { uuid: 8, created: 24, checksum: 32, size: 64, chunkSize: 72 } as const;
-const dynamicEntry = 8 + digestSize;
+const headerOffsets = { uuid: 8, created: 24, checksum: 32, size: 64, chunkSize: 72 } as const;
+const dynamicEntrySize = 8 + digestSize;
 
 /** Ordered list of the chunks of a disk. The last chunk may be shorter than the others. */
 export class FixedIndex {
@@ -32,7 +32,7 @@ export class FixedIndex {
   ) {
     this.count = Math.ceil(size / chunkSize);
     this.digests = digests ?? Buffer.alloc(this.count * digestSize);
-    if (this.digests.length !== this.count * digestSize) throw damaged();
+    if (this.digests.length !== this.count * digestSize) throw corruptIndexError();
   }
 
   digest(chunk: number): Buffer {
@@ -73,16 +73,16 @@ export class FixedIndex {
   /** Serializes the index. `created` is in seconds since the epoch. */
   encode(created: number, uuid = randomBytes(16)): Buffer {
     const header = headerOf(fixedMagic, created, uuid, sha256(this.digests));
-    header.writeBigUInt64LE(BigInt(this.size), at.size);
-    header.writeBigUInt64LE(BigInt(chunkSize), at.chunkSize);
+    header.writeBigUInt64LE(BigInt(this.size), headerOffsets.size);
+    header.writeBigUInt64LE(BigInt(chunkSize), headerOffsets.chunkSize);
     return Buffer.concat([header, this.digests]);
   }
 
   /** Parses an index file. Throws RyokanError if the file is corrupt. */
   static decode(file: Buffer): FixedIndex {
     const body = bodyOf(file, fixedMagic);
-    if (file.readBigUInt64LE(at.chunkSize) !== BigInt(chunkSize)) throw damaged();
-    return new FixedIndex(Number(file.readBigUInt64LE(at.size)), body);
+    if (file.readBigUInt64LE(headerOffsets.chunkSize) !== BigInt(chunkSize)) throw corruptIndexError();
+    return new FixedIndex(Number(file.readBigUInt64LE(headerOffsets.size)), body);
   }
 }
 
@@ -126,30 +126,31 @@ export class DynamicIndex {
 
   static decode(file: Buffer): DynamicIndex {
     const body = bodyOf(file, dynamicMagic);
-    if (body.length % dynamicEntry !== 0) throw damaged();
+    if (body.length % dynamicEntrySize !== 0) throw corruptIndexError();
     const index = new DynamicIndex();
-    for (let place = 0; place < body.length; place += dynamicEntry) {
-      const length = Number(body.readBigUInt64LE(place)) - index.size;
-      if (length <= 0) throw damaged();
-      index.add(body.subarray(place + 8, place + dynamicEntry), length);
+    for (let position = 0; position < body.length; position += dynamicEntrySize) {
+      const length = Number(body.readBigUInt64LE(position)) - index.size;
+      if (length <= 0) throw corruptIndexError();
+      index.add(body.subarray(position + 8, position + dynamicEntrySize), length);
     }
     return index;
   }
 
   private entries(): Buffer {
-    const entries = Buffer.alloc(this.chunks.length * dynamicEntry);
+    const entries = Buffer.alloc(this.chunks.length * dynamicEntrySize);
     let end = 0;
     for (const [number, { digest, length }] of this.chunks.entries()) {
       end += length;
-      entries.writeBigUInt64LE(BigInt(end), number * dynamicEntry);
-      digest.copy(entries, number * dynamicEntry + 8);
+      entries.writeBigUInt64LE(BigInt(end), number * dynamicEntrySize);
+      digest.copy(entries, number * dynamicEntrySize + 8);
     }
     return entries;
   }
 }
 
 /** Returns the UUID of a fixed or dynamic index file, in hex. */
-export const uuidOf = (file: Buffer): string => file.subarray(at.uuid, at.uuid + 16).toString('hex');
+export const uuidOf = (file: Buffer): string =>
+  file.subarray(headerOffsets.uuid, headerOffsets.uuid + 16).toString('hex');
 
 /**
  * Yields the chunk digests of a fixed or dynamic index file, for callers that only need to know which chunks
@@ -166,32 +167,33 @@ export function* digestsIn(file: Buffer): Generator<Buffer> {
 
 export const sha256 = (data: Buffer): Buffer => createHash('sha256').update(data).digest();
 
-const knownZeros = new Map<string, Buffer>();
+const zeroDigestCache = new Map<string, Buffer>();
 
 /** Returns the digest of an all-zero chunk of `length` bytes under the given key. */
 export function zerosDigest(length: number, key?: DataKey): Buffer {
   const name = `${length} ${key?.fingerprint ?? ''}`;
   const known =
-    knownZeros.get(name) ?? sha256(Buffer.concat([Buffer.alloc(length), key?.idKey ?? Buffer.alloc(0)]));
-  knownZeros.set(name, known);
+    zeroDigestCache.get(name) ?? sha256(Buffer.concat([Buffer.alloc(length), key?.idKey ?? Buffer.alloc(0)]));
+  zeroDigestCache.set(name, known);
   return known;
 }
 
 function headerOf(magic: Buffer, created: number, uuid: Buffer, checksum: Buffer): Buffer {
   const header = Buffer.alloc(headerSize);
   magic.copy(header);
-  uuid.copy(header, at.uuid);
-  header.writeBigInt64LE(BigInt(created), at.created);
-  checksum.copy(header, at.checksum);
+  uuid.copy(header, headerOffsets.uuid);
+  header.writeBigInt64LE(BigInt(created), headerOffsets.created);
+  checksum.copy(header, headerOffsets.checksum);
   return header;
 }
 
 function bodyOf(file: Buffer, magic: Buffer): Buffer {
-  if (file.length < headerSize || !file.subarray(0, 8).equals(magic)) throw damaged();
+  if (file.length < headerSize || !file.subarray(0, 8).equals(magic)) throw corruptIndexError();
   const body = file.subarray(headerSize);
-  if (!sha256(body).equals(file.subarray(at.checksum, at.checksum + digestSize))) throw damaged();
+  if (!sha256(body).equals(file.subarray(headerOffsets.checksum, headerOffsets.checksum + digestSize)))
+    throw corruptIndexError();
   return body;
 }
 
-const damaged = () =>
+const corruptIndexError = () =>
   new DamageError(msg('backup.indexDamaged')`The backup's index is damaged. Restore another backup`);

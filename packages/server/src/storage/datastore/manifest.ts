@@ -35,7 +35,7 @@ export interface Manifest {
   readonly unprotected?: Readonly<Record<string, unknown>>;
 }
 
-export interface ManifestOf {
+export interface ManifestInput {
   /** Backups of a node use the type `host`, and their `vmid` is a name. */
   readonly type: SnapshotType | 'host';
   readonly vmid: number | string;
@@ -60,7 +60,7 @@ export async function addMasterBlob(
   backup: { addBlob(name: string, data: Buffer): Promise<void> },
   key: DataKey | undefined,
 ): Promise<void> {
-  const data = key?.forMaster();
+  const data = key?.encryptWithMasterKey();
   if (data) await backup.addBlob(masterBlob, data);
 }
 
@@ -72,11 +72,11 @@ export const entryOf = (
 ): ManifestEntry => ({ filename, size, csum, 'crypt-mode': keyFor(filename, key) ? 'encrypt' : 'none' });
 
 /** Builds the manifest of a new backup and signs it if a key is given. */
-export function newManifest({ type, vmid, time, files, key, unprotected }: ManifestOf): Manifest {
+export function newManifest({ type, vmid, time, files, key, unprotected }: ManifestInput): Manifest {
   const content = { 'backup-type': type, 'backup-id': String(vmid), 'backup-time': time, files };
   return {
     ...content,
-    signature: key ? key.sign(canonical(content)) : null,
+    signature: key ? key.sign(canonicalJson(content)) : null,
     unprotected: { ...unprotected, ...(key ? { 'key-fingerprint': key.fingerprint } : {}) },
   };
 }
@@ -88,8 +88,8 @@ export const encodeManifest = (manifest: Manifest): Promise<Buffer> =>
 export async function decodeManifest(blob: Buffer, key?: DataKey): Promise<Manifest> {
   const manifest = JSON.parse((await decodeBlob(blob)).toString('utf8')) as Manifest;
   const { signature, unprotected, ...content } = manifest;
-  const isOurs = key !== undefined && unprotected?.['key-fingerprint'] === key.fingerprint;
-  if (isOurs && signature && signature !== key.sign(canonical(content)))
+  const keyMatches = key !== undefined && unprotected?.['key-fingerprint'] === key.fingerprint;
+  if (keyMatches && signature && signature !== key.sign(canonicalJson(content)))
     throw new DamageError(
       msg(
         'backup.signature',
@@ -99,13 +99,15 @@ export async function decodeManifest(blob: Buffer, key?: DataKey): Promise<Manif
 }
 
 /** Serializes a value as canonical JSON, with sorted keys and no whitespace. */
-function canonical(value: unknown): string {
-  if (Array.isArray(value)) return `[${value.map(canonical).join(',')}]`;
+function canonicalJson(value: unknown): string {
+  if (Array.isArray(value)) return `[${value.map(canonicalJson).join(',')}]`;
   if (typeof value !== 'object' || value === null) return JSON.stringify(value);
-  const entries = Object.entries(value).filter(([, one]) => one !== null && one !== undefined);
+  const entries = Object.entries(value).filter(
+    ([, fieldValue]) => fieldValue !== null && fieldValue !== undefined,
+  );
   const parts = entries
     .sort(([a], [b]) => (a < b ? -1 : 1))
-    .map(([key, one]) => `"${key}":${canonical(one)}`);
+    .map(([key, fieldValue]) => `"${key}":${canonicalJson(fieldValue)}`);
   return `{${parts.join(',')}}`;
 }
 
@@ -113,12 +115,12 @@ function canonical(value: unknown): string {
  * Returns the index file if its checksum matches its manifest entry. Throws if the file is missing or does
  * not match.
  */
-export function demandIndex(
+export function requireValidIndex(
   files: readonly ManifestEntry[],
   filename: string,
   file: Buffer | undefined,
 ): Buffer {
-  const entry = files.find((one) => one.filename === filename);
+  const entry = files.find((candidate) => candidate.filename === filename);
   if (entry && file?.subarray(32, 64).toString('hex') === entry.csum) return file;
   throw new DamageError(
     msg('backup.indexMissing')`The backup is damaged: '${filename}' is missing. Restore another backup`,

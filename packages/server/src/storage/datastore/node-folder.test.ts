@@ -26,39 +26,39 @@ const exclusive = () => Promise.reject(new Error('not here'));
 
 test('copies an encrypted backup from another node, and denies other files and wrong keys', async () => {
   const key = DataKey.create();
-  const made = await new FolderDatastore(join(root, 'one'), { key }).begin({
+  const created = await new FolderDatastore(join(root, 'one'), { key }).begin({
     type: 'ct',
     vmid: 100,
     time: 1,
   });
-  const files = await made.beginIndex('root.pxar');
+  const files = await created.beginIndex('root.pxar');
   const index = new DynamicIndex();
   for (const text of ['first', 'second'])
     index.add((await addChunk(files, Buffer.from(text))).digest, text.length);
-  await made.addBlob('pct.conf', Buffer.from('hostname: a\n'));
+  await created.addBlob('pct.conf', Buffer.from('hostname: a\n'));
   await files.finish(index);
-  await made.finish();
+  await created.finish();
   await writeFile(join(root, 'secret'), 'x');
   await writeFile(join(root, 'one/secret'), 'x');
 
   const folder = new NodeFolder(served.address, signal);
   try {
     const source = new BucketDatastore(folder, 'one', { prefix: '', key, exclusive });
-    expect(await source.list()).toMatchObject([{ name: made.name, encrypted: key.fingerprint }]);
+    expect(await source.list()).toMatchObject([{ name: created.name, encrypted: key.fingerprint }]);
     const target = new FolderDatastore(join(root, 'two'));
     const copy = await target.begin({ type: 'ct', vmid: 100, time: 1 });
     const options = { signal, onProgress: () => {} };
-    expect(await copyBackup(await source.open(made.name), copy, options)).toBeGreaterThan(0);
+    expect(await copyBackup(await source.open(created.name), copy, options)).toBeGreaterThan(0);
     const stored = await target.open(copy.name);
     expect((await stored.blob('pct.conf'))?.toString()).toBe('hostname: a\n');
     const [first] = DynamicIndex.decode(await stored.index('root.pxar.didx'));
     expect((await stored.chunk(first?.digest.toString('hex') ?? '')).toString()).toBe('first');
-    for (const path of ['secret', '../secret', `${made.name}/../../../secret`, `${made.name}/../owner`])
+    for (const path of ['secret', '../secret', `${created.name}/../../../secret`, `${created.name}/../owner`])
       expect(await folder.get(path)).toBeUndefined();
   } finally {
     folder.close();
   }
-  const stranger = new NodeFolder({ ...served.address, key: '00'.repeat(32) }, signal);
-  await expect(stranger.list('')).rejects.toThrow();
-  stranger.close();
+  const unauthorized = new NodeFolder({ ...served.address, key: '00'.repeat(32) }, signal);
+  await expect(unauthorized.list('')).rejects.toThrow();
+  unauthorized.close();
 });

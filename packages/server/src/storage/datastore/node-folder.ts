@@ -11,12 +11,12 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { guarded } from '../../host/unexpected-errors.ts';
 import { listenForNode, openStream, type StreamAddress } from '../streams/node-stream.ts';
 import { ChunkStore } from './chunk-store.ts';
-import { unlessMissing } from './damage.ts';
+import { ignoreMissing } from './damage.ts';
 import type { ObjectStore, StoredObject } from './s3/client.ts';
-import { partsOfName, snapshotFolders } from './snapshots.ts';
+import { parseSnapshotName, snapshotFolders } from './snapshots.ts';
 
-const connections = 4;
-const longestObject = 64 * 1024 ** 2;
+const maxConnections = 4;
+const maxObjectBytes = 64 * 1024 ** 2;
 
 export interface ServedFolder {
   readonly address: StreamAddress;
@@ -27,8 +27,10 @@ export interface ServedFolder {
 export async function serveFolder(root: string, host: string): Promise<ServedFolder> {
   const { server, address } = await listenForNode(host);
   const http = createServer(
-    guarded('a request for backups', (asked: IncomingMessage, answer: ServerResponse) => {
-      respond(root, asked.url ?? '/', answer).catch((error: unknown) => answer.destroy(error as Error));
+    guarded('a request for backups', (incoming: IncomingMessage, response: ServerResponse) => {
+      respond(root, incoming.url ?? '/', response).catch((error: unknown) =>
+        response.destroy(error as Error),
+      );
     }),
   );
   const open = new Set<TLSSocket>();
@@ -50,31 +52,31 @@ export async function serveFolder(root: string, host: string): Promise<ServedFol
   };
 }
 
-async function respond(root: string, url: string, answer: ServerResponse): Promise<void> {
+async function respond(root: string, url: string, response: ServerResponse): Promise<void> {
   const { pathname, searchParams } = new URL(url, 'http://node');
   const prefix = searchParams.get('prefix');
   const data =
     prefix === null
-      ? await objectIn(root, decodeURIComponent(pathname.slice(1)))
-      : Buffer.from(JSON.stringify(await objectsIn(root, prefix)));
-  answer.writeHead(data ? 200 : 404, { 'Content-Length': data?.length ?? 0 }).end(data);
+      ? await readObject(root, decodeURIComponent(pathname.slice(1)))
+      : Buffer.from(JSON.stringify(await listObjects(root, prefix)));
+  response.writeHead(data ? 200 : 404, { 'Content-Length': data?.length ?? 0 }).end(data);
 }
 
 /** Reads a chunk or a backup file. Returns undefined for any other path in the directory. */
-async function objectIn(root: string, key: string): Promise<Buffer | undefined> {
+async function readObject(root: string, key: string): Promise<Buffer | undefined> {
   const digest = /^\.chunks\/[0-9a-f]{4}\/([0-9a-f]{64})$/.exec(key)?.[1];
   if (digest) return new ChunkStore(root).blob(digest);
   const [, backup = '', file] = /^(.+)\/(\.?[A-Za-z0-9][A-Za-z0-9._-]*)$/.exec(key) ?? [];
-  if (!partsOfName(backup)) return undefined;
-  return readFile(`${root}/${backup}/${file}`).catch(unlessMissing);
+  if (!parseSnapshotName(backup)) return undefined;
+  return readFile(`${root}/${backup}/${file}`).catch(ignoreMissing);
 }
 
-async function objectsIn(root: string, prefix: string): Promise<StoredObject[]> {
+async function listObjects(root: string, prefix: string): Promise<StoredObject[]> {
   const found: StoredObject[] = [];
   for (const name of await snapshotFolders(root)) {
     if (!`${name}/`.startsWith(prefix)) continue;
-    for (const file of (await readdir(`${root}/${name}`).catch(unlessMissing)) ?? []) {
-      const info = await stat(`${root}/${name}/${file}`).catch(unlessMissing);
+    for (const file of (await readdir(`${root}/${name}`).catch(ignoreMissing)) ?? []) {
+      const info = await stat(`${root}/${name}/${file}`).catch(ignoreMissing);
       if (info?.isFile()) found.push({ key: `${name}/${file}`, size: info.size });
     }
   }
@@ -90,7 +92,7 @@ export class NodeFolder implements ObjectStore {
   }
 
   get(key: string): Promise<Buffer | undefined> {
-    return this.ask(`/${encodeURIComponent(key)}`);
+    return this.fetchPath(`/${encodeURIComponent(key)}`);
   }
 
   async has(key: string): Promise<boolean> {
@@ -98,8 +100,8 @@ export class NodeFolder implements ObjectStore {
   }
 
   async list(prefix: string): Promise<StoredObject[]> {
-    const answer = await this.ask(`/?${new URLSearchParams({ prefix })}`);
-    return JSON.parse(answer?.toString('utf8') ?? '[]') as StoredObject[];
+    const response = await this.fetchPath(`/?${new URLSearchParams({ prefix })}`);
+    return JSON.parse(response?.toString('utf8') ?? '[]') as StoredObject[];
   }
 
   put = this.refuse;
@@ -109,20 +111,20 @@ export class NodeFolder implements ObjectStore {
     this.agent.destroy();
   }
 
-  private ask(path: string): Promise<Buffer | undefined> {
+  private fetchPath(path: string): Promise<Buffer | undefined> {
     return new Promise((resolve, reject) => {
-      const sent = request({ path, agent: this.agent }, (answer) => {
+      const outgoing = request({ path, agent: this.agent }, (response) => {
         const parts: Buffer[] = [];
         let length = 0;
-        answer.on('data', (part: Buffer) => {
+        response.on('data', (part: Buffer) => {
           length += part.length;
-          if (length > longestObject) answer.destroy(new Error('the answer is too long'));
+          if (length > maxObjectBytes) response.destroy(new Error('the answer is too long'));
           parts.push(part);
         });
-        answer.on('error', reject);
-        answer.on('end', () => resolve(answer.statusCode === 200 ? Buffer.concat(parts) : undefined));
+        response.on('error', reject);
+        response.on('end', () => resolve(response.statusCode === 200 ? Buffer.concat(parts) : undefined));
       });
-      sent.on('error', reject).end();
+      outgoing.on('error', reject).end();
     });
   }
 
@@ -136,7 +138,7 @@ class NodeAgent extends Agent {
     private readonly address: StreamAddress,
     private readonly signal: AbortSignal,
   ) {
-    super({ keepAlive: true, maxSockets: connections });
+    super({ keepAlive: true, maxSockets: maxConnections });
   }
 
   override createConnection(

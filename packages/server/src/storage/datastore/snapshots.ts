@@ -7,7 +7,7 @@ import { readdir, readFile, rm, rmdir, stat, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path';
 import { writeFileAtomic } from '../../host/files.ts';
 import { ChunkStore, datastoreOwner } from './chunk-store.ts';
-import { unlessDamaged, unlessMissing } from './damage.ts';
+import { ignoreMissing, unlessDamaged } from './damage.ts';
 import type { DataKey } from './data-key.ts';
 import {
   decodeManifest,
@@ -52,7 +52,7 @@ export const immutableFor = (days: number): Readonly<Record<string, unknown>> =>
 const namePattern = /^(vm|ct)\/([1-9]\d{2,8})\/(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ)$/;
 
 /** Parses a backup name into type, VMID and time. Returns undefined if the name is invalid. */
-export function partsOfName(name: string): Pick<SnapshotInfo, 'type' | 'vmid' | 'time'> | undefined {
+export function parseSnapshotName(name: string): Pick<SnapshotInfo, 'type' | 'vmid' | 'time'> | undefined {
   const [, type, id, time = ''] = namePattern.exec(name) ?? [];
   if (type === undefined) return undefined;
   return { type: type as SnapshotType, vmid: Number(id), time: Math.floor(Date.parse(time) / 1000) };
@@ -80,20 +80,20 @@ export async function writeManifest(folder: string, manifest: Manifest): Promise
 
 /** Returns undefined if the manifest is missing or corrupt. Rejects on a read error, so that pruning never works from a partial list. */
 export async function snapshotInfo(root: string, name: string): Promise<SnapshotInfo | undefined> {
-  const parts = partsOfName(name);
+  const parts = parseSnapshotName(name);
   if (!parts) return undefined;
   const folder = join(root, name);
-  const blob = await readFile(join(folder, manifestFile)).catch(unlessMissing);
+  const blob = await readFile(join(folder, manifestFile)).catch(ignoreMissing);
   const manifest = blob && (await decodeManifest(blob).catch(unlessDamaged));
   if (!manifest) return undefined;
-  const isProtected = await stat(join(folder, protectedFile)).catch(unlessMissing);
+  const isProtected = await stat(join(folder, protectedFile)).catch(ignoreMissing);
   return { ...parts, name, ...infoFrom(manifest), protected: isProtected !== undefined };
 }
 
 export function infoFrom(
   manifest: Manifest,
 ): Pick<SnapshotInfo, 'size' | 'notes' | 'verified' | 'encrypted' | 'immutableUntil'> {
-  const facts = (manifest.unprotected ?? {}) as {
+  const metadata = (manifest.unprotected ?? {}) as {
     notes?: string;
     verify_state?: { state?: 'ok' | 'failed' };
     'key-fingerprint'?: string;
@@ -102,10 +102,10 @@ export function infoFrom(
   const isEncrypted = manifest.files.some((file) => file['crypt-mode'] === 'encrypt');
   return {
     size: manifest.files.reduce((sum, { size }) => sum + size, 0),
-    ...(facts.notes ? { notes: facts.notes } : {}),
-    ...(facts.verify_state?.state ? { verified: facts.verify_state.state } : {}),
-    ...(facts[immutableField] ? { immutableUntil: facts[immutableField] } : {}),
-    ...(isEncrypted ? { encrypted: facts['key-fingerprint'] ?? '1' } : {}),
+    ...(metadata.notes ? { notes: metadata.notes } : {}),
+    ...(metadata.verify_state?.state ? { verified: metadata.verify_state.state } : {}),
+    ...(metadata[immutableField] ? { immutableUntil: metadata[immutableField] } : {}),
+    ...(isEncrypted ? { encrypted: metadata['key-fingerprint'] ?? '1' } : {}),
   };
 }
 
@@ -136,10 +136,10 @@ export async function removeSnapshot(root: string, name: string): Promise<void> 
   // Remove the manifest first, so that an interrupted removal never leaves something that looks like a valid
   // backup.
   await rm(join(folder, manifestFile), { force: true });
-  await new ChunkStore(root).wantCollection();
+  await new ChunkStore(root).requestGarbageCollection();
   await rm(folder, { recursive: true, force: true });
   const group = dirname(folder);
-  if ((await readdir(group).catch(() => ['?'])).every((one) => one === 'owner')) {
+  if ((await readdir(group).catch(() => ['?'])).every((entry) => entry === 'owner')) {
     await rm(join(group, 'owner'), { force: true });
     await rmdir(group).catch(() => {});
   }
@@ -147,7 +147,7 @@ export async function removeSnapshot(root: string, name: string): Promise<void> 
 
 /** Removes the remains of an interrupted backup. Does nothing if the backup is finished. */
 export async function dropUnfinished(root: string, name: string): Promise<void> {
-  const manifest = await stat(join(root, name, manifestFile)).catch(unlessMissing);
+  const manifest = await stat(join(root, name, manifestFile)).catch(ignoreMissing);
   if (!manifest) await removeSnapshot(root, name);
 }
 
@@ -158,6 +158,6 @@ export async function protectSnapshot(root: string, name: string, isProtected: b
 }
 
 async function foldersIn(path: string): Promise<string[]> {
-  const entries: Dirent[] = (await readdir(path, { withFileTypes: true }).catch(unlessMissing)) ?? [];
+  const entries: Dirent[] = (await readdir(path, { withFileTypes: true }).catch(ignoreMissing)) ?? [];
   return entries.filter((entry) => entry.isDirectory()).map(({ name }) => name);
 }

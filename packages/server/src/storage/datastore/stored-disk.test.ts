@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { NbdClient } from '../nbd/client.ts';
 import { NbdServer } from '../nbd/server.ts';
-import { zeroNames } from './folder-datastore.ts';
+import { zeroChunkDigests } from './folder-datastore.ts';
 import { chunkSize, FixedIndex, sha256 } from './index-file.ts';
 import { StoredDisk } from './stored-disk.ts';
 
@@ -22,7 +22,7 @@ test('serves reads at any offset and reports zero extents', async () => {
         if (!data) throw new Error('missing');
         return data;
       },
-      zeros: (length) => zeroNames(length, undefined),
+      zeros: (length) => zeroChunkDigests(length, undefined),
     },
     index,
   );

@@ -5,7 +5,7 @@ import type { StoredBackup } from './datastore.ts';
 import { chunkSize, type FixedIndex } from './index-file.ts';
 
 /** Number of decompressed chunks to cache. A booting guest makes many small, scattered reads. */
-const kept = 24;
+const maxCachedChunks = 24;
 
 export class StoredDisk implements ServedDisk {
   readonly size: number;
@@ -54,13 +54,13 @@ export class StoredDisk implements ServedDisk {
   }
 
   private chunk(digest: string): Promise<Buffer> {
-    const known = this.recent.get(digest) ?? this.backup.chunk(digest);
+    const cached = this.recent.get(digest) ?? this.backup.chunk(digest);
     this.recent.delete(digest);
-    this.recent.set(digest, known);
+    this.recent.set(digest, cached);
     // Do not cache failures, because a later read may succeed.
-    known.catch(() => this.recent.delete(digest));
+    cached.catch(() => this.recent.delete(digest));
     const [oldest] = this.recent.keys();
-    if (this.recent.size > kept && oldest !== undefined) this.recent.delete(oldest);
-    return known;
+    if (this.recent.size > maxCachedChunks && oldest !== undefined) this.recent.delete(oldest);
+    return cached;
   }
 }

@@ -51,26 +51,26 @@ export class StoredStream {
   async *pieces(offset: number, length: number): AsyncGenerator<Buffer> {
     const end = offset + length;
     if (end > this.size) throw new Error('the archive ends too early');
-    for (let place = offset, number = this.find(offset); place < end; number++) {
+    for (let position = offset, number = this.find(offset); position < end; number++) {
       const part = this.parts[number] as Part;
       const data = await this.chunk(part);
       // Prefetch the next chunk while the caller processes this one.
       const next = this.parts[number + 1];
       if (next && next.start < end) this.chunk(next).catch(() => {});
-      yield data.subarray(place - part.start, Math.min(end, part.end) - part.start);
-      place = part.end;
+      yield data.subarray(position - part.start, Math.min(end, part.end) - part.start);
+      position = part.end;
     }
   }
 
   /** Yields each chunk that overlaps the given range, with the offset and length of the overlap. */
   *chunksIn(offset: number, length: number): Generator<StreamPiece> {
     const end = offset + length;
-    for (let place = offset, number = this.find(offset); place < end; number++) {
+    for (let position = offset, number = this.find(offset); position < end; number++) {
       const part = this.parts[number] as Part;
       const stop = Math.min(end, part.end);
-      const isWhole = place === part.start && stop === part.end;
-      yield { digest: part.digest, offset: place, length: stop - place, isWhole };
-      place = stop;
+      const isWhole = position === part.start && stop === part.end;
+      yield { digest: part.digest, offset: position, length: stop - position, isWhole };
+      position = stop;
     }
   }
 
@@ -81,14 +81,14 @@ export class StoredStream {
   ranges(offset: number, length: number): { readonly offset: number; readonly length: number }[] {
     const end = offset + length;
     const found: { offset: number; length: number }[] = [];
-    for (let place = offset, number = this.find(offset); place < end; number++) {
+    for (let position = offset, number = this.find(offset); position < end; number++) {
       const part = this.parts[number] as Part;
       const stop = Math.min(end, part.end);
       const isHole = part.start >= offset && part.end <= end && this.isZero(part);
       const last = found.at(-1);
-      if (!isHole && last && last.offset + last.length === place - offset) last.length += stop - place;
-      else if (!isHole) found.push({ offset: place - offset, length: stop - place });
-      place = stop;
+      if (!isHole && last && last.offset + last.length === position - offset) last.length += stop - position;
+      else if (!isHole) found.push({ offset: position - offset, length: stop - position });
+      position = stop;
     }
     return found;
   }
@@ -98,19 +98,19 @@ export class StoredStream {
   }
 
   private chunk({ digest }: Part): Promise<Buffer> {
-    const known = this.recent.find((one) => one.digest === digest);
-    if (known) return known.data;
+    const cached = this.recent.find((entry) => entry.digest === digest);
+    if (cached) return cached.data;
     const data = this.backup.chunk(digest);
     this.recent = [...this.recent.slice(-2), { digest, data }];
     return data;
   }
 
   /** Returns the index of the part that contains the given stream position. */
-  private find(place: number): number {
+  private find(position: number): number {
     let [low, high] = [0, this.parts.length];
     while (low < high) {
       const middle = (low + high) >> 1;
-      if ((this.parts[middle] as Part).end <= place) low = middle + 1;
+      if ((this.parts[middle] as Part).end <= position) low = middle + 1;
       else high = middle;
     }
     return low;

@@ -12,8 +12,8 @@ const mib = 1024 ** 2;
  * Minimum and maximum chunk size in bytes. A chunk ends where the hash bits in `mask` are all zero, which
  * happens every 1 MiB on average.
  */
-const shortest = mib / 4;
-const longest = 4 * mib;
+const minChunkBytes = mib / 4;
+const maxChunkBytes = 4 * mib;
 const mask = 0xfffff << 12;
 
 /** Gear hash table, with a fixed pseudorandom number for each byte value. */
@@ -35,14 +35,14 @@ export class Chunker {
   cut(data: Buffer): number | undefined {
     // The hash depends only on the last 32 bytes, so skip ahead to 32 bytes before the earliest possible
     // boundary.
-    let place = Math.max(0, Math.min(data.length, shortest - 32 - this.length));
+    let position = Math.max(0, Math.min(data.length, minChunkBytes - 32 - this.length));
     let { hash } = this;
-    const end = Math.min(data.length, longest - this.length);
-    for (; place < end; place++) {
-      hash = ((hash << 1) + (gear[data[place] as number] as number)) | 0;
-      if ((hash & mask) === 0 && this.length + place + 1 >= shortest) return this.begin(place + 1);
+    const end = Math.min(data.length, maxChunkBytes - this.length);
+    for (; position < end; position++) {
+      hash = ((hash << 1) + (gear[data[position] as number] as number)) | 0;
+      if ((hash & mask) === 0 && this.length + position + 1 >= minChunkBytes) return this.begin(position + 1);
     }
-    if (this.length + end === longest) return this.begin(end);
+    if (this.length + end === maxChunkBytes) return this.begin(end);
     this.length += data.length;
     this.hash = hash;
     return undefined;
@@ -85,15 +85,15 @@ export class StreamWriter {
 
   /** Appends zeros. Long holes in sparse files reuse one zero chunk, so they take almost no time or space. */
   async zeros(length: number): Promise<void> {
-    if (length < 2 * longest) return this.write(Buffer.alloc(length));
+    if (length < 2 * maxChunkBytes) return this.write(Buffer.alloc(length));
     await this.finish();
     this.chunker.restart();
     let left = length;
-    for (; left >= longest; left -= longest) {
-      const { digest, stored } = await addZeros(this.sink, longest);
+    for (; left >= maxChunkBytes; left -= maxChunkBytes) {
+      const { digest, stored } = await addZeros(this.sink, maxChunkBytes);
       this.stored += stored;
-      this.taken += longest;
-      this.index.add(digest, longest);
+      this.taken += maxChunkBytes;
+      this.index.add(digest, maxChunkBytes);
     }
     if (left > 0) await this.write(Buffer.alloc(left));
   }

@@ -1,13 +1,13 @@
 /** Reads all of a deduplicated backup. Corrupt chunks are quarantined, so that the next backup stores them again. */
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { withMemory } from '../../util/buffer-pool.ts';
-import { inLanes } from '../../util/map-concurrent.ts';
+import { withPooledBuffer } from '../../util/buffer-pool.ts';
+import { mapConcurrent } from '../../util/map-concurrent.ts';
 import { unlessDamaged } from './damage.ts';
 import type { StoredBackup } from './datastore.ts';
 import { digestsIn } from './index-file.ts';
 
-const atOnce = 4;
+const verifyConcurrency = 4;
 
 export interface VerifyOptions {
   /** UPID of the verification task, recorded with the result. */
@@ -74,11 +74,11 @@ async function findDamagedChunks(
   const digests = [...new Set([...digestsIn(index)].map((digest) => digest.toString('hex')))];
   const damaged: string[] = [];
   let done = 0;
-  await inLanes(digests.length, atOnce, async (number) => {
+  await mapConcurrent(digests.length, verifyConcurrency, async (number) => {
     signal.throwIfAborted();
     const digest = digests[number] as string;
     const isIntact = () =>
-      withMemory((memory) => backup.chunk(digest, memory).then(() => true, unlessDamaged));
+      withPooledBuffer((memory) => backup.chunk(digest, memory).then(() => true, unlessDamaged));
     // A second read rules out corruption in transit.
     if (!(await isIntact()) && !(await isIntact())) damaged.push(digest);
     onProgress(++done / digests.length);

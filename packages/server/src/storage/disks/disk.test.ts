@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { type BlockDevice, disksOf, isBusy } from './disk.ts';
-import { lastingPath, osdsIn } from './read.ts';
+import { osdsIn, stableDiskPath } from './read.ts';
 import { smartState } from './smart.ts';
 
 const gib = 1024 ** 3;
@@ -45,7 +45,12 @@ it('reports the usage of each disk and skips loop and RAM devices', () => {
     disk('/dev/loop0'),
     disk('/dev/zram0', { size: 0 }),
   ];
-  const rows = disksOf(devices, owners).map((one) => [one.path, one.kind, one.used, one.usage.join()]);
+  const rows = disksOf(devices, owners).map((entry) => [
+    entry.path,
+    entry.kind,
+    entry.used,
+    entry.usage.join(),
+  ]);
   expect(rows).toEqual([
     ['/dev/sda', 'ssd', 'partitions', '/'],
     ['/dev/sda1', 'partition', 'EFI', ''],
@@ -77,7 +82,7 @@ it('treats a disk as busy while another device is stacked on it', () => {
     children: [disk('/dev/mapper/secret', { type: 'crypt' })],
   });
   const closed = disk('/dev/sda', { fstype: 'crypto_LUKS' });
-  expect([open, closed].map((one) => disksOf([one], owners).map(isBusy))).toEqual([[true], [false]]);
+  expect([open, closed].map((device) => disksOf([device], owners).map(isBusy))).toEqual([[true], [false]]);
 });
 
 it("prefers a stable by-id path with the disk's model and serial number", async () => {
@@ -85,11 +90,11 @@ it("prefers a stable by-id path with the disk's model and serial number", async 
   const [disk, links] = [join(folder, 'sda'), join(folder, 'by-id')];
   await mkdir(links);
   await writeFile(disk, '');
-  expect(await lastingPath(disk, links)).toBe(disk);
+  expect(await stableDiskPath(disk, links)).toBe(disk);
   for (const name of ['ata-SSD_870_S1', 'nvme-eui.0025385', 'wwn-0x5002538'])
     await symlink('../sda', join(links, name));
-  expect(await lastingPath(disk, links)).toBe(join(links, 'ata-SSD_870_S1'));
-  expect(await lastingPath(join(folder, 'sdb'), links)).toBe(join(folder, 'sdb'));
+  expect(await stableDiskPath(disk, links)).toBe(join(links, 'ata-SSD_870_S1'));
+  expect(await stableDiskPath(join(folder, 'sdb'), links)).toBe(join(folder, 'sdb'));
   await rm(folder, { recursive: true });
 });
 

@@ -79,8 +79,10 @@ export function disksOf(devices: readonly BlockDevice[], owners: DiskOwners): Di
 function describe(device: BlockDevice, owners: DiskOwners, parent?: BlockDevice): Disk {
   const usage = [...new Set(usersOf(device, owners))];
   const used = useOf(device);
-  const facts = { model: device.model, serial: device.serial, vendor: device.vendor, wwn: device.wwn };
-  const given = Object.entries(facts).flatMap(([key, value]) => (value?.trim() ? [[key, value.trim()]] : []));
+  const identity = { model: device.model, serial: device.serial, vendor: device.vendor, wwn: device.wwn };
+  const given = Object.entries(identity).flatMap(([key, value]) =>
+    value?.trim() ? [[key, value.trim()]] : [],
+  );
   return {
     path: device.path,
     kind: parent ? 'partition' : kindOf(device),
@@ -106,9 +108,9 @@ function kindOf({ path, tran, rota }: BlockDevice): Disk['kind'] {
  * device is for, so they are omitted if there are others.
  */
 function mountsOf(device: BlockDevice): string[] {
-  const all = (device.mountpoints ?? []).filter((one) => one !== null);
-  const lasting = all.filter((one) => !one.startsWith('/run/'));
-  return lasting.length > 0 ? lasting : all;
+  const all = (device.mountpoints ?? []).filter((mountpoint) => mountpoint !== null);
+  const persistent = all.filter((mountpoint) => !mountpoint.startsWith('/run/'));
+  return persistent.length > 0 ? persistent : all;
 }
 
 const members: Readonly<Record<string, string>> = {

@@ -3,7 +3,7 @@ import { realpath } from 'node:fs/promises';
 import { ParameterError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { rehearsed } from '../../config-store/dry-run.ts';
+import { skipInDryRun } from '../../config-store/dry-run.ts';
 import type { StorageManager } from '../manager.ts';
 import { lvmReport } from '../tools/lvm.ts';
 import { createVolumeGroup } from './prepare.ts';
@@ -12,7 +12,7 @@ import { createVolumeGroup } from './prepare.ts';
  * Ensures that the volume group exists on the LUN, creating it if the LUN is empty. Rejects if the LUN holds
  * anything else.
  */
-export async function demandGroupOn(
+export async function ensureVolumeGroupOnLun(
   manager: Pick<StorageManager, 'config' | 'info' | 'path'>,
   base: string,
   group: string,
@@ -26,6 +26,6 @@ export async function demandGroupOn(
   const device = await realpath(await manager.path(base));
   for (const { pv_name: path, vg_name: name } of await lvmReport('pvs', ['pv_name', 'vg_name']))
     if (name === group && (await realpath(path)) === device) return;
-  if (rehearsed(`creates volume group '${group}' on '${base}'`)) return;
+  if (skipInDryRun(`creates volume group '${group}' on '${base}'`)) return;
   await createVolumeGroup(device, group, { undo: () => {}, log: () => {} });
 }

@@ -17,7 +17,7 @@ export interface MountUnit {
 export const mountUnitName = (path: string): string =>
   `${path
     .replace(/^\//, '')
-    .replace(/[^A-Za-z0-9:_./]/g, (one) => `\\x${one.charCodeAt(0).toString(16).padStart(2, '0')}`)
+    .replace(/[^A-Za-z0-9:_./]/g, (char) => `\\x${char.charCodeAt(0).toString(16).padStart(2, '0')}`)
     .replaceAll('/', '-')}.mount`;
 
 export function mountUnitText(

@@ -27,7 +27,7 @@ interface Node {
 }
 
 export function readPoolStatus(text: string): PoolStatus {
-  const facts = new Map<string, string>();
+  const fields = new Map<string, string>();
   const roots: Node[] = [];
   const open: Node[] = [];
   let key = '';
@@ -36,11 +36,11 @@ export function readPoolStatus(text: string): PoolStatus {
       /^\s{0,8}(pool|state|status|action|see|scan|config|errors): ?(.*)$/.exec(line) ?? [];
     if (name !== undefined) {
       key = name;
-      facts.set(key, (value ?? '').trim());
+      fields.set(key, (value ?? '').trim());
     } else if (key !== 'config') {
-      if (line.trim()) facts.set(key, `${facts.get(key) ?? ''} ${line.trim()}`.trim());
+      if (line.trim()) fields.set(key, `${fields.get(key) ?? ''} ${line.trim()}`.trim());
     } else {
-      const node = deviceIn(line);
+      const node = parseDeviceLine(line);
       if (!node) continue;
       while ((open.at(-1)?.depth ?? -1) >= node.depth) open.pop();
       (open.at(-1)?.children ?? roots).push(node);
@@ -48,17 +48,17 @@ export function readPoolStatus(text: string): PoolStatus {
     }
   }
   const optional = (name: 'status' | 'action' | 'scan') => {
-    const value = facts.get(name);
+    const value = fields.get(name);
     return value ? { [name]: value } : {};
   };
   return {
-    name: facts.get('pool') ?? '',
-    state: facts.get('state') ?? 'UNKNOWN',
+    name: fields.get('pool') ?? '',
+    state: fields.get('state') ?? 'UNKNOWN',
     ...optional('status'),
     ...optional('action'),
     ...optional('scan'),
-    errors: facts.get('errors') ?? '',
-    children: roots.map(finished),
+    errors: fields.get('errors') ?? '',
+    children: roots.map(toPoolDevice),
   };
 }
 
@@ -66,20 +66,20 @@ export function readPoolStatus(text: string): PoolStatus {
  * Parses a device line such as `sda ONLINE 0 0 0 (resilvering)`. Section lines such as `logs` have only a
  * name.
  */
-function deviceIn(line: string): Node | undefined {
-  const [, blanks = '', name, state, read, write, cksum, more = ''] =
+function parseDeviceLine(line: string): Node | undefined {
+  const [, indent = '', name, state, read, write, cksum, more = ''] =
     /^\t( *)(\S+)(?:\s+([A-Z]+))?(?:\s+(\d\S*)\s+(\d\S*)\s+(\d\S*))?\s*(.*)$/.exec(line) ?? [];
   if (name === undefined || name === 'NAME') return undefined;
   const counts = read === undefined ? {} : { read: Number(read), write: Number(write), cksum: Number(cksum) };
   return {
-    depth: blanks.length,
+    depth: indent.length,
     device: { name, ...(state === undefined ? {} : { state }), ...counts, msg: more },
     children: [],
   };
 }
 
-const finished = ({ device, children }: Node): PoolDevice => ({
+const toPoolDevice = ({ device, children }: Node): PoolDevice => ({
   ...device,
   leaf: children.length > 0 ? 0 : 1,
-  ...(children.length > 0 ? { children: children.map(finished) } : {}),
+  ...(children.length > 0 ? { children: children.map(toPoolDevice) } : {}),
 });

@@ -16,7 +16,7 @@ import { textArg, type UndoTable } from '../../tasks/undo.ts';
 import { lvm, lvmReport } from '../tools/lvm.ts';
 import { zfs } from '../tools/zfs.ts';
 import { type MountUnit, mountUnitName, mountUnitText, readMountUnits, unitFolder } from './mount-unit.ts';
-import { lastingPath, nameOf, readDisks, requireEmpty, requireIdle } from './read.ts';
+import { diskLabel, readDisks, requireEmptyDisk, requireIdleDisk, stableDiskPath } from './read.ts';
 
 /** Undo step that wipes a disk that a task had started to set up. Its arguments are `{ device }`. */
 const clearUndo = 'disk.clear';
@@ -25,10 +25,10 @@ const mib = 1024 ** 2;
  * Number of bytes to zero at the start of a disk, where RAID controllers and boot loaders store their
  * signatures.
  */
-const wipedStart = 200 * mib;
+const wipeLengthBytes = 200 * mib;
 
 export function diskUndos(table: UndoTable): void {
-  table.onLocal(clearUndo, async (args) => clear(textArg(args, 'device')));
+  table.onLocal(clearUndo, async (args) => clearDisk(textArg(args, 'device')));
 }
 
 export async function initializeGpt(
@@ -36,24 +36,24 @@ export async function initializeGpt(
   uuid: string | undefined,
   task: TaskContext,
 ): Promise<void> {
-  const disk = await requireEmpty(device);
+  const disk = await requireEmptyDisk(device);
   await runTool('sgdisk', [device, '--disk-guid', uuid ?? 'R']);
-  task.log(msg('disk.gptCreated')`created a GUID partition table on ${device} (${nameOf(disk)})`);
+  task.log(msg('disk.gptCreated')`created a GUID partition table on ${device} (${diskLabel(disk)})`);
 }
 
 export async function wipe(device: string, task: Pick<TaskContext, 'log'>): Promise<void> {
-  const disk = await requireIdle(device);
+  const disk = await requireIdleDisk(device);
   const parts = (await readDisks()).filter(({ parent }) => parent === device).map(({ path }) => path);
   await run('wipefs', ['--all', '--force', ...parts, device]);
-  const length = Math.min(wipedStart, disk.size);
+  const length = Math.min(wipeLengthBytes, disk.size);
   await run('blkdiscard', ['--zeroout', '--force', '--length', String(length), device]);
   if (!disk.parent) await run('blockdev', ['--rereadpt', device]).catch(() => {});
-  await settle();
-  task.log(msg('disk.wiped')`wiped ${device} (${nameOf(disk)})`);
+  await waitForUdev();
+  task.log(msg('disk.wiped')`wiped ${device} (${diskLabel(disk)})`);
 }
 
 /** Removes everything from the disk. It was empty before the task, so only what the task created is lost. */
-async function clear(device: string): Promise<void> {
+async function clearDisk(device: string): Promise<void> {
   const rows = await lvmReport('pvs', ['pv_name', 'vg_name']);
   const group = rows.find((row) => row.pv_name === device)?.vg_name;
   if (group) await lvm('vgremove', ['--force', group]);
@@ -67,11 +67,11 @@ export async function createVolumeGroup(
   name: string,
   task: Pick<TaskContext, 'undo' | 'log'>,
 ): Promise<void> {
-  const disk = await requireEmpty(device);
-  await demandFreeGroup(name);
+  const disk = await requireEmptyDisk(device);
+  await assertVolumeGroupNameUnused(name);
   task.undo(clearUndo, { device });
   await lvm('vgcreate', ['--yes', name, device]);
-  task.log(msg('disk.groupCreated')`created volume group '${name}' on ${device} (${nameOf(disk)})`);
+  task.log(msg('disk.groupCreated')`created volume group '${name}' on ${device} (${diskLabel(disk)})`);
 }
 
 /**
@@ -94,7 +94,7 @@ export async function createThinPool(device: string, name: string, task: TaskCon
 
 const roundUp = (size: number, unit: number): number => Math.ceil(size / unit) * unit;
 
-async function demandFreeGroup(name: string): Promise<void> {
+async function assertVolumeGroupNameUnused(name: string): Promise<void> {
   if (!(await lvmReport('vgs', ['vg_name'])).some((row) => row.vg_name === name)) return;
   throw new RyokanError('exists', msg('disk.groupExists')`The volume group '${name}' already exists.`);
 }
@@ -111,16 +111,16 @@ export interface PoolRequest {
 export async function createPool(request: PoolRequest, task: TaskContext): Promise<void> {
   const { name, devices, ashift, compression } = request;
   poolLayout(request);
-  for (const device of devices) await requireEmpty(device);
-  const lasting = await Promise.all(devices.map((device) => lastingPath(device)));
-  const layout = poolLayout({ ...request, devices: lasting });
+  for (const device of devices) await requireEmptyDisk(device);
+  const stablePaths = await Promise.all(devices.map((device) => stableDiskPath(device)));
+  const layout = poolLayout({ ...request, devices: stablePaths });
   const options = ['-o', `ashift=${ashift}`, '-O', `compression=${compression}`];
   await zfs('zpool', ['create', ...options, name, ...layout]);
   task.log(msg('disk.zpoolCreated')`created ZFS pool '${name}' on ${devices.join(', ')}`);
 }
 
 /** Minimum number of disks for each RAID level. */
-const fewest: Readonly<Record<string, number>> = {
+const minDisksByLevel: Readonly<Record<string, number>> = {
   single: 1,
   mirror: 2,
   raid10: 4,
@@ -136,12 +136,12 @@ const fewest: Readonly<Record<string, number>> = {
  * Returns the vdev arguments for `zpool create`, such as `mirror /dev/sda /dev/sdb mirror /dev/sdc /dev/sdd`.
  */
 export function poolLayout({ raidlevel, devices, draid }: PoolRequest): string[] {
-  const least = fewest[raidlevel] ?? 1;
+  const minDisks = minDisksByLevel[raidlevel] ?? 1;
   const count = devices.length;
-  if (new Set(devices).size < count || count < least) {
+  if (new Set(devices).size < count || count < minDisks) {
     throw new RyokanError(
       'parameter',
-      msg('disk.tooFew')`${raidlevel} needs at least ${least} different disks.`,
+      msg('disk.tooFew')`${raidlevel} needs at least ${minDisks} different disks.`,
     );
   }
   if (raidlevel === 'single') {
@@ -168,7 +168,7 @@ export async function createDirectory(
   { device, name, filesystem }: { device: string; name: string; filesystem: 'ext4' | 'xfs' },
   task: TaskContext,
 ): Promise<MountUnit> {
-  const disk = await requireEmpty(device);
+  const disk = await requireEmptyDisk(device);
   const path = join('/mnt/pve', name);
   if ((await readMountUnits()).some((unit) => unit.path === path) || (await isMounted(path))) {
     throw new RyokanError('exists', msg('disk.folderInUse')`Something is already mounted at ${path}.`);
@@ -176,7 +176,9 @@ export async function createDirectory(
   task.undo(clearUndo, { device });
   const part = disk.parent ? device : await addPartition(device);
   await run(`mkfs.${filesystem}`, ['-q', part]);
-  task.log(msg('disk.fileSystemCreated')`created an ${filesystem} file system on ${part} (${nameOf(disk)})`);
+  task.log(
+    msg('disk.fileSystemCreated')`created an ${filesystem} file system on ${part} (${diskLabel(disk)})`,
+  );
   const { stdout } = await run('blkid', ['--output', 'value', '--match-tag', 'UUID', part]);
   const unit = { path, device: `/dev/disk/by-uuid/${stdout.trim()}`, type: filesystem, options: 'defaults' };
   await mkdir(path, { recursive: true });
@@ -198,21 +200,21 @@ const isMounted = async (path: string): Promise<boolean> =>
 /** Creates a partition that spans the whole disk and returns its path. */
 async function addPartition(device: string): Promise<string> {
   await runTool('sgdisk', ['--new=1:0:0', '--typecode=1:8300', device]);
-  await settle();
+  await waitForUdev();
   const part = (await readDisks()).find(({ parent }) => parent === device);
   if (part) return part.path;
   throw new RyokanError('failed', msg('disk.noPartition')`The new partition of ${device} did not appear.`);
 }
 
 /** Waits for udev to create the device nodes of new partitions and probe their content. */
-async function settle(): Promise<void> {
+async function waitForUdev(): Promise<void> {
   await run('udevadm', ['settle', '--timeout=10']).catch(() => {});
 }
 
 /** Unmounts a directory storage and removes its mount unit. Returns the disks that backed it. */
 export async function removeDirectory(name: string, task: TaskContext): Promise<string[]> {
   const path = join('/mnt/pve', name);
-  const unit = (await readMountUnits()).find((one) => one.path === path);
+  const unit = (await readMountUnits()).find((candidate) => candidate.path === path);
   if (!unit) throw new RyokanError('not-found', msg('disk.noDirectory')`There is no mount unit for ${path}.`);
   const disks = (await readDisks()).filter((disk) => disk.usage.includes(path) && disk.parent);
   if (hasSystemd()) await run('systemctl', ['disable', '--now', mountUnitName(path)]);

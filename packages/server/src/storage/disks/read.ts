@@ -49,14 +49,16 @@ export function osdsIn(
 }
 
 /** Matches udev links that contain the model and serial number, as opposed to just a numeric ID. */
-const speaking = /^(?:ata|nvme|scsi|usb|virtio)-(?!eui\.|nvme\.)/;
+const descriptiveLinkPattern = /^(?:ata|nvme|scsi|usb|virtio)-(?!eui\.|nvme\.)/;
 
 /**
  * Returns a stable by-id path for a disk, or `path` if there is none. A name like `/dev/sda` may refer to a
  * different disk after a reboot.
  */
-export async function lastingPath(path: string, folder = '/dev/disk/by-id'): Promise<string> {
-  const links = (await readdir(folder).catch(() => [])).filter((name) => speaking.test(name)).sort();
+export async function stableDiskPath(path: string, folder = '/dev/disk/by-id'): Promise<string> {
+  const links = (await readdir(folder).catch(() => []))
+    .filter((name) => descriptiveLinkPattern.test(name))
+    .sort();
   for (const name of links)
     if ((await realpath(join(folder, name)).catch(() => '')) === path) return join(folder, name);
   return path;
@@ -66,28 +68,28 @@ export async function lastingPath(path: string, folder = '/dev/disk/by-id'): Pro
  * Returns the disk or partition at `path`. Rejects with 'not-found' if it does not exist, and with 'state' if
  * it is in use.
  */
-export async function requireIdle(path: string): Promise<Disk> {
-  const disk = (await readDisks()).find((one) => one.path === path);
+export async function requireIdleDisk(path: string): Promise<Disk> {
+  const disk = (await readDisks()).find((candidate) => candidate.path === path);
   if (!disk) throw new RyokanError('not-found', msg('disk.missing')`The node has no disk '${path}'.`);
   if (isBusy(disk)) {
     throw new RyokanError(
       'state',
-      msg('disk.busy')`${path} (${nameOf(disk)}) is in use: ${disk.usage.join(', ')}`,
+      msg('disk.busy')`${path} (${diskLabel(disk)}) is in use: ${disk.usage.join(', ')}`,
     );
   }
   return disk;
 }
 
 /** Like `requireIdleDisk`, but also requires the disk to be blank or wiped. */
-export async function requireEmpty(path: string): Promise<Disk> {
-  const disk = await requireIdle(path);
+export async function requireEmptyDisk(path: string): Promise<Disk> {
+  const disk = await requireIdleDisk(path);
   if (disk.used === undefined) return disk;
   throw new RyokanError(
     'state',
-    msg('disk.notEmpty')`${path} (${nameOf(disk)}) is not empty: ${disk.used}. Wipe it first.`,
+    msg('disk.notEmpty')`${path} (${diskLabel(disk)}) is not empty: ${disk.used}. Wipe it first.`,
   );
 }
 
 /** Returns a label by which users can identify a disk, such as `Samsung SSD 870, S5Y1NJ0R`. */
-export const nameOf = ({ model, serial, kind }: Disk): string =>
+export const diskLabel = ({ model, serial, kind }: Disk): string =>
   [model ?? kind, serial].filter(Boolean).join(', ');

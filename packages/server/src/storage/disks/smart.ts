@@ -33,11 +33,11 @@ export interface SmartState {
  * Accept every smartctl exit code, because it reports problems with the disk rather than a failure of the
  * command.
  */
-const anyCode = Array.from({ length: 256 }, (_, code) => code);
+const allExitCodes = Array.from({ length: 256 }, (_, code) => code);
 
 export async function readSmart(path: string): Promise<SmartState> {
   const args = ['--json', '--health', '--attributes', path];
-  const { stdout } = await runTool('smartctl', args, { okCodes: anyCode, timeout: 15_000 });
+  const { stdout } = await runTool('smartctl', args, { okCodes: allExitCodes, timeout: 15_000 });
   return smartState(JSON.parse(stdout) as SmartReport);
 }
 
@@ -50,9 +50,9 @@ export function smartState(report: SmartReport): SmartState {
   const health = passed === undefined ? 'UNKNOWN' : passed ? 'PASSED' : 'FAILED';
   const attributes = report.ata_smart_attributes?.table;
   const log = report.nvme_smart_health_information_log;
-  const taken = log?.percentage_used ?? report.scsi_percentage_used_endurance_indicator;
-  const left = typeof taken === 'number' ? 100 - taken : undefined;
-  const wearout = attributes?.find(({ name }) => wearAttributes.test(name))?.value ?? left;
+  const percentUsed = log?.percentage_used ?? report.scsi_percentage_used_endurance_indicator;
+  const percentLeft = typeof percentUsed === 'number' ? 100 - percentUsed : undefined;
+  const wearout = attributes?.find(({ name }) => wearAttributes.test(name))?.value ?? percentLeft;
   return {
     health,
     ...(wearout === undefined ? {} : { wearout: Math.max(0, wearout) }),

@@ -24,7 +24,7 @@ import type {
 } from '../driver.ts';
 import { withVolumeRules } from '../volumes.ts';
 import { volumeOf } from './dir/dir-datastore.ts';
-import { KeptStatus } from './status-cache.ts';
+import { StatusCache } from './status-cache.ts';
 
 const prefix = 'backup/';
 
@@ -48,7 +48,7 @@ export function createPbsDriver({ storage, properties }: StorageConfig, host: Dr
     { server, port: Number(port ?? 8007), fingerprint },
     { username, password: host.secret('password') ?? '' },
   );
-  return driverOf(storage, new ServerDatastore(api, { store, namespace, key: keyOf(host) }));
+  return createBackupOnlyDriver(storage, new ServerDatastore(api, { store, namespace, key: keyOf(host) }));
 }
 
 export function createS3Driver({ storage, properties }: StorageConfig, host: DriverHost): StorageDriver {
@@ -60,10 +60,10 @@ export function createS3Driver({ storage, properties }: StorageConfig, host: Dri
     immutableDays: Number(properties['immutable-days'] ?? 0),
     exclusive: (work) => host.exclusive(`bucket-${storage}`, work),
   });
-  return driverOf(storage, store);
+  return createBackupOnlyDriver(storage, store);
 }
 
-const driverOf = (storage: string, datastore: RemoteDatastore): StorageDriver =>
+const createBackupOnlyDriver = (storage: string, datastore: RemoteDatastore): StorageDriver =>
   withVolumeRules(storage, new BackupOnlyDriver(storage, datastore));
 
 class BackupOnlyDriver implements StorageDriver {
@@ -86,7 +86,7 @@ class BackupOnlyDriver implements StorageDriver {
     attributes: ['backup'],
   };
 
-  private readonly state = new KeptStatus(() => this.datastore.status());
+  private readonly state = new StatusCache(() => this.datastore.status());
 
   constructor(
     private readonly storage: string,
@@ -94,13 +94,13 @@ class BackupOnlyDriver implements StorageDriver {
   ) {}
 
   async activate(): Promise<void> {
-    await this.state.now();
+    await this.state.refresh();
   }
 
   async deactivate(): Promise<void> {}
 
   async status(): Promise<StorageStatus> {
-    const { total, used, avail } = await this.state.look();
+    const { total, used, avail } = await this.state.get();
     return { total, used, available: avail, active: true };
   }
 
@@ -113,8 +113,8 @@ class BackupOnlyDriver implements StorageDriver {
     const volume = isDeduplicated(name) ? name.slice(prefix.length) : '';
     const vmid = Number(volume.split('/')[1]);
     const found = volume === '' ? [] : await this.datastore.list(vmid);
-    const one = found.find((snapshot) => snapshot.name === volume);
-    if (one) return volumeOf(one);
+    const match = found.find((snapshot) => snapshot.name === volume);
+    if (match) return volumeOf(match);
     throw new RyokanError('not-found', msg('storage.volumeMissing')`volume '${name}' does not exist`);
   }
 

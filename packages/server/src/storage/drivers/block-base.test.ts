@@ -40,8 +40,8 @@ it('allocates many volumes concurrently with one attempt each', async () => {
   };
   const driver = createFlatDriver({ storage: 'pool', type: 'lvm', properties: {} }, backend);
   const request = { vmid: 100, format: 'raw', size: gib } as const;
-  const made = await Promise.all(Array.from({ length: 32 }, () => driver.allocate(request)));
-  expect(new Set(made).size).toBe(32);
+  const allocated = await Promise.all(Array.from({ length: 32 }, () => driver.allocate(request)));
+  expect(new Set(allocated).size).toBe(32);
   expect(attempts).toBe(32);
   // If an explicitly requested name is taken, the allocation fails instead of retrying.
   await expect(driver.allocate({ ...request, name: 'vm-100-disk-3' })).rejects.toMatchObject({

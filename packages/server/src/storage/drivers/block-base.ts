@@ -6,7 +6,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { type ImageName, tryParseVolumeName } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { ExecError } from '../../host/process/exec.ts';
-import { forgetLooks } from '../../util/operation-cache.ts';
+import { clearOperationCache } from '../../util/operation-cache.ts';
 import type {
   AllocateRequest,
   BackendStreams,
@@ -117,7 +117,7 @@ class FlatDriver implements StorageDriver {
   readonly streams?: BackendStreams;
   readonly layers?: LayeredSnapshots;
   /** Tail of the naming queue. Resolves when the most recently requested image has its name. */
-  private turn: Promise<void> | undefined;
+  private namingQueue: Promise<void> | undefined;
 
   constructor(
     private readonly type: string,
@@ -156,7 +156,7 @@ class FlatDriver implements StorageDriver {
 
   async info(name: string): Promise<VolumeInfo> {
     const { file } = this.parse(name);
-    const volume = (await this.backend.list()).find((one) => one.file === file);
+    const volume = (await this.backend.list()).find((candidate) => candidate.file === file);
     const info = volume && describe(volume);
     if (info) return info;
     throw new RyokanError('not-found', msg('storage.volumeMissing')`volume '${name}' does not exist`);
@@ -217,7 +217,7 @@ class FlatDriver implements StorageDriver {
 
   async makeBase(name: string): Promise<string> {
     const { file } = this.parse(name);
-    await this.demandNoSnapshots(name, file);
+    await this.assertNoSnapshots(name, file);
     const base = file.replace(/^vm-/, 'base-').replace(/^subvol-/, 'basevol-');
     const parent = (await this.info(name)).parent;
     if (!(await this.backend.rename(file, base))) throw taken(base);
@@ -229,33 +229,33 @@ class FlatDriver implements StorageDriver {
     const { file, format } = this.parse(base);
     const { snapshot, onPlaced } = options;
     if (snapshot !== undefined) await this.withSnapshot(base, snapshot);
-    const alone = this.capabilities.independentClones.includes(format) || snapshot !== undefined;
-    const named = (own: string) => (alone ? own : `${file}/${own}`);
-    const make = (own: string) => this.snapshots.clone(file, snapshot, own);
-    const own = await this.place(vmid, format as DeviceFormat, undefined, make, (placed) =>
+    const isIndependent = this.capabilities.independentClones.includes(format) || snapshot !== undefined;
+    const named = (ownName: string) => (isIndependent ? ownName : `${file}/${ownName}`);
+    const make = (ownName: string) => this.snapshots.clone(file, snapshot, ownName);
+    const ownName = await this.place(vmid, format as DeviceFormat, undefined, make, (placed) =>
       onPlaced?.(named(placed)),
     );
-    return named(own);
+    return named(ownName);
   }
 
   async rename(name: string, vmid: number, { name: wanted, onPlaced }: RenameOptions = {}): Promise<string> {
     const { file, format } = this.parse(name);
-    await this.demandNoSnapshots(name, file);
+    await this.assertNoSnapshots(name, file);
     const { parent } = await this.info(name);
-    const named = (own: string) => (parent === undefined ? own : `${parent}/${own}`);
-    const move = (own: string) => this.backend.rename(file, own);
-    const own = await this.place(vmid, format as DeviceFormat, wanted, move, (placed) =>
+    const named = (ownName: string) => (parent === undefined ? ownName : `${parent}/${ownName}`);
+    const move = (ownName: string) => this.backend.rename(file, ownName);
+    const ownName = await this.place(vmid, format as DeviceFormat, wanted, move, (placed) =>
       onPlaced?.(named(placed)),
     );
-    return named(own);
+    return named(ownName);
   }
 
   async adopt(content: ContentType): Promise<never> {
-    throw noFiles(content);
+    throw filesUnsupportedError(content);
   }
 
   async setAttributes(name: string): Promise<never> {
-    throw noFiles(name);
+    throw filesUnsupportedError(name);
   }
 
   async stagingFolder(): Promise<undefined> {
@@ -286,24 +286,24 @@ class FlatDriver implements StorageDriver {
    * Serializes name assignment. Concurrent calls would all compete for the same disk number, and only one
    * would get it.
    */
-  private async place(...wish: Parameters<FlatDriver['placeNow']>): Promise<string> {
-    const before = this.turn;
+  private async place(...args: Parameters<FlatDriver['placeNow']>): Promise<string> {
+    const before = this.namingQueue;
     const work = before
       ? before.then(() => {
           // Data cached before the wait is stale.
-          forgetLooks();
-          return this.placeNow(...wish);
+          clearOperationCache();
+          return this.placeNow(...args);
         })
-      : this.placeNow(...wish);
+      : this.placeNow(...args);
     const turn = work.then(
       () => {},
       () => {},
     );
-    this.turn = turn;
+    this.namingQueue = turn;
     try {
       return await work;
     } finally {
-      if (this.turn === turn) this.turn = undefined;
+      if (this.namingQueue === turn) this.namingQueue = undefined;
     }
   }
 
@@ -330,8 +330,8 @@ class FlatDriver implements StorageDriver {
 
   private async freeName(vmid: number, format: DeviceFormat): Promise<string> {
     const files = (await this.backend.list()).map(({ file }) => file);
-    const ending = format === 'qcow2' || format === 'luks' ? `.${format}` : '';
-    return `${imagePrefix(format)}-${vmid}-disk-${freeDiskNumber(vmid, files)}${ending}`;
+    const extension = format === 'qcow2' || format === 'luks' ? `.${format}` : '';
+    return `${imagePrefix(format)}-${vmid}-disk-${freeDiskNumber(vmid, files)}${extension}`;
   }
 
   private async withSnapshot(name: string, snapshot: string): Promise<string> {
@@ -340,7 +340,7 @@ class FlatDriver implements StorageDriver {
     return file;
   }
 
-  private async demandNoSnapshots(name: string, file: string): Promise<void> {
+  private async assertNoSnapshots(name: string, file: string): Promise<void> {
     if (!this.backend.snapshots || (await this.snapshots.list(file)).length === 0) return;
     throw new RyokanError('state', msg('storage.hasSnapshots')`'${name}' has snapshots. Remove them first.`);
   }
@@ -399,7 +399,7 @@ function describe({ file, size, used, ctime, base }: FlatVolume): VolumeInfo | u
 const taken = (name: string): RyokanError =>
   new RyokanError('exists', msg('storage.volumeExists')`volume '${name}' already exists`);
 
-const noFiles = (content: string): RyokanError =>
+const filesUnsupportedError = (content: string): RyokanError =>
   new RyokanError(
     'unsupported',
     msg('storage.noFileContent')`Files cannot be stored as content type '${content}'.`,

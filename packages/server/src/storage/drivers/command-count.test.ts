@@ -15,7 +15,7 @@ const GiB = 1024 ** 3;
 let folder: string;
 
 /** Installs a fake executable that records its invocation and prints `output`. */
-async function program(name: string, output = ''): Promise<void> {
+async function installFakeProgram(name: string, output = ''): Promise<void> {
   const path = join(folder, name);
   await writeFile(join(folder, `${name}.out`), output);
   await writeFile(path, `#!/bin/sh\necho "${name} $1" >> ${folder}/calls\ncat ${folder}/${name}.out\n`);
@@ -37,14 +37,15 @@ beforeAll(async () => {
   };
   const disk = { lv_name: 'vm-100-disk-0', lv_attr: 'Vwi-a-tz--', lv_size: String(GiB), pool_lv: 'pool' };
   const full = { lv_name: 'vm-200-disk-0', lv_attr: '-wi-------', lv_size: String(GiB), pool_lv: '' };
-  const lv = [pool, disk, full].map((one) => ({ ...row, data_percent: '10', ...one }));
-  await program('lvs', JSON.stringify({ report: [{ lv }] }));
-  for (const name of ['lvcreate', 'lvremove', 'lvextend', 'lvrename', 'lvchange']) await program(name);
+  const lv = [pool, disk, full].map((volume) => ({ ...row, data_percent: '10', ...volume }));
+  await installFakeProgram('lvs', JSON.stringify({ report: [{ lv }] }));
+  for (const name of ['lvcreate', 'lvremove', 'lvextend', 'lvrename', 'lvchange'])
+    await installFakeProgram(name);
   const datasets = [
     ['tank', '-', '0', GiB, 8 * GiB, '-', 1],
     ['tank/vm-100-disk-0', GiB, '-', GiB, 8 * GiB, '-', 1],
   ];
-  await program('zfs', datasets.map((one) => one.join('\t')).join('\n'));
+  await installFakeProgram('zfs', datasets.map((dataset) => dataset.join('\t')).join('\n'));
 });
 beforeEach(() => writeFile(join(folder, 'calls'), ''));
 afterAll(async () => {
@@ -64,7 +65,7 @@ it('modifies a shared volume group only while holding the cluster lock', async (
   const exclusive: DriverHost['exclusive'] = async (name, work) => {
     await writeFile(join(folder, 'calls'), '');
     const result = await work();
-    steps.push(`${name}: ${(await calls()).filter((one) => !one.startsWith('lvs')).join(', ')}`);
+    steps.push(`${name}: ${(await calls()).filter((call) => !call.startsWith('lvs')).join(', ')}`);
     await writeFile(join(folder, 'calls'), '');
     return result;
   };

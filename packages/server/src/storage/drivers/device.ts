@@ -6,13 +6,13 @@ import { msg } from '@ryokan/api/text.ts';
 import { findUser, guestUser } from '../../host/process/users.ts';
 
 /** How long to wait for a device, in ms. udev creates its symlinks shortly after the device itself. */
-const patience = 10_000;
+const deviceTimeoutMs = 10_000;
 
 /** Waits for the device to appear and makes the unprivileged guest user its owner. */
-export async function openToGuests(path: string): Promise<void> {
+export async function grantDeviceToGuestUser(path: string): Promise<void> {
   const begin = Date.now();
-  while (!(await isThere(path))) {
-    if (Date.now() - begin > patience) {
+  while (!(await deviceExists(path))) {
+    if (Date.now() - begin > deviceTimeoutMs) {
       throw new RyokanError(
         'state',
         msg(
@@ -26,7 +26,7 @@ export async function openToGuests(path: string): Promise<void> {
   if (user && process.getuid?.() === 0) await chown(await realpath(path), user.uid, -1);
 }
 
-export const isThere = (path: string): Promise<boolean> =>
+export const deviceExists = (path: string): Promise<boolean> =>
   stat(path).then(
     () => true,
     () => false,

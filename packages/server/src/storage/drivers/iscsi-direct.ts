@@ -15,16 +15,16 @@ import { createLunDriver, type Lun, type LunBackend } from './luns.ts';
 export const createIscsiDirectDriver = (config: StorageConfig): StorageDriver =>
   createLunDriver(config, new DirectTarget(config));
 
-const answerWithin = 10_000;
+const responseTimeoutMs = 10_000;
 /** How long LUN sizes are cached, in ms. Each size requires a separate query. */
-const sizesHold = 60_000;
-const nodeName = '/etc/iscsi/initiatorname.iscsi';
+const sizeCacheMs = 60_000;
+const initiatorNameFile = '/etc/iscsi/initiatorname.iscsi';
 
 class DirectTarget implements LunBackend {
   private readonly storage: string;
   private readonly portal: string;
   private readonly target: string;
-  private known: { readonly at: number; readonly luns: Promise<Lun[]> } | undefined;
+  private cached: { readonly at: number; readonly luns: Promise<Lun[]> } | undefined;
 
   constructor({ storage, properties }: StorageConfig) {
     this.storage = storage;
@@ -39,14 +39,14 @@ class DirectTarget implements LunBackend {
   async deactivate(): Promise<void> {}
 
   list(): Promise<Lun[]> {
-    if (!this.known || Date.now() - this.known.at > sizesHold) {
+    if (!this.cached || Date.now() - this.cached.at > sizeCacheMs) {
       const luns = this.read();
-      this.known = { at: Date.now(), luns };
+      this.cached = { at: Date.now(), luns };
       luns.catch(() => {
-        this.known = undefined;
+        this.cached = undefined;
       });
     }
-    return this.known.luns;
+    return this.cached.luns;
   }
 
   source(name: string): QemuBlockSource {
@@ -66,7 +66,7 @@ class DirectTarget implements LunBackend {
     return Promise.all(
       names.map(async (name) => {
         const image = { source: this.source(name), format: 'raw' } as const;
-        return { name, size: await imageSizeOf(image, { timeout: answerWithin }) };
+        return { name, size: await imageSizeOf(image, { timeout: responseTimeoutMs }) };
       }),
     );
   }
@@ -80,7 +80,7 @@ class DirectTarget implements LunBackend {
     const name = initiator === undefined ? [] : [`--initiator-name=${initiator}`];
     try {
       const args = ['--show-luns', ...name, `iscsi://${this.portal}`];
-      const { stdout } = await runTool('iscsi-ls', args, { timeout: answerWithin });
+      const { stdout } = await runTool('iscsi-ls', args, { timeout: responseTimeoutMs });
       const luns = lunsOf(stdout, this.target);
       if (luns) return luns;
     } catch (cause) {
@@ -109,11 +109,11 @@ class DirectTarget implements LunBackend {
  */
 export function lunsOf(output: string, target: string): number[] | undefined {
   let luns: number[] | undefined;
-  let isMeant = false;
+  let inTarget = false;
   for (const line of output.split('\n')) {
     const name = /^Target:(\S+)/.exec(line)?.[1];
-    if (name !== undefined) isMeant = name === target;
-    if (!isMeant) continue;
+    if (name !== undefined) inTarget = name === target;
+    if (!inTarget) continue;
     luns ??= [];
     const lun = /^\s*Lun:\s*(\d+)\s+Type:DIRECT_ACCESS/.exec(line)?.[1];
     if (lun !== undefined) luns.push(Number(lun));
@@ -123,4 +123,4 @@ export function lunsOf(output: string, target: string): number[] | undefined {
 
 /** Returns the iSCSI initiator name of this node, if one is configured. */
 const initiatorName = (): string | undefined =>
-  /^InitiatorName=(\S+)/m.exec(readTextIfPresent(nodeName) ?? '')?.[1];
+  /^InitiatorName=(\S+)/m.exec(readTextIfPresent(initiatorNameFile) ?? '')?.[1];

@@ -7,15 +7,15 @@ import { basename, join } from 'node:path';
 import { ExecError, run } from '../../host/process/exec.ts';
 import { runTool } from '../../host/process/tools.ts';
 import type { QemuBlockSource, StorageConfig, StorageDriver } from '../driver.ts';
-import { openToGuests } from './device.ts';
+import { grantDeviceToGuestUser } from './device.ts';
 import { createLunDriver, type Lun, type LunBackend } from './luns.ts';
 
 export const createIscsiDriver = (config: StorageConfig): StorageDriver =>
   createLunDriver(config, new IscsiTarget(config));
 
-const answerWithin = 30_000;
+const commandTimeoutMs = 30_000;
 /** Exit code of iscsiadm(8) when there are no sessions, or none for the given record. */
-const noSession = 21;
+const noSessionExitCode = 21;
 const sessions = '/sys/class/iscsi_session';
 const stableNames = '/dev/disk/by-id';
 const sectorSize = 512;
@@ -67,7 +67,7 @@ class IscsiTarget implements LunBackend {
   }
 
   async prepare(name: string): Promise<void> {
-    await openToGuests(this.path(name));
+    await grantDeviceToGuestUser(this.path(name));
   }
 
   path(name: string): string {
@@ -79,14 +79,14 @@ class IscsiTarget implements LunBackend {
   }
 
   private async isLoggedIn(): Promise<boolean> {
-    const options = { timeout: answerWithin, okCodes: [0, noSession] };
+    const options = { timeout: commandTimeoutMs, okCodes: [0, noSessionExitCode] };
     const { stdout } = await runTool('iscsiadm', ['--mode', 'session'], options);
     return stdout.split('\n').some((line) => line.split(/\s+/).includes(this.target));
   }
 
   private async node(...action: readonly string[]): Promise<void> {
     const record = ['--mode', 'node', '--targetname', this.target, '--portal', this.portal];
-    await runTool('iscsiadm', [...record, ...action], { timeout: answerWithin });
+    await runTool('iscsiadm', [...record, ...action], { timeout: commandTimeoutMs });
   }
 }
 

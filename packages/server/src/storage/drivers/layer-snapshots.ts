@@ -42,7 +42,7 @@ export interface LayerStore {
   /** Atomically replaces the current state with an empty overlay on `layer`. */
   layOn(image: SnapshotImage, layer: Layer): Promise<void>;
   /** Ensures that `lower` is large enough to hold the data of `upper`. */
-  makeRoom(lower: Layer, upper: Layer): Promise<void>;
+  ensureCapacity(lower: Layer, upper: Layer): Promise<void>;
   /** Renames `lower` to the name of `upper` and removes `upper`. */
   replace(lower: Layer, upper: Layer): Promise<void>;
   drop(layer: Layer): Promise<void>;
@@ -117,24 +117,24 @@ export class LayerSnapshots implements DirSnapshots {
 
   private async remove(image: SnapshotImage, snapshot: string, live?: LiveLayers): Promise<void> {
     const layers = await this.store.layers(image);
-    const doomed = layers.find((layer) => layer.snapshot === snapshot);
-    if (!doomed) throw noSnapshot(snapshot);
-    const children = layers.filter((layer) => layer.backing === basename(doomed.path));
-    const below = layers.find((layer) => basename(layer.path) === doomed.backing);
+    const deleted = layers.find((layer) => layer.snapshot === snapshot);
+    if (!deleted) throw noSnapshot(snapshot);
+    const children = layers.filter((layer) => layer.backing === basename(deleted.path));
+    const below = layers.find((layer) => basename(layer.path) === deleted.backing);
     const chain = chainOf(image, layers);
     const [only] = children;
     if (only && children.length === 1 && !below) {
       // The bottom layer is usually the largest, so commit the small upper layer into it instead of copying
       // its data up.
-      await this.mergeDown(only, doomed, live ? chain.indexOf(only) : -1, live);
+      await this.mergeDown(only, deleted, live ? chain.indexOf(only) : -1, live);
       return;
     }
     for (const child of children) {
       const depth = live ? chain.indexOf(child) : -1;
-      if (live && depth >= 0) await live.stream(depth, doomed.backing);
-      else await rebaseImage(child.path, backingOf(doomed));
+      if (live && depth >= 0) await live.stream(depth, deleted.backing);
+      else await rebaseImage(child.path, backingOf(deleted));
     }
-    await this.store.drop(doomed);
+    await this.store.drop(deleted);
   }
 
   /**
@@ -143,7 +143,7 @@ export class LayerSnapshots implements DirSnapshots {
    */
   private async mergeDown(upper: Layer, lower: Layer, depth: number, live?: LiveLayers): Promise<void> {
     const { store } = this;
-    await store.makeRoom(lower, upper);
+    await store.ensureCapacity(lower, upper);
     const replace = () => store.replace(lower, upper);
     if (live && depth >= 0) {
       await live.commit(depth, basename(upper.path), store.source(upper.path), replace);
@@ -188,5 +188,5 @@ function backingOf(layer: Layer): { file: string; format: ImageFormat } | undefi
   return { file: layer.backing, format: format ?? 'qcow2' };
 }
 
-export const damaged = (path: string): RyokanError =>
+export const corruptImageError = (path: string): RyokanError =>
   new RyokanError('failed', msg('storage.damagedImage')`${path} is damaged: its qcow2 header cannot be read`);

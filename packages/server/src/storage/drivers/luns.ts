@@ -88,7 +88,7 @@ class LunDriver implements StorageDriver {
 
   async info(name: string): Promise<VolumeInfo> {
     this.parse(name);
-    const lun = (await this.backend.list()).find((one) => one.name === name);
+    const lun = (await this.backend.list()).find((candidate) => candidate.name === name);
     if (lun) return describe(lun);
     throw new RyokanError('not-found', msg('storage.volumeMissing')`volume '${name}' does not exist`);
   }

@@ -13,7 +13,11 @@ export async function isMountPoint(path: string): Promise<boolean> {
  * Throws 'state' if the required file system is not mounted. `mount` is the `is_mountpoint` property, which
  * is either a path or `yes` for the storage's own path.
  */
-export async function demandMounted(storage: string, root: string, mount: string | undefined): Promise<void> {
+export async function assertStorageMounted(
+  storage: string,
+  root: string,
+  mount: string | undefined,
+): Promise<void> {
   if (mount === undefined || /^(no|0|off|false)$/i.test(mount)) return;
   const path = mount.startsWith('/') ? mount : root;
   if (await isMountPoint(path)) return;

@@ -19,14 +19,14 @@ import {
   type FlatVolume,
   unlessTaken,
 } from './block-base.ts';
-import { isThere, openToGuests } from './device.ts';
+import { deviceExists, grantDeviceToGuestUser } from './device.ts';
 
 export const createRbdDriver = (config: StorageConfig, host: DriverHost): StorageDriver =>
   createFlatDriver(config, new CephPool(config, host));
 
 const baseSnapshot = '__base__';
 /** Timeout for Ceph commands, in ms. Without it, rbd waits forever if the monitors are down. */
-const answerWithin = 20_000;
+const commandTimeoutMs = 20_000;
 
 /** A row of `rbd ls --long`, describing either an image or a snapshot. */
 interface ImageRow {
@@ -136,16 +136,16 @@ class CephPool implements FlatBackend {
 
   async prepare(file: string): Promise<void> {
     if (!this.inKernel) return;
-    if (!(await isThere(this.devicePath(file)))) await this.rbd(['map', this.nameOf(file)]);
-    await openToGuests(this.devicePath(file));
+    if (!(await deviceExists(this.devicePath(file)))) await this.rbd(['map', this.nameOf(file)]);
+    await grantDeviceToGuestUser(this.devicePath(file));
   }
 
   /** Fencing is unavailable with krbd, because a single kernel client serves all guests on a node. */
   get seize(): ((file: string) => Promise<void>) | undefined {
-    return this.inKernel ? undefined : (file) => this.shutOut(file);
+    return this.inKernel ? undefined : (file) => this.blocklistWatchers(file);
   }
 
-  private async shutOut(file: string): Promise<void> {
+  private async blocklistWatchers(file: string): Promise<void> {
     const text = await this.rbd(['status', '--format', 'json', this.nameOf(file)]);
     const { watchers = [] } = JSON.parse(text) as { watchers?: readonly { readonly address: string }[] };
     for (const { address } of watchers) await this.ceph('ceph', ['osd', 'blocklist', 'add', address]);
@@ -236,11 +236,14 @@ class CephPool implements FlatBackend {
     }
     const path = join(this.folder, 'keyring');
     await ensureDir(this.folder, { mode: 0o711 });
-    if (keyring !== undefined) await this.keep(path, keyring);
-    await this.keep(this.configurationPath, `${cluster}\n[client.${this.user}]\nkeyring = ${path}\n`);
+    if (keyring !== undefined) await this.writeIfChanged(path, keyring);
+    await this.writeIfChanged(
+      this.configurationPath,
+      `${cluster}\n[client.${this.user}]\nkeyring = ${path}\n`,
+    );
   }
 
-  private async keep(path: string, text: string): Promise<void> {
+  private async writeIfChanged(path: string, text: string): Promise<void> {
     if (readTextIfPresent(path) === text) return;
     const owner = process.getuid?.() === 0 ? findUser(guestUser) : undefined;
     await writeFileAtomic(path, text, { mode: 0o400, ...(owner ? { owner } : {}) });
@@ -251,20 +254,20 @@ class CephPool implements FlatBackend {
   }
 
   private async unmap(file: string): Promise<void> {
-    if (await isThere(this.devicePath(file))) await this.rbd(['unmap', this.devicePath(file)]);
+    if (await deviceExists(this.devicePath(file))) await this.rbd(['unmap', this.devicePath(file)]);
   }
 
   private async ceph(program: 'ceph' | 'rbd', args: readonly string[]): Promise<string> {
     const access = ['--conf', this.configurationPath, '--id', this.user];
-    const limit = args[0] === 'rm' || args[0] === 'snap' ? {} : { timeout: answerWithin };
+    const limit = args[0] === 'rm' || args[0] === 'snap' ? {} : { timeout: commandTimeoutMs };
     try {
       return (await runTool(program, [...access, ...args], limit)).stdout;
     } catch (error) {
-      throw error instanceof ExecError ? this.explained(error) : error;
+      throw error instanceof ExecError ? this.translateError(error) : error;
     }
   }
 
-  private explained(error: ExecError): unknown {
+  private translateError(error: ExecError): unknown {
     if (/ended by SIGKILL/.test(error.message)) {
       return new RyokanError(
         'state',

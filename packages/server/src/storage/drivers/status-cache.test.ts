@@ -1,31 +1,31 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
-import { KeptStatus } from './status-cache.ts';
+import { StatusCache } from './status-cache.ts';
 
-const times = { holds: 50, failureHolds: 50, patience: 20 };
+const times = { ttlMs: 50, failureTtlMs: 50, timeoutMs: 20 };
 
 test('does not block on an unresponsive server and detects when it recovers', async () => {
-  let asked = 0;
-  let isBack = false;
-  const status = new KeptStatus(async () => {
-    asked++;
-    if (isBack) return 'there';
+  let queryCount = 0;
+  let isOnline = false;
+  const status = new StatusCache(async () => {
+    queryCount++;
+    if (isOnline) return 'there';
     await sleep(100);
     throw new Error('gone');
   }, times);
-  const look = async () => {
+  const readStatus = async () => {
     const begin = performance.now();
-    const text = await status.look().catch((error: Error) => error.message);
+    const text = await status.get().catch((error: Error) => error.message);
     return { text, isQuick: performance.now() - begin < 60 };
   };
   const late = { text: 'the server has not answered yet', isQuick: true };
-  expect(await Promise.all([look(), look()])).toEqual([late, late]);
-  await expect(status.now()).rejects.toThrow('gone');
-  expect(asked).toBe(1);
-  isBack = true;
+  expect(await Promise.all([readStatus(), readStatus()])).toEqual([late, late]);
+  await expect(status.refresh()).rejects.toThrow('gone');
+  expect(queryCount).toBe(1);
+  isOnline = true;
   await sleep(60);
   // The cached failure is returned while the status is refreshed in the background.
-  expect(await look()).toEqual({ text: 'gone', isQuick: true });
-  expect(await look()).toEqual({ text: 'there', isQuick: true });
-  expect(asked).toBe(2);
+  expect(await readStatus()).toEqual({ text: 'gone', isQuick: true });
+  expect(await readStatus()).toEqual({ text: 'there', isQuick: true });
+  expect(queryCount).toBe(2);
 });

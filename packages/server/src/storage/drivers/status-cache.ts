@@ -8,55 +8,55 @@ import { msg } from '@ryokan/api/text.ts';
 /** Cache durations and timeout, in ms. */
 export interface StatusTimes {
   /** How long a successful response and, below, a failure stay cached. */
-  readonly holds: number;
-  readonly failureHolds: number;
+  readonly ttlMs: number;
+  readonly failureTtlMs: number;
   /** How long `get` waits for a response. */
-  readonly patience: number;
+  readonly timeoutMs: number;
 }
 
-const usualTimes: StatusTimes = { holds: 5000, failureHolds: 30_000, patience: 2000 };
+const defaultTimes: StatusTimes = { ttlMs: 5000, failureTtlMs: 30_000, timeoutMs: 2000 };
 
-export class KeptStatus<T> {
+export class StatusCache<T> {
   private last: { readonly result: Promise<T>; readonly failed: boolean; readonly until: number } | undefined;
-  private asking: Promise<T> | undefined;
+  private pendingQuery: Promise<T> | undefined;
 
   constructor(
-    private readonly ask: () => Promise<T>,
-    private readonly times = usualTimes,
+    private readonly query: () => Promise<T>,
+    private readonly times = defaultTimes,
   ) {}
 
   /**
    * Returns the cached status, refreshing it if it has expired. If the last query failed, rejects immediately
    * and refreshes in the background.
    */
-  async look(): Promise<T> {
+  async get(): Promise<T> {
     const { last } = this;
     if (last && last.until > performance.now()) return last.result;
-    const answer = this.now();
+    const response = this.refresh();
     if (last?.failed) {
-      answer.catch(() => {});
+      response.catch(() => {});
       return last.result;
     }
     let timer: NodeJS.Timeout | undefined;
-    const late = new Promise<never>((_resolve, reject) => {
-      timer = setTimeout(() => reject(noAnswer()), this.times.patience);
+    const timeout = new Promise<never>((_resolve, reject) => {
+      timer = setTimeout(() => reject(noResponseError()), this.times.timeoutMs);
     });
-    return Promise.race([answer, late]).finally(() => clearTimeout(timer));
+    return Promise.race([response, timeout]).finally(() => clearTimeout(timer));
   }
 
   /** Queries the server and waits for the response. Concurrent callers share one query. */
-  now(): Promise<T> {
-    if (this.asking) return this.asking;
-    const result = this.ask();
-    const settle = (failed: boolean, holds: number) => () => {
-      this.asking = undefined;
-      this.last = { result, failed, until: performance.now() + holds };
+  refresh(): Promise<T> {
+    if (this.pendingQuery) return this.pendingQuery;
+    const result = this.query();
+    const settle = (failed: boolean, cacheMs: number) => () => {
+      this.pendingQuery = undefined;
+      this.last = { result, failed, until: performance.now() + cacheMs };
     };
-    this.asking = result;
-    result.then(settle(false, this.times.holds), settle(true, this.times.failureHolds));
+    this.pendingQuery = result;
+    result.then(settle(false, this.times.ttlMs), settle(true, this.times.failureTtlMs));
     return result;
   }
 }
 
-const noAnswer = () =>
+const noResponseError = () =>
   new RyokanError('unavailable', msg('storage.noAnswerYet')`the server has not answered yet`);

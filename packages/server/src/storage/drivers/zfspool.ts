@@ -18,7 +18,7 @@ import {
   type FlatVolume,
   unlessTaken,
 } from './block-base.ts';
-import { openToGuests } from './device.ts';
+import { grantDeviceToGuestUser } from './device.ts';
 
 export const createZfsDriver = (config: StorageConfig): StorageDriver =>
   createFlatDriver(config, new ZfsPool(config));
@@ -37,7 +37,7 @@ const isFileSystem = (file: string): boolean => /^(sub|base)vol-/.test(file);
 const volumeSize = (size: number): number => Math.ceil(size / mib) * mib;
 
 /** Returns the dataset options for a container file system. Clones do not inherit them from their base. */
-const treeOptions = (size: number): string[] => [
+const fileSystemOptions = (size: number): string[] => [
   ...['-o', 'acltype=posixacl', '-o', 'xattr=sa'],
   ...['-o', `refquota=${quota(size)}`],
 ];
@@ -49,7 +49,7 @@ const quota = (size: number): string => (size === 0 ? 'none' : String(size));
  * How long to retry removing a busy volume, in ms. udev probes new devices, and QEMU's devices are closed
  * shortly after it exits.
  */
-const busyLimit = 5000;
+const busyTimeoutMs = 5000;
 
 const isBusy = (error: unknown): boolean =>
   error instanceof RyokanError && error.cause instanceof ExecError && /is busy/i.test(error.cause.stderr);
@@ -133,7 +133,7 @@ class ZfsPool implements FlatBackend {
 
   create(file: string, size: number): Promise<boolean> {
     const options = isFileSystem(file)
-      ? treeOptions(size)
+      ? fileSystemOptions(size)
       : [
           ...(this.sparse ? ['-s'] : []),
           ...(this.blockSize === undefined ? [] : ['-b', this.blockSize]),
@@ -143,7 +143,7 @@ class ZfsPool implements FlatBackend {
   }
 
   async remove(file: string): Promise<void> {
-    const deadline = Date.now() + busyLimit;
+    const deadline = Date.now() + busyTimeoutMs;
     for (;;) {
       try {
         await zfs('zfs', ['destroy', '-r', this.nameOf(file)]);
@@ -165,7 +165,7 @@ class ZfsPool implements FlatBackend {
   }
 
   async prepare(file: string): Promise<void> {
-    if (!isFileSystem(file)) await openToGuests(this.path(file));
+    if (!isFileSystem(file)) await grantDeviceToGuestUser(this.path(file));
   }
 
   path(file: string): string {
@@ -190,16 +190,16 @@ class ZfsSnapshots implements FlatSnapshots {
   constructor(private readonly pool: ZfsPool) {}
 
   async list(file: string): Promise<string[]> {
-    const what = ['-d', '1', '-t', 'snapshot', '-s', 'createtxg', this.pool.nameOf(file)];
-    return (await zfsRows('zfs', ['name'], what))
+    const listArgs = ['-d', '1', '-t', 'snapshot', '-s', 'createtxg', this.pool.nameOf(file)];
+    return (await zfsRows('zfs', ['name'], listArgs))
       .map(({ name }) => name.slice(name.indexOf('@') + 1))
       .filter((name) => !name.startsWith('__'));
   }
 
   async create(file: string, snapshot: string): Promise<void> {
     const [row] = await zfsRows('zfs', ['refquota'], [this.pool.nameOf(file)]);
-    const remembered = isFileSystem(file) ? ['-o', `${quotaProperty}=${row?.refquota ?? 0}`] : [];
-    await zfs('zfs', ['snapshot', ...remembered, this.snapshotOf(file, snapshot)]);
+    const quotaArgs = isFileSystem(file) ? ['-o', `${quotaProperty}=${row?.refquota ?? 0}`] : [];
+    await zfs('zfs', ['snapshot', ...quotaArgs, this.snapshotOf(file, snapshot)]);
   }
 
   async delete(file: string, snapshot: string): Promise<void> {
@@ -221,7 +221,7 @@ class ZfsSnapshots implements FlatSnapshots {
     }
     await zfs('zfs', ['set', 'snapdev=visible', this.pool.nameOf(file)]);
     const filename = `${this.pool.path(file)}@${snapshot}`;
-    await openToGuests(filename);
+    await grantDeviceToGuestUser(filename);
     return { driver: 'host_device', filename };
   }
 
@@ -231,7 +231,7 @@ class ZfsSnapshots implements FlatSnapshots {
 
   async clone(base: string, snapshot = baseSnapshot, to: string): Promise<boolean> {
     const [row] = isFileSystem(base) ? await zfsRows('zfs', ['refquota'], [this.pool.nameOf(base)]) : [];
-    const options = row ? treeOptions(Number(row.refquota)) : [];
+    const options = row ? fileSystemOptions(Number(row.refquota)) : [];
     const names = [this.snapshotOf(base, snapshot), this.pool.nameOf(to)];
     return unlessTaken(zfs('zfs', ['clone', ...options, ...names]));
   }
@@ -262,11 +262,11 @@ const zfsStreams = (pool: ZfsPool): FlatStreams => ({
   },
   async receive(file, base, input, signal) {
     // Override the mount properties in the stream, because they are those of the sending node.
-    const own = isFileSystem(file) ? ['-x', 'mountpoint', '-o', 'canmount=on'] : [];
-    const args = ['receive', ...(base === undefined ? own : ['-F']), pool.nameOf(file)];
-    const made = await unlessTaken(runTool('zfs', args, { inputFrom: input, signal }), /exists/i);
-    const left = `${pool.nameOf(file)}@${sentSnapshot}`;
-    if (made) await zfs('zfs', ['destroy', left]).catch(() => {});
-    return made;
+    const mountArgs = isFileSystem(file) ? ['-x', 'mountpoint', '-o', 'canmount=on'] : [];
+    const args = ['receive', ...(base === undefined ? mountArgs : ['-F']), pool.nameOf(file)];
+    const received = await unlessTaken(runTool('zfs', args, { inputFrom: input, signal }), /exists/i);
+    const leftoverSnapshot = `${pool.nameOf(file)}@${sentSnapshot}`;
+    if (received) await zfs('zfs', ['destroy', leftoverSnapshot]).catch(() => {});
+    return received;
   },
 });

@@ -23,8 +23,8 @@ export interface DiskKeyContext {
 
 /** Returns a guest's disk key in base64, generating it on first use. */
 export async function diskKey(context: DiskKeyContext, vmid: number): Promise<string> {
-  const clusterKey = await stored(context, clusterKeyPath, () => randomBytes(32));
-  const sealed = await stored(context, pathOf(vmid), () => seal(clusterKey, randomBytes(32), vmid));
+  const clusterKey = await readOrCreate(context, clusterKeyPath, () => randomBytes(32));
+  const sealed = await readOrCreate(context, pathOf(vmid), () => seal(clusterKey, randomBytes(32), vmid));
   return unseal(clusterKey, sealed, vmid).toString('base64');
 }
 
@@ -43,7 +43,11 @@ export async function keyFile(context: DiskKeyContext, vmid: number): Promise<Ke
   return { id: keyId(vmid), path };
 }
 
-async function stored({ store, node }: DiskKeyContext, path: string, make: () => Buffer): Promise<Buffer> {
+async function readOrCreate(
+  { store, node }: DiskKeyContext,
+  path: string,
+  make: () => Buffer,
+): Promise<Buffer> {
   if (!store.get(path))
     await update(store, path, (text) => text ?? make().toString('base64'), { author: node });
   return Buffer.from(store.get(path)?.text ?? '', 'base64');

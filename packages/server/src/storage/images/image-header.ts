@@ -15,7 +15,7 @@ export interface ImageHeader {
 
 const sector = 512;
 /** Maximum length of a backing file name. See docs/interop/qcow2.txt in QEMU. */
-const longestBackingName = 1023;
+const maxBackingNameBytes = 1023;
 
 /**
  * Reads the header of an image file. Returns undefined if the file is not a valid image of this format. Does
@@ -60,7 +60,7 @@ async function readQcow2(read: Read, head: Buffer): Promise<ImageHeader | undefi
   const length = head.readUInt32BE(16);
   if (offset === 0n) return { virtualSize };
   // The backing file name must be within the first cluster.
-  if (length === 0 || length > longestBackingName || offset + BigInt(length) > 1n << BigInt(clusterBits)) {
+  if (length === 0 || length > maxBackingNameBytes || offset + BigInt(length) > 1n << BigInt(clusterBits)) {
     return undefined;
   }
   const name = await read(Number(offset), length);

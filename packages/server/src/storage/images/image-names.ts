@@ -25,7 +25,7 @@ export function imagePrefix(format: VolumeFormat): 'vm' | 'subvol' {
  * Throws 'parameter' unless a requested image name has the form `vm-<vmid>-<anything>` followed by
  * `extension`. The extension is, for example, `.qcow2`, or empty on storages with flat names.
  */
-export function demandImageName(
+export function assertImageName(
   name: string,
   vmid: number,
   extension: string,
@@ -71,7 +71,7 @@ export function imageSize(size: number): number {
  * Throws 'parameter' unless the snapshot name matches the API format `pve-configid` and has at most 40
  * characters.
  */
-export function demandSnapshotName(snapshot: string): void {
+export function assertSnapshotName(snapshot: string): void {
   if (!/^[a-zA-Z][a-zA-Z0-9_-]{0,39}$/.test(snapshot)) {
     throw new RyokanError(
       'parameter',
@@ -97,7 +97,7 @@ export function readableSize(bytes: number): string {
  * Thin storage may be overcommitted, because copied and restored disks are mostly empty. A size above 100
  * times the capacity is assumed to be a typo.
  */
-export const takesDisk = (
+export const canFitDisk = (
   { total, available }: Pick<StorageStatus, 'total' | 'available'>,
   isThin: boolean,
   size: number,

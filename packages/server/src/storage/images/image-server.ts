@@ -8,9 +8,9 @@ import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { beginWriteBack } from '../../host/native/write-back.ts';
 import { ExecError, run } from '../../host/process/exec.ts';
-import { politely } from '../../host/process/ionice.ts';
+import { ioniceCommand } from '../../host/process/ionice.ts';
 import type { ImageSource } from '../driver.ts';
-import { untilServed } from '../import/foreign-image.ts';
+import { waitForNbdServer } from '../import/foreign-image.ts';
 import { NbdClient } from '../nbd/client.ts';
 import { stagingPath } from '../uploads/staging.ts';
 import { stagedFileUndo } from '../uploads/undos.ts';
@@ -45,14 +45,14 @@ export async function withImage<T>(
   const opened = `${imageOptions(image)}${options.inUse ? ',force-share=on' : ''}`;
   // `--load-snapshot` implies read-only access.
   const state = image.snapshot === undefined ? [] : [`--load-snapshot=snapshot.name=${image.snapshot}`];
-  const shown = [...access, ...state, `--socket=${socket}`, '--image-opts', opened];
-  const args = ['--persistent', ...keyObjects(image), ...shown];
+  const exportArgs = [...access, ...state, `--socket=${socket}`, '--image-opts', opened];
+  const args = ['--persistent', ...keyObjects(image), ...exportArgs];
   const { ionice } = options;
-  const [program, words] =
-    ionice === undefined ? ['qemu-nbd', args] : politely(ionice, ['qemu-nbd', ...args]);
-  const server = run(program, words, {
+  const [program, commandArgs] =
+    ionice === undefined ? ['qemu-nbd', args] : ioniceCommand(ionice, ['qemu-nbd', ...args]);
+  const server = run(program, commandArgs, {
     signal: AbortSignal.any([options.signal, done.signal]),
-    untilGone: true,
+    waitForExitOnAbort: true,
     // While qemu-nbd is paused, pending writes wait in this process.
     ...(options.writable ? { mustWait: image.mustWait } : {}),
   });
@@ -61,7 +61,7 @@ export async function withImage<T>(
     (error: unknown) => error,
   );
   try {
-    await untilServed(socket, ended, options.signal);
+    await waitForNbdServer(socket, ended, options.signal);
     const disk = await NbdClient.connect(socket);
     try {
       const result = await work(disk);
@@ -124,8 +124,8 @@ async function writeAll(file: FileHandle, offset: number, data: Buffer): Promise
 }
 
 function failure(name: string, error: unknown, end: unknown): RyokanError {
-  const said = end instanceof ExecError ? end.stderr.trim().split('\n').at(-1) : undefined;
-  const reason = said || messageOf(error);
+  const stderrLine = end instanceof ExecError ? end.stderr.trim().split('\n').at(-1) : undefined;
+  const reason = stderrLine || messageOf(error);
   if (/No space left on device|ENOSPC/.test(`${reason} ${messageOf(error)}`))
     return new RyokanError('no-space', msg('storage.imageFull')`The storage of '${name}' is full.`, {
       cause: error,

@@ -32,7 +32,7 @@ export const diskSizeIn = (format: VolumeFormat, size: number): number =>
  * Keys are random, so slow key derivation adds no security. Keep it short, so that QEMU does not spend a
  * second on it at every start.
  */
-const quickly = 'iter-time=10';
+const fastKdfOption = 'iter-time=10';
 
 /**
  * Runs qemu-img and retries if its key derivation benchmark fails. The benchmark measures CPU time, which the
@@ -44,8 +44,8 @@ async function qemuImg(...args: readonly string[]): Promise<void> {
       await run('qemu-img', args);
       return;
     } catch (error) {
-      const isChance = error instanceof ExecError && /accurate CPU usage/.test(error.stderr);
-      if (!isChance || attempt === 20) throw error;
+      const isBenchmarkFailure = error instanceof ExecError && /accurate CPU usage/.test(error.stderr);
+      if (!isBenchmarkFailure || attempt === 20) throw error;
     }
   }
 }
@@ -56,7 +56,7 @@ async function qemuImg(...args: readonly string[]): Promise<void> {
 export async function formatLuks(image: ImageSource, key: KeyFile, folder: string): Promise<void> {
   const header = stagingPath(folder);
   try {
-    const options = ['-f', 'luks', '-o', `key-secret=${key.id},${quickly}`];
+    const options = ['-f', 'luks', '-o', `key-secret=${key.id},${fastKdfOption}`];
     await qemuImg('create', '-q', '--object', keyObject(key), ...options, header, '0');
     const file = await open(header, 'r+');
     const sectors = Buffer.alloc(4);
@@ -71,11 +71,11 @@ export async function formatLuks(image: ImageSource, key: KeyFile, folder: strin
 }
 
 /** Returns true if the key in `image` unlocks the disk. */
-export async function isOpened(image: ImageSource): Promise<boolean> {
+export async function canUnlockImage(image: ImageSource): Promise<boolean> {
   try {
     // Unlike `info`, `map` opens the image for reading.
-    const look = ['map', '--output=json', '--max-length=512'];
-    await run('qemu-img', [...look, ...keyObjects(image), '--image-opts', imageOptions(image)]);
+    const mapArgs = ['map', '--output=json', '--max-length=512'];
+    await run('qemu-img', [...mapArgs, ...keyObjects(image), '--image-opts', imageOptions(image)]);
     return true;
   } catch (error) {
     if (error instanceof ExecError && /Invalid password/.test(error.stderr)) return false;
@@ -85,13 +85,13 @@ export async function isOpened(image: ImageSource): Promise<boolean> {
 
 /** Adds a key to a disk. `image` must hold a currently valid key. */
 export const addKey = (image: ImageSource, key: KeyFile): Promise<void> =>
-  amend(image, key, ['state=active', `new-secret=${key.id}`, quickly]);
+  amend(image, key, ['state=active', `new-secret=${key.id}`, fastKdfOption]);
 
 /** Removes a key from a disk. `image` must hold a different valid key. */
 export const dropKey = (image: ImageSource, key: KeyFile): Promise<void> =>
   amend(image, key, ['state=inactive', `old-secret=${key.id}`]);
 
 async function amend(image: ImageSource, key: KeyFile, options: readonly string[]): Promise<void> {
-  const keys = [image.key, key].flatMap((one) => (one ? ['--object', keyObject(one)] : []));
+  const keys = [image.key, key].flatMap((keyFile) => (keyFile ? ['--object', keyObject(keyFile)] : []));
   await qemuImg('amend', '-q', ...keys, '-o', options.join(','), '--image-opts', imageOptions(image));
 }

@@ -30,7 +30,7 @@ async function write(target: ImageSource, offset: number, byte: number): Promise
 }
 
 /** Throws if the image does not contain the byte pattern at the offset. */
-async function demandBytes(target: ImageSource, offset: number, byte: number): Promise<void> {
+async function assertPattern(target: ImageSource, offset: number, byte: number): Promise<void> {
   const command = `read -q -P ${byte} ${offset} 64k`;
   const { stdout } = await run('qemu-io', ['-r', '-f', target.format, '-c', command, pathOf(target)]);
   expect(stdout).not.toMatch(/verification failed/);
@@ -57,8 +57,8 @@ describe('fillImage', () => {
     await write(from, 32 * MiB, 0xa7);
     const seen: number[] = [];
     await fillImage({ from, to, zeroed: true, onProgress: (fraction) => seen.push(fraction) });
-    await demandBytes(to, 32 * MiB, 0xa7);
-    await demandBytes(to, 0, 0);
+    await assertPattern(to, 32 * MiB, 0xa7);
+    await assertPattern(to, 0, 0);
     expect((await stat(pathOf(to))).blocks * 512).toBeLessThan(2 * MiB);
     expect(seen.at(-1)).toBe(1);
   });
@@ -68,7 +68,7 @@ describe('fillImage', () => {
     const to = await image('used.raw', 'raw');
     await write(to, MiB, 0x99);
     await fillImage({ from, to, zeroed: false });
-    await demandBytes(to, MiB, 0);
+    await assertPattern(to, MiB, 0);
   });
 
   it('copies a snapshot when the image is marked as in use', async () => {
@@ -78,8 +78,8 @@ describe('fillImage', () => {
     await write(from, 0, 2);
     const to = await image('copy.raw', 'raw');
     await fillImage({ from: { ...from, snapshot: 'before' }, to, zeroed: true, inUse: true });
-    await demandBytes(to, 0, 1);
-    await demandBytes(from, 0, 2);
+    await assertPattern(to, 0, 1);
+    await assertPattern(from, 0, 2);
   });
 
   it('respects the rate limit and stops promptly when aborted', async () => {
@@ -87,11 +87,11 @@ describe('fillImage', () => {
     for (let at = 0; at < 32; at += 1) await write(from, at * MiB, 0x33);
     const to = await image('slow.raw', 'raw', 32 * MiB);
     const abort = new AbortController();
-    const begun = Date.now();
+    const startedAt = Date.now();
     const copy = fillImage({ from, to, zeroed: true, rateLimit: 64 * 1024, signal: abort.signal });
     setTimeout(() => abort.abort(), 400);
     await expect(copy).rejects.toThrow();
-    expect(Date.now() - begun).toBeLessThan(5000);
+    expect(Date.now() - startedAt).toBeLessThan(5000);
     expect((await stat(pathOf(to))).blocks * 512).toBeLessThan(4 * MiB);
   });
 });

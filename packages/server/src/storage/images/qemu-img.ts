@@ -29,11 +29,11 @@ async function qemuImg(args: readonly string[], options: RunOptions = {}): Promi
   try {
     return await run('qemu-img', args, options);
   } catch (error) {
-    throw error instanceof ExecError ? explain(error) : error;
+    throw error instanceof ExecError ? translateError(error) : error;
   }
 }
 
-function explain(error: ExecError): unknown {
+function translateError(error: ExecError): unknown {
   if (/Failed to get .* lock/i.test(error.stderr)) {
     return new RyokanError(
       'state',
@@ -110,7 +110,7 @@ export async function imageDetails(
   options?: RunOptions,
 ): Promise<ImageDetails> {
   const { stdout } = await qemuImg(['info', '--output=json', '-U', '-f', format, path], options);
-  return readDetails(stdout);
+  return parseImageDetails(stdout);
 }
 
 interface InfoJson {
@@ -128,7 +128,7 @@ interface InfoJson {
 }
 
 /** Parses the output of `qemu-img info --output=json`. */
-export function readDetails(json: string): ImageDetails {
+export function parseImageDetails(json: string): ImageDetails {
   const info = JSON.parse(json) as InfoJson;
   const data = info['format-specific']?.data;
   return {
@@ -257,7 +257,7 @@ export function imageOptions({ source, format, key }: ImageSource): string {
     value === true ? 'on' : value === false ? 'off' : String(value).replaceAll(',', ',,');
   const file = Object.entries(source).flatMap(([option, value]) =>
     typeof value === 'object'
-      ? Object.entries(value).map(([inner, one]) => `file.${option}.${inner}=${text(one)}`)
+      ? Object.entries(value).map(([inner, innerValue]) => `file.${option}.${inner}=${text(innerValue)}`)
       : `file.${option}=${text(value)}`,
   );
   const secret = key ? [`key-secret=${key.id}`] : [];
@@ -280,5 +280,5 @@ export function keyObjects(...images: readonly ImageSource[]): string[] {
  */
 export async function imageSizeOf(image: ImageSource, options?: RunOptions): Promise<number> {
   const args = ['info', '--output=json', '-U', ...keyObjects(image), '--image-opts', imageOptions(image)];
-  return readDetails((await qemuImg(args, options)).stdout).virtualSize;
+  return parseImageDetails((await qemuImg(args, options)).stdout).virtualSize;
 }

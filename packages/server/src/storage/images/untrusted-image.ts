@@ -35,7 +35,11 @@ const checks: Readonly<Record<string, Check>> = {
 /**
  * Throws RyokanError 'unsupported' unless the file at `path` is a self-contained image in the given format.
  */
-export async function demandSelfContained(path: string, format: string, range?: ByteRange): Promise<void> {
+export async function assertSelfContainedImage(
+  path: string,
+  format: string,
+  range?: ByteRange,
+): Promise<void> {
   const check = checks[format];
   if (!check) return;
   const problem = await withImageBytes(path, range, check);
@@ -68,11 +72,11 @@ export function imageFormatAt(path: string, range?: ByteRange): Promise<Importab
   return withImageBytes(path, range, async (image) => {
     const head = await image.read(0, 80);
     const isText = (text: string) => head.toString('latin1', 0, text.length) === text;
-    const packed = compressions.find(({ magic }) => isText(magic));
-    if (packed)
+    const compression = compressions.find(({ magic }) => isText(magic));
+    if (compression)
       throw new RyokanError(
         'unsupported',
-        msg('import.compressed')`The disk is compressed with ${packed.name}. Decompress it first.`,
+        msg('import.compressed')`The disk is compressed with ${compression.name}. Decompress it first.`,
       );
     if (isText('QFI\xfb')) return 'qcow2';
     if (isText('KDMV') || isText('# Disk DescriptorFile')) return 'vmdk';
@@ -123,15 +127,15 @@ async function qcow2Problem(image: ImageBytes): Promise<Text | undefined> {
   if (head.readUInt32BE(32) !== 0) return msg('import.encrypted')`it is encrypted`;
   if (version === 2) return undefined;
   if (head.length < 104) return msg('import.headerCutOff')`its header is cut off`;
-  const stored = (head.readBigUInt64BE(72) & externalDataBit) !== 0n;
-  return stored
+  const hasExternalData = (head.readBigUInt64BE(72) & externalDataBit) !== 0n;
+  return hasExternalData
     ? msg('import.dataFile')`its data is in another file. Merge both with 'qemu-img convert' first`
     : undefined;
 }
 
 const sector = 512;
 /** Maximum size of an embedded VMDK descriptor. */
-const longestDescriptor = 64 * 1024;
+const maxDescriptorBytes = 64 * 1024;
 
 /**
  * The sparse extent header starts with magic, version and flags. The capacity is at offset 12, the descriptor
@@ -149,7 +153,7 @@ async function vmdkProblem(image: ImageBytes): Promise<Text | undefined> {
   if (head.readBigUInt64LE(12) === 0n) return msg('import.noSize')`its size is 0`;
   const offset = head.readBigUInt64LE(28) * BigInt(sector);
   const length = Number(head.readBigUInt64LE(36) * BigInt(sector));
-  if (offset === 0n || offset > BigInt(image.size) || length > longestDescriptor)
+  if (offset === 0n || offset > BigInt(image.size) || length > maxDescriptorBytes)
     return msg('import.noDescriptor')`its descriptor is missing`;
   const descriptor = (await image.read(Number(offset), length)).toString('latin1');
   if (/^[ \t]*parentFileNameHint/im.test(descriptor)) {

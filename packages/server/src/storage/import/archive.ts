@@ -7,12 +7,12 @@ import { decodeText } from '@ryokan/api/decode-text.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { type ImportableFormat, importableFormat } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { demandSelfContained, imageFormatAt } from '../images/untrusted-image.ts';
+import { assertSelfContainedImage, imageFormatAt } from '../images/untrusted-image.ts';
 import { compareWithManifest, manifestOf, parseManifest } from './manifest.ts';
 import { notOva, readTarIndex, type TarMember } from './tar-index.ts';
 
 /** Maximum size of a descriptor or manifest, in bytes. */
-const longestText = 1024 * 1024;
+const maxTextBytes = 1024 * 1024;
 
 export interface OpenedArchive {
   readonly members: readonly TarMember[];
@@ -30,7 +30,7 @@ export async function openArchive(path: string): Promise<OpenedArchive> {
     const descriptor = members.find((member) => /\.ovf$/i.test(member.name));
     if (!descriptor) throw notOva(msg('import.noOvf')`it has no OVF descriptor`);
     const textOf = async ({ name, offset, size }: TarMember) => {
-      if (size > longestText)
+      if (size > maxTextBytes)
         throw new RyokanError('unsupported', msg('import.longMember')`'${name}' in the OVA is too large.`);
       const buffer = Buffer.alloc(size);
       await file.read(buffer, 0, size, offset);
@@ -64,10 +64,10 @@ export async function checkArchive(
   const { only, onProgress } = options;
   const members: CheckedMember[] = [];
   for (const member of archive.members) {
-    const isAsked = only === undefined ? !member.name.includes('.') : member.name === only;
+    const isSelected = only === undefined ? !member.name.includes('.') : member.name === only;
     const named = importableFormat(member.name);
-    const format = named ?? (isAsked ? await imageFormatAt(path, member) : undefined);
-    if (format && (only === undefined || isAsked)) await demandSelfContained(path, format, member);
+    const format = named ?? (isSelected ? await imageFormatAt(path, member) : undefined);
+    if (format && (only === undefined || isSelected)) await assertSelfContainedImage(path, format, member);
     members.push(named === undefined && format ? { ...member, format } : member);
   }
   if (archive.manifest !== undefined) {

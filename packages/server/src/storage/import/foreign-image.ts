@@ -13,9 +13,9 @@ import { type AnyText, msg, type Text } from '@ryokan/api/text.ts';
 import { ExecError, type RunResult, run } from '../../host/process/exec.ts';
 import { type Sandbox, sandboxed } from '../../host/process/sandbox.ts';
 import type { ImageSource } from '../driver.ts';
-import { readDetails } from '../images/qemu-img.ts';
-import { type ByteRange, demandSelfContained } from '../images/untrusted-image.ts';
-import { askParser } from './parser-process.ts';
+import { parseImageDetails } from '../images/qemu-img.ts';
+import { assertSelfContainedImage, type ByteRange } from '../images/untrusted-image.ts';
+import { queryParser } from './parser-process.ts';
 
 export interface ForeignImage {
   /** Display name of the image, used in messages. */
@@ -38,9 +38,9 @@ export interface ForeignImageSize {
  * Sandbox limits for inspection. Reading headers is cheap, so an image that exceeds these limits is
  * malicious.
  */
-const inspection = { memory: 1024 ** 3, cpu: 60 };
+const inspectionLimits = { memory: 1024 ** 3, cpu: 60 };
 /** Sandbox limits for serving a whole image. Large images have large block maps. */
-const serving = { memory: 2 * 1024 ** 3 };
+const servingLimits = { memory: 2 * 1024 ** 3 };
 
 /** Result of examining an image before it is copied. */
 export interface ImageFindings extends ForeignImageSize {
@@ -60,7 +60,7 @@ export async function inspectImage(image: ForeignImage, signal?: AbortSignal): P
  * Rejects with 'unsupported' and the reason otherwise.
  */
 export async function examineImage(image: ForeignImage, signal?: AbortSignal): Promise<ImageFindings> {
-  await demandSelfContained(image.path, image.format, image.range);
+  await assertSelfContainedImage(image.path, image.format, image.range);
   const damage = await truncation(image, signal);
   const options = optionsOf(image);
   const info = await qemuImg(image, ['info', '--output=json', '--image-opts', options], signal).catch(
@@ -70,7 +70,7 @@ export async function examineImage(image: ForeignImage, signal?: AbortSignal): P
       throw damage !== undefined && error instanceof RyokanError ? unusable(image, damage, error) : error;
     },
   );
-  const details = readDetails(info);
+  const details = parseImageDetails(info);
   const problem = details.backingFile
     ? msg('import.backingFile')`it needs a backing file. Merge both with 'qemu-img convert' first`
     : details.dataFile || details.extents.length > 1
@@ -101,8 +101,8 @@ export async function examineImage(image: ForeignImage, signal?: AbortSignal): P
  */
 async function truncation(image: ForeignImage, signal?: AbortSignal): Promise<Text | undefined> {
   const { path, format, range } = image;
-  const question = { ask: 'missing-end', format, ...(range ? { range } : {}) } as const;
-  const { end } = (await askParser(question, path, signal ? { signal } : {})) as { end?: unknown };
+  const request = { ask: 'missing-end', format, ...(range ? { range } : {}) } as const;
+  const { end } = (await queryParser(request, path, signal ? { signal } : {})) as { end?: unknown };
   if (typeof end !== 'number') return undefined;
   const size = range?.size ?? (await stat(path)).size;
   return format === 'raw'
@@ -142,7 +142,7 @@ async function runQemuImg(
   okCodes: readonly number[] = [0],
 ): Promise<RunResult> {
   try {
-    return await runSandboxed(image, inspection, '/usr/bin/qemu-img', args, { signal, okCodes });
+    return await runSandboxed(image, inspectionLimits, '/usr/bin/qemu-img', args, { signal, okCodes });
   } catch (error) {
     if (!(error instanceof ExecError) || signal?.aborted) throw error;
     throw unusable(image, reasonOf(error), error);
@@ -163,7 +163,7 @@ function runSandboxed(
   const { signal, okCodes = [0], write } = options;
   const sandbox = { ...limits, read: { '/image': image.path }, ...(write ? { write } : {}) };
   return sandboxed(sandbox, program, args).then((command) =>
-    run(command.program, command.args, { okCodes, ...(signal ? { signal, untilGone: true } : {}) }),
+    run(command.program, command.args, { okCodes, ...(signal ? { signal, waitForExitOnAbort: true } : {}) }),
   );
 }
 
@@ -172,8 +172,8 @@ function optionsOf({ format, range }: ForeignImage): string {
   // By default, QEMU derives the size of a VHD from its legacy BIOS geometry, which drops the last sectors.
   const driver = format === 'vhd' ? 'driver=vpc,force_size_calc=current_size' : `driver=${format}`;
   if (!range) return `${driver},file.driver=file,file.filename=/image`;
-  const place = `file.driver=raw,file.offset=${range.offset},file.size=${range.size}`;
-  return `${driver},${place},file.file.driver=file,file.file.filename=/image`;
+  const rangeOptions = `file.driver=raw,file.offset=${range.offset},file.size=${range.size}`;
+  return `${driver},${rangeOptions},file.file.driver=file,file.file.filename=/image`;
 }
 
 function unusable(image: ForeignImage, problem: AnyText, cause?: unknown): RyokanError {
@@ -198,7 +198,7 @@ function reasonOf(error: ExecError): AnyText {
 }
 
 /** Timeout for qemu-nbd to open an image, in ms. */
-const openLimit = 60_000;
+const openTimeoutMs = 60_000;
 
 /**
  * Serves the image as a raw disk while `work` runs. `folder` is a new directory for the socket and must have
@@ -213,7 +213,7 @@ export async function withImageServer<T>(
   await mkdir(folder, { mode: 0o700 });
   const done = new AbortController();
   const args = ['--read-only', '--persistent', '--socket=/socket/nbd', '--image-opts', optionsOf(image)];
-  const server = runSandboxed(image, serving, '/usr/bin/qemu-nbd', args, {
+  const server = runSandboxed(image, servingLimits, '/usr/bin/qemu-nbd', args, {
     signal: AbortSignal.any([signal, done.signal]),
     write: { '/socket': folder },
   });
@@ -224,7 +224,7 @@ export async function withImageServer<T>(
   );
   const socket = join(folder, 'nbd');
   try {
-    await untilServed(socket, ended, signal);
+    await waitForNbdServer(socket, ended, signal);
     const source = { driver: 'nbd', 'server.type': 'unix', 'server.path': socket } as const;
     return await work({ source, format: 'raw' });
   } catch (error) {
@@ -244,7 +244,7 @@ export async function withImageServer<T>(
  * Returns true if the socket accepts connections. The socket file appears shortly before the server starts
  * listening.
  */
-function answers(socket: string): Promise<boolean> {
+function acceptsConnections(socket: string): Promise<boolean> {
   return new Promise((resolve) => {
     const connection = connect(socket);
     const end = (isServed: boolean) => {
@@ -259,19 +259,19 @@ function answers(socket: string): Promise<boolean> {
  * Waits until a server is listening on `socket`. Fails early if `ended`, the exit of the server process,
  * resolves first.
  */
-export async function untilServed(
+export async function waitForNbdServer(
   socket: string,
   ended: Promise<unknown>,
   signal: AbortSignal,
 ): Promise<void> {
-  let over = false;
+  let hasExited = false;
   void ended.then(() => {
-    over = true;
+    hasExited = true;
   });
-  for (const start = Date.now(); Date.now() - start < openLimit; await sleep(10)) {
+  for (const start = Date.now(); Date.now() - start < openTimeoutMs; await sleep(10)) {
     signal.throwIfAborted();
-    if (over) throw new Error('qemu-nbd ended at once');
-    if (await answers(socket)) return;
+    if (hasExited) throw new Error('qemu-nbd ended at once');
+    if (await acceptsConnections(socket)) return;
   }
   throw new Error('qemu-nbd did not open the image in time');
 }

@@ -6,7 +6,7 @@ import type { ImportableFormat } from '@ryokan/api/schema/volume-id.ts';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { run } from '../../host/process/exec.ts';
 import { imageFormatAt, withImageBytes } from '../images/untrusted-image.ts';
-import { missingEnd } from './image-end.ts';
+import { detectTruncation } from './image-end.ts';
 
 const MiB = 1024 ** 2;
 let folder: string;
@@ -22,7 +22,7 @@ beforeAll(async () => {
 afterAll(() => rm(folder, { recursive: true, force: true }));
 
 const endOf = (path: string, format: ImportableFormat) =>
-  withImageBytes(path, undefined, (image) => missingEnd(image, format));
+  withImageBytes(path, undefined, (image) => detectTruncation(image, format));
 
 describe('detectTruncation', () => {
   it.each<[ImportableFormat, string, string[]]>([

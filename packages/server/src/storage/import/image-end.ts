@@ -14,7 +14,10 @@ import type { ImageBytes } from '../images/untrusted-image.ts';
  * Returns the expected size in bytes if the file is shorter than that. Returns undefined if the image is
  * complete or has no tables to check.
  */
-export async function missingEnd(image: ImageBytes, format: ImportableFormat): Promise<number | undefined> {
+export async function detectTruncation(
+  image: ImageBytes,
+  format: ImportableFormat,
+): Promise<number | undefined> {
   const end = await readers[format](image);
   return end > image.size ? end : undefined;
 }
@@ -31,7 +34,7 @@ const readers: Readonly<Record<ImportableFormat, (image: ImageBytes) => Promise<
 const sector = 512;
 const mebibyte = 1024 ** 2;
 /** Number of bytes to read from a table at a time. */
-const piece = 4 * mebibyte;
+const tableBatchBytes = 4 * mebibyte;
 
 /** Reads a table in batches and passes each batch of entries to `use`. Stops at the end of the file. */
 async function readTable(
@@ -39,10 +42,10 @@ async function readTable(
   { offset, length }: { readonly offset: number; readonly length: number },
   use: (part: Buffer) => void,
 ): Promise<void> {
-  for (let done = 0; done < length; done += piece) {
-    const part = await image.read(offset + done, Math.min(piece, length - done));
+  for (let done = 0; done < length; done += tableBatchBytes) {
+    const part = await image.read(offset + done, Math.min(tableBatchBytes, length - done));
     use(part.subarray(0, part.length - (part.length % 8)));
-    if (part.length < Math.min(piece, length - done)) return;
+    if (part.length < Math.min(tableBatchBytes, length - done)) return;
   }
 }
 
@@ -96,15 +99,15 @@ function compressedOffset(table: Buffer, at: number, clusterBits: number): numbe
   return Number(table.readBigUInt64BE(at) & ((1n << BigInt(bits)) - 1n));
 }
 
-const atTheEnd = 2n ** 64n - 1n;
+const grainDirectoryAtEnd = 2n ** 64n - 1n;
 /** Size of the footer plus the end-of-stream marker that follows it. */
 const vmdkFooter = 2 * sector;
-const mostGrainTables = 2 ** 24;
+const maxGrainTables = 2 ** 24;
 
 async function vmdkEnd(image: ImageBytes): Promise<number> {
   let head = await image.read(0, sector);
   if (head.length < sector) return sector;
-  if (head.readBigUInt64LE(56) === atTheEnd) {
+  if (head.readBigUInt64LE(56) === grainDirectoryAtEnd) {
     head = await image.read(Math.max(0, image.size - vmdkFooter), sector);
     // A stream-optimized image keeps its real header in the footer. Without the footer, the amount of missing
     // data is unknown.
@@ -114,7 +117,7 @@ async function vmdkEnd(image: ImageBytes): Promise<number> {
   const grain = Number(head.readBigUInt64LE(20));
   const perTable = head.readUInt32LE(44);
   if (grain === 0 || perTable === 0 || perTable > 512 * 1024) return 0;
-  const tables = Math.min(mostGrainTables, Math.ceil(Number(head.readBigUInt64LE(12)) / (grain * perTable)));
+  const tables = Math.min(maxGrainTables, Math.ceil(Number(head.readBigUInt64LE(12)) / (grain * perTable)));
   let last = 0;
   const needs = (offset: number, length: number) => {
     last = Math.max(last, offset * sector + length);
@@ -130,9 +133,9 @@ async function vmdkEnd(image: ImageBytes): Promise<number> {
     needs(start, perTable * 4);
     await readTable(image, { offset: start * sector, length: perTable * 4 }, (part) => {
       for (let at = 0; at < part.length; at += 4) {
-        const place = part.readUInt32LE(at);
+        const position = part.readUInt32LE(at);
         // An entry of 1 marks an all-zero grain.
-        if (place > 1) needs(place, isCompressed ? 1 : grain * sector);
+        if (position > 1) needs(position, isCompressed ? 1 : grain * sector);
       }
     });
   }
@@ -172,8 +175,8 @@ async function vhdEnd(image: ImageBytes): Promise<number> {
   let index = 0;
   await readTable(image, table, (part) => {
     for (let at = 0; at < part.length && index < entries; at += 4, index++) {
-      const place = part.readUInt32BE(at);
-      if (place !== 0xffffffff) last = Math.max(last, place * sector + bitmap + block);
+      const position = part.readUInt32BE(at);
+      if (position !== 0xffffffff) last = Math.max(last, position * sector + bitmap + block);
     }
   });
   return last;
@@ -192,11 +195,11 @@ async function vhdxEnd(image: ImageBytes): Promise<number> {
   const blocks = regions.get(vhdxBlocks);
   const metadata = regions.get(vhdxMetadata);
   if (!blocks || !metadata) return regionTable + 64 * 1024;
-  const place = Number(metadata.readBigUInt64LE(16));
-  const items = await image.read(place, 64 * 1024);
+  const position = Number(metadata.readBigUInt64LE(16));
+  const items = await image.read(position, 64 * 1024);
   const parameters = tableEntries(items, 10, 32).get(vhdxParameters);
-  if (!parameters) return place + mebibyte;
-  const block = (await image.read(place + parameters.readUInt32LE(16), 4)).readUInt32LE(0);
+  if (!parameters) return position + mebibyte;
+  const block = (await image.read(position + parameters.readUInt32LE(16), 4)).readUInt32LE(0);
   const table = { offset: Number(blocks.readBigUInt64LE(16)), length: blocks.readUInt32LE(24) };
   let last = table.offset + table.length;
   await readTable(image, table, (part) => {

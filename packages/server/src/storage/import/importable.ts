@@ -8,13 +8,13 @@ import { type ImportFormat, tryParseFileName } from '@ryokan/api/schema/volume-i
 import { msg } from '@ryokan/api/text.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { inspectImage } from './foreign-image.ts';
-import { askParser, inspectArchive } from './parser-process.ts';
+import { inspectArchive, queryParser } from './parser-process.ts';
 
 /**
  * Throws 'unsupported' with the reason if the file cannot be imported. `file` is its final name, and `path`
  * is its current location.
  */
-export async function demandImportable(file: string, path: string, task: TaskContext): Promise<void> {
+export async function assertImportable(file: string, path: string, task: TaskContext): Promise<void> {
   const format = tryParseFileName('import', file)?.format as ImportFormat | undefined;
   const { signal } = task;
   if (!format)
@@ -24,12 +24,12 @@ export async function demandImportable(file: string, path: string, task: TaskCon
         'import.fileName',
       )`'${file}' cannot be imported. Its name must end with the format, such as .ova or .qcow2.`,
     );
-  if (format === 'ovf') await askParser({ ask: 'ovf' }, path, { signal });
+  if (format === 'ovf') await queryParser({ ask: 'ovf' }, path, { signal });
   else if (format === 'ova') {
     task.log(msg('import.checking')`checking the archive`);
     const { size } = await stat(path);
     const onProgress = (fraction: number) => task.progress(fraction, msg('import.checkingShort')`checking`);
     await inspectArchive(path, size, { signal, onProgress });
-    await askParser({ ask: 'ova' }, path, { signal });
+    await queryParser({ ask: 'ova' }, path, { signal });
   } else await inspectImage({ name: file, path, format }, signal);
 }

@@ -46,7 +46,7 @@ function algorithmOf(name: string): ManifestEntry['algorithm'] | undefined {
     .toLowerCase()
     .replace(/^sha2-/, 'sha')
     .replace('-', '');
-  return algorithms.find((one) => one === plain);
+  return algorithms.find((algorithm) => algorithm === plain);
 }
 
 /**
@@ -71,7 +71,7 @@ export async function compareWithManifest(
 ): Promise<void> {
   const wanted = [...manifest].filter(([name]) => options.only === undefined || options.only.includes(name));
   const found = wanted.map(([name, entry]) => {
-    const member = members.find((one) => one.name === name);
+    const member = members.find((candidate) => candidate.name === name);
     if (!member)
       throw new RyokanError(
         'unsupported',

@@ -5,7 +5,7 @@
 import { fileURLToPath } from 'node:url';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { type ImportableFormat, importableFormats, isPlainFileName } from '@ryokan/api/schema/volume-id.ts';
-import { type AnyText, msg, textOfWire, type WireText } from '@ryokan/api/text.ts';
+import { type AnyText, msg, textFromWire, type WireText } from '@ryokan/api/text.ts';
 import { ExecError, run } from '../../host/process/exec.ts';
 import { sandboxed } from '../../host/process/sandbox.ts';
 import type { ByteRange } from '../images/untrusted-image.ts';
@@ -15,7 +15,7 @@ import type { CheckedMember } from './archive.ts';
  * A request to verify an archive, detect a truncated disk image, or read the VM description from an OVA or
  * OVF.
  */
-export type ParserQuestion =
+export type ParserRequest =
   | { readonly ask: 'archive'; readonly only?: string }
   | { readonly ask: 'missing-end'; readonly format: ImportableFormat; readonly range?: ByteRange }
   | { readonly ask: 'ova' }
@@ -43,14 +43,14 @@ const script = fileURLToPath(new URL('./import-parser.js', import.meta.url));
  * Runs the parser and returns its response, which the caller must validate. Rejects with the problem that the
  * parser found in the file.
  */
-export async function askParser(
-  question: ParserQuestion,
+export async function queryParser(
+  request: ParserRequest,
   path: string,
   { signal, onProgress }: ParserOptions = {},
 ): Promise<unknown> {
   const read = { '/program/node': process.execPath, '/program/parser.mjs': script, [parserInput]: path };
   const command = await sandboxed({ read }, '/program/node', [
-    ...['--max-old-space-size=256', '/program/parser.mjs', JSON.stringify(question)],
+    ...['--max-old-space-size=256', '/program/parser.mjs', JSON.stringify(request)],
   ]);
   let last: ParserLine | undefined;
   const onLine = (line: string, stream: 'stdout' | 'stderr') => {
@@ -59,7 +59,10 @@ export async function askParser(
     if (last && 'progress' in last) onProgress?.(Math.min(1, Math.max(0, Number(last.progress) || 0)));
   };
   try {
-    await run(command.program, command.args, { ...(signal ? { signal, untilGone: true } : {}), onLine });
+    await run(command.program, command.args, {
+      ...(signal ? { signal, waitForExitOnAbort: true } : {}),
+      onLine,
+    });
   } catch (error) {
     if (!(error instanceof ExecError) || signal?.aborted) throw error;
     throw new RyokanError('unsupported', unreadable, {
@@ -78,7 +81,7 @@ const unreadable = msg('import.parserFailed')`The file could not be read as OVA 
  * untrusted file.
  */
 function problemText(problem: unknown): AnyText {
-  const text = textOfWire(problem);
+  const text = textFromWire(problem);
   return text && JSON.stringify(text).length <= 2000 ? text : String(text ?? problem).slice(0, 500);
 }
 
@@ -99,10 +102,10 @@ export async function inspectArchive(
   options: ParserOptions & { readonly only?: string } = {},
 ): Promise<CheckedMember[]> {
   const { only, ...rest } = options;
-  const question = { ask: 'archive', ...(only === undefined ? {} : { only }) } as const;
-  const { members } = (await askParser(question, path, rest)) as { members?: unknown };
+  const request = { ask: 'archive', ...(only === undefined ? {} : { only }) } as const;
+  const { members } = (await queryParser(request, path, rest)) as { members?: unknown };
   if (!Array.isArray(members)) throw new Error('the parser gave no list of members');
-  return members.map((one) => checkedMember(one as Partial<CheckedMember>, size));
+  return members.map((member) => checkedMember(member as Partial<CheckedMember>, size));
 }
 
 /**
@@ -113,17 +116,17 @@ function checkedMember(
   { name, offset, size, format }: Partial<CheckedMember>,
   fileSize: number,
 ): CheckedMember {
-  const isPlace = (value: number | undefined): value is number =>
+  const isNonNegativeInteger = (value: number | undefined): value is number =>
     Number.isSafeInteger(value) && Number(value) >= 0;
   if (
     typeof name !== 'string' ||
     !isPlainFileName(name) ||
-    !isPlace(offset) ||
-    !isPlace(size) ||
+    !isNonNegativeInteger(offset) ||
+    !isNonNegativeInteger(size) ||
     offset + size > fileSize
   ) {
     throw new Error('the parser gave a member that cannot be');
   }
-  const known = importableFormats.find((one) => one === format);
+  const known = importableFormats.find((candidate) => candidate === format);
   return { name, offset, size, ...(known ? { format: known } : {}) };
 }

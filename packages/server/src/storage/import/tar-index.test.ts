@@ -45,7 +45,7 @@ describe('readTarIndex', () => {
     const files = format === 'ustar' ? ['a.ovf', 'b.vmdk'] : ['a.ovf', longName, 'b.vmdk'];
     const path = tar([`--format=${format}`], files);
     const members = await index(path);
-    expect(members.map((one) => one.name)).toEqual(files);
+    expect(members.map((entry) => entry.name)).toEqual(files);
     for (const member of members) expect(await contentOf(path, member)).toBe(`content of ${member.name}`);
   });
 
@@ -56,7 +56,7 @@ describe('readTarIndex', () => {
     header.writeUInt8(0x80, 124);
     header.fill(0, 125, 136);
     header.writeBigUInt64BE(BigInt(size), 128);
-    writeFileSync(path, sealed(header));
+    writeFileSync(path, withChecksum(header));
     const file = await open(path, 'r');
     expect(await readTarIndex(file, size + 512)).toEqual([{ name: 'big.vmdk', offset: 512, size }]);
     await file.close();
@@ -68,7 +68,7 @@ describe('readTarIndex', () => {
       writeFileSync(join(folder, 'Web (1)', name), `content of ${name}`);
     const path = tar(['--format=gnu'], ['Web (1)']);
     const members = await index(path);
-    expect(members.map((one) => one.name).sort()).toEqual(['a.ovf', 'b.vmdk']);
+    expect(members.map((entry) => entry.name).sort()).toEqual(['a.ovf', 'b.vmdk']);
     for (const member of members) expect(await contentOf(path, member)).toBe(`content of ${member.name}`);
     await expect(index(tar(['--format=gnu'], ['Web (1)', 'a.ovf']))).rejects.toThrow(/not a plain file name/);
   });
@@ -90,7 +90,7 @@ describe('readTarIndex', () => {
   ])('rejects %s', async (_what, change, problem) => {
     const path = join(folder, 'evil.tar');
     const { name = 'a.vmdk', type = '0', size = 0, checksum } = change;
-    const header = sealed(headerOf(name, type, size));
+    const header = withChecksum(headerOf(name, type, size));
     if (checksum !== undefined) header.write('0000001\0', 148);
     writeFileSync(path, Buffer.concat([header, Buffer.alloc(1024)]));
     await expect(index(path)).rejects.toThrow(problem);
@@ -98,12 +98,15 @@ describe('readTarIndex', () => {
 
   it('rejects duplicate names, empty archives and more than 500 files', async () => {
     const path = join(folder, 'many.tar');
-    const one = sealed(headerOf('a.vmdk'));
-    writeFileSync(path, Buffer.concat([one, one, Buffer.alloc(1024)]));
+    const header = withChecksum(headerOf('a.vmdk'));
+    writeFileSync(path, Buffer.concat([header, header, Buffer.alloc(1024)]));
     await expect(index(path)).rejects.toThrow(/two files named/);
     writeFileSync(path, Buffer.alloc(1024));
     await expect(index(path)).rejects.toThrow(/it is empty/);
-    writeFileSync(path, Buffer.concat(Array.from({ length: 600 }, (_, i) => sealed(headerOf(`${i}.vmdk`)))));
+    writeFileSync(
+      path,
+      Buffer.concat(Array.from({ length: 600 }, (_, i) => withChecksum(headerOf(`${i}.vmdk`)))),
+    );
     await expect(index(path)).rejects.toThrow(/more than 500 files/);
   });
 });
@@ -117,7 +120,7 @@ function headerOf(name: string, type = '0', size = 0): Buffer {
   return header;
 }
 
-function sealed(header: Buffer): Buffer {
+function withChecksum(header: Buffer): Buffer {
   header.fill(' ', 148, 156);
   const sum = header.reduce((total, byte) => total + byte, 0);
   header.write(`${sum.toString(8).padStart(6, '0')}\0 `, 148);

@@ -18,9 +18,9 @@ export interface TarMember {
 
 const block = 512;
 /** Maximum number of members. An OVA has only a descriptor, a manifest and a few disks. */
-const mostMembers = 500;
+const maxMembers = 500;
 /** Maximum size of a pax or GNU tar extended header, in bytes. */
-const longestHeader = 64 * 1024;
+const maxExtendedHeaderBytes = 64 * 1024;
 
 /**
  * Reads the member index. `size` is the file size. Throws RyokanError 'unsupported' unless the file is a
@@ -31,10 +31,10 @@ export async function readTarIndex(file: FileHandle, size: number): Promise<TarM
   let extra: Extra = {};
   let position = 0;
   for (let headers = 0; position + block <= size; headers++) {
-    if (headers > 3 * mostMembers) throw notOva(tooManyFiles);
+    if (headers > 3 * maxMembers) throw notOva(tooManyFiles);
     const header = await readAt(file, position, block);
     if (header.every((byte) => byte === 0)) return complete(members);
-    if (!isChecksumRight(header))
+    if (!isChecksumValid(header))
       throw notOva(
         members.length === 0
           ? msg('import.notTar')`it is not a tar archive`
@@ -52,18 +52,19 @@ export async function readTarIndex(file: FileHandle, size: number): Promise<TarM
     position = start + Math.ceil(length / block) * block;
     const type = String.fromCharCode(header[156] ?? 0);
     if ('xgLK'.includes(type)) {
-      if (length > longestHeader) throw notOva(msg('import.longHeader')`it has a header that is too long`);
+      if (length > maxExtendedHeaderBytes)
+        throw notOva(msg('import.longHeader')`it has a header that is too long`);
       // A global header does not describe an individual file.
       if (type !== 'g') extra = { ...extra, ...readExtra(type, await readAt(file, start, length)) };
       continue;
     }
     const name = (extra.name ?? ustarName(header)).replace(/^(?:\.\/)+/, '');
     extra = {};
-    if (type === '5' || isOfMac(name)) continue;
+    if (type === '5' || isMacMetadata(name)) continue;
     if (type !== '0' && type !== '\0')
       throw notOva(msg('import.specialFile')`'${name.slice(0, 80)}' is not a regular file`);
     members.push({ name, offset: start, size: length });
-    if (members.length > mostMembers) throw notOva(tooManyFiles);
+    if (members.length > maxMembers) throw notOva(tooManyFiles);
   }
   // Streaming tools may omit the two trailing zero blocks. A truncated file, in contrast, ends inside a
   // member or header.
@@ -79,7 +80,7 @@ interface Extra {
 export const notOva = (problem: Text) =>
   new RyokanError('unsupported', msg('import.notOva')`The file is not a valid OVA: ${problem}`);
 
-const tooManyFiles = msg('import.manyFiles')`it contains more than ${mostMembers} files`;
+const tooManyFiles = msg('import.manyFiles')`it contains more than ${maxMembers} files`;
 const endMissing = msg('import.endMissing')`the end of the file is missing. Copy it again`;
 const invalidSize = msg('import.invalidSize')`it contains a file with an invalid size`;
 
@@ -94,7 +95,7 @@ async function readAt(file: FileHandle, position: number, length: number): Promi
  * Verifies the header checksum, which is the sum of all header bytes with the checksum field counted as
  * spaces.
  */
-function isChecksumRight(header: Buffer): boolean {
+function isChecksumValid(header: Buffer): boolean {
   let sum = 8 * 0x20;
   for (let at = 0; at < block; at++) if (at < 148 || at >= 156) sum += header[at] ?? 0;
   return sum === readNumber(header, 148, 8);
@@ -134,12 +135,12 @@ function readExtra(type: string, body: Buffer): Extra {
   if (type === 'K') return {};
   const extra: { name?: string; size?: number } = {};
   for (let at = 0; at < body.length; ) {
-    const blank = body.indexOf(0x20, at);
-    const length = Number(body.toString('latin1', at, Math.max(blank, at)));
-    if (blank < 0 || !Number.isInteger(length) || length < 5 || at + length > body.length) {
+    const space = body.indexOf(0x20, at);
+    const length = Number(body.toString('latin1', at, Math.max(space, at)));
+    if (space < 0 || !Number.isInteger(length) || length < 5 || at + length > body.length) {
       throw notOva(msg('import.corruptedHeader')`it has a corrupted header`);
     }
-    const record = body.toString('utf8', blank + 1, at + length - 1);
+    const record = body.toString('utf8', space + 1, at + length - 1);
     const equals = record.indexOf('=');
     const [key, value] = [record.slice(0, equals), record.slice(equals + 1)];
     if (key === 'path') extra.name = value;
@@ -158,7 +159,7 @@ function readExtra(type: string, body: Buffer): Extra {
  * Returns true for metadata files that macOS adds, such as file attributes (`._disk.vmdk`) and Finder
  * settings (`.DS_Store`).
  */
-const isOfMac = (name: string): boolean => /(?:^|\/)(?:\._[^/]*|\.DS_Store)$|^__MACOSX\//.test(name);
+const isMacMetadata = (name: string): boolean => /(?:^|\/)(?:\._[^/]*|\.DS_Store)$|^__MACOSX\//.test(name);
 
 /**
  * Strips the top-level directory if all members share it, which happens when a user archives a directory
@@ -170,8 +171,8 @@ function withoutFolder(members: readonly TarMember[]): TarMember[] {
   return members.map((member) => ({ ...member, name: member.name.slice(folder.length) }));
 }
 
-function complete(packed: readonly TarMember[]): TarMember[] {
-  const members = withoutFolder(packed);
+function complete(rawMembers: readonly TarMember[]): TarMember[] {
+  const members = withoutFolder(rawMembers);
   const seen = new Set<string>();
   for (const { name } of members) {
     if (!isPlainFileName(name))

@@ -33,9 +33,9 @@ const allocationContext = 'base:allocation';
 /** Larger reads are split, because QEMU allocates fresh memory from the kernel for each large read. */
 const readSize = 256 * 1024;
 /** Maximum size of a reply other than read data. No real server comes close to it. */
-const longestMessage = 1024 ** 2;
+const maxMessageBytes = 1024 ** 2;
 /** Maximum length of the range in a single request. It is a multiple of every format's cluster size. */
-export const longestRange = 1024 ** 3;
+export const maxNbdRangeBytes = 1024 ** 3;
 
 /** A range of an image that either reads as zeros or may contain data. */
 export interface Extent {
@@ -67,7 +67,7 @@ export class NbdClient {
   private readonly pending = new Map<bigint, Pending>();
   private lastCookie = 0n;
   private ended: Error | undefined;
-  private tellsZeros = false;
+  private supportsBlockStatus = false;
 
   private constructor(
     private readonly socket: Socket,
@@ -115,51 +115,51 @@ export class NbdClient {
    * the whole range.
    */
   async extents(offset: number, length: number): Promise<readonly Extent[]> {
-    if (!this.tellsZeros) return [{ length, zero: false }];
+    if (!this.supportsBlockStatus) return [{ length, zero: false }];
     const { extents } = await this.request(commands.blockStatus, offset, length, {});
     if (extents.length === 0) throw new Error('the NBD server said nothing about a part of the image');
     return extents;
   }
 
   close(): void {
-    if (!this.ended) this.socket.end(requestOf(commands.disconnect, 0n, 0, 0));
+    if (!this.ended) this.socket.end(encodeRequest(commands.disconnect, 0n, 0, 0));
     this.socket.destroySoon();
   }
 
   private async negotiate(name: string): Promise<void> {
-    const greeting = await this.exactly(18);
+    const greeting = await this.readExactly(18);
     if (greeting.toString('latin1', 0, 16) !== magics.server + magics.option)
       throw new Error('this is no NBD server that knows options');
     const noZeroes = greeting.readUInt16BE(16) & 2;
     // Client flags: fixed newstyle negotiation, with no zero padding after the options.
-    this.socket.write(numbers(1 | noZeroes));
+    this.socket.write(encodeUint32s(1 | noZeroes));
     const structured = await this.option(options.structuredReply, Buffer.alloc(0));
     if (structured) {
-      const context = text(
+      const context = encodeString(
         this.bitmap === undefined ? allocationContext : `qemu:dirty-bitmap:${this.bitmap}`,
       );
-      this.tellsZeros = await this.option(
+      this.supportsBlockStatus = await this.option(
         options.setMetaContext,
-        Buffer.concat([text(name), numbers(1), context]),
+        Buffer.concat([encodeString(name), encodeUint32s(1), context]),
       );
     }
-    if (!(await this.option(options.go, Buffer.concat([text(name), Buffer.alloc(2)]))))
+    if (!(await this.option(options.go, Buffer.concat([encodeString(name), Buffer.alloc(2)]))))
       throw new Error(`the NBD server has no export '${name}'`);
   }
 
   /** Sends an option and returns true if the server accepted it. */
   private async option(option: number, data: Buffer): Promise<boolean> {
-    this.socket.write(Buffer.concat([Buffer.from(magics.option), numbers(option, data.length), data]));
+    this.socket.write(Buffer.concat([Buffer.from(magics.option), encodeUint32s(option, data.length), data]));
     for (let contexts = 0; ; ) {
-      const head = await this.exactly(20);
+      const head = await this.readExactly(20);
       if (head.readBigUInt64BE(0) !== optionReply)
         throw new Error('the NBD server does not keep to the protocol');
       const [type, length] = [head.readUInt32BE(12), head.readUInt32BE(16)];
-      if (length > longestMessage) throw new Error('the NBD server does not keep to the protocol');
-      const answer = await this.exactly(length);
+      if (length > maxMessageBytes) throw new Error('the NBD server does not keep to the protocol');
+      const payload = await this.readExactly(length);
       if (type === optionReplies.metaContext) contexts++;
-      else if (type === optionReplies.info && answer.readUInt16BE(0) === 0)
-        this.size = Number(answer.readBigUInt64BE(2));
+      else if (type === optionReplies.info && payload.readUInt16BE(0) === 0)
+        this.size = Number(payload.readBigUInt64BE(2));
       else if (type === optionReplies.ack) return option !== options.setMetaContext || contexts > 0;
       else if (type !== optionReplies.info) return false;
     }
@@ -183,7 +183,7 @@ export class NbdClient {
       };
       this.pending.set(cookie, pending);
       this.socket.cork();
-      this.socket.write(requestOf(command, cookie, offset, length));
+      this.socket.write(encodeRequest(command, cookie, offset, length));
       if (data) this.socket.write(data);
       this.socket.uncork();
     });
@@ -196,8 +196,8 @@ export class NbdClient {
       for (;;) {
         const magic = await this.bytes.read(4);
         if (magic.length === 0) break;
-        if (magic.readUInt32BE(0) === simpleReply) await this.simple();
-        else if (magic.readUInt32BE(0) === structuredReply) await this.chunk();
+        if (magic.readUInt32BE(0) === simpleReply) await this.readSimpleReply();
+        else if (magic.readUInt32BE(0) === structuredReply) await this.readStructuredChunk();
         else throw new Error('the NBD server does not keep to the protocol');
       }
     } catch (error) {
@@ -209,26 +209,26 @@ export class NbdClient {
     this.pending.clear();
   }
 
-  private async simple(): Promise<void> {
-    const head = await this.exactly(12);
+  private async readSimpleReply(): Promise<void> {
+    const head = await this.readExactly(12);
     const [error, cookie] = [head.readUInt32BE(0), head.readBigUInt64BE(4)];
-    const pending = this.of(cookie);
+    const pending = this.pendingRequest(cookie);
     if (error !== 0) pending.problem = problemOf(error);
-    else if (pending.target) await this.into(pending.target);
+    else if (pending.target) await this.readInto(pending.target);
     this.settle(cookie);
   }
 
-  private async chunk(): Promise<void> {
-    const head = await this.exactly(16);
+  private async readStructuredChunk(): Promise<void> {
+    const head = await this.readExactly(16);
     const [flags, type, cookie] = [head.readUInt16BE(0), head.readUInt16BE(2), head.readBigUInt64BE(4)];
     const length = head.readUInt32BE(12);
-    const pending = this.of(cookie);
+    const pending = this.pendingRequest(cookie);
     if (type === chunkTypes.data) {
-      const begin = Number((await this.exactly(8)).readBigUInt64BE(0)) - pending.offset;
-      await this.into(this.partOf(pending, begin, length - 8));
+      const begin = Number((await this.readExactly(8)).readBigUInt64BE(0)) - pending.offset;
+      await this.readInto(this.partOf(pending, begin, length - 8));
     } else {
-      if (length > longestMessage) throw new Error('an answer is too long');
-      const data = await this.exactly(length);
+      if (length > maxMessageBytes) throw new Error('an answer is too long');
+      const data = await this.readExactly(length);
       if (type === chunkTypes.hole) {
         const begin = Number(data.readBigUInt64BE(0)) - pending.offset;
         this.partOf(pending, begin, data.readUInt32BE(8)).fill(0);
@@ -256,32 +256,32 @@ export class NbdClient {
     return target.subarray(begin, begin + length);
   }
 
-  private of(cookie: bigint): Pending {
+  private pendingRequest(cookie: bigint): Pending {
     const pending = this.pending.get(cookie);
     if (!pending) throw new Error('an answer has no question');
     return pending;
   }
 
   private settle(cookie: bigint): void {
-    const pending = this.of(cookie);
+    const pending = this.pendingRequest(cookie);
     this.pending.delete(cookie);
     if (pending.problem === undefined) pending.resolve();
     else pending.reject(new Error(pending.problem));
   }
 
-  private async into(target: Buffer): Promise<void> {
+  private async readInto(target: Buffer): Promise<void> {
     if ((await this.bytes.fill(target)) < target.length)
       throw new Error('it ended in the middle of an answer');
   }
 
-  private async exactly(length: number): Promise<Buffer> {
+  private async readExactly(length: number): Promise<Buffer> {
     const data = Buffer.alloc(length);
-    await this.into(data);
+    await this.readInto(data);
     return data;
   }
 }
 
-function requestOf(command: number, cookie: bigint, offset: number, length: number): Buffer {
+function encodeRequest(command: number, cookie: bigint, offset: number, length: number): Buffer {
   const head = Buffer.alloc(28);
   head.writeUInt32BE(requestMagic, 0);
   head.writeUInt16BE(command, 6);
@@ -302,11 +302,11 @@ const problems: Readonly<Record<number, string>> = {
 
 const problemOf = (error: number): string => problems[error] ?? `error ${error}`;
 
-function numbers(...values: readonly number[]): Buffer {
+function encodeUint32s(...values: readonly number[]): Buffer {
   const data = Buffer.alloc(values.length * 4);
   for (const [index, value] of values.entries()) data.writeUInt32BE(value, index * 4);
   return data;
 }
 
-const text = (value: string): Buffer =>
-  Buffer.concat([numbers(Buffer.byteLength(value)), Buffer.from(value)]);
+const encodeString = (value: string): Buffer =>
+  Buffer.concat([encodeUint32s(Buffer.byteLength(value)), Buffer.from(value)]);

@@ -31,8 +31,8 @@ const exportFlags = 1 | 2 | 4 | 256;
 const contextId = 1;
 const [hole, zero] = [1, 2];
 const notPermitted = 1;
-const inputError = 5;
-const longestRequest = 32 * 1024 ** 2;
+const ioError = 5;
+const maxReadBytes = 32 * 1024 ** 2;
 
 export class NbdServer {
   private readonly sockets = new Set<Socket>();
@@ -46,13 +46,13 @@ export class NbdServer {
   static async listen(path: string, disks: ReadonlyMap<string, ServedDisk>): Promise<NbdServer> {
     rmSync(path, { force: true });
     const server = createServer();
-    const own = new NbdServer(server, path);
+    const instance = new NbdServer(server, path);
     server.on(
       'connection',
       guarded('a connection to a served disk', (socket: Socket) => {
-        own.sockets.add(socket);
+        instance.sockets.add(socket);
         socket.on('error', () => {});
-        socket.on('close', () => own.sockets.delete(socket));
+        socket.on('close', () => instance.sockets.delete(socket));
         new Connection(socket, disks).serve().catch(() => socket.destroy());
       }),
     );
@@ -61,7 +61,7 @@ export class NbdServer {
     });
     // The permissions of the parent directory control access.
     chmodSync(path, 0o666);
-    return own;
+    return instance;
   }
 
   close(): void {
@@ -84,11 +84,11 @@ class Connection {
   async serve(): Promise<void> {
     // Handshake flags: fixed newstyle negotiation, with no zero padding after the options.
     this.socket.write(Buffer.concat([Buffer.from(`NBDMAGIC${optionMagic}`), Buffer.from([0, 3])]));
-    await this.take(4);
+    await this.readExactly(4);
     const disk = await this.negotiate();
     if (!disk) return void this.socket.end();
     for (;;) {
-      const head = await this.take(28);
+      const head = await this.readExactly(28);
       if (head.readUInt32BE(0) !== requestMagic) throw new Error('no request');
       const request = {
         type: head.readUInt16BE(6),
@@ -98,8 +98,8 @@ class Connection {
       };
       if (request.type === commands.disconnect) return void this.socket.end();
       // Handle requests concurrently. The client matches replies by cookie.
-      this.answer(disk, request).catch((error: unknown) =>
-        this.reply(chunks.error, request.cookie, errorOf(inputError, messageOf(error))),
+      this.handleRequest(disk, request).catch((error: unknown) =>
+        this.reply(chunks.error, request.cookie, encodeError(ioError, messageOf(error))),
       );
     }
   }
@@ -107,45 +107,45 @@ class Connection {
   /** Negotiates options and returns the disk that the client selects, or undefined if the client aborts. */
   private async negotiate(): Promise<ServedDisk | undefined> {
     for (;;) {
-      const head = await this.take(16);
+      const head = await this.readExactly(16);
       if (head.toString('latin1', 0, 8) !== optionMagic) throw new Error('no option');
       const [option, length] = [head.readUInt32BE(8), head.readUInt32BE(12)];
       if (length > 64 * 1024) throw new Error('an option is too long');
-      const data = await this.take(length);
-      const say = (type: number, text: Buffer = Buffer.alloc(0)) => {
-        const answer = Buffer.alloc(20);
-        answer.writeBigUInt64BE(optionReply, 0);
+      const data = await this.readExactly(length);
+      const sendOptionReply = (type: number, text: Buffer = Buffer.alloc(0)) => {
+        const header = Buffer.alloc(20);
+        header.writeBigUInt64BE(optionReply, 0);
         for (const [index, value] of [option, type, text.length].entries())
-          answer.writeUInt32BE(value, 8 + index * 4);
-        this.socket.write(Buffer.concat([answer, text]));
+          header.writeUInt32BE(value, 8 + index * 4);
+        this.socket.write(Buffer.concat([header, text]));
       };
       if (option === options.abort) {
-        say(replies.ack);
+        sendOptionReply(replies.ack);
         return undefined;
       }
-      if (option === options.structuredReply) say(replies.ack);
+      if (option === options.structuredReply) sendOptionReply(replies.ack);
       else if (option === options.setMetaContext) {
         const id = Buffer.alloc(4);
         id.writeUInt32BE(contextId);
-        say(replies.metaContext, Buffer.concat([id, Buffer.from('base:allocation')]));
-        say(replies.ack);
+        sendOptionReply(replies.metaContext, Buffer.concat([id, Buffer.from('base:allocation')]));
+        sendOptionReply(replies.ack);
       } else if (option === options.go || option === options.info) {
         const disk = this.disks.get(data.toString('utf8', 4, 4 + data.readUInt32BE(0)));
         if (!disk) {
-          say(replies.unknown);
+          sendOptionReply(replies.unknown);
           continue;
         }
         const info = Buffer.alloc(12);
         info.writeBigUInt64BE(BigInt(disk.size), 2);
         info.writeUInt16BE(exportFlags, 10);
-        say(replies.info, info);
-        say(replies.ack);
+        sendOptionReply(replies.info, info);
+        sendOptionReply(replies.ack);
         if (option === options.go) return disk;
-      } else say(replies.unsupported);
+      } else sendOptionReply(replies.unsupported);
     }
   }
 
-  private async answer(
+  private async handleRequest(
     disk: ServedDisk,
     request: {
       readonly type: number;
@@ -155,8 +155,8 @@ class Connection {
     },
   ): Promise<void> {
     const { type, cookie, offset, length } = request;
-    if (offset + length > disk.size || (type === commands.read && length > longestRequest))
-      return this.reply(chunks.error, cookie, errorOf(22, 'outside of the disk'));
+    if (offset + length > disk.size || (type === commands.read && length > maxReadBytes))
+      return this.reply(chunks.error, cookie, encodeError(22, 'outside of the disk'));
     if (type === commands.read) {
       const place = Buffer.alloc(8);
       place.writeBigUInt64BE(BigInt(offset));
@@ -164,7 +164,7 @@ class Connection {
     }
     if (type === commands.flush) return this.reply(chunks.none, cookie);
     if (type !== commands.blockStatus)
-      return this.reply(chunks.error, cookie, errorOf(notPermitted, 'the disk is read-only'));
+      return this.reply(chunks.error, cookie, encodeError(notPermitted, 'the disk is read-only'));
     const extents = disk.extents(offset, length);
     const status = Buffer.alloc(4 + extents.length * 8);
     status.writeUInt32BE(contextId, 0);
@@ -182,7 +182,7 @@ class Connection {
     head.writeUInt16BE(type, 6);
     cookie.copy(head, 8);
     head.writeUInt32BE(
-      payload.reduce((sum, one) => sum + one.length, 0),
+      payload.reduce((sum, buffer) => sum + buffer.length, 0),
       16,
     );
     this.socket.cork();
@@ -190,14 +190,14 @@ class Connection {
     this.socket.uncork();
   }
 
-  private async take(length: number): Promise<Buffer> {
+  private async readExactly(length: number): Promise<Buffer> {
     const data = Buffer.alloc(length);
     if ((await this.bytes.fill(data)) < length) throw new Error('the client has gone');
     return data;
   }
 }
 
-function errorOf(code: number, text: string): Buffer {
+function encodeError(code: number, text: string): Buffer {
   const message = Buffer.from(text);
   const data = Buffer.alloc(6);
   data.writeUInt32BE(code, 0);

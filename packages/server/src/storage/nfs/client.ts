@@ -72,7 +72,7 @@ export class NfsClient {
   constructor(
     private readonly server: string,
     private readonly folder: string,
-    private readonly patience: number,
+    private readonly timeoutMs: number,
   ) {}
 
   /** Lists a directory. Paths are relative to the export, such as `images/100`. Rejects with `NfsError`. */
@@ -83,18 +83,18 @@ export class NfsClient {
     let verifier: Buffer = Buffer.alloc(8);
     for (;;) {
       const args = new XdrWriter().opaque(folder).u64(cookie).fixed(verifier).u32(16_384).u32(65_536);
-      const answer = await this.call(procedures.readdirplus, args);
-      attributes(answer);
-      verifier = answer.fixed(8);
-      while (answer.flag()) {
-        answer.u64();
-        const name = answer.text();
-        cookie = answer.u64();
-        const facts = attributes(answer);
-        if (answer.flag()) answer.opaque();
-        if (name !== '.' && name !== '..') entries.push({ name, ...(facts ?? unknown) });
+      const response = await this.call(procedures.readdirplus, args);
+      attributes(response);
+      verifier = response.fixed(8);
+      while (response.flag()) {
+        response.u64();
+        const name = response.text();
+        cookie = response.u64();
+        const fileAttributes = attributes(response);
+        if (response.flag()) response.opaque();
+        if (name !== '.' && name !== '..') entries.push({ name, ...(fileAttributes ?? unknown) });
       }
-      if (answer.flag()) return entries;
+      if (response.flag()) return entries;
     }
   }
 
@@ -103,49 +103,49 @@ export class NfsClient {
       .opaque(await this.find(path))
       .u64(offset)
       .u32(length);
-    const answer = await this.call(procedures.read, args);
-    attributes(answer);
-    answer.u32();
-    answer.u32();
-    return answer.opaque();
+    const response = await this.call(procedures.read, args);
+    attributes(response);
+    response.u32();
+    response.u32();
+    return response.opaque();
   }
 
   async space(): Promise<NfsSpace> {
-    const answer = await this.call(procedures.fsstat, new XdrWriter().opaque(await this.find('')));
-    attributes(answer);
-    const [total, free, available] = [answer.u64(), answer.u64(), answer.u64()].map(Number);
+    const response = await this.call(procedures.fsstat, new XdrWriter().opaque(await this.find('')));
+    attributes(response);
+    const [total, free, available] = [response.u64(), response.u64(), response.u64()].map(Number);
     return { total: total ?? 0, free: free ?? 0, available: available ?? 0 };
   }
 
   /** Creates a directory. Succeeds if it already exists. */
   async makeFolder(path: string, mode: number): Promise<void> {
-    const { folder, name } = await this.place(path);
+    const { folder, name } = await this.resolveParent(path);
     const args = new XdrWriter().opaque(folder).text(name);
-    await this.call(procedures.mkdir, change(args, { mode })).catch((error: unknown) => {
+    await this.call(procedures.mkdir, writeAttributes(args, { mode })).catch((error: unknown) => {
       if (!(error instanceof NfsError) || error.code !== 'EEXIST') throw error;
     });
   }
 
   async setOwner(path: string, owner: { readonly uid: number; readonly gid: number }, mode: number) {
-    const args = change(new XdrWriter().opaque(await this.find(path)), { ...owner, mode });
+    const args = writeAttributes(new XdrWriter().opaque(await this.find(path)), { ...owner, mode });
     await this.call(procedures.setattr, args.u32(0));
   }
 
   /** Creates a hard link. Rejects with EEXIST if the name is taken. */
   async link(path: string, to: string): Promise<void> {
     const file = await this.find(path);
-    const { folder, name } = await this.place(to);
+    const { folder, name } = await this.resolveParent(to);
     await this.call(procedures.link, new XdrWriter().opaque(file).opaque(folder).text(name));
   }
 
   async remove(path: string): Promise<void> {
-    const { folder, name } = await this.place(path);
+    const { folder, name } = await this.resolveParent(path);
     await this.call(procedures.remove, new XdrWriter().opaque(folder).text(name));
   }
 
   /** Removes a directory. Rejects with ENOTEMPTY or EEXIST if it is not empty. */
   async removeFolder(path: string): Promise<void> {
-    const { folder, name } = await this.place(path);
+    const { folder, name } = await this.resolveParent(path);
     await this.call(procedures.rmdir, new XdrWriter().opaque(folder).text(name));
   }
 
@@ -155,7 +155,7 @@ export class NfsClient {
     (await session?.catch(() => undefined))?.connection.close();
   }
 
-  private async place(path: string): Promise<{ folder: Handle; name: string }> {
+  private async resolveParent(path: string): Promise<{ folder: Handle; name: string }> {
     const slash = path.lastIndexOf('/');
     return { folder: await this.find(path.slice(0, Math.max(slash, 0))), name: path.slice(slash + 1) };
   }
@@ -163,18 +163,18 @@ export class NfsClient {
   private async find(path: string): Promise<Handle> {
     let handle = (await this.open()).root;
     for (const name of path.split('/').filter(Boolean)) {
-      const answer = await this.call(procedures.lookup, new XdrWriter().opaque(handle).text(name));
-      handle = answer.opaque();
+      const response = await this.call(procedures.lookup, new XdrWriter().opaque(handle).text(name));
+      handle = response.opaque();
     }
     return handle;
   }
 
   private async call(procedure: number, args: XdrWriter): Promise<XdrReader> {
     const { connection } = await this.open();
-    const answer = await connection.call(nfs, procedure, args);
-    const status = answer.u32();
+    const response = await connection.call(nfs, procedure, args);
+    const status = response.u32();
     if (status !== 0) throw new NfsError(status);
-    return answer;
+    return response;
   }
 
   private async open() {
@@ -186,20 +186,20 @@ export class NfsClient {
 
   private async connect(): Promise<{ connection: RpcConnection; root: Handle }> {
     const [mountPort, nfsPort] = [await this.portOf(mountd), await this.portOf(nfs)];
-    const mounts = await RpcConnection.open(this.server, mountPort, this.patience);
+    const mounts = await RpcConnection.open(this.server, mountPort, this.timeoutMs);
     try {
-      const answer = await mounts.call(mountd, 1, new XdrWriter().text(this.folder));
-      const status = answer.u32();
+      const response = await mounts.call(mountd, 1, new XdrWriter().text(this.folder));
+      const status = response.u32();
       if (status !== 0) throw new NfsError(status);
-      const root = answer.opaque();
-      return { connection: await RpcConnection.open(this.server, nfsPort, this.patience), root };
+      const root = response.opaque();
+      return { connection: await RpcConnection.open(this.server, nfsPort, this.timeoutMs), root };
     } finally {
       mounts.close();
     }
   }
 
   private async portOf({ program, version }: RpcProgram): Promise<number> {
-    const connection = await RpcConnection.open(this.server, 111, this.patience);
+    const connection = await RpcConnection.open(this.server, 111, this.timeoutMs);
     try {
       const args = new XdrWriter().u32(program).u32(version).u32(tcp).u32(0);
       const port = (await connection.call(portmapper, 3, args)).u32();
@@ -214,14 +214,14 @@ export class NfsClient {
 const unknown = { isFolder: false, isFile: false, size: 0, used: 0, ctime: 0 };
 
 /** Reads an optional fattr3 structure. */
-function attributes(answer: XdrReader): Omit<NfsEntry, 'name'> | undefined {
-  if (!answer.flag()) return undefined;
-  const type = answer.u32();
-  answer.fixed(16);
-  const [size, used] = [Number(answer.u64()), Number(answer.u64())];
-  answer.fixed(40);
-  const ctime = answer.u32();
-  answer.u32();
+function attributes(response: XdrReader): Omit<NfsEntry, 'name'> | undefined {
+  if (!response.flag()) return undefined;
+  const type = response.u32();
+  response.fixed(16);
+  const [size, used] = [Number(response.u64()), Number(response.u64())];
+  response.fixed(40);
+  const ctime = response.u32();
+  response.u32();
   return { isFolder: type === 2, isFile: type === 1, size, used, ctime };
 }
 
@@ -229,7 +229,7 @@ function attributes(answer: XdrReader): Omit<NfsEntry, 'name'> | undefined {
  * Appends a sattr3 structure, in which each field is preceded by a flag that says whether it is set. Size and
  * times are never set.
  */
-function change(
+function writeAttributes(
   args: XdrWriter,
   { mode, uid, gid }: { readonly mode: number; readonly uid?: number; readonly gid?: number },
 ): XdrWriter {

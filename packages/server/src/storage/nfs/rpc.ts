@@ -4,22 +4,22 @@ import { hostname } from 'node:os';
 import { XdrReader, XdrWriter } from './xdr.ts';
 
 /** Range of source ports. Servers accept root credentials only from privileged ports. */
-const rootPorts = { first: 665, last: 1023 };
+const privilegedPorts = { first: 665, last: 1023 };
 /** Maximum response size in bytes. No valid response to this client's requests is larger. */
-const longestAnswer = 8 * 1024 ** 2;
+const maxResponseBytes = 8 * 1024 ** 2;
 
 export interface RpcProgram {
   readonly program: number;
   readonly version: number;
 }
 
-interface Waiting {
+interface PendingCall {
   resolve(answer: XdrReader): void;
   reject(error: Error): void;
 }
 
 export class RpcConnection {
-  private readonly waiting = new Map<number, Waiting>();
+  private readonly waiting = new Map<number, PendingCall>();
   private received = Buffer.alloc(0);
   private parts: Buffer[] = [];
   private xid = Math.floor(Math.random() * 2 ** 31);
@@ -27,21 +27,22 @@ export class RpcConnection {
   private constructor(
     private readonly socket: Socket,
     /** Timeout for each response in ms. */
-    private readonly patience: number,
+    private readonly timeoutMs: number,
   ) {
     socket.unref();
-    socket.on('data', (bytes: Buffer) => this.take(bytes));
+    socket.on('data', (bytes: Buffer) => this.handleData(bytes));
     socket.on('error', (error) => this.fail(error));
     socket.on('close', () => this.fail(new Error('the server has closed the connection')));
   }
 
-  static async open(host: string, port: number, patience: number): Promise<RpcConnection> {
-    const begin = rootPorts.first + Math.floor(Math.random() * (rootPorts.last - rootPorts.first));
-    const count = rootPorts.last - rootPorts.first + 1;
+  static async open(host: string, port: number, timeoutMs: number): Promise<RpcConnection> {
+    const begin =
+      privilegedPorts.first + Math.floor(Math.random() * (privilegedPorts.last - privilegedPorts.first));
+    const count = privilegedPorts.last - privilegedPorts.first + 1;
     for (let tried = 0; ; tried++) {
-      const localPort = rootPorts.first + ((begin + tried) % count);
+      const localPort = privilegedPorts.first + ((begin + tried) % count);
       try {
-        return new RpcConnection(await dial(host, port, localPort, patience), patience);
+        return new RpcConnection(await dial(host, port, localPort, timeoutMs), timeoutMs);
       } catch (error) {
         const isTaken = /EADDRINUSE|EADDRNOTAVAIL/.test(String(error));
         if (!isTaken || tried >= 50) throw error;
@@ -64,7 +65,7 @@ export class RpcConnection {
     const body = Buffer.concat([message.bytes(), args.bytes()]);
     const head = new XdrWriter().u32((0x80000000 | body.length) >>> 0).bytes();
     return new Promise((resolve, reject) => {
-      const timer = setTimeout(() => this.socket.destroy(new Error('no answer')), this.patience);
+      const timer = setTimeout(() => this.socket.destroy(new Error('no answer')), this.timeoutMs);
       this.waiting.set(xid, {
         resolve: (answer) => {
           clearTimeout(timer);
@@ -87,25 +88,25 @@ export class RpcConnection {
    * Reassembles messages from fragments. Each fragment has a length prefix whose highest bit marks the last
    * fragment.
    */
-  private take(bytes: Buffer): void {
+  private handleData(bytes: Buffer): void {
     this.received = Buffer.concat([this.received, bytes]);
     while (this.received.length >= 4) {
       const head = this.received.readUInt32BE(0);
       const length = head & 0x7fffffff;
-      if (length > longestAnswer) return void this.socket.destroy(new Error('the answer is too long'));
+      if (length > maxResponseBytes) return void this.socket.destroy(new Error('the answer is too long'));
       if (this.received.length < 4 + length) return;
       this.parts.push(this.received.subarray(4, 4 + length));
       this.received = this.received.subarray(4 + length);
       if (head < 0x80000000) continue;
       const message = Buffer.concat(this.parts);
       this.parts = [];
-      this.answer(message);
+      this.handleResponse(message);
     }
   }
 
-  private answer(message: Buffer): void {
+  private handleResponse(message: Buffer): void {
     const reader = new XdrReader(message);
-    let waiting: Waiting | undefined;
+    let waiting: PendingCall | undefined;
     try {
       const xid = reader.u32();
       waiting = this.waiting.get(xid);

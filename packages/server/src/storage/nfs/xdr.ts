@@ -3,7 +3,7 @@
  * of four bytes.
  */
 
-const filled = (length: number): number => Math.ceil(length / 4) * 4;
+const paddedLength = (length: number): number => Math.ceil(length / 4) * 4;
 
 export class XdrWriter {
   private readonly parts: Buffer[] = [];
@@ -24,7 +24,7 @@ export class XdrWriter {
 
   /** Writes fixed-length opaque data, without a length prefix. */
   fixed(bytes: Buffer): this {
-    this.parts.push(bytes, Buffer.alloc(filled(bytes.length) - bytes.length));
+    this.parts.push(bytes, Buffer.alloc(paddedLength(bytes.length) - bytes.length));
     return this;
   }
 
@@ -65,7 +65,7 @@ export class XdrReader {
   fixed(length: number): Buffer {
     if (this.at + length > this.bytes.length) throw new RangeError('the message ends too early');
     const value = this.bytes.subarray(this.at, this.at + length);
-    this.at += filled(length);
+    this.at += paddedLength(length);
     return value;
   }
 

@@ -47,5 +47,5 @@ export async function readSizeHeader(input: ByteReader): Promise<number> {
   );
 }
 
-export const endedEarly = (): RyokanError =>
+export const streamTruncatedError = (): RyokanError =>
   new RyokanError('failed', msg('storage.streamEnded')`The stream ended before the volume was complete.`);

@@ -2,7 +2,7 @@ import { Readable } from 'node:stream';
 import { expect, it } from 'vitest';
 import { ByteReader } from '../../util/byte-reader.ts';
 import { readSizeHeader, sizeHeader } from './format.ts';
-import { pieces, receiveDisk, sendDisk } from './image-stream.ts';
+import { receiveDisk, sendDisk, splitZeroRanges } from './image-stream.ts';
 
 const KiB = 1024;
 const MiB = KiB * KiB;
@@ -79,7 +79,7 @@ it('rejects a truncated stream and an invalid size header', async () => {
 it('splits a buffer into zero and data ranges', () => {
   const part = Buffer.alloc(256 * KiB);
   part[130 * KiB] = 1;
-  expect(pieces(part)).toEqual([
+  expect(splitZeroRanges(part)).toEqual([
     { begin: 0, end: 128 * KiB, zero: true },
     { begin: 128 * KiB, end: 192 * KiB, zero: false },
     { begin: 192 * KiB, end: 256 * KiB, zero: true },

@@ -1,10 +1,10 @@
 /** Streams the content of a disk from or to an NBD server, with several requests in flight. */
 import type { ByteReader } from '../../util/byte-reader.ts';
-import { longestRange, type NbdClient } from '../nbd/client.ts';
-import { type ByteSink, endedEarly } from './format.ts';
+import { maxNbdRangeBytes, type NbdClient } from '../nbd/client.ts';
+import { type ByteSink, streamTruncatedError } from './format.ts';
 
 const partSize = 1024 ** 2;
-const partsAhead = 4;
+const maxPartsInFlight = 4;
 /** Granularity of zero detection. Smaller holes are not worth a separate request. */
 const holeSize = 64 * 1024;
 const zeros = Buffer.alloc(partSize);
@@ -21,7 +21,7 @@ export async function sendDisk(
   sink: ByteSink,
   { signal, onBytes }: StreamProgress,
 ): Promise<void> {
-  const free: Buffer[] = Array.from({ length: partsAhead }, () => Buffer.allocUnsafe(partSize));
+  const free: Buffer[] = Array.from({ length: maxPartsInFlight }, () => Buffer.allocUnsafe(partSize));
   const reading: { readonly buffer?: Buffer; readonly part: Buffer; readonly done: Promise<void> }[] = [];
   const take = async () => {
     const first = reading.shift();
@@ -32,12 +32,15 @@ export async function sendDisk(
     if (first.buffer) free.push(first.buffer);
   };
   for (let offset = 0; offset < disk.size; ) {
-    for (const { length, zero } of await disk.extents(offset, Math.min(longestRange, disk.size - offset))) {
+    for (const { length, zero } of await disk.extents(
+      offset,
+      Math.min(maxNbdRangeBytes, disk.size - offset),
+    )) {
       const end = Math.min(disk.size, offset + length);
       while (offset < end) {
         signal.throwIfAborted();
         const size = Math.min(partSize, end - offset);
-        if (reading.length >= partsAhead) await take();
+        if (reading.length >= maxPartsInFlight) await take();
         if (zero) reading.push({ part: zeros.subarray(0, size), done: Promise.resolve() });
         else {
           while (free.length === 0) await take();
@@ -64,7 +67,7 @@ export async function receiveDisk(
   disk: Pick<NbdClient, 'write' | 'writeZeroes'>,
   { size, zeroed, signal, onBytes }: StreamProgress & { readonly size: number; readonly zeroed: boolean },
 ): Promise<void> {
-  const free: Buffer[] = Array.from({ length: partsAhead }, () => Buffer.allocUnsafe(partSize));
+  const free: Buffer[] = Array.from({ length: maxPartsInFlight }, () => Buffer.allocUnsafe(partSize));
   const writing: { readonly buffer: Buffer; readonly done: Promise<unknown> }[] = [];
   const take = async () => {
     const first = writing.shift();
@@ -77,9 +80,9 @@ export async function receiveDisk(
     if (free.length === 0) await take();
     const buffer = free.pop() as Buffer;
     const part = buffer.subarray(0, Math.min(partSize, size - offset));
-    if ((await input.fill(part)) < part.length) throw endedEarly();
+    if ((await input.fill(part)) < part.length) throw streamTruncatedError();
     const done = Promise.all(
-      pieces(part).map(({ begin, end, zero }) => {
+      splitZeroRanges(part).map(({ begin, end, zero }) => {
         if (!zero) return disk.write(offset + begin, part.subarray(begin, end));
         return zeroed ? undefined : disk.writeZeroes(offset + begin, end - begin);
       }),
@@ -92,15 +95,15 @@ export async function receiveDisk(
   while (writing.length > 0) await take();
 }
 
-interface Piece {
+interface ByteRange {
   readonly begin: number;
   readonly end: number;
   readonly zero: boolean;
 }
 
 /** Splits a buffer into zero ranges and data ranges. */
-export function pieces(part: Buffer): Piece[] {
-  const found: Piece[] = [];
+export function splitZeroRanges(part: Buffer): ByteRange[] {
+  const found: ByteRange[] = [];
   for (let begin = 0; begin < part.length; begin += holeSize) {
     const end = Math.min(part.length, begin + holeSize);
     const zero = part.compare(zeros, 0, end - begin, begin, end) === 0;

@@ -34,10 +34,10 @@ export async function copyToNode(
   const volume = await storage.info(source);
   // Use a format that every storage accepts, because the target storage may be of a different type.
   const format = (await sendFormats(services, volume)).find(
-    (one) => one === 'raw+size' || one === 'tar+size',
+    (candidate) => candidate === 'raw+size' || candidate === 'tar+size',
   );
   if (!format) throw new Error(`'${source}' cannot be sent`);
-  const { storage: place, name } = parseVolumeId(target);
+  const { storage: targetStorage, name } = parseVolumeId(target);
   const wanted = parseVolumeName(name);
   const offer = await offerStream(readMembers(store)?.nodes[settings.node]?.address ?? '127.0.0.1');
   const refused = new AbortController();
@@ -51,10 +51,10 @@ export async function copyToNode(
       key: offer.key,
       ...(wanted.kind === 'file' ? {} : { image: wanted.format }),
     };
-    const path = `/nodes/${node}/storage/${place}/fetch-volume`;
+    const path = `/nodes/${node}/storage/${targetStorage}/fetch-volume`;
     const upid = await callNode<string>(services, node, { method: 'POST', path, params }, task.signal);
     task.log(msg('storage.nodeFetches')`node '${node}' fetches '${source}': ${upid}`);
-    const ended = untilEnded(services, node, upid, task.signal).catch((error: unknown) => {
+    const ended = waitForRemoteTask(services, node, upid, task.signal).catch((error: unknown) => {
       refused.abort(error);
       throw error;
     });
@@ -68,7 +68,7 @@ export async function copyToNode(
       });
     await ended;
     if (volume.notes !== undefined) {
-      const copy = `/nodes/${node}/storage/${place}/content/${encodeURIComponent(name)}`;
+      const copy = `/nodes/${node}/storage/${targetStorage}/content/${encodeURIComponent(name)}`;
       const notes = { notes: volume.notes };
       await callNode(services, node, { method: 'PUT', path: copy, params: notes }, task.signal);
     }
@@ -79,7 +79,7 @@ export async function copyToNode(
 }
 
 /** Polls a task on another node until it stops. Rejects with the task's exit status if it failed. */
-export async function untilEnded(
+export async function waitForRemoteTask(
   services: Pick<NodeCopyServices, 'store' | 'paths' | 'settings'>,
   node: string,
   upid: string,

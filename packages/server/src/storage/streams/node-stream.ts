@@ -16,7 +16,7 @@ const cipher = {
   minVersion: 'TLSv1.2',
   maxVersion: 'TLSv1.2',
 } as const;
-const connectWithin = 10_000;
+const connectTimeoutMs = 10_000;
 
 export interface StreamAddress {
   readonly host: string;
@@ -94,7 +94,7 @@ export async function openStream(
     host,
     port,
     ...cipher,
-    timeout: connectWithin,
+    timeout: connectTimeoutMs,
     pskCallback: () => ({ psk, identity }),
     // The pre-shared key already authenticates the server.
     checkServerIdentity: () => undefined,

@@ -12,24 +12,24 @@ import { type FileContent, fileContents, parseVolumeId } from '@ryokan/api/schem
 import { msg } from '@ryokan/api/text.ts';
 import type { DataPaths } from '../../host/paths.ts';
 import { run } from '../../host/process/exec.ts';
-import { heldInput } from '../../host/process/pause-when-full.ts';
+import { pausableInput } from '../../host/process/pause-when-full.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { ByteReader } from '../../util/byte-reader.ts';
 import type { ReceiveRequest, VolumeFormat } from '../driver.ts';
 import { readImageHeader } from '../images/image-header.ts';
 import { type ServeOptions, withImage } from '../images/image-server.ts';
-import { isOpened } from '../images/luks.ts';
+import { canUnlockImage } from '../images/luks.ts';
 import { imageDetails } from '../images/qemu-img.ts';
 import type { StorageManager, Volume } from '../manager.ts';
 import { stagingPath } from '../uploads/staging.ts';
 import { stagedFileUndo } from '../uploads/undos.ts';
 import {
   type ByteSink,
-  endedEarly,
   readSizeHeader,
   type SentState,
   type StreamFormat,
   sizeHeader,
+  streamTruncatedError,
 } from './format.ts';
 import { receiveDisk, sendDisk } from './image-stream.ts';
 
@@ -49,11 +49,12 @@ export async function sendFormats(
   const { capabilities, streams } = await storage.driver(parseVolumeId(volume.volid).storage);
   const { format, parent } = volume;
   // A native stream sends an encrypted disk as is, so only the key of its current owner could open the copy.
-  const isBound = format === 'luks' && state.base === undefined && !state.withSnapshots;
-  const own = streams && !isBound ? [streams.format] : [];
+  const isTiedToOwnerKey = format === 'luks' && state.base === undefined && !state.withSnapshots;
+  const own = streams && !isTiedToOwnerKey ? [streams.format] : [];
   if (state.base !== undefined) return own;
-  const isWhole = format === 'qcow2' && parent === undefined && capabilities.liveSnapshot === 'qemu';
-  const file: StreamFormat[] = isWhole && state.snapshot === undefined ? ['qcow2+size'] : [];
+  const isStandaloneQcow2 =
+    format === 'qcow2' && parent === undefined && capabilities.liveSnapshot === 'qemu';
+  const file: StreamFormat[] = isStandaloneQcow2 && state.snapshot === undefined ? ['qcow2+size'] : [];
   if (state.withSnapshots) return [...own, ...file];
   return [...own, format === 'subvol' ? 'tar+size' : 'raw+size', ...file];
 }
@@ -91,18 +92,19 @@ export async function sendVolume(
 ): Promise<void> {
   const { storage } = services;
   const volume = await storage.info(volid);
-  if (!(await sendFormats(services, volume, state)).includes(format)) throw notPossible(volid, format);
-  const { name, storage: place } = parseVolumeId(volid);
+  if (!(await sendFormats(services, volume, state)).includes(format))
+    throw unsupportedFormatError(volid, format);
+  const { name, storage: storageId } = parseVolumeId(volid);
   if (format === 'zfs') {
-    const { streams } = await storage.driver(place);
+    const { streams } = await storage.driver(storageId);
     await streams?.send(name, state, sink, task.signal);
     return;
   }
   if (format === 'tar+size') return sendTree(services, volume, state, sink, task);
-  if (format === 'qcow2+size' || fileContents.some((one) => one === volume.content))
+  if (format === 'qcow2+size' || fileContents.some((content) => content === volume.content))
     return sendFile(await storage.path(volid), sink, task);
   const image = await storage.imageSource(volid, state.snapshot);
-  await withImage(image, serving(services, volid, task), async (disk) => {
+  await withImage(image, serveOptions(services, volid, task), async (disk) => {
     await sink(sizeHeader(disk.size));
     await sendDisk(disk, sink, { signal: task.signal, onBytes: progressOf(task, disk.size) });
   });
@@ -161,30 +163,30 @@ export async function receiveVolume(
 ): Promise<string> {
   const { storage } = services;
   const { format, vmid, name, base } = request;
-  const place = request.storage;
-  if (!(await receiveFormats(services, place, request.volume)).includes(format))
-    throw notPossible(place, format);
+  const storageId = request.storage;
+  if (!(await receiveFormats(services, storageId, request.volume)).includes(format))
+    throw unsupportedFormatError(storageId, format);
   const bytes = new ByteReader(input);
-  const mustWait = () => storage.mustWait(place);
+  const mustWait = () => storage.mustWait(storageId);
   const onPlaced = (volid: string) => task.undo('volume.remove', { volid });
   if (request.content !== undefined) return receiveFile(services, request, request.content, bytes, task);
   if (format === 'zfs') {
-    const { streams } = await storage.driver(place);
-    const placed = (own: string) => (base === undefined ? onPlaced(`${place}:${own}`) : undefined);
+    const { streams } = await storage.driver(storageId);
+    const placed = (own: string) => (base === undefined ? onPlaced(`${storageId}:${own}`) : undefined);
     const wanted = { vmid, format: request.volume, onPlaced: placed };
     const named = { ...(name === undefined ? {} : { name }), ...(base === undefined ? {} : { base }) };
     // Throttle the input instead of pausing the process, because the kernel treats a stopped `zfs receive` as
     // interrupted.
-    const held = heldInput(input, mustWait, task.signal);
-    const volid = `${place}:${await streams?.receive({ ...wanted, ...named }, held, task.signal)}`;
-    if (request.volume === 'luks' && !(await isOpened(await storage.imageSource(volid))))
-      throw foreignKey(volid);
+    const throttled = pausableInput(input, mustWait, task.signal);
+    const volid = `${storageId}:${await streams?.receive({ ...wanted, ...named }, throttled, task.signal)}`;
+    if (request.volume === 'luks' && !(await canUnlockImage(await storage.imageSource(volid))))
+      throw foreignKeyError(volid);
     return volid;
   }
   const size = await readSizeHeader(bytes);
   const wanted = { vmid, onPlaced, ...(name === undefined ? {} : { name }) };
-  if (format === 'qcow2+size') return receiveImageFile(services, place, wanted, size, bytes, task);
-  const volid = await storage.allocate(place, { ...wanted, format: request.volume, size });
+  if (format === 'qcow2+size') return receiveImageFile(services, storageId, wanted, size, bytes, task);
+  const volid = await storage.allocate(storageId, { ...wanted, format: request.volume, size });
   if (format === 'tar+size') {
     const args = [
       '--extract',
@@ -194,7 +196,7 @@ export async function receiveVolume(
     ];
     await run(
       'tar',
-      args.filter((one) => one !== '--sparse'),
+      args.filter((arg) => arg !== '--sparse'),
       {
         inputFrom: bytes.rest(),
         signal: task.signal,
@@ -203,10 +205,10 @@ export async function receiveVolume(
     );
     return volid;
   }
-  const { capabilities } = await storage.driver(place);
+  const { capabilities } = await storage.driver(storageId);
   const image = await storage.imageSource(volid);
   const zeroed = capabilities.thin && image.format !== 'luks';
-  await withImage(image, { ...serving(services, volid, task), writable: true }, (disk) =>
+  await withImage(image, { ...serveOptions(services, volid, task), writable: true }, (disk) =>
     receiveDisk(bytes, disk, { size, zeroed, signal: task.signal, onBytes: progressOf(task, size) }),
   );
   return volid;
@@ -233,13 +235,13 @@ async function receiveFile(
  */
 async function receiveImageFile(
   { storage }: StreamServices,
-  place: string,
+  storageId: string,
   wanted: { readonly vmid: number; readonly name?: string; readonly onPlaced: (volid: string) => void },
   size: number,
   bytes: ByteReader,
   task: StreamTask,
 ): Promise<string> {
-  const volid = await storage.allocate(place, { ...wanted, format: 'qcow2', size: 1024 ** 2 });
+  const volid = await storage.allocate(storageId, { ...wanted, format: 'qcow2', size: 1024 ** 2 });
   const path = await storage.path(volid);
   const staged = stagingPath(dirname(path), '.qcow2');
   task.undo(stagedFileUndo, { path: staged });
@@ -280,10 +282,10 @@ async function writeExactly(path: string, size: number, bytes: ByteReader, task:
     createWriteStream(path, { flags: 'wx', mode: 0o600 }),
     { signal: task.signal },
   );
-  if (done !== size) throw endedEarly();
+  if (done !== size) throw streamTruncatedError();
 }
 
-const serving = ({ paths }: StreamServices, name: string, task: StreamTask): ServeOptions => ({
+const serveOptions = ({ paths }: StreamServices, name: string, task: StreamTask): ServeOptions => ({
   name,
   run: paths.run,
   signal: task.signal,
@@ -298,7 +300,7 @@ function progressOf(task: StreamTask, size: number): (bytes: number) => void {
   };
 }
 
-const foreignKey = (volid: string): RyokanError =>
+const foreignKeyError = (volid: string): RyokanError =>
   new RyokanError(
     'unsupported',
     msg(
@@ -306,7 +308,7 @@ const foreignKey = (volid: string): RyokanError =>
     )`'${volid}' cannot be opened: it was encrypted for another guest. Import it with the VMID that it had, or export it without its snapshots, as raw+size`,
   );
 
-const notPossible = (what: string, format: StreamFormat): RyokanError =>
+const unsupportedFormatError = (what: string, format: StreamFormat): RyokanError =>
   new RyokanError(
     'unsupported',
     msg('storage.streamFormat')`'${what}' does not support the stream format '${format}' for this volume`,

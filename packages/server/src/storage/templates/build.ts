@@ -9,12 +9,12 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { formatVolumeId, uploadFileName } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { readTextIfPresent } from '../../host/files.ts';
-import { demandReach, type Reach } from '../../host/net/egress-policy.ts';
+import { assertEgressAllowed, type EgressPolicy } from '../../host/net/egress-policy.ts';
 import { withEgressProxy } from '../../host/net/egress-proxy.ts';
 import { ExecError, run } from '../../host/process/exec.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { readableSize } from '../images/image-names.ts';
-import { demandUntaken, type IncomingServices, newStagingPath } from '../uploads/incoming.ts';
+import { assertVolumeAbsent, type IncomingServices, newStagingPath } from '../uploads/incoming.ts';
 import { stagingPath } from '../uploads/staging.ts';
 import { stagedFileUndo } from '../uploads/undos.ts';
 import {
@@ -30,14 +30,14 @@ const debootstrap = '/usr/sbin/debootstrap';
 const scripts = '/usr/share/debootstrap/scripts';
 
 /** Hides the build's mounts from the host and kills all of its processes when the first one exits. */
-const apart = ['--mount', '--pid', '--ipc', '--uts', '--fork', '--kill-child', '--mount-proc', '--'];
+const unshareOptions = ['--mount', '--pid', '--ipc', '--uts', '--fork', '--kill-child', '--mount-proc', '--'];
 
 /** Paths excluded from the archive, because containers recreate them or apt downloads them again. */
-const leftOut = ['./dev/*', './proc/*', './sys/*', './run/*', './tmp/*', './var/cache/apt/*.bin'];
+const excludedKeys = ['./dev/*', './proc/*', './sys/*', './run/*', './tmp/*', './var/cache/apt/*.bin'];
 
 export async function checkBuild({ storage }: IncomingServices, params: BuildParams): Promise<void> {
-  storage.demandContent(params.storage, 'vztmpl');
-  await demandTools();
+  storage.assertContentAllowed(params.storage, 'vztmpl');
+  await assertDebootstrapInstalled();
   const plan = planBuild(params, await buildHost(), today());
   await access(plan.keyring).catch((cause: unknown) => {
     throw new RyokanError(
@@ -48,14 +48,14 @@ export async function checkBuild({ storage }: IncomingServices, params: BuildPar
       { cause },
     );
   });
-  await demandUntaken(storage, volidOf(params, plan));
+  await assertVolumeAbsent(storage, volidOf(params, plan));
 }
 
 /** Runs the build task. `reach` limits the addresses that may be contacted if the caller chose the mirror. */
 export async function buildTemplate(
   services: IncomingServices,
   params: BuildParams,
-  reach: Reach,
+  reach: EgressPolicy,
   task: TaskContext,
 ): Promise<void> {
   const { storage, paths } = services;
@@ -76,7 +76,7 @@ export async function buildTemplate(
     // The default mirrors of the node and the distribution are not restricted, because the caller has no
     // influence on them.
     await runDebootstrap(plan, tree, params.mirror === undefined ? 'any' : reach, task);
-    await finish(plan, tree);
+    await cleanTree(plan, tree);
     task.progress(0.9, msg('templates.packing')`packing`);
     await pack(tree, archive, task.signal);
     const volid = await storage.adopt(params.storage, 'vztmpl', fileOf(plan), archive, task);
@@ -89,32 +89,37 @@ export async function buildTemplate(
   }
 }
 
-async function runDebootstrap(plan: BuildPlan, tree: string, reach: Reach, task: TaskContext): Promise<void> {
+async function runDebootstrap(
+  plan: BuildPlan,
+  tree: string,
+  reach: EgressPolicy,
+  task: TaskContext,
+): Promise<void> {
   const progress = new BuildProgress();
   const lines: string[] = [];
   const onLine = (line: string) => {
     if (line.trim() === '') return;
     lines.push(line);
     task.log(line.slice(0, 500));
-    const state = progress.take(line);
+    const state = progress.parseLine(line);
     if (state) task.progress(state.fraction, state.note);
   };
   await mkdir(tree, { mode: 0o755 });
   await chmod(tree, 0o755);
   const build = (env: NodeJS.ProcessEnv) =>
-    run('unshare', [...apart, debootstrap, ...plan.arguments(tree)], {
+    run('unshare', [...unshareOptions, debootstrap, ...plan.arguments(tree)], {
       onLine,
       signal: task.signal,
-      untilGone: true,
+      waitForExitOnAbort: true,
       umask: 0o022,
       env,
     });
   try {
-    if (reach === 'any') await build({ ...basics, ...ownProxies() });
+    if (reach === 'any') await build({ ...baseEnv, ...proxyEnv() });
     else {
-      await demandReach(new URL(plan.mirror).hostname, reach);
+      await assertEgressAllowed(new URL(plan.mirror).hostname, reach);
       await withEgressProxy(reach, 'loopback', (proxy) =>
-        build({ ...basics, http_proxy: proxy, https_proxy: proxy }),
+        build({ ...baseEnv, http_proxy: proxy, https_proxy: proxy }),
       );
     }
   } catch (cause) {
@@ -123,18 +128,18 @@ async function runDebootstrap(plan: BuildPlan, tree: string, reach: Reach, task:
   }
 }
 
-const basics = {
+const baseEnv = {
   PATH: '/usr/sbin:/usr/bin:/sbin:/bin',
   LC_ALL: 'C.UTF-8',
   DEBIAN_FRONTEND: 'noninteractive',
 };
 
 /** Returns the proxy variables, which are the only part of the node's environment that the build needs. */
-const ownProxies = (): NodeJS.ProcessEnv =>
+const proxyEnv = (): NodeJS.ProcessEnv =>
   Object.fromEntries(Object.entries(process.env).filter(([name]) => /^(https?|no)_proxy$/i.test(name)));
 
 /** Removes build leftovers and machine-specific files, which each container generates for itself. */
-async function finish(plan: BuildPlan, tree: string): Promise<void> {
+async function cleanTree(plan: BuildPlan, tree: string): Promise<void> {
   const empty = async (folder: string, what: RegExp) => {
     for (const name of await readdir(join(tree, folder)).catch(() => []))
       if (what.test(name)) await rm(join(tree, folder, name), { recursive: true });
@@ -149,15 +154,15 @@ async function finish(plan: BuildPlan, tree: string): Promise<void> {
 }
 
 async function pack(tree: string, archive: string, signal: AbortSignal): Promise<void> {
-  const excluded = leftOut.map((one) => `--exclude=${one}`);
+  const excluded = excludedKeys.map((pattern) => `--exclude=${pattern}`);
   const attributes = ['--numeric-owner', '--xattrs', '--xattrs-include=*', '--acls'];
   await run('tar', ['--zstd', ...attributes, ...excluded, '-cf', archive, '-C', tree, '.'], {
     signal,
-    untilGone: true,
+    waitForExitOnAbort: true,
   });
 }
 
-async function demandTools(): Promise<void> {
+async function assertDebootstrapInstalled(): Promise<void> {
   await access(debootstrap).catch((cause: unknown) => {
     throw new RyokanError(
       'unsupported',
@@ -181,15 +186,15 @@ async function buildHost(): Promise<BuildHost> {
     codename,
     arch: stdout.trim(),
     suites: new Set(await readdir(scripts)),
-    mirror: await ownMirror(codename),
+    mirror: await hostMirror(codename),
   };
 }
 
 /** Returns the mirror that the node's apt uses for the suite, or undefined if there is none. */
-async function ownMirror(suite: string): Promise<string | undefined> {
+async function hostMirror(suite: string): Promise<string | undefined> {
   const format = ['--format', '$(RELEASE) $(COMPONENT) $(REPO_URI)', 'Created-By: Packages'];
-  const asked = await run('apt-get', ['indextargets', ...format]).catch(() => undefined);
-  const lines = (asked?.stdout ?? '').split('\n').map((line) => line.split(' '));
+  const result = await run('apt-get', ['indextargets', ...format]).catch(() => undefined);
+  const lines = (result?.stdout ?? '').split('\n').map((line) => line.split(' '));
   const found = lines.find(([name, component]) => name === suite && component === 'main')?.[2];
   // apt supports other transports, but debootstrap is limited to HTTP(S).
   return found !== undefined && /^https?:/.test(found) ? found : undefined;

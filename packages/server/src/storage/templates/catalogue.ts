@@ -5,7 +5,7 @@
 import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
-import { templateCatalogueFields } from '@ryokan/api/schema/cluster-options.ts';
+import { templateCatalogFields } from '@ryokan/api/schema/cluster-options.ts';
 import { parsePropertyString } from '@ryokan/api/schema/property-string.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { datacenterOption } from '../../config-store/documents/datacenter-options.ts';
@@ -26,7 +26,7 @@ export interface CatalogueServices {
 }
 
 /** Cached copy of the most recent index. */
-interface Kept {
+interface CachedIndex {
   /** Value of the datacenter option when the index was fetched. */
   readonly option: string;
   /** Time of the download in ms since the epoch. */
@@ -35,18 +35,18 @@ interface Kept {
 }
 
 /** Size limits for the index and its signature. */
-const longestIndex = 32 * 1024 ** 2;
-const longestSignature = 64 * 1024;
+const maxIndexBytes = 32 * 1024 ** 2;
+const maxSignatureBytes = 64 * 1024;
 
 /** An older index is fetched again on the next request. */
-const goodFor = 24 * 3600 * 1000;
+const indexTtlMs = 24 * 3600 * 1000;
 
 /** The download fails if the server sends nothing for this long. */
-const silence = 15_000;
+const idleTimeoutMs = 15_000;
 
 const option = ({ store }: CatalogueServices): string | undefined =>
   datacenterOption(store, 'template-catalogue');
-const keptPath = ({ paths }: CatalogueServices): string => join(paths.root, 'template-catalogue.json');
+const cachePath = ({ paths }: CatalogueServices): string => join(paths.root, 'template-catalogue.json');
 
 /**
  * Returns the available templates, which are those of the datacenter's catalog, if any, plus the built-in
@@ -65,11 +65,13 @@ export async function offeredTemplates(services: CatalogueServices): Promise<Off
 export async function catalogueTemplates(services: CatalogueServices): Promise<OfferedTemplate[]> {
   const wanted = option(services);
   if (wanted === undefined) return [];
-  const kept = readKept(services);
-  if (kept?.option === wanted) {
+  const cached = readCachedIndex(services);
+  if (cached?.option === wanted) {
     // Fall back to the stale index if the catalog is unreachable.
     const text =
-      Date.now() - kept.fetched < goodFor ? kept.text : await fetchIndex(services).catch(() => kept.text);
+      Date.now() - cached.fetched < indexTtlMs
+        ? cached.text
+        : await fetchIndex(services).catch(() => cached.text);
     return parseIndex(text, settingsOf(wanted).url);
   }
   return parseIndex(await fetchIndex(services), settingsOf(wanted).url);
@@ -94,26 +96,27 @@ export async function offeredTemplate(
 /** Returns true if the datacenter has a catalog configured. */
 export const hasCatalogue = (services: CatalogueServices): boolean => option(services) !== undefined;
 
-function readKept(services: CatalogueServices): Kept | undefined {
+function readCachedIndex(services: CatalogueServices): CachedIndex | undefined {
   try {
-    return JSON.parse(readTextIfPresent(keptPath(services)) ?? 'null') ?? undefined;
+    return JSON.parse(readTextIfPresent(cachePath(services)) ?? 'null') ?? undefined;
   } catch {
     // The file may be truncated after a power failure. The index is then fetched again.
     return undefined;
   }
 }
 
-const settingsOf = (text: string) => parsePropertyString(templateCatalogueFields, text);
+const settingsOf = (text: string) => parsePropertyString(templateCatalogFields, text);
 
-const underWay = new Map<string, Promise<string>>();
+const pendingFetches = new Map<string, Promise<string>>();
 
 /** Fetches and caches the index, and returns its text. Concurrent callers share one download. */
 export function fetchIndex(services: CatalogueServices, signal?: AbortSignal): Promise<string> {
   const wanted = option(services);
   if (wanted === undefined) return Promise.reject(new Error('the datacenter has no catalogue of templates'));
-  const key = `${keptPath(services)} ${wanted}`;
-  const running = underWay.get(key) ?? fetchNow(services, wanted, signal).finally(() => underWay.delete(key));
-  underWay.set(key, running);
+  const key = `${cachePath(services)} ${wanted}`;
+  const running =
+    pendingFetches.get(key) ?? fetchNow(services, wanted, signal).finally(() => pendingFetches.delete(key));
+  pendingFetches.set(key, running);
   return running;
 }
 
@@ -129,29 +132,29 @@ async function fetchNow(services: CatalogueServices, wanted: string, signal?: Ab
   }
   // Avoid the spool directory, which belongs to the gateway user and is not accessible from a sandbox.
   const index = stagingPath(services.paths.run);
-  const [packed, signature] = [`${index}.gz`, `${index}.asc`];
-  const limits = { silence, ...(signal ? { signal } : {}) };
+  const [compressed, signature] = [`${index}.gz`, `${index}.asc`];
+  const limits = { idleTimeoutMs, ...(signal ? { signal } : {}) };
   try {
-    const isPacked = url.endsWith('.gz');
-    await download(url, { target: isPacked ? packed : index, maxBytes: longestIndex, ...limits });
-    if (isPacked)
-      await unpack('gz', packed, index, { maxBytes: longestIndex, ...(signal ? { signal } : {}) });
+    const isCompressed = url.endsWith('.gz');
+    await download(url, { target: isCompressed ? compressed : index, maxBytes: maxIndexBytes, ...limits });
+    if (isCompressed)
+      await unpack('gz', compressed, index, { maxBytes: maxIndexBytes, ...(signal ? { signal } : {}) });
     if (keyring !== undefined) {
       const address = `${url.replace(/\.gz$/, '')}.asc`;
-      await download(address, { target: signature, maxBytes: longestSignature, ...limits });
-      await demandSignature(index, signature, keyring, url);
+      await download(address, { target: signature, maxBytes: maxSignatureBytes, ...limits });
+      await verifySignature(index, signature, keyring, url);
     }
     const text = await readFile(index, 'utf8');
-    const kept: Kept = { option: wanted, fetched: Date.now(), text };
-    await writeFileAtomic(keptPath(services), JSON.stringify(kept));
+    const cached: CachedIndex = { option: wanted, fetched: Date.now(), text };
+    await writeFileAtomic(cachePath(services), JSON.stringify(cached));
     return text;
   } finally {
-    for (const path of [index, packed, signature]) await rm(path, { force: true });
+    for (const path of [index, compressed, signature]) await rm(path, { force: true });
   }
 }
 
 /** Verifies the index with gpgv, which accepts a signature only if its key is in the keyring. */
-async function demandSignature(
+async function verifySignature(
   index: string,
   signature: string,
   keyring: string,

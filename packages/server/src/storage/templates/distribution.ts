@@ -59,7 +59,7 @@ interface Archive {
 }
 
 /** Packages for an interactive system, in addition to those that the distribution marks as required. */
-const common = [
+const commonPackages = [
   ...['systemd-sysv', 'dbus', 'iproute2', 'iputils-ping', 'netbase', 'tzdata', 'procps', 'less', 'nano'],
   ...['ca-certificates', 'openssh-server', 'cron'],
 ];
@@ -75,7 +75,7 @@ const archives: Readonly<Record<Distribution, Archive>> = {
     keyringPackage: 'debian-archive-keyring',
     components: 'main',
     script: 'sid',
-    packages: [...common, 'ifupdown', 'isc-dhcp-client'],
+    packages: [...commonPackages, 'ifupdown', 'isc-dhcp-client'],
     updates: (mirror, suite) =>
       /^(sid|unstable|testing|stable|oldstable)$/.test(suite)
         ? []
@@ -92,7 +92,7 @@ const archives: Readonly<Record<Distribution, Archive>> = {
     keyringPackage: 'ubuntu-keyring',
     components: 'main,universe',
     script: 'gutsy',
-    packages: [...common, 'systemd-resolved'],
+    packages: [...commonPackages, 'systemd-resolved'],
     updates: (mirror, suite) => [
       [mirror, `${suite}-updates`],
       [mirror, `${suite}-security`],
@@ -119,9 +119,12 @@ export function planBuild(params: BuildParams, host: BuildHost, today: string): 
   const own = host.id === distribution;
   const suite = params.suite ?? (own ? host.codename : archive.suite);
   const arch = params.arch ?? host.arch;
-  demandRunnable(arch, host.arch);
-  const usual = pcArchitectures.includes(arch) ? archive.mirror : archive.otherMirror;
-  const mirror = (params.mirror ?? (own ? host.mirror : undefined) ?? usual).replace(/(?<!\/)\/+$/, '');
+  assertRunnableArch(arch, host.arch);
+  const defaultMirror = pcArchitectures.includes(arch) ? archive.mirror : archive.otherMirror;
+  const mirror = (params.mirror ?? (own ? host.mirror : undefined) ?? defaultMirror).replace(
+    /(?<!\/)\/+$/,
+    '',
+  );
   const components = archive.components.replaceAll(',', ' ');
   const sources = [[mirror, suite] as const, ...archive.updates(mirror, suite)];
   return {
@@ -149,7 +152,7 @@ function packagesOf({ packages }: Archive, suite: string): readonly string[] {
   return inSystemd ? packages.filter((name) => name !== 'systemd-resolved') : packages;
 }
 
-function demandRunnable(arch: string, own: string): void {
+function assertRunnableArch(arch: string, own: string): void {
   const possible = runnable[own] ?? [own];
   if (possible.includes(arch)) return;
   throw new ParameterError({
@@ -171,7 +174,7 @@ export class BuildProgress {
    * Returns the progress from 0 to 1 and the current phase, or undefined if the line does not indicate
    * progress.
    */
-  take(line: string): { readonly fraction: number; readonly note: AnyText } | undefined {
+  parseLine(line: string): { readonly fraction: number; readonly note: AnyText } | undefined {
     const [, verb] = /^I: (Retrieving|Validating|Extracting|Unpacking|Configuring) [a-z0-9]/.exec(line) ?? [];
     if (verb === undefined) return undefined;
     if (verb === 'Retrieving') {

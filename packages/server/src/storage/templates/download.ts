@@ -2,9 +2,9 @@
 import { ParameterError } from '@ryokan/api/errors.ts';
 import { formatVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { Reach } from '../../host/net/egress-policy.ts';
+import type { EgressPolicy } from '../../host/net/egress-policy.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import { demandChecksum, type ExpectedChecksum } from '../uploads/checksum.ts';
+import { assertFileChecksum, type ExpectedChecksum } from '../uploads/checksum.ts';
 import { fetchUrl, type IncomingServices, volumeIfPresent } from '../uploads/incoming.ts';
 import { buildTemplate, checkBuild } from './build.ts';
 import { type CatalogueServices, offeredTemplate } from './catalogue.ts';
@@ -20,9 +20,9 @@ export interface TemplateParams {
 }
 
 export async function checkTemplate(services: Services, params: TemplateParams): Promise<void> {
-  services.storage.demandContent(params.storage, 'vztmpl');
+  services.storage.assertContentAllowed(params.storage, 'vztmpl');
   const { offer, from } = await offeredTemplate(services, params.template);
-  if (from === undefined) demandSum(offer);
+  if (from === undefined) requireChecksum(offer);
   else if (await volumeIfPresent(services.storage, volidOf(params))) return;
   else if (from.kind === 'build') await checkBuild(services, buildParams(params, from));
   else await checkPull(services, pullParams(params, from));
@@ -46,7 +46,7 @@ const pullParams = ({ storage, template }: TemplateParams, { reference }: Source
   filename: template,
 });
 
-function demandSum(offer: OfferedTemplate): ExpectedChecksum {
+function requireChecksum(offer: OfferedTemplate): ExpectedChecksum {
   const sum = checksumOf(offer);
   if (sum) return sum;
   throw new ParameterError({
@@ -63,7 +63,7 @@ function demandSum(offer: OfferedTemplate): ExpectedChecksum {
 export async function downloadTemplate(
   services: Services,
   params: TemplateParams,
-  reach: Reach,
+  reach: EgressPolicy,
   task: TaskContext,
 ): Promise<void> {
   const { offer, from } = await offeredTemplate(services, params.template);
@@ -75,11 +75,11 @@ export async function downloadTemplate(
     else await pullImage(services, pullParams(params, from), reach, task);
     return;
   }
-  const { algorithm, digest } = demandSum(offer);
+  const { algorithm, digest } = requireChecksum(offer);
   if (await volumeIfPresent(services.storage, volid)) {
     task.log(msg('templates.existsComparing')`'${volid}' already exists; verifying its checksum`);
     const path = await services.storage.path(volid);
-    await demandChecksum(
+    await assertFileChecksum(
       path,
       { algorithm, digest },
       { signal: task.signal, onProgress: (part) => task.progress(part) },

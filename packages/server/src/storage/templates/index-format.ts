@@ -32,7 +32,7 @@ export interface OfferedTemplate {
 }
 
 /** Any further entries of a catalog are ignored. */
-const mostTemplates = 10_000;
+const maxTemplates = 10_000;
 
 /**
  * Parses an index that was downloaded from `url`. Skips stanzas that do not describe a container template.
@@ -42,7 +42,7 @@ export function parseIndex(text: string, url: string): OfferedTemplate[] {
   return text
     .replaceAll('\r', '')
     .split(/\n{2,}/)
-    .slice(0, mostTemplates)
+    .slice(0, maxTemplates)
     .flatMap((stanza) => offer(fields(stanza), source));
 }
 

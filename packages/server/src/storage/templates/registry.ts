@@ -8,19 +8,19 @@ import { fileURLToPath } from 'node:url';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { formatVolumeId, uploadFileName } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { demandReach, type Reach } from '../../host/net/egress-policy.ts';
+import { assertEgressAllowed, type EgressPolicy } from '../../host/net/egress-policy.ts';
 import { proxySocket, withEgressProxy } from '../../host/net/egress-proxy.ts';
 import type { DataPaths } from '../../host/paths.ts';
 import { ExecError, type RunOptions, run } from '../../host/process/exec.ts';
 import { type Sandbox, sandboxed } from '../../host/process/sandbox.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import { demandUntaken, type IncomingServices, newStagingPath } from '../uploads/incoming.ts';
+import { assertVolumeAbsent, type IncomingServices, newStagingPath } from '../uploads/incoming.ts';
 import { stagedFileUndo } from '../uploads/undos.ts';
 
 const skopeo = '/usr/bin/skopeo';
 
 /** Registries can take several seconds to return a long list of tags. */
-const longestQuery = 60_000;
+const queryTimeoutMs = 60_000;
 
 /** As in Docker, a registry on localhost does not need a valid certificate. */
 const isLocal = (reference: string): boolean => /^(localhost|127(\.\d+){3})(:\d+)?\//.test(reference);
@@ -28,7 +28,7 @@ const isLocal = (reference: string): boolean => /^(localhost|127(\.\d+){3})(:\d+
 /** Context of a registry request, including the addresses that the caller may connect to. */
 export interface RegistryAccess {
   readonly paths: DataPaths;
-  readonly reach: Reach;
+  readonly reach: EgressPolicy;
 }
 
 /**
@@ -41,7 +41,7 @@ export async function repositoryTags(
   signal: AbortSignal,
 ): Promise<string[]> {
   const args = ['list-tags', `--tls-verify=${!isLocal(reference)}`, `docker://${reference}`];
-  const { stdout } = await runSkopeo(access, reference, args, {}, { signal, timeout: longestQuery });
+  const { stdout } = await runSkopeo(access, reference, args, {}, { signal, timeout: queryTimeoutMs });
   const { Tags } = JSON.parse(stdout) as { Tags?: unknown };
   return Array.isArray(Tags) ? Tags.filter((tag): tag is string => typeof tag === 'string') : [];
 }
@@ -62,15 +62,15 @@ function pulledName({ reference, filename }: PullParams): string {
 }
 
 export async function checkPull({ storage }: IncomingServices, params: PullParams): Promise<void> {
-  storage.demandContent(params.storage, 'vztmpl');
-  await demandUntaken(storage, formatVolumeId(params.storage, `vztmpl/${pulledName(params)}`));
+  storage.assertContentAllowed(params.storage, 'vztmpl');
+  await assertVolumeAbsent(storage, formatVolumeId(params.storage, `vztmpl/${pulledName(params)}`));
 }
 
 /** Runs the pull task, which downloads the image for this node's architecture and stores it as a volume. */
 export async function pullImage(
   services: IncomingServices,
   params: PullParams,
-  reach: Reach,
+  reach: EgressPolicy,
   task: TaskContext,
 ): Promise<void> {
   const { storage, paths } = services;
@@ -138,7 +138,7 @@ async function runSkopeo(
     return runSandboxed(reference, { read: {}, network: true, ...sandbox }, command, options);
   }
   const host = registryHost(reference);
-  if (host !== undefined) await demandReach(host, reach);
+  if (host !== undefined) await assertEgressAllowed(host, reach);
   return withEgressProxy(reach, { folder: paths.run }, (socket) => {
     const read = { '/program/node': process.execPath, '/program/relay.mjs': relay };
     const write = { ...sandbox.write, [proxySocket]: socket };
@@ -172,12 +172,12 @@ async function runSandboxed(
     return await run(command.program, command.args, options);
   } catch (error) {
     if (!(error instanceof ExecError) || options.signal?.aborted) throw error;
-    const said = /msg="((?:[^"\\]|\\.)*)"/.exec(error.stderr)?.[1]?.replace(/\\(.)/g, '$1');
+    const registryMessage = /msg="((?:[^"\\]|\\.)*)"/.exec(error.stderr)?.[1]?.replace(/\\(.)/g, '$1');
     throw new RyokanError(
       'failed',
       msg(
         'templates.pullFailed',
-      )`The image '${reference}' could not be pulled from its registry: ${said ?? error.message}`,
+      )`The image '${reference}' could not be pulled from its registry: ${registryMessage ?? error.message}`,
       {
         cause: error,
       },

@@ -49,12 +49,12 @@ export class Bench {
   }
 
   /** Returns the driver's default image format. */
-  first(): VolumeFormat {
+  defaultFormat(): VolumeFormat {
     return this.driver.capabilities.imageFormats[0] as VolumeFormat;
   }
 
   /** Allocates a 4 MiB image. */
-  allocate(vmid: number, format = this.first()): Promise<string> {
+  allocate(vmid: number, format = this.defaultFormat()): Promise<string> {
     return this.driver.allocate({ vmid, format, size: 4 * MiB });
   }
 
@@ -71,7 +71,7 @@ export class Bench {
 
   /** Returns the file content types that the driver supports. */
   contents(): FileContent[] {
-    return fileContents.filter((one) => this.driver.capabilities.content.includes(one));
+    return fileContents.filter((content) => this.driver.capabilities.content.includes(content));
   }
 }
 
@@ -79,14 +79,14 @@ export class Bench {
  * Omits `luks` if `raw` is in the list. Drivers treat encrypted images as raw, so slow tests need not cover
  * both.
  */
-export const distinct = (formats: readonly VolumeFormat[]): VolumeFormat[] =>
+export const distinctFormats = (formats: readonly VolumeFormat[]): VolumeFormat[] =>
   formats.filter((format) => format !== 'luks' || !formats.includes('raw'));
 
 /**
  * Asserts that the action rejects with one of the given error codes and a descriptive message. Returns the
  * error.
  */
-export async function fails(
+export async function expectErrorCode(
   code: ErrorCode | readonly ErrorCode[],
   action: Promise<unknown> | (() => Promise<unknown>),
 ): Promise<RyokanError> {
@@ -111,6 +111,6 @@ export function extensionOf(volume: string): string {
 
 /** Builds a name from `stem` (such as `vm-100-x`) with the same prefix and extension as `volume`. */
 export function nameLike(volume: string, stem: string): string {
-  const ending = extensionOf(volume);
-  return (ending === '.subvol' ? stem.replace(/^vm-/, 'subvol-') : stem) + ending;
+  const extension = extensionOf(volume);
+  return (extension === '.subvol' ? stem.replace(/^vm-/, 'subvol-') : stem) + extension;
 }

@@ -3,13 +3,13 @@ import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type FileContent, fileContents } from '@ryokan/api/schema/volume-id.ts';
 import { describe, expect, it } from 'vitest';
-import { type Bench, fails, fileNames, MiB } from './conformance-bench.ts';
+import { type Bench, expectErrorCode, fileNames, MiB } from './conformance-bench.ts';
 
 /** `getBench` returns the storage for the current test. */
-export function fileChecks(at: () => Bench): void {
+export function fileChecks(getBench: () => Bench): void {
   describe('files', () => {
     it('adopts, lists and removes a file of each supported content type', async () => {
-      const bench = at();
+      const bench = getBench();
       for (const content of bench.contents()) {
         const path = await bench.source('12345');
         const volume = await bench.driver.adopt(content, fileNames[content], path);
@@ -18,33 +18,33 @@ export function fileChecks(at: () => Bench): void {
         expect(info).toMatchObject({ name: `${content}/${fileNames[content]}`, content, size: 5 });
         expect(await bench.driver.list({ content })).toEqual([info]);
         await bench.driver.remove(volume);
-        await fails('not-found', bench.driver.info(volume));
+        await expectErrorCode('not-found', bench.driver.info(volume));
       }
     });
 
     it('rejects unsupported content types and images', async () => {
-      const bench = at();
+      const bench = getBench();
       for (const content of [...fileContents, 'images', 'rootdir'] as const) {
         if (bench.contents().includes(content as FileContent)) continue;
         const path = await bench.source();
-        await fails('unsupported', bench.driver.adopt(content, 'debian.iso', path));
+        await expectErrorCode('unsupported', bench.driver.adopt(content, 'debian.iso', path));
         expect((await stat(path)).isFile()).toBe(true);
       }
     });
 
     it('does not overwrite an existing file', async () => {
-      const bench = at();
+      const bench = getBench();
       for (const content of bench.contents()) {
         const volume = await bench.adopt(content);
         const path = await bench.source('other content');
-        await fails('exists', bench.driver.adopt(content, fileNames[content], path));
+        await expectErrorCode('exists', bench.driver.adopt(content, fileNames[content], path));
         expect((await stat(path)).size).toBe(13);
         expect((await bench.driver.info(volume)).size).toBe(7);
       }
     });
 
     it('accepts only one of two concurrent files with the same name', async () => {
-      const bench = at();
+      const bench = getBench();
       const content = bench.contents()[0];
       if (!content) return;
       const paths = [await bench.source('a'), await bench.source('bb')];
@@ -57,7 +57,7 @@ export function fileChecks(at: () => Bench): void {
     });
 
     it('rejects path traversal and other invalid file names', async () => {
-      const bench = at();
+      const bench = getBench();
       const names = [
         '../x.iso',
         'a/b.iso',
@@ -76,14 +76,14 @@ export function fileChecks(at: () => Bench): void {
       ];
       for (const content of bench.contents()) {
         const path = await bench.source();
-        for (const bad of names) await fails('parameter', bench.driver.adopt(content, bad, path));
+        for (const bad of names) await expectErrorCode('parameter', bench.driver.adopt(content, bad, path));
         expect((await stat(path)).isFile()).toBe(true);
         expect(await bench.driver.list({ content })).toEqual([]);
       }
     });
 
     it('fails if the source file does not exist', async () => {
-      const bench = at();
+      const bench = getBench();
       const content = bench.contents()[0];
       if (!content) return;
       await expect(
@@ -93,21 +93,21 @@ export function fileChecks(at: () => Bench): void {
     });
 
     it('rejects resizing a file, snapshotting it or converting it to a base image', async () => {
-      const bench = at();
+      const bench = getBench();
       for (const content of bench.contents()) {
         const volume = await bench.adopt(content);
-        await fails('unsupported', bench.driver.resize(volume, MiB));
-        await fails('unsupported', bench.driver.snapshotCreate(volume, 'one'));
-        await fails('unsupported', bench.driver.makeBase(volume));
+        await expectErrorCode('unsupported', bench.driver.resize(volume, MiB));
+        await expectErrorCode('unsupported', bench.driver.snapshotCreate(volume, 'one'));
+        await expectErrorCode('unsupported', bench.driver.makeBase(volume));
       }
     });
 
     it('stores notes and protection for content types that support them', async () => {
-      const bench = at();
+      const bench = getBench();
       for (const content of bench.contents()) {
         const volume = await bench.adopt(content);
         if (!bench.driver.capabilities.attributes.includes(content)) {
-          await fails('unsupported', bench.driver.setAttributes(volume, { notes: 'x' }));
+          await expectErrorCode('unsupported', bench.driver.setAttributes(volume, { notes: 'x' }));
           continue;
         }
         await bench.driver.setAttributes(volume, { notes: 'zwei\nZeilen 日本', protected: true });
@@ -116,7 +116,7 @@ export function fileChecks(at: () => Bench): void {
           protected: true,
         });
         expect(await bench.driver.list({ content })).toEqual([await bench.driver.info(volume)]);
-        await fails('state', bench.driver.remove(volume));
+        await expectErrorCode('state', bench.driver.remove(volume));
         await bench.driver.setAttributes(volume, { protected: false });
         expect((await bench.driver.info(volume)).notes).toBe('zwei\nZeilen 日本');
         await bench.driver.setAttributes(volume, { notes: '' });
@@ -127,7 +127,7 @@ export function fileChecks(at: () => Bench): void {
     });
 
     it('reports the VMID and creation time of a backup', async () => {
-      const bench = at();
+      const bench = getBench();
       if (!bench.driver.capabilities.content.includes('backup')) return;
       const volume = await bench.adopt('backup');
       expect(await bench.driver.info(volume)).toMatchObject({

@@ -3,7 +3,15 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { describe, expect, it } from 'vitest';
 import type { VolumeFormat } from '../driver.ts';
-import { type Bench, diskNumber, distinct, extensionOf, fails, MiB, nameLike } from './conformance-bench.ts';
+import {
+  type Bench,
+  diskNumber,
+  distinctFormats,
+  expectErrorCode,
+  extensionOf,
+  MiB,
+  nameLike,
+} from './conformance-bench.ts';
 
 /** Returns true if QEMU can open the volume. */
 function isReachable({ driver }: Bench, volume: string): boolean {
@@ -15,10 +23,10 @@ function isReachable({ driver }: Bench, volume: string): boolean {
 }
 
 /** `getBench` returns the storage for the current test. */
-export function imageChecks(at: () => Bench): void {
+export function imageChecks(getBench: () => Bench): void {
   describe('images', () => {
     it('allocates, lists and removes an image in each supported format', async () => {
-      const bench = at();
+      const bench = getBench();
       for (const format of bench.driver.capabilities.imageFormats) {
         const volume = await bench.allocate(100, format);
         const info = await bench.driver.info(volume);
@@ -28,12 +36,12 @@ export function imageChecks(at: () => Bench): void {
         expect(await bench.driver.list()).toEqual([info]);
         await bench.driver.remove(volume);
         expect(await bench.driver.list()).toEqual([]);
-        await fails('not-found', bench.driver.info(volume));
+        await expectErrorCode('not-found', bench.driver.info(volume));
       }
     });
 
     it('keeps written data, and reads unwritten blocks as zeros on thin storage', async () => {
-      const bench = at();
+      const bench = getBench();
       const volume = await bench.allocate(100);
       // Thick-provisioned volumes may contain stale data.
       const isEmpty = bench.driver.capabilities.thin;
@@ -44,7 +52,7 @@ export function imageChecks(at: () => Bench): void {
     });
 
     it('assigns the lowest free disk number, reusing numbers that were freed', async () => {
-      const bench = at();
+      const bench = getBench();
       const volumes = [await bench.allocate(100), await bench.allocate(100), await bench.allocate(100)];
       expect(volumes.map(diskNumber)).toEqual([0, 1, 2]);
       expect(diskNumber(await bench.allocate(1001))).toBe(0);
@@ -53,25 +61,25 @@ export function imageChecks(at: () => Bench): void {
     });
 
     it('uses the requested name and rejects it the second time', async () => {
-      const bench = at();
+      const bench = getBench();
       const named = nameLike(await bench.allocate(100), 'vm-100-cloudinit');
       const volume = await bench.driver.allocate({
         vmid: 100,
-        format: bench.first(),
+        format: bench.defaultFormat(),
         size: MiB,
         name: named,
       });
       expect(volume.endsWith(named)).toBe(true);
-      await fails(
+      await expectErrorCode(
         'exists',
-        bench.driver.allocate({ vmid: 100, format: bench.first(), size: MiB, name: named }),
+        bench.driver.allocate({ vmid: 100, format: bench.defaultFormat(), size: MiB, name: named }),
       );
       expect(await bench.driver.list({ content: 'images' })).toHaveLength(2);
     });
 
     it('rounds the size up to a multiple of 1 KiB', async () => {
-      const bench = at();
-      const volume = await bench.driver.allocate({ vmid: 100, format: bench.first(), size: 540_673 });
+      const bench = getBench();
+      const volume = await bench.driver.allocate({ vmid: 100, format: bench.defaultFormat(), size: 540_673 });
       const { size } = await bench.driver.info(volume);
       expect(size).toBeGreaterThanOrEqual(540_673);
       expect(size % 1024).toBe(0);
@@ -80,18 +88,18 @@ export function imageChecks(at: () => Bench): void {
     it.each([0, -1, 1.5, Number.NaN, Number.POSITIVE_INFINITY, 2 ** 60])(
       'rejects the size %d',
       async (size) => {
-        const bench = at();
-        if (size === 0 && bench.first() === 'subvol') return;
-        await fails(
+        const bench = getBench();
+        if (size === 0 && bench.defaultFormat() === 'subvol') return;
+        await expectErrorCode(
           ['parameter', 'no-space'],
-          bench.driver.allocate({ vmid: 100, format: bench.first(), size }),
+          bench.driver.allocate({ vmid: 100, format: bench.defaultFormat(), size }),
         );
         expect(await bench.driver.list()).toEqual([]);
       },
     );
 
     it('allocates a subvolume without a size limit and can set a limit later', async () => {
-      const bench = at();
+      const bench = getBench();
       if (!bench.driver.capabilities.imageFormats.includes('subvol')) return;
       const volume = await bench.driver.allocate({ vmid: 100, format: 'subvol', size: 0 });
       expect(await bench.driver.info(volume)).toMatchObject({ format: 'subvol', size: 0 });
@@ -100,45 +108,46 @@ export function imageChecks(at: () => Bench): void {
     });
 
     it('rejects unsupported formats', async () => {
-      const bench = at();
+      const bench = getBench();
       const all: VolumeFormat[] = ['raw', 'qcow2', 'vmdk', 'subvol', 'iso', 'ova'];
       for (const format of all) {
         if (bench.driver.capabilities.imageFormats.includes(format)) continue;
-        await fails('unsupported', bench.driver.allocate({ vmid: 100, format, size: MiB }));
+        await expectErrorCode('unsupported', bench.driver.allocate({ vmid: 100, format, size: MiB }));
       }
     });
 
     it('rejects names that are invalid or belong to another guest', async () => {
-      const bench = at();
-      const ending = extensionOf(await bench.allocate(100));
+      const bench = getBench();
+      const extension = extensionOf(await bench.allocate(100));
       const names = [
-        `vm-101-disk-0${ending}`,
-        `../vm-100-disk-0${ending}`,
-        `vm-100-../x${ending}`,
-        `vm-100-a b${ending}`,
-        `vm-100-${'x'.repeat(300)}${ending}`,
-        `vm-100-\n${ending}`,
-        `vm-100-ディスク${ending}`,
-        `base-100-disk-0${ending}`,
-        ...(ending === '' ? [] : ['vm-100-disk-0.sh']),
+        `vm-101-disk-0${extension}`,
+        `../vm-100-disk-0${extension}`,
+        `vm-100-../x${extension}`,
+        `vm-100-a b${extension}`,
+        `vm-100-${'x'.repeat(300)}${extension}`,
+        `vm-100-\n${extension}`,
+        `vm-100-ディスク${extension}`,
+        `base-100-disk-0${extension}`,
+        ...(extension === '' ? [] : ['vm-100-disk-0.sh']),
         '',
       ];
-      for (const one of names) {
-        await fails(
+      for (const invalidName of names) {
+        await expectErrorCode(
           'parameter',
-          bench.driver.allocate({ vmid: 100, format: bench.first(), size: MiB, name: one }),
+          bench.driver.allocate({ vmid: 100, format: bench.defaultFormat(), size: MiB, name: invalidName }),
         );
       }
       expect(await bench.driver.list()).toHaveLength(1);
     });
 
     it('allows an image larger than the storage only with thin provisioning', async () => {
-      const bench = at();
+      const bench = getBench();
       const { total } = await bench.driver.status();
-      const make = (size: number) => bench.driver.allocate({ vmid: 100, format: bench.first(), size });
+      const make = (size: number) =>
+        bench.driver.allocate({ vmid: 100, format: bench.defaultFormat(), size });
       const larger = Math.ceil(total / MiB + 1) * MiB;
       for (const size of bench.driver.capabilities.thin ? [200 * larger] : [200 * larger, larger]) {
-        const error = await fails('no-space', make(size));
+        const error = await expectErrorCode('no-space', make(size));
         expect(error.message).toMatch(/free/);
         expect(await bench.driver.list()).toEqual([]);
       }
@@ -147,11 +156,11 @@ export function imageChecks(at: () => Bench): void {
     });
 
     it('assigns unique names to concurrent allocations', async () => {
-      const bench = at();
+      const bench = getBench();
       const { other } = bench.subject;
       const makers = Array.from({ length: 64 }, (_, i) => (i % 2 ? other : bench.driver));
       const volumes = await Promise.all(
-        makers.map((one) => one.allocate({ vmid: 100, format: bench.first(), size: MiB })),
+        makers.map((driver) => driver.allocate({ vmid: 100, format: bench.defaultFormat(), size: MiB })),
       );
       expect(new Set(volumes).size).toBe(64);
       expect(volumes.map(diskNumber).sort((a, b) => a - b)).toEqual([...Array(64).keys()]);
@@ -159,9 +168,9 @@ export function imageChecks(at: () => Bench): void {
     });
 
     it('accepts only one of two concurrent allocations with the same name', async () => {
-      const bench = at();
+      const bench = getBench();
       const named = nameLike(await bench.allocate(100), 'vm-100-cloudinit');
-      const request = { vmid: 100, format: bench.first(), size: MiB, name: named };
+      const request = { vmid: 100, format: bench.defaultFormat(), size: MiB, name: named };
       const results = await Promise.allSettled([
         bench.driver.allocate(request),
         bench.subject.other.allocate(request),
@@ -174,8 +183,8 @@ export function imageChecks(at: () => Bench): void {
 
   describe('renaming', () => {
     it('moves an image and its data to another guest, using the next free disk number', async () => {
-      const bench = at();
-      for (const format of distinct(bench.driver.capabilities.imageFormats)) {
+      const bench = getBench();
+      for (const format of distinctFormats(bench.driver.capabilities.imageFormats)) {
         const taken = await bench.allocate(200, format);
         const volume = await bench.allocate(100, format);
         await bench.subject.poke(volume, MiB, 0x5a);
@@ -190,7 +199,7 @@ export function imageChecks(at: () => Bench): void {
           size: 4 * MiB,
         });
         expect(await bench.subject.peek(renamed, MiB)).toBe(0x5a);
-        await fails('not-found', bench.driver.info(volume));
+        await expectErrorCode('not-found', bench.driver.info(volume));
         expect((await bench.driver.list({ vmid: 100 })).map((info) => info.name)).toEqual([]);
         await bench.driver.remove(renamed);
         await bench.driver.remove(taken);
@@ -198,40 +207,43 @@ export function imageChecks(at: () => Bench): void {
     });
 
     it('uses the requested name unless it is taken or belongs to another guest', async () => {
-      const bench = at();
+      const bench = getBench();
       const volume = await bench.allocate(100);
       const wanted = nameLike(volume, 'vm-200-disk-7');
       const renamed = await bench.driver.rename(volume, 200, { name: wanted });
       expect(renamed.endsWith(wanted)).toBe(true);
       const second = await bench.allocate(100);
-      await fails('exists', bench.driver.rename(second, 200, { name: wanted }));
-      await fails('parameter', bench.driver.rename(second, 200, { name: nameLike(volume, 'vm-100-disk-1') }));
-      await fails('parameter', bench.driver.rename(second, 200, { name: '../x' }));
+      await expectErrorCode('exists', bench.driver.rename(second, 200, { name: wanted }));
+      await expectErrorCode(
+        'parameter',
+        bench.driver.rename(second, 200, { name: nameLike(volume, 'vm-100-disk-1') }),
+      );
+      await expectErrorCode('parameter', bench.driver.rename(second, 200, { name: '../x' }));
       expect((await bench.driver.info(second)).vmid).toBe(100);
       const back = await bench.driver.rename(renamed, 200);
       expect(diskNumber(back)).toBe(0);
-      await fails('not-found', bench.driver.rename(renamed, 300));
+      await expectErrorCode('not-found', bench.driver.rename(renamed, 300));
     });
 
     it('keeps a linked clone attached to its base and refuses to rename a base image', async () => {
-      const bench = at();
+      const bench = getBench();
       const format = bench.driver.capabilities.linkedClone[0];
       if (!format) return;
       const volume = await bench.allocate(100, format);
       await bench.subject.poke(volume, 0, 0x42);
       const base = await bench.driver.makeBase(volume);
-      await fails('state', bench.driver.rename(base, 200));
+      await expectErrorCode('state', bench.driver.rename(base, 200));
       const clone = await bench.driver.linkedClone(base, 101);
       const renamed = await bench.driver.rename(clone, 200);
-      const alone = bench.driver.capabilities.independentClones.includes(format);
+      const isIndependent = bench.driver.capabilities.independentClones.includes(format);
       expect(await bench.driver.info(renamed)).toMatchObject({ name: renamed, vmid: 200 });
-      expect((await bench.driver.info(renamed)).parent).toBe(alone ? undefined : base);
+      expect((await bench.driver.info(renamed)).parent).toBe(isIndependent ? undefined : base);
       expect(await bench.subject.peek(renamed, 0)).toBe(0x42);
-      if (!alone) await fails('state', bench.driver.remove(base));
+      if (!isIndependent) await expectErrorCode('state', bench.driver.remove(base));
     });
 
     it('assigns unique names to concurrent renames', async () => {
-      const bench = at();
+      const bench = getBench();
       const volumes = await Promise.all(Array.from({ length: 6 }, () => bench.allocate(100)));
       const drivers = [bench.driver, bench.subject.other];
       const renamed = await Promise.all(
@@ -244,19 +256,19 @@ export function imageChecks(at: () => Bench): void {
 
   describe('snapshot clones', () => {
     it('clones a snapshot without a base image, or reports it as unsupported', async () => {
-      const bench = at();
+      const bench = getBench();
       const { snapshot, snapshotClone } = bench.driver.capabilities;
       for (const format of snapshotClone) expect(snapshot).toContain(format);
-      for (const format of distinct(snapshot)) {
+      for (const format of distinctFormats(snapshot)) {
         const volume = await bench.allocate(100, format);
         await bench.subject.poke(volume, 0, 1);
         await bench.driver.snapshotCreate(volume, 'one');
         await bench.subject.poke(volume, 0, 2);
         if (!snapshotClone.includes(format)) {
-          await fails('unsupported', bench.driver.linkedClone(volume, 101, { snapshot: 'one' }));
+          await expectErrorCode('unsupported', bench.driver.linkedClone(volume, 101, { snapshot: 'one' }));
           continue;
         }
-        await fails('not-found', bench.driver.linkedClone(volume, 101, { snapshot: 'two' }));
+        await expectErrorCode('not-found', bench.driver.linkedClone(volume, 101, { snapshot: 'two' }));
         const clone = await bench.driver.linkedClone(volume, 101, { snapshot: 'one' });
         expect(await bench.subject.peek(clone, 0)).toBe(1);
         await bench.subject.poke(clone, 0, 3);
@@ -265,11 +277,11 @@ export function imageChecks(at: () => Bench): void {
     });
 
     it('exposes a snapshot to QEMU if QEMU can open the volume', async () => {
-      const bench = at();
-      for (const format of distinct(bench.driver.capabilities.snapshot)) {
+      const bench = getBench();
+      for (const format of distinctFormats(bench.driver.capabilities.snapshot)) {
         const volume = await bench.allocate(100, format);
         await bench.driver.snapshotCreate(volume, 'one');
-        await fails('not-found', bench.driver.snapshotSource(volume, 'two'));
+        await expectErrorCode('not-found', bench.driver.snapshotSource(volume, 'two'));
         const result = await bench.driver.snapshotSource(volume, 'one').then(
           (found) => found.format,
           (error: unknown) => (error instanceof RyokanError ? error.code : error),
@@ -281,10 +293,10 @@ export function imageChecks(at: () => Bench): void {
 
   describe('resizing', () => {
     it('grows an image and keeps its data, or reports resizing as unsupported', async () => {
-      const bench = at();
+      const bench = getBench();
       const volume = await bench.allocate(100);
       if (!bench.driver.capabilities.resize) {
-        await fails('unsupported', bench.driver.resize(volume, 8 * MiB));
+        await expectErrorCode('unsupported', bench.driver.resize(volume, 8 * MiB));
         return;
       }
       await bench.subject.poke(volume, 0, 0x11);
@@ -292,15 +304,15 @@ export function imageChecks(at: () => Bench): void {
       expect((await bench.driver.info(volume)).size).toBe(8 * MiB);
       expect(await bench.subject.peek(volume, 0)).toBe(0x11);
       await bench.driver.resize(volume, 8 * MiB);
-      await fails('parameter', bench.driver.resize(volume, 4 * MiB));
-      await fails('parameter', bench.driver.resize(volume, -1));
+      await expectErrorCode('parameter', bench.driver.resize(volume, 4 * MiB));
+      await expectErrorCode('parameter', bench.driver.resize(volume, -1));
       const { total } = await bench.driver.status();
-      await fails('no-space', bench.driver.resize(volume, 200 * total));
+      await expectErrorCode('no-space', bench.driver.resize(volume, 200 * total));
       expect((await bench.driver.info(volume)).size).toBe(8 * MiB);
     });
 
     it('grows an image that a running guest has open', async () => {
-      const bench = at();
+      const bench = getBench();
       const { driver, subject } = bench;
       for (const format of driver.capabilities.imageFormats) {
         if (!subject.growOpen || format === 'subvol' || format === 'vmdk') continue;
@@ -314,7 +326,7 @@ export function imageChecks(at: () => Bench): void {
     });
 
     it('either grows each format or reports it as unsupported', async () => {
-      const bench = at();
+      const bench = getBench();
       for (const format of bench.driver.capabilities.imageFormats) {
         const volume = await bench.allocate(100, format);
         const result = await bench.driver.resize(volume, 8 * MiB).then(

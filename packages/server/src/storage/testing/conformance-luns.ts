@@ -3,13 +3,13 @@
  * tests of driver-conformance.ts.
  */
 import { describe, expect, it } from 'vitest';
-import { type Bench, fails, MiB } from './conformance-bench.ts';
+import { type Bench, expectErrorCode, MiB } from './conformance-bench.ts';
 
 /** `getBench` returns the storage for the current test. Its server must export at least two LUNs. */
-export function lunChecks(at: () => Bench): void {
+export function lunChecks(getBench: () => Bench): void {
   describe('LUNs', () => {
     it('lists LUNs with their sizes, also from another process and after reactivation', async () => {
-      const { driver, subject } = at();
+      const { driver, subject } = getBench();
       const disks = await driver.list();
       expect(disks.length).toBeGreaterThanOrEqual(2);
       for (const disk of disks) {
@@ -29,7 +29,7 @@ export function lunChecks(at: () => Bench): void {
     });
 
     it('stores data separately on each LUN', async () => {
-      const { driver, subject } = at();
+      const { driver, subject } = getBench();
       const [first, second] = (await driver.list()).map(({ name }) => name) as [string, string];
       await subject.poke(first, MiB, 0xab);
       await subject.poke(second, MiB, 0xcd);
@@ -38,30 +38,30 @@ export function lunChecks(at: () => Bench): void {
     });
 
     it('does not assign LUNs to any guest', async () => {
-      const { driver } = at();
+      const { driver } = getBench();
       expect(await driver.list({ vmid: 100 })).toEqual([]);
       expect(await driver.list({ content: 'iso' })).toEqual([]);
       expect(await driver.list({ content: 'images' })).toEqual(await driver.list());
     });
 
     it('refuses to allocate, remove or modify a LUN', async () => {
-      const { driver } = at();
+      const { driver } = getBench();
       const [disk] = await driver.list();
       const name = disk?.name ?? '';
-      await fails('unsupported', driver.allocate({ vmid: 100, format: 'raw', size: MiB }));
-      await fails('unsupported', driver.remove(name));
-      await fails('unsupported', driver.resize(name, 1024 * MiB));
-      await fails('unsupported', driver.snapshotCreate(name, 'one'));
-      await fails('unsupported', driver.rename(name, 100));
-      await fails('unsupported', driver.makeBase(name));
+      await expectErrorCode('unsupported', driver.allocate({ vmid: 100, format: 'raw', size: MiB }));
+      await expectErrorCode('unsupported', driver.remove(name));
+      await expectErrorCode('unsupported', driver.resize(name, 1024 * MiB));
+      await expectErrorCode('unsupported', driver.snapshotCreate(name, 'one'));
+      await expectErrorCode('unsupported', driver.rename(name, 100));
+      await expectErrorCode('unsupported', driver.makeBase(name));
       expect(await driver.list()).toContainEqual(disk);
     });
 
     it('reports a missing LUN as not found and rejects invalid names', async () => {
-      const { driver } = at();
-      await fails('not-found', driver.info('lun9999'));
+      const { driver } = getBench();
+      await expectErrorCode('not-found', driver.info('lun9999'));
       for (const bad of ['', '..', '/dev/sda', '100/vm-100-disk-0.raw', 'vm-100-disk-0', '0.0.1.../x']) {
-        await fails('parameter', driver.info(bad));
+        await expectErrorCode('parameter', driver.info(bad));
         expect(() => driver.blockSource(bad)).toThrow();
       }
     });

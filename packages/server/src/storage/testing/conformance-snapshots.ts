@@ -1,7 +1,7 @@
 /** Conformance tests for snapshots and linked clones. Part of driver-conformance.ts. */
 import { describe, expect, it } from 'vitest';
 import type { VolumeFormat } from '../driver.ts';
-import { type Bench, diskNumber, distinct, fails, MiB } from './conformance-bench.ts';
+import { type Bench, diskNumber, distinctFormats, expectErrorCode, MiB } from './conformance-bench.ts';
 
 /** Expected first byte of three blocks in each snapshot of the tree that `makeTree` builds. */
 const tree = {
@@ -41,23 +41,23 @@ async function peekAll(bench: Bench, volume: string): Promise<number[]> {
 }
 
 /** `getBench` returns the storage for the current test. */
-export function snapshotChecks(at: () => Bench): void {
+export function snapshotChecks(getBench: () => Bench): void {
   describe('snapshots', () => {
     it('rejects snapshot operations on formats without snapshot support', async () => {
-      const bench = at();
+      const bench = getBench();
       for (const format of bench.driver.capabilities.imageFormats) {
         if (bench.driver.capabilities.snapshot.includes(format)) continue;
         const volume = await bench.allocate(100, format);
-        await fails('unsupported', bench.driver.snapshotCreate(volume, 'before'));
-        await fails('unsupported', bench.driver.snapshotDelete(volume, 'before'));
-        await fails('unsupported', bench.driver.snapshotRollback(volume, 'before'));
-        await fails('unsupported', bench.driver.snapshotList(volume));
+        await expectErrorCode('unsupported', bench.driver.snapshotCreate(volume, 'before'));
+        await expectErrorCode('unsupported', bench.driver.snapshotDelete(volume, 'before'));
+        await expectErrorCode('unsupported', bench.driver.snapshotRollback(volume, 'before'));
+        await expectErrorCode('unsupported', bench.driver.snapshotList(volume));
       }
     });
 
     it('creates, rolls back to and deletes snapshots', async () => {
-      const bench = at();
-      for (const format of distinct(bench.driver.capabilities.snapshot)) {
+      const bench = getBench();
+      for (const format of distinctFormats(bench.driver.capabilities.snapshot)) {
         const volume = await bench.allocate(100, format);
         expect(await bench.driver.snapshotList(volume)).toEqual([]);
         await bench.subject.poke(volume, 0, 1);
@@ -66,9 +66,9 @@ export function snapshotChecks(at: () => Bench): void {
         await bench.driver.snapshotCreate(volume, 'two-b');
         await bench.subject.poke(volume, 0, 3);
         expect(await bench.driver.snapshotList(volume)).toEqual(['one', 'two-b']);
-        await fails('exists', bench.driver.snapshotCreate(volume, 'one'));
+        await expectErrorCode('exists', bench.driver.snapshotCreate(volume, 'one'));
         if (bench.driver.capabilities.rollbackToNewestOnly) {
-          const error = await fails('state', bench.driver.snapshotRollback(volume, 'one'));
+          const error = await expectErrorCode('state', bench.driver.snapshotRollback(volume, 'one'));
           expect(error.message).toContain('two-b');
           expect(await bench.subject.peek(volume, 0)).toBe(3);
         } else {
@@ -80,22 +80,22 @@ export function snapshotChecks(at: () => Bench): void {
         await bench.driver.snapshotDelete(volume, 'two-b');
         expect(await bench.driver.snapshotList(volume)).toEqual(['one']);
         expect(await bench.subject.peek(volume, 0)).toBe(2);
-        await fails('not-found', bench.driver.snapshotDelete(volume, 'two-b'));
-        await fails('not-found', bench.driver.snapshotRollback(volume, 'two-b'));
+        await expectErrorCode('not-found', bench.driver.snapshotDelete(volume, 'two-b'));
+        await expectErrorCode('not-found', bench.driver.snapshotRollback(volume, 'two-b'));
         await bench.driver.remove(volume);
       }
     });
 
     it.each(Object.keys(tree))(
       'deletes %s from a snapshot tree without affecting the other snapshots',
-      async (doomed) => {
-        const bench = at();
+      async (deleted) => {
+        const bench = getBench();
         if (bench.driver.capabilities.rollbackToNewestOnly) return;
-        for (const format of distinct(bench.driver.capabilities.snapshot)) {
+        for (const format of distinctFormats(bench.driver.capabilities.snapshot)) {
           const volume = await makeTree(bench, format);
-          await bench.driver.snapshotDelete(volume, doomed);
+          await bench.driver.snapshotDelete(volume, deleted);
           expect(await bench.subject.peek(volume, 0)).toBe(9);
-          const kept = Object.entries(tree).filter(([name]) => name !== doomed);
+          const kept = Object.entries(tree).filter(([name]) => name !== deleted);
           expect((await bench.driver.snapshotList(volume)).sort()).toEqual(kept.map(([name]) => name).sort());
           for (const [name, blocks] of kept) {
             await bench.driver.snapshotRollback(volume, name);
@@ -108,9 +108,9 @@ export function snapshotChecks(at: () => Bench): void {
     );
 
     it('keeps the current data when all snapshots are deleted one by one', async () => {
-      const bench = at();
+      const bench = getBench();
       if (bench.driver.capabilities.rollbackToNewestOnly) return;
-      for (const format of distinct(bench.driver.capabilities.snapshot)) {
+      for (const format of distinctFormats(bench.driver.capabilities.snapshot)) {
         const volume = await makeTree(bench, format);
         for (const name of ['root', 'right', 'left', 'left-2', 'right-2']) {
           await bench.driver.snapshotDelete(volume, name);
@@ -122,16 +122,18 @@ export function snapshotChecks(at: () => Bench): void {
     });
 
     it('keeps a linked clone attached to its base across snapshot operations', async () => {
-      const bench = at();
+      const bench = getBench();
       const { snapshot, linkedClone, independentClones } = bench.driver.capabilities;
-      const format = snapshot.find((one) => linkedClone.includes(one) && !independentClones.includes(one));
+      const format = snapshot.find(
+        (candidate) => linkedClone.includes(candidate) && !independentClones.includes(candidate),
+      );
       if (!format) return;
       const base = await bench.driver.makeBase(await bench.allocate(100, format));
       const clone = await bench.driver.linkedClone(base, 101);
       await bench.driver.snapshotCreate(clone, 'one');
       await bench.driver.snapshotCreate(clone, 'two');
       expect(await bench.driver.info(clone)).toMatchObject({ name: clone, parent: base });
-      await fails('state', bench.driver.remove(base));
+      await expectErrorCode('state', bench.driver.remove(base));
       await bench.driver.snapshotDelete(clone, 'one');
       await bench.driver.snapshotRollback(clone, 'two');
       expect(await bench.driver.info(clone)).toMatchObject({ name: clone, parent: base });
@@ -140,12 +142,12 @@ export function snapshotChecks(at: () => Bench): void {
     });
 
     it('provides layers if and only if it declares layer-based live snapshots', async () => {
-      const { capabilities, layers } = at().driver;
+      const { capabilities, layers } = getBench().driver;
       expect(layers !== undefined).toBe(capabilities.liveSnapshot === 'layers');
     });
 
     it('restores the previous image size on rollback', async () => {
-      const bench = at();
+      const bench = getBench();
       const format = bench.driver.capabilities.snapshot[0];
       if (!format || !bench.driver.capabilities.resize) return;
       const volume = await bench.allocate(100, format);
@@ -156,48 +158,48 @@ export function snapshotChecks(at: () => Bench): void {
     });
 
     it('rejects invalid snapshot names and missing volumes', async () => {
-      const bench = at();
+      const bench = getBench();
       const format = bench.driver.capabilities.snapshot[0];
       if (!format) return;
       const volume = await bench.allocate(100, format);
       for (const bad of ['', '1', '-d', 'a b', 'a/b', 'x'.repeat(41), 'ü']) {
-        await fails('parameter', bench.driver.snapshotCreate(volume, bad));
-        await fails('parameter', bench.driver.snapshotDelete(volume, bad));
+        await expectErrorCode('parameter', bench.driver.snapshotCreate(volume, bad));
+        await expectErrorCode('parameter', bench.driver.snapshotDelete(volume, bad));
       }
       await bench.driver.remove(volume);
-      await fails('not-found', bench.driver.snapshotCreate(volume, 'one'));
-      await fails('not-found', bench.driver.snapshotList(volume));
+      await expectErrorCode('not-found', bench.driver.snapshotCreate(volume, 'one'));
+      await expectErrorCode('not-found', bench.driver.snapshotList(volume));
     });
   });
 
   describe('linked clones', () => {
     it('rejects formats without linked clone support', async () => {
-      const bench = at();
+      const bench = getBench();
       for (const format of bench.driver.capabilities.imageFormats) {
         if (bench.driver.capabilities.linkedClone.includes(format)) continue;
         const volume = await bench.allocate(100, format);
-        await fails('unsupported', bench.driver.makeBase(volume));
-        await fails('unsupported', bench.driver.linkedClone(volume, 101));
+        await expectErrorCode('unsupported', bench.driver.makeBase(volume));
+        await expectErrorCode('unsupported', bench.driver.linkedClone(volume, 101));
         expect((await bench.driver.info(volume)).name).toBe(volume);
       }
     });
 
     it('clones a base image and blocks its removal while clones depend on it', async () => {
-      const bench = at();
-      for (const format of distinct(bench.driver.capabilities.linkedClone)) {
+      const bench = getBench();
+      for (const format of distinctFormats(bench.driver.capabilities.linkedClone)) {
         const volume = await bench.allocate(100, format);
         await bench.subject.poke(volume, 0, 7);
-        await fails('state', bench.driver.linkedClone(volume, 101));
+        await expectErrorCode('state', bench.driver.linkedClone(volume, 101));
         const base = await bench.driver.makeBase(volume);
-        await fails('not-found', bench.driver.info(volume));
+        await expectErrorCode('not-found', bench.driver.info(volume));
         expect(await bench.driver.info(base)).toMatchObject({ name: base, vmid: 100, size: 4 * MiB });
-        await fails('state', bench.driver.makeBase(base));
-        await fails('state', bench.driver.resize(base, 8 * MiB));
+        await expectErrorCode('state', bench.driver.makeBase(base));
+        await expectErrorCode('state', bench.driver.resize(base, 8 * MiB));
 
         const clone = await bench.driver.linkedClone(base, 101);
-        const alone = bench.driver.capabilities.independentClones.includes(format);
+        const isIndependent = bench.driver.capabilities.independentClones.includes(format);
         expect(await bench.driver.info(clone)).toMatchObject({ name: clone, vmid: 101, size: 4 * MiB });
-        expect((await bench.driver.info(clone)).parent).toBe(alone ? undefined : base);
+        expect((await bench.driver.info(clone)).parent).toBe(isIndependent ? undefined : base);
         expect(await bench.driver.list({ vmid: 101 })).toEqual([await bench.driver.info(clone)]);
         expect(await bench.subject.peek(clone, 0)).toBe(7);
         await bench.subject.poke(clone, 0, 8);
@@ -206,23 +208,23 @@ export function snapshotChecks(at: () => Bench): void {
 
         const second = await bench.driver.linkedClone(base, 101);
         expect(diskNumber(second)).toBe(diskNumber(clone) + 1);
-        if (alone) {
+        if (isIndependent) {
           await bench.driver.remove(base);
           expect(await bench.subject.peek(clone, 0)).toBe(8);
           expect(await bench.subject.peek(second, 0)).toBe(7);
         } else {
-          const error = await fails('state', bench.driver.remove(base));
+          const error = await expectErrorCode('state', bench.driver.remove(base));
           expect(error.message).toContain(clone);
         }
         await bench.driver.remove(clone);
         await bench.driver.remove(second);
-        if (!alone) await bench.driver.remove(base);
+        if (!isIndependent) await bench.driver.remove(base);
         expect(await bench.driver.list()).toEqual([]);
       }
     });
 
     it('does not reuse the disk number of a base image', async () => {
-      const bench = at();
+      const bench = getBench();
       const format = bench.driver.capabilities.linkedClone[0];
       if (!format) return;
       await bench.driver.makeBase(await bench.allocate(100, format));
@@ -230,13 +232,13 @@ export function snapshotChecks(at: () => Bench): void {
     });
 
     it('fails if the base image does not exist', async () => {
-      const bench = at();
+      const bench = getBench();
       const format = bench.driver.capabilities.linkedClone[0];
       if (!format) return;
       const base = await bench.driver.makeBase(await bench.allocate(100, format));
       await bench.driver.remove(base);
-      await fails('not-found', bench.driver.linkedClone(base, 101));
-      await fails('not-found', bench.driver.makeBase(base));
+      await expectErrorCode('not-found', bench.driver.linkedClone(base, 101));
+      await expectErrorCode('not-found', bench.driver.makeBase(base));
     });
   });
 }

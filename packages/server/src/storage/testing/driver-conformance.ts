@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { StorageDriver } from '../driver.ts';
-import { Bench, type ConformanceSubject, fails, fileNames, MiB } from './conformance-bench.ts';
+import { Bench, type ConformanceSubject, expectErrorCode, fileNames, MiB } from './conformance-bench.ts';
 import { fileChecks } from './conformance-files.ts';
 import { imageChecks } from './conformance-images.ts';
 import { lunChecks } from './conformance-luns.ts';
@@ -17,7 +17,7 @@ import { snapshotChecks } from './conformance-snapshots.ts';
 
 export { type ConformanceSubject, imageChecks, lunChecks };
 
-type Part = (at: () => Bench) => void;
+type Part = (getBench: () => Bench) => void;
 
 /**
  * Registers the conformance tests for a driver. `parts` defaults to all of them. Pass a subset when testing a
@@ -25,15 +25,15 @@ type Part = (at: () => Bench) => void;
  */
 export function driverConformance(
   name: string,
-  make: () => Promise<ConformanceSubject>,
+  createSubject: () => Promise<ConformanceSubject>,
   parts: readonly Part[] = [stateChecks, imageChecks, snapshotChecks, fileChecks, nameChecks],
 ): void {
   describe(`storage driver ${name}`, () => {
     let bench: Bench;
-    const at = () => bench;
+    const getBench = () => bench;
 
     beforeEach(async () => {
-      bench = new Bench(await make(), await mkdtemp(join(tmpdir(), 'ryokan-conformance-')));
+      bench = new Bench(await createSubject(), await mkdtemp(join(tmpdir(), 'ryokan-conformance-')));
       await bench.driver.activate();
     });
     afterEach(async () => {
@@ -41,14 +41,14 @@ export function driverConformance(
       await rm(bench.folder, { recursive: true });
     });
 
-    for (const part of parts) part(at);
+    for (const part of parts) part(getBench);
   });
 }
 
-function stateChecks(at: () => Bench): void {
+function stateChecks(getBench: () => Bench): void {
   describe('activation and status', () => {
     it('keeps its volumes across repeated activation and deactivation', async () => {
-      const bench = at();
+      const bench = getBench();
       const volume = await bench.allocate(100);
       await bench.driver.activate();
       await bench.driver.deactivate();
@@ -58,7 +58,7 @@ function stateChecks(at: () => Bench): void {
     });
 
     it('reports total, used and available space', async () => {
-      const bench = at();
+      const bench = getBench();
       const { total, used, available, active } = await bench.driver.status();
       expect(active).toBe(true);
       for (const value of [total, used, available]) expect(Number.isSafeInteger(value)).toBe(true);
@@ -67,7 +67,7 @@ function stateChecks(at: () => Bench): void {
     });
 
     it('declares at least one content type and consistent image formats', () => {
-      const bench = at();
+      const bench = getBench();
       const { content, imageFormats, snapshot, linkedClone } = bench.driver.capabilities;
       expect(content.length).toBeGreaterThan(0);
       if (content.includes('images')) expect(imageFormats.length).toBeGreaterThan(0);
@@ -76,19 +76,20 @@ function stateChecks(at: () => Bench): void {
   });
 }
 
-function nameChecks(at: () => Bench): void {
+function nameChecks(getBench: () => Bench): void {
   describe('volume names', () => {
     it('reports a missing volume as not found on info, remove and resize', async () => {
-      const bench = at();
+      const bench = getBench();
       const volume = await bench.allocate(100);
       await bench.driver.remove(volume);
-      await fails('not-found', bench.driver.info(volume));
-      await fails('not-found', bench.driver.remove(volume));
-      if (bench.driver.capabilities.resize) await fails('not-found', bench.driver.resize(volume, 8 * MiB));
+      await expectErrorCode('not-found', bench.driver.info(volume));
+      await expectErrorCode('not-found', bench.driver.remove(volume));
+      if (bench.driver.capabilities.resize)
+        await expectErrorCode('not-found', bench.driver.resize(volume, 8 * MiB));
     });
 
     it('rejects malformed volume names', async () => {
-      const bench = at();
+      const bench = getBench();
       for (const bad of [
         '',
         '..',
@@ -99,27 +100,27 @@ function nameChecks(at: () => Bench): void {
         'iso/x\0.iso',
         'a'.repeat(5000),
       ]) {
-        await fails('parameter', bench.driver.info(bad));
-        await fails('parameter', bench.driver.remove(bad));
+        await expectErrorCode('parameter', bench.driver.info(bad));
+        await expectErrorCode('parameter', bench.driver.remove(bad));
         expect(() => bench.driver.path(bad)).toThrow(RyokanError);
         expect(() => bench.driver.blockSource(bad)).toThrow(RyokanError);
       }
     });
 
     it('resolves a volume to a local path if the driver declares localPath', async () => {
-      const bench = at();
+      const bench = getBench();
       const volume = await bench.allocate(100);
       if (bench.driver.capabilities.localPath) {
         expect(bench.driver.path(volume).startsWith('/')).toBe(true);
         await bench.driver.prepare?.(volume);
         const stats = await stat(bench.driver.path(volume));
-        expect(stats.isFile() ? stats.size : bench.first()).not.toBe(0);
+        expect(stats.isFile() ? stats.size : bench.defaultFormat()).not.toBe(0);
         expect(['file', 'host_device']).toContain(bench.driver.blockSource(volume).driver);
-      } else await fails('unsupported', async () => bench.driver.path(volume));
+      } else await expectErrorCode('unsupported', async () => bench.driver.path(volume));
     });
 
     it('makes new volumes visible to other processes', async () => {
-      const bench = at();
+      const bench = getBench();
       const volume = await bench.allocate(100);
       expect((await bench.subject.other.info(volume)).name).toBe(volume);
       expect(await bench.subject.other.list()).toHaveLength(1);
@@ -127,7 +128,7 @@ function nameChecks(at: () => Bench): void {
   });
 
   it('filters the volume list by content type and owner', async () => {
-    const bench = at();
+    const bench = getBench();
     const images = [await bench.allocate(100), await bench.allocate(101)];
     const files = [];
     for (const content of bench.contents()) files.push(await bench.adopt(content));

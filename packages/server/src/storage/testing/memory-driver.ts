@@ -33,12 +33,12 @@ import type {
   VolumeInfo,
 } from '../driver.ts';
 import {
-  demandImageName,
-  demandSnapshotName,
+  assertImageName,
+  assertSnapshotName,
+  canFitDisk,
   freeDiskNumber,
   imageSize,
   noSpace,
-  takesDisk,
 } from '../images/image-names.ts';
 
 /** 4 KiB blocks by block number. Missing blocks read as zeros. */
@@ -149,10 +149,10 @@ export class MemoryDriver implements StorageDriver {
   }
 
   async allocate(request: AllocateRequest): Promise<string> {
-    const format = this.demandImageFormat(request.format);
-    if (request.name !== undefined) demandImageName(request.name, request.vmid, `.${format}`);
+    const format = this.requireImageFormat(request.format);
+    if (request.name !== undefined) assertImageName(request.name, request.vmid, `.${format}`);
     const size = imageSize(request.size);
-    await this.demandRoom('the disk', size);
+    await this.assertFreeSpace('the disk', size);
     return this.addImage(request.vmid, format, size, request.name);
   }
 
@@ -186,13 +186,13 @@ export class MemoryDriver implements StorageDriver {
     const { volume } = this.writable(name);
     const wanted = imageSize(size);
     if (wanted < volume.size) throw new RyokanError('parameter', 'shrinking a disk is not supported');
-    await this.demandRoom('the larger disk', wanted, volume.blocks.size * blockSize);
+    await this.assertFreeSpace('the larger disk', wanted, volume.blocks.size * blockSize);
     volume.size = wanted;
   }
 
-  private async demandRoom(what: string, size: number, present = 0): Promise<void> {
+  private async assertFreeSpace(what: string, size: number, present = 0): Promise<void> {
     const status = await this.status();
-    if (takesDisk(status, this.capabilities.thin, size, present)) return;
+    if (canFitDisk(status, this.capabilities.thin, size, present)) return;
     throw noSpace(what, this.storage, size, status.available);
   }
 
@@ -219,7 +219,7 @@ export class MemoryDriver implements StorageDriver {
 
   async snapshotList(name: string): Promise<string[]> {
     const { volume } = this.image(name);
-    this.demandSnapshots(volume);
+    this.assertSnapshotsSupported(volume);
     return [...volume.snapshots.keys()];
   }
 
@@ -230,7 +230,7 @@ export class MemoryDriver implements StorageDriver {
 
   async makeBase(name: string): Promise<string> {
     const { volume, image } = this.writable(name);
-    this.demandClones(volume.format);
+    this.assertClonesSupported(volume.format);
     const base: ImageName = { ...image, file: image.file.replace(/^vm-/, 'base-'), isBase: true };
     if (this.backend.volumes.has(formatImageName(base))) throw exists(formatImageName(base));
     this.backend.volumes.delete(keyOf(volume.name));
@@ -240,7 +240,7 @@ export class MemoryDriver implements StorageDriver {
 
   async linkedClone(base: string, vmid: number, options: LinkedCloneOptions = {}): Promise<string> {
     const { volume, image } = this.image(base);
-    this.demandClones(volume.format);
+    this.assertClonesSupported(volume.format);
     if (options.snapshot !== undefined) return this.cloneOfSnapshot(base, vmid, options.snapshot, options);
     if (!image.isBase) {
       throw new RyokanError('state', `'${base}' is no base image; make the guest a template first`);
@@ -251,7 +251,7 @@ export class MemoryDriver implements StorageDriver {
   async rename(name: string, vmid: number, options: RenameOptions = {}): Promise<string> {
     const { volume } = this.writable(name);
     const { format } = volume.name as ImageName;
-    if (options.name !== undefined) demandImageName(options.name, vmid, `.${format}`);
+    if (options.name !== undefined) assertImageName(options.name, vmid, `.${format}`);
     const added = this.addImage(vmid, format, volume.size, options.name, volume.parent);
     const { name: own } = this.find(added);
     this.backend.volumes.set(keyOf(own), { ...volume, name: own });
@@ -378,23 +378,23 @@ export class MemoryDriver implements StorageDriver {
 
   private snapshotted(name: string, snapshot: string): MemoryVolume {
     const { volume } = this.writable(name);
-    this.demandSnapshots(volume);
-    demandSnapshotName(snapshot);
+    this.assertSnapshotsSupported(volume);
+    assertSnapshotName(snapshot);
     return volume;
   }
 
-  private demandSnapshots(volume: MemoryVolume): void {
+  private assertSnapshotsSupported(volume: MemoryVolume): void {
     if (!this.capabilities.snapshot.includes(volume.format)) {
       throw this.unsupported(`snapshots of '${volume.format}' images`);
     }
   }
 
-  private demandClones(format: VolumeFormat): void {
+  private assertClonesSupported(format: VolumeFormat): void {
     if (!this.capabilities.linkedClone.includes(format))
       throw this.unsupported(`clones of '${format}' images`);
   }
 
-  private demandImageFormat(format: VolumeFormat): ImageFormat {
+  private requireImageFormat(format: VolumeFormat): ImageFormat {
     if (!this.capabilities.imageFormats.includes(format)) throw this.unsupported(`'${format}' images`);
     return format as ImageFormat;
   }

@@ -47,7 +47,7 @@ export async function snapshotSubvolume(
 }
 
 /** Marks a subvolume as read-only. It must not be in use. */
-export async function sealSubvolume(path: string): Promise<void> {
+export async function setSubvolumeReadOnly(path: string): Promise<void> {
   await btrfs(['property', 'set', '-ts', path, 'ro', 'true']);
 }
 
@@ -60,9 +60,9 @@ export async function deleteSubvolume(path: string): Promise<void> {
   try {
     await btrfs(['subvolume', 'delete', '--', path]);
   } catch (error) {
-    const inner = await subvolumesBelow(path);
+    const inner = await nestedSubvolumes(path);
     if (inner.length === 0) throw error;
-    for (const one of inner) await deleteSubvolume(one);
+    for (const child of inner) await deleteSubvolume(child);
     await btrfs(['subvolume', 'delete', '--', path]);
   }
   await btrfs(['qgroup', 'destroy', `0/${id}`, dirname(path)]).catch(() => {});
@@ -110,11 +110,11 @@ export async function usageOf(path: string): Promise<SubvolumeUsage | undefined>
 /**
  * Returns the usage of all subvolumes under `folder` by absolute path, or undefined if quotas are disabled.
  */
-export async function usagesBelow(folder: string): Promise<Map<string, SubvolumeUsage> | undefined> {
+export async function listSubvolumeUsage(folder: string): Promise<Map<string, SubvolumeUsage> | undefined> {
   const groups = await quotaGroups(folder, []);
   if (!groups) return undefined;
-  const toNode = await pathsOfNode(folder);
-  return new Map(groups.map(({ path, usage }) => [toNode(path), usage]));
+  const toHostPath = await hostPathResolver(folder);
+  return new Map(groups.map(({ path, usage }) => [toHostPath(path), usage]));
 }
 
 /**
@@ -122,7 +122,7 @@ export async function usagesBelow(folder: string): Promise<Map<string, Subvolume
  * so this uses mv(1), which passes RENAME_NOREPLACE. The outcome is checked with lstat because mv reports a
  * skipped move in its exit code only since coreutils 9.2.
  */
-export async function renameNew(from: string, to: string): Promise<boolean> {
+export async function renameNoReplace(from: string, to: string): Promise<boolean> {
   await run('mv', ['--no-clobber', '--no-target-directory', '--', from, to], { okCodes: [0, 1] });
   return (await lstat(from).catch(() => undefined)) === undefined;
 }
@@ -140,12 +140,12 @@ export async function replaceSubvolume(path: string, fresh: string, old: string)
 }
 
 /** Returns the absolute paths of the subvolumes nested directly in `path`. */
-async function subvolumesBelow(path: string): Promise<string[]> {
+async function nestedSubvolumes(path: string): Promise<string[]> {
   const { stdout } = await btrfs(['subvolume', 'list', '-o', path]);
   const paths = stdout.split('\n').flatMap((line) => / path (.+)$/.exec(line)?.[1] ?? []);
   if (paths.length === 0) return [];
-  const toNode = await pathsOfNode(path);
-  return paths.map(toNode);
+  const toHostPath = await hostPathResolver(path);
+  return paths.map(toHostPath);
 }
 
 /**
@@ -159,7 +159,7 @@ async function quotaGroups(
   const result = await run('btrfs', ['qgroup', 'show', '-r', '--raw', ...options, path], { okCodes: [0, 1] });
   if (result.code !== 0) {
     if (/quotas? not enabled/i.test(result.stderr)) return undefined;
-    throw explained(new ExecError('btrfs', result.code, result.stderr, 'could not read quota groups'));
+    throw translateError(new ExecError('btrfs', result.code, result.stderr, 'could not read quota groups'));
   }
   return result.stdout.split('\n').flatMap((line) => {
     const [, used, limit, where] = /^0\/\d+\s+(\d+)\s+\d+\s+(\d+|none)\s*(.*?)\s*$/.exec(line) ?? [];
@@ -172,10 +172,12 @@ async function quotaGroups(
  * Returns a function that converts paths printed by btrfs to absolute paths on the node. btrfs prints paths
  * relative to the file system root, but a mount may expose only a subtree.
  */
-async function pathsOfNode(below: string): Promise<(path: string) => string> {
+async function hostPathResolver(below: string): Promise<(path: string) => string> {
   const real = await realpath(below);
   const mounts = (await readMounts()).filter(({ point }) => !relative(point, real).startsWith('..'));
-  const { root, point } = mounts.reduce((best, one) => (one.point.length >= best.point.length ? one : best));
+  const { root, point } = mounts.reduce((best, mount) =>
+    mount.point.length >= best.point.length ? mount : best,
+  );
   return (path) => join(point, relative(root, join('/', path)));
 }
 
@@ -183,11 +185,11 @@ async function btrfs(args: readonly string[]): Promise<RunResult> {
   try {
     return await run('btrfs', args);
   } catch (error) {
-    throw error instanceof ExecError ? explained(error) : error;
+    throw error instanceof ExecError ? translateError(error) : error;
   }
 }
 
-function explained(error: ExecError): unknown {
+function translateError(error: ExecError): unknown {
   if (error.code === -1) {
     return new RyokanError(
       'state',

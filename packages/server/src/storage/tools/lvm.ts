@@ -3,7 +3,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { ExecError } from '../../host/process/exec.ts';
 import { runTool, type Tool } from '../../host/process/tools.ts';
-import { forgetLooks, lookUp } from '../../util/operation-cache.ts';
+import { cachedInOperation, clearOperationCache } from '../../util/operation-cache.ts';
 
 /**
  * LVM configuration overrides. The filter skips guest disk devices, whose volume groups do not belong to the
@@ -19,17 +19,17 @@ export async function lvm(command: Tool, args: readonly string[], timeout = 120_
   const isReport = /^(?:lv|vg|pv)s$/.test(command);
   // Run changes in their own process group. Killing one midway could leave devices suspended, and any access
   // to them would then block forever.
-  const options = { timeout, ownGroup: !isReport };
+  const options = { timeout, ownProcessGroup: !isReport };
   const work = async () => (await runTool(command, ['--config', configuration, ...args], options)).stdout;
   try {
-    if (isReport) return await lookUp([command, ...args].join(' '), work);
-    return await work().finally(forgetLooks);
+    if (isReport) return await cachedInOperation([command, ...args].join(' '), work);
+    return await work().finally(clearOperationCache);
   } catch (error) {
-    throw error instanceof ExecError ? explained(error) : error;
+    throw error instanceof ExecError ? translateError(error) : error;
   }
 }
 
-function explained(error: ExecError): unknown {
+function translateError(error: ExecError): unknown {
   const { stderr } = error;
   const group = /Volume group "([^"]+)" not found/.exec(stderr)?.[1];
   if (group !== undefined) {

@@ -3,8 +3,8 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { ExecError } from '../../host/process/exec.ts';
 import { runTool } from '../../host/process/tools.ts';
-import { forgetLooks, lookUp } from '../../util/operation-cache.ts';
-import { patience } from '../../util/timeout-factor.ts';
+import { cachedInOperation, clearOperationCache } from '../../util/operation-cache.ts';
+import { storageTimeoutFactor } from '../../util/timeout-factor.ts';
 
 /** Runs `zfs` or `zpool`. Rejects with RyokanError for errors that the user can fix. */
 export async function zfs(
@@ -14,14 +14,14 @@ export async function zfs(
 ): Promise<string> {
   const work = async () => (await runTool(program, args, { timeout })).stdout;
   try {
-    if (args[0] === 'list') return await lookUp([program, ...args].join(' '), work);
-    return await work().finally(forgetLooks);
+    if (args[0] === 'list') return await cachedInOperation([program, ...args].join(' '), work);
+    return await work().finally(clearOperationCache);
   } catch (error) {
-    throw error instanceof ExecError ? explained(error) : error;
+    throw error instanceof ExecError ? translateError(error) : error;
   }
 }
 
-function explained(error: ExecError): unknown {
+function translateError(error: ExecError): unknown {
   const { stderr } = error;
   const missing = /cannot open '([^']+)': (?:dataset does not exist|no such pool)/.exec(stderr)?.[1];
   if (missing !== undefined) {
@@ -57,7 +57,11 @@ export async function zfsRows<Field extends string>(
   fields: readonly Field[],
   args: readonly string[] = [],
 ): Promise<Readonly<Record<Field, string>>[]> {
-  const text = await zfs(program, ['list', '-H', '-p', '-o', fields.join(','), ...args], 20_000 * patience);
+  const text = await zfs(
+    program,
+    ['list', '-H', '-p', '-o', fields.join(','), ...args],
+    20_000 * storageTimeoutFactor,
+  );
   return text
     .split('\n')
     .filter((line) => line !== '')

@@ -50,7 +50,7 @@ export function startHash(expected: ExpectedChecksum): Hash {
 }
 
 /** Throws a 'failed' error that shows both checksums if they differ. */
-export function demandDigest(expected: ExpectedChecksum, actual: string): void {
+export function assertDigestMatches(expected: ExpectedChecksum, actual: string): void {
   if (actual === expected.digest) return;
   throw new RyokanError(
     'failed',
@@ -68,7 +68,7 @@ export interface ChecksumOptions {
 }
 
 /** Hashes the whole file and throws a 'failed' error if the checksum does not match. */
-export async function demandChecksum(
+export async function assertFileChecksum(
   path: string,
   expected: ExpectedChecksum,
   { signal, onProgress }: ChecksumOptions = {},
@@ -82,5 +82,5 @@ export async function demandChecksum(
     done += chunk.length;
     onProgress?.(size === 0 ? 1 : done / size);
   }
-  demandDigest(expected, hash.digest('hex'));
+  assertDigestMatches(expected, hash.digest('hex'));
 }

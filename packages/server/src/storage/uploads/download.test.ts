@@ -55,8 +55,8 @@ describe('download', () => {
     ['/mute.iso', /does not respond/],
   ])('fails with a descriptive error for %s', async (path, text) => {
     // Use a short timeout only for the timeout cases, because the others can be slow on a busy machine.
-    const silence = /^\/(silent|mute)/.test(path) ? 200 : 10_000;
-    await expect(fetchTo(path, { silence })).rejects.toThrow(text);
+    const idleTimeoutMs = /^\/(silent|mute)/.test(path) ? 200 : 10_000;
+    await expect(fetchTo(path, { idleTimeoutMs })).rejects.toThrow(text);
   });
 
   it('rejects unsupported protocols, invalid URLs and unreachable servers', async () => {
@@ -84,7 +84,7 @@ describe('download', () => {
   it('omits URL passwords from error messages', async () => {
     const url = `${base.replace('//', '//me:secret@')}/missing`;
     const error = await download(url, { target: join(folder, 'file'), maxBytes: 1 }).catch(
-      (one: unknown) => one,
+      (reason: unknown) => reason,
     );
     expect(String(error)).toMatch(/404/);
     expect(String(error)).not.toMatch(/secret/);
@@ -128,7 +128,7 @@ describe('queryUrl', () => {
 });
 
 describe('unpack', () => {
-  const packed = async (compression: 'gz' | 'bz2' | 'zst', data: Buffer) => {
+  const createCompressed = async (compression: 'gz' | 'bz2' | 'zst', data: Buffer) => {
     const source = join(folder, `file.${compression}`);
     await writeFile(join(folder, 'plain'), data);
     const tool = { gz: 'gzip', bz2: 'bzip2', zst: 'zstd' }[compression];
@@ -141,7 +141,7 @@ describe('unpack', () => {
   it.each(['gz', 'bz2', 'zst'] as const)(
     'decompresses %s and enforces the size limit',
     async (compression) => {
-      const source = await packed(compression, file);
+      const source = await createCompressed(compression, file);
       const target = join(folder, 'file');
       await unpack(compression, source, target, { maxBytes: file.length });
       expect((await readFile(target)).equals(file)).toBe(true);

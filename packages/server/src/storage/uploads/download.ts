@@ -11,9 +11,9 @@ import { pipeline } from 'node:stream/promises';
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { errorCode } from '../../host/files.ts';
-import { type Reach, reachOptions } from '../../host/net/egress-policy.ts';
+import { type EgressPolicy, egressConnectOptions } from '../../host/net/egress-policy.ts';
 import { readableSize } from '../images/image-names.ts';
-import { diskFull } from './staging.ts';
+import { asDiskFullError } from './staging.ts';
 
 export interface FetchOptions {
   /** Defaults to true. */
@@ -23,9 +23,9 @@ export interface FetchOptions {
    * Restricts the addresses that may be contacted, including redirect targets. By default, any address is
    * allowed.
    */
-  readonly reach?: Reach;
+  readonly reach?: EgressPolicy;
   /** Idle timeout in ms. Defaults to one minute. */
-  readonly silence?: number;
+  readonly idleTimeoutMs?: number;
 }
 
 export interface DownloadOptions extends FetchOptions {
@@ -48,7 +48,7 @@ export interface UrlMetadata {
   readonly mimetype?: string;
 }
 
-const mostRedirects = 10;
+const maxRedirects = 10;
 
 /**
  * Downloads a URL to a new file and returns its size in bytes. Rejects with 'failed' on network or server
@@ -58,14 +58,14 @@ export async function download(url: string, options: DownloadOptions): Promise<n
   const { response, url: reached } = await openUrl(url, 'GET', options);
   const size = contentLength(response);
   try {
-    if (size !== undefined && size > options.maxBytes) throw tooMuch(size, options.maxBytes);
+    if (size !== undefined && size > options.maxBytes) throw tooLargeError(size, options.maxBytes);
     options.onStart?.(withoutPassword(reached), size);
     const file = await open(options.target, 'wx', 0o600);
     const meter = new Meter(size, options);
     await pipeline(response, meter, file.createWriteStream({ flush: true }), signalOf(options));
     return meter.done;
   } catch (error) {
-    throw explain(url, error, options);
+    throw toDownloadError(url, error, options);
   } finally {
     response.destroy();
   }
@@ -76,13 +76,13 @@ export async function download(url: string, options: DownloadOptions): Promise<n
  * `download`.
  */
 export async function queryUrl(url: string, options: FetchOptions = {}): Promise<UrlMetadata> {
-  const asked = await openUrl(url, 'HEAD', options).catch(async (error: unknown) => {
+  const opened = await openUrl(url, 'HEAD', options).catch(async (error: unknown) => {
     // Signed URLs are often valid only for GET.
     if (error instanceof BadStatus && [403, 405, 501].includes(error.status))
       return openUrl(url, 'GET', options);
     throw error;
   });
-  const { response, url: reached } = asked;
+  const { response, url: reached } = opened;
   response.destroy();
   const filename = fileNameOf(response.headers['content-disposition'], reached);
   const size = contentLength(response);
@@ -108,7 +108,7 @@ class Meter extends Transform {
   override _transform(chunk: Buffer, _encoding: BufferEncoding, callback: TransformCallback): void {
     this.done += chunk.length;
     if (this.done > this.options.maxBytes) {
-      callback(tooMuch(this.done, this.options.maxBytes));
+      callback(tooLargeError(this.done, this.options.maxBytes));
       return;
     }
     this.options.hash?.update(chunk);
@@ -144,9 +144,9 @@ async function openUrl(
   options: FetchOptions,
 ): Promise<{ response: IncomingMessage; url: URL }> {
   let url = parseUrl(text);
-  for (let hops = 0; hops <= mostRedirects; hops++) {
+  for (let hops = 0; hops <= maxRedirects; hops++) {
     const response = await send(url, method, options).catch((error: unknown) => {
-      throw explain(text, error, options);
+      throw toDownloadError(text, error, options);
     });
     const { statusCode = 0, headers } = response;
     if (statusCode === 200) return { response, url };
@@ -158,7 +158,7 @@ async function openUrl(
   }
   throw new RyokanError(
     'failed',
-    msg('storage.tooManyRedirects')`${withoutPassword(url)} redirects more than ${mostRedirects} times`,
+    msg('storage.tooManyRedirects')`${withoutPassword(url)} redirects more than ${maxRedirects} times`,
   );
 }
 
@@ -179,8 +179,8 @@ function parseUrl(text: string, base?: URL): URL {
 }
 
 async function send(url: URL, method: 'GET' | 'HEAD', options: FetchOptions): Promise<IncomingMessage> {
-  const { verifyCertificates = true, signal, silence = 60_000, reach = 'any' } = options;
-  const reached = reachOptions(url.hostname, reach);
+  const { verifyCertificates = true, signal, idleTimeoutMs: silence = 60_000, reach = 'any' } = options;
+  const reached = egressConnectOptions(url.hostname, reach);
   const request = url.protocol === 'https:' ? requestHttps : requestHttp;
   return new Promise((resolve, reject) => {
     const outgoing = request(url, {
@@ -192,13 +192,13 @@ async function send(url: URL, method: 'GET' | 'HEAD', options: FetchOptions): Pr
       ...(signal ? { signal } : {}),
       headers: { 'user-agent': 'Ryokan', accept: '*/*', 'accept-encoding': 'identity' },
     });
-    let answer: IncomingMessage | undefined;
+    let incoming: IncomingMessage | undefined;
     outgoing.on('timeout', () => {
-      (answer ?? outgoing).destroy(Object.assign(new Error('timeout'), { code: 'ETIMEDOUT' }));
+      (incoming ?? outgoing).destroy(Object.assign(new Error('timeout'), { code: 'ETIMEDOUT' }));
     });
     outgoing.on('error', reject);
     outgoing.on('response', (response) => {
-      answer = response;
+      incoming = response;
       resolve(response);
     });
     outgoing.end();
@@ -215,23 +215,23 @@ const reasons: Readonly<Record<string, Text>> = {
   EAI_AGAIN: unknownHost,
 };
 
-function explain(url: string, error: unknown, { signal }: FetchOptions): unknown {
+function toDownloadError(url: string, error: unknown, { signal }: FetchOptions): unknown {
   if (error instanceof RyokanError || signal?.aborted) return error;
   const code = errorCode(error);
-  const said = messageOf(error) || code;
+  const detail = messageOf(error) || code;
   const reason = /CERT|SELF_SIGNED|UNABLE_TO_(GET|VERIFY)|TLS_/.test(code)
-    ? msg('storage.serverUntrusted')`the certificate of the server could not be verified (${said})`
-    : (reasons[code] ?? said);
+    ? msg('storage.serverUntrusted')`the certificate of the server could not be verified (${detail})`
+    : (reasons[code] ?? detail);
   const text = msg('storage.downloadFailed')`download of ${withoutPassword(url)} failed: ${reason}`;
-  return diskFull(error) ?? new RyokanError('failed', text, { cause: error });
+  return asDiskFullError(error) ?? new RyokanError('failed', text, { cause: error });
 }
 
-function tooMuch(size: number, most: number): RyokanError {
+function tooLargeError(size: number, maxBytes: number): RyokanError {
   return new RyokanError(
     'no-space',
     msg(
       'storage.downloadTooLarge',
-    )`the file has ${readableSize(size)} or more, but only ${readableSize(most)} are free on the storage`,
+    )`the file has ${readableSize(size)} or more, but only ${readableSize(maxBytes)} are free on the storage`,
   );
 }
 

@@ -6,16 +6,16 @@ import type { ParamsOf } from '@ryokan/api/method.ts';
 import type { storageDownload, storageUpload } from '@ryokan/api/methods/storage/storage.ts';
 import { type FileContent, formatVolumeId, uploadFileName } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { Reach } from '../../host/net/egress-policy.ts';
+import type { EgressPolicy } from '../../host/net/egress-policy.ts';
 import type { DataPaths } from '../../host/paths.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { noSpace, readableSize } from '../images/image-names.ts';
 import { isoProblem } from '../images/iso-image.ts';
-import { demandImportable } from '../import/importable.ts';
+import { assertImportable } from '../import/importable.ts';
 import type { StorageManager, Volume } from '../manager.ts';
-import { demandChecksum, demandDigest, expectedChecksum, startHash } from './checksum.ts';
+import { assertDigestMatches, assertFileChecksum, expectedChecksum, startHash } from './checksum.ts';
 import { download, withoutPassword } from './download.ts';
-import { stagingPath, takeFile } from './staging.ts';
+import { moveIntoStaging, stagingPath } from './staging.ts';
 import { stagedFileUndo } from './undos.ts';
 import { unpack } from './unpack.ts';
 
@@ -60,14 +60,14 @@ export async function checkDownload({ storage }: IncomingServices, params: Downl
 }
 
 async function checkTarget(storage: StorageManager, params: UploadParams | DownloadParams): Promise<void> {
-  storage.demandContent(params.storage, params.content);
+  storage.assertContentAllowed(params.storage, params.content);
   const file = uploadFileName(params.content, params.filename);
   expectedChecksum(params);
-  await demandUntaken(storage, formatVolumeId(params.storage, `${params.content}/${file}`));
+  await assertVolumeAbsent(storage, formatVolumeId(params.storage, `${params.content}/${file}`));
 }
 
 /** Throws 'exists' if the volume already exists. */
-export async function demandUntaken(storage: StorageManager, volid: string): Promise<void> {
+export async function assertVolumeAbsent(storage: StorageManager, volid: string): Promise<void> {
   if (await volumeIfPresent(storage, volid)) {
     throw new RyokanError(
       'exists',
@@ -98,7 +98,7 @@ export async function receiveUpload(
   const staged = await newStagingPath(storage, paths, params);
   task.undo(stagedFileUndo, { path: staged });
   try {
-    await takeFile(received, staged, {
+    await moveIntoStaging(received, staged, {
       signal: task.signal,
       onProgress: (fraction) => task.progress(fraction * 0.4, msg('task.copying')`copying`),
     });
@@ -107,13 +107,13 @@ export async function receiveUpload(
     const expected = expectedChecksum(params);
     if (expected) {
       task.log(msg('upload.comparing')`verifying the ${expected.algorithm} checksum`);
-      await demandChecksum(staged, expected, {
+      await assertFileChecksum(staged, expected, {
         signal: task.signal,
         onProgress: (fraction) => task.progress(0.4 + fraction * 0.5, msg('task.checksum')`checksum`),
       });
       task.log(msg('upload.checksumMatches')`the checksum matches`);
     }
-    await takeIn(storage, params, staged, task);
+    await finalizeIncomingFile(storage, params, staged, task);
   } finally {
     await rm(staged, { force: true });
     await rm(received, { force: true });
@@ -124,7 +124,7 @@ export async function receiveUpload(
 export async function fetchUrl(
   { storage, paths }: IncomingServices,
   params: DownloadParams,
-  reach: Reach,
+  reach: EgressPolicy,
   task: TaskContext,
 ): Promise<void> {
   const driver = await storage.driver(params.storage);
@@ -144,27 +144,28 @@ export async function fetchUrl(
       reach,
       verifyCertificates: params['verify-certificates'] ?? true,
       ...(hash ? { hash } : {}),
-      onStart: (reached, total) => logStart(task, url, reached, total),
+      onStart: (finalUrl, total) => logStart(task, url, finalUrl, total),
       onProgress: (done, total) => task.progress(total ? (done / total) * 0.9 : 0, readableSize(done)),
     });
     task.log(msg('upload.receivedSize')`received ${readableSize(size)}`);
     if (expected && hash) {
-      demandDigest(expected, hash.digest('hex'));
+      assertDigestMatches(expected, hash.digest('hex'));
       task.log(msg('upload.checksumOfKindMatches')`the ${expected.algorithm} checksum matches`);
     }
     if (compression) {
       task.log(msg('upload.decompressing')`decompressing (${compression})`);
       await unpack(compression, fetched, unpacked, { maxBytes: available - size, signal: task.signal });
     }
-    await takeIn(storage, params, unpacked, task);
+    await finalizeIncomingFile(storage, params, unpacked, task);
   } finally {
     await rm(fetched, { force: true });
     await rm(unpacked, { force: true });
   }
 }
 
-function logStart(task: TaskContext, asked: string, reached: string, size: number | undefined): void {
-  if (reached !== withoutPassword(asked)) task.log(msg('upload.redirected')`redirected to ${reached}`);
+function logStart(task: TaskContext, requestedUrl: string, finalUrl: string, size: number | undefined): void {
+  if (finalUrl !== withoutPassword(requestedUrl))
+    task.log(msg('upload.redirected')`redirected to ${finalUrl}`);
   task.log(
     size === undefined
       ? msg('upload.sizeUnknown')`the server does not report the size of the file`
@@ -176,7 +177,7 @@ function logStart(task: TaskContext, asked: string, reached: string, size: numbe
  * Checks the file type and adds the file to the storage. This is the final step of both uploads and
  * downloads.
  */
-async function takeIn(
+async function finalizeIncomingFile(
   storage: StorageManager,
   params: UploadParams | DownloadParams,
   staged: string,
@@ -187,7 +188,7 @@ async function takeIn(
   if (content === 'import') {
     // Uploaded files are owned by the gateway user, but the inspection sandbox reads files owned by root.
     if (process.getuid?.() === 0) await chown(staged, 0, 0);
-    await demandImportable(file, staged, task);
+    await assertImportable(file, staged, task);
   }
   if (content === 'iso' && /\.iso$/i.test(file)) {
     const problem = await isoProblem(staged);
@@ -216,16 +217,16 @@ export async function newStagingPath(
  * Returns the path of an uploaded file. Throws 'forbidden' unless it is a regular file directly in the spool
  * directory.
  */
-async function spooledFile(paths: DataPaths, given: string): Promise<string> {
+async function spooledFile(paths: DataPaths, requestedPath: string): Promise<string> {
   const refused = new RyokanError(
     'forbidden',
     msg('storage.foreignUpload')`The uploaded file is not in the upload directory of this node.`,
   );
-  const name = basename(given);
-  if (!given.startsWith('/') || !/^[A-Za-z0-9][A-Za-z0-9_.-]*$/.test(name)) throw refused;
+  const name = basename(requestedPath);
+  if (!requestedPath.startsWith('/') || !/^[A-Za-z0-9][A-Za-z0-9_.-]*$/.test(name)) throw refused;
   const [spool, folder] = await Promise.all([
     realpath(paths.spool),
-    realpath(dirname(given)).catch(() => undefined),
+    realpath(dirname(requestedPath)).catch(() => undefined),
   ]);
   if (folder !== spool) throw refused;
   const path = join(spool, name);

@@ -19,7 +19,7 @@ export const stagingPrefix = '.staging-';
  * An incomplete file is considered abandoned after this long without a write. No active transfer pauses that
  * long.
  */
-const staleAfter = 24 * 3600 * 1000;
+const staleAfterMs = 24 * 3600 * 1000;
 
 /** Returns a unique path for an incomplete file in `folder`, with `ending` as its suffix. */
 export function stagingPath(folder: string, ending = ''): string {
@@ -27,17 +27,17 @@ export function stagingPath(folder: string, ending = ''): string {
 }
 
 /** Removes stale incomplete files that a power failure or a killed process left in `folder`. */
-export async function removeStale(folder: string, now = Date.now()): Promise<void> {
+export async function removeStaleStagingFiles(folder: string, now = Date.now()): Promise<void> {
   const names = await readdir(folder).catch(() => []);
   for (const name of names) {
     if (!name.startsWith(stagingPrefix)) continue;
     const path = join(folder, name);
     const stats = await lstat(path).catch(() => undefined);
-    if (stats && now - stats.mtimeMs > staleAfter) await removeWithSubvolumes(path);
+    if (stats && now - stats.mtimeMs > staleAfterMs) await removeWithSubvolumes(path);
   }
 }
 
-export interface TakeOptions {
+export interface StagingMoveOptions {
   readonly signal?: AbortSignal;
   /** Reports progress from 0 to 1. Only called if the file has to be copied. */
   readonly onProgress?: (fraction: number) => void;
@@ -49,7 +49,11 @@ export interface TakeOptions {
  * single link, because in a directory not owned by root the source could be a symlink or a hard link to
  * another file.
  */
-export async function takeFile(source: string, target: string, options: TakeOptions = {}): Promise<boolean> {
+export async function moveIntoStaging(
+  source: string,
+  target: string,
+  options: StagingMoveOptions = {},
+): Promise<boolean> {
   const moved = await moveOrCopy(source, target, options);
   const stats = await lstat(target);
   if (stats.isFile() && stats.nlink === 1) return moved;
@@ -58,7 +62,7 @@ export async function takeFile(source: string, target: string, options: TakeOpti
   throw new RyokanError('forbidden', msg('storage.notRegularFile')`The received file is not a regular file.`);
 }
 
-async function moveOrCopy(source: string, target: string, options: TakeOptions): Promise<boolean> {
+async function moveOrCopy(source: string, target: string, options: StagingMoveOptions): Promise<boolean> {
   try {
     await rename(source, target);
     return true;
@@ -70,12 +74,16 @@ async function moveOrCopy(source: string, target: string, options: TakeOptions):
     return false;
   } catch (error) {
     await rm(target, { force: true });
-    throw diskFull(error) ?? error;
+    throw asDiskFullError(error) ?? error;
   }
 }
 
 /** Copies a regular file to a new path without following symlinks. */
-export async function copyFile(source: string, target: string, options: TakeOptions = {}): Promise<void> {
+export async function copyFile(
+  source: string,
+  target: string,
+  options: StagingMoveOptions = {},
+): Promise<void> {
   const from = await open(source, constants.O_RDONLY | constants.O_NOFOLLOW);
   try {
     const { size } = await from.stat();
@@ -95,7 +103,7 @@ export async function copyFile(source: string, target: string, options: TakeOpti
 }
 
 /** Returns a 'no-space' error if `error` indicates a full disk, otherwise undefined. */
-export function diskFull(error: unknown): RyokanError | undefined {
+export function asDiskFullError(error: unknown): RyokanError | undefined {
   const full = ['ENOSPC', 'EDQUOT', 'EFBIG'].includes(errorCode(error));
   return full
     ? new RyokanError('no-space', msg('storage.full')`there is no space left on the storage`, {

@@ -5,12 +5,12 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import type { UndoRecord } from '../../tasks/node-db.ts';
 import { UndoTable, undoRecords } from '../../tasks/undo.ts';
 import { stagingPath } from './staging.ts';
-import { stagedFileUndo, storageUndos } from './undos.ts';
+import { registerStorageUndos, stagedFileUndo } from './undos.ts';
 
 let folder: string;
 const undos = async (...paths: string[]): Promise<string[]> => {
   const table = new UndoTable();
-  storageUndos(table, join(folder, 'link-to-spool'));
+  registerStorageUndos(table, join(folder, 'link-to-spool'));
   const records: UndoRecord[] = paths.map((path) => ({ name: stagedFileUndo, args: { path } }));
   const lines: string[] = [];
   await table.runAll(undoRecords(records.toReversed()), 'UPID:x', (line) => lines.push(String(line)));

@@ -9,7 +9,7 @@ import { stagingPrefix } from './staging.ts';
 export const stagedFileUndo = 'storage.staged-file';
 
 /** Registers the undo step. `spool` is the directory for received files. */
-export function storageUndos(table: UndoTable, spool: string): void {
+export function registerStorageUndos(table: UndoTable, spool: string): void {
   table.onLocal(stagedFileUndo, async (args) => {
     const path = textArg(args, 'path');
     if (!(await isUnfinished(path, spool))) throw new Error(`${path} is no unfinished file`);
@@ -26,8 +26,8 @@ export function storageUndos(table: UndoTable, spool: string): void {
  */
 async function isUnfinished(path: string, spool: string): Promise<boolean> {
   if (basename(path).startsWith(stagingPrefix)) return true;
-  const [folder, home] = await Promise.all([realpath(dirname(path)), realpath(spool)]);
-  return folder === home;
+  const [folder, spoolPath] = await Promise.all([realpath(dirname(path)), realpath(spool)]);
+  return folder === spoolPath;
 }
 
 /**

@@ -28,7 +28,12 @@ export async function unpack(
   try {
     if (compression === 'gz') {
       const output = (await open(target, 'wx', 0o600)).createWriteStream();
-      const steps = [createReadStream(source), createGunzip(), new Limit(options.maxBytes), output] as const;
+      const steps = [
+        createReadStream(source),
+        createGunzip(),
+        new SizeLimiter(options.maxBytes),
+        output,
+      ] as const;
       await pipeline(...steps, signal ? { signal } : {});
     } else await unpackWithTool(compression, source, target, options);
   } catch (error) {
@@ -43,14 +48,14 @@ export async function unpack(
   }
 }
 
-class Limit extends Transform {
+class SizeLimiter extends Transform {
   private done = 0;
-  constructor(private readonly most: number) {
+  constructor(private readonly maxBytes: number) {
     super();
   }
   override _transform(chunk: Buffer, _encoding: BufferEncoding, callback: TransformCallback): void {
     this.done += chunk.length;
-    if (this.done > this.most) callback(tooMuch(this.most));
+    if (this.done > this.maxBytes) callback(tooLargeError(this.maxBytes));
     else callback(null, chunk);
   }
 }
@@ -75,7 +80,8 @@ async function unpackWithTool(
     await run('prlimit', [`--fsize=${maxBytes}`, '--core=0', tool, ...args], signal ? { signal } : {});
   } catch (error) {
     if (!(error instanceof ExecError)) throw error;
-    if (/ended by SIGXFSZ|file too large/i.test(`${error.message} ${error.stderr}`)) throw tooMuch(maxBytes);
+    if (/ended by SIGXFSZ|file too large/i.test(`${error.message} ${error.stderr}`))
+      throw tooLargeError(maxBytes);
     if (/failed to execute/.test(error.stderr)) {
       throw new RyokanError(
         'unsupported',
@@ -87,10 +93,10 @@ async function unpackWithTool(
   }
 }
 
-const tooMuch = (most: number) =>
+const tooLargeError = (maxBytes: number) =>
   new RyokanError(
     'no-space',
     msg(
       'storage.unpackedTooLarge',
-    )`The unpacked file does not fit into the free space (${readableSize(most)}).`,
+    )`The unpacked file does not fit into the free space (${readableSize(maxBytes)}).`,
   );

@@ -51,7 +51,7 @@ export function Meter({ label, share, detail, warnAt }: MeterProps) {
 }
 
 /** Compact meter for table cells, with the percentage and bar on one line. */
-export function UseCell({ share, label, warnAt }: Omit<MeterProps, 'detail'>) {
+export function UsageCell({ share, label, warnAt }: Omit<MeterProps, 'detail'>) {
   const format = useFormat();
   if (share === undefined) return <span className="ry-subtle">–</span>;
   return (

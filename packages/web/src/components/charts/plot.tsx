@@ -22,7 +22,7 @@ const height = 140;
 const strokes = { light: ['#3f6fb0', '#b4620f'], dark: ['#6f9fdc', '#e0a052'] } as const;
 const fills = { light: '#3f6fb01c', dark: '#6f9fdc24' } as const;
 
-function printer(unit: PlotUnit, format: Format): (value: number) => string {
+function formatterFor(unit: PlotUnit, format: Format): (value: number) => string {
   if (unit === 'percent') return format.percent;
   if (unit === 'bytes') return format.bytes;
   return unit === 'rate' ? format.rate : (value) => format.number(value);
@@ -71,29 +71,29 @@ function Chart(props: PlotProps & { samples: readonly Sample[] }) {
   const box = useRef<HTMLDivElement>(null);
   const plot = useRef<UPlot>(null);
   const { title, unit, series, samples } = props;
-  const keys = series.map((one) => one.key).join();
+  const keys = series.map((entry) => entry.key).join();
   const data = useMemo(() => toColumns(samples, keys.split(',')), [samples, keys]);
   // Index of the sample under the pointer. If undefined, the newest sample is shown.
   const [at, setAt] = useState<number>();
   const latest = (at === undefined ? undefined : samples[at]) ?? samples[samples.length - 1];
-  const print = printer(unit, format);
-  const labels = series.map((one) => one.label).join();
+  const formatValue = formatterFor(unit, format);
+  const labels = series.map((entry) => entry.label).join();
 
   // biome-ignore lint/correctness/useExhaustiveDependencies: only these values require a new plot, and setData below handles data changes
   useEffect(() => {
     const element = box.current;
     if (!element) return;
-    const one = new UPlot(
+    const instance = new UPlot(
       options(element.clientWidth, unit, labels.split(','), format, dark, setAt),
       data,
       element,
     );
-    plot.current = one;
-    const resize = new ResizeObserver(() => one.setSize({ width: element.clientWidth, height }));
+    plot.current = instance;
+    const resize = new ResizeObserver(() => instance.setSize({ width: element.clientWidth, height }));
     resize.observe(element);
     return () => {
       resize.disconnect();
-      one.destroy();
+      instance.destroy();
       plot.current = null;
     };
   }, [unit, labels, dark, language]);
@@ -101,7 +101,10 @@ function Chart(props: PlotProps & { samples: readonly Sample[] }) {
 
   const palette = strokes[dark ? 'dark' : 'light'];
   const summary = series
-    .map((one) => `${one.label} ${latest?.[one.key] === undefined ? '–' : print(latest[one.key] as number)}`)
+    .map(
+      (entry) =>
+        `${entry.label} ${latest?.[entry.key] === undefined ? '–' : formatValue(latest[entry.key] as number)}`,
+    )
     .join(', ');
   return (
     <figure className="ry-plot">
@@ -110,16 +113,16 @@ function Chart(props: PlotProps & { samples: readonly Sample[] }) {
         {at === undefined || latest?.time === undefined ? null : (
           <span className="ry-subtle">{format.dateTime(latest.time)}</span>
         )}
-        {series.map((one, index) => (
-          <span key={one.key} className="ry-plot-legend">
+        {series.map((entry, index) => (
+          <span key={entry.key} className="ry-plot-legend">
             <span
               aria-hidden
               className="ry-plot-swatch"
               style={{ background: palette[index % palette.length] }}
             />
-            {one.label}{' '}
+            {entry.label}{' '}
             <span className="ry-number">
-              {latest?.[one.key] === undefined ? '–' : print(latest[one.key] as number)}
+              {latest?.[entry.key] === undefined ? '–' : formatValue(latest[entry.key] as number)}
             </span>
           </span>
         ))}
@@ -163,7 +166,7 @@ function options(
     ticks: { show: false },
     font: '11px "Inter Variable", sans-serif',
   };
-  const print = printer(unit, format);
+  const formatValue = formatterFor(unit, format);
   return {
     width,
     height,
@@ -192,7 +195,7 @@ function options(
         ...axis,
         size: 66,
         ...(unit === 'bytes' || unit === 'rate' ? { incrs: binarySteps } : {}),
-        values: (_, splits) => splits.map((value) => (value === null ? '' : print(value))),
+        values: (_, splits) => splits.map((value) => (value === null ? '' : formatValue(value))),
       },
     ],
     series: [

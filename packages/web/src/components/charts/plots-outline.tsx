@@ -4,7 +4,7 @@ import { Panel } from '../facts.tsx';
 import { Skeleton } from '../feedback/loading.tsx';
 
 /** Placeholder for charts that are still loading, in their final size. */
-export function PlotsOutline({ titles, actions }: { titles: readonly string[]; actions?: ReactNode }) {
+export function PlotsSkeleton({ titles, actions }: { titles: readonly string[]; actions?: ReactNode }) {
   const t = useT();
   return (
     <Panel title={t('plot.title')} actions={actions}>

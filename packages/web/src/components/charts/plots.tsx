@@ -44,8 +44,8 @@ export default function Plots<P extends TObject, R extends TSchema>({ read, plot
           onChange={(_, value) => setTimeframe(value as Timeframe)}
           className="ry-timeframe"
         >
-          {timeframes.map((one) => (
-            <FormSelectOption key={one} value={one} label={names[one]} />
+          {timeframes.map((option) => (
+            <FormSelectOption key={option} value={option} label={names[option]} />
           ))}
         </FormSelect>
       }

@@ -18,13 +18,16 @@ describe('strokesOf', () => {
     ]);
   });
   it('sends other characters as Unicode keysyms', () => {
-    expect(strokesOf('旅😀').map((one) => one.keysym)).toEqual([0x01000000 + 0x65c5, 0x01000000 + 0x1f600]);
+    expect(strokesOf('旅😀').map((stroke) => stroke.keysym)).toEqual([
+      0x01000000 + 0x65c5,
+      0x01000000 + 0x1f600,
+    ]);
   });
 });
 
 describe('key combinations', () => {
   it('include Ctrl+Alt+F2 with the correct keysyms', () => {
-    const f2 = combinations.find((one) => one.name === 'Ctrl+Alt+F2');
-    expect(f2?.keys.map((one) => one.keysym)).toEqual([0xffe3, 0xffe9, 0xffbf]);
+    const f2 = combinations.find((combination) => combination.name === 'Ctrl+Alt+F2');
+    expect(f2?.keys.map((key) => key.keysym)).toEqual([0xffe3, 0xffe9, 0xffbf]);
   });
 });

@@ -18,7 +18,7 @@ function styleElement(): HTMLElement {
   document.adoptedStyleSheets.push(sheet);
   Object.defineProperty(element, 'textContent', { set: (text: string) => sheet.replaceSync(text) });
   element.remove = () => {
-    document.adoptedStyleSheets = document.adoptedStyleSheets.filter((one) => one !== sheet);
+    document.adoptedStyleSheets = document.adoptedStyleSheets.filter((other) => other !== sheet);
     HTMLElement.prototype.remove.call(element);
   };
   return element;

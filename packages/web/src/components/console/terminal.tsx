@@ -89,12 +89,12 @@ export function Terminal({ open, id, available, off, actions, label, once }: Ter
         },
       });
     };
-    const refused = (error: unknown) => {
+    const onError = (error: unknown) => {
       if (closed) return;
       if (error instanceof ApiError && error.code === 'forbidden') failed(messageOf(error));
       else lost(messageOf(error));
     };
-    const cancel = connectSoon(() => void start().catch(refused));
+    const cancel = connectSoon(() => void start().catch(onError));
     return () => {
       closed = true;
       cancel();

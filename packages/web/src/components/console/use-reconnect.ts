@@ -16,7 +16,7 @@ export interface Attempt {
   retry(): void;
 }
 
-const longestPauseMs = 15_000;
+const maxRetryDelayMs = 15_000;
 
 /**
  * Defers `connect` to the next tick and returns a function that cancels it. React may run an effect twice,
@@ -24,8 +24,8 @@ const longestPauseMs = 15_000;
  * open until it times out.
  */
 export function connectSoon(connect: () => void): () => void {
-  const soon = setTimeout(connect);
-  return () => clearTimeout(soon);
+  const timeout = setTimeout(connect);
+  return () => clearTimeout(timeout);
 }
 
 /** Tracks a console's connection status and schedules reconnects. */
@@ -55,7 +55,7 @@ export function useReconnect(): Attempt {
         setMessage(text);
         setStatus('waiting');
         clearTimeout(timer.current);
-        timer.current = setTimeout(retry, Math.min(longestPauseMs, 500 * 2 ** failures.current++));
+        timer.current = setTimeout(retry, Math.min(maxRetryDelayMs, 500 * 2 ** failures.current++));
       },
       [retry],
     ),

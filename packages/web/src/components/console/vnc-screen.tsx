@@ -81,12 +81,12 @@ export function VncScreen({ node, vmid, running, actions, stopped }: VncScreenPr
         void navigator.clipboard?.writeText(detail.text).catch(() => undefined);
       });
     };
-    const refused = (error: unknown) => {
+    const onError = (error: unknown) => {
       if (closed) return;
       if (error instanceof ApiError && error.code === 'forbidden') failed(messageOf(error));
       else lost(messageOf(error));
     };
-    const cancel = connectSoon(() => void open().catch(refused));
+    const cancel = connectSoon(() => void open().catch(onError));
     return () => {
       closed = true;
       cancel();
@@ -187,15 +187,15 @@ function KeyMenu({
       )}
     >
       <DropdownList>
-        {combinations.map((one) => (
+        {combinations.map((combination) => (
           <DropdownItem
-            key={one.name}
+            key={combination.name}
             onClick={() => {
               setOpen(false);
-              onChoose(one.keys);
+              onChoose(combination.keys);
             }}
           >
-            {one.name}
+            {combination.name}
           </DropdownItem>
         ))}
       </DropdownList>

@@ -3,7 +3,7 @@ import { ErrorNotice } from './error-notice.tsx';
 import { Loading } from './loading.tsx';
 
 /** The subset of a query result that `Loaded` uses. */
-export interface Answer<T> {
+export interface QueryState<T> {
   readonly data: T | undefined;
   readonly error: unknown;
   readonly refetch: () => unknown;
@@ -13,7 +13,7 @@ export interface Answer<T> {
  * Renders `children` once the query has data. Shows a placeholder while loading, or an error with a retry
  * button if the query fails.
  */
-export function Loaded<T>(props: { answer: Answer<T>; children: (data: T) => ReactNode }) {
+export function Loaded<T>(props: { answer: QueryState<T>; children: (data: T) => ReactNode }) {
   const { data, error, refetch } = props.answer;
   if (data !== undefined) return props.children(data);
   if (!error) return <Loading />;

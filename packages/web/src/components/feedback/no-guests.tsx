@@ -1,6 +1,6 @@
 import { Button } from '@patternfly/react-core';
 import { useNavigate } from 'react-router';
-import { may } from '../../api/session.ts';
+import { hasAreaPrivilege } from '../../api/session.ts';
 import { useT } from '../../i18n/index.ts';
 import { Empty } from './empty.tsx';
 
@@ -13,7 +13,7 @@ export function NoGuests({ node }: { node?: string }) {
     <Empty
       title={t('summary.noGuests')}
       action={
-        may('vms', 'VM.Allocate') ? (
+        hasAreaPrivilege('vms', 'VM.Allocate') ? (
           <>
             <Button onClick={() => navigate(`/create/qemu${query}`)}>{t('create.vm')}</Button>
             <Button variant="secondary" onClick={() => navigate(`/create/lxc${query}`)}>

@@ -6,7 +6,7 @@ import { useQueries } from '@tanstack/react-query';
 import { type ReactNode, useState } from 'react';
 import { useNavigate } from 'react-router';
 import { callKey } from '../../api/query.ts';
-import { api, may } from '../../api/session.ts';
+import { api, hasAreaPrivilege } from '../../api/session.ts';
 import { NatBridgeDialog } from '../../forms/nat-bridge-dialog.tsx';
 import { useT } from '../../i18n/index.ts';
 import { localized } from '../../i18n/messages.ts';
@@ -20,7 +20,7 @@ type Warning = ResultOf<typeof nodeWarnings>[number];
  * layout later. Failed requests are not retried, so an unreachable node does not block the page.
  */
 export function WithNodeWarnings({ nodes, children }: { nodes: readonly string[]; children: ReactNode }) {
-  const answers = useQueries({
+  const results = useQueries({
     queries: nodes.map((node) => ({
       queryKey: callKey(nodeWarnings, { node }),
       queryFn: ({ signal }: { signal: AbortSignal }) => api.call(nodeWarnings, { node }, { signal }),
@@ -28,11 +28,11 @@ export function WithNodeWarnings({ nodes, children }: { nodes: readonly string[]
       retry: false,
     })),
   });
-  if (answers.some((one) => one.isPending)) return <Loading />;
+  if (results.some((result) => result.isPending)) return <Loading />;
   return (
     <div className="ry-summary">
       {nodes.flatMap((node, index) =>
-        (answers[index]?.data ?? []).map((warning) => (
+        (results[index]?.data ?? []).map((warning) => (
           <NodeWarning key={`${node}/${warning.id}`} node={node} named={nodes.length > 1} warning={warning} />
         )),
       )}
@@ -48,7 +48,7 @@ function NodeWarning({ node, named, warning }: { node: string; named: boolean; w
   const [offering, setOffering] = useState(false);
   const text = localized(textIn(warning, 'text') ?? '');
   const link =
-    warning.action === nodeNatBridge.id && may('nodes', 'Sys.Modify')
+    warning.action === nodeNatBridge.id && hasAreaPrivilege('nodes', 'Sys.Modify')
       ? { text: t('natBridge.offer'), onClick: () => setOffering(true) }
       : warning.id === 'initial-password'
         ? { text: t('account.changePassword'), onClick: () => void navigate('/account/password') }

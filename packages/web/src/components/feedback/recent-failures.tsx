@@ -11,7 +11,7 @@ import { Panel } from '../facts.tsx';
 import { Time } from '../time.tsx';
 import { WarningText } from './task-state.tsx';
 
-const mostShown = 6;
+const maxShown = 6;
 const dayInSeconds = 86_400;
 
 /** Lists tasks from the last 24 hours that failed or had warnings, with links to their logs. */
@@ -23,7 +23,7 @@ export function RecentFailures({ node }: { node?: string }) {
     ['failed', 'warning'].includes(outcome(task)) &&
     now - task.starttime < dayInSeconds &&
     (node === undefined || task.node === node);
-  const failed = useTasks().filter(isRecent).slice(0, mostShown);
+  const failed = useTasks().filter(isRecent).slice(0, maxShown);
   return (
     <Panel title={t('summary.failures')}>
       {failed.length === 0 ? (

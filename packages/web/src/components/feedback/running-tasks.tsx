@@ -23,21 +23,23 @@ function RunningTask({ task }: { task: Task }) {
   const t = useT();
   const [stopping, setStopping] = useState(false);
   const { node, upid } = task;
-  const what = describeTask(task.type, task.id);
+  const description = describeTask(task.type, task.id);
   const stop = async () => {
     setStopping(true);
-    const asked = await run(t('task.stopFailed'), () => api.call(taskStop, { node, upid }).then(() => true));
-    if (!asked) setStopping(false);
+    const accepted = await run(t('task.stopFailed'), () =>
+      api.call(taskStop, { node, upid }).then(() => true),
+    );
+    if (!accepted) setStopping(false);
   };
   return (
     <span className="ry-inline-list" role="status">
-      {what} <TaskState task={task} />
+      {description} <TaskState task={task} />
       <Button
         variant="link"
         size="sm"
         isInline
         isDisabled={stopping}
-        aria-label={`${t('task.stop')}: ${what}`}
+        aria-label={`${t('task.stop')}: ${description}`}
         onClick={() => void stop()}
       >
         {t('task.stop')}

@@ -9,11 +9,11 @@ import { useFormat } from '../../util/use-format.ts';
 import { Badge } from '../badge.tsx';
 import { Measure } from '../charts/measure.tsx';
 
-type Shown = Pick<Task, 'endtime' | 'status' | 'progress' | 'note' | 'texts'> &
+type TaskStateFields = Pick<Task, 'endtime' | 'status' | 'progress' | 'note' | 'texts'> &
   Partial<Pick<Task, 'upid' | 'node'>>;
 
 /** Shows a task's status badge, followed by its progress or failure reason. */
-export function TaskState({ task }: { task: Shown }) {
+export function TaskState({ task }: { task: TaskStateFields }) {
   const t = useT();
   switch (outcome(task)) {
     case 'running':
@@ -45,7 +45,7 @@ export function TaskState({ task }: { task: Shown }) {
   }
 }
 
-function RunningState({ task }: { task: Shown }) {
+function RunningState({ task }: { task: TaskStateFields }) {
   const t = useT();
   const format = useFormat();
   return (

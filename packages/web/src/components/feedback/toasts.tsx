@@ -24,9 +24,9 @@ export interface Notice {
   readonly body: string;
 }
 
-const mostShown = 4;
-const mostKept = 50;
-const lastingMs: Readonly<Record<Toast['variant'], number>> = {
+const maxToasts = 4;
+const maxNotices = 50;
+const durationMs: Readonly<Record<Toast['variant'], number>> = {
   success: 5_000,
   info: 8_000,
   warning: 15_000,
@@ -59,15 +59,18 @@ export function dismissToast(id: number): void {
 
 export function toast(message: Omit<Toast, 'id'>): void {
   const id = nextId++;
-  set([{ ...message, id }, ...toasts].slice(0, mostShown));
-  setTimeout(() => dismissToast(id), lastingMs[message.variant]);
+  set([{ ...message, id }, ...toasts].slice(0, maxToasts));
+  setTimeout(() => dismissToast(id), durationMs[message.variant]);
 }
 
 /** Shows a toast for a failed user action, with the reason and any advice, and records it as a notice. */
 export function toastError(title: string, error: unknown): void {
   const { text, advice } = describeError(error, translate);
   const body = [text, advice].filter(Boolean).join('\n');
-  notices = [{ id: nextId++, at: Math.floor(Date.now() / 1000), title, body }, ...notices].slice(0, mostKept);
+  notices = [{ id: nextId++, at: Math.floor(Date.now() / 1000), title, body }, ...notices].slice(
+    0,
+    maxNotices,
+  );
   toast({ variant: 'danger', title, body });
 }
 
@@ -81,22 +84,22 @@ export function Toasts() {
   return (
     <section aria-label={t('toast.region')} aria-live="polite">
       <ul className="ry-toasts">
-        {list.map((one) => (
-          <li key={one.id} className="ry-toast">
-            <Dot tone={tones[one.variant]} />
+        {list.map((item) => (
+          <li key={item.id} className="ry-toast">
+            <Dot tone={tones[item.variant]} />
             <div>
-              <p className="ry-toast-title">{one.title}</p>
-              {one.body ? <p className="ry-toast-body">{one.body}</p> : null}
-              {one.link ? (
+              <p className="ry-toast-title">{item.title}</p>
+              {item.body ? <p className="ry-toast-body">{item.body}</p> : null}
+              {item.link ? (
                 <button
                   type="button"
                   className="ry-link"
                   onClick={() => {
-                    dismissToast(one.id);
-                    one.link?.onClick();
+                    dismissToast(item.id);
+                    item.link?.onClick();
                   }}
                 >
-                  {one.link.text}
+                  {item.link.text}
                 </button>
               ) : null}
             </div>
@@ -104,7 +107,7 @@ export function Toasts() {
               type="button"
               className="ry-toast-close"
               aria-label={t('action.close')}
-              onClick={() => dismissToast(one.id)}
+              onClick={() => dismissToast(item.id)}
             >
               ×
             </button>

@@ -6,7 +6,7 @@ import { Button, SearchInput } from '@patternfly/react-core';
 import { useVirtualizer } from '@tanstack/react-virtual';
 import { type ReactNode, useDeferredValue, useMemo, useRef, useState } from 'react';
 import { useT } from '../../i18n/index.ts';
-import { ContextMenu, type MenuEntry, type MenuPlace, RowMenu } from './row-menu.tsx';
+import { ContextMenu, type MenuEntry, type MenuPosition, RowMenu } from './row-menu.tsx';
 
 export interface Column<T> {
   readonly key: string;
@@ -72,12 +72,12 @@ export function compareValues(
 
 const collators = new Map<string, Intl.Collator>();
 function collator(language: string): Intl.Collator {
-  let one = collators.get(language);
-  if (!one) {
-    one = new Intl.Collator(language, { numeric: true, sensitivity: 'base' });
-    collators.set(language, one);
+  let cached = collators.get(language);
+  if (!cached) {
+    cached = new Intl.Collator(language, { numeric: true, sensitivity: 'base' });
+    collators.set(language, cached);
   }
-  return one;
+  return cached;
 }
 
 export function DataTable<T>(props: DataTableProps<T>) {
@@ -90,7 +90,7 @@ export function DataTable<T>(props: DataTableProps<T>) {
 
   const visible = useMemo(() => {
     const words = shownFilter.split(/\s+/).filter(Boolean);
-    const kept =
+    const filtered =
       words.length > 0 && filterBy
         ? rows.filter((row) => {
             const texts = filterBy(row).map((text) => String(text ?? '').toLowerCase());
@@ -98,9 +98,9 @@ export function DataTable<T>(props: DataTableProps<T>) {
           })
         : rows;
     const value = columns.find((column) => column.key === sort?.key)?.sort;
-    if (!value) return kept;
+    if (!value) return filtered;
     const sign = sort?.descending ? -1 : 1;
-    return [...kept].sort((a, b) => sign * compareValues(value(a), value(b)));
+    return [...filtered].sort((a, b) => sign * compareValues(value(a), value(b)));
   }, [rows, columns, filterBy, shownFilter, sort]);
 
   const { selection, rowKey } = props;
@@ -172,7 +172,7 @@ interface BodyProps<T> extends DataTableProps<T> {
 function TableBody<T>(props: BodyProps<T>) {
   const { label, columns, rows, rowKey, sort, onSort, rowClass, selection, menu, chosen, onChoose } = props;
   const t = useT();
-  const [menuAt, setMenuAt] = useState<{ place: MenuPlace; row: T }>();
+  const [menuAt, setMenuAt] = useState<{ place: MenuPosition; row: T }>();
   const scroller = useRef<HTMLDivElement>(null);
   const virtual = useVirtualizer({
     count: rows.length,
@@ -193,7 +193,7 @@ function TableBody<T>(props: BodyProps<T>) {
           {columns.map((column) => (
             <col
               key={column.key}
-              className={breadthClass(column)}
+              className={responsiveClass(column)}
               style={column.width ? { inlineSize: column.width } : undefined}
             />
           ))}
@@ -202,7 +202,7 @@ function TableBody<T>(props: BodyProps<T>) {
         <thead>
           <tr>
             {selection ? (
-              <ChooseAll
+              <SelectAll
                 keys={rows.filter(selection.isSelectable).map(rowKey)}
                 chosen={chosen}
                 onChoose={onChoose}
@@ -301,7 +301,7 @@ function toggled(chosen: ReadonlySet<string>, key: string): ReadonlySet<string> 
 }
 
 /** Checkbox that selects or deselects all rows that match the filter. */
-function ChooseAll(props: {
+function SelectAll(props: {
   keys: readonly string[];
   chosen: ReadonlySet<string>;
   onChoose: (chosen: ReadonlySet<string>) => void;
@@ -327,11 +327,11 @@ function ChooseAll(props: {
   );
 }
 
-const breadthClass = (column: { wide?: boolean; large?: boolean }): string | undefined =>
+const responsiveClass = (column: { wide?: boolean; large?: boolean }): string | undefined =>
   column.large ? 'ry-large' : column.wide ? 'ry-wide' : undefined;
 
 function cellClass(column: { numeric?: boolean; wide?: boolean; large?: boolean }): string | undefined {
-  return [column.numeric ? 'ry-number' : '', breadthClass(column)].filter(Boolean).join(' ') || undefined;
+  return [column.numeric ? 'ry-number' : '', responsiveClass(column)].filter(Boolean).join(' ') || undefined;
 }
 
 function HeadCell<T>(props: {

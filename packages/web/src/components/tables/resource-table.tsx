@@ -6,13 +6,13 @@ import { useNodeNames } from '../../api/hooks.ts';
 import { canOnGuest, useCan } from '../../api/privileges.ts';
 import { condition, type Guest, isGuest, labelOf, pathOf, type Resource, tagsOf } from '../../api/rows.ts';
 import { type Translate, useT } from '../../i18n/index.ts';
-import { ask } from '../../pages/guest/actions/ask.ts';
+import { setGuestDialog } from '../../pages/guest/actions/ask.ts';
 import { guestMenu } from '../../pages/guest/actions/guest-menu.ts';
 import { actionLabels } from '../../pages/guest/actions/guest-run.ts';
 import { useFormat } from '../../util/use-format.ts';
 import { Measure } from '../charts/measure.tsx';
-import { UseCell } from '../charts/meter.tsx';
-import { kindWord, ObjectIcon, StateBadge } from '../object-icon.tsx';
+import { UsageCell } from '../charts/meter.tsx';
+import { ObjectIcon, resourceTypeLabel, StateBadge } from '../object-icon.tsx';
 import { Tags } from '../tags.tsx';
 import { type Column, DataTable, type RowActions, type Selection } from './data-table.tsx';
 import { noTrend, TrendCell } from './trend-cell.tsx';
@@ -23,7 +23,7 @@ const filterBy = (t: Translate) => (row: Resource) => [
   row.node,
   row.ip,
   row.type,
-  kindWord(row, t),
+  resourceTypeLabel(row, t),
   condition(row),
   row.tags,
   row.pool,
@@ -43,7 +43,7 @@ function Usage(props: { row: Resource; of: 'cpu' | 'mem'; share: number | undefi
   return isGuest(row) ? (
     <TrendCell vmid={row.vmid} of={of} share={share} />
   ) : (
-    <UseCell share={share} label={label} />
+    <UsageCell share={share} label={label} />
   );
 }
 
@@ -165,7 +165,7 @@ export function useGuestActions(): { selection: Selection<Resource>; menu: RowAc
             key={action}
             variant="secondary"
             onClick={() => {
-              ask({ action, guests: rows.filter((row): row is Guest => isGuest(row)) });
+              setGuestDialog({ action, guests: rows.filter((row): row is Guest => isGuest(row)) });
               clear();
             }}
           >

@@ -72,19 +72,19 @@ export function RowMenu(props: {
 export function MenuEntries(props: { entries: readonly MenuEntry[]; onChosen: () => void }) {
   return (
     <DropdownList>
-      {props.entries.map((one) => (
-        <Fragment key={one.key}>
-          {one.divided ? <Divider component="li" /> : null}
+      {props.entries.map((entry) => (
+        <Fragment key={entry.key}>
+          {entry.divided ? <Divider component="li" /> : null}
           <DropdownItem
-            isAriaDisabled={one.reason !== undefined}
-            description={one.reason}
-            isDanger={one.danger === true && one.reason === undefined}
+            isAriaDisabled={entry.reason !== undefined}
+            description={entry.reason}
+            isDanger={entry.danger === true && entry.reason === undefined}
             onClick={() => {
               props.onChosen();
-              one.onClick();
+              entry.onClick();
             }}
           >
-            {one.label}
+            {entry.label}
           </DropdownItem>
         </Fragment>
       ))}
@@ -93,7 +93,7 @@ export function MenuEntries(props: { entries: readonly MenuEntry[]; onChosen: ()
 }
 
 /** Position of a context menu, in viewport pixels. */
-export interface MenuPlace {
+export interface MenuPosition {
   readonly x: number;
   readonly y: number;
 }
@@ -101,7 +101,7 @@ export interface MenuPlace {
 /** Shows menu entries at the pointer position, omitting disabled ones. */
 export function ContextMenu(props: {
   label: string;
-  at: MenuPlace;
+  at: MenuPosition;
   entries: readonly MenuEntry[];
   onClose: () => void;
 }) {
@@ -129,7 +129,7 @@ export function ContextMenu(props: {
       document.removeEventListener('keydown', onKey);
     };
   }, [onClose]);
-  const possible = props.entries.filter((one) => one.reason === undefined);
+  const possible = props.entries.filter((entry) => entry.reason === undefined);
   // If all entries are disabled, as for a locked guest, show them with their reasons.
   const shown = possible.length > 0 ? possible : props.entries;
   return createPortal(
@@ -137,16 +137,16 @@ export function ContextMenu(props: {
       <Menu onSelect={onClose} containsFlyout={false}>
         <MenuContent>
           <MenuList aria-label={props.label}>
-            {shown.map((one, index) => (
-              <Fragment key={one.key}>
-                {one.divided && index > 0 ? <Divider component="li" /> : null}
+            {shown.map((entry, index) => (
+              <Fragment key={entry.key}>
+                {entry.divided && index > 0 ? <Divider component="li" /> : null}
                 <MenuItem
-                  isDanger={one.danger === true}
-                  isAriaDisabled={one.reason !== undefined}
-                  description={one.reason}
-                  onClick={one.onClick}
+                  isDanger={entry.danger === true}
+                  isAriaDisabled={entry.reason !== undefined}
+                  description={entry.reason}
+                  onClick={entry.onClick}
                 >
-                  {one.label}
+                  {entry.label}
                 </MenuItem>
               </Fragment>
             ))}

@@ -62,9 +62,9 @@ export function ValueRow(props: {
       className={className.join(' ') || undefined}
       style={props.style}
       onClick={(event) => {
-        const isOwn = (event.target as Element).closest('a, button, input, label, [role=menu]');
+        const isOnControl = (event.target as Element).closest('a, button, input, label, [role=menu]');
         // Selecting text must not open the form.
-        if (onOpen && !isOwn && window.getSelection()?.toString() === '') onOpen();
+        if (onOpen && !isOnControl && window.getSelection()?.toString() === '') onOpen();
       }}
     >
       <th scope="row">{props.name}</th>

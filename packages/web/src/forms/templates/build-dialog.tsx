@@ -2,7 +2,7 @@ import { volumeList } from '@ryokan/api/methods/storage/storage.ts';
 import { templateBuild } from '@ryokan/api/methods/storage/templates.ts';
 import { useState } from 'react';
 import { invalidate } from '../../api/query.ts';
-import { taskDone } from '../../api/run.ts';
+import { waitForTaskSuccess } from '../../api/run.ts';
 import { api } from '../../api/session.ts';
 import { useT } from '../../i18n/index.ts';
 import { SelectField, TextField } from '../fields.tsx';
@@ -20,11 +20,11 @@ export default function BuildDialog({ node, storages, header, onClose, onDone }:
   const [suite, setSuite] = useState('');
   const [storage, setStorage] = useState(storages[0] ?? '');
   const [upid, setUpid] = useState<string>();
-  const build = async () => {
+  const buildTemplate = async () => {
     const release = suite.trim() ? { suite: suite.trim() } : {};
     const task = await api.call(templateBuild, { node, storage, distribution, ...release });
     setUpid(task);
-    await taskDone(task);
+    await waitForTaskSuccess(task);
     const volumes = await api.call(volumeList, { node, storage, content: 'vztmpl' });
     await invalidate(volumeList);
     const newest = [...volumes].sort((a, b) => (b.ctime ?? 0) - (a.ctime ?? 0))[0];
@@ -40,7 +40,7 @@ export default function BuildDialog({ node, storages, header, onClose, onDone }:
       header={header}
       task={upid}
       onClose={onClose}
-      onSubmit={build}
+      onSubmit={buildTemplate}
     >
       <p>{t('templates.buildHelp')}</p>
       <div className="ry-form-grid">
@@ -67,7 +67,7 @@ export default function BuildDialog({ node, storages, header, onClose, onDone }:
             label={t('column.storage')}
             value={storage}
             onChange={setStorage}
-            choices={storages.map((one) => ({ value: one, label: one }))}
+            choices={storages.map((name) => ({ value: name, label: name }))}
           />
         ) : null}
       </div>

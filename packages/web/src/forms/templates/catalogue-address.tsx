@@ -1,6 +1,6 @@
 import { Button, ExpandableSection, Form } from '@patternfly/react-core';
 import { clusterOptionsGet, clusterOptionsSet } from '@ryokan/api/methods/cluster/cluster.ts';
-import { templateCatalogue } from '@ryokan/api/methods/storage/templates.ts';
+import { templateCatalogList } from '@ryokan/api/methods/storage/templates.ts';
 import { useState } from 'react';
 import { invalidate, useCall } from '../../api/query.ts';
 import { api } from '../../api/session.ts';
@@ -40,9 +40,9 @@ function readCatalogue(option: unknown): Address {
     return { url: String(url), keyring: String(keyring) };
   }
   const parts = typeof option === 'string' ? option.split(',') : [];
-  const find = (key: string) => parts.find((one) => one.startsWith(`${key}=`))?.slice(key.length + 1);
+  const find = (key: string) => parts.find((part) => part.startsWith(`${key}=`))?.slice(key.length + 1);
   return {
-    url: find('url') ?? parts.find((one) => /^https?:/.test(one)) ?? '',
+    url: find('url') ?? parts.find((part) => /^https?:/.test(part)) ?? '',
     keyring: find('keyring') ?? '',
   };
 }
@@ -59,7 +59,7 @@ function AddressForm(props: Address) {
     try {
       const catalogue = [`url=${url.trim()}`, ...(keyring.trim() ? [`keyring=${keyring.trim()}`] : [])];
       await api.call(clusterOptionsSet, { 'template-catalogue': catalogue.join(',') });
-      await invalidate(clusterOptionsGet, templateCatalogue);
+      await invalidate(clusterOptionsGet, templateCatalogList);
     } catch (failure) {
       setError(failure);
     }

@@ -1,15 +1,15 @@
 import { Button } from '@patternfly/react-core';
 import { volumeList } from '@ryokan/api/methods/storage/storage.ts';
 import {
-  templateCatalogue,
-  templateCatalogueUpdate,
+  templateCatalogList,
+  templateCatalogUpdate,
   templateDownload,
 } from '@ryokan/api/methods/storage/templates.ts';
 import { type ReactNode, useState } from 'react';
 import { useTasks } from '../../api/hooks.ts';
 import { invalidate, useCall } from '../../api/query.ts';
-import { taskDone } from '../../api/run.ts';
-import { api, may } from '../../api/session.ts';
+import { waitForTaskSuccess } from '../../api/run.ts';
+import { api, hasAreaPrivilege } from '../../api/session.ts';
 import { volumeName } from '../../api/volumes.ts';
 import { Badge } from '../../components/badge.tsx';
 import { Dialog } from '../../components/dialog.tsx';
@@ -40,10 +40,10 @@ export default function CatalogueDialog({ node, storages, header, onClose, onDon
   const [storage, setStorage] = useState(storages[0] ?? '');
   const [failure, setFailure] = useState<{ readonly title: string; readonly error: unknown }>();
   const [updating, setUpdating] = useState(false);
-  const { data, error, isFetching, refetch } = useCall(templateCatalogue, { node }, { staleTime: 60_000 });
+  const { data, error, isFetching, refetch } = useCall(templateCatalogList, { node }, { staleTime: 60_000 });
   const { data: volumes } = useCall(volumeList, { node, storage, content: 'vztmpl' });
   const downloads = useDownloads(node, storage);
-  const present = new Set((volumes ?? []).map((one) => volumeName(one.volid)));
+  const present = new Set((volumes ?? []).map((volume) => volumeName(volume.volid)));
   const use = (template: string) => {
     onDone?.(`${storage}:vztmpl/${template}`);
     onClose();
@@ -61,7 +61,7 @@ export default function CatalogueDialog({ node, storages, header, onClose, onDon
     setFailure(undefined);
     setUpdating(true);
     try {
-      await taskDone(await api.call(templateCatalogueUpdate, { node }));
+      await waitForTaskSuccess(await api.call(templateCatalogUpdate, { node }));
     } catch (cause) {
       setFailure({ title: t('templates.unreachable'), error: cause });
     }
@@ -91,7 +91,7 @@ export default function CatalogueDialog({ node, storages, header, onClose, onDon
           <Button variant="secondary" onClick={onClose}>
             {t('action.close')}
           </Button>
-          {data && data.length > 0 && may('nodes', 'Sys.Modify') ? (
+          {data && data.length > 0 && hasAreaPrivilege('nodes', 'Sys.Modify') ? (
             <Button
               variant="link"
               isLoading={updating}
@@ -119,14 +119,14 @@ export default function CatalogueDialog({ node, storages, header, onClose, onDon
             label={t('templates.into')}
             value={storage}
             onChange={setStorage}
-            choices={storages.map((one) => ({ value: one, label: one }))}
+            choices={storages.map((name) => ({ value: name, label: name }))}
           />
         ) : null}
         {!data && !error ? <Loading /> : null}
         {data && data.length > 0 ? (
-          <CatalogueTable rows={data} stateOf={stateOf} onDownload={(one) => void download(one)} />
+          <CatalogueTable rows={data} stateOf={stateOf} onDownload={(row) => void download(row)} />
         ) : null}
-        {may('dc', 'Sys.Modify') ? <CatalogueAddress wrong={Boolean(error)} /> : null}
+        {hasAreaPrivilege('dc', 'Sys.Modify') ? <CatalogueAddress wrong={Boolean(error)} /> : null}
       </div>
     </Dialog>
   );
@@ -141,12 +141,12 @@ function useDownloads(node: string, storage: string) {
   const [upids, setUpids] = useState<Readonly<Record<string, string>>>({});
   return {
     taskOf: (template: string) =>
-      tasks.find((one) => one.upid === upids[template] && one.endtime === undefined),
+      tasks.find((task) => task.upid === upids[template] && task.endtime === undefined),
     /** Starts a download and resolves when it has finished. */
     start: async (template: string) => {
       const upid = await api.call(templateDownload, { node, storage, template });
       setUpids((before) => ({ ...before, [template]: upid }));
-      await taskDone(upid);
+      await waitForTaskSuccess(upid);
       await invalidate(volumeList);
     },
   };

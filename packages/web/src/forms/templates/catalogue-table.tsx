@@ -1,6 +1,6 @@
 import { Button, FormSelect, FormSelectOption } from '@patternfly/react-core';
 import type { ResultOf } from '@ryokan/api/method.ts';
-import type { templateCatalogue } from '@ryokan/api/methods/storage/templates.ts';
+import type { templateCatalogList } from '@ryokan/api/methods/storage/templates.ts';
 import { textIn } from '@ryokan/api/text.ts';
 import { type ReactNode, useMemo, useState } from 'react';
 import { Facts } from '../../components/facts.tsx';
@@ -8,9 +8,9 @@ import { DataTable } from '../../components/tables/data-table.tsx';
 import { useT } from '../../i18n/index.ts';
 import { localized } from '../../i18n/messages.ts';
 
-export type OfferedTemplate = ResultOf<typeof templateCatalogue>[number];
+export type OfferedTemplate = ResultOf<typeof templateCatalogList>[number];
 
-const about = (one: OfferedTemplate): string => localized(textIn(one, 'headline') ?? '');
+const headlineOf = (template: OfferedTemplate): string => localized(textIn(template, 'headline') ?? '');
 
 /**
  * Table of catalog templates, filterable by section and text. Clicking a name shows the template's details.
@@ -25,20 +25,20 @@ export function CatalogueTable(props: {
   const { rows } = props;
   const [section, setSection] = useState('');
   const [opened, setOpened] = useState<string>();
-  const sections = useMemo(() => [...new Set(rows.map((one) => one.section))].sort(), [rows]);
+  const sections = useMemo(() => [...new Set(rows.map((row) => row.section))].sort(), [rows]);
   const shown = useMemo(
-    () => (section === '' ? rows : rows.filter((one) => one.section === section)),
+    () => (section === '' ? rows : rows.filter((row) => row.section === section)),
     [rows, section],
   );
-  const details = shown.find((one) => one.template === opened);
+  const details = shown.find((row) => row.template === opened);
   return (
     <>
       <DataTable<OfferedTemplate>
         inline
         label={t('templates.title')}
         rows={shown}
-        rowKey={(one) => one.template}
-        filterBy={(one) => [one.template, about(one), one.os, one.section]}
+        rowKey={(row) => row.template}
+        filterBy={(row) => [row.template, headlineOf(row), row.os, row.section]}
         initialSort={{ key: 'name' }}
         empty={null}
         actions={
@@ -50,8 +50,8 @@ export function CatalogueTable(props: {
               onChange={(_, value) => setSection(value)}
             >
               <FormSelectOption value="" label={t('templates.allSections')} />
-              {sections.map((one) => (
-                <FormSelectOption key={one} value={one} label={one} />
+              {sections.map((name) => (
+                <FormSelectOption key={name} value={name} label={name} />
               ))}
             </FormSelect>
           ) : null
@@ -61,15 +61,15 @@ export function CatalogueTable(props: {
             key: 'name',
             title: t('column.name'),
             width: 'min(17rem, 42vw)',
-            sort: (one) => one.package,
-            render: (one) => (
+            sort: (row) => row.package,
+            render: (row) => (
               <button
                 type="button"
                 className="ry-link"
-                aria-expanded={one.template === opened}
-                onClick={() => setOpened(one.template === opened ? undefined : one.template)}
+                aria-expanded={row.template === opened}
+                onClick={() => setOpened(row.template === opened ? undefined : row.template)}
               >
-                {one.package}
+                {row.package}
               </button>
             ),
           },
@@ -78,28 +78,28 @@ export function CatalogueTable(props: {
             title: t('templates.version'),
             width: '8rem',
             wide: true,
-            sort: (one) => one.version,
-            render: (one) => one.version,
+            sort: (row) => row.version,
+            render: (row) => row.version,
           },
           {
             key: 'headline',
             title: t('templates.about'),
             wide: true,
-            sort: about,
-            render: (one) => <span title={about(one)}>{about(one)}</span>,
+            sort: headlineOf,
+            render: (row) => <span title={headlineOf(row)}>{headlineOf(row)}</span>,
           },
           {
             key: 'state',
             title: t('table.actions'),
             width: 'min(12rem, 32vw)',
-            render: (one) =>
-              props.stateOf(one) ?? (
+            render: (row) =>
+              props.stateOf(row) ?? (
                 <Button
                   variant="link"
                   isInline
                   size="sm"
-                  aria-label={t('templates.downloadOf', { template: one.template })}
-                  onClick={() => props.onDownload(one)}
+                  aria-label={t('templates.downloadOf', { template: row.template })}
+                  onClick={() => props.onDownload(row)}
                 >
                   {t('download.start')}
                 </Button>

@@ -3,7 +3,7 @@ import { volumeList } from '@ryokan/api/methods/storage/storage.ts';
 import { ociPull, ociTags } from '@ryokan/api/methods/storage/templates.ts';
 import { useState } from 'react';
 import { invalidate } from '../../api/query.ts';
-import { taskDone } from '../../api/run.ts';
+import { waitForTaskSuccess } from '../../api/run.ts';
 import { api } from '../../api/session.ts';
 import { ErrorNotice } from '../../components/feedback/error-notice.tsx';
 import { useT } from '../../i18n/index.ts';
@@ -22,29 +22,29 @@ export default function OciDialog({ node, storages, header, onClose, onDone }: T
   const [text, setText] = useState('');
   const [chosenTag, setChosenTag] = useState('');
   const [tags, setTags] = useState<readonly string[]>();
-  const [asking, setAsking] = useState(false);
-  const [askError, setAskError] = useState<unknown>();
+  const [fetchingTags, setFetchingTags] = useState(false);
+  const [tagsError, setTagsError] = useState<unknown>();
   const [upid, setUpid] = useState<string>();
   const reference = parseReference(text);
   const { repository } = reference;
   const tag = (chosenTag || reference.tag).trim();
-  const ask = async () => {
-    setAsking(true);
-    setAskError(undefined);
+  const fetchTags = async () => {
+    setFetchingTags(true);
+    setTagsError(undefined);
     try {
       const found = orderedTags(await api.call(ociTags, { node, reference: repository }));
       setTags(found);
       if (tag === '' || !found.includes(tag)) setChosenTag(found[0] ?? '');
     } catch (error) {
-      setAskError(error);
+      setTagsError(error);
     }
-    setAsking(false);
+    setFetchingTags(false);
   };
   const pull = async () => {
     const filename = archiveName({ repository, tag });
     const task = await api.call(ociPull, { node, storage, reference: `${repository}:${tag}`, filename });
     setUpid(task);
-    await taskDone(task);
+    await waitForTaskSuccess(task);
     await invalidate(volumeList);
     onDone?.(`${storage}:vztmpl/${filename}`);
   };
@@ -75,17 +75,17 @@ export default function OciDialog({ node, storages, header, onClose, onDone }: T
           setTags(undefined);
         }}
       />
-      {askError ? <ErrorNotice title={t('oci.tagsFailed')} error={askError} /> : null}
+      {tagsError ? <ErrorNotice title={t('oci.tagsFailed')} error={tagsError} /> : null}
       <div className="ry-inline-action">
         {/* Enter first fetches the tags. Once they are loaded, Enter pulls the image. */}
         <Button
           type={tags ? 'button' : 'submit'}
           variant="secondary"
-          isDisabled={repository === '' || asking}
-          isLoading={asking}
+          isDisabled={repository === '' || fetchingTags}
+          isLoading={fetchingTags}
           onClick={(event) => {
             event.preventDefault();
-            void ask();
+            void fetchTags();
           }}
         >
           {t('oci.ask')}
@@ -110,7 +110,7 @@ export default function OciDialog({ node, storages, header, onClose, onDone }: T
           label={t('column.storage')}
           value={storage}
           onChange={setStorage}
-          choices={storages.map((one) => ({ value: one, label: one }))}
+          choices={storages.map((name) => ({ value: name, label: name }))}
         />
       ) : null}
     </FormDialog>

@@ -1,6 +1,6 @@
 import { ToggleGroup, ToggleGroupItem } from '@patternfly/react-core';
 import { useState } from 'react';
-import { may } from '../../api/session.ts';
+import { hasAreaPrivilege } from '../../api/session.ts';
 import { type PlainKey, useT } from '../../i18n/index.ts';
 import { UploadDialog } from '../upload-dialog.tsx';
 import BuildDialog from './build-dialog.tsx';
@@ -22,7 +22,9 @@ const dialogs = { build: BuildDialog, oci: OciDialog, catalogue: CatalogueDialog
 /** Dialog for adding a container template from any source. */
 export default function TemplateDialog(props: Omit<TemplateDialogProps, 'header'>) {
   const t = useT();
-  const offered = sources.filter(([, , reachesOut]) => !reachesOut || may('nodes', 'Sys.AccessNetwork'));
+  const offered = sources.filter(
+    ([, , needsNetworkAccess]) => !needsNetworkAccess || hasAreaPrivilege('nodes', 'Sys.AccessNetwork'),
+  );
   const [source, setSource] = useState<Source>(offered[0]?.[0] ?? 'upload');
   const header = (
     <ToggleGroup aria-label={t('newct.source')} className="ry-dialog-switch">

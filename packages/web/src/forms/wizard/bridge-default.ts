@@ -10,9 +10,9 @@ export function useFirstBridge<N extends { readonly bridge: string }>(wizard: {
   const { draft, change } = wizard;
   const { bridges, loaded } = useBridges(draft.node);
   const first = bridges[0] ?? '';
-  const wanted = !draft.bridgeChosen && loaded && draft.nics.some((nic) => nic.bridge !== first);
+  const needsUpdate = !draft.bridgeChosen && loaded && draft.nics.some((nic) => nic.bridge !== first);
   const { nics } = draft;
   useEffect(() => {
-    if (wanted) change({ nics: nics.map((nic) => ({ ...nic, bridge: first })) });
-  }, [wanted, first, nics, change]);
+    if (needsUpdate) change({ nics: nics.map((nic) => ({ ...nic, bridge: first })) });
+  }, [needsUpdate, first, nics, change]);
 }

@@ -31,7 +31,7 @@ interface DryRun {
 const isSecret = (method: Method, key: string): boolean => method.params.properties[key]?.secret === true;
 
 /** Returns the parameters without secrets, so that they are safe to display and cache. */
-export function shownParams(method: Method, params: Params): Params {
+export function withoutSecretParams(method: Method, params: Params): Params {
   return Object.fromEntries(Object.entries(params).filter(([key]) => !isSecret(method, key)));
 }
 
@@ -54,21 +54,21 @@ export function StartField({ wizard }: { wizard: GuestWizard }) {
 }
 
 /** Runs the create call as a dry run and shows any errors that would block it. */
-export function Obstacles<D extends GuestDraft, S extends string>({ model }: { model: GuestModel<D, S> }) {
+export function DryRunCheck<D extends GuestDraft, S extends string>({ model }: { model: GuestModel<D, S> }) {
   const t = useT();
   const { draft, creating, problems } = useContext(model.context);
   const { verb, path, id } = model.method;
-  const params = shownParams(model.method, model.createParams(draft));
-  const known = Object.keys(problems).length > 0;
+  const params = withoutSecretParams(model.method, model.createParams(draft));
+  const hasLocalErrors = Object.keys(problems).length > 0;
   const { data, error, refetch } = useQuery({
     // Serialize the parameters so that events for a guest with the same VMID do not invalidate this query.
     queryKey: ['dry-run', id, JSON.stringify(params)],
     queryFn: ({ signal }) => api.request<DryRun>(verb, path, { ...params, 'dry-run': '1' }, { signal }),
-    enabled: !creating && !known,
+    enabled: !creating && !hasLocalErrors,
     staleTime: 0,
     gcTime: 0,
   });
-  if (creating || known) return null;
+  if (creating || hasLocalErrors) return null;
   if (error) return <ErrorNotice title={t('wizard.checkFailed')} error={error} onRetry={refetch} />;
   if (!data)
     return (
@@ -82,15 +82,15 @@ export function Obstacles<D extends GuestDraft, S extends string>({ model }: { m
   return (
     <Alert isInline variant="danger" title={t('wizard.blocked')}>
       <ul className="ry-id-list">
-        {blocked.map((one) => (
-          <li key={one.message}>
-            {Object.entries(one.errors ?? {}).map(([key, text]) => (
+        {blocked.map((reason) => (
+          <li key={reason.message}>
+            {Object.entries(reason.errors ?? {}).map(([key, text]) => (
               <p key={key}>
                 <span className="ry-id">{key}</span>: {localized(text)}
               </p>
             ))}
-            {one.errors ? null : localized(one.message)}
-            {one.code === 'forbidden' ? <p>{t('error.forbidden')}</p> : null}
+            {reason.errors ? null : localized(reason.message)}
+            {reason.code === 'forbidden' ? <p>{t('error.forbidden')}</p> : null}
           </li>
         ))}
       </ul>
@@ -99,10 +99,10 @@ export function Obstacles<D extends GuestDraft, S extends string>({ model }: { m
 }
 
 /** Shows the equivalent CLI command and API request for copying. Passwords are omitted. */
-export function SameElsewhere(props: { method: Method; params: Params; command: string }) {
+export function EquivalentCommands(props: { method: Method; params: Params; command: string }) {
   const t = useT();
   const { method, params } = props;
-  const { node = '', ...shown } = shownParams(method, params);
+  const { node = '', ...shown } = withoutSecretParams(method, params);
   const request = [
     `${method.verb} /api2/json${method.path.replace('{node}', node)}`,
     ...Object.entries(shown).map(([key, value]) => `${key}=${value}`),

@@ -10,9 +10,9 @@ import { GeneralStep } from './container/step-general.tsx';
 import { NetworkStep } from './container/step-network.tsx';
 import { CpuStep, DnsStep, MemoryStep } from './container/step-resources.tsx';
 import { TemplateStep, useOnlyTemplate } from './container/step-template.tsx';
-import { type StepOfWizard, WizardPage } from './wizard-page.tsx';
+import { WizardPage, type WizardStepDefinition } from './wizard-page.tsx';
 
-const steps: readonly StepOfWizard<ContainerStep>[] = [
+const steps: readonly WizardStepDefinition<ContainerStep>[] = [
   { key: 'general', title: 'wizard.general', content: <GeneralStep /> },
   { key: 'template', title: 'newct.template', content: <TemplateStep /> },
   { key: 'disks', title: 'wizard.disks', content: <DisksStep /> },
@@ -32,13 +32,13 @@ export default function CreateContainerPage() {
       confirm={<ConfirmStep />}
       summary={<ContainerFacts />}
       defaults={<Defaults />}
-      fromAddress={fromAddress}
+      fromAddress={draftFromQuery}
     />
   );
 }
 
 /** Reads initial values from a query string such as `?node=pve1&template=local:vztmpl/debian.tar.zst`. */
-function fromAddress(search: URLSearchParams): Partial<ContainerDraft> {
+function draftFromQuery(search: URLSearchParams): Partial<ContainerDraft> {
   const node = search.get('node');
   const template = search.get('template');
   return { ...(node ? { node } : {}), ...(template ? { template } : {}) };

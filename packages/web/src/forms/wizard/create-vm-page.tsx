@@ -11,9 +11,9 @@ import { NetworkStep } from './vm/step-network.tsx';
 import { OsStep, useNewestIso } from './vm/step-os.tsx';
 import { SystemStep } from './vm/step-system.tsx';
 import { useWizard, vmModel } from './vm/vm-model.ts';
-import { type StepOfWizard, WizardPage } from './wizard-page.tsx';
+import { WizardPage, type WizardStepDefinition } from './wizard-page.tsx';
 
-const steps: readonly StepOfWizard<StepKey>[] = [
+const steps: readonly WizardStepDefinition<StepKey>[] = [
   { key: 'general', title: 'wizard.general', content: <GeneralStep /> },
   { key: 'os', title: 'wizard.os', content: <OsStep /> },
   { key: 'system', title: 'wizard.system', content: <SystemStep /> },

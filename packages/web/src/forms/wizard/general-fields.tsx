@@ -30,7 +30,7 @@ export function GeneralFields({ wizard, children }: { wizard: GuestWizard; child
           label={t('column.node')}
           value={draft.node}
           onChange={(node) => change({ node })}
-          choices={nodes.map((one) => ({ value: one, label: one }))}
+          choices={nodes.map((name) => ({ value: name, label: name }))}
         />
       ) : null}
       <NumberField

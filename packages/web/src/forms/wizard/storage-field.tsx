@@ -20,7 +20,7 @@ export function StorageField(props: {
   const format = useFormat();
   const { storages, loaded } = useStorages(props.node, props.content ?? 'images');
   const first = storages[0]?.storage;
-  const known = storages.some((one) => one.storage === props.value);
+  const known = storages.some((entry) => entry.storage === props.value);
   const { onChange } = props;
   useEffect(() => {
     if (loaded && !known && first !== undefined) onChange(first);
@@ -37,9 +37,9 @@ export function StorageField(props: {
         ...(known
           ? []
           : [{ value: '', label: loaded ? t('wizard.chooseStorage') : t('page.loading'), disabled: true }]),
-        ...storages.map((one) => ({
-          value: one.storage,
-          label: t('wizard.storageFree', { storage: one.storage, free: format.bytes(one.avail ?? 0) }),
+        ...storages.map((entry) => ({
+          value: entry.storage,
+          label: t('wizard.storageFree', { storage: entry.storage, free: format.bytes(entry.avail ?? 0) }),
         })),
       ]}
     />
@@ -52,12 +52,12 @@ export function useFirstStorage(): void {
   const { storages } = useStorages(draft.node, 'images');
   const first = storages[0]?.storage;
   const { disks, efiStorage } = draft;
-  const wanted = efiStorage === '' || disks.some((disk) => disk.storage === '');
+  const needsDefault = efiStorage === '' || disks.some((disk) => disk.storage === '');
   useEffect(() => {
-    if (!wanted || first === undefined) return;
+    if (!needsDefault || first === undefined) return;
     change({
       efiStorage: efiStorage || first,
       disks: disks.map((disk) => (disk.storage === '' ? { ...disk, storage: first } : disk)),
     });
-  }, [wanted, first, disks, efiStorage, change]);
+  }, [needsDefault, first, disks, efiStorage, change]);
 }

@@ -3,7 +3,7 @@ import { ApiError } from '@ryokan/api/client.ts';
 import { useContext, useState } from 'react';
 import { useNavigate } from 'react-router';
 import { useTasks } from '../../api/hooks.ts';
-import { taskDone } from '../../api/run.ts';
+import { waitForTaskSuccess } from '../../api/run.ts';
 import { api } from '../../api/session.ts';
 import { ErrorNotice } from '../../components/feedback/error-notice.tsx';
 import { RunningTasks } from '../../components/feedback/running-tasks.tsx';
@@ -42,7 +42,7 @@ export function WizardFooter<D extends GuestDraft, S extends string>(props: Prop
   const create = async () => {
     const first = Object.keys(problems)[0];
     if (first !== undefined) {
-      for (const one of steps) onLeave(one);
+      for (const stepKey of steps) onLeave(stepKey);
       onGo(model.stepOf(first));
       return focusProblem();
     }
@@ -53,7 +53,7 @@ export function WizardFooter<D extends GuestDraft, S extends string>(props: Prop
       const { verb, path } = model.method;
       upid = (await api.request<string>(verb, path, model.createParams(draft))).data;
       setCreation({ phase: 'busy', upid });
-      await taskDone(upid);
+      await waitForTaskSuccess(upid);
       saveDraft(model.kind, undefined);
       navigate(`/${model.kind}/${draft.vmid.trim()}/${draft.start ? 'console' : 'summary'}`);
     } catch (error) {
@@ -67,8 +67,8 @@ export function WizardFooter<D extends GuestDraft, S extends string>(props: Prop
   };
   const index = (steps as readonly string[]).indexOf(step);
   const next = () => {
-    const own = steps[index];
-    if (own !== undefined) onLeave(own);
+    const currentStep = steps[index];
+    if (currentStep !== undefined) onLeave(currentStep);
     if (Object.keys(problems).some((key) => model.stepOf(key) === step)) focusProblem();
     else onGo(steps[index + 1] ?? 'confirm');
   };
@@ -118,7 +118,7 @@ function Result({ creation, kind }: { creation: Creation; kind: 'qemu' | 'lxc' }
   const t = useT();
   const tasks = useTasks();
   const link = useTaskLink();
-  const running = tasks.find((one) => creation.phase === 'busy' && one.upid === creation.upid);
+  const running = tasks.find((task) => creation.phase === 'busy' && task.upid === creation.upid);
   const upid = creation.phase === 'failed' ? creation.upid : undefined;
   return (
     <div aria-live="assertive" className="ry-wizard-result">

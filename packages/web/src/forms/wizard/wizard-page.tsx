@@ -18,7 +18,7 @@ import {
   type WizardValue,
 } from './wizard-state.ts';
 
-export interface StepOfWizard<S extends string> {
+export interface WizardStepDefinition<S extends string> {
   readonly key: S;
   readonly title: PlainKey;
   readonly content: ReactNode;
@@ -28,7 +28,7 @@ interface Props<D extends GuestDraft, S extends string> {
   readonly model: GuestModel<D, S>;
   readonly title: string;
   /** All steps except the final confirm step. */
-  readonly steps: readonly StepOfWizard<S>[];
+  readonly steps: readonly WizardStepDefinition<S>[];
   readonly confirm: ReactNode;
   /** Summary of the guest as configured so far, shown next to each step. */
   readonly summary: ReactNode;
@@ -54,14 +54,14 @@ export function WizardPage<D extends GuestDraft, S extends string>(props: Props<
     ...props.fromAddress(search),
   }));
   const [step, setStep] = useState<string>(steps[0]?.key ?? 'confirm');
-  const [left, setLeft] = useState<ReadonlySet<string>>(new Set());
-  const [refused, setRefused] = useState<Problems>({});
+  const [visitedSteps, setVisitedSteps] = useState<ReadonlySet<string>>(new Set());
+  const [serverErrors, setServerErrors] = useState<Problems>({});
   const [creating, setCreating] = useState(false);
-  const taken = useTaken(draft.vmid.trim()) && !creating;
+  const taken = useVmidTaken(draft.vmid.trim()) && !creating;
   const size = useNodeSize(draft.node);
   const change = useCallback((part: Partial<D> | ((draft: D) => Partial<D>)) => {
     setDraft((before) => ({ ...before, ...(typeof part === 'function' ? part(before) : part) }));
-    setRefused({});
+    setServerErrors({});
   }, []);
   const fill = useCallback(
     (part: { node?: string; vmid?: string }) => setDraft((before) => ({ ...before, ...part })),
@@ -73,35 +73,35 @@ export function WizardPage<D extends GuestDraft, S extends string>(props: Props<
   useEffect(() => saveDraft(model.kind, typed ? model.kept(draft) : undefined), [model, draft, typed]);
   // These errors are shown immediately, even before the user leaves the step, because later input would not
   // resolve them.
-  const urgent = useMemo<Problems>(
-    () => ({ ...(taken && draft.vmidChosen ? { vmid: vmidTaken(draft.vmid) } : {}), ...refused }),
-    [taken, draft.vmid, draft.vmidChosen, refused],
+  const immediateErrors = useMemo<Problems>(
+    () => ({ ...(taken && draft.vmidChosen ? { vmid: vmidTaken(draft.vmid) } : {}), ...serverErrors }),
+    [taken, draft.vmid, draft.vmidChosen, serverErrors],
   );
   const all = useMemo<Problems>(
-    () => ({ ...model.problemsOf(draft, size), ...urgent }),
-    [model, draft, size, urgent],
+    () => ({ ...model.problemsOf(draft, size), ...immediateErrors }),
+    [model, draft, size, immediateErrors],
   );
   const shown = useMemo<Problems>(() => {
-    const isShown = (key: string) => key in urgent || left.has(model.stepOf(key));
+    const isShown = (key: string) => key in immediateErrors || visitedSteps.has(model.stepOf(key));
     return Object.fromEntries(Object.entries(all).filter(([key]) => isShown(key)));
-  }, [all, left, model, urgent]);
+  }, [all, visitedSteps, model, immediateErrors]);
   const state = useMemo<WizardValue<D>>(
     () => ({ draft, change, problems: shown, creating }),
     [draft, change, shown, creating],
   );
-  const leave = (one: string) => setLeft((before) => new Set([...before, one]));
+  const leave = (stepKey: string) => setVisitedSteps((before) => new Set([...before, stepKey]));
   const go = (next: string) => {
     leave(step);
     setStep(next);
   };
   const reset = () => {
     setDraft({ ...model.empty, node: draft.node });
-    setLeft(new Set());
+    setVisitedSteps(new Set());
     setRestored(false);
     setTyped(false);
     setStep(steps[0]?.key ?? 'confirm');
   };
-  const current = steps.find((one) => one.key === step);
+  const current = steps.find((candidate) => candidate.key === step);
   const heading = t(current?.title ?? 'wizard.confirm');
   return (
     <model.context.Provider value={state}>
@@ -128,10 +128,10 @@ export function WizardPage<D extends GuestDraft, S extends string>(props: Props<
           <Steps
             steps={[...steps, { key: 'confirm', title: 'wizard.confirm' }]}
             step={step}
-            isWrong={(key) => Object.keys(shown).some((one) => model.stepOf(one) === key)}
+            isWrong={(key) => Object.keys(shown).some((problemKey) => model.stepOf(problemKey) === key)}
             onGo={go}
           />
-          <StepForm key={step} title={heading} focused={left.size > 0} onTyped={() => setTyped(true)}>
+          <StepForm key={step} title={heading} focused={visitedSteps.size > 0} onTyped={() => setTyped(true)}>
             {current ? current.content : props.confirm}
           </StepForm>
           {current ? (
@@ -142,12 +142,12 @@ export function WizardPage<D extends GuestDraft, S extends string>(props: Props<
           ) : null}
           <WizardFooter
             model={model}
-            steps={steps.map((one) => one.key)}
+            steps={steps.map((entry) => entry.key)}
             step={step}
             onGo={go}
             problems={all}
             onLeave={leave}
-            onRefused={setRefused}
+            onRefused={setServerErrors}
             onCreating={setCreating}
           />
         </div>
@@ -183,7 +183,7 @@ function Steps(props: {
   );
 }
 
-function useTaken(vmid: string): boolean {
+function useVmidTaken(vmid: string): boolean {
   const { rows } = useResources();
   return rows.some((row) => isGuest(row) && String(row.vmid) === vmid);
 }
@@ -233,15 +233,15 @@ function GuestDefaults(props: {
   const { draft, taken, fill } = props;
   const node = useNodeNames()[0];
   const { data: nextid, refetch } = useCall(clusterNextid, {}, { staleTime: 0 });
-  const open = !draft.vmidChosen;
+  const isVmidAutomatic = !draft.vmidChosen;
   useEffect(() => {
     if (draft.node === '' && node) fill({ node });
   }, [draft.node, node, fill]);
   useEffect(() => {
-    if (open && taken) void refetch();
-  }, [open, taken, refetch]);
+    if (isVmidAutomatic && taken) void refetch();
+  }, [isVmidAutomatic, taken, refetch]);
   useEffect(() => {
-    if (open && nextid && draft.vmid !== String(nextid)) fill({ vmid: String(nextid) });
-  }, [open, nextid, draft.vmid, fill]);
+    if (isVmidAutomatic && nextid && draft.vmid !== String(nextid)) fill({ vmid: String(nextid) });
+  }, [isVmidAutomatic, nextid, draft.vmid, fill]);
   return null;
 }

@@ -112,8 +112,8 @@ export function AddKeyDialog({ userid, onClose }: DialogProps) {
       ready={password !== ''}
       onClose={onClose}
       onSubmit={async () => {
-        const begun = await api.call(tfaAdd, { userid, type: 'webauthn', description, password });
-        const { publicKey: optionsJSON } = JSON.parse(begun.challenge ?? '{}') as {
+        const registration = await api.call(tfaAdd, { userid, type: 'webauthn', description, password });
+        const { publicKey: optionsJSON } = JSON.parse(registration.challenge ?? '{}') as {
           publicKey: Parameters<typeof startRegistration>[0]['optionsJSON'];
         };
         const value = JSON.stringify(await startRegistration({ optionsJSON }));

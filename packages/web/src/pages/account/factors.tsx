@@ -14,18 +14,18 @@ import { AddKeyDialog, AddRecoveryDialog, AddTotpDialog, RemoveFactorDialog } fr
 import { kindText } from './kinds.ts';
 
 type Factor = ResultOf<typeof tfaUser>[number];
-type Open = 'totp' | 'webauthn' | 'recovery' | Factor;
+type OpenDialog = 'totp' | 'webauthn' | 'recovery' | Factor;
 
 export function Factors() {
   const t = useT();
   const userid = useSession()?.username ?? '';
-  const answer = useCall(tfaUser, { userid });
-  const [open, setOpen] = useState<Open>();
+  const query = useCall(tfaUser, { userid });
+  const [open, setOpen] = useState<OpenDialog>();
   const close = () => setOpen(undefined);
-  const hasRecovery = (answer.data ?? []).some(({ type }) => type === 'recovery');
+  const hasRecovery = (query.data ?? []).some(({ type }) => type === 'recovery');
   return (
     <>
-      <Loaded answer={answer}>
+      <Loaded answer={query}>
         {(factors) => (
           <DataTable<Factor>
             label={t('account.factors')}

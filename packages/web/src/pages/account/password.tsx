@@ -8,7 +8,7 @@ import { Panel } from '../../components/facts.tsx';
 import { toast } from '../../components/feedback/toasts.tsx';
 import { TextField } from '../../forms/fields.tsx';
 import { FormError } from '../../forms/form-dialog.tsx';
-import { isPassword, noPassword, PasswordFields } from '../../forms/password-fields.tsx';
+import { isValidNewPassword, noPassword, PasswordFields } from '../../forms/password-fields.tsx';
 import { useT } from '../../i18n/index.ts';
 
 /**
@@ -19,21 +19,25 @@ export function Password() {
   const t = useT();
   const { username = '' } = useSession() ?? {};
   const [name = '', realm = ''] = username.split(/@(?=[^@]*$)/);
-  const [own, setOwn] = useState('');
+  const [currentPassword, setCurrentPassword] = useState('');
   const [next, setNext] = useState(noPassword);
   const [busy, setBusy] = useState(false);
   const [error, setError] = useState<unknown>();
-  const ready = isPassword(next) && own !== '' && !busy;
+  const ready = isValidNewPassword(next) && currentPassword !== '' && !busy;
   const save = async () => {
     setBusy(true);
     setError(undefined);
     try {
       const { password } = next;
-      await api.call(accessPassword, { userid: username, password, 'confirmation-password': own });
+      await api.call(accessPassword, {
+        userid: username,
+        password,
+        'confirmation-password': currentPassword,
+      });
       // If the user has a second factor, the login page prompts for it.
       await login(name, realm, password);
       await invalidate(nodeWarnings);
-      setOwn('');
+      setCurrentPassword('');
       setNext(noPassword);
       toast({ variant: 'success', title: t('account.passwordChanged') });
     } catch (failure) {
@@ -58,8 +62,8 @@ export function Password() {
             type="password"
             label={t('account.currentPassword')}
             required
-            value={own}
-            onChange={setOwn}
+            value={currentPassword}
+            onChange={setCurrentPassword}
           />
           <PasswordFields value={next} onChange={setNext} />
           <p className="ry-subtle">{t('account.passwordEndsSessions')}</p>

@@ -10,7 +10,7 @@ import { useT } from '../../i18n/index.ts';
 import { type Kind, kindKeys } from './kinds.ts';
 
 /** Number of remaining recovery keys at which the user is reminded to generate new ones. */
-const fewKeys = 3;
+const lowRecoveryKeyCount = 3;
 
 export default function SecondStep({ challenge, onBack }: { challenge: Challenge; onBack: () => void }) {
   const t = useT();
@@ -20,7 +20,7 @@ export default function SecondStep({ challenge, onBack }: { challenge: Challenge
   const [busy, setBusy] = useState(false);
   const [error, setError] = useState<string>();
   const input = useRef<HTMLInputElement>(null);
-  const left = challenge.recovery?.length ?? 0;
+  const remainingKeys = challenge.recovery?.length ?? 0;
 
   const submit = async (event: FormEvent) => {
     event.preventDefault();
@@ -29,7 +29,7 @@ export default function SecondStep({ challenge, onBack }: { challenge: Challenge
     try {
       await answerChallenge(
         challenge,
-        kind === 'webauthn' ? await keyAnswer(challenge) : `${kind}:${value.trim()}`,
+        kind === 'webauthn' ? await webauthnResponse(challenge) : `${kind}:${value.trim()}`,
       );
     } catch (failure) {
       setBusy(false);
@@ -44,13 +44,13 @@ export default function SecondStep({ challenge, onBack }: { challenge: Challenge
       <div aria-live="assertive">{error ? <Alert isInline variant="danger" title={error} /> : null}</div>
       {kinds.length > 1 ? (
         <ToggleGroup aria-label={t('account.kind')} isCompact>
-          {kinds.map((one) => (
+          {kinds.map((option) => (
             <ToggleGroupItem
-              key={one}
-              text={t(kindKeys[one])}
-              isSelected={one === kind}
+              key={option}
+              text={t(kindKeys[option])}
+              isSelected={option === kind}
               onChange={() => {
-                setKind(one);
+                setKind(option);
                 setValue('');
                 setError(undefined);
               }}
@@ -63,7 +63,9 @@ export default function SecondStep({ challenge, onBack }: { challenge: Challenge
         <Field
           id="second-factor"
           label={t(kind === 'totp' ? 'account.code' : 'account.recoveryKey')}
-          {...(kind === 'recovery' && left <= fewKeys ? { help: t('account.fewKeys', { count: left }) } : {})}
+          {...(kind === 'recovery' && remainingKeys <= lowRecoveryKeyCount
+            ? { help: t('account.fewKeys', { count: remainingKeys }) }
+            : {})}
         >
           <TextInput
             key={kind}
@@ -97,7 +99,7 @@ export default function SecondStep({ challenge, onBack }: { challenge: Challenge
   );
 }
 
-async function keyAnswer({ webauthn }: Challenge): Promise<string> {
+async function webauthnResponse({ webauthn }: Challenge): Promise<string> {
   const optionsJSON = webauthn?.publicKey as Parameters<typeof startAuthentication>[0]['optionsJSON'];
   return `webauthn:${JSON.stringify(await startAuthentication({ optionsJSON }))}`;
 }

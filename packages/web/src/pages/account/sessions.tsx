@@ -16,14 +16,14 @@ type Row = ResultOf<typeof sessionList>[number];
 
 export function Sessions() {
   const t = useT();
-  const answer = useCall(sessionList, {}, { everyMs: 30_000 });
+  const query = useCall(sessionList, {}, { everyMs: 30_000 });
   const end = (id: string) =>
     run(t('account.endFailed'), async () => {
       await api.call(sessionEnd, { id });
       await invalidate(sessionList);
     });
   return (
-    <Loaded answer={answer}>
+    <Loaded answer={query}>
       {(sessions) => (
         <DataTable<Row>
           label={t('account.sessions')}

@@ -2,7 +2,7 @@
 import type { Operation } from './operations.ts';
 import type { Row } from './schema-rows.ts';
 
-export interface Surroundings {
+export interface ExampleContext {
   /** Scheme, host and port of this node, such as `https://192.0.2.1:8006`. */
   readonly origin: string;
   /** Name of an existing node. */
@@ -15,10 +15,10 @@ export interface Surroundings {
  * Returns an example value for a parameter. Uses a realistic value if one is known, and otherwise the
  * uppercased name as a placeholder.
  */
-function exampleValue({ name, schema: given }: Row, around: Surroundings): string {
+function exampleValue({ name, schema: given }: Row, context: ExampleContext): string {
   const schema = given.anyOf?.[0] ?? given;
   const byFormat: Readonly<Record<string, string>> = {
-    'pve-node': around.node,
+    'pve-node': context.node,
     'pve-vmid': '100',
     'pve-storage-id': 'local',
     'pve-userid': 'user@pve',
@@ -36,37 +36,37 @@ function quoted(word: string): string {
   return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 }
 
-function filledPath(operation: Operation, parameters: readonly Row[], around: Surroundings): string {
-  const values = new Map(parameters.map((row) => [row.name, exampleValue(row, around)]));
+function filledPath(operation: Operation, parameters: readonly Row[], context: ExampleContext): string {
+  const values = new Map(parameters.map((row) => [row.name, exampleValue(row, context)]));
   return operation.path.replace(/\{([^}]+)\}/g, (_, name: string) => values.get(name) ?? name.toUpperCase());
 }
 
-const needed = (parameters: readonly Row[]) =>
+const requiredParameters = (parameters: readonly Row[]) =>
   parameters.filter((row) => row.required && row.place !== 'path');
 
 /** Returns the curl command, or undefined for WebSocket operations. */
 export function curlExample(
   operation: Operation,
   parameters: readonly Row[],
-  around: Surroundings,
+  context: ExampleContext,
 ): string | undefined {
   if (operation.transport === 'websocket') return undefined;
   const upload = operation.transport === 'upload';
-  const given = needed(parameters)
+  const given = requiredParameters(parameters)
     // For uploads, `filename` is the file field, which is appended below.
     .filter((row) => !(upload && row.name === 'filename'))
-    .map((row) => `${row.name}=${exampleValue(row, around)}`);
+    .map((row) => `${row.name}=${exampleValue(row, context)}`);
   const inQuery = operation.verb === 'GET' || operation.verb === 'DELETE';
   const start = [
     'curl',
     ...(operation.transport === 'events' ? ['-N'] : []),
     ...(inQuery && given.length > 0 ? ['-G'] : []),
     ...(methodIsImplied(operation, upload || given.length > 0) ? [] : [`-X ${operation.verb}`]),
-    quoted(`${around.origin}/api2/json${filledPath(operation, parameters, around)}`),
+    quoted(`${context.origin}/api2/json${filledPath(operation, parameters, context)}`),
   ].join(' ');
   return [
     start,
-    ...credentials(operation, around).map((option) => `  ${option}`),
+    ...credentials(operation, context).map((option) => `  ${option}`),
     ...given.map((pair) => `  ${upload ? '-F' : '--data-urlencode'} ${quoted(pair)}`),
     ...(upload ? ['  -F filename=@FILE'] : []),
   ].join(' \\\n');
@@ -77,10 +77,10 @@ function methodIsImplied({ verb }: Operation, hasData: boolean): boolean {
   return verb === 'GET' || (verb === 'POST' && hasData);
 }
 
-function credentials({ verb, source }: Operation, around: Surroundings): string[] {
+function credentials({ verb, source }: Operation, context: ExampleContext): string[] {
   if (source.security.length === 0) return [];
-  if (source.security.some((one) => 'apiToken' in one))
-    return [`-H ${quoted(`Authorization: PVEAPIToken=${around.user}!TOKENID=SECRET`)}`];
+  if (source.security.some((scheme) => 'apiToken' in scheme))
+    return [`-H ${quoted(`Authorization: PVEAPIToken=${context.user}!TOKENID=SECRET`)}`];
   return ['-b "PVEAuthCookie=$TICKET"', ...(verb === 'GET' ? [] : ['-H "CSRFPreventionToken: $CSRF"'])];
 }
 
@@ -88,7 +88,7 @@ function credentials({ verb, source }: Operation, around: Surroundings): string[
 export function commandExample(
   operation: Operation,
   parameters: readonly Row[],
-  around: Surroundings,
+  context: ExampleContext,
 ): string | undefined {
   const cli = operation.source['x-cli'];
   if (!cli) return undefined;
@@ -96,26 +96,31 @@ export function commandExample(
   const byName = new Map(parameters.map((row) => [row.name, row]));
   const positional = args.flatMap((name) => {
     const row = byName.get(name);
-    return row?.required ? [quoted(exampleValue(row, around))] : [];
+    return row?.required ? [quoted(exampleValue(row, context))] : [];
   });
   // Omit `--node`, because the CLI defaults to the local node.
   const options = parameters.filter((row) => row.required && row.name !== 'node' && !args.includes(row.name));
-  return [cli.command, ...positional, ...optionWords(options, around)].join(' ');
+  return [cli.command, ...positional, ...optionArgs(options, context)].join(' ');
 }
 
-const pveshWords = { GET: 'get', POST: 'create', PUT: 'set', DELETE: 'delete' } as const;
+const pveshVerbs = { GET: 'get', POST: 'create', PUT: 'set', DELETE: 'delete' } as const;
 
 /** Returns the pvesh command, or undefined for uploads and streams. */
 export function pveshExample(
   operation: Operation,
   parameters: readonly Row[],
-  around: Surroundings,
+  context: ExampleContext,
 ): string | undefined {
   if (operation.transport !== 'json') return undefined;
-  const path = quoted(filledPath(operation, parameters, around));
-  return ['pvesh', pveshWords[operation.verb], path, ...optionWords(needed(parameters), around)].join(' ');
+  const path = quoted(filledPath(operation, parameters, context));
+  return [
+    'pvesh',
+    pveshVerbs[operation.verb],
+    path,
+    ...optionArgs(requiredParameters(parameters), context),
+  ].join(' ');
 }
 
-function optionWords(rows: readonly Row[], around: Surroundings): string[] {
-  return rows.map((row) => `--${row.name} ${quoted(exampleValue(row, around))}`);
+function optionArgs(rows: readonly Row[], context: ExampleContext): string[] {
+  return rows.map((row) => `--${row.name} ${quoted(exampleValue(row, context))}`);
 }

@@ -25,11 +25,11 @@ export function OperationList({
   const shown = useMemo(() => {
     const hits = new Set(found);
     return areas
-      .map((area) => ({ ...area, operations: area.operations.filter((one) => hits.has(one)) }))
+      .map((area) => ({ ...area, operations: area.operations.filter((operation) => hits.has(operation)) }))
       .filter((area) => area.operations.length > 0);
   }, [areas, found]);
   const isOpen = (area: Area) =>
-    search !== '' || (toggled[area.name] ?? area.operations.some((one) => one === chosen));
+    search !== '' || (toggled[area.name] ?? area.operations.some((operation) => operation === chosen));
   const count =
     search === ''
       ? t('apiDocs.count', { count: operations.length })
@@ -113,9 +113,9 @@ function AreaPart(props: {
       </h2>
       <ul id={id} hidden={!open}>
         {open
-          ? area.operations.map((one) => (
-              <li key={one.source.operationId}>
-                <OperationLink operation={one} area={area.name} current={one === props.chosen} />
+          ? area.operations.map((operation) => (
+              <li key={operation.source.operationId}>
+                <OperationLink operation={operation} area={area.name} current={operation === props.chosen} />
               </li>
             ))
           : null}

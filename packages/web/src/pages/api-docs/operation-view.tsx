@@ -14,7 +14,7 @@ import { type Row, rowsOf } from './schema-rows.ts';
 import { InlineCode, SchemaTable, TypeText } from './schema-table.tsx';
 
 /** Minimum number of parameters for which a filter is shown. */
-const filterFrom = 15;
+const minParametersForFilter = 15;
 
 /** Reference page for a single operation. */
 export function OperationView({ operation, document }: { operation: Operation; document: ApiDocument }) {
@@ -41,7 +41,7 @@ function OperationFacts({ operation }: { operation: Operation }) {
   const t = useT();
   const { source, transport } = operation;
   const rule = source['x-permission'];
-  const tokenRefused = source.security.length > 0 && !source.security.some((one) => 'apiToken' in one);
+  const tokenRefused = source.security.length > 0 && !source.security.some((scheme) => 'apiToken' in scheme);
   const kinds: Partial<Record<typeof transport, string>> = {
     upload: t('apiDocs.kindUpload'),
     websocket: t('apiDocs.kindWebsocket'),
@@ -73,13 +73,13 @@ function OperationFacts({ operation }: { operation: Operation }) {
 function Parameters({ rows }: { rows: readonly Row[] }) {
   const t = useT();
   const [filter, setFilter] = useState('');
-  const wanted = filter.trim().toLowerCase();
-  const shown = rows.filter((row) => `${row.name} ${row.description}`.toLowerCase().includes(wanted));
+  const searchText = filter.trim().toLowerCase();
+  const shown = rows.filter((row) => `${row.name} ${row.description}`.toLowerCase().includes(searchText));
   return (
     <Panel
       title={t('apiDocs.parameters')}
       actions={
-        rows.length < filterFrom ? null : (
+        rows.length < minParametersForFilter ? null : (
           <SearchInput
             className="ry-api-filter"
             aria-label={t('apiDocs.filterParameters')}
@@ -126,12 +126,12 @@ function Examples({ operation, parameters }: { operation: Operation; parameters:
   const t = useT();
   const user = useSession()?.username ?? 'USER@REALM';
   const node = useNodeNames()[0] ?? 'NODE';
-  const around = { origin: location.origin, node, user };
-  const curl = curlExample(operation, parameters, around);
+  const context = { origin: location.origin, node, user };
+  const curl = curlExample(operation, parameters, context);
   const commands = [
-    commandExample(operation, parameters, around),
-    pveshExample(operation, parameters, around),
-  ].filter((one): one is string => one !== undefined);
+    commandExample(operation, parameters, context),
+    pveshExample(operation, parameters, context),
+  ].filter((command): command is string => command !== undefined);
   return (
     <Panel title={t('apiDocs.examples')}>
       {curl ? <CodeBlock title="curl" text={curl} /> : null}

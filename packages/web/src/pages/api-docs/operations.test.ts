@@ -30,8 +30,8 @@ function at(address: string): Operation {
 describe('operations', () => {
   it('match the method registry and can each be looked up by URL', () => {
     expect(operations.length).toBe(allMethods().length);
-    for (const one of operations)
-      expect(operationAt(operations, addressOf(one).slice('/api-docs/'.length))).toBe(one);
+    for (const operation of operations)
+      expect(operationAt(operations, addressOf(operation).slice('/api-docs/'.length))).toBe(operation);
   });
   it('are looked up ignoring verb case and a trailing slash, and unknown URLs match nothing', () => {
     expect(at('get/nodes/{node}/qemu/').source.operationId).toBe('qemu.list');
@@ -46,7 +46,8 @@ describe('operations', () => {
     expect(dns?.name).toBe('nodes');
   });
   it('are searched by path, description and command, ignoring word order and case', () => {
-    const found = (text: string) => findOperations(operations, text).map((one) => one.source.operationId);
+    const found = (text: string) =>
+      findOperations(operations, text).map((operation) => operation.source.operationId);
     expect(found('START qemu')).toContain('qemu.start');
     expect(found('qm  Start')).toContain('qemu.start');
     expect(found('qm start')).not.toContain('qemu.pending');
@@ -98,14 +99,14 @@ describe('result schemas', () => {
 });
 
 describe('examples', () => {
-  const around = { origin: 'https://192.0.2.1:8006', node: 'pve1', user: 'admin@pve' };
+  const context = { origin: 'https://192.0.2.1:8006', node: 'pve1', user: 'admin@pve' };
   const examples = (address: string) => {
     const operation = at(address);
     const parameters = parametersOf(operation, document);
     return {
-      curl: curlExample(operation, parameters, around),
-      command: commandExample(operation, parameters, around),
-      pvesh: pveshExample(operation, parameters, around),
+      curl: curlExample(operation, parameters, context),
+      command: commandExample(operation, parameters, context),
+      pvesh: pveshExample(operation, parameters, context),
     };
   };
   it('fill in known values and quote them for the shell', () => {
@@ -147,7 +148,7 @@ describe('examples', () => {
     const own = JSON.parse(JSON.stringify(toOpenApi([method]))) as ApiDocument;
     const [operation] = operationsOf(own);
     if (!operation) throw new Error('no operation');
-    expect(curlExample(operation, parametersOf(operation, own), around)).toMatch(
+    expect(curlExample(operation, parametersOf(operation, own), context)).toMatch(
       /^curl -G https:[^ ]+ \\\n.*\\\n {2}--data-urlencode 'text=it'\\''s'$/,
     );
   });

@@ -62,17 +62,17 @@ function transportOf(source: DocumentOperation): Transport {
 }
 
 /** Smaller areas are merged into their parent, so that the list is not cluttered with tiny groups. */
-const leastInArea = 3;
+const minAreaSize = 3;
 
 /** Groups operations into areas, sorted by name. */
 export function areasOf(operations: readonly Operation[]): Area[] {
   const sizes = new Map<string, number>();
   for (const { area } of operations) sizes.set(area, (sizes.get(area) ?? 0) + 1);
   const areas = new Map<string, Operation[]>();
-  for (const one of operations) {
-    const small = (sizes.get(one.area) ?? 0) < leastInArea;
-    const name = small && one.area.includes('/') ? (one.area.split('/')[0] ?? '') : one.area;
-    areas.set(name, [...(areas.get(name) ?? []), one]);
+  for (const entry of operations) {
+    const small = (sizes.get(entry.area) ?? 0) < minAreaSize;
+    const name = small && entry.area.includes('/') ? (entry.area.split('/')[0] ?? '') : entry.area;
+    areas.set(name, [...(areas.get(name) ?? []), entry]);
   }
   return [...areas]
     .map(([name, members]) => ({ name, operations: members }))
@@ -86,9 +86,9 @@ export function areasOf(operations: readonly Operation[]): Area[] {
 export function findOperations(operations: readonly Operation[], text: string): Operation[] {
   const words = text.toLowerCase().split(/\s+/).filter(Boolean);
   const phrase = words.join(' ');
-  const exact = operations.filter((one) => one.words.includes(phrase));
+  const exact = operations.filter((candidate) => candidate.words.includes(phrase));
   if (exact.length > 0) return exact;
-  return operations.filter((one) => words.every((word) => one.words.includes(word)));
+  return operations.filter((candidate) => words.every((word) => candidate.words.includes(word)));
 }
 
 /** Returns the URL of an operation's page. */
@@ -100,7 +100,7 @@ export function addressOf({ verb, path }: Pick<Operation, 'verb' | 'path'>): str
 export function operationAt(operations: readonly Operation[], address: string): Operation | undefined {
   const [verb = '', ...rest] = address.split('/').filter((fragment) => fragment !== '');
   const path = `/${rest.join('/')}`;
-  return operations.find((one) => one.verb === verb.toUpperCase() && one.path === path);
+  return operations.find((candidate) => candidate.verb === verb.toUpperCase() && candidate.path === path);
 }
 
 /**
@@ -109,9 +109,12 @@ export function operationAt(operations: readonly Operation[], address: string): 
  */
 export function parametersOf(operation: Operation, document: ApiDocument): Row[] {
   const { parameters = [], requestBody } = operation.source;
-  const own = parameters.flatMap((one) => ('$ref' in one ? [] : [parameterRow(one, document)]));
-  const common = parameters.flatMap((one) => {
-    const found = '$ref' in one ? document.components.parameters?.[lastPart(one.$ref)] : undefined;
+  const own = parameters.flatMap((parameter) =>
+    '$ref' in parameter ? [] : [parameterRow(parameter, document)],
+  );
+  const common = parameters.flatMap((parameter) => {
+    const found =
+      '$ref' in parameter ? document.components.parameters?.[lastPart(parameter.$ref)] : undefined;
     return found ? [parameterRow(found, document)] : [];
   });
   const body = Object.values(requestBody?.content ?? {})[0]?.schema;
@@ -122,8 +125,8 @@ export function parametersOf(operation: Operation, document: ApiDocument): Row[]
 
 const lastPart = (reference: string): string => reference.slice(reference.lastIndexOf('/') + 1);
 
-function parameterRow(one: DocumentParameter, document: ApiDocument): Row {
-  const { name, in: place, required, description, schema } = one;
+function parameterRow(parameter: DocumentParameter, document: ApiDocument): Row {
+  const { name, in: place, required, description, schema } = parameter;
   const field = { ...schema, ...(description === undefined ? {} : { description }) };
   const [row] = rowsOf(
     { type: 'object', properties: { [name]: field }, required: required ? [name] : [] },

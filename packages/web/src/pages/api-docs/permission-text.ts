@@ -20,7 +20,7 @@ export function permissionText(rule: Permission, t: Translate): string {
     return t('apiDocs.permissionGroup', { privileges: joined(rule.privs, true, t), name: rule.userGroup });
   const any = 'or' in rule;
   return joined(
-    (any ? rule.or : rule.and).map((one) => nested(one, t)),
+    (any ? rule.or : rule.and).map((subrule) => nested(subrule, t)),
     any,
     t,
   );

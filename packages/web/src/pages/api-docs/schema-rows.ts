@@ -17,40 +17,40 @@ export interface Row {
 }
 
 /** Nesting limit that guards against recursive schemas. It exceeds the depth of any real API result. */
-const deepest = 6;
+const maxDepth = 6;
 
 /** Resolves a `$ref` to its component. Other schemas are returned unchanged. */
 export function resolve(schema: Schema, document: ApiDocument): Schema {
   if (schema.$ref === undefined) return schema;
-  const { $ref, ...beside } = schema;
+  const { $ref, ...siblings } = schema;
   const found = document.components.schemas[$ref.slice($ref.lastIndexOf('/') + 1)];
-  return found ? resolve({ ...found, ...beside }, document) : beside;
+  return found ? resolve({ ...found, ...siblings }, document) : siblings;
 }
 
 /**
  * Returns the fields of an object or an array of objects, in document order. Additional properties come last.
  */
 export function rowsOf(schema: Schema, document: ApiDocument, depth = 0): Row[] {
-  const object = listedIn(resolve(schema, document), document);
-  if (depth > deepest) return [];
+  const object = itemSchemaOf(resolve(schema, document), document);
+  if (depth > maxDepth) return [];
   const required = new Set(object.required ?? []);
   const named = Object.entries(object.properties ?? {});
   const families = Object.entries(object.patternProperties ?? {}).map(
-    ([pattern, one]) => [resolve(one, document)['x-family'] ?? pattern, one] as const,
+    ([pattern, property]) => [resolve(property, document)['x-family'] ?? pattern, property] as const,
   );
   const others = typeof object.additionalProperties === 'object' ? object.additionalProperties : undefined;
   const isAnyName = (name: string) => name === '^(.*)$';
   return [
-    ...[...named, ...families].map(([name, one]) =>
-      row(isAnyName(name) ? '*' : name, one, required.has(name), document, depth),
+    ...[...named, ...families].map(([name, property]) =>
+      row(isAnyName(name) ? '*' : name, property, required.has(name), document, depth),
     ),
     ...(others ? [row('*', others, false, document, depth)] : []),
   ];
 }
 
 /** Returns the item schema of an array. Other schemas are returned unchanged. */
-function listedIn(schema: Schema, document: ApiDocument): Schema {
-  return schema.items ? listedIn(resolve(schema.items, document), document) : schema;
+function itemSchemaOf(schema: Schema, document: ApiDocument): Schema {
+  return schema.items ? itemSchemaOf(resolve(schema.items, document), document) : schema;
 }
 
 function row(name: string, given: Schema, required: boolean, document: ApiDocument, depth: number): Row {
@@ -58,7 +58,7 @@ function row(name: string, given: Schema, required: boolean, document: ApiDocume
   const [, description = '', form] = /^(.*?)(?:\s*Form: `([^`]*)`)?$/s.exec(schema.description ?? '') ?? [];
   const fields = schema['x-property-string']
     ? rowsOf(schema['x-property-string'], document, depth + 1).filter(
-        ({ schema: one }) => one['x-alias'] === undefined,
+        ({ schema: fieldSchema }) => fieldSchema['x-alias'] === undefined,
       )
     : rowsOf(schema, document, depth + 1);
   return { name, required, description, schema, ...(form ? { form } : {}), fields };
@@ -66,14 +66,14 @@ function row(name: string, given: Schema, required: boolean, document: ApiDocume
 
 /** Moves required rows to the front and otherwise preserves the order. */
 export function sortRows(rows: readonly Row[]): Row[] {
-  return [...rows.filter((one) => one.required), ...rows.filter((one) => !one.required)];
+  return [...rows.filter((entry) => entry.required), ...rows.filter((entry) => !entry.required)];
 }
 
 /** Returns the JSON type name. Unions are formatted as `a | b`. */
 export function typeName(schema: Schema, listOf: (items: string) => string): string {
   if (schema['x-property-string']) return 'string';
   const choices = schema.anyOf ?? schema.oneOf;
-  if (choices) return [...new Set(choices.map((one) => typeName(one, listOf)))].join(' | ');
+  if (choices) return [...new Set(choices.map((choice) => typeName(choice, listOf)))].join(' | ');
   if (schema.const !== undefined) return JSON.stringify(schema.const);
   if (schema.type === 'array') return schema.items ? listOf(typeName(schema.items, listOf)) : 'array';
   if (typeof schema.type === 'string') return schema.type;

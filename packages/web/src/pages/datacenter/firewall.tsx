@@ -2,7 +2,7 @@ import { Button } from '@patternfly/react-core';
 import { clusterFirewall } from '@ryokan/api/methods/firewall/firewall.ts';
 import { useMemo, useState } from 'react';
 import { useCall } from '../../api/query.ts';
-import { api, may } from '../../api/session.ts';
+import { api, hasAreaPrivilege } from '../../api/session.ts';
 import { ConfirmDialog } from '../../components/confirm-dialog.tsx';
 import { Panel } from '../../components/facts.tsx';
 import { Loaded } from '../../components/feedback/loaded.tsx';
@@ -12,8 +12,12 @@ import { TextField } from '../../forms/fields.tsx';
 import { FormDialog } from '../../forms/form-dialog.tsx';
 import { useT } from '../../i18n/index.ts';
 import { Aliases } from '../guest/firewall/aliases.tsx';
-import { DatacenterOff, useDatacenterSwitch } from '../guest/firewall/datacenter-off.tsx';
-import { changed, datacenterFirewall, firewallOfGroup } from '../guest/firewall/firewall-calls.ts';
+import { DatacenterOff, useDatacenterFirewallState } from '../guest/firewall/datacenter-off.tsx';
+import {
+  commitFirewallChange,
+  datacenterFirewall,
+  firewallOfGroup,
+} from '../guest/firewall/firewall-calls.ts';
 import { FirewallOptions } from '../guest/firewall/options.tsx';
 import { Rules } from '../guest/firewall/rules.tsx';
 import { IpSets } from '../guest/firewall/sets.tsx';
@@ -24,9 +28,9 @@ import '../guest/firewall/firewall.css';
  * groups, aliases and IP sets.
  */
 export default function DatacenterFirewall() {
-  const mayChange = may('dc', 'Sys.Modify');
+  const mayChange = hasAreaPrivilege('dc', 'Sys.Modify');
   const target = useMemo(() => datacenterFirewall(mayChange), [mayChange]);
-  const { isLoading, isOff } = useDatacenterSwitch();
+  const { isLoading, isOff } = useDatacenterFirewallState();
   if (isLoading) return <Loading />;
   return (
     <div className="ry-firewall">
@@ -40,13 +44,13 @@ export default function DatacenterFirewall() {
   );
 }
 
-type Open = { readonly kind: 'add' } | { readonly kind: 'remove'; readonly name: string };
+type OpenDialog = { readonly kind: 'add' } | { readonly kind: 'remove'; readonly name: string };
 
 function Groups({ mayChange }: { mayChange: boolean }) {
   const t = useT();
-  const answer = useCall(clusterFirewall.groups.list, {});
+  const query = useCall(clusterFirewall.groups.list, {});
   const [shown, setShown] = useState<string>();
-  const [open, setOpen] = useState<Open>();
+  const [open, setOpen] = useState<OpenDialog>();
   const close = () => setOpen(undefined);
   const add = (
     <Button size="sm" variant="secondary" isDisabled={!mayChange} onClick={() => setOpen({ kind: 'add' })}>
@@ -56,7 +60,7 @@ function Groups({ mayChange }: { mayChange: boolean }) {
   return (
     <>
       <Panel title={t('firewall.groups')} actions={add}>
-        <Loaded answer={answer}>
+        <Loaded answer={query}>
           {(groups) =>
             groups.length === 0 ? (
               <p className="ry-subtle">{t('firewall.groupsNone')}</p>
@@ -90,7 +94,7 @@ function Groups({ mayChange }: { mayChange: boolean }) {
           }
         </Loaded>
       </Panel>
-      {shown !== undefined && answer.data?.some(({ group }) => group === shown) ? (
+      {shown !== undefined && query.data?.some(({ group }) => group === shown) ? (
         <Rules
           key={shown}
           target={firewallOfGroup(shown, mayChange)}
@@ -103,7 +107,7 @@ function Groups({ mayChange }: { mayChange: boolean }) {
           title={t('firewall.removeGroup', { name: open.name })}
           confirm={t('action.remove')}
           onClose={close}
-          run={() => changed({}, api.call(clusterFirewall.groups.remove, { group: open.name }))}
+          run={() => commitFirewallChange({}, api.call(clusterFirewall.groups.remove, { group: open.name }))}
         >
           <p>{t('firewall.removeGroupBody')}</p>
         </ConfirmDialog>
@@ -124,7 +128,7 @@ function GroupDialog({ onClose, onMade }: { onClose: () => void; onMade: (group:
       onClose={onClose}
       onSubmit={async () => {
         const more = comment.trim() ? { comment: comment.trim() } : {};
-        await changed({}, api.call(clusterFirewall.groups.create, { group, ...more }));
+        await commitFirewallChange({}, api.call(clusterFirewall.groups.create, { group, ...more }));
         onMade(group);
       }}
     >

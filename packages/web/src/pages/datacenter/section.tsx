@@ -8,16 +8,16 @@ export function Sections(props: {
   sections: readonly { readonly key: string; readonly title: string; readonly content: ReactNode }[];
 }) {
   const [search, setSearch] = useSearchParams();
-  const current = props.sections.find((one) => one.key === search.get('part')) ?? props.sections[0];
+  const current = props.sections.find((section) => section.key === search.get('part')) ?? props.sections[0];
   return (
     <div className="ry-sections">
       <ToggleGroup aria-label={props.label} isCompact className="ry-section-switch">
-        {props.sections.map((one) => (
+        {props.sections.map((section) => (
           <ToggleGroupItem
-            key={one.key}
-            text={one.title}
-            isSelected={one === current}
-            onChange={() => setSearch({ part: one.key })}
+            key={section.key}
+            text={section.title}
+            isSelected={section === current}
+            onChange={() => setSearch({ part: section.key })}
           />
         ))}
       </ToggleGroup>

@@ -46,9 +46,9 @@ function TotalsStrip({ totals }: { totals: Totals }) {
   const t = useT();
   const format = useFormat();
   const { guests, cpu, memory, storage } = totals;
-  const share = (one: Usage) => one.used / one.total;
-  const bytes = (one: Usage) =>
-    t('summary.of', { used: format.bytes(one.used), total: format.bytes(one.total) });
+  const share = (usage: Usage) => usage.used / usage.total;
+  const bytes = (usage: Usage) =>
+    t('summary.of', { used: format.bytes(usage.used), total: format.bytes(usage.total) });
   const states = [
     [guests.running, 'good'],
     [guests.paused + guests.troubled, 'warn'],

@@ -1,4 +1,4 @@
-import { may, mayAnything } from '../../api/session.ts';
+import { hasAnyAreaPrivilege, hasAreaPrivilege } from '../../api/session.ts';
 import type { PageTab } from '../../components/object-page.tsx';
 import type { Translate } from '../../i18n/index.ts';
 
@@ -7,8 +7,8 @@ import type { Translate } from '../../i18n/index.ts';
  * not get empty user and permission lists.
  */
 export function datacenterTabs(t: Translate): PageTab[] {
-  const audits = may('dc', 'Sys.Audit');
-  const access = audits || mayAnything('access');
+  const audits = hasAreaPrivilege('dc', 'Sys.Audit');
+  const access = audits || hasAnyAreaPrivilege('access');
   return [
     { key: 'summary', title: t('tab.summary') },
     { key: 'search', title: t('tab.search') },
@@ -18,10 +18,12 @@ export function datacenterTabs(t: Translate): PageTab[] {
           { key: 'ha', title: t('tab.ha') },
         ]
       : []),
-    ...(audits || mayAnything('storage') ? [{ key: 'storage', title: t('tab.storage') }] : []),
+    ...(audits || hasAnyAreaPrivilege('storage') ? [{ key: 'storage', title: t('tab.storage') }] : []),
     ...(audits ? [{ key: 'backups', title: t('tab.backups') }] : []),
     ...(audits ? [{ key: 'replication', title: t('tab.replication') }] : []),
-    ...(audits || mayAnything('mapping') ? [{ key: 'notifications', title: t('tab.notifications') }] : []),
+    ...(audits || hasAnyAreaPrivilege('mapping')
+      ? [{ key: 'notifications', title: t('tab.notifications') }]
+      : []),
     ...(access
       ? [
           { key: 'users', title: t('tab.users') },
@@ -30,7 +32,7 @@ export function datacenterTabs(t: Translate): PageTab[] {
         ]
       : []),
     { key: 'pools', title: t('tab.pools') },
-    ...(audits || mayAnything('mapping') ? [{ key: 'mappings', title: t('tab.mappings') }] : []),
+    ...(audits || hasAnyAreaPrivilege('mapping') ? [{ key: 'mappings', title: t('tab.mappings') }] : []),
     ...(audits ? [{ key: 'firewall', title: t('tab.firewall') }] : []),
     { key: 'tasks', title: t('tab.tasks') },
     ...(audits ? [{ key: 'audit', title: t('tab.audit') }] : []),

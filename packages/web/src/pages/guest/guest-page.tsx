@@ -20,7 +20,7 @@ import NotFound from '../not-found.tsx';
 import { GuestActions } from './actions/guest-actions.tsx';
 import { hasSpice } from './console/viewer-file.ts';
 import { guestTabs } from './tabs.ts';
-import { Trouble } from './trouble.tsx';
+import { GuestProblemAlerts } from './trouble.tsx';
 
 export interface GuestTabProps {
   readonly guest: Guest;
@@ -63,7 +63,7 @@ const tabs: Readonly<Record<GuestType, Tabs>> = {
 };
 
 /** Tabs that still work when the guest's config cannot be read. */
-const withoutConfig: ReadonlySet<string> = new Set(['summary', 'permissions', 'tasks']);
+const tabsWithoutConfig: ReadonlySet<string> = new Set(['summary', 'permissions', 'tasks']);
 
 export default function GuestPage() {
   const t = useT();
@@ -130,9 +130,14 @@ function GuestFrame({ guest, tab }: { guest: Guest; tab: string }) {
       tabs={guestTabs(t, { type: guest.type, serial, template: Boolean(guest.template) })}
       tab={tab}
     >
-      {guest.error && config.error && !withoutConfig.has(tab) ? (
+      {guest.error && config.error && !tabsWithoutConfig.has(tab) ? (
         <div className="ry-summary">
-          <Trouble guest={guest} state={state} error={textIn(guest, 'error')} warning={undefined} />
+          <GuestProblemAlerts
+            guest={guest}
+            state={state}
+            error={textIn(guest, 'error')}
+            warning={undefined}
+          />
         </div>
       ) : (
         <Tab guest={guest} state={state} />

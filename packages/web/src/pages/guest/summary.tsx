@@ -11,7 +11,7 @@ import type { Guest } from '../../api/rows.ts';
 import { Measure } from '../../components/charts/measure.tsx';
 import { Figure, Strip, UsageFigure } from '../../components/charts/meter.tsx';
 import type { PlotsProps } from '../../components/charts/plots.tsx';
-import { PlotsOutline } from '../../components/charts/plots-outline.tsx';
+import { PlotsSkeleton } from '../../components/charts/plots-outline.tsx';
 import { Facts, Panel } from '../../components/facts.tsx';
 import { useHaStateText } from '../../components/ha-state.tsx';
 import { Columns } from '../../components/tables/columns.tsx';
@@ -19,7 +19,7 @@ import { useT } from '../../i18n/index.ts';
 import { useFormat } from '../../util/use-format.ts';
 import type { GuestTabProps } from './guest-page.tsx';
 import { Notes } from './notes.tsx';
-import { Trouble } from './trouble.tsx';
+import { GuestProblemAlerts } from './trouble.tsx';
 
 const Plots = lazy(() => import('../../components/charts/plots.tsx'));
 
@@ -27,7 +27,7 @@ const Plots = lazy(() => import('../../components/charts/plots.tsx'));
  * Guest metrics from the resource list or `status/current`. Sizes are in bytes, and `cpu` is a fraction of
  * all of the guest's CPUs.
  */
-export interface Measured {
+export interface GuestMetrics {
   readonly cpu?: number | undefined;
   readonly mem?: number | undefined;
   readonly maxmem?: number | undefined;
@@ -48,7 +48,7 @@ type Fact = readonly [name: string, value: ReactNode] | undefined;
 export function GuestSummary(
   props: GuestTabProps & {
     /** Latest status response, or undefined while loading. */
-    current: (Measured & { readonly cpus?: number | undefined }) | undefined;
+    current: (GuestMetrics & { readonly cpus?: number | undefined }) | undefined;
     facts: readonly Fact[];
     /** Additional figures to show next to CPU and memory. */
     figures?: ReactNode;
@@ -58,14 +58,14 @@ export function GuestSummary(
   const { guest, state, current } = props;
   const { data: config } = useGuestConfig(guest);
   const running = state.status !== 'stopped' && state.status !== 'unknown';
-  const measured: Measured & { maxcpu?: number | undefined } = { ...guest, ...current };
+  const metrics: GuestMetrics & { maxcpu?: number | undefined } = { ...guest, ...current };
   const count = current?.cpus ?? guest.maxcpu ?? 0;
   const { hastate } = guest;
   const haText = useHaStateText();
   const ha: Fact = hastate === undefined ? undefined : [t('summary.ha'), haText(hastate)];
   return (
     <div className="ry-summary">
-      <Trouble
+      <GuestProblemAlerts
         guest={guest}
         state={state}
         error={textIn(guest, 'error') ?? textIn(current ?? {}, 'error')}
@@ -76,12 +76,12 @@ export function GuestSummary(
       <Strip>
         <UsageFigure
           label={t('column.cpu')}
-          share={running ? (measured.cpu ?? 0) : 0}
+          share={running ? (metrics.cpu ?? 0) : 0}
           detail={t('summary.cpus', { count })}
         />
-        <UseFigure label={t('column.memory')} used={running ? measured.mem : 0} total={measured.maxmem} />
+        <ByteUsageFigure label={t('column.memory')} used={running ? metrics.mem : 0} total={metrics.maxmem} />
         {props.figures}
-        <TrafficFigures running={running} measured={measured} />
+        <TrafficFigures running={running} measured={metrics} />
       </Strip>
       <Columns
         side={
@@ -103,7 +103,11 @@ const descriptionOf = (config: Config | undefined): string =>
   typeof config?.description === 'string' ? config.description : '';
 
 /** Shows the used and total bytes of a resource. */
-export function UseFigure(props: { label: string; used: number | undefined; total: number | undefined }) {
+export function ByteUsageFigure(props: {
+  label: string;
+  used: number | undefined;
+  total: number | undefined;
+}) {
   const t = useT();
   const format = useFormat();
   const { label, total = 0 } = props;
@@ -118,7 +122,7 @@ export function UseFigure(props: { label: string; used: number | undefined; tota
 }
 
 /** Shows the total network and disk I/O of a running guest since it started. */
-function TrafficFigures({ running, measured }: { running: boolean; measured: Measured }) {
+function TrafficFigures({ running, measured: metrics }: { running: boolean; measured: GuestMetrics }) {
   const t = useT();
   const format = useFormat();
   const pair = (first: number | undefined, second: number | undefined, names: readonly [string, string]) => (
@@ -135,11 +139,11 @@ function TrafficFigures({ running, measured }: { running: boolean; measured: Mea
     <>
       <Figure
         name={t('summary.network')}
-        value={pair(measured.netin, measured.netout, [t('plot.in'), t('plot.out')])}
+        value={pair(metrics.netin, metrics.netout, [t('plot.in'), t('plot.out')])}
       />
       <Figure
         name={t('summary.diskio')}
-        value={pair(measured.diskread, measured.diskwrite, [t('plot.read'), t('plot.write')])}
+        value={pair(metrics.diskread, metrics.diskwrite, [t('plot.read'), t('plot.write')])}
       />
     </>
   );
@@ -178,7 +182,7 @@ function GuestPlots({ guest }: { guest: Guest }) {
     },
   ];
   return (
-    <Suspense fallback={<PlotsOutline titles={plots.map((one) => one.title)} />}>
+    <Suspense fallback={<PlotsSkeleton titles={plots.map((plot) => plot.title)} />}>
       <Plots
         read={(timeframe) => ({
           method: rrddata[guest.type],
@@ -195,9 +199,9 @@ export function AddressList({ rows }: { rows: readonly { name: string; address: 
   if (rows.length === 0) return <span className="ry-subtle">–</span>;
   return (
     <ul className="ry-id-list">
-      {rows.map((one) => (
-        <li key={`${one.name}${one.address}`}>
-          <span className="ry-id">{one.address}</span> <span className="ry-subtle">{one.name}</span>
+      {rows.map((row) => (
+        <li key={`${row.name}${row.address}`}>
+          <span className="ry-id">{row.address}</span> <span className="ry-subtle">{row.name}</span>
         </li>
       ))}
     </ul>

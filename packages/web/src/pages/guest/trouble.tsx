@@ -2,7 +2,7 @@ import { AlertActionLink } from '@patternfly/react-core';
 import { guestAction } from '@ryokan/api/guest-actions.ts';
 import type { AnyText } from '@ryokan/api/text.ts';
 import { lazy, Suspense, useState } from 'react';
-import { may } from '../../api/session.ts';
+import { hasAreaPrivilege } from '../../api/session.ts';
 import { Alert } from '../../components/feedback/alert.tsx';
 import { type PlainKey, useT } from '../../i18n/index.ts';
 import { localized } from '../../i18n/messages.ts';
@@ -26,7 +26,9 @@ const titles: Readonly<Record<string, PlainKey>> = {
  * Shows alerts for problems that keep a guest from working, such as an unreadable config or a QEMU error
  * state.
  */
-export function Trouble(props: GuestTabProps & { error: AnyText | undefined; warning: AnyText | undefined }) {
+export function GuestProblemAlerts(
+  props: GuestTabProps & { error: AnyText | undefined; warning: AnyText | undefined },
+) {
   const t = useT();
   const { guest, state, error, warning } = props;
   const [repairing, setRepairing] = useState(false);
@@ -40,7 +42,7 @@ export function Trouble(props: GuestTabProps & { error: AnyText | undefined; war
           variant="danger"
           title={t('guest.configError')}
           className="ry-span"
-          {...(may('dc', 'Sys.Modify')
+          {...(hasAreaPrivilege('dc', 'Sys.Modify')
             ? {
                 actionLinks: (
                   <AlertActionLink onClick={() => setRepairing(true)}>{t('repair.open')}</AlertActionLink>

@@ -44,7 +44,7 @@ function DiskFields(
   const format = useFormat();
   const { name, disk, choice, onChange } = props;
   const { storages } = useStorages(props.node, 'images');
-  const formats = storages.find((one) => one.storage === choice.storage)?.formats;
+  const formats = storages.find((candidate) => candidate.storage === choice.storage)?.formats;
   const size =
     disk === undefined || disk === 1 || disk.size === undefined ? '' : ` · ${format.bytes(disk.size)}`;
   return (
@@ -94,7 +94,7 @@ export function NetChoiceFields({ node, metadata, draft, change, problem }: Choi
     const set = (part: Partial<NetChoice>) =>
       change({ nets: { ...draft.nets, [key]: { ...choice, ...part } } });
     const models: readonly { value: string; label: string }[] = nicModels;
-    const known = models.some((one) => one.value === choice.model);
+    const known = models.some((option) => option.value === choice.model);
     return (
       <fieldset key={key} className="ry-card">
         <legend className="ry-id">{key}</legend>

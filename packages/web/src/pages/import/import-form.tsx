@@ -6,7 +6,7 @@ import { validate } from '@ryokan/api/validate.ts';
 import { useState } from 'react';
 import { useNavigate } from 'react-router';
 import { useCall } from '../../api/query.ts';
-import { follow } from '../../api/run.ts';
+import { trackTask } from '../../api/run.ts';
 import { api } from '../../api/session.ts';
 import { useStorages } from '../../api/volumes.ts';
 import { ErrorNotice } from '../../components/feedback/error-notice.tsx';
@@ -17,7 +17,7 @@ import { useT } from '../../i18n/index.ts';
 import { localized } from '../../i18n/messages.ts';
 import { DiskChoiceFields, NetChoiceFields } from './choice-fields.tsx';
 import { draftOf, type ImportDraft, importParams, problemsOf } from './import-draft.ts';
-import { Recognised } from './recognised.tsx';
+import { DetectedSettings } from './recognised.tsx';
 
 interface FormProps {
   readonly node: string;
@@ -28,8 +28,8 @@ interface FormProps {
 export function ImportForm({ node, metadata }: FormProps) {
   const { data: nextid } = useCall(clusterNextid, {}, { staleTime: 0 });
   const { storages, loaded } = useStorages(node, 'images');
-  const { bridges, loaded: knowsBridges } = useBridges(node);
-  if (nextid === undefined || !loaded || !knowsBridges) return <Loading />;
+  const { bridges, loaded: bridgesLoaded } = useBridges(node);
+  if (nextid === undefined || !loaded || !bridgesLoaded) return <Loading />;
   const first = {
     vmid: String(nextid),
     storage: storages[0]?.storage ?? '',
@@ -58,7 +58,7 @@ function Choices({ node, metadata, start }: FormProps & { start: ImportDraft }) 
     try {
       const upid = await api.call(qemuCreate, checked.value);
       const page = `/qemu/${draft.vmid.trim()}/summary`;
-      follow(upid, page);
+      trackTask(upid, page);
       navigate(`${page}?task=${encodeURIComponent(upid)}`);
     } catch (failure) {
       setError(failure);
@@ -67,7 +67,7 @@ function Choices({ node, metadata, start }: FormProps & { start: ImportDraft }) 
   };
   return (
     <>
-      <Recognised metadata={metadata} />
+      <DetectedSettings metadata={metadata} />
       <Form
         className="ry-wizard-form"
         onSubmit={(event) => {

@@ -7,7 +7,7 @@ import { useFormat } from '../../util/use-format.ts';
 import { osTypes } from '../guest/config/option-list.ts';
 
 /** Shows the settings detected in the file, and warns about anything that cannot be imported. */
-export function Recognised({ metadata }: { metadata: ImportMetadata }) {
+export function DetectedSettings({ metadata }: { metadata: ImportMetadata }) {
   const t = useT();
   const format = useFormat();
   const args = metadata['create-args'] as Readonly<Record<string, string | number | undefined>>;
@@ -21,7 +21,7 @@ export function Recognised({ metadata }: { metadata: ImportMetadata }) {
       <Facts
         rows={[
           [t('column.name'), args.name],
-          [t('import.os'), osTypes.find((one) => one.value === args.ostype)?.label ?? args.ostype],
+          [t('import.os'), osTypes.find((osType) => osType.value === args.ostype)?.label ?? args.ostype],
           [t('hardware.processors'), args.cores === undefined ? undefined : processors(args)],
           [
             t('column.memory'),
@@ -43,7 +43,7 @@ export function Recognised({ metadata }: { metadata: ImportMetadata }) {
                 key={`${warning.type} ${warning.key} ${warning.value}`}
                 isInline
                 isPlain
-                variant={harmless.has(warning.type) ? 'info' : 'warning'}
+                variant={informationalWarnings.has(warning.type) ? 'info' : 'warning'}
                 title={warningText(warning)}
               />
             ))}
@@ -57,7 +57,7 @@ export function Recognised({ metadata }: { metadata: ImportMetadata }) {
 }
 
 /** Warning types that are only informational. */
-const harmless = new Set(['serial-port-socket-only', 'manifest-missing', 'cdrom-image-ignored']);
+const informationalWarnings = new Set(['serial-port-socket-only', 'manifest-missing', 'cdrom-image-ignored']);
 
 function processors(args: Readonly<Record<string, string | number | undefined>>): string {
   return `${Number(args.sockets ?? 1) * Number(args.cores)} (${args.sockets ?? 1} × ${args.cores})`;

@@ -2,7 +2,7 @@ import { Button } from '@patternfly/react-core';
 import UploadIcon from '@patternfly/react-icons/dist/esm/icons/upload-icon';
 import { lazy, Suspense, useState } from 'react';
 import { useNodeNames } from '../../api/hooks.ts';
-import { may } from '../../api/session.ts';
+import { hasAreaPrivilege } from '../../api/session.ts';
 import { useStorages, useVolumes, volumeName } from '../../api/volumes.ts';
 import { SelectField } from '../../forms/fields.tsx';
 import { useT } from '../../i18n/index.ts';
@@ -22,10 +22,10 @@ export function SourceField(props: {
   const format = useFormat();
   const { node, volume, onChange } = props;
   const nodes = useNodeNames();
-  const { storages, loaded: knowsStorages } = useStorages(node, 'import');
+  const { storages, loaded: storagesLoaded } = useStorages(node, 'import');
   const { volumes, loaded, refetch } = useVolumes(node, 'import');
   const [uploading, setUploading] = useState(false);
-  const known = volumes.some((one) => one.volid === volume);
+  const known = volumes.some((file) => file.volid === volume);
   const empty = loaded && volumes.length === 0 ? t('import.noFiles') : t('import.choose');
   return (
     <>
@@ -35,7 +35,7 @@ export function SourceField(props: {
           label={t('column.node')}
           value={node}
           onChange={(next) => onChange({ node: next, volume: '' })}
-          choices={nodes.map((one) => ({ value: one, label: one }))}
+          choices={nodes.map((name) => ({ value: name, label: name }))}
         />
       ) : null}
       <SelectField
@@ -44,16 +44,16 @@ export function SourceField(props: {
         help={t('import.fileHelp')}
         value={known ? volume : ''}
         onChange={(next) => onChange({ volume: next })}
-        problem={knowsStorages && storages.length === 0 ? t('import.noStorage') : undefined}
+        problem={storagesLoaded && storages.length === 0 ? t('import.noStorage') : undefined}
         choices={[
           ...(known ? [] : [{ value: '', label: loaded ? empty : t('page.loading'), disabled: true }]),
-          ...volumes.map((one) => ({
-            value: one.volid,
-            label: `${volumeName(one.volid)} (${one.volid.split(':')[0]}, ${format.bytes(one.size)})`,
+          ...volumes.map((file) => ({
+            value: file.volid,
+            label: `${volumeName(file.volid)} (${file.volid.split(':')[0]}, ${format.bytes(file.size)})`,
           })),
         ]}
       >
-        {storages.length > 0 && may('storage', 'Datastore.AllocateTemplate') ? (
+        {storages.length > 0 && hasAreaPrivilege('storage', 'Datastore.AllocateTemplate') ? (
           <Button variant="secondary" icon={<UploadIcon />} onClick={() => setUploading(true)}>
             {t('upload.open')}
           </Button>
@@ -63,7 +63,7 @@ export function SourceField(props: {
         <Suspense fallback={null}>
           <UploadDialog
             node={node}
-            storages={storages.map((one) => one.storage)}
+            storages={storages.map((entry) => entry.storage)}
             content="import"
             onClose={() => setUploading(false)}
             onDone={(volid) => {

@@ -1,7 +1,7 @@
 import { useMemo } from 'react';
-import { may } from '../../api/session.ts';
+import { hasAreaPrivilege } from '../../api/session.ts';
 import { Loading } from '../../components/feedback/loading.tsx';
-import { DatacenterOff, useDatacenterSwitch } from '../guest/firewall/datacenter-off.tsx';
+import { DatacenterOff, useDatacenterFirewallState } from '../guest/firewall/datacenter-off.tsx';
 import { PacketLog } from '../guest/firewall/firewall.tsx';
 import { firewallOfNode } from '../guest/firewall/firewall-calls.ts';
 import { FirewallOptions } from '../guest/firewall/options.tsx';
@@ -10,16 +10,16 @@ import type { NodeTabProps } from './node-page.tsx';
 
 /** Firewall tab for the node's own traffic. The datacenter's rules also apply to every node. */
 export default function NodeFirewall({ node }: NodeTabProps) {
-  const mayChange = may('nodes', 'Sys.Modify');
+  const mayChange = hasAreaPrivilege('nodes', 'Sys.Modify');
   const target = useMemo(() => firewallOfNode(node, mayChange), [node, mayChange]);
-  const { isLoading, isOff } = useDatacenterSwitch();
+  const { isLoading, isOff } = useDatacenterFirewallState();
   if (isLoading) return <Loading />;
   return (
     <div className="ry-firewall">
       {isOff ? <DatacenterOff /> : null}
       <Rules target={target} />
       <FirewallOptions target={target} />
-      {may('nodes', 'Sys.Syslog') ? <PacketLog target={target} /> : null}
+      {hasAreaPrivilege('nodes', 'Sys.Syslog') ? <PacketLog target={target} /> : null}
     </div>
   );
 }

@@ -27,7 +27,7 @@ export default function NodePage() {
   const t = useT();
   const { node = '', tab = '' } = useParams();
   const { rows, loaded } = useResources();
-  const row = rows.find((one) => one.type === 'node' && one.node === node);
+  const row = rows.find((resource) => resource.type === 'node' && resource.node === node);
   if (!row) return loaded ? <NotFound what={t('node.notFound', { node })} /> : <Loading />;
   const Tab = tabs[tab];
   if (!Tab) return <Navigate to={`/node/${node}/summary`} replace />;

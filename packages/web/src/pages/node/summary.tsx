@@ -11,7 +11,7 @@ import { isGuest } from '../../api/rows.ts';
 import { Measure } from '../../components/charts/measure.tsx';
 import { Strip, UsageFigure } from '../../components/charts/meter.tsx';
 import type { PlotsProps } from '../../components/charts/plots.tsx';
-import { PlotsOutline } from '../../components/charts/plots-outline.tsx';
+import { PlotsSkeleton } from '../../components/charts/plots-outline.tsx';
 import { Facts, Panel } from '../../components/facts.tsx';
 import { ErrorNotice } from '../../components/feedback/error-notice.tsx';
 import { Loading } from '../../components/feedback/loading.tsx';
@@ -32,7 +32,7 @@ type Status = ResultOf<typeof nodeStatus>;
 /** Summary tab of a node. Users without permission to read the node's status see only its guests. */
 export default function NodeSummary({ node }: NodeTabProps) {
   const can = useCan();
-  return can(`/nodes/${node}`, 'Sys.Audit') ? <WholeSummary node={node} /> : <GuestsOnly node={node} />;
+  return can(`/nodes/${node}`, 'Sys.Audit') ? <FullSummary node={node} /> : <GuestsOnly node={node} />;
 }
 
 function GuestsOnly({ node }: NodeTabProps) {
@@ -51,7 +51,7 @@ function GuestsOnly({ node }: NodeTabProps) {
   );
 }
 
-function WholeSummary({ node }: NodeTabProps) {
+function FullSummary({ node }: NodeTabProps) {
   const visible = useVisible();
   const { rows } = useResources();
   const { data: status, error, refetch } = useCall(nodeStatus, { node }, { everyMs: visible ? 5_000 : 0 });
@@ -88,9 +88,10 @@ function WholeSummary({ node }: NodeTabProps) {
 function Usage({ status }: { status: Status }) {
   const t = useT();
   const format = useFormat();
-  const of = (one: { used: number; total: number }) =>
-    t('summary.of', { used: format.bytes(one.used), total: format.bytes(one.total) });
-  const share = (one: { used: number; total: number }) => (one.total > 0 ? one.used / one.total : undefined);
+  const formatUsage = (usage: { used: number; total: number }) =>
+    t('summary.of', { used: format.bytes(usage.used), total: format.bytes(usage.total) });
+  const share = (usage: { used: number; total: number }) =>
+    usage.total > 0 ? usage.used / usage.total : undefined;
   return (
     <Strip>
       <UsageFigure
@@ -101,16 +102,16 @@ function Usage({ status }: { status: Status }) {
       <UsageFigure
         label={t('column.memory')}
         share={share(status.memory)}
-        detail={of(status.memory)}
+        detail={formatUsage(status.memory)}
         warnAt={0.95}
       />
       {status.swap.total > 0 ? (
-        <UsageFigure label={t('node.swap')} share={share(status.swap)} detail={of(status.swap)} />
+        <UsageFigure label={t('node.swap')} share={share(status.swap)} detail={formatUsage(status.swap)} />
       ) : null}
       <UsageFigure
         label={t('node.rootfs')}
         share={share(status.rootfs)}
-        detail={of(status.rootfs)}
+        detail={formatUsage(status.rootfs)}
         warnAt={0.9}
       />
     </Strip>
@@ -182,7 +183,7 @@ function NodePlots({ node }: NodeTabProps) {
     },
   ];
   return (
-    <Suspense fallback={<PlotsOutline titles={plots.map((one) => one.title)} />}>
+    <Suspense fallback={<PlotsSkeleton titles={plots.map((plot) => plot.title)} />}>
       <Plots
         read={(timeframe) => ({ method: nodeRrddata, params: { node, timeframe, cf: 'AVERAGE' } })}
         plots={plots}

@@ -1,14 +1,14 @@
-import { may } from '../../api/session.ts';
+import { hasAreaPrivilege } from '../../api/session.ts';
 import type { PageTab } from '../../components/object-page.tsx';
 import type { Translate } from '../../i18n/index.ts';
 
 /** Returns the node tabs that the user has permission to use. */
 export function nodeTabs(t: Translate): PageTab[] {
-  const audits = may('nodes', 'Sys.Audit');
+  const audits = hasAreaPrivilege('nodes', 'Sys.Audit');
   return [
     { key: 'summary', title: t('tab.summary') },
     { key: 'guests', title: t('tab.guests') },
-    ...(may('nodes', 'Sys.Console') ? [{ key: 'shell', title: t('tab.shell') }] : []),
+    ...(hasAreaPrivilege('nodes', 'Sys.Console') ? [{ key: 'shell', title: t('tab.shell') }] : []),
     ...(audits
       ? [
           { key: 'network', title: t('tab.network') },

@@ -20,8 +20,8 @@ export function AddPermissionDialog(props: { path?: string; onClose: () => void 
   const [who, setWho] = useState('');
   const [role, setRole] = useState('PVEAuditor');
   const [propagate, setPropagate] = useState(true);
-  const names = (roles ?? []).map((one) => one.roleid).sort();
-  const privs = roles?.find((one) => one.roleid === role)?.privs ?? '';
+  const names = (roles ?? []).map((entry) => entry.roleid).sort();
+  const privs = roles?.find((entry) => entry.roleid === role)?.privs ?? '';
   return (
     <FormDialog
       title={t('access.addPermission')}
@@ -63,7 +63,7 @@ export function AddPermissionDialog(props: { path?: string; onClose: () => void 
         help={roleText(t, role)}
         value={role}
         onChange={setRole}
-        choices={(names.length > 0 ? names : [role]).map((one) => ({ value: one, label: one }))}
+        choices={(names.length > 0 ? names : [role]).map((name) => ({ value: name, label: name }))}
       />
       <details>
         <summary>{t('rights.roleOf', { role })}</summary>
@@ -115,7 +115,7 @@ function WhoField(props: { subject: Subject; value: string; onChange: (value: st
       />
     );
   }
-  const choices = [{ value: '', label: '–' }, ...known.map((one) => ({ value: one, label: one }))];
+  const choices = [{ value: '', label: '–' }, ...known.map((name) => ({ value: name, label: name }))];
   return (
     <SelectField id="acl-who" label={label} required value={value} onChange={onChange} choices={choices} />
   );

@@ -24,13 +24,13 @@ type Open = { readonly kind: 'add' } | { readonly kind: 'why'; readonly userid: 
 export default function ObjectPermissions({ path }: { path: string }) {
   const answer = useCall(permissionWho, { path });
   const [open, setOpen] = useState<Open>();
-  const refused = answer.error instanceof ApiError && answer.error.code === 'forbidden';
+  const isForbidden = answer.error instanceof ApiError && answer.error.code === 'forbidden';
   return (
     <>
-      {refused ? (
-        <OwnOnly onWhy={(userid) => setOpen({ kind: 'why', userid })} />
+      {isForbidden ? (
+        <OwnPermissionsOnly onWhy={(userid) => setOpen({ kind: 'why', userid })} />
       ) : (
-        <Loaded answer={answer}>{(rows) => <PeopleTable rows={rows} onOpen={setOpen} />}</Loaded>
+        <Loaded answer={answer}>{(rows) => <PermissionTable rows={rows} onOpen={setOpen} />}</Loaded>
       )}
       {open?.kind === 'add' ? <AddPermissionDialog path={path} onClose={() => setOpen(undefined)} /> : null}
       {open?.kind === 'why' ? (
@@ -40,7 +40,7 @@ export default function ObjectPermissions({ path }: { path: string }) {
   );
 }
 
-function OwnOnly({ onWhy }: { onWhy: (userid: string) => void }) {
+function OwnPermissionsOnly({ onWhy }: { onWhy: (userid: string) => void }) {
   const t = useT();
   const session = useSession();
   return (
@@ -53,7 +53,7 @@ function OwnOnly({ onWhy }: { onWhy: (userid: string) => void }) {
   );
 }
 
-function PeopleTable({ rows, onOpen }: { rows: readonly Row[]; onOpen: (open: Open) => void }) {
+function PermissionTable({ rows, onOpen }: { rows: readonly Row[]; onOpen: (open: Open) => void }) {
   const t = useT();
   return (
     <div className="ry-sections">

@@ -25,7 +25,7 @@ export function PoolMembers({ pool, onClose }: { pool: string; onClose: () => vo
     await api.call(poolUpdate, { poolid: pool, ...parameters });
     await invalidate(poolList);
   };
-  const letGo = (name: string, member: { vms: string } | { storage: string }) =>
+  const removeMember = (name: string, member: { vms: string } | { storage: string }) =>
     void run(t('access.removeFailed', { name }), () => change({ ...member, delete: true }));
   return (
     <FormDialog
@@ -42,12 +42,13 @@ export function PoolMembers({ pool, onClose }: { pool: string; onClose: () => vo
       }
     >
       <Loaded answer={answer}>
-        {([whole]) => (
+        {([poolDetails]) => (
           <ul className="ry-word-list">
-            {(whole?.members ?? []).map((member) => {
+            {(poolDetails?.members ?? []).map((member) => {
               const name =
                 member.vmid === undefined ? (member.storage ?? '') : `${member.vmid} ${nameOf(member)}`;
-              const what = member.vmid === undefined ? { storage: name } : { vms: String(member.vmid) };
+              const memberParams =
+                member.vmid === undefined ? { storage: name } : { vms: String(member.vmid) };
               return (
                 <li key={member.id}>
                   <span className="ry-inline-list">
@@ -55,13 +56,13 @@ export function PoolMembers({ pool, onClose }: { pool: string; onClose: () => vo
                     <RowButton
                       text={t('action.remove')}
                       label={t('action.removeOf', { device: name.trim() })}
-                      onClick={() => letGo(name.trim(), what)}
+                      onClick={() => removeMember(name.trim(), memberParams)}
                     />
                   </span>
                 </li>
               );
             })}
-            {whole?.members?.length ? null : <li className="ry-subtle">–</li>}
+            {poolDetails?.members?.length ? null : <li className="ry-subtle">–</li>}
           </ul>
         )}
       </Loaded>

@@ -18,8 +18,8 @@ export function AddTokenDialog({ users, onClose }: { users: readonly string[]; o
   const [privsep, setPrivsep] = useState(true);
   const [days, setDays] = useState('0');
   const [comment, setComment] = useState('');
-  const [made, setMade] = useState<{ id: string; secret: string }>();
-  if (made) return <SecretDialog id={made.id} secret={made.secret} onClose={onClose} />;
+  const [newToken, setNewToken] = useState<{ id: string; secret: string }>();
+  if (newToken) return <SecretDialog id={newToken.id} secret={newToken.secret} onClose={onClose} />;
   return (
     <FormDialog
       title={t('access.addToken')}
@@ -35,7 +35,7 @@ export function AddTokenDialog({ users, onClose }: { users: readonly string[]; o
           ...(comment.trim() ? { comment: comment.trim() } : {}),
         });
         await invalidate(userList);
-        setMade({ id: answer['full-tokenid'], secret: answer.value });
+        setNewToken({ id: answer['full-tokenid'], secret: answer.value });
         return stayOpen;
       }}
     >
@@ -44,7 +44,7 @@ export function AddTokenDialog({ users, onClose }: { users: readonly string[]; o
         label={t('column.user')}
         value={userid}
         onChange={setUserid}
-        choices={users.map((one) => ({ value: one, label: one }))}
+        choices={users.map((user) => ({ value: user, label: user }))}
       />
       <TextField
         id="token-id"
@@ -66,9 +66,9 @@ export function AddTokenDialog({ users, onClose }: { users: readonly string[]; o
         label={t('rights.expiresIn')}
         value={days}
         onChange={setDays}
-        choices={['0', '30', '90', '365'].map((one) => ({
-          value: one,
-          label: one === '0' ? t('access.never') : t('rights.days', { count: Number(one) }),
+        choices={['0', '30', '90', '365'].map((option) => ({
+          value: option,
+          label: option === '0' ? t('access.never') : t('rights.days', { count: Number(option) }),
         }))}
       />
       <TextField id="token-comment" label={t('access.comment')} value={comment} onChange={setComment} />

@@ -10,8 +10,8 @@ import { SelectField } from '../../forms/fields.tsx';
 import { type PlainKey, useT } from '../../i18n/index.ts';
 import { privilegeText } from './names.ts';
 
-type Answer = ResultOf<typeof permissionWhy>;
-type Check = Answer['checks'][number];
+type Explanation = ResultOf<typeof permissionWhy>;
+type Check = Explanation['checks'][number];
 type Rule = Check['rules'][number];
 
 const effectTexts: Readonly<Record<Rule['effect'], PlainKey>> = {
@@ -27,7 +27,7 @@ const effectTexts: Readonly<Record<Rule['effect'], PlainKey>> = {
  * Maps an ACL path to the prefix of the privileges that are most relevant to it. Those privileges are listed
  * first.
  */
-const starts: readonly (readonly [path: RegExp, start: string])[] = [
+const privilegePrefixes: readonly (readonly [path: RegExp, start: string])[] = [
   [/^\/vms/, 'VM.'],
   [/^\/pool/, 'VM.'],
   [/^\/storage/, 'Datastore.'],
@@ -38,9 +38,9 @@ const starts: readonly (readonly [path: RegExp, start: string])[] = [
 ];
 
 function orderedFor(path: string): string[] {
-  const start = starts.find(([pattern]) => pattern.test(path))?.[1] ?? 'Sys.';
-  const isFirst = (one: string) => one.startsWith(start);
-  return [...privileges.filter(isFirst), ...privileges.filter((one) => !isFirst(one))];
+  const prefix = privilegePrefixes.find(([pattern]) => pattern.test(path))?.[1] ?? 'Sys.';
+  const isFirst = (privilege: string) => privilege.startsWith(prefix);
+  return [...privileges.filter(isFirst), ...privileges.filter((privilege) => !isFirst(privilege))];
 }
 
 /**
@@ -61,7 +61,10 @@ export function WhyDialog(props: { userid: string; path: string; onClose: () => 
           label={t('rights.privilege')}
           value={privilege}
           onChange={setPrivilege}
-          choices={choices.map((one) => ({ value: one, label: `${privilegeText(t, one)} (${one})` }))}
+          choices={choices.map((option) => ({
+            value: option,
+            label: `${privilegeText(t, option)} (${option})`,
+          }))}
         />
         <Loaded answer={answer}>{(data) => <Verdict answer={data} />}</Loaded>
       </div>
@@ -69,7 +72,7 @@ export function WhyDialog(props: { userid: string; path: string; onClose: () => 
   );
 }
 
-function Verdict({ answer }: { answer: Answer }) {
+function Verdict({ answer }: { answer: Explanation }) {
   const t = useT();
   const words = { user: answer.userid, what: privilegeText(t, answer.privilege) };
   return (
@@ -82,7 +85,7 @@ function Verdict({ answer }: { answer: Answer }) {
       >
         {answer.obstacle === undefined ? null : <p>{t('rights.cannotLogIn')}</p>}
         {answer.needed.map((need) => (
-          <Need key={`${need.subject} ${need.path}`} need={need} />
+          <RequiredChange key={`${need.subject} ${need.path}`} need={need} />
         ))}
       </Alert>
       {answer.checks.map((check) => (
@@ -92,7 +95,7 @@ function Verdict({ answer }: { answer: Answer }) {
   );
 }
 
-function Need({ need }: { need: Answer['needed'][number] }) {
+function RequiredChange({ need }: { need: Explanation['needed'][number] }) {
   const t = useT();
   const { subject, path } = need;
   if (need.action === 'remove') return <p>{t('rights.needRemove', { subject, path })}</p>;

@@ -9,7 +9,7 @@ import { useGuest } from '../../api/hooks.ts';
 import { onTaskEnd } from '../../api/live.ts';
 import { useCall } from '../../api/query.ts';
 import { pathOf } from '../../api/rows.ts';
-import { may } from '../../api/session.ts';
+import { hasAreaPrivilege } from '../../api/session.ts';
 import { type ContentType, type Volume, volumeName } from '../../api/volumes.ts';
 import { Badge } from '../../components/badge.tsx';
 import { Empty } from '../../components/feedback/empty.tsx';
@@ -50,7 +50,7 @@ const TemplateDialog = lazyPage('guests', () => import('../../forms/templates/te
  * Content types from which a guest can be created, with the wizard's path, the query parameter for the
  * volume, and the link text.
  */
-const uses: Readonly<
+const createGuestLinks: Readonly<
   Partial<Record<ContentType, { readonly path: string; readonly param: string; readonly title: PlainKey }>>
 > = {
   import: { path: '/create/import', param: 'volume', title: 'import.open' },
@@ -84,10 +84,10 @@ export function StorageContent({
       }),
     [node, refetch],
   );
-  const use = uses[content];
-  const kind = uploadable.find((one) => one === content);
+  const createLink = createGuestLinks[content];
+  const kind = uploadable.find((type) => type === content);
   const actions =
-    kind && may('storage', 'Datastore.AllocateTemplate') ? (
+    kind && hasAreaPrivilege('storage', 'Datastore.AllocateTemplate') ? (
       <>
         <Button
           icon={kind === 'vztmpl' ? <PlusIcon /> : <UploadIcon />}
@@ -167,17 +167,19 @@ export function StorageContent({
     },
   ];
   const entries = (volume: Volume): MenuEntry[] => [
-    ...(use && may('vms', 'VM.Allocate')
+    ...(createLink && hasAreaPrivilege('vms', 'VM.Allocate')
       ? [
           {
             key: 'use',
-            label: t(use.title),
+            label: t(createLink.title),
             onClick: () =>
-              navigate(`${use.path}?${new URLSearchParams({ node, [use.param]: volume.volid })}`),
+              navigate(
+                `${createLink.path}?${new URLSearchParams({ node, [createLink.param]: volume.volid })}`,
+              ),
           },
         ]
       : []),
-    ...(content === 'backup' && volume.vmid !== undefined && may('vms', 'VM.Allocate')
+    ...(content === 'backup' && volume.vmid !== undefined && hasAreaPrivilege('vms', 'VM.Allocate')
       ? [
           {
             key: 'restore',
@@ -195,7 +197,7 @@ export function StorageContent({
           },
         ]
       : []),
-    ...(kind && may('storage', 'Datastore.Allocate')
+    ...(kind && hasAreaPrivilege('storage', 'Datastore.Allocate')
       ? [{ key: 'copy', label: t('copy.open'), onClick: () => setOpen({ dialog: 'copy', volume }) }]
       : []),
     {

@@ -1,7 +1,7 @@
 import { volumeCopy } from '@ryokan/api/methods/storage/storage.ts';
 import { useState } from 'react';
 import { useNodeNames } from '../../api/hooks.ts';
-import { follow } from '../../api/run.ts';
+import { trackTask } from '../../api/run.ts';
 import { api } from '../../api/session.ts';
 import { type ContentType, useStorages, type Volume, volumeName } from '../../api/volumes.ts';
 import { CheckField, SelectField, TextField } from '../../forms/fields.tsx';
@@ -28,8 +28,8 @@ export default function CopyVolumeDialog(props: {
   // Default to a storage other than the source, because users usually want the same file in a different
   // location.
   const chosen =
-    storages.find((one) => one.storage === wanted) ??
-    storages.find((one) => target !== node || one.storage !== storage) ??
+    storages.find((candidate) => candidate.storage === wanted) ??
+    storages.find((candidate) => target !== node || candidate.storage !== storage) ??
     storages[0];
   const [name, setName] = useState(volumeName(volume.volid));
   const [isMove, setMove] = useState(false);
@@ -42,7 +42,7 @@ export default function CopyVolumeDialog(props: {
       ready={chosen !== undefined && isFileName(content, name) && !isSame}
       onClose={props.onClose}
       onSubmit={async () =>
-        follow(
+        trackTask(
           await api.call(volumeCopy, {
             node,
             storage,
@@ -60,7 +60,7 @@ export default function CopyVolumeDialog(props: {
           label={t('column.node')}
           value={target}
           onChange={setTarget}
-          choices={nodes.map((one) => ({ value: one, label: one }))}
+          choices={nodes.map((nodeName) => ({ value: nodeName, label: nodeName }))}
         />
       ) : null}
       <SelectField
@@ -68,9 +68,12 @@ export default function CopyVolumeDialog(props: {
         label={t('clone.storage')}
         value={chosen?.storage ?? ''}
         onChange={setWanted}
-        choices={storages.map((one) => ({
-          value: one.storage,
-          label: t('wizard.storageFree', { storage: one.storage, free: format.bytes(one.avail ?? 0) }),
+        choices={storages.map((candidate) => ({
+          value: candidate.storage,
+          label: t('wizard.storageFree', {
+            storage: candidate.storage,
+            free: format.bytes(candidate.avail ?? 0),
+          }),
         }))}
       />
       <TextField

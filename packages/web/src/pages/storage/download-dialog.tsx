@@ -5,7 +5,7 @@ import {
   storageDownload,
 } from '@ryokan/api/methods/storage/storage.ts';
 import { useState } from 'react';
-import { follow } from '../../api/run.ts';
+import { trackTask } from '../../api/run.ts';
 import { api } from '../../api/session.ts';
 import { ErrorNotice } from '../../components/feedback/error-notice.tsx';
 import { CheckField, SelectField, TextField } from '../../forms/fields.tsx';
@@ -33,24 +33,24 @@ export default function DownloadDialog(props: {
   const [checksum, setChecksum] = useState('');
   const [verify, setVerify] = useState(true);
   const [found, setFound] = useState<{ size?: number | undefined; mimetype?: string | undefined }>();
-  const [asking, setAsking] = useState(false);
-  const [askError, setAskError] = useState<unknown>();
+  const [querying, setQuerying] = useState(false);
+  const [queryError, setQueryError] = useState<unknown>();
 
-  const ask = async () => {
-    setAsking(true);
-    setAskError(undefined);
+  const queryMetadata = async () => {
+    setQuerying(true);
+    setQueryError(undefined);
     try {
       const answer = await api.call(queryUrlMetadata, { node, url, 'verify-certificates': verify });
       setFound({ size: answer.size, mimetype: answer.mimetype });
       if (answer.filename) setFilename(answer.filename);
     } catch (error) {
-      setAskError(error);
+      setQueryError(error);
     }
-    setAsking(false);
+    setQuerying(false);
   };
   const start = async () => {
-    const known = checksumAlgorithms.find((one) => one === algorithm);
-    follow(
+    const known = checksumAlgorithms.find((candidate) => candidate === algorithm);
+    trackTask(
       await api.call(storageDownload, {
         node,
         storage,
@@ -88,17 +88,17 @@ export default function DownloadDialog(props: {
           setFound(undefined);
         }}
       />
-      {askError ? <ErrorNotice title={t('download.queryFailed')} error={askError} /> : null}
+      {queryError ? <ErrorNotice title={t('download.queryFailed')} error={queryError} /> : null}
       <div className="ry-inline-action">
         {/* Pressing Enter queries the URL first. Once the metadata has arrived, Enter starts the download. */}
         <Button
           type={found ? 'button' : 'submit'}
           variant="secondary"
-          isDisabled={!validUrl || asking}
-          isLoading={asking}
+          isDisabled={!validUrl || querying}
+          isLoading={querying}
           onClick={(event) => {
             event.preventDefault();
-            void ask();
+            void queryMetadata();
           }}
         >
           {t('download.query')}
@@ -124,7 +124,7 @@ export default function DownloadDialog(props: {
         onChange={setAlgorithm}
         choices={[
           { value: '', label: t('upload.noChecksum') },
-          ...checksumAlgorithms.map((one) => ({ value: one, label: one.toUpperCase() })),
+          ...checksumAlgorithms.map((name) => ({ value: name, label: name.toUpperCase() })),
         ]}
       />
       {algorithm ? (

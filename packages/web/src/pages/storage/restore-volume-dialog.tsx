@@ -13,6 +13,6 @@ export default function RestoreVolumeDialog(props: { node: string; volume: Volum
   if (guest?.node === node)
     return <RestoreDialog guest={guest} state={guestState(guest)} volume={volume} onClose={onClose} />;
   const type = isVmBackup(volume.volid) ? 'qemu' : 'lxc';
-  const of = { type, vmid, node, name: guest?.name } as const;
-  return <RestoreDialog guest={of} volume={volume} onClose={onClose} />;
+  const owner = { type, vmid, node, name: guest?.name } as const;
+  return <RestoreDialog guest={owner} volume={volume} onClose={onClose} />;
 }

@@ -3,7 +3,7 @@ import { lazy, Suspense } from 'react';
 import { Navigate, useNavigate, useParams } from 'react-router';
 import { useResources } from '../../api/hooks.ts';
 import { useCall } from '../../api/query.ts';
-import { may } from '../../api/session.ts';
+import { hasAreaPrivilege } from '../../api/session.ts';
 import { Loading } from '../../components/feedback/loading.tsx';
 import { ObjectIcon, StateBadge } from '../../components/object-icon.tsx';
 import { ObjectPage } from '../../components/object-page.tsx';
@@ -22,7 +22,7 @@ const StorageActions = lazy(() => import('../datacenter/storage/storage-actions.
 function DefinitionActions({ storage }: { storage: string }) {
   const navigate = useNavigate();
   const { data } = useCall(storageList, {});
-  const definition = data?.find((one) => one.storage === storage);
+  const definition = data?.find((entry) => entry.storage === storage);
   if (!definition) return null;
   return (
     <Suspense fallback={null}>
@@ -35,12 +35,14 @@ export default function StoragePage() {
   const t = useT();
   const { node = '', storage = '', tab = '' } = useParams();
   const { rows, loaded } = useResources();
-  const row = rows.find((one) => one.type === 'storage' && one.node === node && one.storage === storage);
+  const row = rows.find(
+    (resource) => resource.type === 'storage' && resource.node === node && resource.storage === storage,
+  );
   if (!row) return loaded ? <NotFound what={t('storage.notFound', { storage, node })} /> : <Loading />;
   const tabs = storageTabs(t, row.content ?? '');
-  if (!tabs.some((one) => one.key === tab))
+  if (!tabs.some((entry) => entry.key === tab))
     return <Navigate to={`/storage/${node}/${storage}/summary`} replace />;
-  const content = contentTypes.find((one) => one.type === tab);
+  const content = contentTypes.find((entry) => entry.type === tab);
   return (
     <ObjectPage
       key={row.id}
@@ -52,7 +54,9 @@ export default function StoragePage() {
           <span className="ry-subtle">{t('guest.onNode', { node })}</span>
         </>
       }
-      actions={may('storage', 'Datastore.Allocate') ? <DefinitionActions storage={storage} /> : null}
+      actions={
+        hasAreaPrivilege('storage', 'Datastore.Allocate') ? <DefinitionActions storage={storage} /> : null
+      }
       basePath={`/storage/${node}/${storage}`}
       tabs={tabs}
       tab={tab}

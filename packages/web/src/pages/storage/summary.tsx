@@ -7,7 +7,7 @@ import { useCall } from '../../api/query.ts';
 import type { Resource } from '../../api/rows.ts';
 import { Measure } from '../../components/charts/measure.tsx';
 import { Figure, Strip, UsageFigure } from '../../components/charts/meter.tsx';
-import { PlotsOutline } from '../../components/charts/plots-outline.tsx';
+import { PlotsSkeleton } from '../../components/charts/plots-outline.tsx';
 import { Facts, Panel } from '../../components/facts.tsx';
 import { Alert } from '../../components/feedback/alert.tsx';
 import { ErrorNotice } from '../../components/feedback/error-notice.tsx';
@@ -80,16 +80,16 @@ export function StorageSummary({ node, storage, row }: { node: string; storage: 
                 [t('storage.shared'), row.shared ? t('word.yes') : t('word.no')],
                 [
                   t('storage.features'),
-                  data?.features?.map((one) => t(features[one])).join(', ') || undefined,
+                  data?.features?.map((feature) => t(features[feature])).join(', ') || undefined,
                 ],
                 [
                   t('storage.content'),
                   <ul key="c" className="ry-id-list">
                     {contentTypes
-                      .filter((one) => allowed.includes(one.type))
-                      .map((one) => (
-                        <li key={one.type}>
-                          <Link to={`/storage/${node}/${storage}/${one.type}`}>{t(one.title)}</Link>
+                      .filter((entry) => allowed.includes(entry.type))
+                      .map((entry) => (
+                        <li key={entry.type}>
+                          <Link to={`/storage/${node}/${storage}/${entry.type}`}>{t(entry.title)}</Link>
                         </li>
                       ))}
                   </ul>,
@@ -99,7 +99,7 @@ export function StorageSummary({ node, storage, row }: { node: string; storage: 
           </Panel>
         }
       >
-        <Suspense fallback={<PlotsOutline titles={[t('storage.space')]} />}>
+        <Suspense fallback={<PlotsSkeleton titles={[t('storage.space')]} />}>
           <Plots
             read={(timeframe) => ({ method: storageRrddata, params: { node, storage, timeframe } })}
             plots={[{ title: t('storage.space'), unit: 'bytes', series: spaceSeries(t) }]}

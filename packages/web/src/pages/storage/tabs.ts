@@ -19,8 +19,8 @@ export function storageTabs(t: Translate, content: string): PageTab[] {
   return [
     { key: 'summary', title: t('tab.summary') },
     ...contentTypes
-      .filter((one) => allowed.includes(one.type))
-      .map((one) => ({ key: one.type, title: t(one.title) })),
+      .filter((entry) => allowed.includes(entry.type))
+      .map((entry) => ({ key: entry.type, title: t(entry.title) })),
     { key: 'permissions', title: t('tab.permissions') },
   ];
 }

@@ -15,10 +15,11 @@ import type { DirectoryConnection } from './connection.ts';
 export function valuesOf(entry: Entry, attribute: string): string[] {
   const wanted = attribute.toLowerCase();
   const key = Object.keys(entry).find((name) => name !== 'dn' && name.toLowerCase() === wanted);
-  return key === undefined ? [] : textsOf(entry[key]);
+  return key === undefined ? [] : stringsOf(entry[key]);
 }
 
-export const firstOf = (entry: Entry, attribute: string): string | undefined => valuesOf(entry, attribute)[0];
+export const firstAttributeValue = (entry: Entry, attribute: string): string | undefined =>
+  valuesOf(entry, attribute)[0];
 
 /**
  * Returns all values, fetching further ranges as needed. Throws RyokanError 'failed' if the server does not
@@ -62,10 +63,10 @@ function rangeOf(entry: Entry, attribute: string): Range | undefined {
   for (const [key, value] of Object.entries(entry)) {
     const [, name = '', first, last] = /^([^;]+);range=(\d+)-(\d+|\*)$/i.exec(key) ?? [];
     if (name.toLowerCase() !== attribute.toLowerCase()) continue;
-    return { first: Number(first), last: last === '*' ? undefined : Number(last), values: textsOf(value) };
+    return { first: Number(first), last: last === '*' ? undefined : Number(last), values: stringsOf(value) };
   }
   return undefined;
 }
 
-const textsOf = (value: Entry[string] | undefined): string[] =>
-  [value].flat().filter((one): one is string => typeof one === 'string' && one !== '');
+const stringsOf = (value: Entry[string] | undefined): string[] =>
+  [value].flat().filter((item): item is string => typeof item === 'string' && item !== '');

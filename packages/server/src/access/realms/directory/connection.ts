@@ -4,9 +4,9 @@ import { type ConnectionOptions, connect as connectTls, type SecureVersion } fro
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { joinTexts, msg, type Text } from '@ryokan/api/text.ts';
 import { Client } from 'ldapts';
-import { reachOptions } from '../../../host/net/egress-policy.ts';
-import { certificateAuthorities, readSetting } from '../certificate-files.ts';
-import { explainDirectory } from './explain.ts';
+import { egressConnectOptions } from '../../../host/net/egress-policy.ts';
+import { certificateAuthorities, readPemSetting } from '../certificate-files.ts';
+import { describeDirectoryError } from './explain.ts';
 import { type DirectorySettings, serverUrl } from './settings.ts';
 
 export interface DirectoryLimits {
@@ -32,7 +32,7 @@ export async function withDirectory<T>(
   work: (connection: DirectoryConnection) => Promise<T>,
 ): Promise<T> {
   const tls = settings.mode === 'ldap' ? undefined : await tlsOptions(settings);
-  const { client, url } = await openFirst(settings, limits, tls);
+  const { client, url } = await connectWithFailover(settings, limits, tls);
   try {
     return await work({ client, url });
   } finally {
@@ -64,12 +64,16 @@ export async function bindService(
 /** Wraps an LDAP error in RyokanError 'failed'. A RyokanError is returned unchanged. */
 export function directoryError({ realm }: DirectorySettings, url: string, error: unknown): RyokanError {
   if (error instanceof RyokanError) return error;
-  return new RyokanError('failed', msg('access.ofRealm')`realm '${realm}': ${explainDirectory(url, error)}`, {
-    cause: error,
-  });
+  return new RyokanError(
+    'failed',
+    msg('access.ofRealm')`realm '${realm}': ${describeDirectoryError(url, error)}`,
+    {
+      cause: error,
+    },
+  );
 }
 
-async function openFirst(
+async function connectWithFailover(
   settings: DirectorySettings,
   limits: DirectoryLimits,
   tls: ConnectionOptions | undefined,
@@ -83,7 +87,7 @@ async function openFirst(
     } catch (error) {
       if (error instanceof RyokanError) throw error;
       cause = error;
-      failures.push(explainDirectory(url, error));
+      failures.push(describeDirectoryError(url, error));
     }
   }
   throw new RyokanError(
@@ -100,9 +104,14 @@ async function open(
   tls: ConnectionOptions | undefined,
 ): Promise<Client> {
   const url = serverUrl(settings, server);
-  const reached = reachOptions(server, settings.reach);
-  const own = tls && { ...tls, ...reached, host: server, ...(isIP(server) ? {} : { servername: server }) };
-  const connectPlain = (port: number, host: string) => connectTcp({ port, host, ...reached });
+  const egressOptions = egressConnectOptions(server, settings.reach);
+  const serverTls = tls && {
+    ...tls,
+    ...egressOptions,
+    host: server,
+    ...(isIP(server) ? {} : { servername: server }),
+  };
+  const connectPlain = (port: number, host: string) => connectTcp({ port, host, ...egressOptions });
   // Allow only one connection. The client would otherwise reconnect automatically without StartTLS and send
   // the next password in cleartext.
   const client = new Client({
@@ -111,10 +120,10 @@ async function open(
     strictDN: false,
     createConnection: once(connectPlain as typeof connectTcp),
     createSecureConnection: once(connectTls),
-    ...(settings.mode === 'ldaps' && own ? { tlsOptions: own } : {}),
+    ...(settings.mode === 'ldaps' && serverTls ? { tlsOptions: serverTls } : {}),
   });
   try {
-    await within(limits.connect, establish(client, settings.mode, own));
+    await withTimeout(limits.connect, establish(client, settings.mode, serverTls));
     return client;
   } catch (error) {
     await client.unbind().catch(() => {});
@@ -135,11 +144,11 @@ async function establish(
   else
     await client
       .search('', { scope: 'base', attributes: ['1.1'], filter: '(objectClass=*)' })
-      .catch(unlessAnswered);
+      .catch(ignoreResultError);
 }
 
 /** Ignores LDAP result errors, because a rejected search still proves that the server is reachable. */
-function unlessAnswered(error: unknown): void {
+function ignoreResultError(error: unknown): void {
   if (error instanceof Error && 'code' in error && typeof error.code === 'number') return;
   throw error;
 }
@@ -154,7 +163,7 @@ function once<F extends (...args: never[]) => unknown>(connect: F): F {
 }
 
 /** Rejects with ETIMEDOUT if `work` does not finish in time. */
-async function within<T>(milliseconds: number, work: Promise<T>): Promise<T> {
+async function withTimeout<T>(milliseconds: number, work: Promise<T>): Promise<T> {
   let timer: NodeJS.Timeout | undefined;
   const limit = new Promise<never>((_, reject) => {
     const error = Object.assign(new Error(`no connection within ${milliseconds / 1000} s`), {
@@ -180,7 +189,7 @@ const versions: Readonly<Record<string, SecureVersion>> = {
 async function tlsOptions(settings: DirectorySettings): Promise<ConnectionOptions> {
   const { realm, verify, capath, cert, certkey, sslversion } = settings;
   const version = sslversion === undefined ? undefined : versions[sslversion];
-  const read = (path: string, setting: string) => readSetting(realm, path, setting);
+  const read = (path: string, setting: string) => readPemSetting(realm, path, setting);
   return {
     rejectUnauthorized: verify,
     ...(verify ? { ca: await certificateAuthorities(realm, capath) } : {}),

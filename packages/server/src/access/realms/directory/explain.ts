@@ -65,14 +65,14 @@ const resultTexts: Readonly<Record<number, Text>> = {
   53: msg('access.directoryUnwilling')`refused the request. Check bind_dn and password`,
 };
 
-const about = (url: string, problem: Text): Text => msg('access.directoryProblem')`${url} ${problem}`;
+const serverProblem = (url: string, problem: Text): Text => msg('access.directoryProblem')`${url} ${problem}`;
 
 /** Returns a message such as `<url> refuses connections. …` for the error. */
-export function explainDirectory(url: string, error: unknown): Text {
+export function describeDirectoryError(url: string, error: unknown): Text {
   if (error instanceof ResultCodeError) {
     const known = resultTexts[error.code];
     return known
-      ? about(url, known)
+      ? serverProblem(url, known)
       : msg('access.directoryError')`${url} returned an error: ${textOf(error)}`;
   }
   const code = errorCode(error);
@@ -87,7 +87,7 @@ export function explainDirectory(url: string, error: unknown): Text {
     )`${url} has a certificate for other names. Set server1 to a name in the certificate`;
   }
   const known = networkTexts[code];
-  if (known) return about(url, known);
+  if (known) return serverProblem(url, known);
   return msg('access.directoryOther')`${url}: ${textOf(error)}`;
 }
 

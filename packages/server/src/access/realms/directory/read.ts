@@ -2,8 +2,8 @@
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { type Entry, type Filter, FilterParser } from 'ldapts';
-import { shownName } from '../../user-name.ts';
-import { allValuesOf, firstOf } from './attribute-values.ts';
+import { sanitizeNameForLog } from '../../user-name.ts';
+import { allValuesOf, firstAttributeValue } from './attribute-values.ts';
 import { bindService, type DirectoryConnection, directoryError, withDirectory } from './connection.ts';
 import { type DirectorySettings, type SyncedProperty, syncedProperties } from './settings.ts';
 
@@ -83,7 +83,7 @@ export async function searchBase(
   if (baseDn !== '') return baseDn;
   const attribute = 'defaultNamingContext';
   const { searchEntries } = await client.search('', { scope: 'base', attributes: [attribute] });
-  const base = searchEntries[0] && firstOf(searchEntries[0], attribute);
+  const base = searchEntries[0] && firstAttributeValue(searchEntries[0], attribute);
   if (base) return base;
   throw new RyokanError(
     'failed',
@@ -102,12 +102,12 @@ async function readAll(
   const userAttributes = [settings.userAttr, ...settings.attributes.values()];
   const users: DirectoryUser[] = [];
   for await (const entry of entries(connection, base, userFilter, userAttributes, want.signal)) {
-    const name = firstOf(entry, settings.userAttr);
+    const name = firstAttributeValue(entry, settings.userAttr);
     if (name === undefined)
       warnings.push(
         msg(
           'access.syncNoAttribute',
-        )`'${shownName(entry.dn)}' was skipped because it has no ${settings.userAttr}`,
+        )`'${sanitizeNameForLog(entry.dn)}' was skipped because it has no ${settings.userAttr}`,
       );
     else users.push({ dn: entry.dn, name, properties: propertiesOf(entry, settings) });
   }
@@ -131,7 +131,7 @@ async function readGroups(
   // Fetch the remaining ranges of long member lists only after the paged search has finished. Some servers
   // keep paging state for only one search at a time.
   for (const entry of found) {
-    const name = (groupNameAttr && firstOf(entry, groupNameAttr)) || firstValueOfDn(entry.dn);
+    const name = (groupNameAttr && firstAttributeValue(entry, groupNameAttr)) || firstValueOfDn(entry.dn);
     const values = (attribute: (typeof memberAttributes)[number]) =>
       allValuesOf(connection, entry, attribute, signal);
     const memberDns = [...(await values('member')), ...(await values('uniqueMember'))];
@@ -172,10 +172,10 @@ function filterOf(
   { realm }: DirectorySettings,
   setting: string,
   classes: readonly string[],
-  own: string | undefined,
+  realmFilter: string | undefined,
 ): Filter {
-  const anyClass = `(|${classes.map((one) => `(objectClass=${one})`).join('')})`;
-  const text = own?.trim() ?? '';
+  const anyClass = `(|${classes.map((objectClass) => `(objectClass=${objectClass})`).join('')})`;
+  const text = realmFilter?.trim() ?? '';
   const bracketed = text === '' || text.startsWith('(') ? text : `(${text})`;
   try {
     return FilterParser.parseString(bracketed === '' ? anyClass : `(&${anyClass}${bracketed})`);
@@ -194,7 +194,7 @@ function propertiesOf(entry: Entry, settings: DirectorySettings): ReadonlyMap<Sy
   const found = new Map<SyncedProperty, string>();
   for (const property of syncedProperties) {
     const attribute = settings.attributes.get(property);
-    const value = attribute && firstOf(entry, attribute);
+    const value = attribute && firstAttributeValue(entry, attribute);
     if (value) found.set(property, value);
   }
   return found;

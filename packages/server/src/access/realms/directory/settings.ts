@@ -2,13 +2,13 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { Reach } from '../../../host/net/egress-policy.ts';
+import type { EgressPolicy } from '../../../host/net/egress-policy.ts';
 import { type RealmConfig, realmReach } from '../realm-config.ts';
 
 export interface DirectorySettings {
   readonly realm: string;
   /** Addresses that the node may connect to for this realm. */
-  readonly reach: Reach;
+  readonly reach: EgressPolicy;
   readonly type: 'ldap' | 'ad';
   /** One or two servers, in failover order. */
   readonly servers: readonly string[];
@@ -62,7 +62,7 @@ export function directorySettings(config: RealmConfig, password: string | undefi
   const servers = ['server1', 'server2'].flatMap((key) => options.get(key) ?? []);
   if (servers.length === 0)
     throw new RyokanError('failed', msg('access.noServer')`realm '${realm}' has no server; set server1`);
-  const list = (key: string, byDefault: string) => splitList(options.get(key) ?? byDefault);
+  const list = (key: string, defaultValue: string) => splitList(options.get(key) ?? defaultValue);
   return {
     realm,
     reach: realmReach(config),
@@ -101,10 +101,10 @@ export function readAttributes(realm: string, text = ''): ReadonlyMap<SyncedProp
   const pairs = text
     .split(',')
     .filter((part) => part.trim() !== '')
-    .map((part) => part.split('=').map((one) => one.trim()));
+    .map((part) => part.split('=').map((field) => field.trim()));
   const found = new Map<SyncedProperty, string>();
   for (const [property = '', attribute = ''] of pairs) {
-    const known = syncedProperties.find((one) => one === property);
+    const known = syncedProperties.find((candidate) => candidate === property);
     if (!known || attribute === '') {
       throw new RyokanError(
         'failed',

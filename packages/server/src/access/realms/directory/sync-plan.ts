@@ -6,7 +6,7 @@
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import type { AccessState } from '../../access-documents.ts';
 import { newUser, type User, type UserConfig } from '../../user-config.ts';
-import { groupIdOf, shownName, userIdOf } from '../../user-name.ts';
+import { groupIdOf, sanitizeNameForLog, userIdOf } from '../../user-name.ts';
 import { removeUserFrom } from '../../users.ts';
 import type { DirectoryContent, DirectoryUser } from './read.ts';
 import { type SyncedProperty, syncedProperties } from './settings.ts';
@@ -75,13 +75,13 @@ class Sync {
       const named = userIdOf(user.name, this.realm);
       if ('problem' in named) {
         this.warnings.push(
-          msg('access.syncBadName')`user '${shownName(user.name)}' was skipped: ${named.problem}`,
+          msg('access.syncBadName')`user '${sanitizeNameForLog(user.name)}' was skipped: ${named.problem}`,
         );
       } else if (this.found.has(named.id)) {
         this.warnings.push(
           msg(
             'access.syncDuplicate',
-          )`user '${named.id}' exists twice in the directory; '${shownName(user.dn)}' was skipped`,
+          )`user '${named.id}' exists twice in the directory; '${sanitizeNameForLog(user.dn)}' was skipped`,
         );
       } else {
         this.found.set(named.id, user);
@@ -128,7 +128,7 @@ class Sync {
         this.warnings.push(
           msg(
             'access.syncBadEmail',
-          )`user '${id}': '${shownName(value)}' was skipped because it is not an email address`,
+          )`user '${id}': '${sanitizeNameForLog(value)}' was skipped because it is not an email address`,
         );
       else if (property === 'keys') user.keys = /^[0-9a-zA-Z!=]{0,4096}$/.test(value) ? value : user.keys;
       else user[property] = value.slice(0, 1024);
@@ -143,15 +143,17 @@ class Sync {
         this.warnings.push(
           msg(
             'access.syncBadGroup',
-          )`group '${shownName(name)}' was skipped: characters that a group name cannot have`,
+          )`group '${sanitizeNameForLog(name)}' was skipped: characters that a group name cannot have`,
         );
         continue;
       }
       const ids = [
         ...memberDns.map((dn) => this.idByDn.get(comparableDn(dn))),
-        ...memberNames.map((one) => this.idByName.get(one)),
+        ...memberNames.map((memberName) => this.idByName.get(memberName)),
       ];
-      const members = ids.filter((one): one is string => one !== undefined && this.config.users.has(one));
+      const members = ids.filter(
+        (userId): userId is string => userId !== undefined && this.config.users.has(userId),
+      );
       if (found.has(id))
         this.warnings.push(
           msg(
@@ -173,28 +175,30 @@ class Sync {
 
   /** Removes the ACL rules of a user or group. Returns false if there were none. */
   private removeRules(kind: 'user' | 'group', id: string): boolean {
-    let had = false;
+    let hadRules = false;
     for (const node of this.config.acl.values()) {
-      had = node[`${kind}s`].delete(id) || had;
+      hadRules = node[`${kind}s`].delete(id) || hadRules;
       for (const token of node.tokens.keys()) if (token.startsWith(`${id}!`)) node.tokens.delete(token);
     }
-    return had;
+    return hadRules;
   }
 
   private removeVanished(kind: 'user' | 'group', id: string): void {
     const { removeEntries, removeAcl } = this.options;
-    const had = removeAcl && this.removeRules(kind, id);
+    const hadRules = removeAcl && this.removeRules(kind, id);
     if (removeEntries && this.config[`${kind}s`].has(id)) {
       if (kind === 'user') removeUserFrom(this.state, id, !removeAcl);
       else this.config.groups.delete(id);
       this.changes.push({ kind, action: 'remove', id });
-    } else if (had) this.changes.push({ kind, action: 'remove-acl', id });
+    } else if (hadRules) this.changes.push({ kind, action: 'remove-acl', id });
   }
 
   private isOwnGroup(id: string): boolean {
     const suffix = `-${this.realm}`;
-    const isOfOther = this.options.realms.some((one) => one.endsWith(suffix) && id.endsWith(`-${one}`));
-    return id.endsWith(suffix) && !isOfOther;
+    const belongsToOtherRealm = this.options.realms.some(
+      (otherRealm) => otherRealm.endsWith(suffix) && id.endsWith(`-${otherRealm}`),
+    );
+    return id.endsWith(suffix) && !belongsToOtherRealm;
   }
 
   private setGroup(id: string, members: Set<string>): void {
@@ -204,14 +208,14 @@ class Sync {
       this.changes.push({ kind: 'group', action: 'create', id, detail: `+${members.size}` });
       return;
     }
-    const own = (user: string) => user.endsWith(`@${this.realm}`);
-    const come = [...members].filter((user) => !known.users.has(user));
+    const isInRealm = (user: string) => user.endsWith(`@${this.realm}`);
+    const added = [...members].filter((user) => !known.users.has(user));
     // Keep members from other realms, which were added manually.
-    const go = [...known.users].filter((user) => own(user) && !members.has(user));
-    for (const user of come) known.users.add(user);
-    for (const user of go) known.users.delete(user);
-    if (come.length + go.length === 0) return;
-    this.changes.push({ kind: 'group', action: 'update', id, detail: `+${come.length} -${go.length}` });
+    const removed = [...known.users].filter((user) => isInRealm(user) && !members.has(user));
+    for (const user of added) known.users.add(user);
+    for (const user of removed) known.users.delete(user);
+    if (added.length + removed.length === 0) return;
+    this.changes.push({ kind: 'group', action: 'update', id, detail: `+${added.length} -${removed.length}` });
   }
 }
 

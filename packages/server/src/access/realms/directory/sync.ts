@@ -45,7 +45,7 @@ export async function syncRealm(
   signal?: AbortSignal,
 ): Promise<SyncPreview> {
   const content = await read(settings, options, signal);
-  guardAgainstNobody(settings, content, options);
+  assertNotRemovingAllUsers(settings, content, options);
   const { realm } = settings;
   const result = await editAccess(store, author, (state) => applySync(state, realm, content, options));
   return withCounts(content, result);
@@ -73,7 +73,7 @@ const withCounts = (content: DirectoryContent, result: SyncResult): SyncPreview 
   groups: content.groups.length,
 });
 
-function guardAgainstNobody(
+function assertNotRemovingAllUsers(
   { realm }: DirectorySettings,
   { users }: DirectoryContent,
   { removeEntries, removeAcl }: SyncOptions,
@@ -92,8 +92,8 @@ export function syncOptions(store: ConfigStore, { options }: RealmConfig, reques
   const defaults = readDefaults(options.get('sync-defaults-options'));
   const full = request.full ?? defaults.full === '1';
   const purge = request.purge ?? defaults.purge === '1';
-  const old = [...(full ? ['entry', 'properties'] : []), ...(purge ? ['acl'] : [])].join(';');
-  const vanished = request['remove-vanished'] ?? defaults['remove-vanished'] ?? old;
+  const legacyVanished = [...(full ? ['entry', 'properties'] : []), ...(purge ? ['acl'] : [])].join(';');
+  const vanished = request['remove-vanished'] ?? defaults['remove-vanished'] ?? legacyVanished;
   const parts = new Set(vanished.split(';'));
   const scope = request.scope ?? defaults.scope;
   return {
@@ -102,10 +102,10 @@ export function syncOptions(store: ConfigStore, { options }: RealmConfig, reques
     removeEntries: parts.has('entry'),
     removeAcl: parts.has('acl'),
     removeProperties: parts.has('properties'),
-    realms: realms(store).map((one) => one.realm),
+    realms: realms(store).map((realmConfig) => realmConfig.realm),
   };
 }
 
 function readDefaults(text = ''): Readonly<Record<string, string>> {
-  return Object.fromEntries(text.split(',').map((part) => part.split('=').map((one) => one.trim())));
+  return Object.fromEntries(text.split(',').map((part) => part.split('=').map((field) => field.trim())));
 }

@@ -28,7 +28,7 @@ export class Claims {
   list(name: string): readonly string[] | undefined {
     const value = this.find(name);
     if (value === null || value === '') return [];
-    if (Array.isArray(value)) return value.map((one) => textOf(one) ?? JSON.stringify(one));
+    if (Array.isArray(value)) return value.map((entry) => textOf(entry) ?? JSON.stringify(entry));
     const single = textOf(value);
     return single === undefined ? undefined : [single];
   }

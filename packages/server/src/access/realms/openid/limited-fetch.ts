@@ -10,14 +10,14 @@ import { request as requestHttps } from 'node:https';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { errorCode } from '../../../host/files.ts';
-import { type Reach, reachOptions } from '../../../host/net/egress-policy.ts';
+import { type EgressPolicy, egressConnectOptions } from '../../../host/net/egress-policy.ts';
 
 export interface FetchLimits {
   readonly realm: string;
   /** True for providers without TLS. */
   readonly allowHttp: boolean;
   /** Addresses that the client may connect to. */
-  readonly reach: Reach;
+  readonly reach: EgressPolicy;
   /** Trusted CA certificates in PEM format. */
   readonly ca: readonly string[];
 }
@@ -29,7 +29,7 @@ export interface FetchRequest {
 }
 
 /** Timeout for the whole request and response. */
-const timeout = 10_000;
+const timeoutMs = 10_000;
 const maxBytes = 1024 * 1024;
 
 /**
@@ -49,9 +49,9 @@ export function limitedFetch(limits: FetchLimits): (url: string, request: FetchR
 
 async function exchange(limits: FetchLimits, url: URL, request: FetchRequest): Promise<Response> {
   const { method, headers, body } = request;
-  const reached = reachOptions(url.hostname, limits.reach);
+  const egressOptions = egressConnectOptions(url.hostname, limits.reach);
   const content = body instanceof URLSearchParams ? body.toString() : typeof body === 'string' ? body : '';
-  const sent = {
+  const requestHeaders = {
     ...headers,
     ...(content === '' ? {} : { 'content-length': String(Buffer.byteLength(content)) }),
   };
@@ -63,30 +63,30 @@ async function exchange(limits: FetchLimits, url: URL, request: FetchRequest): P
     const send = url.protocol === 'https:' ? requestHttps : requestHttp;
     const options = {
       method,
-      headers: sent,
-      signal: AbortSignal.timeout(timeout),
+      headers: requestHeaders,
+      signal: AbortSignal.timeout(timeoutMs),
       ca: [...limits.ca],
       agent: false as const,
-      ...reached,
+      ...egressOptions,
     };
-    const outgoing = send(url, options, (answer) => {
-      const { statusCode: status = 500 } = answer;
+    const outgoing = send(url, options, (response) => {
+      const { statusCode: status = 500 } = response;
       const chunks: Buffer[] = [];
       let size = 0;
       if (status >= 300 && status < 400)
         fail(msg('access.providerRedirects')`the provider responds with a redirect, which is not followed`);
-      answer.on('data', (chunk: Buffer) => {
+      response.on('data', (chunk: Buffer) => {
         size += chunk.length;
         if (size > maxBytes)
           fail(msg('access.providerTooLong')`the response is longer than ${maxBytes} bytes`);
         else chunks.push(chunk);
       });
-      answer.on('error', (error) => fail(explain(error), error));
-      answer.on('end', () => {
-        const bare = status === 204 || status === 205;
-        const type = answer.headers['content-type'];
+      response.on('error', (error) => fail(explain(error), error));
+      response.on('end', () => {
+        const hasNoBody = status === 204 || status === 205;
+        const type = response.headers['content-type'];
         resolve(
-          new Response(bare ? null : Buffer.concat(chunks), {
+          new Response(hasNoBody ? null : Buffer.concat(chunks), {
             status,
             headers: type === undefined ? {} : { 'content-type': type },
           }),
@@ -103,7 +103,7 @@ async function exchange(limits: FetchLimits, url: URL, request: FetchRequest): P
 
 function explain(error: Error): AnyText {
   if (error.name === 'TimeoutError' || error.name === 'AbortError')
-    return msg('access.providerTimeout')`no response within ${timeout / 1000} s`;
+    return msg('access.providerTimeout')`no response within ${timeoutMs / 1000} s`;
   const code = errorCode(error);
   if (code === 'ECONNREFUSED')
     return msg('access.providerRefuses')`the connection was refused. Check whether the provider is running`;

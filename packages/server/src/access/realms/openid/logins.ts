@@ -8,7 +8,7 @@ import { beginLogin, completeLogin, discover, type LoginProof, type Provider } f
 import { type OpenIdSettings, openIdSettings } from './settings.ts';
 import { type ClaimedUser, userOfClaims } from './user-of-claims.ts';
 
-interface Pending {
+interface PendingLogin {
   readonly realm: string;
   readonly redirectUrl: string;
   readonly proof: LoginProof;
@@ -17,13 +17,13 @@ interface Pending {
 }
 
 /** Time that a user has to complete the login at the provider. */
-const loginTime = 10 * 60_000;
-const discoveryTime = 5 * 60_000;
+const loginTimeoutMs = 10 * 60_000;
+const discoveryCacheTtlMs = 5 * 60_000;
 /** Maximum number of pending logins. The oldest is evicted first. */
 const maxPending = 10_000;
 
 export class OpenIdLogins {
-  private readonly pending = new Map<string, Pending>();
+  private readonly pending = new Map<string, PendingLogin>();
   private readonly discovered = new Map<
     string,
     { readonly provider: Promise<Provider>; readonly ends: number }
@@ -37,10 +37,10 @@ export class OpenIdLogins {
 
   /** Starts a login and returns the URL to redirect the browser to. Throws RyokanError on failure. */
   async begin(realm: string, redirectUrl: string): Promise<string> {
-    demandRedirectUrl(redirectUrl);
+    assertValidRedirectUrl(redirectUrl);
     const settings = this.settings(realm);
     const { proof, url } = await beginLogin(await this.provider(settings), settings, redirectUrl);
-    this.remember({ realm, redirectUrl, proof, ends: this.clock() + loginTime });
+    this.remember({ realm, redirectUrl, proof, ends: this.clock() + loginTimeoutMs });
     return url;
   }
 
@@ -76,12 +76,12 @@ export class OpenIdLogins {
     const known = this.discovered.get(key);
     if (known && known.ends > this.clock()) return known.provider;
     const provider = this.concurrency.run(() => discover(settings));
-    this.discovered.set(key, { provider, ends: this.clock() + discoveryTime });
+    this.discovered.set(key, { provider, ends: this.clock() + discoveryCacheTtlMs });
     provider.catch(() => this.discovered.delete(key));
     return provider;
   }
 
-  private remember(login: Pending): void {
+  private remember(login: PendingLogin): void {
     for (const [state, { ends }] of this.pending) {
       // Entries are ordered by start time, so stop at the first one that is still valid.
       if (ends >= this.clock() && this.pending.size < maxPending) break;
@@ -92,7 +92,7 @@ export class OpenIdLogins {
 }
 
 /** Throws ParameterError if the URL is not a safe destination for an authorization code. */
-function demandRedirectUrl(text: string): void {
+function assertValidRedirectUrl(text: string): void {
   const url = URL.canParse(text) ? new URL(text) : undefined;
   const isLocal = url !== undefined && ['localhost', '127.0.0.1', '[::1]'].includes(url.hostname);
   const isWeb = url?.protocol === 'https:' || (url?.protocol === 'http:' && isLocal);

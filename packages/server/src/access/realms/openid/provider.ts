@@ -109,11 +109,11 @@ export async function completeLogin(
 ): Promise<Claims> {
   const config = configuration(provider, settings, authentication(settings, redirectUrl));
   const { issuer, userinfo_endpoint: endpoint } = provider.metadata;
-  const answer = new URL(redirectUrl);
+  const callbackUrl = new URL(redirectUrl);
   // Fill in `iss` from the metadata. Checking it would add nothing, because the state is bound to one realm
   // and the code is sent only to that realm's provider.
   for (const [key, value] of Object.entries({ code, state: proof.state, iss: issuer })) {
-    answer.searchParams.set(key, value);
+    callbackUrl.searchParams.set(key, value);
   }
   try {
     const checks = {
@@ -122,10 +122,10 @@ export async function completeLogin(
       expectedNonce: proof.nonce,
       idTokenExpected: true,
     };
-    const tokens = await openid.authorizationCodeGrant(config, answer, checks);
+    const tokens = await openid.authorizationCodeGrant(config, callbackUrl, checks);
     const claims = tokens.claims();
     if (!claims) throw new Error('the answer has no ID token');
-    demandAudience(claims.aud, settings);
+    assertAllowedAudience(claims.aud, settings);
     if (!settings.queryUserinfo || endpoint === undefined) return new Claims(claims);
     const userInfo = await openid.fetchUserInfo(config, tokens.access_token, claims.sub);
     return new Claims({ ...userInfo, ...claims });
@@ -140,9 +140,14 @@ export async function completeLogin(
 }
 
 /** Rejects a token that also names an untrusted audience, because that audience could have replayed it. */
-function demandAudience(aud: string | readonly string[], { clientId, audiences }: OpenIdSettings): void {
-  const stranger = [aud].flat().find((one) => one !== clientId && !audiences.includes(one));
-  if (stranger !== undefined)
+function assertAllowedAudience(
+  aud: string | readonly string[],
+  { clientId, audiences }: OpenIdSettings,
+): void {
+  const untrustedAudience = [aud]
+    .flat()
+    .find((audience) => audience !== clientId && !audiences.includes(audience));
+  if (untrustedAudience !== undefined)
     throw new Error('the token is for an audience that is not allowed: see audiences');
 }
 
@@ -152,15 +157,15 @@ function demandAudience(aud: string | readonly string[], { clientId, audiences }
  */
 function providerError(
   realm: string,
-  what: AnyText,
+  summary: AnyText,
   error: unknown,
   code: 'failed' | 'unauthenticated' = 'failed',
 ): RyokanError {
-  for (let one: unknown = error; one instanceof Error; one = one.cause) {
-    if (one instanceof RyokanError) return one;
+  for (let current: unknown = error; current instanceof Error; current = current.cause) {
+    if (current instanceof RyokanError) return current;
   }
   const reason = error instanceof Error ? error.message : String(error);
-  return new RyokanError(code, msg('access.providerFailed')`realm '${realm}': ${what} (${reason})`, {
+  return new RyokanError(code, msg('access.providerFailed')`realm '${realm}': ${summary} (${reason})`, {
     cause: error,
   });
 }

@@ -1,13 +1,13 @@
 /** Parses the settings of an OpenID realm and applies the Proxmox VE defaults. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { Reach } from '../../../host/net/egress-policy.ts';
+import type { EgressPolicy } from '../../../host/net/egress-policy.ts';
 import { type RealmConfig, realmReach } from '../realm-config.ts';
 
 export interface OpenIdSettings {
   readonly realm: string;
   /** Addresses that the node may connect to for this realm. */
-  readonly reach: Reach;
+  readonly reach: EgressPolicy;
   readonly issuer: URL;
   readonly clientId: string;
   readonly clientKey: string | undefined;
@@ -39,8 +39,8 @@ export function openIdSettings(config: RealmConfig, clientKey: string | undefine
   const { realm, type, options } = config;
   if (type !== 'openid')
     throw new RyokanError('unsupported', msg('access.notOpenId')`realm '${realm}' is not of type openid`);
-  const words = (key: string, byDefault = '') =>
-    (options.get(key) ?? byDefault).split(/[\s,;]+/).filter(Boolean);
+  const words = (key: string, defaultValue = '') =>
+    (options.get(key) ?? defaultValue).split(/[\s,;]+/).filter(Boolean);
   const claim = options.get('username-claim') ?? 'sub';
   return {
     realm,

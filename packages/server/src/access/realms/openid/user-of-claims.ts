@@ -8,7 +8,7 @@ import { msg, type Text } from '@ryokan/api/text.ts';
 import type { ConfigStore } from '../../../config-store/store.ts';
 import { editAccess } from '../../access-documents.ts';
 import { newUser, type UserConfig } from '../../user-config.ts';
-import { groupIdOf, shownName, userIdOf } from '../../user-name.ts';
+import { groupIdOf, sanitizeNameForLog, userIdOf } from '../../user-name.ts';
 import type { Claims } from './claims.ts';
 import type { OpenIdSettings } from './settings.ts';
 
@@ -37,7 +37,7 @@ export async function userOfClaims(
 function claimedId({ realm, usernameClaim }: OpenIdSettings, claims: Claims): string {
   const name = claims.text(usernameClaim);
   if (name === undefined) {
-    throw refused(
+    throw forbiddenError(
       realm,
       msg(
         'access.claimMissing',
@@ -45,26 +45,29 @@ function claimedId({ realm, usernameClaim }: OpenIdSettings, claims: Claims): st
     );
   }
   if (usernameClaim === 'email' && claims.flag('email_verified') === false) {
-    throw refused(realm, msg('access.emailUnverified')`the provider has not verified this email address`);
+    throw forbiddenError(
+      realm,
+      msg('access.emailUnverified')`the provider has not verified this email address`,
+    );
   }
   const named = userIdOf(name, realm);
   if ('id' in named) return named.id;
-  throw refused(
+  throw forbiddenError(
     realm,
-    msg('access.openIdNameInvalid')`'${shownName(name)}' is not a valid user name: ${named.problem}`,
+    msg('access.openIdNameInvalid')`'${sanitizeNameForLog(name)}' is not a valid user name: ${named.problem}`,
   );
 }
 
 function createUser(config: UserConfig, settings: OpenIdSettings, user: string, claims: Claims): void {
   const { realm, autocreate, autocreateLimit } = settings;
   if (!autocreate)
-    throw refused(
+    throw forbiddenError(
       realm,
       msg('access.openIdUnknownUser')`user '${user}' does not exist; ask an administrator to add it`,
     );
   const count = [...config.users.keys()].filter((id) => id.endsWith(`@${realm}`)).length;
   if (count >= autocreateLimit) {
-    throw refused(
+    throw forbiddenError(
       realm,
       msg(
         'access.openIdLimit',
@@ -90,7 +93,9 @@ function setGroups(config: UserConfig, settings: OpenIdSettings, user: string, c
   for (const name of names) {
     const id = groupIdOf(name, realm);
     if (id === undefined)
-      warnings.push(`group '${shownName(name)}' was skipped: characters that a group name cannot have`);
+      warnings.push(
+        `group '${sanitizeNameForLog(name)}' was skipped: characters that a group name cannot have`,
+      );
     else if (config.groups.has(id) || groupsAutocreate) wanted.add(id);
     else warnings.push(`group '${id}' was skipped: it does not exist`);
   }
@@ -103,5 +108,5 @@ function setGroups(config: UserConfig, settings: OpenIdSettings, user: string, c
   return warnings;
 }
 
-const refused = (realm: string, reason: Text): RyokanError =>
+const forbiddenError = (realm: string, reason: Text): RyokanError =>
   new RyokanError('forbidden', msg('access.realmReason')`realm '${realm}': ${reason}`);

@@ -93,19 +93,20 @@ async function refusal(
 
 /** Sample parameters that let a call pass validation and reach the permission check. */
 const samples: Readonly<Record<string, unknown>> = { tokenid: 't1', id: 'x', type: 'recovery', comment: 'x' };
-const changing = Object.values(methods).filter(({ verb }) => verb !== 'GET');
+const mutating = Object.values(methods).filter(({ verb }) => verb !== 'GET');
 /**
  * Returns every mutating method that requires the given parameter, so that new methods are covered
  * automatically.
  */
-const about = (name: string) => changing.filter(({ params }) => (params.required ?? []).includes(name));
+const methodsRequiring = (name: string) =>
+  mutating.filter(({ params }) => (params.required ?? []).includes(name));
 const sampleOf = (method: Method): Record<string, unknown> =>
   Object.fromEntries(Object.entries(samples).filter(([name]) => name in method.params.properties));
 
 describe('a user administrator', () => {
   // These methods first require the caller's password. They are covered by the password and two-factor tests.
   const byPassword = new Set(['access.password', 'access.tfaAdd', 'access.tfaUpdate', 'access.tfaDelete']);
-  const methodsOfUsers = about('userid').filter(
+  const methodsOfUsers = methodsRequiring('userid').filter(
     ({ id }) => !byPassword.has(id) && id !== 'access.userCreate',
   );
 
@@ -119,7 +120,7 @@ describe('a user administrator', () => {
     },
   );
 
-  it.each(about('groupid').map((method) => [method.id, method] as const))(
+  it.each(methodsRequiring('groupid').map((method) => [method.id, method] as const))(
     'can call %s only on unprivileged groups',
     async (_, method) => {
       const on = (groupid: string) => refusal('clerk@pve', method, { ...sampleOf(method), groupid });

@@ -10,11 +10,13 @@ import type { HandlerTable } from '../../handler-table.ts';
 import { loginReply } from '../../session-cookie.ts';
 
 export function openidHandlers(table: HandlerTable, { store, access, log }: DaemonServices): void {
-  let made: Promise<OpenIdLogins> | undefined;
+  let loginsPromise: Promise<OpenIdLogins> | undefined;
   /** Loads the OpenID client on first use, so that nodes without a provider never load it. */
   const logins = () => {
-    made ??= import('../../../access/realms/openid/logins.ts').then((part) => new part.OpenIdLogins(store));
-    return made;
+    loginsPromise ??= import('../../../access/realms/openid/logins.ts').then(
+      (part) => new part.OpenIdLogins(store),
+    );
+    return loginsPromise;
   };
   table.on(openidIndex, () => childrenOf(openidIndex, 'subdir'));
   table.on(openidAuthUrl, async ({ realm, 'redirect-url': redirectUrl }) =>

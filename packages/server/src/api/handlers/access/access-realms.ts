@@ -39,11 +39,11 @@ import { urlReach } from '../../policy/url-policy.ts';
 export function accessRealmHandlers(table: HandlerTable, services: Services): void {
   const { store } = services;
   table.on(accessRealms, () => realms(store).map(realmRow));
-  table.on(accessRealm, ({ realm }) => shown(requireRealm(store, realm), realmsDigest(store)));
+  table.on(accessRealm, ({ realm }) => formatRealm(requireRealm(store, realm), realmsDigest(store)));
   table.on(accessRealmCreate, async (params, call) => {
     const { realm, type } = params;
     const reach = urlReach(services, call.user);
-    await refuseUnworkable(params, draftRealm(realm, type, settingsOf(params), reach), params.password);
+    await validateRealm(params, draftRealm(realm, type, settingsOf(params), reach), params.password);
     await createRealm(store, realm, type, settingsOf(params), call.user, reach);
     await storeSecrets(store, realm, params, [], call.user);
     return null;
@@ -55,7 +55,7 @@ export function accessRealmHandlers(table: HandlerTable, services: Services): vo
     const password = remove.includes('password')
       ? undefined
       : (params.password ?? realmSecret(store, realm, 'password'));
-    await refuseUnworkable(params, draftChange(requireRealm(store, realm), change), password);
+    await validateRealm(params, draftChange(requireRealm(store, realm), change), password);
     await changeRealm(store, realm, { ...change, digest }, call.user);
     await storeSecrets(store, realm, params, remove, call.user);
     return null;
@@ -71,18 +71,20 @@ function syncHandlers(table: HandlerTable, services: Services): void {
   const { store } = services;
   table.onTask(accessRealmSync, {
     async check({ realm }) {
-      const { storedDirectory } = await directory();
+      const { storedDirectory } = await loadDirectoryModules();
       storedDirectory(store, realm);
     },
     run: (params, task) => runSync(store, params, task),
   });
   const preview = async (params: ParamsOf<typeof accessRealmPreview>, call: Call) => {
-    const { directorySettings, previewSync, storedDirectory, syncOptions } = await directory();
+    const { directorySettings, previewSync, storedDirectory, syncOptions } = await loadDirectoryModules();
     const { realm, type } = params;
-    demandPreview(params, call);
-    const tried = type && draftRealm(realm, type, settingsOf(params), urlReach(services, call.user));
-    const settings = tried ? directorySettings(tried, params.password) : storedDirectory(store, realm);
-    const options = syncOptions(store, tried ?? requireRealm(store, realm), params);
+    authorizePreview(params, call);
+    const unsavedRealm = type && draftRealm(realm, type, settingsOf(params), urlReach(services, call.user));
+    const settings = unsavedRealm
+      ? directorySettings(unsavedRealm, params.password)
+      : storedDirectory(store, realm);
+    const options = syncOptions(store, unsavedRealm ?? requireRealm(store, realm), params);
     const { url, users, groups, changes, warnings } = await previewSync(
       store,
       settings,
@@ -98,13 +100,13 @@ function syncHandlers(table: HandlerTable, services: Services): void {
       ...withTexts({ warnings }),
     };
   };
-  table.on(accessRealmPreview, preview, { plan: demandPreview });
+  table.on(accessRealmPreview, preview, { plan: authorizePreview });
 }
 
 /**
  * Loads the directory modules on demand, so that nodes without a directory realm never load the LDAP client.
  */
-const directory = async () => ({
+const loadDirectoryModules = async () => ({
   ...(await import('../../../access/realms/directory/sync.ts')),
   ...(await import('../../../access/realms/directory/settings.ts')),
 });
@@ -113,8 +115,8 @@ const directory = async () => ({
  * Checks permissions for a sync preview. Testing unsaved settings requires Realm.Allocate, because the node
  * connects to whichever server they specify.
  */
-function demandPreview(params: ParamsOf<typeof accessRealmPreview>, call: Call): void {
-  if (params.type !== undefined) return call.demand('/access/realm', ['Realm.Allocate']);
+function authorizePreview(params: ParamsOf<typeof accessRealmPreview>, call: Call): void {
+  if (params.type !== undefined) return call.authorize('/access/realm', ['Realm.Allocate']);
   const given = Object.keys(settingsOf(params));
   if (given.length > 0 || params.password !== undefined) {
     throw new ParameterError({
@@ -122,8 +124,8 @@ function demandPreview(params: ParamsOf<typeof accessRealmPreview>, call: Call):
     });
   }
   if (call.can('/access/realm', ['Realm.Allocate'])) return;
-  call.demand(`/access/realm/${params.realm}`, ['Realm.AllocateUser']);
-  call.demand('/access/groups', ['User.Modify']);
+  call.authorize(`/access/realm/${params.realm}`, ['Realm.AllocateUser']);
+  call.authorize('/access/groups', ['User.Modify']);
 }
 
 async function runSync(
@@ -131,7 +133,7 @@ async function runSync(
   params: ParamsOf<typeof accessRealmSync>,
   task: TaskContext,
 ): Promise<void> {
-  const { previewSync, storedDirectory, syncOptions, syncRealm } = await directory();
+  const { previewSync, storedDirectory, syncOptions, syncRealm } = await loadDirectoryModules();
   const { realm, 'dry-run': dryRun = false } = params;
   const settings = storedDirectory(store, realm);
   const options = syncOptions(store, requireRealm(store, realm), params);
@@ -176,10 +178,10 @@ function realmRow({ realm, type, options }: RealmConfig) {
   };
 }
 
-type Shown = { type: string; digest: string; comment?: string; default?: 0 | 1 };
+type FormattedRealm = { type: string; digest: string; comment?: string; default?: 0 | 1 };
 
 /** Formats realm settings for the API. Converts numeric values to numbers and omits secrets. */
-function shown({ type, options }: RealmConfig, digest: string): Shown {
+function formatRealm({ type, options }: RealmConfig, digest: string): FormattedRealm {
   const entries = [...options].filter(([key]) => !secretFields.includes(key as SecretField));
   const typed = entries.map(([key, value]) => [key, isNumeric(key) ? Number(value) : value] as const);
   return { ...Object.fromEntries(typed), type, digest };
@@ -216,15 +218,15 @@ async function storeSecrets(
  * Throws if the realm settings are invalid. With `check-connection`, also throws if the connection fails.
  * Runs before anything is stored.
  */
-async function refuseUnworkable(
+async function validateRealm(
   params: { readonly 'check-connection'?: boolean | undefined },
   draft: RealmConfig,
   password: string | undefined,
 ): Promise<void> {
   const connect = params['check-connection'] === true;
-  if (draft.type === 'openid') return refuseUnworkableProvider(draft, connect);
+  if (draft.type === 'openid') return validateOpenIdProvider(draft, connect);
   if (draft.type !== 'ldap' && draft.type !== 'ad') return;
-  const { directorySettings } = await directory();
+  const { directorySettings } = await loadDirectoryModules();
   const settings = directorySettings(draft, password);
   if (!connect) return;
   const { checkDirectory } = await import('../../../access/realms/directory/read.ts');
@@ -235,7 +237,7 @@ async function refuseUnworkable(
  * Validates an OpenID realm. Any client can make the node contact a realm's provider, so discovery always
  * runs if the caller may only use certain addresses. This rejects a forbidden provider immediately.
  */
-async function refuseUnworkableProvider(draft: RealmConfig, connect: boolean): Promise<void> {
+async function validateOpenIdProvider(draft: RealmConfig, connect: boolean): Promise<void> {
   const { openIdSettings } = await import('../../../access/realms/openid/settings.ts');
   const settings = openIdSettings(draft, undefined);
   if (!connect && settings.reach === 'any') return;

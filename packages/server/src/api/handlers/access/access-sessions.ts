@@ -3,7 +3,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { sessionEnd, sessionList, sessionRenew } from '@ryokan/api/methods/access/access-sessions.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { readUserConfig } from '../../../access/access-documents.ts';
-import { demandManage } from '../../../access/delegation.ts';
+import { authorizeManageSubject } from '../../../access/delegation.ts';
 import type { Services } from '../../../guests/core/services.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 import { visibleUsers } from '../../policy/visible-users.ts';
@@ -47,7 +47,7 @@ export function sessionHandlers(table: HandlerTable, { access, store, clusterLog
     const { user } = access.sessions.require(id, isVisible(call));
     if (!isManaged(call)(user))
       throw new RyokanError('forbidden', msg('access.permissionCheckFailed')`Permission check failed`);
-    demandManage(readUserConfig(store), call.user, user);
+    authorizeManageSubject(readUserConfig(store), call.user, user);
     await access.sessions.end(id, call.user);
     return null;
   });

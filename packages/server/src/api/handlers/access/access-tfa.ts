@@ -13,7 +13,7 @@ import {
 } from '@ryokan/api/methods/access/access-tfa.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { readTfaConfig, readUserConfig } from '../../../access/access-documents.ts';
-import { demandManage } from '../../../access/delegation.ts';
+import { authorizeManageSubject } from '../../../access/delegation.ts';
 import { splitUserId } from '../../../access/realms/realm.ts';
 import { findRealm } from '../../../access/realms/realm-config.ts';
 import { requireFactor } from '../../../access/second-factor/factor-changes.ts';
@@ -60,10 +60,10 @@ function readHandlers(table: HandlerTable, { store }: Services): void {
   table.on(tfaRead, ({ userid, id }) => onWire(requireFactor(factors(userid), userid, id)));
   table.on(tfaTypes, ({ userid, multiple = false }) => {
     const kinds = [...new Set(list(userid).map(({ type }) => type))];
-    const demanded = /(?:^|,)type=(oath|yubico)/.exec(
+    const requiredType = /(?:^|,)type=(oath|yubico)/.exec(
       findRealm(store, splitUserId(userid).realm)?.options.get('tfa') ?? '',
     )?.[1] as 'oath' | 'yubico' | undefined;
-    const realm = demanded === undefined ? {} : { realm: demanded };
+    const realm = requiredType === undefined ? {} : { realm: requiredType };
     if (multiple) return { ...realm, types: kinds };
     return { ...realm, ...(kinds.includes('totp') ? { user: 'oath' as const } : {}) };
   });
@@ -76,12 +76,16 @@ function changeHandlers(table: HandlerTable, { access, store }: Services): void 
    * Checks that the caller may change a user's second factors. Only root@pam may change those of root@pam.
    * Callers must confirm the change with their own password.
    */
-  async function demandSelf(userid: string, password: string | undefined, call: Call): Promise<void> {
+  async function authorizeFactorChange(
+    userid: string,
+    password: string | undefined,
+    call: Call,
+  ): Promise<void> {
     if (userid === rootUser && !call.isRoot)
       throw new RyokanError('forbidden', msg('access.rootOnly')`Permission check failed (user != root@pam)`);
     if (!access.userExists(userid))
       throw new RyokanError('not-found', msg('access.noUser')`no such user ('${userid}')`);
-    demandManage(readUserConfig(store), call.user, userid);
+    authorizeManageSubject(readUserConfig(store), call.user, userid);
     // No password is needed on root's Unix socket, because such a caller could edit the config directly.
     if (call.isRoot && call.remote === 'local') return;
     await confirmPassword(access, call, 'password', password);
@@ -89,7 +93,7 @@ function changeHandlers(table: HandlerTable, { access, store }: Services): void 
 
   const add = async (params: ParamsOf<typeof tfaAdd>, call: Call) => {
     const { userid, type, description = '', totp, value, challenge, password } = params;
-    demandKind(type);
+    assertFactorTypeSupported(type);
     if (type === 'webauthn' && challenge !== undefined) {
       // The password was already verified when the challenge was issued, and the challenge is bound to this
       // user. Clients may send the password again, but it is ignored.
@@ -98,14 +102,14 @@ function changeHandlers(table: HandlerTable, { access, store }: Services): void 
           'forbidden',
           msg('access.rootOnly')`Permission check failed (user != root@pam)`,
         );
-      const answer = required(
+      const keyResponse = required(
         value,
         'value',
         msg('access.securityKeyAnswerMissing')`the response of the security key is required`,
       );
-      return { id: await factors.finishKey(userid, challenge, answer, call.user) };
+      return { id: await factors.finishKey(userid, challenge, keyResponse, call.user) };
     }
-    await demandSelf(userid, password, call);
+    await authorizeFactorChange(userid, password, call);
     if (type === 'webauthn') {
       const party = requireRelyingParty(store, call.host);
       return { challenge: await factors.beginKey(party, userid, description) };
@@ -123,27 +127,27 @@ function changeHandlers(table: HandlerTable, { access, store }: Services): void 
   // The proof for a new factor is single-use, so a dry run only checks the type and permissions.
   table.on(tfaAdd, add, {
     plan({ userid, type, password }, call) {
-      demandKind(type);
-      return demandSelf(userid, password, call);
+      assertFactorTypeSupported(type);
+      return authorizeFactorChange(userid, password, call);
     },
   });
   table.on(tfaUpdate, async ({ userid, id, password, description, enable }, call) => {
-    await demandSelf(userid, password, call);
+    await authorizeFactorChange(userid, password, call);
     await factors.change(userid, id, { description, enable }, call.user);
     return null;
   });
   table.on(tfaDelete, async ({ userid, id, password }, call) => {
-    await demandSelf(userid, password, call);
+    await authorizeFactorChange(userid, password, call);
     await factors.remove(userid, id, call.user);
     return null;
   });
   table.on(tfaUnlock, async ({ userid }, call) => {
-    const was = await factors.unlock(userid, call.user);
-    return was ? 1 : 0;
+    const wasLocked = await factors.unlock(userid, call.user);
+    return wasLocked ? 1 : 0;
   });
 }
 
-function demandKind(type: ParamsOf<typeof tfaAdd>['type']): void {
+function assertFactorTypeSupported(type: ParamsOf<typeof tfaAdd>['type']): void {
   if (type !== 'u2f' && type !== 'yubico') return;
   throw new RyokanError(
     'unsupported',

@@ -35,7 +35,7 @@ import {
 } from '../../../access/users.ts';
 import type { Services } from '../../../guests/core/services.ts';
 import type { HandlerTable } from '../../handler-table.ts';
-import { seesGroup } from '../../policy/readable-lines.ts';
+import { groupViewPrivileges } from '../../policy/readable-lines.ts';
 import { visibleUsers } from '../../policy/visible-users.ts';
 
 export function accessUserHandlers(table: HandlerTable, services: Services): void {
@@ -160,7 +160,7 @@ function resetFields(names: readonly string[]): Partial<typeof tokenDefaults> {
 function groupHandlers(table: HandlerTable, { store }: Services): void {
   table.on(groupList, (_params, call) => {
     return [...readUserConfig(store).groups]
-      .filter(([id]) => call.can(`/access/groups/${id}`, seesGroup, true))
+      .filter(([id]) => call.can(`/access/groups/${id}`, groupViewPrivileges, true))
       .map(([groupid, group]) => ({
         groupid,
         users: [...group.users].sort().join(','),

@@ -5,45 +5,45 @@ import type { Privilege } from '@ryokan/api/privileges.ts';
 import { msg, withTexts } from '@ryokan/api/text.ts';
 import { readUserConfig } from '../../../access/access-documents.ts';
 import { normalizeAclPath } from '../../../access/acl-path.ts';
-import { obstacleOf } from '../../../access/auth/account-status.ts';
+import { loginBlockingReason } from '../../../access/auth/account-status.ts';
 import { effectivePermissions } from '../../../access/capabilities.ts';
 import { type ConsideredRule, considerRules, explain, subjectsOf } from '../../../access/explain.ts';
-import { heldOn } from '../../../access/permissions.ts';
+import { privilegesOnPath } from '../../../access/permissions.ts';
 import { isPrivilege, splitTokenId, type UserConfigView } from '../../../access/user-config.ts';
 import type { Services } from '../../../guests/core/services.ts';
 import { canModifyPath } from '../../authorize.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 
-export function accessWhyHandlers(table: HandlerTable, { store }: Services): void {
+export function accessPermissionHandlers(table: HandlerTable, { store }: Services): void {
   table.on(accessPermissions, (params, call) => {
     const user = params.userid ?? call.user;
-    if (!isSelf(call, user)) call.demand('/access', ['Sys.Audit']);
+    if (!isSelf(call, user)) call.authorize('/access', ['Sys.Audit']);
     const config = readUserConfig(store);
-    demandSubject(config, user);
+    assertSubjectExists(config, user);
     if (params.path === undefined) {
       const all = Object.entries(effectivePermissions(config, user));
       return Object.fromEntries(all.map(([path, held]) => [path, bits(held)]));
     }
     const path = requireAclPath(params.path);
-    return { [path]: bits(heldOn(config, user, path).propagate) };
+    return { [path]: bits(privilegesOnPath(config, user, path).propagate) };
   });
   table.on(permissionWhy, (params, call) => {
     const user = params.userid ?? call.user;
     const path = requireAclPath(params.path);
     const { privilege } = params;
     if (!isPrivilege(privilege)) throw unknownPrivilege(privilege);
-    if (!isSelf(call, user)) demandOverview(call, path);
+    if (!isSelf(call, user)) authorizePermissionQuery(call, path);
     const config = readUserConfig(store);
-    demandSubject(config, user);
+    assertSubjectExists(config, user);
     const { granted, propagate, checks, needed, reason } = explain(config, user, path, privilege);
-    const obstacle = obstacleOf(config, user, Date.now());
+    const blockingReason = loginBlockingReason(config, user, Date.now());
     return {
       userid: user,
       path,
       privilege,
       granted: bit(granted),
       propagate: bit(propagate),
-      ...withTexts({ reason, obstacle }),
+      ...withTexts({ reason, obstacle: blockingReason }),
       checks: checks.map((check) => ({
         subject: check.subject,
         granted: bit(check.granted),
@@ -58,10 +58,10 @@ export function accessWhyHandlers(table: HandlerTable, { store }: Services): voi
   });
   table.on(permissionWho, (params, call) => {
     const path = requireAclPath(params.path);
-    demandOverview(call, path);
+    authorizePermissionQuery(call, path);
     const config = readUserConfig(store);
     return subjects(config).flatMap((userid) => {
-      const privs = [...heldOn(config, userid, path).set].sort();
+      const privs = [...privilegesOnPath(config, userid, path).set].sort();
       if (privs.length === 0) return [];
       const [own] = subjectsOf(config, userid);
       const rules = own === userid ? considerRules(config, userid, path) : [];
@@ -69,7 +69,7 @@ export function accessWhyHandlers(table: HandlerTable, { store }: Services): voi
         {
           userid,
           type: splitTokenId(userid) ? ('token' as const) : ('user' as const),
-          enabled: bit(obstacleOf(config, userid, Date.now()) === undefined),
+          enabled: bit(loginBlockingReason(config, userid, Date.now()) === undefined),
           privs: privs.join(','),
           rules: rules.filter(({ effect }) => effect === 'applies').map(ruleFields),
         },
@@ -99,12 +99,12 @@ const isSelf = (call: Call, user: string): boolean =>
  * Viewing other users' permissions requires Sys.Audit on /access, or the privilege to grant permissions on
  * this path.
  */
-function demandOverview(call: Call, path: string): void {
-  if (!canModifyPath(path, call)) call.demand('/access', ['Sys.Audit']);
+function authorizePermissionQuery(call: Call, path: string): void {
+  if (!canModifyPath(path, call)) call.authorize('/access', ['Sys.Audit']);
 }
 
 /** Throws 'not-found' if the user or token does not exist. */
-function demandSubject(config: UserConfigView, id: string): void {
+function assertSubjectExists(config: UserConfigView, id: string): void {
   const token = splitTokenId(id);
   const user = config.users.get(token?.user ?? id);
   if (!user) throw new RyokanError('not-found', msg('access.noUser')`no such user ('${id}')`);

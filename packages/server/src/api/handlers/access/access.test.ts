@@ -19,7 +19,7 @@ const cheapHash = '$7$46..../....testsalt$b.9KAbruQKYGHWdBEgTB8pmDwURRsdmXwe8xhZ
 const ajv = new Ajv({ strict: false });
 
 /** Throws if a result does not match the method's declared return schema. */
-function demandDeclared(method: Method, result: unknown): void {
+function assertMatchesReturnSchema(method: Method, result: unknown): void {
   if (!ajv.validate(method.returns, result))
     throw new Error(`${method.id} answers ${JSON.stringify(result)}: ${ajv.errorsText()}`);
 }
@@ -39,7 +39,7 @@ beforeAll(async () => {
 afterAll(() => rmSync(folder, { recursive: true }));
 
 beforeEach(async () => {
-  api = accessApi(folder, demandDeclared);
+  api = accessApi(folder, assertMatchesReturnSchema);
   ({ store, access, services, table } = api);
   await call('root@pam', methods.userCreate, { userid: 'ann@pve', comment: 'first', groups: '' });
   await editAccess(store, 'test', ({ shadow }) => shadow.set('ann', cheapHash));
@@ -57,11 +57,11 @@ describe('unauthenticated calls', () => {
       ...services,
       settings: { node: 'n1' },
     } as unknown as Services);
-    const ask = (remote: string, path: string, cookie = '') => {
+    const request = (remote: string, path: string, cookie = '') => {
       const head = { method: 'GET', url: `/api2/json${path}`, remote, cookie };
       return dispatcher.dispatch(head, Buffer.alloc(0), { signal: new AbortController().signal });
     };
-    const many = (path: string) => Promise.all(Array.from({ length: 200 }, () => ask('192.0.2.9', path)));
+    const many = (path: string) => Promise.all(Array.from({ length: 200 }, () => request('192.0.2.9', path)));
     const replies = [...(await many('/access/domains')), ...(await many('/access/users'))];
     const count = (status: number) => replies.filter((reply) => reply.status === status).length;
     expect([count(200), count(401) >= 100, count(429) > 50]).toEqual([200, true, true]);
@@ -70,8 +70,8 @@ describe('unauthenticated calls', () => {
     expect(JSON.parse(String(refused?.body))).toMatchObject({ code: 'too-many' });
     const { ticket } = access.loginVouched('ann@pve');
     const cookie = `PVEAuthCookie=${encodeURIComponent(ticket)}`;
-    expect((await ask('192.0.2.9', '/access/users', cookie)).status).toBe(200);
-    expect((await ask('192.0.2.10', '/access/domains')).status).toBe(200);
+    expect((await request('192.0.2.9', '/access/users', cookie)).status).toBe(200);
+    expect((await request('192.0.2.10', '/access/domains')).status).toBe(200);
   });
 });
 
@@ -343,14 +343,14 @@ describe('/access/users', () => {
 
 describe('/access/users/{userid}/token', () => {
   const token = { userid: 'ann@pve', tokenid: 'ci' };
-  const made = (raw: Record<string, unknown> = {}) =>
+  const createToken = (raw: Record<string, unknown> = {}) =>
     ann(methods.tokenCreate, { ...token, ...raw }) as Promise<{
       value: string;
       info: Record<string, unknown>;
     }>;
 
   it('returns the secret only when the token is created', async () => {
-    const { value, ...answer } = await made({ comment: 'builds' });
+    const { value, ...answer } = await createToken({ comment: 'builds' });
     expect(answer).toEqual({
       'full-tokenid': 'ann@pve!ci',
       info: { expire: 0, privsep: 1, comment: 'builds' },
@@ -362,11 +362,11 @@ describe('/access/users/{userid}/token', () => {
         await ann(methods.tokenList, { userid: 'ann@pve' }),
       ]),
     ).not.toContain(value);
-    await expect(made()).rejects.toMatchObject({ errors: { tokenid: 'Token already exists.' } });
+    await expect(createToken()).rejects.toMatchObject({ errors: { tokenid: 'Token already exists.' } });
   });
 
   it('updates, resets, regenerates and deletes a token', async () => {
-    const { value } = await made({ privsep: 0, expire: 4_000_000_000, comment: 'x' });
+    const { value } = await createToken({ privsep: 0, expire: 4_000_000_000, comment: 'x' });
     expect(await ann(methods.tokenUpdate, { ...token, comment: 'y' })).toEqual({
       expire: 4_000_000_000,
       privsep: 0,
@@ -387,7 +387,7 @@ describe('/access/users/{userid}/token', () => {
   });
 
   it('denies access to other users and to the token itself', async () => {
-    await made({ privsep: 0 });
+    await createToken({ privsep: 0 });
     await root(methods.userCreate, { userid: 'bob@pve' });
     for (const user of ['bob@pve', 'ann@pve!ci']) {
       for (const method of [
@@ -567,7 +567,7 @@ describe('/access/domains', () => {
     await root(methods.accessRealmUpdate, { realm: 'pve', default: 1, comment: 'Ours' });
     expect(await realms()).toContainEqual({ realm: 'pve', type: 'pve', comment: 'Ours', default: 1 });
     await root(methods.accessRealmUpdate, { realm: 'corp', default: 1 });
-    expect((await realms()).filter((one) => 'default' in one)).toHaveLength(1);
+    expect((await realms()).filter((entry) => 'default' in entry)).toHaveLength(1);
     expect(await root(methods.accessRealm, { realm: 'corp' })).toMatchObject({
       type: 'ldap',
       comment: 'Company',

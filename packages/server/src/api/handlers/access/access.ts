@@ -39,7 +39,7 @@ import { accessRealmHandlers } from './access-realms.ts';
 import { sessionHandlers } from './access-sessions.ts';
 import { secondFactorHandlers } from './access-tfa.ts';
 import { accessUserHandlers } from './access-users.ts';
-import { accessWhyHandlers, requireAclPath } from './access-why.ts';
+import { accessPermissionHandlers, requireAclPath } from './access-why.ts';
 
 export function accessHandlers(table: HandlerTable, services: Services): void {
   loginHandlers(table, services);
@@ -48,7 +48,7 @@ export function accessHandlers(table: HandlerTable, services: Services): void {
   roleHandlers(table, services);
   aclHandlers(table, services);
   accessUserHandlers(table, services);
-  accessWhyHandlers(table, services);
+  accessPermissionHandlers(table, services);
   secondFactorHandlers(table, services);
   sessionHandlers(table, services);
 }
@@ -63,7 +63,7 @@ function loginHandlers(table: HandlerTable, { access, clusterLog }: Services): v
     if (!result.NeedTFA) clusterLog.add(result.username, `successful auth for user '${result.username}'`);
     if (params.path === undefined || params.privs === undefined || result.NeedTFA)
       return loginReply(result, call);
-    demandPrivileges(
+    authorizePrivileges(
       access.privileges(result.username, requireAclPath(params.path)),
       params.privs,
       params.path,
@@ -75,12 +75,12 @@ function loginHandlers(table: HandlerTable, { access, clusterLog }: Services): v
     if (!access.checkConsoleTicket(params.vncticket, authid, path, port, true)) {
       throw new RyokanError('unauthenticated', msg('access.invalidVncTicket')`invalid PVEVNC ticket`);
     }
-    demandPrivileges(access.privileges(authid, requireAclPath(path)), params.privs, path);
+    authorizePrivileges(access.privileges(authid, requireAclPath(path)), params.privs, path);
     return null;
   });
 }
 
-function demandPrivileges(held: ReadonlySet<Privilege>, wanted: string, path: string): void {
+function authorizePrivileges(held: ReadonlySet<Privilege>, wanted: string, path: string): void {
   const missing = readPrivileges(wanted).find((priv) => !held.has(priv));
   if (missing)
     throw new RyokanError(

@@ -8,7 +8,7 @@ import type { DaemonServices } from '../../daemon-services.ts';
 import { TextReply } from '../../dispatcher.ts';
 import type { HandlerTable } from '../../handler-table.ts';
 
-const exported = 50_000;
+const maxExportRecords = 50_000;
 
 type Filters = Static<(typeof auditExport)['params']>;
 /** Converts the time filters from seconds to ms. `until` includes the whole of its last second. */
@@ -25,7 +25,7 @@ export function auditHandlers(table: HandlerTable, { audit, store, settings }: D
   });
   table.on(auditExport, async (filter) => {
     await audit.flush();
-    const records = await queryAudit(audit.folder, { ...inMilliseconds(filter), limit: exported });
+    const records = await queryAudit(audit.folder, { ...inMilliseconds(filter), limit: maxExportRecords });
     const text = records.map((record) => `${JSON.stringify(record)}\n`).join('');
     return new TextReply(text, `audit-${settings.node}.jsonl`) as never;
   });

@@ -18,8 +18,8 @@ import { readUserConfig } from '../../../access/access-documents.ts';
 import { changePool, createPool, removePool, requirePool } from '../../../access/pools.ts';
 import type { Pool, View } from '../../../access/user-config.ts';
 import { guestOwner } from '../../../guests/core/guest-store.ts';
-import { type ResourceRow, shownTo } from '../../../status/resources.ts';
-import { demandModify } from '../../authorize.ts';
+import { type ResourceRow, rowVisibleTo } from '../../../status/resources.ts';
+import { authorizePermissionChange } from '../../authorize.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 
@@ -38,7 +38,7 @@ export function poolHandlers(table: HandlerTable, services: DaemonServices): voi
         .sort(([a], [b]) => (a < b ? -1 : 1))
         .map(([id, pool]) => ({ poolid: id, ...commentOf(pool) }));
     }
-    call.demand(`/pool/${poolid}`, audit);
+    call.authorize(`/pool/${poolid}`, audit);
     const pool = requirePool(readUserConfig(store), poolid);
     return [{ poolid, ...commentOf(pool), members: members(pool, type, call) }];
   });
@@ -86,19 +86,25 @@ async function change(
   const vms = splitList(params.vms ?? '').map(Number);
   const storages = splitList(params.storage ?? '');
   for (const vmid of vms) {
-    demandModify(`/vms/${vmid}`, call);
+    authorizePermissionChange(`/vms/${vmid}`, call);
     if (!remove && !guestOwner(store, vmid)) {
       throw new RyokanError('not-found', msg('guest.missing')`guest ${vmid} does not exist`);
     }
   }
   for (const storage of storages) {
-    demandModify(`/storage/${storage}`, call);
+    authorizePermissionChange(`/storage/${storage}`, call);
     if (!remove && !hasStorage(services, storage)) {
       throw new RyokanError('not-found', msg('storage.missing')`storage '${storage}' does not exist`);
     }
   }
-  const demandTake = (pool: string) => call.demand(`/pool/${pool}`, ['Pool.Allocate']);
-  await changePool(store, poolid, { comment, vms, storages, remove, allowMove }, call.user, demandTake);
+  const authorizeRemovalFromPool = (pool: string) => call.authorize(`/pool/${pool}`, ['Pool.Allocate']);
+  await changePool(
+    store,
+    poolid,
+    { comment, vms, storages, remove, allowMove },
+    call.user,
+    authorizeRemovalFromPool,
+  );
   return null;
 }
 
@@ -116,7 +122,7 @@ function membersOf({ resources }: DaemonServices, pool: View<Pool>, call: Call):
     .list()
     .filter(isMember)
     .map((row) => {
-      if (shownTo(call, row)) return row;
+      if (rowVisibleTo(call, row)) return row;
       const { id, node, type, vmid, storage, name } = row;
       return Object.fromEntries(
         Object.entries({ id, node, type, vmid, storage, name }).filter(([, value]) => value !== undefined),

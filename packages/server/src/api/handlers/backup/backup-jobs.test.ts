@@ -2,7 +2,7 @@
 import { guestsNotBackedUp } from '@ryokan/api/methods/backup/backup-jobs.ts';
 import { guestBackupStates } from '@ryokan/api/methods/backup/backup-proof.ts';
 import { expect, it } from 'vitest';
-import { noteState } from '../../../backup/guest-state.ts';
+import { updateBackupState } from '../../../backup/guest-state.ts';
 import { MemoryStore } from '../../../config-store/memory-store.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { type Call, HandlerTable } from '../../handler-table.ts';
@@ -28,27 +28,27 @@ it('reports guests with no job, a disabled job, a failed backup or excluded disk
     { path: `vmlist/${vmid}`, text: 'qemu pve1\n' },
   ]);
   await store.commit([], [...documents, { path: 'jobs.cfg', text: jobs }]);
-  await noteState(store, 100, {
+  await updateBackupState(store, 100, {
     backup: { time: 1, volume: 'local:backup/a' },
     test: { time: 2, seconds: 9 },
   });
-  await noteState(store, 101, { backup: { time: 1, volume: 'local:backup/b' }, sameDisk: true });
-  await noteState(store, 102, { backup: { time: 1, problem: 'the storage is full' } });
+  await updateBackupState(store, 101, { backup: { time: 1, volume: 'local:backup/b' }, sameDisk: true });
+  await updateBackupState(store, 102, { backup: { time: 1, problem: 'the storage is full' } });
   const table = new HandlerTable();
   const guests = { all: () => vmids.map((vmid) => ({ vmid, type: 'qemu', node: 'pve1' })) };
   backupJobHandlers(table, { store, guests, paths: {} } as unknown as DaemonServices);
-  const ask = async (id: string) => {
+  const callHandler = async (id: string) => {
     const entry = table.get(id);
     if (entry?.kind !== 'call') throw new Error(`${id} has no handler`);
     return entry.handle({}, { user: 'root@pam', can: () => true } as unknown as Call);
   };
-  expect(await ask(guestsNotBackedUp.id)).toEqual([
+  expect(await callHandler(guestsNotBackedUp.id)).toEqual([
     { vmid: 101, type: 'qemu', reason: 'disks-excluded', disks: ['scsi1'] },
     { vmid: 102, type: 'qemu', reason: 'backup-failed' },
     { vmid: 103, type: 'qemu', reason: 'job-disabled' },
     { vmid: 104, type: 'qemu', reason: 'no-job' },
   ]);
-  const states = (await ask(guestBackupStates.id)) as { vmid: number; findings: string[] }[];
+  const states = (await callHandler(guestBackupStates.id)) as { vmid: number; findings: string[] }[];
   expect(states.map(({ findings }) => findings)).toEqual([
     [],
     ['disks-excluded', 'same-disk', 'never-tested'],

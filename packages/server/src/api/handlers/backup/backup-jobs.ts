@@ -42,7 +42,7 @@ import {
   sectionValues,
   withValues,
 } from '../../../config-store/documents/section-document.ts';
-import { isRehearsal } from '../../../config-store/dry-run.ts';
+import { isInDryRun } from '../../../config-store/dry-run.ts';
 import { update } from '../../../config-store/store.ts';
 import { approveScript } from '../../../guests/core/hookscript.ts';
 import type { Services } from '../../../guests/core/services.ts';
@@ -59,22 +59,26 @@ import {
 } from '../../../tasks/jobs.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
-import { demandBackupRights } from './backup.ts';
+import { authorizeBackup } from './backup.ts';
 
 const type = 'vzdump';
 /** Options that responses return as objects instead of property strings, as the public API does. */
-const objects = { 'prune-backups': PruneBackups, fleecing: Fleecing, performance: Performance } as const;
+const objectOptions = {
+  'prune-backups': PruneBackups,
+  fleecing: Fleecing,
+  performance: Performance,
+} as const;
 
 type Settings = Omit<ParamsOf<typeof backupJobCreate>, 'id'>;
 
 export function backupJobHandlers(table: HandlerTable, services: DaemonServices): void {
   const { store } = services;
-  table.on(backupJobs, () => jobs(store, type).map(shown));
-  table.on(backupJob, ({ id }) => shown(requireJob(store, type, id)));
+  table.on(backupJobs, () => jobs(store, type).map(formatJob));
+  table.on(backupJob, ({ id }) => formatJob(requireJob(store, type, id)));
   table.on(backupJobCreate, async ({ id = `backup-${randomUUID()}`, ...settings }, call) => {
-    await demandJob(services, call, settings);
+    await authorizeJob(services, call, settings);
     const job = withSettings({ type, id, lines: [] }, settings);
-    demandComplete(job);
+    assertJobComplete(job);
     await createJob(store, job, call.user);
     // Record the creation time as the last run on every node. Runs missed while a node is down are counted
     // from this time.
@@ -84,11 +88,11 @@ export function backupJobHandlers(table: HandlerTable, services: DaemonServices)
   });
   table.on(backupJobUpdate, async ({ id, delete: removed = '', ...settings }, call) => {
     const { storage = sectionValue(requireJob(store, type, id), 'storage') } = settings;
-    await demandJob(services, call, { ...settings, storage });
+    await authorizeJob(services, call, { ...settings, storage });
     const without = Object.fromEntries(splitList(removed).map((key) => [key, undefined]));
     const edit = (job: Section) => {
       const changed = withSettings(withValues(job, without), settings);
-      demandComplete(changed);
+      assertJobComplete(changed);
       return changed;
     };
     await changeJob(store, type, id, edit, call.user);
@@ -107,10 +111,12 @@ function coverageHandlers(table: HandlerTable, { store, guests, paths }: DaemonS
     return [...guests.all()].map((guest) => ({ ...guest, pool: poolOf(config, guest.vmid) }));
   };
   table.on(backupJobVolumes, ({ id }, call) => {
-    const isMeant = selectionOf(selectionIn(requireJob(store, type, id)));
-    const meant = candidates().filter((one) => isMeant(one) && call.can(`/vms/${one.vmid}`, ['VM.Audit']));
+    const isSelected = selectionOf(selectionIn(requireJob(store, type, id)));
+    const selected = candidates().filter(
+      (guest) => isSelected(guest) && call.can(`/vms/${guest.vmid}`, ['VM.Audit']),
+    );
     return {
-      children: meant.map(({ vmid, type: kind, node, name }) => ({
+      children: selected.map(({ vmid, type: kind, node, name }) => ({
         id: vmid,
         type: kind,
         ...(name === undefined ? {} : { name }),
@@ -168,7 +174,7 @@ function coverageHandlers(table: HandlerTable, { store, guests, paths }: DaemonS
       const { vmid, type: kind, node, name } = guest;
       const row = { vmid, type: kind, ...(name === undefined ? {} : { name }) };
       if (!saved.has(vmid)) {
-        const reason = named.some((isMeant) => isMeant(guest)) ? 'job-disabled' : 'no-job';
+        const reason = named.some((isSelected) => isSelected(guest)) ? 'job-disabled' : 'no-job';
         return [{ ...row, reason }];
       }
       if (backupState(store, vmid).backup?.problem !== undefined)
@@ -230,14 +236,14 @@ function optionsOf(job: Section): ParamsOf<typeof backupRun> {
  * Authorizes and validates job settings. A job runs as root, so its author needs the permissions that the
  * backup itself would require.
  */
-async function demandJob(services: Services, call: Call, settings: Settings): Promise<void> {
+async function authorizeJob(services: Services, call: Call, settings: Settings): Promise<void> {
   const { stop: _stop, ...options } = settings;
-  demandBackupRights(call, options);
+  authorizeBackup(call, options);
   backupSettings(options, services.storage);
-  if (settings.script !== undefined && !isRehearsal()) await approveScript(services, settings.script);
+  if (settings.script !== undefined && !isInDryRun()) await approveScript(services, settings.script);
 }
 
-function demandComplete(job: Section): void {
+function assertJobComplete(job: Section): void {
   const has = (key: string) => sectionValue(job, key) !== undefined;
   if (!has('schedule'))
     throw new ParameterError({ schedule: msg('backup.noSchedule')`a job needs a schedule, such as 'daily'` });
@@ -256,9 +262,9 @@ function withSettings(job: Section, settings: Settings): Section {
   const text = (value: unknown) => (typeof value === 'boolean' ? (value ? '1' : '0') : String(value));
   const given = Object.entries({ ...rest, schedule }).filter(([, value]) => value !== undefined);
   // A new guest selection mode replaces the previous one.
-  const ways = ['vmid', 'pool', 'tags', 'all'] as const;
-  const way = ways.find((key) => settings[key]);
-  const others = way === undefined ? [] : ways.filter((key) => key !== way);
+  const selectionModes = ['vmid', 'pool', 'tags', 'all'] as const;
+  const selectionMode = selectionModes.find((key) => settings[key]);
+  const others = selectionMode === undefined ? [] : selectionModes.filter((key) => key !== selectionMode);
   return withValues(job, {
     ...Object.fromEntries(others.map((key) => [key, undefined])),
     ...Object.fromEntries(
@@ -269,12 +275,12 @@ function withSettings(job: Section, settings: Settings): Section {
   });
 }
 
-function shown(job: Section) {
+function formatJob(job: Section) {
   const enabled = isEnabled(job);
   const next = enabled ? nextRun(job, Date.now()) : undefined;
   const values: Record<string, unknown> = {};
   for (const [key, value] of job.lines) {
-    if (key in objects) values[key] = objectOf(key as keyof typeof objects, value);
+    if (key in objectOptions) values[key] = objectOf(key as keyof typeof objectOptions, value);
     else if (key === 'exclude-path') values[key] = sectionValues(job, key);
     else values[key] = isNumber(key) ? Number(value) : value;
   }
@@ -290,8 +296,8 @@ function shown(job: Section) {
 const isNumber = (key: string): boolean =>
   ['integer', 'boolean'].includes(String(backupJobCreate.params.properties[key as 'zstd']?.type));
 
-function objectOf(key: keyof typeof objects, text: string): Record<string, unknown> {
-  const values = parsePropertyString(objects[key], text) as Record<string, unknown>;
+function objectOf(key: keyof typeof objectOptions, text: string): Record<string, unknown> {
+  const values = parsePropertyString(objectOptions[key], text) as Record<string, unknown>;
   return Object.fromEntries(
     Object.entries(values).map(([name, value]) => [name, typeof value === 'boolean' ? Number(value) : value]),
   );

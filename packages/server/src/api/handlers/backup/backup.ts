@@ -18,8 +18,8 @@ import {
 import { isDeduplicated, isVmBackup, parseVolumeId, parseVolumeName } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { bootTest } from '../../../backup/boot-test/boot-test.ts';
-import { demandScreenReader } from '../../../backup/boot-test/screen-text.ts';
-import { copyBackups, copyFrom, demandCopyable } from '../../../backup/copy-backups.ts';
+import { assertTesseractInstalled } from '../../../backup/boot-test/screen-text.ts';
+import { assertBackupsCopyable, copyBackups, copyFrom } from '../../../backup/copy-backups.ts';
 import { unpackDisk } from '../../../backup/files/unpacked-disk.ts';
 import { vmidsIn } from '../../../backup/job-selection.ts';
 import { backupSettings, retentionOf } from '../../../backup/options.ts';
@@ -27,17 +27,17 @@ import { markedBackups, pruneBackups } from '../../../backup/prune.ts';
 import { readContainerConfig, readVmConfig } from '../../../backup/restore/read-config.ts';
 import { isOfVm, withBackup, withStoredBackup } from '../../../backup/restore/source.ts';
 import { guestsToBackUp, runBackup } from '../../../backup/run.ts';
-import { rehearsed } from '../../../config-store/dry-run.ts';
+import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import { approveScript } from '../../../guests/core/hookscript.ts';
 import type { Services } from '../../../guests/core/services.ts';
 import { keyOf } from '../../../storage/datastore/data-key.ts';
-import { freeSpace } from '../../../storage/datastore/free-space.ts';
+import { collectStorageGarbage } from '../../../storage/datastore/free-space.ts';
 import { NodeFolder } from '../../../storage/datastore/node-folder.ts';
 import { BucketDatastore } from '../../../storage/datastore/s3/bucket-datastore.ts';
 import { verifyBackup } from '../../../storage/datastore/verify.ts';
 import { driverHost } from '../../../storage/driver-host.ts';
-import { demandProtectable } from '../../../storage/protection-limit.ts';
-import { demandReadVolume } from '../../../storage/volume-access.ts';
+import { assertBelowProtectedBackupLimit } from '../../../storage/protection-limit.ts';
+import { authorizeVolumeRead } from '../../../storage/volume-access.ts';
 import { volumeIdOf } from '../../../storage/volume-requests.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 import { mayStopTask } from '../../policy/task-access.ts';
@@ -53,21 +53,21 @@ export function backupHandlers(table: HandlerTable, services: Services): void {
         throw new ParameterError({
           stdout: msg('backup.noStdout')`backups cannot be written to standard output. Choose a storage`,
         });
-      demandBackupRights(call, params);
+      authorizeBackup(call, params);
       const settings = backupSettings(params, storage);
       const vmids = guestsToBackUp(services, params).map(({ vmid }) => vmid);
       await storage.driver(settings.storage);
       if (params.protected) {
         const manages = call.can(`/storage/${settings.storage}`, ['Datastore.Allocate']);
-        await demandProtectable(storage, settings.storage, vmids, manages);
+        await assertBelowProtectedBackupLimit(storage, settings.storage, vmids, manages);
       }
       if (params['copy-to'] !== undefined)
-        await demandCopyable(services, { from: settings.storage, to: params['copy-to'] });
-      if (params.script !== undefined && !rehearsed(`approves the hook script '${params.script}'`))
+        await assertBackupsCopyable(services, { from: settings.storage, to: params['copy-to'] });
+      if (params.script !== undefined && !skipInDryRun(`approves the hook script '${params.script}'`))
         await approveScript(services, params.script);
     },
     plan(params) {
-      for (const { vmid } of guestsToBackUp(services, params)) rehearsed(`backs up guest ${vmid}`);
+      for (const { vmid } of guestsToBackUp(services, params)) skipInDryRun(`backs up guest ${vmid}`);
     },
     run: async (params, task) => {
       if (!params.stop) await runBackup(services, params, task);
@@ -75,7 +75,7 @@ export function backupHandlers(table: HandlerTable, services: Services): void {
   });
   table.on(backupDefaults, ({ storage: name }, call) => {
     if (name !== undefined)
-      call.demand(`/storage/${name}`, ['Datastore.Audit', 'Datastore.AllocateSpace'], true);
+      call.authorize(`/storage/${name}`, ['Datastore.Audit', 'Datastore.AllocateSpace'], true);
     const retention = name === undefined ? undefined : storage.config(name).properties['prune-backups'];
     return {
       mode: 'snapshot',
@@ -96,7 +96,7 @@ export function backupHandlers(table: HandlerTable, services: Services): void {
     // Check permissions before accessing the storage, so that an unauthorized caller cannot learn whether the
     // volume exists.
     const owner = file.vmid === undefined ? {} : { vmid: file.vmid };
-    demandReadVolume(call, { storage: name, content, ...owner });
+    authorizeVolumeRead(call, { storage: name, content, ...owner });
     await storage.info(volid);
     if (content !== 'backup')
       throw new RyokanError('parameter', msg('backup.notBackup')`'${volume}' is not a backup`);
@@ -107,38 +107,39 @@ export function backupHandlers(table: HandlerTable, services: Services): void {
     );
   });
   table.onTask(backupBootTest, {
-    async check({ volume, 'target-storage': place, script, 'screen-marker': onScreen }, call) {
+    async check({ volume, 'target-storage': targetStorage, script, 'screen-marker': onScreen }, call) {
       if (script !== undefined && !call.isRoot)
         throw new RyokanError(
           'forbidden',
           msg('access.rootParameter')`only root may use this option: ${'script'}`,
         );
-      if (place !== undefined) call.demand(`/storage/${place}`, ['Datastore.AllocateSpace']);
-      const { vmid } = await backupVolume(services, volume, call);
-      call.demand(`/vms/${vmid}`, ['VM.Backup']);
-      if (onScreen !== undefined) await demandScreenReader();
-      if (script !== undefined && !rehearsed(`approves the hook script '${script}'`))
+      if (targetStorage !== undefined)
+        call.authorize(`/storage/${targetStorage}`, ['Datastore.AllocateSpace']);
+      const { vmid } = await requireBackupVolume(services, volume, call);
+      call.authorize(`/vms/${vmid}`, ['VM.Backup']);
+      if (onScreen !== undefined) await assertTesseractInstalled();
+      if (script !== undefined && !skipInDryRun(`approves the hook script '${script}'`))
         await approveScript(services, script);
     },
-    plan: ({ volume }) => void rehearsed(`boots a temporary guest from '${volume}' and removes it`),
-    async run({ volume, 'target-storage': place, marker, script, timeout = 600, ...params }, task) {
-      const { vmid } = await backupVolume(services, volume);
-      const sign = { marker, screenMarker: params['screen-marker'], script };
+    plan: ({ volume }) => void skipInDryRun(`boots a temporary guest from '${volume}' and removes it`),
+    async run({ volume, 'target-storage': targetStorage, marker, script, timeout = 600, ...params }, task) {
+      const { vmid } = await requireBackupVolume(services, volume);
+      const bootCheck = { marker, screenMarker: params['screen-marker'], script };
       await withBackup(storage, volume, (source) =>
-        bootTest(services, { volume, source, vmid, storage: place, ...sign, timeout }, task),
+        bootTest(services, { volume, source, vmid, storage: targetStorage, ...bootCheck, timeout }, task),
       );
     },
   });
   table.onTask(backupVerify, {
     async check({ volume }, call) {
-      await backupVolume(services, volume, call);
+      await requireBackupVolume(services, volume, call);
       if (isDeduplicated(volume)) return;
       throw new RyokanError(
         'unsupported',
         msg('backup.noChecksums')`archives have no checksums to compare. Test them with 'vzdump boot-test'`,
       );
     },
-    plan: ({ volume }) => void rehearsed(`reads '${volume}'`),
+    plan: ({ volume }) => void skipInDryRun(`reads '${volume}'`),
     async run({ volume }, task) {
       const onProgress = (fraction: number) => task.progress(fraction);
       const { upid, signal } = task;
@@ -156,7 +157,7 @@ export function backupHandlers(table: HandlerTable, services: Services): void {
   });
   table.onTask(backupUnpackDisk, {
     async check({ volume }, call) {
-      await backupVolume(services, volume, call);
+      await requireBackupVolume(services, volume, call);
       if (isVmBackup(volume) && !isDeduplicated(volume)) return;
       throw new RyokanError(
         'parameter',
@@ -165,17 +166,17 @@ export function backupHandlers(table: HandlerTable, services: Services): void {
         )`'${volume}' is not an archive of a VM. Its files can be read as they are`,
       );
     },
-    plan: ({ volume, disk }) => void rehearsed(`unpacks '${disk}' of '${volume}' for a while`),
+    plan: ({ volume, disk }) => void skipInDryRun(`unpacks '${disk}' of '${volume}' for a while`),
     async run({ volume, disk }, task) {
       await unpackDisk(services.paths.run, await storage.path(volume), disk, task);
     },
   });
   table.onTask(backupCopy, {
     async check({ storage: from, target }, call) {
-      call.demand(`/storage/${target}`, ['Datastore.Allocate']);
-      await demandCopyable(services, { from, to: target });
+      call.authorize(`/storage/${target}`, ['Datastore.Allocate']);
+      await assertBackupsCopyable(services, { from, to: target });
     },
-    plan: ({ storage: from, target }) => void rehearsed(`copies backups from '${from}' to '${target}'`),
+    plan: ({ storage: from, target }) => void skipInDryRun(`copies backups from '${from}' to '${target}'`),
     run: ({ storage: from, target, vmid }, task) =>
       copyBackups(
         services,
@@ -184,7 +185,7 @@ export function backupHandlers(table: HandlerTable, services: Services): void {
       ),
   });
   table.onTask(backupFetch, {
-    check: ({ storage: to }) => storage.demandContent(to, 'backup'),
+    check: ({ storage: to }) => storage.assertContentAllowed(to, 'backup'),
     async run({ storage: to, from, vmids, ...address }, task) {
       const folder = new NodeFolder(address, task.signal);
       // All nodes of a cluster share the storage keys, so the local key also works for the other node's
@@ -193,8 +194,8 @@ export function backupHandlers(table: HandlerTable, services: Services): void {
       const key = keyOf(driverHost({ store, paths, node: settings.node }, from));
       const exclusive = () => Promise.reject(new Error('the other node writes there'));
       const source = new BucketDatastore(folder, from, { prefix: '', key, exclusive });
-      const wish = { from, to, vmids: vmids === undefined ? undefined : vmidsIn(vmids) };
-      await copyFrom(services, source, wish, task).finally(() => folder.close());
+      const copyRequest = { from, to, vmids: vmids === undefined ? undefined : vmidsIn(vmids) };
+      await copyFrom(services, source, copyRequest, task).finally(() => folder.close());
     },
   });
   pruneHandlers(table, services);
@@ -204,7 +205,7 @@ export function backupHandlers(table: HandlerTable, services: Services): void {
  * Checks that the volume is an existing backup and returns the VMID that it belongs to. If `call` is given,
  * also checks that the caller may read it.
  */
-async function backupVolume(
+async function requireBackupVolume(
   { storage }: Services,
   volume: string,
   call?: Call,
@@ -213,7 +214,7 @@ async function backupVolume(
   const file = parseVolumeName(parseVolumeId(volid).name);
   if (file.kind !== 'file' || file.content !== 'backup' || file.vmid === undefined)
     throw new RyokanError('parameter', msg('backup.notBackup')`'${volume}' is not a backup`);
-  if (call) demandReadVolume(call, { storage: name, content: 'backup', vmid: file.vmid });
+  if (call) authorizeVolumeRead(call, { storage: name, content: 'backup', vmid: file.vmid });
   await storage.info(volid);
   return { vmid: file.vmid };
 }
@@ -232,18 +233,18 @@ function pruneHandlers(table: HandlerTable, { storage }: Services): void {
   });
   table.onTask(pruneMethod, {
     check({ storage: name, vmid, ...params }, call) {
-      demandPruneRights(call, name, vmid);
+      authorizePrune(call, name, vmid);
       retentionOf(storage, name, params['prune-backups']);
     },
     async plan({ storage: name, type, vmid, ...params }) {
       const retention = retentionOf(storage, name, params['prune-backups']);
       for (const { volid, mark } of await markedBackups(storage, name, retention, { type, vmid }))
-        if (mark === 'remove') rehearsed(`removes '${volid}'`);
+        if (mark === 'remove') skipInDryRun(`removes '${volid}'`);
     },
     async run({ storage: name, type, vmid, ...params }, task) {
       const retention = retentionOf(storage, name, params['prune-backups']);
       await pruneBackups(storage, name, retention, { type, vmid }, task);
-      await freeSpace(storage, name, task);
+      await collectStorageGarbage(storage, name, task);
     },
   });
 }
@@ -252,41 +253,42 @@ function pruneHandlers(table: HandlerTable, { storage }: Services): void {
  * Allows storage administrators to prune. If a single guest is specified, also allows users who may back up
  * that guest.
  */
-function demandPruneRights(call: Call, storage: string, vmid: number | undefined): void {
+function authorizePrune(call: Call, storage: string, vmid: number | undefined): void {
   if (vmid === undefined || call.can(`/storage/${storage}`, ['Datastore.Allocate']))
-    return call.demand(`/storage/${storage}`, ['Datastore.Allocate']);
-  call.demand(`/storage/${storage}`, ['Datastore.AllocateSpace']);
-  call.demand(`/vms/${vmid}`, ['VM.Backup']);
+    return call.authorize(`/storage/${storage}`, ['Datastore.Allocate']);
+  call.authorize(`/storage/${storage}`, ['Datastore.AllocateSpace']);
+  call.authorize(`/vms/${vmid}`, ['VM.Backup']);
 }
 
 /**
  * Checks the permissions that the public API requires for a backup. When all guests or a pool are selected,
  * guests that the caller may not back up are skipped instead of causing an error.
  */
-export function demandBackupRights(call: Call, params: Omit<RunParams, 'node'>): void {
+export function authorizeBackup(call: Call, params: Omit<RunParams, 'node'>): void {
   for (const key of ['tmpdir', 'dumpdir', 'script', 'job-id'] as const) {
     if (params[key] !== undefined && !call.isRoot)
       throw new RyokanError('forbidden', msg('access.rootParameter')`only root may use this option: ${key}`);
   }
   for (const key of ['bwlimit', 'ionice', 'performance'] as const)
-    if (params[key] !== undefined) call.demand('/', ['Sys.Modify']);
+    if (params[key] !== undefined) call.authorize('/', ['Sys.Modify']);
   const storage = `/storage/${params.storage ?? 'local'}`;
-  call.demand(storage, ['Datastore.AllocateSpace']);
-  if (params['copy-to'] !== undefined) call.demand(`/storage/${params['copy-to']}`, ['Datastore.Allocate']);
-  if (params['prune-backups'] !== undefined) call.demand(storage, ['Datastore.Allocate']);
+  call.authorize(storage, ['Datastore.AllocateSpace']);
+  if (params['copy-to'] !== undefined)
+    call.authorize(`/storage/${params['copy-to']}`, ['Datastore.Allocate']);
+  if (params['prune-backups'] !== undefined) call.authorize(storage, ['Datastore.Allocate']);
   const scratch = /(?:^|,)storage=([^,]+)/.exec(params.fleecing ?? '')?.[1];
-  if (scratch !== undefined) call.demand(`/storage/${scratch}`, ['Datastore.AllocateSpace']);
-  if (params.pool !== undefined) call.demand(`/pool/${params.pool}`, ['VM.Backup']);
-  else for (const vmid of vmidsIn(params.vmid)) call.demand(`/vms/${vmid}`, ['VM.Backup']);
+  if (scratch !== undefined) call.authorize(`/storage/${scratch}`, ['Datastore.AllocateSpace']);
+  if (params.pool !== undefined) call.authorize(`/pool/${params.pool}`, ['VM.Backup']);
+  else for (const vmid of vmidsIn(params.vmid)) call.authorize(`/vms/${vmid}`, ['VM.Backup']);
 }
 
 /** Maximum time in ms to wait for stopped backup tasks to exit. */
-const stopPatience = 15_000;
+const stopTimeoutMs = 15_000;
 
 async function stopBackups({ tasks }: Services, call: Call): Promise<void> {
   const { rows } = tasks.list({ source: 'active', typefilter: 'vzdump' });
   const stopped = rows.filter((row) => mayStopTask(call, row));
   for (const { upid } of stopped) await tasks.stop(upid);
-  const patience = AbortSignal.timeout(stopPatience);
-  await Promise.allSettled(stopped.map(({ upid }) => tasks.wait(upid, patience)));
+  const timeoutSignal = AbortSignal.timeout(stopTimeoutMs);
+  await Promise.allSettled(stopped.map(({ upid }) => tasks.wait(upid, timeoutSignal)));
 }

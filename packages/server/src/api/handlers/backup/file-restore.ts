@@ -6,18 +6,18 @@ import { parseVolumeId, parseVolumeName } from '@ryokan/api/schema/volume-id.ts'
 import { msg } from '@ryokan/api/text.ts';
 import {
   type BackupEntry,
-  listPlace,
-  type PlaceInBackup,
-  savePlace,
+  listBackupPath,
+  type PathInBackup,
+  saveBackupPath,
 } from '../../../backup/files/backup-files.ts';
 import { withBackup } from '../../../backup/restore/source.ts';
-import { demandReadVolume } from '../../../storage/volume-access.ts';
+import { authorizeVolumeRead } from '../../../storage/volume-access.ts';
 import { volumeIdOf } from '../../../storage/volume-requests.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { FileReply } from '../../dispatcher.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 
-const letters = { disk: 'v', folder: 'd', file: 'f', link: 'l', other: 'f' } as const satisfies Record<
+const entryTypeCodes = { disk: 'v', folder: 'd', file: 'f', link: 'l', other: 'f' } as const satisfies Record<
   BackupEntry['type'],
   string
 >;
@@ -26,32 +26,34 @@ export function fileRestoreHandlers(table: HandlerTable, services: DaemonService
   const { paths, storage: manager } = services;
   table.on(fileRestoreList, async (params, call) => {
     const place = decoded(params.filepath);
-    const entries = await inBackup(params, call, (what) => listPlace(paths, what));
+    const entries = await inBackup(params, call, (location) => listBackupPath(paths, location));
     return entries.map(({ name, type, size, time }) => ({
       filepath: encoded(place === '' ? name : `${place}/${name}`),
       text: name,
-      type: letters[type],
+      type: entryTypeCodes[type],
       leaf: type !== 'disk' && type !== 'folder',
       size,
       ...(time === undefined ? {} : { mtime: time }),
     }));
   });
   table.on(fileRestoreDownload, async ({ tar = false, ...params }, call) => {
-    const { file, fileName } = await inBackup(params, call, (what) => savePlace(paths, what, tar));
+    const { file, fileName } = await inBackup(params, call, (location) =>
+      saveBackupPath(paths, location, tar),
+    );
     return new FileReply(file, fileName);
   });
 
   async function inBackup<T>(
     params: { readonly storage: string; readonly volume: string; readonly filepath: string },
     call: Call,
-    work: (what: PlaceInBackup) => Promise<T>,
+    work: (location: PathInBackup) => Promise<T>,
   ): Promise<T> {
     const { volid, storage } = volumeIdOf(params);
     const file = parseVolumeName(parseVolumeId(volid).name);
     if (file.kind !== 'file' || file.content !== 'backup')
       throw new RyokanError('parameter', msg('backup.notBackup')`'${volid}' is not a backup`);
     const owner = file.vmid === undefined ? {} : { vmid: file.vmid };
-    demandReadVolume(call, { storage, content: 'backup', ...owner });
+    authorizeVolumeRead(call, { storage, content: 'backup', ...owner });
     await manager.info(volid);
     const place = decoded(params.filepath);
     return withBackup(manager, volid, (backup) => work({ backup, place, signal: call.signal }));

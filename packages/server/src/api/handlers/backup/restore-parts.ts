@@ -10,25 +10,25 @@ import { readVmConfig } from '../../../backup/restore/read-config.ts';
 import { restoreConfig, restoreDisk } from '../../../backup/restore/restore-parts.ts';
 import { withBackup } from '../../../backup/restore/source.ts';
 import { configFromBackup } from '../../../backup/vm/disk-map.ts';
-import { rehearsed } from '../../../config-store/dry-run.ts';
+import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import { guestLock } from '../../../guests/core/guest-lock.ts';
 import { readGuest } from '../../../guests/core/guest-store.ts';
 import type { Services } from '../../../guests/core/services.ts';
 import { lxcKind } from '../../../guests/lxc/kind.ts';
 import { qemuKind } from '../../../guests/qemu/kind.ts';
-import { demandReadVolume } from '../../../storage/volume-access.ts';
+import { authorizeVolumeRead } from '../../../storage/volume-access.ts';
 import { RateLimit } from '../../../util/rate-limit.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
-import { demandDevices } from '../../policy/qemu-permissions.ts';
-import { limitOf } from '../guests/guest-copy.ts';
-import { demandNetDevices } from '../lxc/lxc-tasks.ts';
+import { authorizeVmDevices } from '../../policy/qemu-permissions.ts';
+import { bandwidthLimitFor } from '../guests/guest-copy.ts';
+import { authorizeLxcNetDevices } from '../lxc/lxc-tasks.ts';
 import { checkRestore } from './restore.ts';
 
 export function restorePartHandlers(table: HandlerTable, services: Services): void {
   const { storage, store, settings } = services;
-  const demandBackup = async (volume: string, call: Call) => {
+  const authorizeBackupRead = async (volume: string, call: Call) => {
     const found = await storage.info(volume);
-    demandReadVolume(call, { ...found, storage: parseVolumeId(volume).storage });
+    authorizeVolumeRead(call, { ...found, storage: parseVolumeId(volume).storage });
     if (found.content !== 'backup')
       throw new RyokanError('parameter', msg('backup.notBackup')`'${volume}' is not a backup`);
   };
@@ -40,25 +40,27 @@ export function restorePartHandlers(table: HandlerTable, services: Services): vo
     });
   table.onTask(backupRestoreDisk, {
     async check({ volume, vmid, disk, 'target-storage': wanted }, call) {
-      if (wanted !== undefined) call.demand(`/storage/${wanted}`, ['Datastore.AllocateSpace']);
-      await demandBackup(volume, call);
+      if (wanted !== undefined) call.authorize(`/storage/${wanted}`, ['Datastore.AllocateSpace']);
+      await authorizeBackupRead(volume, call);
       readGuest(store, 'qemu', settings.node, vmid);
       if (!isVmBackup(volume))
         throw new RyokanError(
           'parameter',
           msg('backup.diskOfVm')`single disks are restored from backups of VMs`,
         );
-      const place = wanted ?? (await storageOf(volume, disk, call));
-      call.demand(`/storage/${place}`, ['Datastore.AllocateSpace']);
-      storage.demandContent(place, 'images');
+      const targetStorage = wanted ?? (await storageOf(volume, disk, call));
+      call.authorize(`/storage/${targetStorage}`, ['Datastore.AllocateSpace']);
+      storage.assertContentAllowed(targetStorage, 'images');
     },
-    plan: ({ volume, vmid, disk }) => void rehearsed(`restores '${disk}' of '${volume}' for VM ${vmid}`),
+    plan: ({ volume, vmid, disk }) => void skipInDryRun(`restores '${disk}' of '${volume}' for VM ${vmid}`),
     async run({ volume, vmid, disk, 'target-storage': wanted }, task) {
-      const place = wanted ?? (await storageOf(volume, disk, task));
-      const limit = new RateLimit(limitOf(services, task.user, 'restore', undefined)([place]));
+      const targetStorage = wanted ?? (await storageOf(volume, disk, task));
+      const limit = new RateLimit(
+        bandwidthLimitFor(services, task.user, 'restore', undefined)([targetStorage]),
+      );
       await withBackup(storage, volume, (source) =>
         guestLock(services, 'qemu', vmid, task, async () => {
-          await restoreDisk(services, vmid, disk, { source, storage: place, limit }, task);
+          await restoreDisk(services, vmid, disk, { source, storage: targetStorage, limit }, task);
         }),
       );
     },
@@ -66,10 +68,10 @@ export function restorePartHandlers(table: HandlerTable, services: Services): vo
   table.onTask(backupRestoreConfig, {
     async check({ volume, vmid }, call) {
       const isVm = isVmBackup(volume);
-      const wish = { vmid, archive: volume, force: true };
+      const restoreRequest = { vmid, archive: volume, force: true };
       readGuest(store, isVm ? 'qemu' : 'lxc', settings.node, vmid);
-      await checkRestore(services, isVm ? 'qemu' : 'lxc', wish, call, (properties) =>
-        isVm ? demandDevices(call, properties) : demandNetDevices(call, properties),
+      await checkRestore(services, isVm ? 'qemu' : 'lxc', restoreRequest, call, (properties) =>
+        isVm ? authorizeVmDevices(call, properties) : authorizeLxcNetDevices(call, properties),
       );
     },
     run: ({ volume, vmid }, task) => {

@@ -9,11 +9,11 @@ import { msg } from '@ryokan/api/text.ts';
 import { readContainerConfig, readVmConfig } from '../../../backup/restore/read-config.ts';
 import { type BackupSource, isOfVm, withBackup } from '../../../backup/restore/source.ts';
 import { configFromBackup } from '../../../backup/vm/disk-map.ts';
-import { rehearsed } from '../../../config-store/dry-run.ts';
+import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import { type ConfigProperties, salvageConfigFile } from '../../../guests/core/config/config-file.ts';
 import {
+  assertGuestUnlocked,
   claimGuest,
-  demandUnlocked,
   type GuestType,
   guestOwner,
   salvageGuest,
@@ -22,12 +22,12 @@ import { storagesIn } from '../../../guests/core/owned-volumes.ts';
 import type { Services } from '../../../guests/core/services.ts';
 import { lxcKind } from '../../../guests/lxc/kind.ts';
 import { qemuKind } from '../../../guests/qemu/kind.ts';
-import { demandReadVolume } from '../../../storage/volume-access.ts';
+import { authorizeVolumeRead } from '../../../storage/volume-access.ts';
 import type { UndoRecord } from '../../../tasks/node-db.ts';
 import type { Call } from '../../handler-table.ts';
-import { demandPoolUse } from '../../policy/pool-access.ts';
-import { demandOn, demandSpace } from '../../policy/qemu-permissions.ts';
-import { demandVmidFree } from '../../policy/vmid-access.ts';
+import { authorizePoolUse } from '../../policy/pool-access.ts';
+import { authorizeAllocateSpace, authorizeOnGuest } from '../../policy/qemu-permissions.ts';
+import { authorizeVmidUse } from '../../policy/vmid-access.ts';
 
 export interface RestoreParams {
   readonly vmid: number;
@@ -47,41 +47,41 @@ export async function checkRestore(
   type: GuestType,
   params: RestoreParams,
   call: Call,
-  demandConfig: (properties: ConfigProperties) => void,
+  authorizeConfig: (properties: ConfigProperties) => void,
 ): Promise<UndoRecord[]> {
   const { vmid, archive, storage, pool, force } = params;
   const { store, settings } = services;
   const owner = guestOwner(store, vmid);
   const replaces = owner !== undefined && force === true;
   if (!(replaces && call.can(`/vms/${vmid}`, ['VM.Backup']))) {
-    const place = { path: `/vms/${vmid}`, pool: pool === undefined ? undefined : `/pool/${pool}` };
-    demandOn(call, place, ['VM.Allocate']);
+    const aclPaths = { path: `/vms/${vmid}`, pool: pool === undefined ? undefined : `/pool/${pool}` };
+    authorizeOnGuest(call, aclPaths, ['VM.Allocate']);
   }
-  demandPoolUse(services, call, pool);
-  await demandArchive(services, archive, call);
+  authorizePoolUse(services, call, pool);
+  await authorizeArchive(services, archive, call);
   const properties = await withBackup(services.storage, archive, (source) => configIn(source, type, call));
-  demandConfig(properties);
+  authorizeConfig(properties);
   const kind = type === 'qemu' ? qemuKind : lxcKind;
-  const places = storage === undefined ? storagesIn(properties, kind) : [storage];
-  if (storage === undefined) demandPresent(services, places);
-  demandSpace(call, ...places);
-  for (const one of places) services.storage.demandContent(one, kind.content);
+  const storageIds = storage === undefined ? storagesIn(properties, kind) : [storage];
+  if (storage === undefined) assertStoragesExist(services, storageIds);
+  authorizeAllocateSpace(call, ...storageIds);
+  for (const storageId of storageIds) services.storage.assertContentAllowed(storageId, kind.content);
   if (replaces) {
-    demandReplaceable(services, type, vmid, owner);
-    rehearsed(`replaces ${kind.label} ${vmid} and its disks by the backup '${archive}'`);
+    assertReplaceable(services, type, vmid, owner);
+    skipInDryRun(`replaces ${kind.label} ${vmid} and its disks by the backup '${archive}'`);
     return [];
   }
-  await demandVmidFree(services, call, vmid);
+  await authorizeVmidUse(services, call, vmid);
   await claimGuest(store, type, settings.node, vmid, call.user);
-  rehearsed(`restores '${archive}'`);
+  skipInDryRun(`restores '${archive}'`);
   return [{ name: 'guest.remove-claim', args: { vmid } }];
 }
 
 /** Throws unless the backup exists and the caller may read it. */
-async function demandArchive(
+async function authorizeArchive(
   { storage }: Services,
   archive: string,
-  call: Pick<Call, 'isRoot' | 'can' | 'demand'>,
+  call: Pick<Call, 'isRoot' | 'can' | 'authorize'>,
 ): Promise<void> {
   if (archive === '-') {
     throw new RyokanError(
@@ -99,7 +99,7 @@ async function demandArchive(
     return;
   }
   const volume = await storage.info(archive);
-  demandReadVolume(call, { ...volume, storage: parseVolumeId(archive).storage });
+  authorizeVolumeRead(call, { ...volume, storage: parseVolumeId(archive).storage });
   if (volume.content !== 'backup')
     throw new RyokanError('parameter', msg('backup.notBackup')`'${archive}' is not a backup`);
 }
@@ -126,9 +126,9 @@ async function configIn(
 /**
  * Throws if one of the original storages does not exist, which can happen with a backup from another cluster.
  */
-function demandPresent({ storage }: Services, places: readonly string[]): void {
-  const known = new Set(storage.configs().map((one) => one.storage));
-  const missing = places.find((one) => !known.has(one));
+function assertStoragesExist({ storage }: Services, storageIds: readonly string[]): void {
+  const known = new Set(storage.configs().map((config) => config.storage));
+  const missing = storageIds.find((storageId) => !known.has(storageId));
   if (missing === undefined) return;
   throw new ParameterError({
     storage: msg(
@@ -141,7 +141,7 @@ function demandPresent({ storage }: Services, places: readonly string[]): void {
  * Returns the storages that a restore writes to: the chosen storage, or else the original storages of the
  * guest's disks.
  */
-export async function restoredTo(
+export async function restoreTargetStorages(
   source: BackupSource,
   type: GuestType,
   chosen: string | undefined,
@@ -151,7 +151,7 @@ export async function restoredTo(
   return storagesIn(await configIn(source, type, task), type === 'qemu' ? qemuKind : lxcKind);
 }
 
-function demandReplaceable(
+function assertReplaceable(
   services: Services,
   type: GuestType,
   vmid: number,
@@ -168,7 +168,7 @@ function demandReplaceable(
     );
   }
   const { properties } = salvageGuest(store, type, settings.node, vmid).file;
-  demandUnlocked(properties, type);
+  assertGuestUnlocked(properties, type);
   const kind = type === 'qemu' ? qemuKind : lxcKind;
   if (kind.isRunning(paths, vmid))
     throw refuse(

@@ -24,10 +24,10 @@ import type { Services } from '../../../guests/core/services.ts';
 import { purgeResource } from '../../../ha/documents.ts';
 import { nodeAddress } from '../../../host/node-settings.ts';
 import {
-  checkDeparture,
-  checkFounding,
+  assertChecksPassed,
+  checkClusterCreation,
   checkLink,
-  demandPossible,
+  checkNodeRemoval,
 } from '../../../node/join/change-checks.ts';
 import { joinCluster, prepareJoin } from '../../../node/join/join-task.ts';
 import type { Check } from '../../../node/join/preflight.ts';
@@ -68,16 +68,16 @@ async function addressIn(parameter: string, text: string | undefined): Promise<s
 export function clusterTaskHandlers(table: HandlerTable, services: Services): void {
   const { membership, settings } = services;
   table.onTask(clusterCreate, {
-    check: () => membership.demandAlone(),
+    check: () => membership.assertStandalone(),
     run: async ({ clustername, ...links }, task) => {
       const self = await selfOf(services, links);
-      await inTask(task, (report) => checkFounding(services, self, report));
+      await runChecksInTask(task, (report) => checkClusterCreation(services, self, report));
       task.log(
         msg(
           'cluster.creating',
         )`Creating cluster '${clustername}' with node '${settings.node}' at ${self.address}`,
       );
-      await membership.found(clustername, self);
+      await membership.createCluster(clustername, self);
       task.log(
         msg('cluster.created')`The configuration of this node is now the configuration of the cluster`,
       );
@@ -85,7 +85,7 @@ export function clusterTaskHandlers(table: HandlerTable, services: Services): vo
   });
   table.onTask(clusterJoin, {
     check: ({ password, 'join-token': token }) => {
-      if (membership.removed === undefined) membership.demandAlone();
+      if (membership.removed === undefined) membership.assertStandalone();
       if (password === undefined && token === undefined)
         throw new ParameterError({
           password: msg('cluster.needsLogin')`specify the password of root@pam on that node, or a join token`,
@@ -114,13 +114,13 @@ export function clusterTaskHandlers(table: HandlerTable, services: Services): vo
     },
   });
   table.onTask(clusterLeave, {
-    check: () => membership.demandMember(),
+    check: () => membership.assertMember(),
     run: async ({ force }, task) => {
       // Skip the checks for a forced leave, where the other nodes may be unreachable, and for a node that
       // they have already removed.
       if (!force && membership.removed === undefined)
-        await inTask(task, (report) =>
-          checkDeparture(services, { name: settings.node, how: 'left' }, report),
+        await runChecksInTask(task, (report) =>
+          checkNodeRemoval(services, { name: settings.node, how: 'left' }, report),
         );
       task.log(msg('cluster.leaving')`'${settings.node}' leaves the cluster; its guests keep running`);
       // If the other nodes are lost, the replicas here are the last copies, and recovering them needs the guests' configuration.
@@ -142,17 +142,17 @@ export function clusterTaskHandlers(table: HandlerTable, services: Services): vo
  * Runs preflight checks and logs each result to the task as it arrives. Rejects if any check fails, before
  * anything is changed.
  */
-async function inTask(
+async function runChecksInTask(
   task: TaskContext,
-  look: (report: (result: Check) => void) => Promise<void>,
+  runChecks: (report: (result: Check) => void) => Promise<void>,
 ): Promise<void> {
   const checks: Check[] = [];
-  await look((result) => {
+  await runChecks((result) => {
     checks.push(result);
     if (result.state === 'ok') task.log(result.text);
     else if (result.state === 'warning') task.warn(result.text);
   });
-  demandPossible(checks);
+  assertChecksPassed(checks);
 }
 
 /** Registers the handlers that run in the daemon. */
@@ -175,31 +175,33 @@ export function clusterChangeHandlers(table: HandlerTable, services: Services): 
     const checks: Check[] = [];
     const report = (result: Check) => void checks.push(result);
     if (change === 'create') {
-      membership.demandAlone();
-      await checkFounding(services, await selfOf(services, links), report);
+      membership.assertStandalone();
+      await checkClusterCreation(services, await selfOf(services, links), report);
     } else {
-      if (change === 'remove') membership.demandRemovable(node);
+      if (change === 'remove') membership.assertRemovable(node);
       const name = change === 'remove' ? node : settings.node;
-      await checkDeparture(services, { name, how: change === 'remove' ? 'removed' : 'left' }, report);
+      await checkNodeRemoval(services, { name, how: change === 'remove' ? 'removed' : 'left' }, report);
     }
     return { checks: checks.map(checkRow) };
   });
-  const chosen = async ({ link0, link1, delete: removed }: ParamsOf<typeof clusterSetLinks>) => {
-    membership.demandMember();
+  const resolveLinks = async ({ link0, link1, delete: removed }: ParamsOf<typeof clusterSetLinks>) => {
+    membership.assertMember();
     const self = membership.members?.nodes[settings.node];
     const address = (await addressIn('link0', link0)) ?? self?.address ?? nodeAddress(settings);
     const address1 = (await addressIn('link1', link1)) ?? (removed ? undefined : self?.address1);
     const links = { address, ...(address1 === undefined ? {} : { address1 }) };
-    demandPossible(await Promise.all(addressesOf(links).map((one) => checkLink(one, settings.listen, []))));
+    assertChecksPassed(
+      await Promise.all(addressesOf(links).map((linkAddress) => checkLink(linkAddress, settings.listen, []))),
+    );
     return links;
   };
   table.on(
     clusterSetLinks,
     async (params) => {
-      await membership.setLinks(await chosen(params));
+      await membership.setLinks(await resolveLinks(params));
       return null;
     },
-    { plan: async (params) => void (await chosen(params)) },
+    { plan: async (params) => void (await resolveLinks(params)) },
   );
 }
 

@@ -10,22 +10,22 @@ import {
   clusterAdmit,
   clusterApiVersion,
   clusterConfigIndex,
-  clusterIsFormer,
+  clusterIsRemovedNode,
   clusterJoinInfo,
   clusterJoinToken,
+  clusterMembershipState,
   clusterNodes,
   clusterPreview,
   clusterQdevice,
   clusterRemoveNode,
   clusterRenewCertificate,
-  clusterStanding,
   clusterTotem,
   clusterVoters,
 } from '@ryokan/api/methods/cluster/cluster-config.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { renewSharedKeys } from '../../../access/auth/cluster-keys.ts';
-import { demandJoinToken, makeJoinToken } from '../../../cluster/join-token.ts';
+import { assertValidJoinToken, makeJoinToken } from '../../../cluster/join-token.ts';
 import {
   clientPort,
   hostOf,
@@ -37,7 +37,7 @@ import {
 import { quorumLoss } from '../../../cluster/quorum.ts';
 import { nodeAddress, urlHost } from '../../../host/node-settings.ts';
 import { apiVersion as productVersion } from '../../../host/version.ts';
-import { reach } from '../../../node/join/port-probe.ts';
+import { probePort } from '../../../node/join/port-probe.ts';
 import { joinApiVersion } from '../../../node/join/preflight.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { childrenOf } from '../../directory.ts';
@@ -58,7 +58,7 @@ export function clusterConfigHandlers(table: HandlerTable, services: DaemonServi
     })),
   );
   table.on(clusterJoinInfo, ({ node = settings.node }) => {
-    const members = demandMembers(membership.members);
+    const members = requireMembers(membership.members);
     if (!members.nodes[node])
       throw new RyokanError('not-found', msg('cluster.noSuchNode')`no such node '${node}'`);
     return {
@@ -97,18 +97,18 @@ export function clusterConfigHandlers(table: HandlerTable, services: DaemonServi
     };
   });
   table.on(clusterJoinToken, async () => {
-    demandMembers(membership.members);
+    requireMembers(membership.members);
     const hostname = hostOf({ address: nodeAddress(settings), port: settings.port });
     return { token: await makeJoinToken(store), hostname, fingerprint: certificate.fingerprint };
   });
   table.on(clusterAddNode, (params) => admit(services, params));
   table.on(clusterAdmit, ({ 'join-token': token, ...params }) => {
-    demandJoinToken(store, token);
+    assertValidJoinToken(store, token);
     return admit(services, params);
   });
   table.on(clusterPreview, async ({ 'join-token': token, addresses, port = 8006 }) => {
-    demandJoinToken(store, token);
-    const { name } = demandMembers(membership.members);
+    assertValidJoinToken(store, token);
+    const { name } = requireMembers(membership.members);
     return {
       cluster: name,
       node: settings.node,
@@ -116,12 +116,14 @@ export function clusterConfigHandlers(table: HandlerTable, services: DaemonServi
       apiversion: joinApiVersion,
       time: Date.now(),
       members: store.get(membersPath)?.text ?? '',
-      documents: previewed.flatMap((prefix) => store.list(prefix).map(({ path, text }) => ({ path, text }))),
+      documents: previewDocumentPrefixes.flatMap((prefix) =>
+        store.list(prefix).map(({ path, text }) => ({ path, text })),
+      ),
       unreachable: await unreachable(splitList(addresses), port === 0 ? [] : [port]),
     };
   });
-  table.on(clusterIsFormer, ({ authority }) => (membership.hasRemoved(authority) ? 1 : 0));
-  table.on(clusterStanding, async (): Promise<ResultOf<typeof clusterStanding>> => {
+  table.on(clusterIsRemovedNode, ({ authority }) => (membership.hasRemoved(authority) ? 1 : 0));
+  table.on(clusterMembershipState, async (): Promise<ResultOf<typeof clusterMembershipState>> => {
     const { members, removed, notUpToDate } = membership;
     if (!members) return { state: 'alone', behind: [] };
     const cluster = members.name;
@@ -135,7 +137,7 @@ export function clusterConfigHandlers(table: HandlerTable, services: DaemonServi
       await membership.renewCertificate();
       return null;
     },
-    { plan: () => membership.demandMember() },
+    { plan: () => membership.assertMember() },
   );
   table.on(
     clusterRemoveNode,
@@ -146,23 +148,23 @@ export function clusterConfigHandlers(table: HandlerTable, services: DaemonServi
       await renewSharedKeys(services.store);
       return null;
     },
-    { plan: ({ node }) => membership.demandRemovable(node) },
+    { plan: ({ node }) => membership.assertRemovable(node) },
   );
 }
 
 /**
  * Documents that a joining node checks its own config against for conflicts. None of them contains secrets.
  */
-const previewed = ['cluster.json', 'jobs.cfg', 'storage.cfg', 'user.cfg', 'vmlist/'];
+const previewDocumentPrefixes = ['cluster.json', 'jobs.cfg', 'storage.cfg', 'user.cfg', 'vmlist/'];
 
 /**
  * Returns the API and etcd peer endpoints of a host that are unreachable from this node. etcd may not be
  * running on that host yet.
  */
 async function unreachable(addresses: readonly string[], ports: readonly number[]): Promise<string[]> {
-  const places = addresses.flatMap((host) => [...ports, peerPort].map((port) => ({ host, port })));
-  const times = await Promise.all(places.map(({ host, port }) => reach(host, port)));
-  return places.filter((_place, index) => times[index] === undefined).map(hostAndPort);
+  const hostPorts = addresses.flatMap((host) => [...ports, peerPort].map((port) => ({ host, port })));
+  const times = await Promise.all(hostPorts.map(({ host, port }) => probePort(host, port)));
+  return hostPorts.filter((_place, index) => times[index] === undefined).map(hostAndPort);
 }
 
 const hostAndPort = ({ host, port }: { readonly host: string; readonly port: number }): string =>
@@ -193,7 +195,8 @@ async function admit(
     );
   // Do not wait for the other members to apply the removal. They restart only once, for both the removal and
   // the new node.
-  if (force && membership.hasOther(name, authority)) await membership.remove(name, 'removed', () => false);
+  if (force && membership.hasConflictingMember(name, authority))
+    await membership.remove(name, 'removed', () => false);
   const { endpoints, ...admission } = await membership.admit({
     name,
     address,
@@ -207,7 +210,7 @@ async function admit(
   return { corosync_authkey: '', corosync_conf: '', warnings: [], ...admission, endpoints: [...endpoints] };
 }
 
-function demandMembers(members: Members | undefined): Members {
+function requireMembers(members: Members | undefined): Members {
   if (members) return members;
   throw new RyokanError(
     'state',
@@ -221,7 +224,7 @@ async function witnessOf(members: Members) {
   const { name, address } = witness;
   const votes = votersOf(members).includes(name) ? 1 : 0;
   // A witness without a vote does not run etcd, so there is nothing to probe.
-  const time = votes === 0 ? undefined : await reach(address, clientPort, true);
+  const time = votes === 0 ? undefined : await probePort(address, clientPort, true);
   return { name, address, votes, online: time === undefined ? 0 : 1 } as const;
 }
 

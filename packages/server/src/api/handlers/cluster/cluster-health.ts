@@ -4,9 +4,12 @@ import type { MemberHealth } from '../../../cluster/etcd/health.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import type { HandlerTable } from '../../handler-table.ts';
 
-export function clusterHealthHandlers(table: HandlerTable, { care, membership }: DaemonServices): void {
+export function clusterHealthHandlers(
+  table: HandlerTable,
+  { etcdMaintenance: care, membership }: DaemonServices,
+): void {
   table.on(clusterHealth, async () => {
-    const members = await care.look();
+    const members = await care.checkHealth();
     const leader = leaderOf(members);
     return {
       quorate: members.length === 0 || leader !== undefined ? (1 as const) : (0 as const),

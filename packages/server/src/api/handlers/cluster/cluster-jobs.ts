@@ -45,8 +45,8 @@ export function jobHandlers(table: HandlerTable, { store }: Services): void {
     const start = starttime === undefined ? Date.now() : starttime * 1000;
     return upcoming(schedule, start, iterations);
   });
-  table.on(realmSyncJobs, () => jobs(store, type).map((job) => shown(store, job)));
-  table.on(realmSyncJob, ({ id }) => shown(store, requireJob(store, type, id)));
+  table.on(realmSyncJobs, () => jobs(store, type).map((job) => formatJob(store, job)));
+  table.on(realmSyncJob, ({ id }) => formatJob(store, requireJob(store, type, id)));
   table.on(realmSyncJobCreate, async ({ id, realm, ...settings }, call) => {
     requireRealm(store, realm);
     const job = withSettings({ type, id, lines: [['realm', realm]] }, settings);
@@ -54,7 +54,7 @@ export function jobHandlers(table: HandlerTable, { store }: Services): void {
     return null;
   });
   table.on(realmSyncJobUpdate, async ({ id, delete: removed = '', ...settings }, call) => {
-    demandSync(requireJob(store, type, id), call);
+    authorizeSync(requireJob(store, type, id), call);
     const remove = splitList(removed);
     const unknown = remove.find((key) => !optionalKeys.includes(key));
     if (unknown)
@@ -89,9 +89,9 @@ export function realmSyncJobType({ tasks }: Services): JobType {
 }
 
 /** Requires the same permissions as running the sync directly, because a job runs as root. */
-function demandSync(job: Section, call: Call): void {
-  call.demand(`/access/realm/${sectionValue(job, 'realm') ?? ''}`, ['Realm.AllocateUser']);
-  call.demand('/access/groups', ['User.Modify']);
+function authorizeSync(job: Section, call: Call): void {
+  call.authorize(`/access/realm/${sectionValue(job, 'realm') ?? ''}`, ['Realm.AllocateUser']);
+  call.authorize('/access/groups', ['User.Modify']);
 }
 
 const valuesOf = (job: Section): Readonly<Record<string, string | undefined>> =>
@@ -106,7 +106,7 @@ function withSettings(
   return withValues(job, Object.fromEntries(given.map(([key, value]) => [key, [text(value)]])));
 }
 
-function shown(store: ConfigStore, job: Section) {
+function formatJob(store: ConfigStore, job: Section) {
   const { realm = '', schedule = '', 'enable-new': enableNew, comment, scope, ...others } = valuesOf(job);
   const enabled = isEnabled(job);
   const last = lastRun(store, job);

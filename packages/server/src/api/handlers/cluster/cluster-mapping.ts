@@ -23,7 +23,7 @@ import {
   withValues,
 } from '../../../config-store/documents/section-document.ts';
 import {
-  demandConsistent,
+  assertMappingConsistent,
   type MappingKind,
   mappingPath,
   mappingProblems,
@@ -114,7 +114,7 @@ interface Values {
 /** Converts the request's values to config lines. Keys that the request omits are left unchanged. */
 function linesOf(kind: MappingKind, values: Values): Record<string, readonly string[]> {
   const { description, map } = values;
-  if (map) demandConsistent(kind, map);
+  if (map) assertMappingConsistent(kind, map);
   const given = flags.filter((key) => values[key] !== undefined);
   return {
     ...(description === undefined ? {} : { description: [encodeURIComponent(description)] }),
@@ -126,14 +126,14 @@ function linesOf(kind: MappingKind, values: Values): Record<string, readonly str
 /**
  * A directory mapping exposes host directories to guests, so check that the caller may grant each of them.
  */
-async function demandFolders(
+async function authorizeDirectories(
   kind: MappingKind,
   services: DaemonServices,
   { id, map }: Values,
   call: Call,
 ): Promise<void> {
   if (kind !== 'dir') return;
-  const present = mappings(services.store, kind).find((one) => one.id === id);
+  const present = mappings(services.store, kind).find((mapping) => mapping.id === id);
   for (const text of map ?? (present ? sectionValues(present, 'map') : []))
     await grantGuestFolder(services, parsePropertyString(dirMapFields, text).path, call.user);
 }
@@ -145,7 +145,7 @@ async function create(
   call: Call,
 ): Promise<null> {
   const { store } = services;
-  await demandFolders(kind, services, values, call);
+  await authorizeDirectories(kind, services, values, call);
   await changeSections(store, mappingPath[kind], { author: call.user }, (sections) => {
     if (sections.some(({ id }) => id === values.id))
       throw new RyokanError(
@@ -166,7 +166,7 @@ async function change(
   call: Call,
 ): Promise<null> {
   const { store } = services;
-  await demandFolders(kind, services, values, call);
+  await authorizeDirectories(kind, services, values, call);
   const removed = splitList(values.delete ?? '');
   const fixed = removed.find((key) => key !== 'description' && !flags.some((flag) => flag === key));
   if (fixed !== undefined)
@@ -175,7 +175,7 @@ async function change(
   await changeSections(store, mappingPath[kind], { author: call.user, digest }, (sections) => {
     requireMapping(store, kind, values.id);
     const lines = { ...linesOf(kind, values), ...Object.fromEntries(removed.map((key) => [key, undefined])) };
-    return sections.map((one) => (one.id === values.id ? withValues(one, lines) : one));
+    return sections.map((section) => (section.id === values.id ? withValues(section, lines) : section));
   });
   return null;
 }
@@ -183,7 +183,7 @@ async function change(
 async function remove(kind: MappingKind, { store }: DaemonServices, id: string, call: Call): Promise<null> {
   requireMapping(store, kind, id);
   await changeSections(store, mappingPath[kind], { author: call.user }, (sections) =>
-    sections.filter((one) => one.id !== id),
+    sections.filter((section) => section.id !== id),
   );
   return null;
 }

@@ -14,7 +14,7 @@ import {
   clusterResources,
   clusterStatus,
   clusterTasks,
-  nodeNews,
+  nodePeerUpdates,
   nodeResources,
   rootIndex,
   version,
@@ -33,7 +33,7 @@ import { unusedVmid } from '../../../guests/core/next-vmid.ts';
 import { nodeAddress } from '../../../host/node-settings.ts';
 import { apiVersion } from '../../../host/version.ts';
 import { NodeFeed } from '../../../status/node-feed.ts';
-import { shownTo } from '../../../status/resources.ts';
+import { rowVisibleTo } from '../../../status/resources.ts';
 import type { TaskRow } from '../../../tasks/tasks.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { childrenOf } from '../../directory.ts';
@@ -45,7 +45,7 @@ import { maySeeTask, taskRow, visibleTasks } from '../../policy/task-access.ts';
  * Options that any logged-in user may read, because the UI needs them. Other options can be sensitive. For
  * example, a proxy URL may contain a password.
  */
-const openOptions: ReadonlySet<string> = new Set([
+const publicOptions: ReadonlySet<string> = new Set([
   'console',
   'keyboard',
   'language',
@@ -65,12 +65,16 @@ export function clusterHandlers(table: HandlerTable, services: DaemonServices): 
   table.on(version, () => ({ ...apiVersion, console: 'html5' }));
   table.on(rootIndex, () => childrenOf(rootIndex, 'subdir'));
   table.on(clusterIndex, () => childrenOf(clusterIndex, 'name'));
-  table.on(clusterResources, ({ type }, call) => resources.answer(call, type));
+  table.on(clusterResources, ({ type }, call) => resources.responseFor(call, type));
   table.on(clusterTasks, (_params, call) => {
-    const { rows } = tasks.list({ source: 'all', limit: shownTasks, ...visibleTasks(call, settings.node) });
+    const { rows } = tasks.list({
+      source: 'all',
+      limit: maxClusterTasks,
+      ...visibleTasks(call, settings.node),
+    });
     const others = services.peers.tasks().filter((row) => maySeeTask(call, row));
     if (others.length === 0) return rows.map(taskRow);
-    return [...rows, ...others].sort(byState).slice(0, shownTasks).map(taskRow);
+    return [...rows, ...others].sort(byState).slice(0, maxClusterTasks).map(taskRow);
   });
   logHandlers(table, services);
   table.on(clusterNextid, async ({ vmid }) => {
@@ -99,17 +103,17 @@ export function clusterHandlers(table: HandlerTable, services: DaemonServices): 
   table.on(nodeResources, (_params, call) =>
     resources
       .own()
-      .map((row) => shownTo(call, row))
+      .map((row) => rowVisibleTo(call, row))
       .filter((row) => row !== undefined),
   );
-  table.on(nodeNews, () => new StreamReply(feed.stream()) as never);
+  table.on(nodePeerUpdates, () => new StreamReply(feed.stream()) as never);
   table.on(clusterStatus, () => statusRows(services));
   table.on(clusterOptionsGet, (_params, call) => {
     const { options, digest } = readOptions(store, datacenterOptionsPath);
     const tags = { 'allowed-tags': knownTags(store) };
     if (call.can('/', ['Sys.Audit'])) return { ...typed(options), ...tags, digest };
     return {
-      ...Object.fromEntries(Object.entries(options).filter(([key]) => openOptions.has(key))),
+      ...Object.fromEntries(Object.entries(options).filter(([key]) => publicOptions.has(key))),
       ...tags,
     };
   });
@@ -126,7 +130,7 @@ export function clusterHandlers(table: HandlerTable, services: DaemonServices): 
 }
 
 /** Maximum number of rows that /cluster/tasks returns. */
-const shownTasks = 50;
+const maxClusterTasks = 50;
 
 /** Sorts running tasks first, then by start time with the newest first. */
 const byState = (a: TaskRow, b: TaskRow): number =>

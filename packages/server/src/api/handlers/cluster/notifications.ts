@@ -46,16 +46,19 @@ export function notificationHandlers(table: HandlerTable, services: DaemonServic
   ] as const;
   for (const [type, methods] of kinds) {
     table.on(methods.list, () =>
-      notificationSections(store, type).map((one) => ({ ...shown(one), origin: originOf(one) })),
+      notificationSections(store, type).map((section) => ({
+        ...formatSection(section),
+        origin: originOf(section),
+      })),
     );
     table.on(methods.get, ({ name }) => ({
-      ...shown(requireSection(store, type, name)),
+      ...formatSection(requireSection(store, type, name)),
       digest: sectionsDigest(store, notificationsCfg),
     }));
     table.on(methods.create, async (params, call) => {
       const { name, ...values } = params as Values & { readonly name: string };
       const isTaken = notificationSections(store).some(
-        (one) => one.id === name && (one.type === 'matcher') === (type === 'matcher'),
+        (section) => section.id === name && (section.type === 'matcher') === (type === 'matcher'),
       );
       if (isTaken) throw new ParameterError({ name: msg('notification.exists')`'${name}' already exists` });
       await write(type, name, values, call.user);
@@ -87,7 +90,7 @@ export function notificationHandlers(table: HandlerTable, services: DaemonServic
 
   async function write(type: string, id: string, values: Values, user: string, digest?: string) {
     const { password, ...rest } = values as Values & { readonly password?: string };
-    demandRules(rest);
+    assertValidMatchRules(rest);
     await writeSection(
       store,
       { type, id },
@@ -100,8 +103,8 @@ export function notificationHandlers(table: HandlerTable, services: DaemonServic
 
   table.on(notificationTargets, () =>
     targetTypes.flatMap((type) =>
-      notificationSections(store, type).map((one) => {
-        const { name, comment, disable } = shown(one) as {
+      notificationSections(store, type).map((section) => {
+        const { name, comment, disable } = formatSection(section) as {
           readonly name: string;
           readonly comment?: string;
           readonly disable?: 0 | 1;
@@ -109,7 +112,7 @@ export function notificationHandlers(table: HandlerTable, services: DaemonServic
         return {
           name,
           type,
-          origin: originOf(one),
+          origin: originOf(section),
           ...(comment === undefined ? {} : { comment }),
           ...(disable === undefined ? {} : { disable }),
         };
@@ -154,7 +157,7 @@ const lists: ReadonlySet<string> = new Set([
 ]);
 const numbers: ReadonlySet<string> = new Set(['disable', 'invert-match', 'port']);
 
-function shown({ id, lines }: Section) {
+function formatSection({ id, lines }: Section) {
   const values: Record<string, unknown> = {};
   for (const [key, value] of lines) {
     if (lists.has(key)) values[key] = [...((values[key] as string[] | undefined) ?? []), value];
@@ -164,9 +167,9 @@ function shown({ id, lines }: Section) {
 }
 
 /** Rejects match rules that could never match. The error includes an example of a valid rule. */
-function demandRules(values: Values): void {
-  const each = (key: string, isRight: (text: string) => boolean, example: string) => {
-    const wrong = ((values[key] as readonly string[] | undefined) ?? []).find((text) => !isRight(text));
+function assertValidMatchRules(values: Values): void {
+  const each = (key: string, isValid: (text: string) => boolean, example: string) => {
+    const wrong = ((values[key] as readonly string[] | undefined) ?? []).find((text) => !isValid(text));
     if (wrong === undefined) return;
     throw new ParameterError({
       [key]: msg('notification.badRule')`'${wrong}' is not a valid rule. Example: ${example}`,
@@ -175,7 +178,7 @@ function demandRules(values: Values): void {
   const known: readonly string[] = severities;
   each(
     'match-severity',
-    (text) => text.split(/[,;\s]+/).every((one) => known.includes(one)),
+    (text) => text.split(/[,;\s]+/).every((severity) => known.includes(severity)),
     'warning,error',
   );
   each('match-field', (text) => parseFieldRule(text) !== undefined, 'exact:type=vzdump');

@@ -20,7 +20,9 @@ export function guestFirewallStatus(
   const state = firewallState(paths);
   const found = [
     ...(state.failure === undefined ? [] : [state.failure]),
-    ...state.problems.filter((one) => one.vmid === vmid || one.vmid === 0).map(({ text }) => text),
+    ...state.problems
+      .filter((problem) => problem.vmid === vmid || problem.vmid === 0)
+      .map(({ text }) => text),
     // Also check the config directly, because rules are not compiled for a guest that is stopped or has its
     // firewall disabled.
     ...documentProblems(own).map(

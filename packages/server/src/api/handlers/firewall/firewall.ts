@@ -16,9 +16,9 @@ import type {
   ruleMethods,
   setMethods,
 } from '@ryokan/api/methods/firewall/firewall-parts.ts';
-import { nodeSwitches } from '@ryokan/api/schema/firewall.ts';
+import { nodeBooleanOptions } from '@ryokan/api/schema/firewall.ts';
 import type { TProperties } from '@ryokan/api/schema/types.ts';
-import { isRehearsal } from '../../../config-store/dry-run.ts';
+import { isInDryRun } from '../../../config-store/dry-run.ts';
 import { type GuestType, readGuest } from '../../../guests/core/guest-store.ts';
 import type { FirewallDocument } from '../../../network/firewall/document.ts';
 import { entries, sections } from '../../../network/firewall/document.ts';
@@ -31,14 +31,18 @@ import {
 } from '../../../network/firewall/documents.ts';
 import * as aliases from '../../../network/firewall/edit/aliases.ts';
 import { changeDocument } from '../../../network/firewall/edit/change.ts';
-import { makeGroup, removeGroup } from '../../../network/firewall/edit/groups.ts';
+import { createOrRenameSecurityGroup, removeGroup } from '../../../network/firewall/edit/groups.ts';
 import { listSections, type SectionFields } from '../../../network/firewall/edit/named-sections.ts';
 import { changeOptions, type OptionKinds, shownOptions } from '../../../network/firewall/edit/options.ts';
 import * as rules from '../../../network/firewall/edit/rules.ts';
 import * as sets from '../../../network/firewall/edit/sets.ts';
 import { macros } from '../../../network/firewall/macros.ts';
 import { readPacketLog } from '../../../network/firewall/packet-log.ts';
-import { awaitTrialEnd, keepFirewallTrial, tryFirewall } from '../../../network/firewall/trial.ts';
+import {
+  changeFirewallOnTrial,
+  confirmFirewallTrial,
+  waitForFirewallTrialEnd,
+} from '../../../network/firewall/trial.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { childrenOf } from '../../directory.ts';
 import { type Call, type HandlerTable, Reply } from '../../handler-table.ts';
@@ -85,7 +89,7 @@ export function firewallHandlers(table: HandlerTable, services: DaemonServices):
   handlers.options(nodeMethods.options, node, nodeOptions);
   handlers.log(nodeMethods.log, () => 0);
   table.on(nodeMethods.keep, async (_params, { connectedAt }) => {
-    await keepFirewallTrial(services, connectedAt);
+    await confirmFirewallTrial(services, connectedAt);
     return null;
   });
   table.on(nodeMethods.index, () => childrenOf(nodeMethods.index, 'name'));
@@ -133,7 +137,7 @@ const guestOptions: OptionKinds = {
 };
 
 const nodeOptions: OptionKinds = {
-  ...Object.fromEntries(Object.keys(nodeSwitches).map((key) => [key, 'switch' as const])),
+  ...Object.fromEntries(Object.keys(nodeBooleanOptions).map((key) => [key, 'switch' as const])),
   log_level_in: 'text',
   log_level_out: 'text',
   log_level_forward: 'text',
@@ -167,7 +171,7 @@ function groupHandlers(table: HandlerTable, services: DaemonServices, handlers: 
     })),
   );
   table.on(groups.create, async ({ group, ...fields }, call) => {
-    await makeGroup(store, group, fields, call.user);
+    await createOrRenameSecurityGroup(store, group, fields, call.user);
     return null;
   });
   table.on(groups.remove, async ({ group }, call) => {
@@ -229,16 +233,16 @@ class LevelHandlers {
     const { table } = this;
     type Named = PathParams & { name: string };
     type Fields = Named & aliases.AliasFields;
-    type Seen = Named & { digest?: string };
+    type NamedWithDigest = Named & { digest?: string };
     table.on(methods.list, (params: PathParams) => aliases.listAliases(this.read(level, params)));
-    table.on(methods.get, (params: Named) => aliases.aliasNamed(this.read(level, params), params.name));
+    table.on(methods.get, (params: Named) => aliases.requireAlias(this.read(level, params), params.name));
     table.on(methods.create, (params: Fields, call) =>
       this.change(level, params, call, (document) => aliases.addAlias(document, params.name, params)),
     );
     table.on(methods.update, (params: Fields, call) =>
       this.change(level, params, call, (document) => aliases.changeAlias(document, params.name, params)),
     );
-    table.on(methods.remove, (params: Seen, call) =>
+    table.on(methods.remove, (params: NamedWithDigest, call) =>
       this.change(level, params, call, (document) =>
         aliases.removeAlias(document, params.name, params.digest),
       ),
@@ -252,7 +256,7 @@ class LevelHandlers {
     type Member = Named & { cidr: string } & sets.SetMemberFields;
     table.on(methods.list, (params: PathParams) => listSections(this.read(level, params), 'ipset'));
     table.on(methods.create, (params: Named & SectionFields, call) =>
-      this.change(level, params, call, (document) => sets.makeSet(document, params.name, params)),
+      this.change(level, params, call, (document) => sets.createOrRenameIpSet(document, params.name, params)),
     );
     table.on(methods.remove, (params: Named & { force?: boolean }, call) =>
       this.change(level, params, call, (document) =>
@@ -344,10 +348,10 @@ class LevelHandlers {
     const check =
       level.owner === 'guest' ? undefined : await reachabilityCheck(this.services, path, call.remote);
     const work = () => changeDocument({ store, path, author: call.user, check }, edit);
-    const isOfNodes = level.owner !== 'guest' && !isRehearsal();
-    if (isOfNodes && call.confirms) await tryFirewall(this.services, work);
+    const affectsNodes = level.owner !== 'guest' && !isInDryRun();
+    if (affectsNodes && call.confirms) await changeFirewallOnTrial(this.services, work);
     else {
-      if (isOfNodes) await awaitTrialEnd(this.services, call.remote === 'local');
+      if (affectsNodes) await waitForFirewallTrialEnd(this.services, call.remote === 'local');
       await work();
     }
     return null;

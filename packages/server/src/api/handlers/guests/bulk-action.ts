@@ -23,9 +23,9 @@ import { childrenOf } from '../../directory.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 
 /** Requires the privilege on each listed guest, or on `/` if no guests are listed. */
-function demandGuests(call: Call, vms: readonly number[] | undefined, privilege: Privilege): void {
-  if (!vms) return call.demand('/', [privilege]);
-  for (const vmid of vms) call.demand(`/vms/${vmid}`, [privilege]);
+function authorizeGuests(call: Call, vms: readonly number[] | undefined, privilege: Privilege): void {
+  if (!vms) return call.authorize('/', [privilege]);
+  for (const vmid of vms) call.authorize(`/vms/${vmid}`, [privilege]);
 }
 
 const migrateTo = (
@@ -37,7 +37,7 @@ const migrateTo = (
   workers: number,
 ): BulkAction => ({
   workers,
-  concerns: () => true,
+  appliesTo: () => true,
   request: ({ type }, isRunning) => ({
     path: 'migrate',
     params: {
@@ -51,23 +51,23 @@ const migrateTo = (
 
 const suspend = (params: Readonly<Record<string, string | boolean>>, workers: number): BulkAction => ({
   workers,
-  concerns: (isRunning) => isRunning,
+  appliesTo: (isRunning) => isRunning,
   request: ({ type }) => (type === 'lxc' ? undefined : { path: 'status/suspend', params }),
 });
 
 export function bulkActionHandlers(table: HandlerTable, services: Services): void {
   const { store, membership } = services;
   const chosen = (vms: readonly number[] | undefined) => vms ?? [...usedVmids(store)].sort((a, b) => a - b);
-  const demandTarget = (target: string) => {
+  const assertTargetNode = (target: string) => {
     if (!membership.members?.nodes[target])
       throw new ParameterError({ target: msg('cluster.noSuchNode')`no such node '${target}'` });
   };
   table.onTask(bulkStart, {
-    check: ({ vms }, call) => demandGuests(call, vms, 'VM.PowerMgmt'),
+    check: ({ vms }, call) => authorizeGuests(call, vms, 'VM.PowerMgmt'),
     run: ({ vms, timeout, ...params }, task) => {
       const action: BulkAction = {
         workers: workersOf(params, 4),
-        concerns: (isRunning) => !isRunning,
+        appliesTo: (isRunning) => !isRunning,
         request: ({ type }) => ({
           path: 'status/start',
           params: { ...(type === 'qemu' && timeout !== undefined ? { timeout } : {}) },
@@ -77,11 +77,11 @@ export function bulkActionHandlers(table: HandlerTable, services: Services): voi
     },
   });
   table.onTask(bulkShutdown, {
-    check: ({ vms }, call) => demandGuests(call, vms, 'VM.PowerMgmt'),
+    check: ({ vms }, call) => authorizeGuests(call, vms, 'VM.PowerMgmt'),
     run: ({ vms, timeout = 180, 'force-stop': forceStop = true, ...params }, task) => {
       const action: BulkAction = {
         workers: workersOf(params, 4),
-        concerns: (isRunning) => isRunning,
+        appliesTo: (isRunning) => isRunning,
         request: () => ({ path: 'status/shutdown', params: { timeout, forceStop } }),
       };
       return actOnGuests(services, chosen(vms), action, task);
@@ -89,8 +89,8 @@ export function bulkActionHandlers(table: HandlerTable, services: Services): voi
   });
   table.onTask(bulkSuspend, {
     check: ({ vms, statestorage }, call) => {
-      demandGuests(call, vms, 'VM.PowerMgmt');
-      if (statestorage !== undefined) call.demand(`/storage/${statestorage}`, ['Datastore.AllocateSpace']);
+      authorizeGuests(call, vms, 'VM.PowerMgmt');
+      if (statestorage !== undefined) call.authorize(`/storage/${statestorage}`, ['Datastore.AllocateSpace']);
     },
     run: ({ vms, 'to-disk': todisk = false, statestorage, ...params }, task) => {
       const options = { todisk, ...(statestorage === undefined ? {} : { statestorage }) };
@@ -100,31 +100,31 @@ export function bulkActionHandlers(table: HandlerTable, services: Services): voi
   const ofNode = (vms: string | undefined, node: string) =>
     chosen(listOf(vms)).filter((vmid) => guestOwner(store, vmid)?.node === node);
   table.onTask(nodeSuspendall, {
-    check: ({ vms }, call) => demandGuests(call, listOf(vms), 'VM.PowerMgmt'),
+    check: ({ vms }, call) => authorizeGuests(call, listOf(vms), 'VM.PowerMgmt'),
     run({ vms, node, ...params }, task) {
       const isVm = (vmid: number) => vms !== undefined || guestOwner(store, vmid)?.type === 'qemu';
       return actOnGuests(services, ofNode(vms, node).filter(isVm), suspend({}, workersOf(params, 4)), task);
     },
   });
-  const elsewhere = (vmids: readonly number[], target: string) =>
+  const notOnTarget = (vmids: readonly number[], target: string) =>
     vmids.filter((vmid) => guestOwner(store, vmid)?.node !== target);
   table.onTask(bulkMigrate, {
     check: ({ vms, target }, call) => {
-      demandGuests(call, vms, 'VM.Migrate');
-      demandTarget(target);
+      authorizeGuests(call, vms, 'VM.Migrate');
+      assertTargetNode(target);
     },
     run: ({ vms, target, ...params }, task) =>
       actOnGuests(
         services,
-        elsewhere(chosen(vms), target),
+        notOnTarget(chosen(vms), target),
         migrateTo(target, params, workersOf(params, 1)),
         task,
       ),
   });
   table.onTask(nodeMigrateall, {
     check: ({ vms, target, node }, call) => {
-      demandGuests(call, listOf(vms), 'VM.Migrate');
-      demandTarget(target);
+      authorizeGuests(call, listOf(vms), 'VM.Migrate');
+      assertTargetNode(target);
       if (target === node)
         throw new ParameterError({ target: msg('migration.sameNode')`target is local node.` });
     },
@@ -132,12 +132,16 @@ export function bulkActionHandlers(table: HandlerTable, services: Services): voi
       return actOnGuests(services, ofNode(vms, node), migrateTo(target, params, workersOf(params, 1)), task);
     },
   });
-  balanceHandler(table, services, demandTarget);
+  balanceHandler(table, services, assertTargetNode);
 }
 
 type Balance = ResultOf<typeof haBalance>;
 
-function balanceHandler(table: HandlerTable, services: Services, demandTarget: (node: string) => void): void {
+function balanceHandler(
+  table: HandlerTable,
+  services: Services,
+  assertTargetNode: (node: string) => void,
+): void {
   const read = (moves: readonly string[]) =>
     moves.map((move) => {
       const [vmid = '', node = ''] = move.split(':');
@@ -146,12 +150,12 @@ function balanceHandler(table: HandlerTable, services: Services, demandTarget: (
   table.onTask(haRebalance, {
     check: ({ moves }, call) => {
       const chosen = moves && read(moves);
-      demandGuests(
+      authorizeGuests(
         call,
         chosen?.map(([vmid]) => vmid),
         'VM.Migrate',
       );
-      for (const [, node] of chosen ?? []) demandTarget(node);
+      for (const [, node] of chosen ?? []) assertTargetNode(node);
     },
     async run({ moves }, task) {
       const plan = async () => {
@@ -181,5 +185,5 @@ const listOf = (text: string | undefined): number[] | undefined =>
 
 const workersOf = (
   params: { readonly 'max-workers'?: number | undefined; readonly maxworkers?: number | undefined },
-  otherwise: number,
-): number => params['max-workers'] ?? params.maxworkers ?? otherwise;
+  fallback: number,
+): number => params['max-workers'] ?? params.maxworkers ?? fallback;

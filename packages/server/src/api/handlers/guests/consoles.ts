@@ -9,14 +9,14 @@ import { msg } from '@ryokan/api/text.ts';
 import { type ConsoleTarget, unixTarget } from '../../../console/sessions.ts';
 import { shellTarget } from '../../../console/shell.ts';
 import { readGuest } from '../../../guests/core/guest-store.ts';
-import { demandRunning } from '../../../guests/qemu/lifecycle/power.ts';
+import { requireRunningVm } from '../../../guests/qemu/lifecycle/power.ts';
 import { qemuRunPaths } from '../../../guests/qemu/run-paths.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { RelayReply } from '../../dispatcher.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 
 /** Time in seconds within which the client must connect to a requested display. */
-const vncPasswordLife = 30;
+const vncPasswordTtlSeconds = 30;
 
 /**
  * Generates VNC passwords. QEMU holds only one password per VM, so while an earlier caller may still be
@@ -30,7 +30,7 @@ class VncPasswords {
     const now = Date.now();
     const known = this.given.get(vmid);
     const password = known && known.until > now ? known.password : randomBytes(6).toString('base64url');
-    this.given.set(vmid, { password, until: now + vncPasswordLife * 1000 });
+    this.given.set(vmid, { password, until: now + vncPasswordTtlSeconds * 1000 });
     return password;
   }
 }
@@ -63,13 +63,13 @@ export function consoleHandlers(table: HandlerTable, services: DaemonServices): 
   const open = (call: Call, path: string, type: string, id: string, target: ConsoleTarget) =>
     openConsole(services, call, { path, type, id, target });
 
-  const demandScreen = (vmid: number) => {
+  const assertScreenAvailable = (vmid: number) => {
     readGuest(store, 'qemu', settings.node, vmid);
-    demandRunning(services, vmid);
+    requireRunningVm(services, vmid);
   };
   const openScreen = async (params: ParamsOf<typeof qemuVncproxy>, call: Call) => {
     const { vmid } = params;
-    demandScreen(vmid);
+    assertScreenAvailable(vmid);
     const { vnc } = qemuRunPaths(services.paths, vmid);
     const opened = open(call, `/vms/${vmid}`, 'vncproxy', String(vmid), unixTarget(vnc, false));
     // VNC passwords are limited to 8 characters. Clients that do not request a generated password use the
@@ -77,17 +77,18 @@ export function consoleHandlers(table: HandlerTable, services: DaemonServices): 
     const password = params['generate-password'] ? vncPasswords.of(vmid) : opened.ticket;
     const qmp = await services.monitor.connection(vmid);
     await qmp.execute('set_password', { protocol: 'vnc', password });
-    await qmp.execute('expire_password', { protocol: 'vnc', time: `+${vncPasswordLife}` });
+    await qmp.execute('expire_password', { protocol: 'vnc', time: `+${vncPasswordTtlSeconds}` });
     const { pem } = services.certificate;
     return { ...opened, cert: pem, ...(params['generate-password'] ? { password } : {}) };
   };
-  table.on(qemuVncproxy, openScreen, { plan: ({ vmid }) => demandScreen(vmid) });
+  table.on(qemuVncproxy, openScreen, { plan: ({ vmid }) => assertScreenAvailable(vmid) });
 
   const serialSocket = ({ vmid, serial }: ParamsOf<typeof qemuTermproxy>): string => {
     const { properties } = readGuest(store, 'qemu', settings.node, vmid).file;
-    demandRunning(services, vmid);
+    requireRunningVm(services, vmid);
     const key =
-      serial ?? ['serial0', 'serial1', 'serial2', 'serial3'].find((one) => properties[one] === 'socket');
+      serial ??
+      ['serial0', 'serial1', 'serial2', 'serial3'].find((candidate) => properties[candidate] === 'socket');
     if (key === undefined || properties[key] !== 'socket') {
       throw new RyokanError(
         'state',
@@ -111,7 +112,7 @@ export function consoleHandlers(table: HandlerTable, services: DaemonServices): 
     return new RelayReply(consoles.admit(call, `/vms/${vmid}`, port, vncticket)) as never;
   });
 
-  const demandShell = ({ cmd = 'login' }: ParamsOf<typeof nodeTermproxy>) => {
+  const assertShellSupported = ({ cmd = 'login' }: ParamsOf<typeof nodeTermproxy>) => {
     if (cmd !== 'login')
       throw new RyokanError(
         'unsupported',
@@ -121,10 +122,10 @@ export function consoleHandlers(table: HandlerTable, services: DaemonServices): 
   table.on(
     nodeTermproxy,
     (params, call) => {
-      demandShell(params);
+      assertShellSupported(params);
       return open(call, `/nodes/${params.node}`, 'vncshell', '', shellTarget(call.user));
     },
-    { plan: demandShell },
+    { plan: assertShellSupported },
   );
 
   table.on(nodeVncwebsocket, ({ node, port, vncticket }, call) => {

@@ -18,8 +18,8 @@ import type { Services } from '../../../guests/core/services.ts';
 import { isShared } from '../../../storage/storage-config.ts';
 import type { UndoRecord } from '../../../tasks/node-db.ts';
 import type { Call } from '../../handler-table.ts';
-import { demandPoolUse } from '../../policy/pool-access.ts';
-import { demandVmidFree } from '../../policy/vmid-access.ts';
+import { authorizePoolUse } from '../../policy/pool-access.ts';
+import { authorizeVmidUse } from '../../policy/vmid-access.ts';
 
 interface CloneParams {
   readonly newid: number;
@@ -36,7 +36,7 @@ export async function checkClone(
   type: GuestType,
   { newid, pool, target }: CloneParams,
   call: Call,
-  demandRights: () => Promise<void>,
+  authorizeClone: () => Promise<void>,
 ): Promise<UndoRecord[]> {
   const { store, settings } = services;
   if (target !== undefined && target !== settings.node) {
@@ -47,9 +47,9 @@ export async function checkClone(
       )`A clone can only be created on the node of the original. Leave out 'target' or set it to '${settings.node}'`,
     );
   }
-  demandPoolUse(services, call, pool);
-  await demandRights();
-  await demandVmidFree(services, call, newid);
+  authorizePoolUse(services, call, pool);
+  await authorizeClone();
+  await authorizeVmidUse(services, call, newid);
   await claimGuest(store, type, settings.node, newid, call.user, type === 'lxc' ? 'create' : 'clone');
   return [{ name: 'guest.remove-claim', args: { vmid: newid } }];
 }
@@ -63,7 +63,7 @@ export function storagesOf({ full, copies, disks }: ClonePlan): string[] {
  * Returns a function that computes the bandwidth limit for a set of storages. Administrators of those
  * storages may exceed the configured limits.
  */
-export function limitOf(
+export function bandwidthLimitFor(
   services: Services,
   user: string,
   operation: CopyOperation,
@@ -72,12 +72,12 @@ export function limitOf(
   return (storages) => {
     const paths = storages.length > 0 ? storages.map((storage) => `/storage/${storage}`) : ['/storage'];
     const mayExceed = paths.every((path) => services.access.privileges(user, path).has('Datastore.Allocate'));
-    return bandwidthLimit(services, { operation, storages, wanted, mayExceed });
+    return bandwidthLimit(services, { operation, storages, requestedKib: wanted, mayExceed });
   };
 }
 
 /** Returns the source and target storages of the guest's local volumes in a migration. */
-export function migratedBetween(
+export function migrationStorages(
   { store, storage, settings }: Services,
   kind: GuestKind,
   vmid: number,
@@ -85,8 +85,8 @@ export function migratedBetween(
 ): string[] {
   const { properties } = readGuest(store, kind.type, settings.node, vmid).file;
   return storagesIn(properties, kind)
-    .filter((one) => !isShared(storage.config(one)))
-    .flatMap((one) => [one, targets.get(one) ?? targets.get('*') ?? one]);
+    .filter((storageId) => !isShared(storage.config(storageId)))
+    .flatMap((storageId) => [storageId, targets.get(storageId) ?? targets.get('*') ?? storageId]);
 }
 
 interface MoveParams {
@@ -102,13 +102,13 @@ interface MoveParams {
   readonly targetDisk?: string | undefined;
 }
 
-type MoveWish = ({ kind: 'move' } & MoveRequest) | ({ kind: 'reassign' } & ReassignRequest);
+type DiskMoveRequest = ({ kind: 'move' } & MoveRequest) | ({ kind: 'reassign' } & ReassignRequest);
 
 /**
  * Parses the parameters as either a move to another storage or a reassignment to another guest. Exactly one
  * must be specified.
  */
-export function moveWish(params: MoveParams): MoveWish {
+export function parseDiskMoveRequest(params: MoveParams): DiskMoveRequest {
   const { vmid, disk, storage, digest, targetDisk, 'target-vmid': targetVmid } = params;
   if (targetVmid === undefined) {
     if (storage !== undefined) return { kind: 'move', ...params, storage };
@@ -137,16 +137,16 @@ export function moveWish(params: MoveParams): MoveWish {
 export async function checkMove(
   services: Services,
   operations: ReassignOperations,
-  wish: MoveWish,
+  moveRequest: DiskMoveRequest,
   call: Call,
   planMove: (request: MoveRequest) => Promise<unknown>,
 ): Promise<void> {
-  if (wish.kind === 'reassign') {
-    call.demand(`/vms/${wish.targetVmid}`, ['VM.Config.Disk']);
-    const { volid } = await planReassign(services, operations, wish);
-    call.demand(`/storage/${parseVolumeId(volid).storage}`, ['Datastore.AllocateSpace']);
+  if (moveRequest.kind === 'reassign') {
+    call.authorize(`/vms/${moveRequest.targetVmid}`, ['VM.Config.Disk']);
+    const { volid } = await planReassign(services, operations, moveRequest);
+    call.authorize(`/storage/${parseVolumeId(volid).storage}`, ['Datastore.AllocateSpace']);
   } else {
-    call.demand(`/storage/${wish.storage}`, ['Datastore.AllocateSpace']);
-    await planMove(wish);
+    call.authorize(`/storage/${moveRequest.storage}`, ['Datastore.AllocateSpace']);
+    await planMove(moveRequest);
   }
 }

@@ -14,11 +14,11 @@ import { kindOf } from '../../../guests/guest-kinds.ts';
 import { keepHardware } from '../../../guests/qemu/command-line/hardware-version.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
-import { demandLxcChange } from '../../policy/lxc-permissions.ts';
-import { demandConfigChange } from '../../policy/qemu-permissions.ts';
+import { authorizeLxcChange } from '../../policy/lxc-permissions.ts';
+import { authorizeVmConfigChange } from '../../policy/qemu-permissions.ts';
 
 const methods = { qemu: qemuDocument, lxc: lxcDocument } as const;
-const demandChange = { qemu: demandConfigChange, lxc: demandLxcChange } as const;
+const authorizeChange = { qemu: authorizeVmConfigChange, lxc: authorizeLxcChange } as const;
 
 export function repairHandlers(table: HandlerTable, services: DaemonServices): void {
   handlersOf(table, services, 'qemu');
@@ -53,7 +53,7 @@ function handlersOf(table: HandlerTable, services: DaemonServices, type: GuestTy
       }
       const file = readRepaired(text);
       const change = repairChange(call, guest.file, file);
-      demandChange[type](services, call, vmid, change);
+      authorizeChange[type](services, call, vmid, change);
       await writeGuest(store, guest, keepHardware(guest.file.properties, file), call.user);
     });
     return null;

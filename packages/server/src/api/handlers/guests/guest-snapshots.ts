@@ -1,6 +1,6 @@
 /** Snapshot handler logic shared by VMs and containers. */
 import type { GuestType } from '../../../guests/core/guest-store.ts';
-import { changeFile, demandUnlocked, readGuest } from '../../../guests/core/guest-store.ts';
+import { assertGuestUnlocked, readGuest, updateGuestConfigFile } from '../../../guests/core/guest-store.ts';
 import type { Services } from '../../../guests/core/services.ts';
 import { sectionOf, withSection } from '../../../guests/core/snapshots/section.ts';
 
@@ -19,19 +19,19 @@ export async function describeSnapshot(
   const { file } = readGuest(store, type, settings.node, vmid);
   sectionOf(file, snapname);
   if (description === undefined) return null;
-  demandUnlocked(file.properties, type);
+  assertGuestUnlocked(file.properties, type);
   const change = { description: description === '' ? undefined : description };
-  await changeFile({ store, settings }, vmid, author, (now) => withSection(now, snapname, change));
+  await updateGuestConfigFile({ store, settings }, vmid, author, (now) => withSection(now, snapname, change));
   return null;
 }
 
 /** Throws if the snapshot cannot be removed. Runs before the task is created. */
-export function demandSnapshotRemovable(
+export function assertSnapshotRemovable(
   { store, settings }: Services,
   type: GuestType,
   { vmid, snapname }: SnapshotParams,
 ): void {
   const { file } = readGuest(store, type, settings.node, vmid);
-  demandUnlocked(file.properties, type);
+  assertGuestUnlocked(file.properties, type);
   sectionOf(file, snapname);
 }

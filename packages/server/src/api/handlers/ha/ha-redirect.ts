@@ -13,7 +13,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { vmidOf } from '../../../ha/configuration.ts';
 import { plannedMove } from '../../../ha/placement/planned-move.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
-import { presentState } from './ha-status.ts';
+import { currentHaState } from './ha-status.ts';
 
 type Params = Readonly<Record<string, unknown>>;
 
@@ -23,20 +23,22 @@ export interface Redirection {
 }
 
 const requests: ReadonlyMap<string, (params: Params) => Redirection> = new Map([
-  ...[qemuStart, lxcStart].map(({ id }) => [id, (params: Params) => to(haRequestStart, params)] as const),
+  ...[qemuStart, lxcStart].map(
+    ({ id }) => [id, (params: Params) => redirectTo(haRequestStart, params)] as const,
+  ),
   ...[qemuStop, lxcStop].map(
-    ({ id }) => [id, (params: Params) => to(haRequestStop, { ...params, timeout: 0 })] as const,
+    ({ id }) => [id, (params: Params) => redirectTo(haRequestStop, { ...params, timeout: 0 })] as const,
   ),
   ...[qemuShutdown, lxcShutdown].map(
-    ({ id }) => [id, (params: Params) => to(haRequestStop, params)] as const,
+    ({ id }) => [id, (params: Params) => redirectTo(haRequestStop, params)] as const,
   ),
   ...[qemuMigrate, lxcMigrate].map(
-    ({ id }) => [id, (params: Params) => to(haRequestMigrate, params)] as const,
+    ({ id }) => [id, (params: Params) => redirectTo(haRequestMigrate, params)] as const,
   ),
 ]);
 
 /** Builds a redirection to `method`, keeping only the parameters that the method accepts. */
-const to = (method: unknown, params: Params): Redirection => {
+const redirectTo = (method: unknown, params: Params): Redirection => {
   const { properties } = (method as Method).params;
   const taken = Object.entries(params).filter(
     ([key, value]) => Object.hasOwn(properties, key) && value !== undefined,
@@ -60,14 +62,16 @@ export function haRedirection(
   if (!service || service.state === 'ignored') return undefined;
   const redirection = request(params);
   const { target } = redirection.params;
-  if (typeof target === 'string') demandAllowed(services, service.sid, target);
+  if (typeof target === 'string') assertMigrationAllowed(services, service.sid, target);
   return redirection;
 }
 
-function demandAllowed(services: DaemonServices, sid: string, target: string): void {
-  const { blocking } = plannedMove(presentState(services), sid, target);
+function assertMigrationAllowed(services: DaemonServices, sid: string, target: string): void {
+  const { blocking } = plannedMove(currentHaState(services), sid, target);
   if (blocking.length === 0) return;
-  const others = blocking.filter((one) => one.cause === 'resource-affinity').map((one) => one.sid);
+  const others = blocking
+    .filter((blocker) => blocker.cause === 'resource-affinity')
+    .map((blocker) => blocker.sid);
   throw new RyokanError(
     'state',
     others.length > 0

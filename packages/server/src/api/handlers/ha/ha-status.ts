@@ -13,21 +13,21 @@ import {
 import { withTexts } from '@ryokan/api/text.ts';
 import { vmidOf } from '../../../ha/configuration.ts';
 import { queueCommands } from '../../../ha/documents.ts';
-import { forecast, type Present } from '../../../ha/forecast.ts';
+import { forecast, type HaClusterState } from '../../../ha/forecast.ts';
 import { balancePlan } from '../../../ha/placement/balance-plan.ts';
-import { nodeObstacle } from '../../../ha/runtime/node-eligibility.ts';
+import { nodeBlockingReason } from '../../../ha/runtime/node-eligibility.ts';
 import { shownState } from '../../../ha/shown-state.ts';
 import { acceptSingleLink } from '../../../ha/single-link.ts';
 import type { ManagerStatus } from '../../../ha/status.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { childrenOf } from '../../directory.ts';
 import type { HandlerTable } from '../../handler-table.ts';
-import { demandNode } from './ha.ts';
+import { assertHaNodeExists } from './ha.ts';
 
 type StatusRow = ResultOf<typeof haStatus>[number];
 
 /** Age in seconds after which a periodically refreshed status is considered stale. */
-const staleAfter = 60;
+const staleAfterSeconds = 60;
 
 export function haStatusHandlers(table: HandlerTable, services: DaemonServices): void {
   const { store, ha } = services;
@@ -48,7 +48,7 @@ export function haStatusHandlers(table: HandlerTable, services: DaemonServices):
     return null;
   });
   table.on(haMaintenance, async ({ mode, node }, call) => {
-    demandNode(services, node);
+    assertHaNodeExists(services, node);
     await queueCommands(store, [{ kind: 'maintenance', node, on: mode === 'enable' }], call.user);
     return null;
   });
@@ -64,10 +64,10 @@ function forecastHandlers(table: HandlerTable, services: DaemonServices): void {
     return { vmid, type, ...(name === undefined ? {} : { name }) };
   };
   table.on(haWhatIf, async ({ node }) => {
-    demandNode(services, node);
+    assertHaNodeExists(services, node);
     // Use replicas in their current state, because a failed node cannot update them.
-    const obstacle = (sid: string, other: string) => nodeObstacle(services, vmidOf(sid), other);
-    const result = await forecast({ ...presentState(services), obstacle }, node);
+    const blockingReason = (sid: string, other: string) => nodeBlockingReason(services, vmidOf(sid), other);
+    const result = await forecast({ ...currentHaState(services), blockingReason }, node);
     return {
       node,
       quorate: result.quorate ? (1 as const) : (0 as const),
@@ -80,7 +80,7 @@ function forecastHandlers(table: HandlerTable, services: DaemonServices): void {
     };
   });
   table.on(haBalance, () => {
-    const { imbalance, moves } = balancePlan(presentState(services));
+    const { imbalance, moves } = balancePlan(currentHaState(services));
     const managed = ha.env.configuration().services;
     return {
       imbalance,
@@ -96,7 +96,7 @@ function forecastHandlers(table: HandlerTable, services: DaemonServices): void {
 }
 
 /** Returns the current cluster state as HA sees it. */
-export function presentState(services: DaemonServices): Present {
+export function currentHaState(services: DaemonServices): HaClusterState {
   const { env } = services.ha;
   const { members } = services.membership;
   return {
@@ -109,7 +109,7 @@ export function presentState(services: DaemonServices): Present {
       const witness = members?.witness ? 1 : 0;
       return (present.length + witness) * 2 > env.nodes().length + witness;
     },
-    obstacle: (sid, node) => env.obstacle(sid, node),
+    blockingReason: (sid, node) => env.blockingReason(sid, node),
   };
 }
 
@@ -144,7 +144,7 @@ function statusRows(services: DaemonServices): StatusRow[] {
 }
 
 function masterRow({ ha }: DaemonServices, { master_node: node, timestamp }: ManagerStatus): StatusRow {
-  const isActive = ha.env.date() - timestamp < staleAfter;
+  const isActive = ha.env.date() - timestamp < staleAfterSeconds;
   return {
     id: 'master',
     type: 'master',
@@ -174,7 +174,7 @@ function agentRows({ ha }: DaemonServices, { node_status }: ManagerStatus): Stat
   const { env } = ha;
   return env.nodes().map(({ name }): StatusRow => {
     const agent = env.agentStatus(name);
-    const isAlive = agent !== undefined && env.date() - agent.timestamp < staleAfter;
+    const isAlive = agent !== undefined && env.date() - agent.timestamp < staleAfterSeconds;
     const modes = {
       active: 'active',
       restart: 'restarting',
@@ -226,7 +226,7 @@ function timeText(seconds: number): string {
 }
 
 /** Returns the `ha` field of a guest's `status/current` response. */
-export function haOf({ ha }: DaemonServices, vmid: number) {
+export function guestHaStatus({ ha }: DaemonServices, vmid: number) {
   const service = [...ha.env.configuration().services.values()].find(({ sid }) => vmidOf(sid) === vmid);
   if (!service) return { managed: 0 as const };
   const { state, group } = service;

@@ -56,7 +56,7 @@ import { acceptSingleLink } from '../../../ha/single-link.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { childrenOf } from '../../directory.ts';
 import type { HandlerTable } from '../../handler-table.ts';
-import { presentState } from './ha-status.ts';
+import { currentHaState } from './ha-status.ts';
 
 export function haHandlers(table: HandlerTable, services: DaemonServices): void {
   table.on(haIndex, () => childrenOf(haIndex, 'id'));
@@ -67,11 +67,11 @@ export function haHandlers(table: HandlerTable, services: DaemonServices): void 
 
 function resourceHandlers(table: HandlerTable, services: DaemonServices): void {
   const { store, ha } = services;
-  const shown = (one: ServiceConfig) => resourceRow(one, resourcesDigest(store));
+  const formatResource = (resource: ServiceConfig) => resourceRow(resource, resourcesDigest(store));
   table.on(haResources, ({ type }) =>
     [...ha.env.configuration().services.values()]
       .filter(({ sid }) => type === undefined || sid.startsWith(`${type}:`))
-      .map(shown),
+      .map(formatResource),
   );
   table.on(haAdvice, ({ sid }) =>
     adviceFor(services, vmidOf(existingSid(store, sid))).map((advice) => withTexts({ advice })),
@@ -79,20 +79,20 @@ function resourceHandlers(table: HandlerTable, services: DaemonServices): void {
   table.on(haResource, ({ sid }) => {
     const service = ha.env.configuration().services.get(configuredSid(store, sid));
     if (!service) throw new RyokanError('not-found', msg('ha.noResource')`no such resource '${sid}'`);
-    return shown(service);
+    return formatResource(service);
   });
   table.on(haResourceCreate, async (params, call) => {
     const { sid: given, type, 'accept-single-link': accepts, ...options } = params;
     const sid = existingSid(store, given);
     if (type !== undefined && !sid.startsWith(type))
       throw new ParameterError({ type: msg('ha.wrongType')`'${given}' has another type` });
-    demandGroup(services, options.group);
+    assertGroupExists(services, options.group);
     if (accepts) await acceptSingleLink(store, call.user);
     await addResource(store, sid, stateValues(options), { author: call.user });
     return null;
   });
   table.on(haResourceUpdate, async ({ sid, delete: removed = '', digest, ...options }, call) => {
-    demandGroup(services, options.group);
+    assertGroupExists(services, options.group);
     const edit = { author: call.user, digest, removed: splitList(removed) };
     await changeResource(store, configuredSid(store, sid), stateValues(options), edit);
     return null;
@@ -108,8 +108,8 @@ function resourceHandlers(table: HandlerTable, services: DaemonServices): void {
   for (const method of [haMigrate, haRelocate])
     table.on(method, async ({ sid: given, node }, call) => {
       const sid = configuredSid(store, given);
-      demandNode(services, node);
-      const { companions, blocking } = plannedMove(presentState(services), sid, node);
+      assertHaNodeExists(services, node);
+      const { companions, blocking } = plannedMove(currentHaState(services), sid, node);
       const kind = method === haMigrate ? 'migrate' : 'relocate';
       if (blocking.length === 0) await queueCommands(store, [{ kind, sid, node }], call.user);
       return {
@@ -141,12 +141,12 @@ function resourceRow(service: ServiceConfig, digest: string): ResultOf<typeof ha
   };
 }
 
-export function demandNode({ ha }: DaemonServices, node: string): void {
+export function assertHaNodeExists({ ha }: DaemonServices, node: string): void {
   if (!ha.env.nodes().some(({ name }) => name === node))
     throw new ParameterError({ node: msg('cluster.noSuchNode')`no such node '${node}'` });
 }
 
-function demandGroup({ store }: DaemonServices, group: string | undefined): void {
+function assertGroupExists({ store }: DaemonServices, group: string | undefined): void {
   if (group === undefined || groupsIn(store.get(haPaths.groups)?.text).some(({ id }) => id === group)) return;
   throw new ParameterError({
     group: msg(
@@ -179,17 +179,17 @@ function ruleHandlers(table: HandlerTable, services: DaemonServices): void {
     ),
   );
   table.on(haRule, ({ rule }) => {
-    const row = rows().find((one) => one.rule === rule);
+    const row = rows().find((candidate) => candidate.rule === rule);
     if (!row) throw noRule(rule);
     return row;
   });
   table.on(haRuleCreate, async ({ rule: id, type, ...options }, call) => {
-    demandRule(services, type, options, true);
+    assertValidRule(services, type, options, true);
     await addRule(store, { id, type }, options, { author: call.user });
     return null;
   });
   table.on(haRuleUpdate, async ({ rule, type, delete: removed = '', digest, ...options }, call) => {
-    demandRule(services, type, options, false);
+    assertValidRule(services, type, options, false);
     const edit = { author: call.user, digest, removed: splitList(removed) };
     await changeRule(store, rule, type, options, edit);
     return null;
@@ -202,7 +202,7 @@ function ruleHandlers(table: HandlerTable, services: DaemonServices): void {
 
 type RuleOptions = Partial<Omit<ParamsOf<typeof haRuleCreate>, 'rule' | 'type'>>;
 
-function demandRule(
+function assertValidRule(
   services: DaemonServices,
   type: 'node-affinity' | 'resource-affinity',
   { nodes, strict, affinity, resources }: RuleOptions,
@@ -218,7 +218,7 @@ function demandRule(
       });
   } else if (isNew && nodes === undefined)
     throw new ParameterError({ nodes: msg('parameter.missing')`property is missing and it is not optional` });
-  for (const node of parseNodes(nodes ?? '').keys()) demandNode(services, node);
+  for (const node of parseNodes(nodes ?? '').keys()) assertHaNodeExists(services, node);
   for (const sid of splitList(resources ?? '')) existingSid(services.store, sid);
 }
 
@@ -242,8 +242,8 @@ const nodesText = (nodes: ReadonlyMap<string, number>): string =>
 
 function groupHandlers(table: HandlerTable, { store }: DaemonServices): void {
   const rows = () =>
-    groupsIn(store.get(haPaths.groups)?.text).map((one) =>
-      groupRow(one, sectionsDigest(store, haPaths.groups)),
+    groupsIn(store.get(haPaths.groups)?.text).map((section) =>
+      groupRow(section, sectionsDigest(store, haPaths.groups)),
     );
   const refuse = (): never => {
     throw new RyokanError(

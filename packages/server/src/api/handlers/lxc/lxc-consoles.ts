@@ -3,9 +3,9 @@ import type { ParamsOf } from '@ryokan/api/method.ts';
 import { lxcTermproxy, lxcVncproxy, lxcVncwebsocket } from '@ryokan/api/methods/lxc/lxc-consoles.ts';
 import type { ConsoleTarget } from '../../../console/sessions.ts';
 import { programTarget } from '../../../console/shell.ts';
-import { demandConsoleFont, vncTarget } from '../../../console/vnc-target.ts';
+import { assertConsoleFontInstalled, vncTarget } from '../../../console/vnc-target.ts';
 import { readGuest } from '../../../guests/core/guest-store.ts';
-import { demandRunning, lxcName } from '../../../guests/lxc/lifecycle/power.ts';
+import { lxcContainerArgs, requireRunningContainer } from '../../../guests/lxc/lifecycle/power.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { RelayReply } from '../../dispatcher.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
@@ -16,36 +16,36 @@ const defaultSize = { width: 800, height: 480 };
 
 export function lxcConsoleHandlers(table: HandlerTable, services: DaemonServices): void {
   const { certificate, consoles, log, settings, store } = services;
-  const demandConsole = (vmid: number) => {
+  const requireRunningConfig = (vmid: number) => {
     const { properties } = readGuest(store, 'lxc', settings.node, vmid).file;
-    demandRunning(services, vmid);
+    requireRunningContainer(services, vmid);
     return properties;
   };
   const terminalOf = (vmid: number) => {
-    const { cmode } = demandConsole(vmid);
-    return programTarget(...consoleProgram(cmode, lxcName(services, vmid)));
+    const { cmode } = requireRunningConfig(vmid);
+    return programTarget(...consoleProgram(cmode, lxcContainerArgs(services, vmid)));
   };
   const open = (call: Call, vmid: number, target: ConsoleTarget) =>
     openConsole(services, call, { path: `/vms/${vmid}`, type: 'vncproxy', id: String(vmid), target });
 
   table.on(lxcTermproxy, ({ vmid }, call) => open(call, vmid, terminalOf(vmid)), {
-    plan: ({ vmid }) => void demandConsole(vmid),
+    plan: ({ vmid }) => void requireRunningConfig(vmid),
   });
 
-  const demandScreen = ({ vmid }: ParamsOf<typeof lxcVncproxy>) => {
-    demandConsole(vmid);
-    demandConsoleFont();
+  const assertScreenAvailable = ({ vmid }: ParamsOf<typeof lxcVncproxy>) => {
+    requireRunningConfig(vmid);
+    assertConsoleFontInstalled();
   };
   table.on(
     lxcVncproxy,
     (params, call) => {
-      demandScreen(params);
+      assertScreenAvailable(params);
       const { vmid, width = defaultSize.width, height = defaultSize.height } = params;
-      const name = `CT ${vmid} - ${demandConsole(vmid).hostname ?? `CT${vmid}`}`;
+      const name = `CT ${vmid} - ${requireRunningConfig(vmid).hostname ?? `CT${vmid}`}`;
       const target = vncTarget(terminalOf(vmid), { name, width, height }, log);
       return { ...open(call, vmid, target), cert: certificate.pem };
     },
-    { plan: demandScreen },
+    { plan: assertScreenAvailable },
   );
 
   table.on(lxcVncwebsocket, ({ vmid, port, vncticket }, call) => {

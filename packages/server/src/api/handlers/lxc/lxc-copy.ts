@@ -17,34 +17,41 @@ import { lxcKind } from '../../../guests/lxc/kind.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 import { withUndo } from '../../inline-change.ts';
-import { demandNetDeviceBridge } from '../../policy/lxc-permissions.ts';
-import { checkClone, checkMove, limitOf, moveWish, storagesOf } from '../guests/guest-copy.ts';
+import { authorizeLxcNetDevice } from '../../policy/lxc-permissions.ts';
+import {
+  bandwidthLimitFor,
+  checkClone,
+  checkMove,
+  parseDiskMoveRequest,
+  storagesOf,
+} from '../guests/guest-copy.ts';
 
 export function lxcCopyHandlers(table: HandlerTable, services: Services): void {
   table.onTask(lxcClone, {
     check: (params, call) =>
       checkClone(services, 'lxc', params, call, async () =>
-        demandCloneRights(call, await planContainerClone(services, params)),
+        authorizeClone(call, await planContainerClone(services, params)),
       ),
     async run(params, task) {
-      const limitFor = limitOf(services, task.user, 'clone', params.bwlimit);
+      const limitFor = bandwidthLimitFor(services, task.user, 'clone', params.bwlimit);
       await cloneContainer(services, params, limitFor, task);
       task.keep();
       if (params.pool !== undefined) await addToPool(services.store, params.pool, params.newid, task.user);
     },
   });
-  const wishOf = ({ volume, ...params }: ParamsOf<typeof lxcMoveVolume>) =>
-    moveWish({ ...params, disk: volume, targetDisk: params['target-volume'] });
+  const moveRequestOf = ({ volume, ...params }: ParamsOf<typeof lxcMoveVolume>) =>
+    parseDiskMoveRequest({ ...params, disk: volume, targetDisk: params['target-volume'] });
   table.onTask(lxcMoveVolume, {
     check: (params, call) =>
-      checkMove(services, containerReassign, wishOf(params), call, (request) =>
+      checkMove(services, containerReassign, moveRequestOf(params), call, (request) =>
         planContainerMove(services, request),
       ),
     async run(params, task) {
-      const wish = wishOf(params);
-      if (wish.kind === 'reassign') return reassignDisk(services, containerReassign, wish, task);
-      const limitFor = limitOf(services, task.user, 'move', params.bwlimit);
-      await moveContainerVolume(services, wish, limitFor, task);
+      const moveRequest = moveRequestOf(params);
+      if (moveRequest.kind === 'reassign')
+        return reassignDisk(services, containerReassign, moveRequest, task);
+      const limitFor = bandwidthLimitFor(services, task.user, 'move', params.bwlimit);
+      await moveContainerVolume(services, moveRequest, limitFor, task);
     },
   });
 }
@@ -66,12 +73,12 @@ export function lxcTemplateHandler(table: HandlerTable, services: DaemonServices
  * Checks that the caller may allocate space for each new volume and use each bridge that the clone connects
  * to.
  */
-function demandCloneRights(call: Call, plan: ClonePlan): void {
+function authorizeClone(call: Call, plan: ClonePlan): void {
   for (const storage of new Set(storagesOf(plan))) {
-    call.demand(`/storage/${storage}`, ['Datastore.AllocateSpace']);
+    call.authorize(`/storage/${storage}`, ['Datastore.AllocateSpace']);
   }
   for (const key of lxcNetKeys) {
     const text = plan.properties[key];
-    if (text !== undefined) demandNetDeviceBridge(call, key, text);
+    if (text !== undefined) authorizeLxcNetDevice(call, key, text);
   }
 }

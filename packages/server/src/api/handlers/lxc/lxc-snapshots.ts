@@ -11,9 +11,9 @@ import {
 import { readGuest } from '../../../guests/core/guest-store.ts';
 import type { Services } from '../../../guests/core/services.ts';
 import { removeSnapshot } from '../../../guests/core/snapshots/removal.ts';
-import { demandRollback, rollbackGuest } from '../../../guests/core/snapshots/rollback.ts';
+import { assertCanRollBack, rollbackGuest } from '../../../guests/core/snapshots/rollback.ts';
 import { sectionOf, snapshotRows } from '../../../guests/core/snapshots/section.ts';
-import { demandSnapshotPossible } from '../../../guests/core/snapshots/snapshot.ts';
+import { assertCanSnapshot } from '../../../guests/core/snapshots/snapshot.ts';
 import { lxcKind } from '../../../guests/lxc/kind.ts';
 import { containerLock } from '../../../guests/lxc/lifecycle/power.ts';
 import { isRunning } from '../../../guests/lxc/lifecycle/process.ts';
@@ -22,15 +22,15 @@ import { containerSnapshots } from '../../../guests/lxc/snapshot/operations.ts';
 import { takeContainerSnapshot } from '../../../guests/lxc/snapshot/snapshot.ts';
 import { childrenOf } from '../../directory.ts';
 import type { HandlerTable } from '../../handler-table.ts';
-import { demandSnapshotRemovable, describeSnapshot } from '../guests/guest-snapshots.ts';
+import { assertSnapshotRemovable, describeSnapshot } from '../guests/guest-snapshots.ts';
 import { typedValues } from './lxc.ts';
 
 export function lxcSnapshotHandlers(table: HandlerTable, services: Services): void {
-  questions(table, services);
-  tasks(table, services);
+  queryHandlers(table, services);
+  taskHandlers(table, services);
 }
 
-function questions(table: HandlerTable, services: Services): void {
+function queryHandlers(table: HandlerTable, services: Services): void {
   const read = (vmid: number) => readGuest(services.store, 'lxc', services.settings.node, vmid);
   table.on(lxcSnapshots, ({ vmid }) => {
     const { file, digest } = read(vmid);
@@ -42,19 +42,19 @@ function questions(table: HandlerTable, services: Services): void {
   table.on(lxcSnapshotDescribe, (params, call) => describeSnapshot(services, 'lxc', params, call.user));
 }
 
-function tasks(table: HandlerTable, services: Services): void {
+function taskHandlers(table: HandlerTable, services: Services): void {
   table.onTask(lxcSnapshotTake, {
-    check: ({ vmid, snapname }) => demandSnapshotPossible(services, containerSnapshots, vmid, snapname),
+    check: ({ vmid, snapname }) => assertCanSnapshot(services, containerSnapshots, vmid, snapname),
     run: ({ vmid, snapname, description }, task) =>
       takeContainerSnapshot(services, vmid, { name: snapname, description }, task),
   });
   table.onTask(lxcSnapshotRemove, {
-    check: (params) => demandSnapshotRemovable(services, 'lxc', params),
+    check: (params) => assertSnapshotRemovable(services, 'lxc', params),
     run: ({ vmid, snapname, force }, task) =>
       removeSnapshot(services, containerSnapshots, vmid, { name: snapname, force: force === true }, task),
   });
   table.onTask(lxcSnapshotRollback, {
-    check: ({ vmid, snapname }) => demandRollback(services, lxcKind, vmid, snapname),
+    check: ({ vmid, snapname }) => assertCanRollBack(services, lxcKind, vmid, snapname),
     async run({ vmid, snapname, start }, task) {
       await rollbackGuest(services, containerSnapshots, vmid, snapname, task);
       if (!start) return;

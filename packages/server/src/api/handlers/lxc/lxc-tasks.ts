@@ -21,51 +21,55 @@ import { restoreContainer } from '../../../backup/container/restore-container.ts
 import { withBackup } from '../../../backup/restore/source.ts';
 import { claimGuest } from '../../../guests/core/guest-store.ts';
 import type { Services } from '../../../guests/core/services.ts';
-import { demandOnlyCopy } from '../../../guests/core/start-without-quorum.ts';
+import { assertNotRunningElsewhere } from '../../../guests/core/start-without-quorum.ts';
 import { changeOf } from '../../../guests/lxc/config-change.ts';
 import { lxcKind } from '../../../guests/lxc/kind.ts';
-import { createContainer, demandTemplate, storagesOf } from '../../../guests/lxc/lifecycle/create.ts';
-import { demandRemovable, destroyContainer } from '../../../guests/lxc/lifecycle/destroy.ts';
 import {
-  demandResumable,
-  demandSuspendable,
+  assertContainerTemplate,
+  createContainer,
+  storagesOf,
+} from '../../../guests/lxc/lifecycle/create.ts';
+import { assertContainerRemovable, destroyContainer } from '../../../guests/lxc/lifecycle/destroy.ts';
+import {
+  assertContainerResumable,
+  assertContainerSuspendable,
   resumeContainer,
   suspendContainer,
 } from '../../../guests/lxc/lifecycle/freeze.ts';
 import {
+  assertContainerUnlocked,
   containerLock,
-  demandFree,
-  demandRunning,
+  requireRunningContainer,
   shutdownContainer,
   stopContainer,
 } from '../../../guests/lxc/lifecycle/power.ts';
-import { demandStartable, startContainer } from '../../../guests/lxc/lifecycle/start.ts';
+import { assertContainerStartable, startContainer } from '../../../guests/lxc/lifecycle/start.ts';
 import { resizeTarget, resizeVolume } from '../../../guests/lxc/volumes/resize.ts';
-import { demandUnmanaged, manageNewGuest, purgeResource } from '../../../ha/documents.ts';
-import { demandReadVolume } from '../../../storage/volume-access.ts';
+import { assertNotHaManaged, manageNewGuest, purgeResource } from '../../../ha/documents.ts';
+import { authorizeVolumeRead } from '../../../storage/volume-access.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { RateLimit } from '../../../util/rate-limit.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
-import { demandLxcCreate, demandNetDeviceBridge } from '../../policy/lxc-permissions.ts';
-import { demandPoolUse } from '../../policy/pool-access.ts';
-import { demandSkiplock, demandTags } from '../../policy/qemu-permissions.ts';
+import { authorizeLxcCreate, authorizeLxcNetDevice } from '../../policy/lxc-permissions.ts';
+import { authorizePoolUse } from '../../policy/pool-access.ts';
+import { authorizeSkiplock, authorizeTagChange } from '../../policy/qemu-permissions.ts';
 import { mayStopTask } from '../../policy/task-access.ts';
-import { demandVmidFree } from '../../policy/vmid-access.ts';
-import { checkRestore, restoredTo } from '../backup/restore.ts';
-import { limitOf } from '../guests/guest-copy.ts';
+import { authorizeVmidUse } from '../../policy/vmid-access.ts';
+import { checkRestore, restoreTargetStorages } from '../backup/restore.ts';
+import { bandwidthLimitFor } from '../guests/guest-copy.ts';
 
 export function lxcTaskHandlers(table: HandlerTable, services: Services): void {
-  lifeHandlers(table, services);
+  lifecycleHandlers(table, services);
   powerHandlers(table, services);
 }
 
-function lifeHandlers(table: HandlerTable, services: Services): void {
+function lifecycleHandlers(table: HandlerTable, services: Services): void {
   const { store, settings } = services;
   table.onTask(lxcCreate, {
     async check(params, call) {
       const { vmid, ostemplate, pool, storage, restore, force } = params;
       const change = changeOf(params);
-      if (params['ha-managed']) call.demand('/', ['Sys.Console']);
+      if (params['ha-managed']) call.authorize('/', ['Sys.Console']);
       keysOf(params);
       if (restore) {
         const disk = Object.keys(change.set).find((key) => /^(?:rootfs|mp\d+)$/.test(key));
@@ -73,24 +77,26 @@ function lifeHandlers(table: HandlerTable, services: Services): void {
           throw new ParameterError({
             [disk]: msg('backup.noOtherVolume')`volumes come from the backup; resize or add them afterwards`,
           });
-        if (Object.keys(change.set).length > 0) demandLxcCreate(call, params, change);
-        const wish = { vmid, archive: ostemplate, storage, pool, force };
-        return checkRestore(services, 'lxc', wish, call, (properties) => demandNetDevices(call, properties));
+        if (Object.keys(change.set).length > 0) authorizeLxcCreate(call, params, change);
+        const restoreRequest = { vmid, archive: ostemplate, storage, pool, force };
+        return checkRestore(services, 'lxc', restoreRequest, call, (properties) =>
+          authorizeLxcNetDevices(call, properties),
+        );
       }
       if (force)
         throw new ParameterError({
           force: msg('lxc.forceWithoutRestore')`only a backup can replace a container`,
         });
-      demandLxcCreate(call, params, change);
-      demandTags(services, call, undefined, change.set.tags);
-      for (const one of storagesOf(change, storage)) {
-        call.demand(`/storage/${one}`, ['Datastore.AllocateSpace']);
-        services.storage.demandContent(one, 'rootdir');
+      authorizeLxcCreate(call, params, change);
+      authorizeTagChange(services, call, undefined, change.set.tags);
+      for (const storageId of storagesOf(change, storage)) {
+        call.authorize(`/storage/${storageId}`, ['Datastore.AllocateSpace']);
+        services.storage.assertContentAllowed(storageId, 'rootdir');
       }
-      demandReadVolume(call, { storage: parseVolumeId(ostemplate).storage, content: 'vztmpl' });
-      await demandTemplate(services, ostemplate);
-      demandPoolUse(services, call, pool);
-      await demandVmidFree(services, call, vmid);
+      authorizeVolumeRead(call, { storage: parseVolumeId(ostemplate).storage, content: 'vztmpl' });
+      await assertContainerTemplate(services, ostemplate);
+      authorizePoolUse(services, call, pool);
+      await authorizeVmidUse(services, call, vmid);
       await claimGuest(store, 'lxc', settings.node, vmid, call.user);
       return [{ name: 'guest.remove-claim', args: { vmid } }];
     },
@@ -98,9 +104,9 @@ function lifeHandlers(table: HandlerTable, services: Services): void {
       const { vmid, ostemplate, storage, password, pool } = params;
       const sshKeys = keysOf(params);
       const ignoresErrors = params['ignore-unpack-errors'];
-      const unpackingTo = (places: readonly string[]) => ({
+      const unpackingTo = (storageIds: readonly string[]) => ({
         ignoresErrors,
-        pace: paceOf(services, params.bwlimit, places, task),
+        pace: createThrottle(services, params.bwlimit, storageIds, task),
       });
       if (params.restore) {
         const keepReplaced = params['keep-replaced'];
@@ -108,7 +114,7 @@ function lifeHandlers(table: HandlerTable, services: Services): void {
         const unique = params.unique === true;
         const options = { storage, unique, changes, keepReplaced };
         await withBackup(services.storage, ostemplate, async (source) => {
-          const unpacking = unpackingTo(await restoredTo(source, 'lxc', storage, task));
+          const unpacking = unpackingTo(await restoreTargetStorages(source, 'lxc', storage, task));
           await containerLock(services, vmid, task, () =>
             restoreContainer(services, vmid, { ...options, ...unpacking, source }, task),
           );
@@ -130,14 +136,14 @@ function lifeHandlers(table: HandlerTable, services: Services): void {
   table.onTask(lxcResize, {
     async check(params, call) {
       const { storage } = await resizeTarget(services, params.vmid, params);
-      call.demand(`/storage/${storage}`, ['Datastore.AllocateSpace']);
+      call.authorize(`/storage/${storage}`, ['Datastore.AllocateSpace']);
     },
     run: (params, task) => resizeVolume(services, params.vmid, params, task),
   });
   table.onTask(lxcDestroy, {
     check(params) {
-      demandRemovable(services, params.vmid, params.force === true);
-      demandUnmanaged(store, params.vmid, params.purge === true);
+      assertContainerRemovable(services, params.vmid, params.force === true);
+      assertNotHaManaged(store, params.vmid, params.purge === true);
     },
     async run(params, task) {
       const unreferenced = params['destroy-unreferenced-disks'] === true;
@@ -149,9 +155,9 @@ function lifeHandlers(table: HandlerTable, services: Services): void {
 }
 
 /** Checks that the caller may use the bridges of a restored container. */
-export function demandNetDevices(call: Call, properties: Readonly<Record<string, string>>): void {
+export function authorizeLxcNetDevices(call: Call, properties: Readonly<Record<string, string>>): void {
   for (const [key, text] of Object.entries(properties))
-    if (/^net\d+$/.test(key)) demandNetDeviceBridge(call, key, text);
+    if (/^net\d+$/.test(key)) authorizeLxcNetDevice(call, key, text);
 }
 
 /** Returns the SSH public keys for the container's root user. Throws if a key is invalid. */
@@ -171,29 +177,29 @@ async function startCreated(services: Services, vmid: number, task: TaskContext)
     task.warn(
       msg('lxc.createdNotStarted')`CT ${vmid} was created, but could not be started: ${textOf(error)}`,
     );
-    await task.takeBack();
+    await task.rollBack();
   }
 }
 
 /** Returns a throttle for the restore bandwidth limit, or undefined if there is no limit. */
-function paceOf(
+function createThrottle(
   services: Services,
   bwlimit: number | undefined,
   storages: readonly string[],
   { user, signal }: TaskContext,
 ): ((bytes: number) => Promise<void>) | undefined {
-  const rate = limitOf(services, user, 'restore', bwlimit)(storages);
+  const rate = bandwidthLimitFor(services, user, 'restore', bwlimit)(storages);
   if (rate === undefined) return undefined;
   const limit = new RateLimit(rate);
-  return (bytes) => limit.pass(bytes, signal);
+  return (bytes) => limit.throttle(bytes, signal);
 }
 
 function powerHandlers(table: HandlerTable, services: Services): void {
   table.onTask(lxcStart, {
     async check(params, call) {
-      demandSkiplock(call, params.skiplock);
-      demandStartable(services, params.vmid, params.skiplock === true);
-      await demandOnlyCopy(services, lxcKind, params.vmid, params['without-quorum'] === true);
+      authorizeSkiplock(call, params.skiplock);
+      assertContainerStartable(services, params.vmid, params.skiplock === true);
+      await assertNotRunningElsewhere(services, lxcKind, params.vmid, params['without-quorum'] === true);
     },
     run: ({ vmid, skiplock, debug, 'without-quorum': withoutQuorum }, task) =>
       containerLock(services, vmid, task, () =>
@@ -202,20 +208,20 @@ function powerHandlers(table: HandlerTable, services: Services): void {
   });
   table.onTask(lxcStop, {
     async check(params, call) {
-      demandSkiplock(call, params.skiplock);
-      demandFree(services, params.vmid, params.skiplock);
-      if (params['overrule-shutdown']) await endShutdowns(services, params.vmid, call);
+      authorizeSkiplock(call, params.skiplock);
+      assertContainerUnlocked(services, params.vmid, params.skiplock);
+      if (params['overrule-shutdown']) await stopShutdownTasks(services, params.vmid, call);
     },
     run: (params, task) => stopContainer(services, params.vmid, task),
   });
   table.onTask(lxcShutdown, {
-    check: ({ vmid }) => demandFree(services, vmid),
+    check: ({ vmid }) => assertContainerUnlocked(services, vmid),
     run: (params, task) => shutdownContainer(services, params.vmid, params, task),
   });
   table.onTask(lxcReboot, {
     check({ vmid }) {
-      demandFree(services, vmid);
-      demandRunning(services, vmid);
+      assertContainerUnlocked(services, vmid);
+      requireRunningContainer(services, vmid);
     },
     async run({ vmid, timeout }, task) {
       await shutdownContainer(services, vmid, { timeout }, task);
@@ -223,11 +229,11 @@ function powerHandlers(table: HandlerTable, services: Services): void {
     },
   });
   table.onTask(lxcSuspend, {
-    check: ({ vmid }) => demandSuspendable(services, vmid),
+    check: ({ vmid }) => assertContainerSuspendable(services, vmid),
     run: ({ vmid }, task) => suspendContainer(services, vmid, task),
   });
   table.onTask(lxcResume, {
-    check: ({ vmid }) => demandResumable(services, vmid),
+    check: ({ vmid }) => assertContainerResumable(services, vmid),
     run: ({ vmid }, task) => resumeContainer(services, vmid, task),
   });
 }
@@ -236,8 +242,8 @@ function powerHandlers(table: HandlerTable, services: Services): void {
  * Stops the container's running shutdown tasks, which hold its lock. Skips tasks that the caller may not
  * stop.
  */
-async function endShutdowns(services: Services, vmid: number, call: Call): Promise<void> {
+async function stopShutdownTasks(services: Services, vmid: number, call: Call): Promise<void> {
   const { tasks } = services;
   const { rows } = tasks.list({ source: 'active', vmid, typefilter: 'vzshutdown' });
-  for (const row of rows.filter((one) => mayStopTask(call, one))) await tasks.stop(row.upid);
+  for (const row of rows.filter((candidate) => mayStopTask(call, candidate))) await tasks.stop(row.upid);
 }

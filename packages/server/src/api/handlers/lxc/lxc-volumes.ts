@@ -3,11 +3,11 @@ import { lxcCheck, lxcMount, lxcRescan, lxcTrim, lxcUnmount } from '@ryokan/api/
 import { readGuest } from '../../../guests/core/guest-store.ts';
 import type { Services } from '../../../guests/core/services.ts';
 import { lxcKind } from '../../../guests/lxc/kind.ts';
-import { demandFree } from '../../../guests/lxc/lifecycle/power.ts';
+import { assertContainerUnlocked } from '../../../guests/lxc/lifecycle/power.ts';
 import {
+  assertContainerMountable,
   checkTarget,
   checkVolume,
-  demandMountable,
   mountContainer,
   trimVolumes,
   unmountContainer,
@@ -19,7 +19,7 @@ export function lxcVolumeHandlers(table: HandlerTable, services: Services): void
   const exists = (vmid: number) => readGuest(services.store, 'lxc', services.settings.node, vmid);
   table.onTask(lxcRescan, {
     check({ vmid }, call) {
-      call.demand(vmid === undefined ? '/vms' : `/vms/${vmid}`, ['VM.Config.Disk']);
+      call.authorize(vmid === undefined ? '/vms' : `/vms/${vmid}`, ['VM.Config.Disk']);
       if (vmid !== undefined) exists(vmid);
     },
     run: (params, task) => {
@@ -29,7 +29,7 @@ export function lxcVolumeHandlers(table: HandlerTable, services: Services): void
     },
   });
   table.onTask(lxcTrim, {
-    check: ({ vmid }) => demandFree(services, vmid),
+    check: ({ vmid }) => assertContainerUnlocked(services, vmid),
     run: (params, task) =>
       trimVolumes(services, params.vmid, { rootOnly: params['ignore-mountpoints'] === true }, task),
   });
@@ -41,7 +41,7 @@ export function lxcVolumeHandlers(table: HandlerTable, services: Services): void
       checkVolume(services, vmid, { key: device, force }, task),
   });
   table.onTask(lxcMount, {
-    check: ({ vmid }) => demandMountable(services, vmid),
+    check: ({ vmid }) => assertContainerMountable(services, vmid),
     run: ({ vmid }, task) => mountContainer(services, vmid, task),
   });
   table.onTask(lxcUnmount, {

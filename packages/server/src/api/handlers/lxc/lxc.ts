@@ -17,14 +17,14 @@ import { lxcDiskFree, lxcUnlock } from '@ryokan/api/methods/lxc/lxc-volumes.ts';
 import { msg, withTexts } from '@ryokan/api/text.ts';
 import { pendingRows, withPending } from '../../../guests/core/config/config-change.ts';
 import type { ConfigProperties } from '../../../guests/core/config/config-file.ts';
-import type { Problems } from '../../../guests/core/config/hotplug-result.ts';
-import { waitingReasons } from '../../../guests/core/config/pending-reasons.ts';
+import type { HotplugProblems } from '../../../guests/core/config/hotplug-result.ts';
+import { readPendingReasons } from '../../../guests/core/config/pending-reasons.ts';
 import { readGuest } from '../../../guests/core/guest-store.ts';
 import type { GuestSummary } from '../../../guests/guest-index.ts';
 import { changeOf } from '../../../guests/lxc/config-change.ts';
 import { missingFeature } from '../../../guests/lxc/features.ts';
 import { containerInterfaces } from '../../../guests/lxc/interfaces.ts';
-import { demandRunning } from '../../../guests/lxc/lifecycle/power.ts';
+import { requireRunningContainer } from '../../../guests/lxc/lifecycle/power.ts';
 import { unlockContainer, volumeSpaces } from '../../../guests/lxc/maintenance.ts';
 import { lxcRunPaths } from '../../../guests/lxc/run-paths.ts';
 import { planContainerUpdate, type UpdateOptions, updateContainer } from '../../../guests/lxc/update.ts';
@@ -32,10 +32,10 @@ import { mountedSpace } from '../../../host/mounted-space.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { childrenOf } from '../../directory.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
-import { demandHotplugged, withUndo } from '../../inline-change.ts';
-import { demandLxcChange } from '../../policy/lxc-permissions.ts';
-import { demandSkiplock } from '../../policy/qemu-permissions.ts';
-import { haOf } from '../ha/ha-status.ts';
+import { assertHotplugged, withUndo } from '../../inline-change.ts';
+import { authorizeLxcChange } from '../../policy/lxc-permissions.ts';
+import { authorizeSkiplock } from '../../policy/qemu-permissions.ts';
+import { guestHaStatus } from '../ha/ha-status.ts';
 
 export function lxcHandlers(table: HandlerTable, services: DaemonServices): void {
   configHandlers(table, services);
@@ -58,7 +58,7 @@ function configHandlers(table: HandlerTable, services: DaemonServices): void {
   });
   table.on(lxcPending, ({ vmid }) => {
     const guest = read(vmid);
-    return pendingRows(guest, waitingReasons(lxcRunPaths(services.paths, vmid).waiting, guest.file));
+    return pendingRows(guest, readPendingReasons(lxcRunPaths(services.paths, vmid).waiting, guest.file));
   });
   table.on(lxcFeature, async ({ vmid, feature, snapname }) => {
     const { file } = read(vmid);
@@ -73,26 +73,26 @@ function configHandlers(table: HandlerTable, services: DaemonServices): void {
       ? { hasFeature: 1 as const }
       : { hasFeature: 0 as const, ...withTexts({ reason }) };
   });
-  const demandChange = (params: ParamsOf<typeof lxcConfigSet>, call: Call): UpdateOptions => {
+  const authorizeUpdate = (params: ParamsOf<typeof lxcConfigSet>, call: Call): UpdateOptions => {
     read(params.vmid);
     const change = changeOf(params);
-    demandLxcChange(services, call, params.vmid, change);
+    authorizeLxcChange(services, call, params.vmid, change);
     return { change, digest: params.digest, author: call.user };
   };
   table.on(
     lxcConfigSet,
     async (params, call) => {
-      const options = demandChange(params, call);
-      let problems: Problems = {};
+      const options = authorizeUpdate(params, call);
+      let problems: HotplugProblems = {};
       await withUndo(services, call, async (context) => {
         problems = await updateContainer(services, params.vmid, options, context);
       });
-      demandHotplugged(problems);
+      assertHotplugged(problems);
       return null;
     },
     {
       plan: async (params, call) => {
-        await planContainerUpdate(services, params.vmid, demandChange(params, call));
+        await planContainerUpdate(services, params.vmid, authorizeUpdate(params, call));
       },
     },
   );
@@ -126,9 +126,10 @@ function rawPair(line: string): [string, string] {
 function statusHandlers(table: HandlerTable, services: DaemonServices): void {
   const { containers, guests, resources, sampler, settings, store } = services;
   // The guest index includes the guests of all nodes.
-  const isMine = (guest: GuestSummary | undefined) => guest?.type === 'lxc' && guest.node === settings.node;
-  const demandGuest = (vmid: number) => {
-    if (!isMine(guests.get(vmid))) readGuest(store, 'lxc', settings.node, vmid);
+  const isLocalContainer = (guest: GuestSummary | undefined) =>
+    guest?.type === 'lxc' && guest.node === settings.node;
+  const assertContainerExists = (vmid: number) => {
+    if (!isLocalContainer(guests.get(vmid))) readGuest(store, 'lxc', settings.node, vmid);
   };
   const state = (vmid: number) => {
     resources.updateGuest(vmid);
@@ -168,40 +169,40 @@ function statusHandlers(table: HandlerTable, services: DaemonServices): void {
   };
   table.on(lxcList, (_params, call) =>
     [...guests.all()]
-      .filter((guest) => isMine(guest) && call.can(`/vms/${guest.vmid}`, ['VM.Audit']))
+      .filter((guest) => isLocalContainer(guest) && call.can(`/vms/${guest.vmid}`, ['VM.Audit']))
       .map(({ vmid }) => state(vmid)),
   );
   table.on(lxcStatusCurrent, ({ vmid }) => {
-    demandGuest(vmid);
+    assertContainerExists(vmid);
     containers.settled(vmid);
-    return { ...state(vmid), ha: haOf(services, vmid) };
+    return { ...state(vmid), ha: guestHaStatus(services, vmid) };
   });
   table.on(lxcDiskFree, ({ vmid }) => volumeSpaces(services, vmid));
   table.on(
     lxcUnlock,
     async ({ vmid }, call) => {
-      demandSkiplock(call, true);
+      authorizeSkiplock(call, true);
       await unlockContainer(services, vmid, call.user);
       return null;
     },
     {
       plan({ vmid }, call) {
-        demandSkiplock(call, true);
-        demandGuest(vmid);
+        authorizeSkiplock(call, true);
+        assertContainerExists(vmid);
       },
     },
   );
   table.on(lxcIndex, ({ vmid }) => {
-    demandGuest(vmid);
+    assertContainerExists(vmid);
     return childrenOf(lxcIndex, 'subdir');
   });
   table.on(lxcStatusIndex, ({ vmid }) => {
-    demandGuest(vmid);
+    assertContainerExists(vmid);
     return childrenOf(lxcStatusIndex, 'subdir');
   });
   table.on(lxcInterfaces, async ({ vmid }) => {
-    demandGuest(vmid);
-    demandRunning(services, vmid);
+    assertContainerExists(vmid);
+    requireRunningContainer(services, vmid);
     return containerInterfaces(services.paths, vmid);
   });
 }

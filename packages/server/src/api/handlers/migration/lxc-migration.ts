@@ -1,20 +1,25 @@
 /** Handlers for container migration within a cluster, for both the source and the target node. */
 import type { ParamsOf } from '@ryokan/api/method.ts';
-import { lxcArrival, lxcLanding, lxcMigrate, lxcSent } from '@ryokan/api/methods/migration/lxc-migration.ts';
-import { demandUnlocked, readGuest } from '../../../guests/core/guest-store.ts';
+import {
+  lxcMigrate,
+  lxcTargetEndpoint,
+  lxcTargetTask,
+  lxcVolumesSent,
+} from '@ryokan/api/methods/migration/lxc-migration.ts';
+import { assertGuestUnlocked, readGuest } from '../../../guests/core/guest-store.ts';
 import type { Services } from '../../../guests/core/services.ts';
 import { lxcKind } from '../../../guests/lxc/kind.ts';
 import type { ContainerOffer } from '../../../migration/lxc/offer.ts';
 import { type ContainerMigrationRequest, planContainerMigration } from '../../../migration/lxc/plan.ts';
 import { receiveContainer } from '../../../migration/lxc/receive.ts';
 import { migrateContainer } from '../../../migration/lxc/send.ts';
-import { demandNothingLacks } from '../../../migration/preflight.ts';
-import { markSent, nextLanding } from '../../../transfer/endpoint-file.ts';
+import { assertTargetCompatible } from '../../../migration/preflight.ts';
+import { markSent, pollTargetEndpoint } from '../../../transfer/endpoint-file.ts';
 import type { HandlerTable } from '../../handler-table.ts';
-import { limitOf, migratedBetween } from '../guests/guest-copy.ts';
+import { bandwidthLimitFor, migrationStorages } from '../guests/guest-copy.ts';
 import {
+  assertMigrationTarget,
   copiesFor,
-  demandTarget,
   migrationSettings,
   replicationFor,
   storagePairs,
@@ -27,38 +32,38 @@ export function lxcMigrationHandlers(table: HandlerTable, services: Services): v
   table.onTask(lxcMigrate, {
     async check(params, call) {
       for (const storage of storagePairs(params['target-storage']).values())
-        call.demand(`/storage/${storage}`, ['Datastore.AllocateSpace']);
-      demandTarget(services, params.target);
+        call.authorize(`/storage/${storage}`, ['Datastore.AllocateSpace']);
+      assertMigrationTarget(services, params.target);
       const guest = readGuest(services.store, 'lxc', services.settings.node, params.vmid);
-      demandUnlocked(guest.file.properties, 'lxc');
+      assertGuestUnlocked(guest.file.properties, 'lxc');
       const { volumes } = await planContainerMigration(services, await requestOf(services, params));
-      await demandNothingLacks(services, 'lxc', guest, params.target);
+      await assertTargetCompatible(services, 'lxc', guest, params.target);
       for (const storage of new Set(volumes.map((volume) => volume.storage)))
-        call.demand(`/storage/${storage}`, ['Datastore.AllocateSpace']);
+        call.authorize(`/storage/${storage}`, ['Datastore.AllocateSpace']);
     },
     async run(params, task) {
       const targets = storagePairs(params['target-storage']);
-      const storages = migratedBetween(services, lxcKind, params.vmid, targets);
+      const storages = migrationStorages(services, lxcKind, params.vmid, targets);
       const options = {
         ...(await requestOf(services, params)),
         replication: await replicationFor(services, 'lxc', params, task),
         timeout: params.timeout ?? defaultTimeout,
         network: migrationSettings(services).network,
-        rateLimit: limitOf(services, task.user, 'migration', params.bwlimit)(storages),
+        rateLimit: bandwidthLimitFor(services, task.user, 'migration', params.bwlimit)(storages),
       };
       await migrateContainer(services, options, task);
     },
   });
-  table.onTask(lxcArrival, {
+  table.onTask(lxcTargetTask, {
     check: () => {},
     run: ({ vmid, offer }, task) =>
       receiveContainer(services, vmid, JSON.parse(offer) as ContainerOffer, task),
   });
-  table.on(lxcLanding, async ({ vmid }) => {
-    const { host, port = 0, key = '' } = (await nextLanding(services.paths, vmid)) ?? {};
+  table.on(lxcTargetEndpoint, async ({ vmid }) => {
+    const { host, port = 0, key = '' } = (await pollTargetEndpoint(services.paths, vmid)) ?? {};
     return host === undefined ? null : { host, port, key };
   });
-  table.on(lxcSent, ({ vmid }) => {
+  table.on(lxcVolumesSent, ({ vmid }) => {
     markSent(services.paths, vmid);
     return null;
   });

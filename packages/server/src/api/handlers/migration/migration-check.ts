@@ -10,12 +10,12 @@ import { isRunning as isContainerRunning } from '../../../guests/lxc/lifecycle/p
 import { isRunning as isVmRunning } from '../../../guests/qemu/lifecycle/process.ts';
 import { type PlannedMove, plannedMove } from '../../../ha/placement/planned-move.ts';
 import { boundMounts, localTrees, missingStoragesOf } from '../../../migration/lxc/plan.ts';
-import { needsOf, nodeLacks } from '../../../migration/preflight.ts';
-import { canMoveRunning, mappedDevices, nodeDevices } from '../../../migration/qemu/node-devices.ts';
+import { findMissingRequirements, guestRequirements } from '../../../migration/preflight.ts';
+import { isLiveMigratable, mappedDevices, nodeDevices } from '../../../migration/qemu/node-devices.ts';
 import { localVolumes, missingStorages } from '../../../transfer/local-volumes.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import type { HandlerTable } from '../../handler-table.ts';
-import { presentState } from '../ha/ha-status.ts';
+import { currentHaState } from '../ha/ha-status.ts';
 
 export function migrationCheckHandlers(table: HandlerTable, services: DaemonServices): void {
   const { store, settings, paths, storage } = services;
@@ -44,7 +44,7 @@ export function migrationCheckHandlers(table: HandlerTable, services: DaemonServ
       'mapped-resource-info': Object.fromEntries(
         mapped.map((device) => [
           device.key,
-          { name: device.mapping.id, 'live-migration': canMoveRunning(store, device) },
+          { name: device.mapping.id, 'live-migration': isLiveMigratable(store, device) },
         ]),
       ),
       'has-dbus-vmstate': true,
@@ -70,7 +70,7 @@ export function migrationCheckHandlers(table: HandlerTable, services: DaemonServ
   });
 }
 
-interface Obstacles {
+interface BlockingReasons {
   readonly unavailable_storages?: string[];
   readonly unavailable_bridges?: string[];
   readonly missing_cpu_flags?: string[];
@@ -80,7 +80,7 @@ interface Obstacles {
 
 interface CheckedNodes {
   readonly allowed: string[];
-  readonly notAllowed: Record<string, Obstacles>;
+  readonly notAllowed: Record<string, BlockingReasons>;
   /** HA guests that would migrate together with this guest. */
   readonly dependent: { 'dependent-ha-resources'?: string[] };
 }
@@ -97,19 +97,19 @@ async function checkNodes(
     (node) => node !== settings.node && (target === undefined || node === target),
   );
   const sid = `${type === 'lxc' ? 'ct' : 'vm'}:${guest.vmid}`;
-  const present = haGuests(store).has(guest.vmid) ? presentState(services) : undefined;
-  const notAllowed: Record<string, Obstacles> = {};
+  const present = haGuests(store).has(guest.vmid) ? currentHaState(services) : undefined;
+  const notAllowed: Record<string, BlockingReasons> = {};
   let companions: PlannedMove['companions'] = [];
-  const needs = await needsOf(services, type, guest);
-  const lacks = await Promise.all(others.map((node) => nodeLacks(services, needs, node)));
+  const needs = await guestRequirements(services, type, guest);
+  const lacks = await Promise.all(others.map((node) => findMissingRequirements(services, needs, node)));
   for (const [index, node] of others.entries()) {
     const storages = missing(node);
     const { bridges = [], devices = [], cpuFlags = [] } = lacks[index] ?? {};
     const move = present && plannedMove(present, sid, node);
     if (move) companions = move.companions;
     const blocking = move?.blocking ?? [];
-    const obstacles = [storages, blocking, bridges, devices, cpuFlags];
-    if (obstacles.every((list) => list.length === 0)) continue;
+    const blockingReasons = [storages, blocking, bridges, devices, cpuFlags];
+    if (blockingReasons.every((list) => list.length === 0)) continue;
     notAllowed[node] = {
       ...(storages.length > 0 ? { unavailable_storages: storages } : {}),
       ...(bridges.length > 0 ? { unavailable_bridges: [...bridges] } : {}),

@@ -2,40 +2,40 @@
 import { ParameterError } from '@ryokan/api/errors.ts';
 import type { ParamsOf } from '@ryokan/api/method.ts';
 import {
-  qemuArrival,
-  qemuArrivalConnections,
-  qemuLanding,
+  qemuImportConntrackState,
   qemuMigrate,
-  qemuSent,
+  qemuMigrationDisksSent,
+  qemuPrepareMigrationTarget,
+  qemuTargetEndpoint,
 } from '@ryokan/api/methods/migration/qemu-migration.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { parsePropertyString } from '@ryokan/api/schema/property-string.ts';
 import { Type } from '@ryokan/api/schema/types.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { datacenterOption } from '../../../config-store/documents/datacenter-options.ts';
-import { demandUnlocked, type GuestType, readGuest } from '../../../guests/core/guest-store.ts';
+import { assertGuestUnlocked, type GuestType, readGuest } from '../../../guests/core/guest-store.ts';
 import type { Services } from '../../../guests/core/services.ts';
 import { qemuKind } from '../../../guests/qemu/kind.ts';
-import { demandNothingLacks } from '../../../migration/preflight.ts';
+import { assertTargetCompatible } from '../../../migration/preflight.ts';
 import type { Offer } from '../../../migration/protocol.ts';
 import { type MigrationRequest, planMigration } from '../../../migration/qemu/plan.ts';
 import { receiveGuest } from '../../../migration/qemu/receive.ts';
 import { migrateVm } from '../../../migration/qemu/send.ts';
 import type { MigrationOptions } from '../../../migration/qemu/source-state.ts';
-import { copyFirst, needsCopyFirst } from '../../../migration/seed-by-replication.ts';
+import { needsReplicationSeed, seedByReplication } from '../../../migration/seed-by-replication.ts';
 import { trackConnections } from '../../../network/tracked-connections.ts';
 import { type ReplicationJob, replicationJobs, replicationState } from '../../../replication/jobs.ts';
 import { updateForMigration } from '../../../replication/run.ts';
 import { replicatedGuest } from '../../../replication/volumes.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
-import { markSent, nextLanding } from '../../../transfer/endpoint-file.ts';
+import { markSent, pollTargetEndpoint } from '../../../transfer/endpoint-file.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
-import { limitOf, migratedBetween } from '../guests/guest-copy.ts';
+import { bandwidthLimitFor, migrationStorages } from '../guests/guest-copy.ts';
 
 type MigrateParams = ParamsOf<typeof qemuMigrate>;
 
 /** Maximum downtime in ms during live migration, unless the VM config sets `migrate_downtime`. */
-const defaultDowntime = 100;
+const defaultDowntimeMs = 100;
 
 const settings = Type.Object({
   type: Type.Optional(Type.String({ defaultKey: true })),
@@ -55,21 +55,21 @@ export function qemuMigrationHandlers(table: HandlerTable, services: Services): 
   table.onTask(qemuMigrate, {
     async check(params, call) {
       const chosen = storagePairs(params.targetstorage).values();
-      for (const storage of chosen) call.demand(`/storage/${storage}`, ['Datastore.AllocateSpace']);
-      demandTarget(services, params.target);
-      demandRootOptions(params, call);
+      for (const storage of chosen) call.authorize(`/storage/${storage}`, ['Datastore.AllocateSpace']);
+      assertMigrationTarget(services, params.target);
+      authorizeRootOptions(params, call);
       const guest = readGuest(services.store, 'qemu', services.settings.node, params.vmid);
-      demandUnlocked(guest.file.properties);
+      assertGuestUnlocked(guest.file.properties);
       const { volumes } = await planMigration(services, await requestOf(services, params));
-      await demandNothingLacks(services, 'qemu', guest, params.target);
+      await assertTargetCompatible(services, 'qemu', guest, params.target);
       for (const storage of new Set(volumes.map((volume) => volume.storage)))
-        call.demand(`/storage/${storage}`, ['Datastore.AllocateSpace']);
+        call.authorize(`/storage/${storage}`, ['Datastore.AllocateSpace']);
     },
     async run(params, task) {
       const chosen = migrationSettings(services);
       const { properties } = readGuest(services.store, 'qemu', services.settings.node, params.vmid).file;
-      const storages = migratedBetween(services, qemuKind, params.vmid, storagePairs(params.targetstorage));
-      const limitFor = limitOf(services, task.user, 'migration', params.bwlimit);
+      const storages = migrationStorages(services, qemuKind, params.vmid, storagePairs(params.targetstorage));
+      const limitFor = bandwidthLimitFor(services, task.user, 'migration', params.bwlimit);
       const downtime = Number(properties.migrate_downtime ?? 0) * 1000;
       const replication = await replicationFor(services, 'qemu', params, task);
       await migrateVm(
@@ -80,29 +80,29 @@ export function qemuMigrationHandlers(table: HandlerTable, services: Services): 
           encrypted: (params.migration_type ?? chosen.type) !== 'insecure',
           network: params.migration_network ?? chosen.network,
           rateLimit: limitFor(storages),
-          downtime: downtime > 0 ? downtime : defaultDowntime,
+          downtime: downtime > 0 ? downtime : defaultDowntimeMs,
           withConnections: params['with-conntrack-state'] !== false,
         },
         task,
       );
     },
   });
-  table.onTask(qemuArrival, {
+  table.onTask(qemuPrepareMigrationTarget, {
     check: () => {},
     run: ({ vmid, offer }, task) => receiveGuest(services, vmid, JSON.parse(offer) as Offer, task),
   });
-  table.on(qemuLanding, async ({ vmid }) => (await nextLanding(services.paths, vmid)) ?? null);
-  table.on(qemuArrivalConnections, async ({ connections }) => {
+  table.on(qemuTargetEndpoint, async ({ vmid }) => (await pollTargetEndpoint(services.paths, vmid)) ?? null);
+  table.on(qemuImportConntrackState, async ({ connections }) => {
     await trackConnections(connections.split('\n'));
     return null;
   });
-  table.on(qemuSent, ({ vmid }) => {
+  table.on(qemuMigrationDisksSent, ({ vmid }) => {
     markSent(services.paths, vmid);
     return null;
   });
 }
 
-export function demandTarget({ membership, settings: { node } }: Services, target: string): void {
+export function assertMigrationTarget({ membership, settings: { node } }: Services, target: string): void {
   if (target === node) throw new ParameterError({ target: msg('migration.sameNode')`target is local node.` });
   if (!membership.members?.nodes[target])
     throw new ParameterError({ target: msg('cluster.noSuchNode')`no such node '${target}'` });
@@ -111,7 +111,7 @@ export function demandTarget({ membership, settings: { node } }: Services, targe
 /**
  * Restricts options to root if they could send the guest's memory unencrypted or outside the cluster network.
  */
-function demandRootOptions(params: MigrateParams, call: Call): void {
+function authorizeRootOptions(params: MigrateParams, call: Call): void {
   for (const key of ['migration_type', 'migration_network', 'force'] as const) {
     if (params[key] !== undefined && !call.isRoot)
       throw new ParameterError({ [key]: msg('parameter.rootOnly')`Only root may use this option.` });
@@ -143,7 +143,9 @@ export async function replicationFor(
 ): Promise<MigrationOptions['replication']> {
   const job = replicationTo(services, params);
   if (job) return { job, update: () => updateForMigration(services, job, task) };
-  return (await needsCopyFirst(services, type, params.vmid)) ? copyFirst(services, params, task) : undefined;
+  return (await needsReplicationSeed(services, type, params.vmid))
+    ? seedByReplication(services, params, task)
+    : undefined;
 }
 
 /** Returns the volumes that will already have a replica on the target node when the guest migrates. */
@@ -153,7 +155,7 @@ export async function copiesFor(
   params: Pick<MigrateParams, 'vmid' | 'target'>,
 ): Promise<Pick<MigrationRequest, 'replicas' | 'copiesFirst'>> {
   const copiesFirst = !replicationTo(services, params);
-  if (copiesFirst && !(await needsCopyFirst(services, type, params.vmid))) return {};
+  if (copiesFirst && !(await needsReplicationSeed(services, type, params.vmid))) return {};
   const { volumes } = await replicatedGuest(services, type, params.vmid, copiesFirst);
   return { copiesFirst, replicas: volumes.map(({ volid }) => volid) };
 }

@@ -14,7 +14,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { unixTarget } from '../../../console/sessions.ts';
 import type { ConfigProperties } from '../../../guests/core/config/config-file.ts';
 import type { GuestKind } from '../../../guests/core/guest-kind.ts';
-import { claimGuest, demandUnlocked, readGuest } from '../../../guests/core/guest-store.ts';
+import { assertGuestUnlocked, claimGuest, readGuest } from '../../../guests/core/guest-store.ts';
 import { storagesIn } from '../../../guests/core/owned-volumes.ts';
 import type { Services } from '../../../guests/core/services.ts';
 import { lxcKind } from '../../../guests/lxc/kind.ts';
@@ -22,22 +22,22 @@ import { qemuKind } from '../../../guests/qemu/kind.ts';
 import { parseEndpoint } from '../../../migration/remote/endpoint.ts';
 import {
   receiveFromCluster,
-  socketBehind,
-  type TunnelRights,
+  resolveTunnelSocket,
+  type TunnelPermissions,
   tunnelSocket,
-  untilTunnelListens,
+  waitForTunnelSocket,
 } from '../../../migration/remote/receive.ts';
-import { demandRemotelyMovable, migrateToCluster } from '../../../migration/remote/send.ts';
+import { assertRemotelyMigratable, migrateToCluster } from '../../../migration/remote/send.ts';
 import type { RemoteMigration } from '../../../migration/remote/send-volumes.ts';
 import { createCall } from '../../call.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { RelayReply } from '../../dispatcher.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
-import { demandLxcCreate } from '../../policy/lxc-permissions.ts';
-import { demandCreate } from '../../policy/qemu-permissions.ts';
+import { authorizeLxcCreate } from '../../policy/lxc-permissions.ts';
+import { authorizeVmCreate } from '../../policy/qemu-permissions.ts';
 import { urlReach } from '../../policy/url-policy.ts';
-import { demandVmidFree } from '../../policy/vmid-access.ts';
-import { limitOf } from '../guests/guest-copy.ts';
+import { authorizeVmidUse } from '../../policy/vmid-access.ts';
+import { bandwidthLimitFor } from '../guests/guest-copy.ts';
 import { storagePairs } from './qemu-migration.ts';
 
 /** Default shutdown timeout in seconds, the same as in Proxmox VE. */
@@ -47,22 +47,27 @@ const noPort = 0;
 const ticketPath = (socket: string): string => `/socket/${socket}`;
 
 export function remoteMigrationTaskHandlers(table: HandlerTable, services: Services): void {
-  const leave = (kind: GuestKind, params: RemoteParams, user: string, restartWithin?: number) => ({
+  const outgoingMigration = (
+    kind: GuestKind,
+    params: RemoteParams,
+    user: string,
+    restartWithin?: number,
+  ) => ({
     check() {
       const guest = readGuest(services.store, kind.type, services.settings.node, params.vmid);
-      demandUnlocked(guest.file.properties, kind.type);
-      demandRemotelyMovable(services, kind, optionsOf(services, kind, params, user, restartWithin));
+      assertGuestUnlocked(guest.file.properties, kind.type);
+      assertRemotelyMigratable(services, kind, optionsOf(services, kind, params, user, restartWithin));
     },
   });
   table.onTask(qemuRemoteMigrate, {
-    check: (params, call) => leave(qemuKind, params, call.user).check(),
+    check: (params, call) => outgoingMigration(qemuKind, params, call.user).check(),
     run: (params, task) =>
       migrateToCluster(services, qemuKind, optionsOf(services, qemuKind, params, task.user), task),
   });
   const restartOf = ({ restart, timeout = defaultTimeout }: ParamsOf<typeof lxcRemoteMigrate>) =>
     restart ? timeout : undefined;
   table.onTask(lxcRemoteMigrate, {
-    check: (params, call) => leave(lxcKind, params, call.user, restartOf(params)).check(),
+    check: (params, call) => outgoingMigration(lxcKind, params, call.user, restartOf(params)).check(),
     run: (params, task) =>
       migrateToCluster(
         services,
@@ -77,19 +82,19 @@ export function remoteMigrationTaskHandlers(table: HandlerTable, services: Servi
   ] as const)
     table.onTask(method, {
       async check({ vmid, storages = '' }, call) {
-        call.demand('/', ['Sys.Incoming']);
+        call.authorize('/', ['Sys.Incoming']);
         for (const storage of splitList(storages)) {
-          call.demand(`/storage/${storage}`, ['Datastore.AllocateSpace']);
-          services.storage.demandContent(storage, kind.content);
+          call.authorize(`/storage/${storage}`, ['Datastore.AllocateSpace']);
+          services.storage.assertContentAllowed(storage, kind.content);
         }
-        await demandVmidFree(services, call, vmid);
+        await authorizeVmidUse(services, call, vmid);
         await claimGuest(services.store, kind.type, services.settings.node, vmid, call.user);
         return [{ name: 'guest.remove-claim', args: { vmid } }];
       },
       run: ({ vmid }, task) =>
-        receiveFromCluster(services, kind, vmid, rightsOf(services, kind, vmid, task.user), task),
-      async answer(upid, { vmid }, call) {
-        await untilTunnelListens(services.paths, vmid);
+        receiveFromCluster(services, kind, vmid, tunnelPermissionsOf(services, kind, vmid, task.user), task),
+      async buildResponse(upid, { vmid }, call) {
+        await waitForTunnelSocket(services.paths, vmid);
         const socket = tunnelSocket(services.paths, vmid);
         return { upid, socket, ticket: services.access.consoleTicket(call.user, ticketPath(socket), noPort) };
       },
@@ -99,10 +104,10 @@ export function remoteMigrationTaskHandlers(table: HandlerTable, services: Servi
 export function tunnelSocketHandlers(table: HandlerTable, services: DaemonServices): void {
   const { access, consoles, paths } = services;
   const open = (vmid: number, socket: string, ticket: string, call: Call) => {
-    const path = socketBehind(paths, vmid, socket);
+    const path = resolveTunnelSocket(paths, vmid, socket);
     if (path === undefined || !access.checkConsoleTicket(ticket, call.user, ticketPath(socket), noPort))
       throw new RyokanError('forbidden', msg('remote.invalidTicket')`Invalid tunnel ticket`);
-    return new RelayReply(consoles.tunnelBetween(call, unixTarget(path, false))) as never;
+    return new RelayReply(consoles.crossClusterTunnel(call, unixTarget(path, false))) as never;
   };
   for (const method of [qemuTunnelSocket, lxcTunnelSocket])
     table.on(method, ({ vmid, socket, ticket }, call) => open(vmid, socket, ticket, call));
@@ -128,22 +133,27 @@ function optionsOf(
     remove: params.delete === true,
     online: params.online === true,
     restartWithin,
-    rateLimit: limitOf(services, user, 'migration', params.bwlimit)(storagesIn(properties, kind)),
+    rateLimit: bandwidthLimitFor(services, user, 'migration', params.bwlimit)(storagesIn(properties, kind)),
   };
 }
 
 /** Returns checks that authorize each incoming volume and config against the caller's permissions. */
-function rightsOf(services: Services, kind: GuestKind, vmid: number, user: string): TunnelRights {
+function tunnelPermissionsOf(
+  services: Services,
+  kind: GuestKind,
+  vmid: number,
+  user: string,
+): TunnelPermissions {
   const { signal } = new AbortController();
   const call = createCall(services, { user, remote: 'tunnel', source: { signal } });
   return {
-    demandStorage: (storage) => call.demand(`/storage/${storage}`, ['Datastore.AllocateSpace']),
-    demandConfig(properties: ConfigProperties) {
+    authorizeStorage: (storage) => call.authorize(`/storage/${storage}`, ['Datastore.AllocateSpace']),
+    authorizeConfig(properties: ConfigProperties) {
       // Exclude generated metadata, which users do not set and which needs no privilege.
       const { meta: _meta, vmgenid: _vmgenid, 'hardware-version': _hardware, ...set } = properties;
       const change = { set, delete: [], revert: [], force: false };
-      if (kind.type === 'lxc') demandLxcCreate(call, { vmid }, change);
-      else demandCreate(call, { vmid }, change);
+      if (kind.type === 'lxc') authorizeLxcCreate(call, { vmid }, change);
+      else authorizeVmCreate(call, { vmid }, change);
     },
     ticketFor: (socket) => services.access.consoleTicket(user, ticketPath(socket), noPort),
   };

@@ -7,9 +7,9 @@ import {
   nodeReplicationLog,
   nodeReplicationRun,
   nodeReplicationStatus,
-  replicaArrival,
-  replicaLanding,
+  replicaPrepareTarget,
   replicaRemove,
+  replicaTargetEndpoint,
   replicationCreate,
   replicationDelete,
   replicationList,
@@ -27,7 +27,7 @@ import {
 import { guestOwner } from '../../../guests/core/guest-store.ts';
 import type { Services } from '../../../guests/core/services.ts';
 import {
-  forgetReplicationJob,
+  deleteReplicationJob,
   nextSync,
   type ReplicationJob,
   replicationCfg,
@@ -38,26 +38,27 @@ import {
 import { runReplication } from '../../../replication/run.ts';
 import { type ReplicaOffer, receiveReplica } from '../../../replication/target/receive.ts';
 import { receiveTrees } from '../../../replication/target/receive-trees.ts';
-import { forgetReplica, removeReplica } from '../../../replication/target/replica.ts';
-import { landingName } from '../../../replication/target/source-connection.ts';
-import { readLanding } from '../../../transfer/endpoint-file.ts';
+import { removeReplica, removeReplicaMetadata } from '../../../replication/target/replica.ts';
+import { replicaEndpointName } from '../../../replication/target/source-connection.ts';
+import { readTargetEndpoint } from '../../../transfer/endpoint-file.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { childrenOf } from '../../directory.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 
 const guestOf = (id: string): number => Number(id.split('-')[0]);
-const mayReplicate = (call: Call, id: string): void => call.demand(`/vms/${guestOf(id)}`, ['VM.Replicate']);
+const authorizeReplication = (call: Call, id: string): void =>
+  call.authorize(`/vms/${guestOf(id)}`, ['VM.Replicate']);
 
 /** Registers the task handlers, which both the daemon and the workers need. */
 export function replicationTaskHandlers(table: HandlerTable, services: Services): void {
   table.onTask(nodeReplicationRun, {
     check({ id }, call) {
-      mayReplicate(call, id);
+      authorizeReplication(call, id);
       requireReplicationJob(services.store, id);
     },
     run: ({ id }, task) => runReplication(services, id, task),
   });
-  table.onTask(replicaArrival, {
+  table.onTask(replicaPrepareTarget, {
     check: () => {},
     run({ id, offer }, task) {
       const arriving = JSON.parse(offer) as ReplicaOffer;
@@ -72,7 +73,7 @@ export function replicationHandlers(table: HandlerTable, services: DaemonService
     replicationJobs(store).filter(({ vmid }) => call.can(`/vms/${vmid}`, ['VM.Audit']));
   table.on(replicationList, (_params, call) => visible(call).map((job) => statusRow(services, job)));
   table.on(replicationRead, ({ id }, call) => {
-    call.demand(`/vms/${guestOf(id)}`, ['VM.Audit']);
+    call.authorize(`/vms/${guestOf(id)}`, ['VM.Audit']);
     return { ...jobRow(requireReplicationJob(store, id)), digest: sectionsDigest(store, replicationCfg) };
   });
   jobChangeHandlers(table, services);
@@ -83,23 +84,23 @@ export function replicationHandlers(table: HandlerTable, services: DaemonService
   );
   table.on(nodeReplicationIndex, () => childrenOf(nodeReplicationIndex, 'name'));
   table.on(nodeReplicationStatus, ({ id }, call) => {
-    call.demand(`/vms/${guestOf(id)}`, ['VM.Audit']);
+    call.authorize(`/vms/${guestOf(id)}`, ['VM.Audit']);
     return statusRow(services, requireReplicationJob(store, id));
   });
   table.on(nodeReplicationLog, async ({ id, start = 0, limit = 50 }, call) => {
-    call.demand(`/vms/${guestOf(id)}`, ['VM.Audit']);
+    call.authorize(`/vms/${guestOf(id)}`, ['VM.Audit']);
     requireReplicationJob(store, id);
     const { upid } = replicationState(store, id);
     if (upid === undefined) return [];
     const { lines } = await tasks.log(upid, start, limit);
     return lines.map((t, index) => ({ n: start + index + 1, t }));
   });
-  table.on(replicaLanding, ({ id }) => {
-    const { host, port = 0, key = '' } = readLanding(paths, landingName(id)) ?? {};
+  table.on(replicaTargetEndpoint, ({ id }) => {
+    const { host, port = 0, key = '' } = readTargetEndpoint(paths, replicaEndpointName(id)) ?? {};
     return host === undefined ? null : { host, port, key };
   });
   table.on(replicaRemove, async ({ id, keep }) => {
-    await (keep ? forgetReplica(paths, id) : removeReplica(services, id));
+    await (keep ? removeReplicaMetadata(paths, id) : removeReplica(services, id));
     return null;
   });
 }
@@ -107,7 +108,7 @@ export function replicationHandlers(table: HandlerTable, services: DaemonService
 function jobChangeHandlers(table: HandlerTable, services: DaemonServices): void {
   const { store } = services;
   table.on(replicationCreate, async ({ id, type = 'local', target, ...options }, call) => {
-    mayReplicate(call, id);
+    authorizeReplication(call, id);
     const owner = guestOwner(store, guestOf(id));
     if (!owner)
       throw new ParameterError({ id: msg('replication.noGuest')`Guest ${guestOf(id)} does not exist` });
@@ -116,10 +117,10 @@ function jobChangeHandlers(table: HandlerTable, services: DaemonServices): void 
     if (owner.node === target)
       throw new ParameterError({ target: msg('replication.sameNode')`The guest is on this node already` });
     await changeSections(store, replicationCfg, { author: call.user }, (sections) => {
-      if (sections.some((one) => one.id === id))
+      if (sections.some((section) => section.id === id))
         throw new RyokanError('exists', msg('replication.exists')`replication job '${id}' already exists`);
       const others = replicationJobs(store).filter(({ vmid }) => vmid === guestOf(id));
-      if (others.some((one) => one.target === target))
+      if (others.some((job) => job.target === target))
         throw new RyokanError(
           'exists',
           msg(
@@ -132,22 +133,24 @@ function jobChangeHandlers(table: HandlerTable, services: DaemonServices): void 
     return null;
   });
   table.on(replicationUpdate, async ({ id, delete: removed = '', digest, ...options }, call) => {
-    mayReplicate(call, id);
+    authorizeReplication(call, id);
     requireReplicationJob(store, id);
     const without = Object.fromEntries(splitList(removed).map((key) => [key, undefined]));
     await changeSections(store, replicationCfg, { author: call.user, digest }, (sections) =>
-      sections.map((one) => (one.id === id ? withOptions(withValues(one, without), options) : one)),
+      sections.map((section) =>
+        section.id === id ? withOptions(withValues(section, without), options) : section,
+      ),
     );
     return null;
   });
   table.on(replicationDelete, async ({ id, keep, force }, call) => {
-    mayReplicate(call, id);
+    authorizeReplication(call, id);
     requireReplicationJob(store, id);
-    if (force) await forgetReplicationJob(store, id, call.user);
+    if (force) await deleteReplicationJob(store, id, call.user);
     else
       await changeSections(store, replicationCfg, { author: call.user }, (sections) =>
-        sections.map((one) =>
-          one.id === id ? withOptions(one, { remove_job: keep ? 'local' : 'full' }) : one,
+        sections.map((section) =>
+          section.id === id ? withOptions(section, { remove_job: keep ? 'local' : 'full' }) : section,
         ),
       );
     return null;
@@ -185,7 +188,7 @@ function statusRow(
   const { lastSync, lastTry, duration, failures, error, texts } = state;
   const next = nextSync(job, state);
   const { rows } = tasks.list({ source: 'active', typefilter: 'replicate' });
-  const active = rows.find((one) => one.id === job.id);
+  const active = rows.find((row) => row.id === job.id);
   return {
     ...jobRow(job),
     vmtype: guestOwner(store, job.vmid)?.type ?? 'qemu',

@@ -5,16 +5,16 @@
  */
 
 import type { FirewallHost } from '../../../network/firewall/guard.ts';
-import { giveAnswer, trialFolder } from '../../../network/host/trial/state.ts';
+import { trialFolder, writeTrialDecision } from '../../../network/host/trial/state.ts';
 import { activeTrial } from '../../../network/host/trial/trial.ts';
 import { isNewConnection } from '../../../network/new-connection.ts';
 import type { Call } from '../../handler-table.ts';
 
 /** A second poll proves that the client received the response to the first. */
-const enough = 2;
+const requiredPolls = 2;
 
-export class TrialContact {
-  private questions = 0;
+export class ImplicitConfirmation {
+  private polls = 0;
   private deadline = 0;
 
   constructor(private readonly host: FirewallHost) {}
@@ -22,13 +22,13 @@ export class TrialContact {
   /**
    * Records a status poll for a network change. Resolves to true if the next poll must use a new connection.
    */
-  async noted({ user, remote, connectedAt }: Call): Promise<boolean> {
+  async recordPoll({ user, remote, connectedAt }: Call): Promise<boolean> {
     const trial = activeTrial(this.host);
     if (trial?.phase !== 'waiting' || trial.code !== undefined) return false;
     if (user !== trial.user || remote === 'local' || /^(127\.|::1$|::ffff:127\.)/.test(remote)) return false;
     if (!(await isNewConnection(this.host, connectedAt, trial.loadedAt))) return true;
-    if (trial.deadline !== this.deadline) [this.questions, this.deadline] = [0, trial.deadline];
-    if (++this.questions >= enough) giveAnswer(trialFolder(this.host), 'keep');
+    if (trial.deadline !== this.deadline) [this.polls, this.deadline] = [0, trial.deadline];
+    if (++this.polls >= requiredPolls) writeTrialDecision(trialFolder(this.host), 'keep');
     return false;
   }
 }

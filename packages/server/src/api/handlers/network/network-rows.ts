@@ -16,12 +16,12 @@ type Definition = InterfaceDefinition & { readonly file?: string };
  * Returns `bridge`, `bond`, `vlan` or `eth`. Returns undefined for interfaces that belong to guests, such as
  * taps and per-VLAN bridges.
  */
-function typeOf(one: NetworkInterface): string | undefined {
-  if (one.loopback || one.kind === 'tun') return undefined;
-  if (vlanBridgeOf(one.name) || vlanBridgeOf(one.master ?? '')) return undefined;
-  if (one.kind === 'bridge' || one.kind === 'bond' || one.kind === 'vlan') return one.kind;
-  if (one.kind === 'veth' && /^veth\d+i\d+$/.test(one.name)) return undefined;
-  return one.kind === undefined || one.kind === 'veth' ? 'eth' : undefined;
+function typeOf(link: NetworkInterface): string | undefined {
+  if (link.loopback || link.kind === 'tun') return undefined;
+  if (vlanBridgeOf(link.name) || vlanBridgeOf(link.master ?? '')) return undefined;
+  if (link.kind === 'bridge' || link.kind === 'bond' || link.kind === 'vlan') return link.kind;
+  if (link.kind === 'veth' && /^veth\d+i\d+$/.test(link.name)) return undefined;
+  return link.kind === undefined || link.kind === 'veth' ? 'eth' : undefined;
 }
 
 const isWanted = (row: NetworkRow, type: string | undefined): boolean => {
@@ -40,10 +40,13 @@ export function networkRows(
   const byName = new Map(links.map((link) => [link.name, link]));
   const defined = new Set(definitions.map(({ iface }) => iface));
   const rows = [
-    ...definitions.map((one) => ({ ...definedRow(one), ...linkFields(byName.get(one.iface)) })),
+    ...definitions.map((definition) => ({
+      ...definedRow(definition),
+      ...linkFields(byName.get(definition.iface)),
+    })),
     ...links.flatMap((link) => {
       const kind = defined.has(link.name) ? undefined : typeOf(link);
-      return kind === undefined ? [] : [{ ...undefinedRow(link, kind, links), ...linkFields(link) }];
+      return kind === undefined ? [] : [{ ...unconfiguredRow(link, kind, links), ...linkFields(link) }];
     }),
   ];
   return rows.filter((row) => isWanted(row, type)).map((row, at) => ({ ...row, priority: at + 1 }));
@@ -53,8 +56,8 @@ function definedRow(definition: Definition): NetworkRow {
   const { autostart, families, options, options6, bridge_vlan_aware: aware, ...fields } = definition;
   return {
     ...fields,
-    ...split(definition.cidr, ''),
-    ...split(definition.cidr6, '6'),
+    ...splitCidr(definition.cidr, ''),
+    ...splitCidr(definition.cidr6, '6'),
     ...(autostart ? { autostart: 1 as const } : {}),
     ...(aware ? { bridge_vlan_aware: 1 as const } : {}),
     families: [...families],
@@ -64,26 +67,30 @@ function definedRow(definition: Definition): NetworkRow {
 }
 
 /** Splits a CIDR into the separate address and netmask fields that clients expect. */
-function split(cidr: string | undefined, end: '' | '6'): object {
+function splitCidr(cidr: string | undefined, end: '' | '6'): object {
   const [address, prefix] = cidr?.split('/') ?? [];
   if (address === undefined || prefix === undefined) return {};
   return { [`address${end}`]: address, [`netmask${end}`]: end === '' ? prefix : Number(prefix) };
 }
 
 /** Builds a row from the kernel state for an interface that no config file defines. */
-function undefinedRow(link: NetworkInterface, type: string, links: readonly NetworkInterface[]): NetworkRow {
+function unconfiguredRow(
+  link: NetworkInterface,
+  type: string,
+  links: readonly NetworkInterface[],
+): NetworkRow {
   const global = link.addresses.filter((address) => address.scope === 'global');
   const v4 = global.find((address) => address.family === 'inet');
   const v6 = global.find((address) => address.family === 'inet6');
-  const [cidr, cidr6] = [v4, v6].map((one) => one && `${one.address}/${one.prefix}`);
+  const [cidr, cidr6] = [v4, v6].map((entry) => entry && `${entry.address}/${entry.prefix}`);
   const ports = links.filter((other) => other.master === link.name).map((other) => other.name);
   return {
     iface: link.name,
     type,
     method: v4 ? 'static' : 'manual',
     method6: v6 ? 'static' : 'manual',
-    ...(cidr === undefined ? {} : { cidr, ...split(cidr, '') }),
-    ...(cidr6 === undefined ? {} : { cidr6, ...split(cidr6, '6') }),
+    ...(cidr === undefined ? {} : { cidr, ...splitCidr(cidr, '') }),
+    ...(cidr6 === undefined ? {} : { cidr6, ...splitCidr(cidr6, '6') }),
     mtu: link.mtu,
     ...(type === 'bridge' ? { bridge_ports: ports.join(' ') } : {}),
   };
@@ -125,8 +132,8 @@ function bondState(name: string): string | undefined {
   if (!readLinkFile(name, 'bonding/mode').startsWith('802.3ad')) return undefined;
   const aggregator = readLinkFile(name, 'bonding/ad_aggregator');
   const ports = readdirSync(`/sys/class/net/${name}`)
-    .filter((one) => one.startsWith('lower_'))
-    .map((one) => one.slice('lower_'.length));
+    .filter((entry) => entry.startsWith('lower_'))
+    .map((entry) => entry.slice('lower_'.length));
   const joined = ports.filter((port) => readLinkFile(port, 'bonding_slave/ad_aggregator_id') === aggregator);
   return joined.join(' ');
 }

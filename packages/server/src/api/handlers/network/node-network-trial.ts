@@ -12,12 +12,21 @@ import {
   nodeNetworkRevert,
 } from '@ryokan/api/methods/network/node-network-trial.ts';
 import { msg, withTexts } from '@ryokan/api/text.ts';
-import { rehearsed } from '../../../config-store/dry-run.ts';
+import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import { otherManager, readOnlyReason } from '../../../network/host/manager.ts';
-import { draftMigration, draftReturn, readMigration } from '../../../network/host/migration/migration.ts';
+import {
+  draftMigration,
+  draftReverseMigration,
+  readMigration,
+} from '../../../network/host/migration/migration.ts';
 import { hostNetwork, problemsOf } from '../../../network/host/overview.ts';
-import { isCode, readTrial, remainingSeconds, trialFolder } from '../../../network/host/trial/state.ts';
-import { activeTrial, answerTrial, keepTrial } from '../../../network/host/trial/trial.ts';
+import {
+  matchesConfirmationCode,
+  readTrial,
+  remainingSeconds,
+  trialFolder,
+} from '../../../network/host/trial/state.ts';
+import { activeTrial, confirmNetworkTrial, decideNetworkTrial } from '../../../network/host/trial/trial.ts';
 import { isNewConnection } from '../../../network/new-connection.ts';
 import { changedLines } from '../../../util/line-diff.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
@@ -43,7 +52,7 @@ export function trialHandlers(table: HandlerTable, services: DaemonServices): vo
     // reachable.
     const close =
       trial?.phase === 'waiting' && !(await isNewConnection(services, connectedAt, trial.loadedAt));
-    const answer = {
+    const response = {
       ...(reason ? { reason: reason.toJSON() } : {}),
       ...migrationState(),
       diff: draft === undefined ? [] : changedLines(current, draft),
@@ -59,27 +68,27 @@ export function trialHandlers(table: HandlerTable, services: DaemonServices): vo
           }
         : {}),
     };
-    return close ? new Reply(answer, {}, { close }) : answer;
+    return close ? new Reply(response, {}, { close }) : response;
   });
   table.on(
     nodeNetworkKeep,
     async (_params, { connectedAt }) => {
-      await keepTrial(services, connectedAt);
+      await confirmNetworkTrial(services, connectedAt);
       return null;
     },
-    { plan: () => void rehearsed('keeps the network configuration that is on trial') },
+    { plan: () => void skipInDryRun('keeps the network configuration that is on trial') },
   );
   table.on(
     nodeNetworkRevert,
     async () => {
-      await answerTrial(services, 'revert');
+      await decideNetworkTrial(services, 'revert');
       return null;
     },
-    { plan: () => void rehearsed('reverts the network configuration that is on trial') },
+    { plan: () => void skipInDryRun('reverts the network configuration that is on trial') },
   );
-  for (const [method, draft, what] of [
+  for (const [method, draft, effect] of [
     [nodeNetworkMigrate, draftMigration, 'drafts a configuration of ifupdown2'],
-    [nodeNetworkReturn, draftReturn, 'drafts the return to the previous network manager'],
+    [nodeNetworkReturn, draftReverseMigration, 'drafts the return to the previous network manager'],
   ] as const)
     table.on(
       method,
@@ -87,11 +96,11 @@ export function trialHandlers(table: HandlerTable, services: DaemonServices): vo
         await draft();
         return null;
       },
-      { plan: () => void rehearsed(what) },
+      { plan: () => void skipInDryRun(effect) },
     );
-  const demandCode = (node: string, code: string) => {
+  const assertConfirmationCode = (node: string, code: string) => {
     const trial = activeTrial(services);
-    if (node !== settings.node || !trial || !isCode(trial, code))
+    if (node !== settings.node || !trial || !matchesConfirmationCode(trial, code))
       throw new RyokanError(
         'forbidden',
         msg('network.wrongCode')`This confirmation code is not valid on this node, or has expired.`,
@@ -100,14 +109,14 @@ export function trialHandlers(table: HandlerTable, services: DaemonServices): vo
   table.on(
     nodeNetworkConfirm,
     async ({ node, 'confirmation-code': code }, { connectedAt }) => {
-      demandCode(node, code);
-      await keepTrial(services, connectedAt);
+      assertConfirmationCode(node, code);
+      await confirmNetworkTrial(services, connectedAt);
       return null;
     },
     {
       plan({ node, 'confirmation-code': code }) {
-        demandCode(node, code);
-        rehearsed('keeps the network configuration that is on trial');
+        assertConfirmationCode(node, code);
+        skipInDryRun('keeps the network configuration that is on trial');
       },
     },
   );

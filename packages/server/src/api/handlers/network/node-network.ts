@@ -20,7 +20,7 @@ import {
 } from '@ryokan/api/methods/network/node-network.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { readUserConfig } from '../../../access/access-documents.ts';
-import { rehearsed } from '../../../config-store/dry-run.ts';
+import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import type { ConfigStore } from '../../../config-store/store.ts';
 import { readTextIfPresent } from '../../../host/files.ts';
 import { networkTraffic } from '../../../host/process/procfs.ts';
@@ -32,7 +32,7 @@ import {
   type InterfaceFields,
   removeInterface,
 } from '../../../network/host/edit.ts';
-import { demandChangeable } from '../../../network/host/manager.ts';
+import { assertNetworkEditable } from '../../../network/host/manager.ts';
 import { discardMigration } from '../../../network/host/migration/migration.ts';
 import { hostNetwork, isPhysical } from '../../../network/host/overview.ts';
 import type { InterfacesFile } from '../../../network/interfaces-file.ts';
@@ -57,7 +57,7 @@ function interfaceHandlers(table: HandlerTable, services: DaemonServices): void 
   });
   table.on(nodeNetworkGet, async ({ iface }) => {
     const { links, definitions } = await hostNetwork();
-    const row = networkRows(links, definitions, undefined).find((one) => one.iface === iface);
+    const row = networkRows(links, definitions, undefined).find((candidate) => candidate.iface === iface);
     if (!row) throw new ParameterError({ iface: msg('network.ifaceMissing')`interface does not exist` });
     const { iface: _name, ...fields } = row;
     return fields;
@@ -71,14 +71,14 @@ function interfaceHandlers(table: HandlerTable, services: DaemonServices): void 
     }),
   );
   const change = (edit: (file: InterfacesFile) => void) => async () => {
-    demandChangeable();
+    assertNetworkEditable();
     await changeDraft(edit);
     return null;
   };
-  const plan = (what: string) => ({
+  const plan = (verb: string) => ({
     plan: ({ iface }: { iface: string }) => {
-      demandChangeable();
-      rehearsed(`${what} ${iface} in the pending network configuration`);
+      assertNetworkEditable();
+      skipInDryRun(`${verb} ${iface} in the pending network configuration`);
     },
   });
   table.on(
@@ -105,7 +105,7 @@ function interfaceHandlers(table: HandlerTable, services: DaemonServices): void 
       await discardMigration();
       return null;
     },
-    { plan: () => void rehearsed('discards the pending network configuration') },
+    { plan: () => void skipInDryRun('discards the pending network configuration') },
   );
 }
 
@@ -121,9 +121,11 @@ const fieldsOf = ({
  */
 function seesBridge(store: ConfigStore, call: Call, bridge: string): boolean {
   const path = `/sdn/zones/localnetwork/${bridge}`;
-  const sees = (one: string) => call.can(one, ['SDN.Audit', 'SDN.Use'], true);
+  const sees = (aclPath: string) => call.can(aclPath, ['SDN.Audit', 'SDN.Use'], true);
   if (sees(path)) return true;
-  return [...readUserConfig(store).acl.keys()].some((one) => one.startsWith(`${path}/`) && sees(one));
+  return [...readUserConfig(store).acl.keys()].some(
+    (aclPath) => aclPath.startsWith(`${path}/`) && sees(aclPath),
+  );
 }
 
 const digestOf = (text: string): string => createHash('sha1').update(text).digest('hex');
@@ -146,7 +148,7 @@ function nameHandlers(table: HandlerTable): void {
       await writeSystemFile(path, resolvConf(readTextIfPresent(path) ?? '', search, servers));
       return null;
     },
-    { plan: () => void rehearsed('changes /etc/resolv.conf') },
+    { plan: () => void skipInDryRun('changes /etc/resolv.conf') },
   );
   table.on(nodeHosts, () => {
     const data = readTextIfPresent(systemFile('hosts')) ?? '';
@@ -161,7 +163,7 @@ function nameHandlers(table: HandlerTable): void {
       await writeSystemFile(path, data === '' || data.endsWith('\n') ? data : `${data}\n`);
       return null;
     },
-    { plan: () => void rehearsed('replaces /etc/hosts') },
+    { plan: () => void skipInDryRun('replaces /etc/hosts') },
   );
 }
 

@@ -23,19 +23,19 @@ import { trendOf } from '../../../metrics/trend.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { type HandlerTable, PictureReply } from '../../handler-table.ts';
 
-interface Question {
+interface MetricsQuery {
   readonly timeframe: Timeframe;
   readonly cf?: 'AVERAGE' | 'MAX';
 }
 
 /** Maximum number of data sources in one graph. More lines would be hard to tell apart. */
-const mostSources = 6;
+const maxSources = 6;
 
-export function measurementHandlers(table: HandlerTable, services: DaemonServices): void {
+export function metricsHandlers(table: HandlerTable, services: DaemonServices): void {
   const { guests, paths, sampler, settings, store } = services;
 
-  const nodePoints = ({ timeframe, cf }: Question) => sampler.nodeSeries.read(timeframe, cf === 'MAX');
-  const guestPoints = (kind: 'qemu' | 'lxc', vmid: number, { timeframe, cf }: Question) => {
+  const nodePoints = ({ timeframe, cf }: MetricsQuery) => sampler.nodeSeries.read(timeframe, cf === 'MAX');
+  const guestPoints = (kind: 'qemu' | 'lxc', vmid: number, { timeframe, cf }: MetricsQuery) => {
     readGuest(store, kind, settings.node, vmid);
     const { cpus = 1, maxmem = 0, maxdisk = 0 } = guests.get(vmid) ?? {};
     return sampler
@@ -45,7 +45,7 @@ export function measurementHandlers(table: HandlerTable, services: DaemonService
   };
   const draw = async (
     name: string,
-    { timeframe, ds }: Question & { readonly ds: string },
+    { timeframe, ds }: MetricsQuery & { readonly ds: string },
     points: readonly Readonly<Record<string, number>>[],
   ) => {
     const sources = [...new Set(splitList(ds))];
@@ -53,9 +53,9 @@ export function measurementHandlers(table: HandlerTable, services: DaemonService
       throw new ParameterError({
         ds: msg('metrics.noSource')`specify at least one data source, such as cpu`,
       });
-    if (sources.length > mostSources)
+    if (sources.length > maxSources)
       throw new ParameterError({
-        ds: msg('metrics.tooManySources')`a graph can show at most ${mostSources} data sources`,
+        ds: msg('metrics.tooManySources')`a graph can show at most ${maxSources} data sources`,
       });
     const folder = join(paths.run, 'graphs');
     mkdirSync(folder, { recursive: true, mode: 0o700 });
@@ -87,7 +87,7 @@ export function measurementHandlers(table: HandlerTable, services: DaemonService
     draw(`qemu-${params.vmid}`, params, guestPoints('qemu', params.vmid, params)),
   );
   table.on(lxcRrd, (params) => draw(`lxc-${params.vmid}`, params, guestPoints('lxc', params.vmid, params)));
-  const storagePoints = (name: string, { timeframe, cf }: Question) => {
+  const storagePoints = (name: string, { timeframe, cf }: MetricsQuery) => {
     services.storage.config(name);
     return sampler.storage(name).read(timeframe, cf === 'MAX');
   };

@@ -16,8 +16,8 @@ import type { ConfigStore } from '../../../config-store/store.ts';
 import { qemuCapabilities, vendorOf } from '../../../guests/qemu/capabilities.ts';
 import {
   type Accelerator,
-  guestCpuFlags,
   supportedCpuFlags,
+  vmCpuFlags,
 } from '../../../guests/qemu/command-line/cpu-flags.ts';
 import { cpuModelSections } from '../../../guests/qemu/command-line/cpu-models.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
@@ -43,12 +43,12 @@ export function capabilityHandlers(table: HandlerTable, services: DaemonServices
   );
   table.on(nodeCpuFlags, async ({ accel = 'kvm', arch }) => {
     if (arch === 'aarch64') return [];
-    const here = new Set(await cpuFlagsHere(services, accel));
+    const localFlags = new Set(await localCpuFlags(services, accel));
     // `nested-virt` is a vendor-neutral alias for `vmx` or `svm`.
-    if (here.has('vmx') || here.has('svm')) here.add('nested-virt');
-    return guestCpuFlags(accel).map((flag) => ({
+    if (localFlags.has('vmx') || localFlags.has('svm')) localFlags.add('nested-virt');
+    return vmCpuFlags(accel).map((flag) => ({
       ...flag,
-      'supported-on': here.has(flag.name) ? [settings.node] : [],
+      'supported-on': localFlags.has(flag.name) ? [settings.node] : [],
     }));
   });
   // When this is 1, clients offer to migrate the conntrack state.
@@ -59,7 +59,7 @@ export function capabilityHandlers(table: HandlerTable, services: DaemonServices
  * Returns the CPU flags available to guests on this node. Returns none for KVM if KVM is unavailable and so
  * cannot be queried.
  */
-export async function cpuFlagsHere(services: DaemonServices, accelerator: Accelerator): Promise<string[]> {
+export async function localCpuFlags(services: DaemonServices, accelerator: Accelerator): Promise<string[]> {
   if (accelerator === 'kvm' && services.accelerator().accelerator !== 'kvm') return [];
   return supportedCpuFlags(services.paths, accelerator);
 }

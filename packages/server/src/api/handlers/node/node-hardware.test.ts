@@ -72,7 +72,7 @@ beforeAll(async () => {
 });
 afterAll(() => rmSync(sys, { recursive: true, force: true }));
 
-async function ask<T>(id: string, params: Readonly<Record<string, unknown>> = {}): Promise<T> {
+async function callHandler<T>(id: string, params: Readonly<Record<string, unknown>> = {}): Promise<T> {
   const entry = table.get(id);
   if (entry?.kind !== 'call') throw new Error(`no handler for ${id}`);
   return (await entry.handle({ node: 'n1', ...params } as never, {} as Call)) as T;
@@ -80,7 +80,7 @@ async function ask<T>(id: string, params: Readonly<Record<string, unknown>> = {}
 
 describe('PCI devices', () => {
   it('lists devices with their IDs, IOMMU group and mdev support, excluding bridges', async () => {
-    const rows = await ask<Record<string, unknown>[]>('nodes.hardware.pci');
+    const rows = await callHandler<Record<string, unknown>[]>('nodes.hardware.pci');
     expect(rows.map(({ id }) => id)).toEqual(['0000:00:02.0', vgpu]);
     expect(rows[0]).toMatchObject({ class: '0x020000', vendor: '0x8086', device: '0x100e', iommugroup: -1 });
     expect(rows[0]).not.toHaveProperty('mdev');
@@ -88,28 +88,28 @@ describe('PCI devices', () => {
   });
 
   it('hides the classes in `pci-class-blacklist`', async () => {
-    const asked = (list: string) =>
-      ask<{ id: string }[]>('nodes.hardware.pci', { 'pci-class-blacklist': list, verbose: false });
-    expect(await asked('02;03')).toEqual([{ id: '0000:00:00.0' }]);
-    expect(await asked('')).toHaveLength(3);
+    const input = (list: string) =>
+      callHandler<{ id: string }[]>('nodes.hardware.pci', { 'pci-class-blacklist': list, verbose: false });
+    expect(await input('02;03')).toEqual([{ id: '0000:00:00.0' }]);
+    expect(await input('')).toHaveLength(3);
   });
 
   it('looks up mediated device types by full address, short address or mapping', async () => {
     const expected = [
       { type: 'nvidia-63', available: 8, name: 'GRID P4-1Q', description: 'num_heads=4, frl_config=60' },
     ];
-    for (const asked of [vgpu, '01:00.0', 'gpu']) {
-      expect(await ask('nodes.hardware.pci.mdev', { 'pci-id-or-mapping': asked })).toEqual(expected);
+    for (const input of [vgpu, '01:00.0', 'gpu']) {
+      expect(await callHandler('nodes.hardware.pci.mdev', { 'pci-id-or-mapping': input })).toEqual(expected);
     }
-    expect(await ask('nodes.hardware.pci.mdev', { 'pci-id-or-mapping': '00:02.0' })).toEqual([]);
-    const wrong = (asked: string) => ask('nodes.hardware.pci.mdev', { 'pci-id-or-mapping': asked });
+    expect(await callHandler('nodes.hardware.pci.mdev', { 'pci-id-or-mapping': '00:02.0' })).toEqual([]);
+    const wrong = (input: string) => callHandler('nodes.hardware.pci.mdev', { 'pci-id-or-mapping': input });
     await expect(wrong('0000:05:00.0')).rejects.toThrow(/no PCI device at 0000:05:00.0/);
     await expect(wrong('other')).rejects.toThrow(/mapping 'other' not found/);
   });
 });
 
 it('lists USB devices with their port path and omits interfaces', async () => {
-  expect(await ask('nodes.hardware.usb')).toEqual([
+  expect(await callHandler('nodes.hardware.usb')).toEqual([
     {
       busnum: 1,
       devnum: 7,

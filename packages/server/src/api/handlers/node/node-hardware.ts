@@ -42,13 +42,15 @@ export function hardwareHandlers(
   });
   table.on(hardwarePciIndex, () => childrenOf(hardwarePciIndex, 'method'));
   table.on(hardwareMdev, (params) => {
-    const asked = params['pci-id-or-mapping'];
-    const addresses = /[:.]/.test(asked)
-      ? [fullAddress(asked)]
-      : pciEntries(requireMapping(store, 'pci', asked), settings.node).flatMap(({ path }) => path.split(';'));
+    const idOrMapping = params['pci-id-or-mapping'];
+    const addresses = /[:.]/.test(idOrMapping)
+      ? [fullAddress(idOrMapping)]
+      : pciEntries(requireMapping(store, 'pci', idOrMapping), settings.node).flatMap(({ path }) =>
+          path.split(';'),
+        );
     const present = addresses.find((address) => pciDevice(address, sys));
     if (present === undefined)
-      throw new RyokanError('not-found', msg('pci.missing')`this node has no PCI device at ${asked}`);
+      throw new RyokanError('not-found', msg('pci.missing')`this node has no PCI device at ${idOrMapping}`);
     return mediatedTypes(present, sys);
   });
   table.on(hardwareUsb, () => usbDevices(sys).map(usbRow));

@@ -6,17 +6,17 @@ import { nodeLeaveHa, nodePower, nodeTestWatchdog } from '@ryokan/api/methods/no
 import { msg } from '@ryokan/api/text.ts';
 import { runningVmids } from '../../../guests/running.ts';
 import { testWatchdog } from '../../../ha/runtime/watchdog-test.ts';
-import { demandWatchdog } from '../../../host/hardware/watchdog.ts';
+import { requireWatchdog } from '../../../host/hardware/watchdog.ts';
 import { ownsMachine } from '../../../host/node-settings.ts';
 import { run } from '../../../host/process/exec.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import type { HandlerTable } from '../../handler-table.ts';
 
 /** Maximum time in ms that a request waits for the node to leave HA. */
-const patience = 10_000;
+const haLeaveTimeoutMs = 10_000;
 
 export function powerHandlers(table: HandlerTable, { ha, paths, settings }: DaemonServices): void {
-  const demandMachine = () => {
+  const assertOwnsMachine = () => {
     if (ownsMachine(paths)) return;
     throw new RyokanError(
       'unsupported',
@@ -25,8 +25,8 @@ export function powerHandlers(table: HandlerTable, { ha, paths, settings }: Daem
       )`Node '${settings.node}' shares its machine with others (its data is not in the usual folder), so it cannot restart it`,
     );
   };
-  const demandPower = () => {
-    demandMachine();
+  const assertPowerControlAvailable = () => {
+    assertOwnsMachine();
     if (!existsSync('/run/systemd/system'))
       throw new RyokanError(
         'unsupported',
@@ -34,18 +34,18 @@ export function powerHandlers(table: HandlerTable, { ha, paths, settings }: Daem
       );
   };
   const power = async ({ command }: ParamsOf<typeof nodePower>) => {
-    demandPower();
+    assertPowerControlAvailable();
     await run('systemctl', ['--no-block', command === 'reboot' ? 'reboot' : 'poweroff']);
     return null;
   };
-  table.on(nodePower, power, { plan: demandPower });
+  table.on(nodePower, power, { plan: assertPowerControlAvailable });
   table.on(nodeLeaveHa, async ({ ending }) => {
-    const isDone = await ha.leave(ending === 'none' ? undefined : ending, patience);
+    const isDone = await ha.leave(ending === 'none' ? undefined : ending, haLeaveTimeoutMs);
     const done: 0 | 1 = isDone ? 1 : 0;
     return { done };
   });
-  const demandIdleMachine = () => {
-    demandMachine();
+  const assertMachineIdle = () => {
+    assertOwnsMachine();
     const running = runningVmids(paths);
     if (running.length > 0)
       throw new RyokanError(
@@ -56,10 +56,10 @@ export function powerHandlers(table: HandlerTable, { ha, paths, settings }: Daem
       );
   };
   const resetByWatchdog = async () => {
-    demandIdleMachine();
-    await testWatchdog(paths, await demandWatchdog(settings.watchdog));
+    assertMachineIdle();
+    await testWatchdog(paths, await requireWatchdog(settings.watchdog));
     return null;
   };
   // A dry run does not select a watchdog, because doing so may load a kernel module.
-  table.on(nodeTestWatchdog, resetByWatchdog, { plan: demandIdleMachine });
+  table.on(nodeTestWatchdog, resetByWatchdog, { plan: assertMachineIdle });
 }

@@ -11,22 +11,22 @@ import {
 } from '@ryokan/api/methods/node/nodes.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { type AnyText, msg, Text } from '@ryokan/api/text.ts';
-import { rehearsed } from '../../../config-store/dry-run.ts';
+import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import type { Services } from '../../../guests/core/services.ts';
 import { startInOrder, stopInOrder } from '../../../guests/startup-order.ts';
-import { demandRecoverable, recoverGuests } from '../../../ha/manual-recovery.ts';
+import { assertRecoverable, recoverGuests } from '../../../ha/manual-recovery.ts';
 import { armHa, disarmHa } from '../../../ha/pause.ts';
 import { applyFirewall } from '../../../network/firewall/guard.ts';
 import { hostNetwork, problemsOf } from '../../../network/host/overview.ts';
 import { pinNames } from '../../../network/host/pinned-names.ts';
 import { isError } from '../../../network/host/problems.ts';
 import { trialSeconds } from '../../../network/host/trial/state.ts';
-import { demandApplicable, followTrial, startTrial } from '../../../network/host/trial/trial.ts';
+import { assertDraftApplicable, followTrial, startTrial } from '../../../network/host/trial/trial.ts';
 import {
   createNatBridge,
-  demandNatBridge,
-  demandPossibleNatBridge,
   removeNatBridge,
+  requireNatBridge,
+  validateNatBridgeRequest,
 } from '../../../network/nat-bridge.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 
@@ -34,19 +34,19 @@ const vmids = (text: string | undefined): Set<number> | undefined =>
   text === undefined ? undefined : new Set(splitList(text).map(Number));
 
 /** Requires VM.PowerMgmt on each listed guest, or on `/` if no guests are listed. */
-function demandPower(call: Call, only: Set<number> | undefined): void {
-  if (!only) return call.demand('/', ['VM.PowerMgmt']);
-  for (const vmid of only) call.demand(`/vms/${vmid}`, ['VM.PowerMgmt']);
+function authorizePowerControl(call: Call, only: Set<number> | undefined): void {
+  if (!only) return call.authorize('/', ['VM.PowerMgmt']);
+  for (const vmid of only) call.authorize(`/vms/${vmid}`, ['VM.PowerMgmt']);
 }
 
 export function nodeTaskHandlers(table: HandlerTable, services: Services): void {
   table.onTask(nodeStartall, {
-    check: (params, call) => demandPower(call, vmids(params.vms)),
+    check: (params, call) => authorizePowerControl(call, vmids(params.vms)),
     run: (params, task) =>
       startInOrder(services, { only: vmids(params.vms), force: params.force === true }, task),
   });
   table.onTask(nodeStopall, {
-    check: (params, call) => demandPower(call, vmids(params.vms)),
+    check: (params, call) => authorizePowerControl(call, vmids(params.vms)),
     run: (params, task) => {
       const { timeout = 180, 'force-stop': forceStop = true } = params;
       return stopInOrder(services, { only: vmids(params.vms), timeout, forceStop }, task);
@@ -60,7 +60,7 @@ export function nodeTaskHandlers(table: HandlerTable, services: Services): void 
             'cluster.recoverUnconfirmed',
           )`Make sure that node '${source}' is powered off, then confirm it with this option`,
         });
-      await demandRecoverable(services, { source, only: vmids(vms) });
+      await assertRecoverable(services, { source, only: vmids(vms) });
     },
     async run({ source, vms, start }, task) {
       const only = new Set(await recoverGuests(services, { source, only: vmids(vms) }, task.user, task));
@@ -70,7 +70,7 @@ export function nodeTaskHandlers(table: HandlerTable, services: Services): void 
   table.onTask(nodeNetworkApply, {
     async check({ node }) {
       const network = await hostNetwork();
-      demandApplicable(services);
+      assertDraftApplicable(services);
       const members = services.membership.members;
       const problems = await problemsOf(network, members?.nodes[node]?.address);
       const errors = problems.filter(isError);
@@ -82,7 +82,7 @@ export function nodeTaskHandlers(table: HandlerTable, services: Services): void 
           )`The pending network configuration has errors: ${errors.map(({ text }) => text.text).join(' ')}`,
         );
     },
-    plan: () => void rehearsed('loads the pending network configuration on trial'),
+    plan: () => void skipInDryRun('loads the pending network configuration on trial'),
     async run({ node, 'confirmation-code': code, 'revert-after': seconds = trialSeconds }, task) {
       const nodes = Object.entries(services.membership.members?.nodes ?? {});
       const members = nodes
@@ -110,7 +110,7 @@ export function nodeTaskHandlers(table: HandlerTable, services: Services): void 
     },
   });
   table.onTask(nodeNetworkPin, {
-    plan: () => void rehearsed('ties the names of the network interfaces to their MAC addresses'),
+    plan: () => void skipInDryRun('ties the names of the network interfaces to their MAC addresses'),
     async run(_params, task) {
       const names = await pinNames();
       task.log(
@@ -124,7 +124,7 @@ export function nodeTaskHandlers(table: HandlerTable, services: Services): void 
     plan({ iface: name = 'vmbr0', cidr }) {
       const request = { name, ...(cidr === undefined ? {} : { cidr }) };
       const text = `creates the bridge ${name} with DHCP and NAT`;
-      if (!demandPossibleNatBridge(services, request)) rehearsed(text);
+      if (!validateNatBridgeRequest(services, request)) skipInDryRun(text);
     },
     async run({ iface = 'vmbr0', cidr }, task) {
       const request = { name: iface, ...(cidr === undefined ? {} : { cidr }) };
@@ -134,8 +134,9 @@ export function nodeTaskHandlers(table: HandlerTable, services: Services): void 
   });
   table.onTask(nodeNatBridgeRemove, {
     plan({ iface }) {
-      const bridge = demandNatBridge(services, iface);
-      if (bridge) rehearsed(`removes the bridge ${bridge.name}; guests on it lose their network connection`);
+      const bridge = requireNatBridge(services, iface);
+      if (bridge)
+        skipInDryRun(`removes the bridge ${bridge.name}; guests on it lose their network connection`);
     },
     run: ({ iface }, task) => removeNatBridge(services, iface, task),
   });

@@ -15,7 +15,7 @@ import {
 } from '@ryokan/api/methods/node/nodes.ts';
 import { withTexts } from '@ryokan/api/text.ts';
 import { hasInitialPassword } from '../../../access/auth/initial-password.ts';
-import { rehearsed } from '../../../config-store/dry-run.ts';
+import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import { usesToReview } from '../../../guests/legacy-approvals.ts';
 import { qemuVersion } from '../../../guests/qemu/qemu-facts.ts';
 import { readTextIfPresent } from '../../../host/files.ts';
@@ -64,7 +64,7 @@ function stateHandlers(table: HandlerTable, services: DaemonServices): void {
       wait: sample.wait,
       idle: 0,
       uptime: Math.floor(uptime()),
-      loadavg: loadAverage().map((one) => one.toFixed(2)),
+      loadavg: loadAverage().map((load) => load.toFixed(2)),
       memory: {
         total: memory.total,
         used: memory.total - memory.available,
@@ -97,7 +97,9 @@ function stateHandlers(table: HandlerTable, services: DaemonServices): void {
       const result = await services.setAccelerator(accelerator);
       return { ...result, reason: String(result.reason) };
     },
-    { plan: ({ accelerator }) => void rehearsed(`runs guests with '${accelerator}' from their next start`) },
+    {
+      plan: ({ accelerator }) => void skipInDryRun(`runs guests with '${accelerator}' from their next start`),
+    },
   );
   table.on(nodeTime, () => {
     const time = Math.floor(Date.now() / 1000);
@@ -110,7 +112,7 @@ function stateHandlers(table: HandlerTable, services: DaemonServices): void {
     ...(await nodeWarningsOf(services)),
   ]);
   table.on(nodeReviews, async () =>
-    (await usesToReview(services)).map((one) => ({ ...one, paths: [...one.paths] })),
+    (await usesToReview(services)).map((review) => ({ ...review, paths: [...review.paths] })),
   );
 }
 

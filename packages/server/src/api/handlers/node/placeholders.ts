@@ -11,7 +11,7 @@ import {
 import type { DaemonServices } from '../../daemon-services.ts';
 import type { HandlerTable } from '../../handler-table.ts';
 
-export function unusedFeatureHandlers(table: HandlerTable, { certificate }: DaemonServices): void {
+export function placeholderHandlers(table: HandlerTable, { certificate }: DaemonServices): void {
   for (const list of emptyClusterLists) table.on(list, () => []);
   table.on(nodeSubscription, () => ({
     status: 'notfound',

@@ -11,11 +11,11 @@ import { childrenOf } from '../../directory.ts';
 import { TextReply } from '../../dispatcher.ts';
 import { type Call, type HandlerTable, Reply } from '../../handler-table.ts';
 import { maySeeTask, mayStopTask, taskRow, visibleTasks } from '../../policy/task-access.ts';
-import { TrialContact } from '../network/implicit-confirm.ts';
+import { ImplicitConfirmation } from '../network/implicit-confirm.ts';
 
 export function taskHandlers(table: HandlerTable, services: DaemonServices): void {
   const { tasks, settings } = services;
-  const contact = new TrialContact(services);
+  const contact = new ImplicitConfirmation(services);
   const find = (upid: string, call: Call): TaskRow => {
     const row = tasks.get(upid);
     if (!row) throw new ParameterError({ upid: msg('task.unknown')`no such task` });
@@ -45,7 +45,7 @@ export function taskHandlers(table: HandlerTable, services: DaemonServices): voi
   table.on(taskStatus, async ({ upid }, call) => {
     const { endtime, status, ...row } = taskRow(find(upid, call));
     if (endtime !== undefined) return { ...row, status: 'stopped' as const, exitstatus: status };
-    const close = row.type === nodeNetworkApply.task?.type && (await contact.noted(call));
+    const close = row.type === nodeNetworkApply.task?.type && (await contact.recordPoll(call));
     return new Reply({ ...row, status: 'running' }, {}, close ? { close } : undefined);
   });
   table.on(taskLog, async ({ upid, start = 0, limit = 50, download, texts }, call) => {
@@ -66,7 +66,7 @@ export function taskHandlers(table: HandlerTable, services: DaemonServices): voi
   });
   table.on(taskStop, async ({ upid }, call) => {
     const row = find(upid, call);
-    if (!mayStopTask(call, row)) call.demand(`/nodes/${row.node}`, ['Sys.Modify']);
+    if (!mayStopTask(call, row)) call.authorize(`/nodes/${row.node}`, ['Sys.Modify']);
     await tasks.stop(upid);
     return null;
   });

@@ -9,14 +9,14 @@ import {
   agentFileRead,
   agentFileWrite,
   agentIndex,
-  agentQuestions,
+  agentQueries,
   agentRun,
   agentSetUserPassword,
-  longestFileRead,
+  maxAgentFileReadBytes,
 } from '@ryokan/api/methods/qemu/qemu-agent.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { rehearsed } from '../../../config-store/dry-run.ts';
-import { demandAgent, demandWakeable, withGuestAgent } from '../../../guests/qemu/agent/agent.ts';
+import { skipInDryRun } from '../../../config-store/dry-run.ts';
+import { assertAgentConfigured, assertVmWakeable, withGuestAgent } from '../../../guests/qemu/agent/agent.ts';
 import type { AgentSession } from '../../../guests/qemu/agent/agent-client.ts';
 import {
   execInGuest,
@@ -36,10 +36,10 @@ import type { HandlerTable } from '../../handler-table.ts';
  * Timeouts in ms for slow commands. All other commands get 10 s, which leaves enough time for the agent of a
  * busy guest.
  */
-const timeouts: Partial<Record<AgentCommand, number>> = { 'guest-fstrim': 10 * 60_000 };
+const commandTimeoutsMs: Partial<Record<AgentCommand, number>> = { 'guest-fstrim': 10 * 60_000 };
 
 /** Commands that suspend the guest until it is woken up. */
-const sleeping: ReadonlySet<AgentCommand> = new Set(['guest-suspend-ram', 'guest-suspend-hybrid']);
+const suspendCommands: ReadonlySet<AgentCommand> = new Set(['guest-suspend-ram', 'guest-suspend-hybrid']);
 
 export function agentHandlers(table: HandlerTable, services: DaemonServices): void {
   const withAgent = <T>(vmid: number, work: (agent: AgentSession) => Promise<T>, signal?: AbortSignal) =>
@@ -48,32 +48,32 @@ export function agentHandlers(table: HandlerTable, services: DaemonServices): vo
       ...(signal ? { signal } : {}),
     });
   /** A dry run does not contact the agent, which can be slow and serves only one caller at a time. */
-  const trial: Trial = {
+  const dryRunOptions: DryRunOptions = {
     plan({ vmid }) {
-      demandAgent(services, vmid);
-      rehearsed(`asks the agent in VM ${vmid}`);
+      assertAgentConfigured(services, vmid);
+      skipInDryRun(`asks the agent in VM ${vmid}`);
     },
   };
   table.on(agentIndex, () => childrenOf(agentIndex, 'name'));
-  for (const [command, method] of entries(agentQuestions)) {
+  for (const [command, method] of entries(agentQueries)) {
     table.on(
       method,
       ({ vmid }, call) =>
         withAgent(vmid, async (agent) => ({ result: await runCommand(agent, command) }), call.signal),
-      trial,
+      dryRunOptions,
     );
   }
   // No abort signal is passed, so that an action runs to completion even if the caller disconnects.
   const act = (vmid: number, command: AgentCommand) => {
-    if (sleeping.has(command)) demandWakeable(services, vmid);
+    if (suspendCommands.has(command)) assertVmWakeable(services, vmid);
     return withAgent(vmid, async (agent) => ({ result: await runCommand(agent, command) }));
   };
   for (const [command, method] of entries(agentActions)) {
-    table.on(method, ({ vmid }) => act(vmid, command), trial);
+    table.on(method, ({ vmid }) => act(vmid, command), dryRunOptions);
   }
-  table.on(agentRun, ({ vmid, command }) => act(vmid, `guest-${command}` as AgentCommand), trial);
-  programHandlers(table, withAgent, trial);
-  fileHandlers(table, withAgent, trial);
+  table.on(agentRun, ({ vmid, command }) => act(vmid, `guest-${command}` as AgentCommand), dryRunOptions);
+  programHandlers(table, withAgent, dryRunOptions);
+  fileHandlers(table, withAgent, dryRunOptions);
 }
 
 type WithAgent = <T>(
@@ -82,11 +82,11 @@ type WithAgent = <T>(
   signal?: AbortSignal,
 ) => Promise<T>;
 
-interface Trial {
+interface DryRunOptions {
   readonly plan: (params: { readonly vmid: number }) => void;
 }
 
-function programHandlers(table: HandlerTable, withAgent: WithAgent, trial: Trial): void {
+function programHandlers(table: HandlerTable, withAgent: WithAgent, dryRunOptions: DryRunOptions): void {
   table.on(
     agentExec,
     async ({ vmid, command, 'input-data': input }) => {
@@ -94,7 +94,7 @@ function programHandlers(table: HandlerTable, withAgent: WithAgent, trial: Trial
         throw new ParameterError({ command: msg('guest.noCommand')`specify the program to run` });
       return { pid: await withAgent(vmid, (agent) => execInGuest(agent, command, input)) };
     },
-    trial,
+    dryRunOptions,
   );
   table.on(agentExecStatus, ({ vmid, pid }) => withAgent(vmid, (agent) => execStatus(agent, pid)));
   table.on(
@@ -103,14 +103,14 @@ function programHandlers(table: HandlerTable, withAgent: WithAgent, trial: Trial
       withAgent(vmid, async (agent) => ({
         result: await setGuestPassword(agent, { username, password, crypted }),
       })),
-    trial,
+    dryRunOptions,
   );
 }
 
-function fileHandlers(table: HandlerTable, withAgent: WithAgent, trial: Trial): void {
+function fileHandlers(table: HandlerTable, withAgent: WithAgent, dryRunOptions: DryRunOptions): void {
   table.on(
     agentFileRead,
-    async ({ vmid, file, offset = 0, count = longestFileRead, decode = true }, call) => {
+    async ({ vmid, file, offset = 0, count = maxAgentFileReadBytes, decode = true }, call) => {
       const range = { path: file, offset, count };
       const { content, truncated } = await withAgent(
         vmid,
@@ -131,14 +131,14 @@ function fileHandlers(table: HandlerTable, withAgent: WithAgent, trial: Trial): 
       await withAgent(vmid, (agent) => writeGuestFile(agent, file, data));
       return null;
     },
-    trial,
+    dryRunOptions,
   );
 }
 
 function runCommand(agent: AgentSession, command: AgentCommand): Promise<unknown> {
   if (command === 'guest-fsfreeze-freeze') return freezeFileSystems(agent);
   if (command === 'guest-fsfreeze-thaw') return thawFileSystems(agent);
-  const timeout = timeouts[command];
+  const timeout = commandTimeoutsMs[command];
   return agent.call(command, {}, timeout === undefined ? {} : { timeout });
 }
 

@@ -31,7 +31,7 @@ import {
 import type { DaemonServices } from '../../daemon-services.ts';
 import { childrenOf } from '../../directory.ts';
 import type { HandlerTable } from '../../handler-table.ts';
-import { cpuFlagsHere, visibleModels } from '../node/node-capabilities.ts';
+import { localCpuFlags, visibleModels } from '../node/node-capabilities.ts';
 
 export function clusterQemuHandlers(table: HandlerTable, services: DaemonServices): void {
   table.on(clusterQemuIndex, () => childrenOf(clusterQemuIndex, 'name'));
@@ -42,7 +42,7 @@ export function clusterQemuHandlers(table: HandlerTable, services: DaemonService
 function flagHandlers(table: HandlerTable, services: DaemonServices): void {
   table.on(clusterCpuFlags, async ({ accel = 'kvm', arch }) => {
     if (arch === 'aarch64') return [];
-    return (await cpuFlagsHere(services, accel)).map((name) => {
+    return (await localCpuFlags(services, accel)).map((name) => {
       const description = flagDescription(name);
       return {
         name,
@@ -76,7 +76,7 @@ function modelHandlers(table: HandlerTable, { store }: DaemonServices): void {
   table.on(cpuModelsCreate, async ({ cputype, ...options }, call) => {
     const id = bareModelName(cputype);
     await changeSections(store, cpuModelsPath, { author: call.user }, (sections) => {
-      if (sections.some((one) => one.id === id))
+      if (sections.some((section) => section.id === id))
         throw new RyokanError('exists', msg('qemu.cpuModelExists')`custom CPU model '${id}' already exists`);
       return [...sections, withValues({ type: cpuModelType, id, lines: [] }, lines(options))];
     });
@@ -90,14 +90,16 @@ function modelHandlers(table: HandlerTable, { store }: DaemonServices): void {
     const gone = Object.fromEntries(keys.map((key) => [key, undefined]));
     await changeSections(store, cpuModelsPath, { author: call.user, digest }, (sections) => {
       const { id } = requireCpuModel(store, cputype);
-      return sections.map((one) => (one.id === id ? withValues(one, { ...lines(options), ...gone }) : one));
+      return sections.map((section) =>
+        section.id === id ? withValues(section, { ...lines(options), ...gone }) : section,
+      );
     });
     return null;
   });
   table.on(cpuModelsDelete, async ({ cputype }, call) => {
     await changeSections(store, cpuModelsPath, { author: call.user }, (sections) => {
       const { id } = requireCpuModel(store, cputype);
-      return sections.filter((one) => one.id !== id);
+      return sections.filter((section) => section.id !== id);
     });
     return null;
   });

@@ -8,17 +8,17 @@ import {
   snippetWrite,
 } from '@ryokan/api/methods/qemu/qemu-cloudinit.ts';
 import { formatVolumeId } from '@ryokan/api/schema/volume-id.ts';
-import { rehearsed } from '../../../config-store/dry-run.ts';
-import { demandUnlocked, readGuest } from '../../../guests/core/guest-store.ts';
+import { skipInDryRun } from '../../../config-store/dry-run.ts';
+import { assertGuestUnlocked, readGuest } from '../../../guests/core/guest-store.ts';
 import { cloudInitRows } from '../../../guests/qemu/cloud-init/changes.ts';
-import { dumpForGuest } from '../../../guests/qemu/cloud-init/refresh.ts';
+import { dumpVmCloudInit } from '../../../guests/qemu/cloud-init/refresh.ts';
 import { regenerateCloudInit } from '../../../guests/qemu/cloud-init/regenerate.ts';
 import { guestAccount } from '../../../guests/qemu/guest-account.ts';
 import { readSnippet, writeSnippet } from '../../../storage/snippet.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 import { withUndo } from '../../inline-change.ts';
-import { demandSnippetChange } from '../../policy/snippet-access.ts';
+import { authorizeSnippetChange } from '../../policy/snippet-access.ts';
 
 export function cloudInitHandlers(table: HandlerTable, services: DaemonServices): void {
   const { store, settings, locks } = services;
@@ -31,7 +31,7 @@ export function cloudInitHandlers(table: HandlerTable, services: DaemonServices)
     async ({ vmid }, call) => {
       read(vmid);
       await locks.with(`qemu-${vmid}`, async () => {
-        demandUnlocked(read(vmid).file.properties);
+        assertGuestUnlocked(read(vmid).file.properties);
         await withUndo(services, call, (context) =>
           regenerateCloudInit(services, vmid, guestAccount(), context),
         );
@@ -40,20 +40,20 @@ export function cloudInitHandlers(table: HandlerTable, services: DaemonServices)
     },
     {
       plan({ vmid }) {
-        demandUnlocked(read(vmid).file.properties);
-        rehearsed(`regenerates the cloud-init drive of VM ${vmid}`);
+        assertGuestUnlocked(read(vmid).file.properties);
+        skipInDryRun(`regenerates the cloud-init drive of VM ${vmid}`);
       },
     },
   );
 
   table.on(cloudInitDump, ({ vmid, type }, call) =>
-    dumpForGuest(services, vmid, type, call.can(`/vms/${vmid}`, ['VM.Config.Cloudinit'])),
+    dumpVmCloudInit(services, vmid, type, call.can(`/vms/${vmid}`, ['VM.Config.Cloudinit'])),
   );
 
   table.on(snippetRead, ({ storage, name }) => readSnippet(services.storage, storage, name));
 
   const write = async ({ storage, name, content, digest }: ParamsOf<typeof snippetWrite>, call: Call) => {
-    await demandSnippetChange(services, call, formatVolumeId(storage, `snippets/${name}`));
+    await authorizeSnippetChange(services, call, formatVolumeId(storage, `snippets/${name}`));
     return locks.with(`snippet-${storage}-${name}`, () =>
       writeSnippet(services.storage, { storage, name, content, digest, spool: services.paths.spool }),
     );

@@ -18,10 +18,10 @@ import { msg } from '@ryokan/api/text.ts';
 import { addToPool } from '../../../access/pools.ts';
 import { type ClonePlan, isLinkable } from '../../../guests/core/copy/clone.ts';
 import { reassignDisk } from '../../../guests/core/copy/reassign.ts';
-import { demandTemplatable, makeTemplate } from '../../../guests/core/copy/template.ts';
+import { makeTemplate, planTemplateConversion } from '../../../guests/core/copy/template.ts';
 import { readGuest } from '../../../guests/core/guest-store.ts';
 import type { Services } from '../../../guests/core/services.ts';
-import { cloneGuest, planVmClone } from '../../../guests/qemu/copy/clone.ts';
+import { cloneVm, planVmClone } from '../../../guests/qemu/copy/clone.ts';
 import { disksOf } from '../../../guests/qemu/copy/guest-disks.ts';
 import { moveDisk, planMove } from '../../../guests/qemu/copy/move-disk.ts';
 import { vmReassign } from '../../../guests/qemu/copy/reassign.ts';
@@ -30,21 +30,27 @@ import { qemuVersion } from '../../../guests/qemu/qemu-facts.ts';
 import { canSnapshot } from '../../../guests/qemu/snapshot/disks.ts';
 import { rescanDisks } from '../../../guests/rescan.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
-import { demandDevices } from '../../policy/qemu-permissions.ts';
-import { checkClone, checkMove, limitOf, moveWish, storagesOf } from '../guests/guest-copy.ts';
+import { authorizeVmDevices } from '../../policy/qemu-permissions.ts';
+import {
+  bandwidthLimitFor,
+  checkClone,
+  checkMove,
+  parseDiskMoveRequest,
+  storagesOf,
+} from '../guests/guest-copy.ts';
 
 export function qemuCopyHandlers(table: HandlerTable, services: Services): void {
   cloneHandler(table, services);
   moveHandler(table, services);
   table.onTask(qemuTemplate, {
     async check({ vmid, disk }) {
-      await demandTemplatable(services, qemuKind, vmid, disk);
+      await planTemplateConversion(services, qemuKind, vmid, disk);
     },
     run: ({ vmid, disk }, task) => makeTemplate(services, qemuKind, vmid, disk, task.user, task),
   });
   table.onTask(qemuRescan, {
     check({ vmid }, call) {
-      call.demand(vmid === undefined ? '/vms' : `/vms/${vmid}`, ['VM.Config.Disk']);
+      call.authorize(vmid === undefined ? '/vms' : `/vms/${vmid}`, ['VM.Config.Disk']);
       if (vmid !== undefined) readGuest(services.store, 'qemu', services.settings.node, vmid);
     },
     run: (params, task) => {
@@ -64,12 +70,12 @@ function cloneHandler(table: HandlerTable, services: Services): void {
   table.onTask(qemuClone, {
     check: (params, call) =>
       checkClone(services, 'qemu', params, call, async () =>
-        demandCloneRights(call, await planVmClone(services, params)),
+        authorizeClone(call, await planVmClone(services, params)),
       ),
     async run(params, task) {
       const version = await qemuVersion(join(paths.run, 'qemu-version'));
-      const limitFor = limitOf(services, task.user, 'clone', params.bwlimit);
-      await cloneGuest(services, params, { qemuVersion: version, limitFor }, task);
+      const limitFor = bandwidthLimitFor(services, task.user, 'clone', params.bwlimit);
+      await cloneVm(services, params, { qemuVersion: version, limitFor }, task);
       task.keep();
       if (params.pool !== undefined) await addToPool(services.store, params.pool, params.newid, task.user);
     },
@@ -81,24 +87,29 @@ function cloneHandler(table: HandlerTable, services: Services): void {
  * bridges and mapped devices. ISO images and snippets need no check, because a user who may clone a VM may
  * see its contents.
  */
-function demandCloneRights(call: Call, plan: ClonePlan): void {
+function authorizeClone(call: Call, plan: ClonePlan): void {
   const storages = new Set(storagesOf(plan));
   const { vmstatestorage } = plan.properties;
   if (vmstatestorage !== undefined) storages.add(vmstatestorage);
-  for (const storage of storages) call.demand(`/storage/${storage}`, ['Datastore.AllocateSpace']);
-  demandDevices(call, plan.properties);
+  for (const storage of storages) call.authorize(`/storage/${storage}`, ['Datastore.AllocateSpace']);
+  authorizeVmDevices(call, plan.properties);
 }
 
 function moveHandler(table: HandlerTable, services: Services): void {
-  const wishOf = (params: ParamsOf<typeof qemuMoveDisk>) =>
-    moveWish({ ...params, targetDisk: params['target-disk'] });
+  const moveRequestOf = (params: ParamsOf<typeof qemuMoveDisk>) =>
+    parseDiskMoveRequest({ ...params, targetDisk: params['target-disk'] });
   table.onTask(qemuMoveDisk, {
     check: (params, call) =>
-      checkMove(services, vmReassign, wishOf(params), call, (request) => planMove(services, request)),
+      checkMove(services, vmReassign, moveRequestOf(params), call, (request) => planMove(services, request)),
     async run(params, task) {
-      const wish = wishOf(params);
-      if (wish.kind === 'reassign') return reassignDisk(services, vmReassign, wish, task);
-      await moveDisk(services, wish, limitOf(services, task.user, 'move', params.bwlimit), task);
+      const moveRequest = moveRequestOf(params);
+      if (moveRequest.kind === 'reassign') return reassignDisk(services, vmReassign, moveRequest, task);
+      await moveDisk(
+        services,
+        moveRequest,
+        bandwidthLimitFor(services, task.user, 'move', params.bwlimit),
+        task,
+      );
     },
   });
 }

@@ -1,37 +1,37 @@
 /** Handlers for VM snapshots. */
 import {
   qemuSnapshotConfig,
-  qemuSnapshotDescribe,
+  qemuSnapshotCreate,
   qemuSnapshotIndex,
   qemuSnapshotRemove,
   qemuSnapshotRollback,
   qemuSnapshots,
-  qemuSnapshotTake,
+  qemuSnapshotUpdateConfig,
 } from '@ryokan/api/methods/qemu/qemu-snapshots.ts';
 import { readGuest } from '../../../guests/core/guest-store.ts';
 import type { Services } from '../../../guests/core/services.ts';
 import { removeSnapshot } from '../../../guests/core/snapshots/removal.ts';
-import { demandRollback, rollbackGuest } from '../../../guests/core/snapshots/rollback.ts';
+import { assertCanRollBack, rollbackGuest } from '../../../guests/core/snapshots/rollback.ts';
 import { sectionOf, snapshotRows } from '../../../guests/core/snapshots/section.ts';
-import { demandSnapshotPossible } from '../../../guests/core/snapshots/snapshot.ts';
+import { assertCanSnapshot } from '../../../guests/core/snapshots/snapshot.ts';
 import { shownValue } from '../../../guests/qemu/config-change.ts';
 import { qemuKind } from '../../../guests/qemu/kind.ts';
-import { guestLock } from '../../../guests/qemu/lifecycle/power.ts';
+import { withVmLock } from '../../../guests/qemu/lifecycle/power.ts';
 import { isRunning } from '../../../guests/qemu/lifecycle/process.ts';
-import { startGuest } from '../../../guests/qemu/lifecycle/start.ts';
-import { stateIn } from '../../../guests/qemu/saved-state/load.ts';
+import { startVm } from '../../../guests/qemu/lifecycle/start.ts';
+import { savedStateOf } from '../../../guests/qemu/saved-state/load.ts';
 import { vmSnapshots } from '../../../guests/qemu/snapshot/operations.ts';
 import { takeVmSnapshot } from '../../../guests/qemu/snapshot/snapshot.ts';
 import { childrenOf } from '../../directory.ts';
 import type { HandlerTable } from '../../handler-table.ts';
-import { demandSnapshotRemovable, describeSnapshot } from '../guests/guest-snapshots.ts';
+import { assertSnapshotRemovable, describeSnapshot } from '../guests/guest-snapshots.ts';
 
 export function qemuSnapshotHandlers(table: HandlerTable, services: Services): void {
-  questions(table, services);
-  tasks(table, services);
+  queryHandlers(table, services);
+  taskHandlers(table, services);
 }
 
-function questions(table: HandlerTable, services: Services): void {
+function queryHandlers(table: HandlerTable, services: Services): void {
   const read = (vmid: number) => readGuest(services.store, 'qemu', services.settings.node, vmid);
   table.on(qemuSnapshots, ({ vmid }) => {
     const { file, digest } = read(vmid);
@@ -42,29 +42,29 @@ function questions(table: HandlerTable, services: Services): void {
     const section = sectionOf(read(vmid).file, snapname);
     return Object.fromEntries(Object.entries(section).map(([key, text]) => [key, shownValue(key, text)]));
   });
-  table.on(qemuSnapshotDescribe, (params, call) => describeSnapshot(services, 'qemu', params, call.user));
+  table.on(qemuSnapshotUpdateConfig, (params, call) => describeSnapshot(services, 'qemu', params, call.user));
 }
 
-function tasks(table: HandlerTable, services: Services): void {
-  table.onTask(qemuSnapshotTake, {
-    check: ({ vmid, snapname }) => demandSnapshotPossible(services, vmSnapshots, vmid, snapname),
+function taskHandlers(table: HandlerTable, services: Services): void {
+  table.onTask(qemuSnapshotCreate, {
+    check: ({ vmid, snapname }) => assertCanSnapshot(services, vmSnapshots, vmid, snapname),
     run: ({ vmid, snapname, description, vmstate }, task) =>
       takeVmSnapshot(services, vmid, { name: snapname, description, vmstate }, task),
   });
   table.onTask(qemuSnapshotRemove, {
-    check: (params) => demandSnapshotRemovable(services, 'qemu', params),
+    check: (params) => assertSnapshotRemovable(services, 'qemu', params),
     run: ({ vmid, snapname, force }, task) =>
       removeSnapshot(services, vmSnapshots, vmid, { name: snapname, force: force === true }, task),
   });
   table.onTask(qemuSnapshotRollback, {
-    check: ({ vmid, snapname }) => demandRollback(services, qemuKind, vmid, snapname),
+    check: ({ vmid, snapname }) => assertCanRollBack(services, qemuKind, vmid, snapname),
     async run({ vmid, snapname, start }, task) {
       await rollbackGuest(services, vmSnapshots, vmid, snapname, task);
       const { file } = readGuest(services.store, 'qemu', services.settings.node, vmid);
       // If the snapshot includes memory state, always resume the VM from that state.
-      const state = stateIn(sectionOf(file, snapname));
+      const state = savedStateOf(sectionOf(file, snapname));
       if (!start && !state) return;
-      await guestLock(services, vmid, task, () => startGuest(services, vmid, { state }, task));
+      await withVmLock(services, vmid, task, () => startVm(services, vmid, { state }, task));
     },
   });
 }

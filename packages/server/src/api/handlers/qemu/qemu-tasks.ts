@@ -20,86 +20,90 @@ import { msg } from '@ryokan/api/text.ts';
 import { forgetGuest } from '../../../access/acl.ts';
 import { addToPool } from '../../../access/pools.ts';
 import { withBackup } from '../../../backup/restore/source.ts';
-import { demandStartable as demandStartableBackup, restoreLive } from '../../../backup/vm/live-restore.ts';
+import {
+  assertLiveRestorable as demandStartableBackup,
+  restoreLive,
+} from '../../../backup/vm/live-restore.ts';
 import { restoreVm } from '../../../backup/vm/restore-vm.ts';
-import { warnOf } from '../../../guests/core/config/hotplug-result.ts';
+import { warnHotplugProblems } from '../../../guests/core/config/hotplug-result.ts';
 import { claimGuest, guestOwner, readGuest } from '../../../guests/core/guest-store.ts';
 import type { Services } from '../../../guests/core/services.ts';
-import { demandOnlyCopy } from '../../../guests/core/start-without-quorum.ts';
-import { type ConfigChange, changeOf, isVolumeKey } from '../../../guests/qemu/config-change.ts';
+import { assertNotRunningElsewhere } from '../../../guests/core/start-without-quorum.ts';
+import { type ConfigChange, isVolumeKey, parseVmConfigChange } from '../../../guests/qemu/config-change.ts';
 import { qemuKind } from '../../../guests/qemu/kind.ts';
-import { createGuest, planGuest } from '../../../guests/qemu/lifecycle/create.ts';
-import { demandRemovable, destroyGuest, planDestroy } from '../../../guests/qemu/lifecycle/destroy.ts';
+import { createVm, planVmCreation } from '../../../guests/qemu/lifecycle/create.ts';
+import { assertVmRemovable, destroyVm, planDestroy } from '../../../guests/qemu/lifecycle/destroy.ts';
 import {
-  demandFree,
-  demandRunning,
-  guestLock,
-  resetGuest,
-  resumeGuest,
-  stopGuest,
-  suspendGuest,
+  assertVmUnlocked,
+  requireRunningVm,
+  resetVm,
+  resumeVm,
+  stopVm,
+  suspendVm,
+  withVmLock,
 } from '../../../guests/qemu/lifecycle/power.ts';
-import { shutdownGuest } from '../../../guests/qemu/lifecycle/shutdown.ts';
-import { demandStartable, startGuest } from '../../../guests/qemu/lifecycle/start.ts';
+import { shutdownVm } from '../../../guests/qemu/lifecycle/shutdown.ts';
+import { assertVmStartable, startVm } from '../../../guests/qemu/lifecycle/start.ts';
 import { qemuVersion } from '../../../guests/qemu/qemu-facts.ts';
-import { demandRoomFor, resizeDisk, resizeTarget } from '../../../guests/qemu/resize.ts';
+import { assertSpaceForNewDisks, resizeDisk, resizeTarget } from '../../../guests/qemu/resize.ts';
 import { suspendToDisk } from '../../../guests/qemu/saved-state/suspend.ts';
 import { stateStorage } from '../../../guests/qemu/saved-state/volume.ts';
 import { suspendedState } from '../../../guests/qemu/saved-state/wake.ts';
-import { planUpdate, updateGuest } from '../../../guests/qemu/update.ts';
-import { demandUnmanaged, manageNewGuest, purgeResource } from '../../../ha/documents.ts';
+import { planUpdate, updateVm } from '../../../guests/qemu/update.ts';
+import { assertNotHaManaged, manageNewGuest, purgeResource } from '../../../ha/documents.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { RateLimit } from '../../../util/rate-limit.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
-import { demandPoolUse } from '../../policy/pool-access.ts';
+import { authorizePoolUse } from '../../policy/pool-access.ts';
 import {
-  demandConfigChange,
-  demandCreate,
-  demandDevices,
-  demandSkiplock,
-  demandSpace,
-  demandTags,
+  authorizeAllocateSpace,
+  authorizeSkiplock,
+  authorizeTagChange,
+  authorizeVmConfigChange,
+  authorizeVmCreate,
+  authorizeVmDevices,
 } from '../../policy/qemu-permissions.ts';
 import { mayStopTask } from '../../policy/task-access.ts';
-import { demandVmidFree } from '../../policy/vmid-access.ts';
-import { checkRestore, restoredTo } from '../backup/restore.ts';
-import { limitOf } from '../guests/guest-copy.ts';
+import { authorizeVmidUse } from '../../policy/vmid-access.ts';
+import { checkRestore, restoreTargetStorages } from '../backup/restore.ts';
+import { bandwidthLimitFor } from '../guests/guest-copy.ts';
 
 export function qemuTaskHandlers(table: HandlerTable, services: Services): void {
-  lifeHandlers(table, services);
+  lifecycleHandlers(table, services);
   powerHandlers(table, services);
 }
 
-function lifeHandlers(table: HandlerTable, services: Services): void {
+function lifecycleHandlers(table: HandlerTable, services: Services): void {
   const { store, settings, paths } = services;
   table.onTask(qemuCreate, {
     async check(params, call) {
-      const change = changeOf(params);
+      const change = parseVmConfigChange(params);
       const { archive } = params;
       if (archive !== undefined) {
-        demandRestoreChange(services, call, params, change);
-        if (params['live-restore']) demandLiveRestore(services, { ...params, archive });
+        authorizeRestoreOverrides(services, call, params, change);
+        if (params['live-restore']) assertLiveRestorePossible(services, { ...params, archive });
         return checkRestore(services, 'qemu', { ...params, archive }, call, (properties) =>
-          demandDevices(call, properties),
+          authorizeVmDevices(call, properties),
         );
       }
-      demandCreate(call, params, change);
-      if (params['ha-managed']) call.demand('/', ['Sys.Console']);
-      demandTags(services, call, undefined, change.set.tags);
-      demandPoolUse(services, call, params.pool);
-      demandSpace(call, params.storage, params['import-working-storage']);
-      await demandRoomFor(services, change.set);
-      await demandVmidFree(services, call, params.vmid);
+      authorizeVmCreate(call, params, change);
+      if (params['ha-managed']) call.authorize('/', ['Sys.Console']);
+      authorizeTagChange(services, call, undefined, change.set.tags);
+      authorizePoolUse(services, call, params.pool);
+      authorizeAllocateSpace(call, params.storage, params['import-working-storage']);
+      await assertSpaceForNewDisks(services, change.set);
+      await authorizeVmidUse(services, call, params.vmid);
       await claimGuest(store, 'qemu', settings.node, params.vmid, call.user);
       return [{ name: 'guest.remove-claim', args: { vmid: params.vmid } }];
     },
     async plan(params) {
-      if (params.archive === undefined) await planGuest(services, params.vmid, changeOf(params));
+      if (params.archive === undefined)
+        await planVmCreation(services, params.vmid, parseVmConfigChange(params));
     },
     async run(params, task) {
       if (params.archive === undefined) {
         const version = await qemuVersion(join(paths.run, 'qemu-version'));
-        await createGuest(services, params.vmid, changeOf(params), version, task);
+        await createVm(services, params.vmid, parseVmConfigChange(params), version, task);
       } else await restore(services, { ...params, archive: params.archive }, task);
       if (params.pool !== undefined) await addToPool(store, params.pool, params.vmid, task.user);
       task.keep();
@@ -110,15 +114,15 @@ function lifeHandlers(table: HandlerTable, services: Services): void {
   });
   table.onTask(qemuDestroy, {
     check(params, call) {
-      demandSkiplock(call, params.skiplock);
-      demandRemovable(services, params.vmid, params.skiplock === true);
-      demandUnmanaged(store, params.vmid, params.purge === true);
+      authorizeSkiplock(call, params.skiplock);
+      assertVmRemovable(services, params.vmid, params.skiplock === true);
+      assertNotHaManaged(store, params.vmid, params.purge === true);
     },
     plan: (params, call) =>
       planDestroy(services, params.vmid, params['destroy-unreferenced-disks'] === true, call.user),
     async run(params, task) {
       const unreferenced = params['destroy-unreferenced-disks'] === true;
-      await destroyGuest(services, params.vmid, { unreferenced, skiplock: params.skiplock === true }, task);
+      await destroyVm(services, params.vmid, { unreferenced, skiplock: params.skiplock === true }, task);
       await forgetGuest(store, params.vmid, task.user);
       if (params.purge) await purgeResource(store, params.vmid, task.user);
     },
@@ -126,26 +130,31 @@ function lifeHandlers(table: HandlerTable, services: Services): void {
   table.onTask(qemuConfigSetAsync, {
     async check(params, call) {
       readGuest(store, 'qemu', settings.node, params.vmid);
-      const change = changeOf(params);
-      demandConfigChange(services, call, params.vmid, change);
-      demandSpace(call, params['import-working-storage']);
-      demandSkiplock(call, params.skiplock);
-      await demandRoomFor(services, change.set);
+      const change = parseVmConfigChange(params);
+      authorizeVmConfigChange(services, call, params.vmid, change);
+      authorizeAllocateSpace(call, params['import-working-storage']);
+      authorizeSkiplock(call, params.skiplock);
+      await assertSpaceForNewDisks(services, change.set);
     },
     plan: ({ vmid, digest, skiplock, ...params }, call) =>
-      planUpdate(services, vmid, { change: changeOf(params), digest, skiplock, author: call.user }),
+      planUpdate(services, vmid, {
+        change: parseVmConfigChange(params),
+        digest,
+        skiplock,
+        author: call.user,
+      }),
     async run(params, task) {
       const { digest, skiplock } = params;
-      const options = { change: changeOf(params), digest, skiplock, author: task.user };
-      warnOf(await updateGuest(services, params.vmid, options, task), task);
+      const options = { change: parseVmConfigChange(params), digest, skiplock, author: task.user };
+      warnHotplugProblems(await updateVm(services, params.vmid, options, task), task);
     },
   });
   table.onTask(qemuResize, {
     async check(params, call) {
-      demandSkiplock(call, params.skiplock);
-      demandFree(services, params.vmid, params.skiplock);
+      authorizeSkiplock(call, params.skiplock);
+      assertVmUnlocked(services, params.vmid, params.skiplock);
       const { storage } = await resizeTarget(services, params.vmid, params);
-      call.demand(`/storage/${storage}`, ['Datastore.AllocateSpace']);
+      call.authorize(`/storage/${storage}`, ['Datastore.AllocateSpace']);
     },
     run: (params, task) => resizeDisk(services, params.vmid, params, task),
   });
@@ -155,7 +164,7 @@ function lifeHandlers(table: HandlerTable, services: Services): void {
  * Checks options that override the backup's config. They need the same privileges as in a new VM. Disks
  * cannot be overridden.
  */
-function demandRestoreChange(
+function authorizeRestoreOverrides(
   services: Services,
   call: Call,
   params: { readonly vmid: number; readonly pool?: string },
@@ -167,15 +176,15 @@ function demandRestoreChange(
       [disk]: msg('backup.noOtherDisk')`disks come from the backup; add others afterwards`,
     });
   if (Object.keys(change.set).length === 0) return;
-  demandCreate(call, params, change);
-  demandTags(services, call, undefined, change.set.tags);
+  authorizeVmCreate(call, params, change);
+  authorizeTagChange(services, call, undefined, change.set.tags);
 }
 
 /**
  * Throws if a live restore is not possible. The VM runs before the restore is complete, so the backup must
  * support random access and cannot replace an existing guest.
  */
-function demandLiveRestore(
+function assertLiveRestorePossible(
   services: Services,
   { vmid, archive }: { readonly vmid: number; readonly archive: string },
 ): void {
@@ -193,12 +202,12 @@ async function restore(
   task: TaskContext,
 ): Promise<void> {
   const { vmid, archive, storage, unique = false, bwlimit } = params;
-  const limitFor = limitOf(services, task.user, 'restore', bwlimit);
+  const limitFor = bandwidthLimitFor(services, task.user, 'restore', bwlimit);
   const keepReplaced = params['keep-replaced'];
-  const options = { storage, unique, changes: changeOf(params).set, keepReplaced };
+  const options = { storage, unique, changes: parseVmConfigChange(params).set, keepReplaced };
   await withBackup(services.storage, archive, async (source) => {
-    const limit = new RateLimit(limitFor(await restoredTo(source, 'qemu', storage, task)));
-    await guestLock(services, vmid, task, () =>
+    const limit = new RateLimit(limitFor(await restoreTargetStorages(source, 'qemu', storage, task)));
+    await withVmLock(services, vmid, task, () =>
       params['live-restore'] && typeof source !== 'string'
         ? restoreLive(services, vmid, { ...options, source, limit }, task)
         : restoreVm(services, vmid, { ...options, source, limit }, task),
@@ -212,13 +221,13 @@ async function restore(
  */
 async function startCreated(services: Services, vmid: number, task: TaskContext): Promise<void> {
   try {
-    await guestLock(services, vmid, task, () => startGuest(services, vmid, {}, task));
+    await withVmLock(services, vmid, task, () => startVm(services, vmid, {}, task));
   } catch (error) {
     if (task.signal.aborted) throw error;
     task.warn(
       msg('qemu.createdNotStarted')`VM ${vmid} was created, but could not be started: ${textOf(error)}`,
     );
-    await task.takeBack();
+    await task.rollBack();
   }
 }
 
@@ -228,25 +237,25 @@ function powerHandlers(table: HandlerTable, services: Services): void {
    * Common precondition for power actions: the VM exists and is not locked, unless the caller may use
    * `skiplock`.
    */
-  const demand = (params: { vmid: number; skiplock?: boolean }, call: Call) => {
-    demandSkiplock(call, params.skiplock);
-    demandFree(services, params.vmid, params.skiplock);
+  const checkUnlocked = (params: { vmid: number; skiplock?: boolean }, call: Call) => {
+    authorizeSkiplock(call, params.skiplock);
+    assertVmUnlocked(services, params.vmid, params.skiplock);
   };
-  const demandUp = (params: { vmid: number; skiplock?: boolean }, call: Call) => {
-    demand(params, call);
-    demandRunning(services, params.vmid);
+  const checkUnlockedAndRunning = (params: { vmid: number; skiplock?: boolean }, call: Call) => {
+    checkUnlocked(params, call);
+    requireRunningVm(services, params.vmid);
   };
   table.onTask(qemuStart, {
     async check(params, call) {
-      demandSkiplock(call, params.skiplock);
-      demandNoMigration(call, params);
-      demandStartable(services, params.vmid, params.skiplock === true);
-      await demandOnlyCopy(services, qemuKind, params.vmid, params['without-quorum'] === true);
+      authorizeSkiplock(call, params.skiplock);
+      assertNoMigrationParams(call, params);
+      assertVmStartable(services, params.vmid, params.skiplock === true);
+      await assertNotRunningElsewhere(services, qemuKind, params.vmid, params['without-quorum'] === true);
     },
     run: (params, task) =>
-      guestLock(services, params.vmid, task, () => {
+      withVmLock(services, params.vmid, task, () => {
         const timeout = params.timeout ? params.timeout * 1000 : undefined;
-        return startGuest(
+        return startVm(
           services,
           params.vmid,
           {
@@ -261,59 +270,59 @@ function powerHandlers(table: HandlerTable, services: Services): void {
   });
   table.onTask(qemuStop, {
     async check(params, call) {
-      demandNoMigration(call, params);
-      demand(params, call);
-      if (params['overrule-shutdown']) await endShutdowns(services, params.vmid, call);
+      assertNoMigrationParams(call, params);
+      checkUnlocked(params, call);
+      if (params['overrule-shutdown']) await stopShutdownTasks(services, params.vmid, call);
     },
-    run: (params, task) => stopGuest(services, params.vmid, task),
+    run: (params, task) => stopVm(services, params.vmid, task),
   });
   table.onTask(qemuShutdown, {
-    check: demand,
-    run: (params, task) => shutdownGuest(services, params.vmid, params, task),
+    check: checkUnlocked,
+    run: (params, task) => shutdownVm(services, params.vmid, params, task),
   });
   table.onTask(qemuReset, {
-    check: demandUp,
-    run: (params, task) => resetGuest(services, params.vmid, task),
+    check: checkUnlockedAndRunning,
+    run: (params, task) => resetVm(services, params.vmid, task),
   });
   table.onTask(qemuSuspend, {
     async check(params, call) {
-      demandSpace(call, params.statestorage);
-      demandUp(params, call);
+      authorizeAllocateSpace(call, params.statestorage);
+      checkUnlockedAndRunning(params, call);
       if (!params.todisk) return;
-      call.demand(`/vms/${params.vmid}`, ['VM.Config.Disk']);
+      call.authorize(`/vms/${params.vmid}`, ['VM.Config.Disk']);
       const { properties } = readGuest(store, 'qemu', settings.node, params.vmid).file;
       const storage = await stateStorage(services, properties, params.statestorage);
-      call.demand(`/storage/${storage}`, ['Datastore.AllocateSpace']);
+      call.authorize(`/storage/${storage}`, ['Datastore.AllocateSpace']);
     },
     run: ({ vmid, todisk, statestorage, skiplock }, task) =>
       todisk
         ? suspendToDisk(services, vmid, { storage: statestorage, skiplock }, task)
-        : suspendGuest(services, vmid, task),
+        : suspendVm(services, vmid, task),
   });
   table.onTask(qemuResume, {
     check(params, call) {
-      if (suspendedState(services, params.vmid)) demandSkiplock(call, params.skiplock);
-      else demandUp(params, call);
+      if (suspendedState(services, params.vmid)) authorizeSkiplock(call, params.skiplock);
+      else checkUnlockedAndRunning(params, call);
     },
     run: ({ vmid, skiplock }, task) =>
       suspendedState(services, vmid)
-        ? guestLock(services, vmid, task, () => startGuest(services, vmid, { skiplock }, task))
-        : resumeGuest(services, vmid, task),
+        ? withVmLock(services, vmid, task, () => startVm(services, vmid, { skiplock }, task))
+        : resumeVm(services, vmid, task),
   });
   table.onTask(qemuReboot, {
-    check: demandUp,
+    check: checkUnlockedAndRunning,
     async run(params, task) {
-      await shutdownGuest(services, params.vmid, { timeout: params.timeout }, task);
-      await guestLock(services, params.vmid, task, () => startGuest(services, params.vmid, {}, task));
+      await shutdownVm(services, params.vmid, { timeout: params.timeout }, task);
+      await withVmLock(services, params.vmid, task, () => startVm(services, params.vmid, {}, task));
     },
   });
 }
 
 /** Stops the VM's running shutdown tasks, which hold its lock. Skips tasks that the caller may not stop. */
-async function endShutdowns(services: Services, vmid: number, call: Call): Promise<void> {
+async function stopShutdownTasks(services: Services, vmid: number, call: Call): Promise<void> {
   const { tasks } = services;
   const { rows } = tasks.list({ source: 'active', vmid, typefilter: 'qmshutdown' });
-  for (const row of rows.filter((one) => mayStopTask(call, one))) await tasks.stop(row.upid);
+  for (const row of rows.filter((candidate) => mayStopTask(call, candidate))) await tasks.stop(row.upid);
 }
 
 /** Parameters that another node would pass to start a VM for an incoming migration. */
@@ -326,7 +335,7 @@ const migrationParameters = [
   'targetstorage',
 ] as const;
 
-function demandNoMigration(call: Call, params: Partial<Record<string, unknown>>): void {
+function assertNoMigrationParams(call: Call, params: Partial<Record<string, unknown>>): void {
   const given = migrationParameters.find((name) => params[name] !== undefined);
   if (given === undefined) return;
   if (!call.isRoot)

@@ -18,30 +18,34 @@ import {
 } from '@ryokan/api/methods/qemu/qemu.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg, withTexts } from '@ryokan/api/text.ts';
-import type { Problems } from '../../../guests/core/config/hotplug-result.ts';
-import { waitingReasons } from '../../../guests/core/config/pending-reasons.ts';
+import type { HotplugProblems } from '../../../guests/core/config/hotplug-result.ts';
+import { readPendingReasons } from '../../../guests/core/config/pending-reasons.ts';
 import { readGuest, salvageGuest } from '../../../guests/core/guest-store.ts';
 import type { GuestSummary } from '../../../guests/guest-index.ts';
-import { readQemuConfig, wrongValues } from '../../../guests/qemu/config.ts';
+import { describeInvalidVmValues, readQemuConfig } from '../../../guests/qemu/config.ts';
 import {
   type ConfigChange,
-  changeOf,
+  parseVmConfigChange,
   pendingRows,
   shownValue,
   withPending,
 } from '../../../guests/qemu/config-change.ts';
 import { startCommand } from '../../../guests/qemu/lifecycle/planned-start.ts';
-import { demandRunning } from '../../../guests/qemu/lifecycle/power.ts';
+import { requireRunningVm } from '../../../guests/qemu/lifecycle/power.ts';
 import type { QmpClient } from '../../../guests/qemu/qmp/client.ts';
-import { demandRoomFor } from '../../../guests/qemu/resize.ts';
+import { assertSpaceForNewDisks } from '../../../guests/qemu/resize.ts';
 import { qemuRunPaths } from '../../../guests/qemu/run-paths.ts';
-import { planUpdate, updateGuest } from '../../../guests/qemu/update.ts';
+import { planUpdate, updateVm } from '../../../guests/qemu/update.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { childrenOf } from '../../directory.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
-import { demandHotplugged, withUndo } from '../../inline-change.ts';
-import { demandConfigChange, demandSkiplock, demandSpace } from '../../policy/qemu-permissions.ts';
-import { haOf } from '../ha/ha-status.ts';
+import { assertHotplugged, withUndo } from '../../inline-change.ts';
+import {
+  authorizeAllocateSpace,
+  authorizeSkiplock,
+  authorizeVmConfigChange,
+} from '../../policy/qemu-permissions.ts';
+import { guestHaStatus } from '../ha/ha-status.ts';
 import { balloonState } from './balloon-state.ts';
 
 export function qemuHandlers(table: HandlerTable, services: DaemonServices): void {
@@ -65,24 +69,24 @@ function configHandlers(table: HandlerTable, services: DaemonServices): void {
   });
   table.on(qemuPending, ({ vmid }) => {
     const guest = read(vmid);
-    return pendingRows(guest, waitingReasons(qemuRunPaths(services.paths, vmid).waiting, guest.file));
+    return pendingRows(guest, readPendingReasons(qemuRunPaths(services.paths, vmid).waiting, guest.file));
   });
   const check = async (params: ParamsOfSet, wanted: ConfigChange, call: Call) => {
     read(params.vmid);
-    demandConfigChange(services, call, params.vmid, wanted);
-    demandSpace(call, params['import-working-storage']);
-    demandSkiplock(call, params.skiplock);
-    await demandRoomFor(services, wanted.set);
+    authorizeVmConfigChange(services, call, params.vmid, wanted);
+    authorizeAllocateSpace(call, params['import-working-storage']);
+    authorizeSkiplock(call, params.skiplock);
+    await assertSpaceForNewDisks(services, wanted.set);
   };
   const change = async (params: ParamsOfSet, wanted: ConfigChange, call: Call) => {
     await check(params, wanted, call);
     const { digest, skiplock } = params;
-    let problems: Problems = {};
+    let problems: HotplugProblems = {};
     await withUndo(services, call, async (context) => {
       const options = { change: wanted, digest, skiplock, author: call.user };
-      problems = await updateGuest(services, params.vmid, options, context);
+      problems = await updateVm(services, params.vmid, options, context);
     });
-    demandHotplugged(problems);
+    assertHotplugged(problems);
     return null;
   };
   const plan = async (params: ParamsOfSet, wanted: ConfigChange, call: Call) => {
@@ -90,8 +94,8 @@ function configHandlers(table: HandlerTable, services: DaemonServices): void {
     const { vmid, digest, skiplock } = params;
     await planUpdate(services, vmid, { change: wanted, digest, skiplock, author: call.user });
   };
-  table.on(qemuConfigSet, (params, call) => change(params, changeOf(params), call), {
-    plan: (params, call) => plan(params, changeOf(params), call),
+  table.on(qemuConfigSet, (params, call) => change(params, parseVmConfigChange(params), call), {
+    plan: (params, call) => plan(params, parseVmConfigChange(params), call),
   });
   const unlinking = ({ idlist, force }: { idlist: string; force?: boolean }) => ({
     set: {},
@@ -133,9 +137,10 @@ const numericKeys: ReadonlySet<string> = new Set(
 function statusHandlers(table: HandlerTable, services: DaemonServices): void {
   const { balancer, guests, monitor, resources, settings, store } = services;
   // The guest index includes the guests of all nodes.
-  const isMine = (guest: GuestSummary | undefined) => guest?.type === 'qemu' && guest.node === settings.node;
-  const demandGuest = (vmid: number) => {
-    if (!isMine(guests.get(vmid))) readGuest(store, 'qemu', settings.node, vmid);
+  const isLocalVm = (guest: GuestSummary | undefined) =>
+    guest?.type === 'qemu' && guest.node === settings.node;
+  const assertVmExists = (vmid: number) => {
+    if (!isLocalVm(guests.get(vmid))) readGuest(store, 'qemu', settings.node, vmid);
   };
   const state = (vmid: number) => {
     const row = resources.get(`qemu/${vmid}`);
@@ -196,30 +201,31 @@ function statusHandlers(table: HandlerTable, services: DaemonServices): void {
    * Validates the config values of a single VM. Listings report only unparsable configs, because validating
    * every value of every VM would be too slow.
    */
-  const wrongConfig = (vmid: number) => {
+  const configErrors = (vmid: number) => {
     const { file, problems } = salvageGuest(store, 'qemu', settings.node, vmid);
-    const error = problems.length > 0 ? undefined : wrongValues(readQemuConfig(file.properties), vmid);
+    const error =
+      problems.length > 0 ? undefined : describeInvalidVmValues(readQemuConfig(file.properties), vmid);
     return withTexts({ error });
   };
   table.on(qemuList, (_params, call) =>
     [...guests.all()]
-      .filter((guest) => isMine(guest) && call.can(`/vms/${guest.vmid}`, ['VM.Audit']))
+      .filter((guest) => isLocalVm(guest) && call.can(`/vms/${guest.vmid}`, ['VM.Audit']))
       .map((guest) => {
         resources.updateGuest(guest.vmid);
         return state(guest.vmid);
       }),
   );
   table.on(qemuStatusCurrent, async ({ vmid }) => {
-    demandGuest(vmid);
+    assertVmExists(vmid);
     await monitor.settled(vmid);
     resources.updateGuest(vmid);
-    const [now, wrong] = [state(vmid), wrongConfig(vmid)];
+    const [now, wrong] = [state(vmid), configErrors(vmid)];
     const texts = { ...now.texts, ...wrong.texts };
     return {
       ...now,
       ...wrong,
       ...(Object.keys(texts).length > 0 ? { texts } : {}),
-      ha: haOf(services, vmid),
+      ha: guestHaStatus(services, vmid),
       ...(guests.get(vmid)?.agent ? { agent: 1 as const } : {}),
       ...(monitor.get(vmid) && existsSync(qemuRunPaths(services.paths, vmid).spice)
         ? { spice: 1 as const }
@@ -227,44 +233,44 @@ function statusHandlers(table: HandlerTable, services: DaemonServices): void {
     };
   });
   table.on(qemuIndex, ({ vmid }) => {
-    demandGuest(vmid);
+    assertVmExists(vmid);
     return childrenOf(qemuIndex, 'subdir');
   });
   table.on(qemuStatusIndex, ({ vmid }) => {
-    demandGuest(vmid);
+    assertVmExists(vmid);
     return childrenOf(qemuStatusIndex, 'subdir');
   });
   monitorHandlers(table, services);
 }
 
 function monitorHandlers(table: HandlerTable, services: DaemonServices): void {
-  const tell = async (vmid: number, line: string) =>
+  const runMonitorCommand = async (vmid: number, line: string) =>
     humanCommand(await services.monitor.connection(vmid), line);
-  const demandKey = ({ vmid, key, skiplock }: ParamsOf<typeof qemuSendkey>, call: Call): string => {
-    demandSkiplock(call, skiplock);
-    demandRunning(services, vmid);
+  const checkSendkey = ({ vmid, key, skiplock }: ParamsOf<typeof qemuSendkey>, call: Call): string => {
+    authorizeSkiplock(call, skiplock);
+    requireRunningVm(services, vmid);
     return keyName(key);
   };
   table.on(
     qemuSendkey,
     async (params, call) => {
-      await tell(params.vmid, `sendkey ${demandKey(params, call)}`);
+      await runMonitorCommand(params.vmid, `sendkey ${checkSendkey(params, call)}`);
       return null;
     },
-    { plan: (params, call) => void demandKey(params, call) },
+    { plan: (params, call) => void checkSendkey(params, call) },
   );
-  const demandCommand = ({ vmid, command }: ParamsOf<typeof qemuMonitor>, call: Call) => {
+  const authorizeMonitorCommand = ({ vmid, command }: ParamsOf<typeof qemuMonitor>, call: Call) => {
     const harmless = /^(info( |$)|help( |$)|\?)/.test(command);
-    if (!harmless) call.demand(`/vms/${vmid}`, ['Sys.Modify']);
-    demandRunning(services, vmid);
+    if (!harmless) call.authorize(`/vms/${vmid}`, ['Sys.Modify']);
+    requireRunningVm(services, vmid);
   };
   table.on(
     qemuMonitor,
     (params, call) => {
-      demandCommand(params, call);
-      return tell(params.vmid, params.command);
+      authorizeMonitorCommand(params, call);
+      return runMonitorCommand(params.vmid, params.command);
     },
-    { plan: demandCommand },
+    { plan: authorizeMonitorCommand },
   );
   table.on(qemuCommandLine, ({ vmid, snapshot }) => startCommand(services, vmid, snapshot));
 }

@@ -9,7 +9,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { unixTarget } from '../../../console/sessions.ts';
 import { spicePort } from '../../../console/spice-tickets.ts';
 import { readGuest } from '../../../guests/core/guest-store.ts';
-import { demandRunning } from '../../../guests/qemu/lifecycle/power.ts';
+import { requireRunningVm } from '../../../guests/qemu/lifecycle/power.ts';
 import { qemuRunPaths } from '../../../guests/qemu/run-paths.ts';
 import { nodeAddress, urlHost } from '../../../host/node-settings.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
@@ -27,9 +27,9 @@ const viewerKeys = {
 
 export function spiceHandlers(table: HandlerTable, services: DaemonServices): void {
   const { consoles, monitor, settings, store } = services;
-  const demandScreen = (vmid: number): string => {
+  const requireSpiceDisplay = (vmid: number): string => {
     const { name = `vm-${vmid}` } = readGuest(store, 'qemu', settings.node, vmid).file.properties;
-    demandRunning(services, vmid);
+    requireRunningVm(services, vmid);
     if (!existsSync(qemuRunPaths(services.paths, vmid).spice)) {
       throw new RyokanError(
         'state',
@@ -42,7 +42,7 @@ export function spiceHandlers(table: HandlerTable, services: DaemonServices): vo
     return name;
   };
   const open = async ({ vmid, proxy }: ParamsOf<typeof qemuSpiceproxy>, call: Call) => {
-    const name = demandScreen(vmid);
+    const name = requireSpiceDisplay(vmid);
     const password = randomBytes(18).toString('base64url');
     const qmp = await monitor.connection(vmid);
     await qmp.execute('set_password', { protocol: 'spice', password });
@@ -56,19 +56,19 @@ export function spiceHandlers(table: HandlerTable, services: DaemonServices): vo
       proxy: `http://${urlHost(proxy ?? nodeAddress(settings))}:${settings.port}`,
       'tls-port': spicePort,
       password,
-      ...trust(services.certificate.pem),
+      ...tlsTrustFields(services.certificate.pem),
       ...viewerKeys,
       'delete-this-file': 1 as const,
     };
   };
-  table.on(qemuSpiceproxy, open, { plan: ({ vmid }) => void demandScreen(vmid) });
+  table.on(qemuSpiceproxy, open, { plan: ({ vmid }) => void requireSpiceDisplay(vmid) });
 }
 
 /**
  * Returns the fields that the viewer uses to verify the node: the CA certificate and the subject of the
  * node's certificate.
  */
-function trust(chain: string): { ca: string; 'host-subject': string } {
+function tlsTrustFields(chain: string): { ca: string; 'host-subject': string } {
   const certificates = chain.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----\n?/g) ?? [];
   const subject = new X509Certificate(certificates[0] ?? '').subject;
   // Node.js separates the subject's components with newlines, but the viewer expects commas.

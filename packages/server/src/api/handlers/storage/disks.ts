@@ -40,7 +40,7 @@ import {
   removeVolumeGroup,
   wipe,
 } from '../../../storage/disks/prepare.ts';
-import { readDisks, requireEmpty, requireIdle } from '../../../storage/disks/read.ts';
+import { readDisks, requireEmptyDisk, requireIdleDisk } from '../../../storage/disks/read.ts';
 import { readSmart, type SmartState } from '../../../storage/disks/smart.ts';
 import type { StorageConfig } from '../../../storage/driver.ts';
 import { lvmReport } from '../../../storage/tools/lvm.ts';
@@ -73,15 +73,15 @@ function listHandlers(table: HandlerTable): void {
   table.on(disksSmart, async ({ disk, healthonly }) => {
     const { health, attributes, text, wearout } = await readSmart(disk);
     if (healthonly) return { health };
-    const rows = attributes?.map((one) => ({
-      id: String(one.id),
-      name: one.name,
-      value: one.value,
-      worst: one.worst,
-      threshold: one.thresh,
-      fail: one.when_failed || '-',
-      flags: one.flags.string,
-      raw: one.raw.string,
+    const rows = attributes?.map((attribute) => ({
+      id: String(attribute.id),
+      name: attribute.name,
+      value: attribute.value,
+      worst: attribute.worst,
+      threshold: attribute.thresh,
+      fail: attribute.when_failed || '-',
+      flags: attribute.flags.string,
+      raw: attribute.raw.string,
     }));
     return {
       health,
@@ -169,27 +169,27 @@ function showDisk({ path, kind, gpt, mounted, usage, osds, ...facts }: Disk, sma
 }
 
 /** Parameters for creating a storage on a disk. */
-interface Wanted {
+interface NewStorageParams {
   readonly name: string;
   readonly add_storage?: boolean;
 }
 
 function createHandlers(table: HandlerTable, services: Services): void {
-  const demandFreeName = ({ name, add_storage: wanted }: Wanted, call: Call) => {
-    if (!wanted) return;
-    call.demand('/storage', ['Datastore.Allocate']);
+  const checkNewStorage = ({ name, add_storage: addStorage }: NewStorageParams, call: Call) => {
+    if (!addStorage) return;
+    call.authorize('/storage', ['Datastore.Allocate']);
     if (services.storage.configs().some(({ storage }) => storage === name))
       throw new RyokanError('exists', msg('storage.exists')`storage ID '${name}' already defined`);
   };
   const add = async (
-    { name, add_storage: wanted }: Wanted,
+    { name, add_storage: addStorage }: NewStorageParams,
     type: string,
     values: PropertyValues,
     task: TaskContext,
   ) => {
     // The disk is set up at this point. Keep it even if adding the storage definition fails.
     task.keep();
-    if (!wanted) return;
+    if (!addStorage) return;
     const { store, paths, settings } = services;
     const context = { store, paths, node: settings.node, author: task.user };
     await createDefinition(context, type, name, { nodes: settings.node, ...values });
@@ -197,19 +197,19 @@ function createHandlers(table: HandlerTable, services: Services): void {
   };
 
   table.onTask(disksInitGpt, {
-    check: async ({ disk }) => void (await requireEmpty(disk)),
+    check: async ({ disk }) => void (await requireEmptyDisk(disk)),
     run: ({ disk, uuid }, task) => initializeGpt(disk, uuid, task),
   });
 
   table.onTask(disksWipe, {
-    check: async ({ disk }) => void (await requireIdle(disk)),
+    check: async ({ disk }) => void (await requireIdleDisk(disk)),
     run: ({ disk }, task) => wipe(disk, task),
   });
 
   table.onTask(disksDirectoryCreate, {
     async check(params, call) {
-      demandFreeName(params, call);
-      await requireEmpty(params.device);
+      checkNewStorage(params, call);
+      await requireEmptyDisk(params.device);
     },
     async run({ filesystem = 'ext4', ...params }, task) {
       const { path } = await createDirectory({ ...params, filesystem }, task);
@@ -219,8 +219,8 @@ function createHandlers(table: HandlerTable, services: Services): void {
 
   table.onTask(disksLvmCreate, {
     async check(params, call) {
-      demandFreeName(params, call);
-      await requireEmpty(params.device);
+      checkNewStorage(params, call);
+      await requireEmptyDisk(params.device);
     },
     async run(params, task) {
       await createVolumeGroup(params.device, params.name, task);
@@ -230,8 +230,8 @@ function createHandlers(table: HandlerTable, services: Services): void {
 
   table.onTask(disksThinCreate, {
     async check(params, call) {
-      demandFreeName(params, call);
-      await requireEmpty(params.device);
+      checkNewStorage(params, call);
+      await requireEmptyDisk(params.device);
     },
     async run(params, task) {
       await createThinPool(params.device, params.name, task);
@@ -241,8 +241,8 @@ function createHandlers(table: HandlerTable, services: Services): void {
 
   table.onTask(disksZfsCreate, {
     async check(params, call) {
-      demandFreeName(params, call);
-      for (const device of splitList(params.devices)) await requireEmpty(device);
+      checkNewStorage(params, call);
+      for (const device of splitList(params.devices)) await requireEmptyDisk(device);
     },
     async run({ devices, ashift = 12, compression = 'on', ...params }, task) {
       const draid = params['draid-config'];
@@ -259,8 +259,8 @@ interface Cleanup {
 }
 
 function removeHandlers(table: HandlerTable, services: Services): void {
-  const demandCleanup = ({ 'cleanup-config': config }: Cleanup, call: Call) => {
-    if (config) call.demand('/storage', ['Datastore.Allocate']);
+  const authorizeCleanup = ({ 'cleanup-config': config }: Cleanup, call: Call) => {
+    if (config) call.authorize('/storage', ['Datastore.Allocate']);
   };
   const finish = async (
     cleanup: Cleanup,
@@ -278,7 +278,7 @@ function removeHandlers(table: HandlerTable, services: Services): void {
   };
 
   table.onTask(disksDirectoryRemove, {
-    check: demandCleanup,
+    check: authorizeCleanup,
     async run(params, task) {
       const disks = await removeDirectory(params.name, task);
       const path = `/mnt/pve/${params.name}`;
@@ -287,7 +287,7 @@ function removeHandlers(table: HandlerTable, services: Services): void {
   });
 
   table.onTask(disksLvmRemove, {
-    check: demandCleanup,
+    check: authorizeCleanup,
     async run(params, task) {
       const disks = await removeVolumeGroup(params.name, task);
       await finish(params, disks, ({ properties }) => properties.vgname === params.name, task);
@@ -295,7 +295,7 @@ function removeHandlers(table: HandlerTable, services: Services): void {
   });
 
   table.onTask(disksThinRemove, {
-    check: demandCleanup,
+    check: authorizeCleanup,
     async run(params, task) {
       const { name, 'volume-group': group } = params;
       const disks = await removeThinPool(group, name, task);
@@ -306,7 +306,7 @@ function removeHandlers(table: HandlerTable, services: Services): void {
   });
 
   table.onTask(disksZfsRemove, {
-    check: demandCleanup,
+    check: authorizeCleanup,
     async run(params, task) {
       const { name } = params;
       const disks = await removePool(name, task);

@@ -20,11 +20,11 @@ afterAll(() => server.stop());
 
 describe('download-url', () => {
   let bed: Testbed;
-  const rights = ['Datastore.AllocateTemplate', 'Datastore.Audit'] as const;
+  const privileges = ['Datastore.AllocateTemplate', 'Datastore.Audit'] as const;
   beforeEach(async () => {
     bed = await Testbed.make({
-      'inside@pve': { '/storage/local': rights },
-      'outside@pve': { '/storage/local': rights, '/nodes/pve1': ['Sys.AccessNetwork'] },
+      'inside@pve': { '/storage/local': privileges },
+      'outside@pve': { '/storage/local': privileges, '/nodes/pve1': ['Sys.AccessNetwork'] },
     });
   });
   afterEach(() => bed.cleanup());
@@ -85,7 +85,7 @@ describe('download-url', () => {
 
   it('leaves no files behind when the task is aborted', async () => {
     const { data } = await bed.call('POST', path, params('/endless.iso'));
-    const task = bed.tasks.find((one) => one.upid === data);
+    const task = bed.tasks.find((candidate) => candidate.upid === data);
     const iso = join(bed.root, 'storage/template/iso');
     await expect.poll(async () => (await readdir(iso).catch(() => [])).length).toBe(1);
     task?.abort();
@@ -95,9 +95,9 @@ describe('download-url', () => {
   });
 
   it("requires Sys.AccessNetwork and restricts access to the node's own addresses", async () => {
-    const ask = (user: string) => bed.call('POST', path, params('/good.iso'), { user });
-    expect((await ask('inside@pve')).status).toBe(403);
-    expect((await ask('outside@pve')).status).toBe(200);
+    const download = (user: string) => bed.call('POST', path, params('/good.iso'), { user });
+    expect((await download('inside@pve')).status).toBe(403);
+    expect((await download('outside@pve')).status).toBe(200);
     await bed.tasks[0]?.ended;
     // Without Sys.Modify, the node's own addresses are blocked unless the datacenter option `url-reach`
     // allows them.

@@ -12,18 +12,18 @@ import { msg } from '@ryokan/api/text.ts';
 import type { Services } from '../../../guests/core/services.ts';
 import { describeImport } from '../../../import/describe.ts';
 import { importConfig } from '../../../import/foreign-config.ts';
-import { demandReadVolume } from '../../../storage/volume-access.ts';
+import { authorizeVolumeRead } from '../../../storage/volume-access.ts';
 import { volumeIdOf } from '../../../storage/volume-requests.ts';
 import type { HandlerTable } from '../../handler-table.ts';
-import { demandSight } from './storage.ts';
+import { authorizeStorageView } from './storage.ts';
 
 export function storageImportHandlers(table: HandlerTable, services: Services): void {
   const { storage: manager } = services;
   table.on(importMetadata, async (params, call) => {
     const { storage, volid } = volumeIdOf(params);
-    demandSight(call, storage);
+    authorizeStorageView(call, storage);
     const volume = await manager.info(volid);
-    demandReadVolume(call, { ...volume, storage });
+    authorizeVolumeRead(call, { ...volume, storage });
     if (volume.content !== 'import') {
       throw new RyokanError(
         'unsupported',

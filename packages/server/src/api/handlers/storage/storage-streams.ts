@@ -49,11 +49,11 @@ export function storageStreamHandlers(table: HandlerTable, services: Services): 
     check: ({ volume }) => {
       const { storage, name } = parseVolumeId(volume);
       const wanted = parseVolumeName(name);
-      manager.demandContent(storage, wanted.kind === 'image' ? 'images' : wanted.content);
+      manager.assertContentAllowed(storage, wanted.kind === 'image' ? 'images' : wanted.content);
     },
     async run({ volume, format, filename, base, 'allow-rename': mayRename }, task) {
       const { storage, name } = parseVolumeId(volume);
-      const wanted = await wishOf(name, async () => mayRename === true && (await isTaken(volume)));
+      const wanted = await volumeSpecOf(name, async () => mayRename === true && (await isTaken(volume)));
       const request = { storage, format, ...wanted, ...(base === undefined ? {} : { base }) };
       const file = await open(filename, 'r');
       try {
@@ -68,13 +68,13 @@ export function storageStreamHandlers(table: HandlerTable, services: Services): 
   table.onTask(volumeFetch, {
     async check({ storage, volume }) {
       const wanted = parseVolumeName(volume);
-      manager.demandContent(storage, wanted.kind === 'image' ? 'images' : wanted.content);
+      manager.assertContentAllowed(storage, wanted.kind === 'image' ? 'images' : wanted.content);
       const volid = `${storage}:${volume}`;
       if (await isTaken(volid))
         throw new RyokanError('exists', msg('storage.volumeExists')`volume '${volid}' already exists`);
     },
     async run({ storage, volume, format, host, port, key }, task) {
-      const request = { storage, format, ...(await wishOf(volume)) };
+      const request = { storage, format, ...(await volumeSpecOf(volume)) };
       const input = await openStream({ host, port, key }, task.signal);
       const volid = await receiveVolume(services, request, input, task);
       task.log(msg('storage.volumeCreated')`created volume '${volid}'`);
@@ -90,13 +90,13 @@ export function storageStreamHandlers(table: HandlerTable, services: Services): 
 
 const readAhead = { highWaterMark: 1024 ** 2 };
 
-type Wish = Pick<NewVolumeRequest, 'vmid' | 'name' | 'volume' | 'content'>;
+type VolumeSpec = Pick<NewVolumeRequest, 'vmid' | 'name' | 'volume' | 'content'>;
 
 /**
  * Derives the allocation parameters from a volume name. If `isTaken` returns true, the name is omitted so
  * that the storage picks one.
  */
-async function wishOf(name: string, isTaken = async () => false): Promise<Wish> {
+async function volumeSpecOf(name: string, isTaken = async () => false): Promise<VolumeSpec> {
   const wanted = parseVolumeName(name);
   if (wanted.kind === 'file')
     return { vmid: 0, name: wanted.file, volume: wanted.format, content: wanted.content };

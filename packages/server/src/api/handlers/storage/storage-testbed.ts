@@ -15,7 +15,7 @@ import { createLogger } from '../../../host/log.ts';
 import { dataPaths } from '../../../host/paths.ts';
 import { defaultStorageConfig } from '../../../storage/storage-config.ts';
 import { createStorageManager } from '../../../storage/storage-manager.ts';
-import { storageUndos } from '../../../storage/uploads/undos.ts';
+import { registerStorageUndos } from '../../../storage/uploads/undos.ts';
 import { ClusterLog } from '../../../tasks/cluster-log.ts';
 import { NodeDb } from '../../../tasks/node-db.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
@@ -29,9 +29,9 @@ import { storageHandlers } from './storage.ts';
 import { templateHandlers } from './templates.ts';
 
 /** Privileges by user and ACL path. They are not inherited by child paths. */
-export type Rights = Readonly<Record<string, Readonly<Record<string, readonly Privilege[]>>>>;
+export type TestPrivileges = Readonly<Record<string, Readonly<Record<string, readonly Privilege[]>>>>;
 
-export interface RanTask {
+export interface TestTask {
   readonly upid: string;
   readonly lines: string[];
   status?: string;
@@ -39,7 +39,7 @@ export interface RanTask {
   readonly ended: Promise<void>;
 }
 
-export interface Answer {
+export interface TestResponse {
   readonly status: number;
   readonly reason: string;
   readonly data: unknown;
@@ -49,14 +49,14 @@ export interface Answer {
 export class Testbed {
   readonly root: string;
   readonly services: Services;
-  readonly tasks: RanTask[] = [];
+  readonly tasks: TestTask[] = [];
   private readonly table = new HandlerTable();
   private readonly dispatcher: Dispatcher;
   private readonly undos = new UndoTable();
   private readonly ajv = new Ajv({ strict: false, validateFormats: false });
   private readonly router: Router;
 
-  private constructor(root: string, rights: Rights) {
+  private constructor(root: string, privilegesByUser: TestPrivileges) {
     this.root = root;
     const paths = dataPaths(root);
     const store = new MemoryStore();
@@ -73,25 +73,25 @@ export class Testbed {
       store,
       membership: {} as never,
       log,
-      access: accessOf(rights),
+      access: accessOf(privilegesByUser),
       storage: createStorageManager({ store, paths, node: 'pve1', log }),
-      tasks: this.tasksOfThisProcess(),
+      tasks: this.inProcessTasks(),
       locks: { with: (_name, work) => work(), holder: () => undefined },
       clusterLog: new ClusterLog(new NodeDb(join(root, 'node.db'))),
     };
-    storageUndos(this.undos, paths.spool);
+    registerStorageUndos(this.undos, paths.spool);
     storageHandlers(this.table, this.services);
     templateHandlers(this.table, this.services);
     this.router = new Router(this.table.all().map((entry) => entry.method));
     this.dispatcher = new Dispatcher(this.table, this.services);
   }
 
-  static async make(rights: Rights = {}): Promise<Testbed> {
+  static async make(privilegesByUser: TestPrivileges = {}): Promise<Testbed> {
     const root = await mkdtemp(join(tmpdir(), 'ryokan-storage-'));
     const paths = dataPaths(root);
     await mkdir(paths.spool);
     await mkdir(paths.run);
-    const bed = new Testbed(root, rights);
+    const bed = new Testbed(root, privilegesByUser);
     await bed.services.store.commit([], [{ path: 'storage.cfg', text: defaultStorageConfig(paths) }]);
     return bed;
   }
@@ -102,7 +102,7 @@ export class Testbed {
     path: string,
     params: Readonly<Record<string, unknown>> = {},
     options: { user?: string; upload?: UploadHead } = {},
-  ): Promise<Answer> {
+  ): Promise<TestResponse> {
     const { user, upload } = options;
     const isQuery = method === 'GET' || method === 'DELETE';
     const query = new URLSearchParams();
@@ -120,13 +120,13 @@ export class Testbed {
       trusted: user === undefined,
       signal: new AbortController().signal,
     });
-    const { data, errors } = JSON.parse(reply.body.toString()) as Answer;
-    if (reply.status === 200 && !upload) this.demandDeclared(method, path, data);
+    const { data, errors } = JSON.parse(reply.body.toString()) as TestResponse;
+    if (reply.status === 200 && !upload) this.assertMatchesReturnSchema(method, path, data);
     return { status: reply.status, reason: reply.reason, data, ...(errors ? { errors } : {}) };
   }
 
   /** Throws if a response does not match the method's declared return schema. */
-  private demandDeclared(verb: string, path: string, data: unknown): void {
+  private assertMatchesReturnSchema(verb: string, path: string, data: unknown): void {
     const fragments = path.split('/').filter((fragment) => fragment !== '');
     const returns = this.router.find(verb, fragments)?.method.returns;
     if (returns === undefined) throw new Error(`no method for ${verb} ${path}`);
@@ -136,10 +136,11 @@ export class Testbed {
   }
 
   /** Calls a task method and waits for the task to finish. Throws if the call itself is rejected. */
-  async task(...args: Parameters<Testbed['call']>): Promise<RanTask> {
-    const answer = await this.call(...args);
-    const task = this.tasks.find((one) => one.upid === answer.data);
-    if (!task) throw new Error(`no task: ${answer.status} ${answer.reason} ${JSON.stringify(answer.errors)}`);
+  async task(...args: Parameters<Testbed['call']>): Promise<TestTask> {
+    const response = await this.call(...args);
+    const task = this.tasks.find((candidate) => candidate.upid === response.data);
+    if (!task)
+      throw new Error(`no task: ${response.status} ${response.reason} ${JSON.stringify(response.errors)}`);
     await task.ended;
     return task;
   }
@@ -148,7 +149,7 @@ export class Testbed {
     return rm(this.root, { recursive: true });
   }
 
-  private tasksOfThisProcess(): Tasks {
+  private inProcessTasks(): Tasks {
     const find = (upid: string) => this.tasks.find((task) => task.upid === upid);
     return {
       start: async (method, params, user, undo = []) => {
@@ -180,7 +181,7 @@ export class Testbed {
     user: string,
     work: (task: TaskContext) => Promise<void>,
     undos: { name: string; args: Readonly<Record<string, string | number>> }[],
-  ): RanTask {
+  ): TestTask {
     const controller = new AbortController();
     const lines: string[] = [];
     let warnings = 0;
@@ -196,12 +197,12 @@ export class Testbed {
       progress: () => {},
       undo: (name, args) => undos.push({ name, args }),
       keep: () => undos.splice(0),
-      takeBack: () => Promise.reject(new Error('storage tasks take back as a whole')),
+      rollBack: () => Promise.reject(new Error('storage tasks take back as a whole')),
     };
-    const takeBack = async () => {
+    const rollBack = async () => {
       await this.undos.runAll(undoRecords(undos), upid, (line) => lines.push(String(line)));
     };
-    const task: RanTask = {
+    const task: TestTask = {
       upid,
       lines,
       abort: () => controller.abort(),
@@ -211,7 +212,7 @@ export class Testbed {
             task.status = warnings > 0 ? `WARNINGS: ${warnings}` : 'OK';
           },
           async (error: unknown) => {
-            await takeBack();
+            await rollBack();
             task.status = messageOf(error);
           },
         );
@@ -222,10 +223,10 @@ export class Testbed {
 }
 
 /** Returns a fake access control that treats the API token as the user name. */
-function accessOf(rights: Rights): AccessControl {
+function accessOf(privilegesByUser: TestPrivileges): AccessControl {
   const access: Partial<AccessControl> = {
     authenticate: ({ apiToken }) => ({ user: apiToken ?? '', isToken: false, isStillValid: () => true }),
-    privileges: (user, path) => new Set(rights[user]?.[path] ?? []),
+    privileges: (user, path) => new Set(privilegesByUser[user]?.[path] ?? []),
   };
   return access as AccessControl;
 }

@@ -49,8 +49,8 @@ describe('storage definitions', () => {
     // Use a path next to the data directory, because the data directory holds node state.
     const outside = `${bed.root}-extra`;
     const params = { type: 'dir', storage: 'extra', path: outside, content: 'iso;backup', shared: 1 };
-    const made = await bed.call('POST', '/storage', params);
-    expect(made.data).toEqual({ storage: 'extra', type: 'dir' });
+    const created = await bed.call('POST', '/storage', params);
+    expect(created.data).toEqual({ storage: 'extra', type: 'dir' });
     expect((await bed.call('GET', '/storage/extra')).data).toMatchObject({
       content: 'iso,backup',
       shared: 1,
@@ -105,9 +105,9 @@ describe('storage definitions', () => {
     [{ type: 'lvm', vgname: 'vg', path: undefined, content: 'iso' }, 'content', /cannot hold .*'iso'/],
   ])('are rejected for %j', async (wrong, key, text) => {
     const params = { type: 'dir', storage: 'extra', path: '/tmp/ryokan-never-made', ...wrong };
-    const answer = await bed.call('POST', '/storage', params);
-    expect(answer.status).toBe(400);
-    expect(answer.errors?.[key]).toMatch(text);
+    const response = await bed.call('POST', '/storage', params);
+    expect(response.status).toBe(400);
+    expect(response.errors?.[key]).toMatch(text);
     await expect(stat('/tmp/ryokan-never-made')).rejects.toThrow();
     expect(rows((await bed.call('GET', '/storage')).data)).toHaveLength(1);
   });
@@ -119,8 +119,8 @@ describe('storage definitions', () => {
       reason: expect.stringMatching(/data of this node/),
     });
     const unmounted = { ...inState, path: join(bed.root, 'storage/sub'), is_mountpoint: true };
-    const answer = await bed.call('POST', '/storage', unmounted);
-    expect(answer.reason).toMatch(/offline: nothing is mounted at/);
+    const response = await bed.call('POST', '/storage', unmounted);
+    expect(response.reason).toMatch(/offline: nothing is mounted at/);
     expect(rows((await bed.call('GET', '/storage')).data)).toHaveLength(1);
   });
 
@@ -156,7 +156,7 @@ describe('storage status', () => {
     });
     expect(row?.used_fraction).toBeGreaterThan(0);
     expect((await bed.call('GET', `${local}/status`)).data).toMatchObject({ active: 1, total: row?.total });
-    expect(rows((await bed.call('GET', local)).data).map((one) => one.subdir)).toContain('content');
+    expect(rows((await bed.call('GET', local)).data).map((entry) => entry.subdir)).toContain('content');
   });
 
   it('filters by content type, name, node, enabled state and permissions', async () => {
@@ -195,8 +195,8 @@ describe('volumes', () => {
       expect((await bed.call('GET', `${content}/${volume}`)).data).toMatchObject(facts);
       expect((await bed.call('GET', `${content}/${encodeURIComponent(volume)}`)).data).toMatchObject(facts);
     }
-    const asked = { volume: 'local:101/vm-101-disk-0.qcow2' };
-    expect((await bed.call('GET', `${node}/volume-path`, asked)).data).toBe(path);
+    const query = { volume: 'local:101/vm-101-disk-0.qcow2' };
+    expect((await bed.call('GET', `${node}/volume-path`, query)).data).toBe(path);
 
     const task = await bed.task('DELETE', `${content}/local:101/vm-101-disk-0.qcow2`);
     expect(task.status).toBe('OK');
@@ -237,10 +237,10 @@ describe('volumes', () => {
     ':iso/x.iso',
   ])('cannot be accessed through the invalid ID %s', async (volume) => {
     for (const method of ['GET', 'PUT', 'DELETE']) {
-      const answer = await bed.call(method, `${content}/${volume}`);
-      expect([400, 500, 501]).toContain(answer.status);
-      expect(answer.data).toBeNull();
-      if (answer.status === 500) expect(answer.reason).toMatch(/does not exist/);
+      const response = await bed.call(method, `${content}/${volume}`);
+      expect([400, 500, 501]).toContain(response.status);
+      expect(response.data).toBeNull();
+      if (response.status === 500) expect(response.reason).toMatch(/does not exist/);
     }
     expect(bed.tasks).toEqual([]);
   });
@@ -259,11 +259,11 @@ describe('volumes', () => {
     for (const volume of ['iso/evil.iso', '100/vm-100-disk-0.raw']) {
       expect((await bed.call('GET', `${content}/${volume}`)).reason).toMatch(/points outside its storage/);
       expect((await bed.call('DELETE', `${content}/${volume}`)).reason).toMatch(/points outside its storage/);
-      const asked = { volume: `local:${volume}` };
-      expect((await bed.call('GET', `${node}/volume-path`, asked)).reason).toMatch(/points outside/);
+      const query = { volume: `local:${volume}` };
+      expect((await bed.call('GET', `${node}/volume-path`, query)).reason).toMatch(/points outside/);
     }
-    const made = await bed.call('POST', content, { vmid: 100, filename: '', size: '1M' });
-    expect(made.reason).toMatch(/points outside/);
+    const created = await bed.call('POST', content, { vmid: 100, filename: '', size: '1M' });
+    expect(created.reason).toMatch(/points outside/);
     expect(await readFile(join(bed.root, 'secret'), 'utf8')).toBe('secret');
     expect((await readdir(join(bed.root, 'outside'))).sort()).toEqual(['vm', 'vm-100-disk-0.raw']);
   });
@@ -272,8 +272,8 @@ describe('volumes', () => {
     await bed.call('POST', content, { vmid: 100, filename: 'vm-100-disk-0.raw', size: '1M' });
     const config = 'name: x\nscsi0: local:100/vm-100-disk-0.raw,size=1M\n';
     await bed.services.store.commit([], [{ path: 'nodes/pve1/qemu-server/100.conf', text: config }]);
-    const answer = await bed.call('DELETE', `${content}/100/vm-100-disk-0.raw`);
-    expect(answer.reason).toMatch(/is used by guest 100 as 'scsi0'/);
+    const response = await bed.call('DELETE', `${content}/100/vm-100-disk-0.raw`);
+    expect(response.reason).toMatch(/is used by guest 100 as 'scsi0'/);
     expect(await volids()).toHaveLength(1);
   });
 
@@ -539,8 +539,8 @@ describe('uploads', () => {
 
   it('reject a `tmpfilename` that does not come from the gateway', async () => {
     const tmpfilename = await spooled();
-    const answer = await bed.call('POST', `${local}/upload`, { ...fields, tmpfilename });
-    expect(answer.errors?.filename).toMatch(/multipart/);
+    const response = await bed.call('POST', `${local}/upload`, { ...fields, tmpfilename });
+    expect(response.errors?.filename).toMatch(/multipart/);
     expect(bed.tasks).toEqual([]);
   });
 

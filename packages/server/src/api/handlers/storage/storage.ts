@@ -27,11 +27,11 @@ import { splitList } from '@ryokan/api/schema/formats.ts';
 import { isDeduplicated, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { readMembers } from '../../../cluster/members-document.ts';
-import { rehearsed } from '../../../config-store/dry-run.ts';
+import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import type { Services } from '../../../guests/core/services.ts';
 import { checkCopy, copyVolume } from '../../../storage/copy.ts';
 import { keyFileFor } from '../../../storage/datastore/data-key.ts';
-import { freeSpace } from '../../../storage/datastore/free-space.ts';
+import { collectStorageGarbage } from '../../../storage/datastore/free-space.ts';
 import {
   createDefinition,
   type DefinitionContext,
@@ -40,23 +40,23 @@ import {
   showDefinition,
   updateDefinition,
 } from '../../../storage/definitions.ts';
-import { demandGroupOn } from '../../../storage/disks/group-on-lun.ts';
+import { ensureVolumeGroupOnLun } from '../../../storage/disks/group-on-lun.ts';
 import type { StorageCapabilities } from '../../../storage/driver.ts';
 import type { StorageSummary, Volume } from '../../../storage/manager.ts';
-import { orphansOf } from '../../../storage/orphans.ts';
-import { demandProtectable } from '../../../storage/protection-limit.ts';
+import { createOrphanFilter } from '../../../storage/orphans.ts';
+import { assertBelowProtectedBackupLimit } from '../../../storage/protection-limit.ts';
 import { backendId, isForNode } from '../../../storage/storage-config.ts';
 import { copyToNode } from '../../../storage/streams/node-copy.ts';
 import { queryUrl } from '../../../storage/uploads/download.ts';
 import { checkDownload, checkUpload, fetchUrl, receiveUpload } from '../../../storage/uploads/incoming.ts';
 import { stagedFileUndo } from '../../../storage/uploads/undos.ts';
-import { demandChangeVolume, demandReadVolume, mayReadVolume } from '../../../storage/volume-access.ts';
-import { allocateVolume, demandUnused, volumeIdOf } from '../../../storage/volume-requests.ts';
+import { authorizeVolumeChange, authorizeVolumeRead, mayReadVolume } from '../../../storage/volume-access.ts';
+import { allocateVolume, assertVolumeUnused, volumeIdOf } from '../../../storage/volume-requests.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { withTimeLimit } from '../../../util/timeout.ts';
 import { childrenOf } from '../../directory.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
-import { demandSnippetChange } from '../../policy/snippet-access.ts';
+import { authorizeSnippetChange } from '../../policy/snippet-access.ts';
 import { urlReach } from '../../policy/url-policy.ts';
 
 export function storageHandlers(table: HandlerTable, services: Services): void {
@@ -94,7 +94,7 @@ function definitionHandlers(table: HandlerTable, services: Services): void {
     const { values, shown } = withKeyFile(given);
     const { base, vgname } = given;
     if (type === 'lvm' && base !== undefined && vgname !== undefined)
-      await demandGroupOn(services.storage, base, vgname);
+      await ensureVolumeGroupOnLun(services.storage, base, vgname);
     await createDefinition(contextOf(call), type, storage, values);
     return { storage, type, ...shown };
   });
@@ -140,16 +140,16 @@ function stateHandlers(table: HandlerTable, services: Services): void {
     // exists.
     if (storage !== undefined && configs.length === 0 && maySee(call, storage)) manager.config(storage);
     const summaries = await Promise.all(configs.map((config) => manager.summary(config.storage)));
-    const fits = (one: StorageSummary) =>
-      (!wanted || wanted.some((type) => (one.content as readonly string[]).includes(type))) &&
-      (!enabled || one.enabled) &&
-      (target === undefined || target === services.settings.node || one.shared);
+    const fits = (summary: StorageSummary) =>
+      (!wanted || wanted.some((type) => (summary.content as readonly string[]).includes(type))) &&
+      (!enabled || summary.enabled) &&
+      (target === undefined || target === services.settings.node || summary.shared);
     return Promise.all(
-      summaries.filter(fits).map(async (one) => ({
-        storage: one.config.storage,
-        ...showState(one),
-        ...(one.total > 0 ? { used_fraction: one.used / one.total } : {}),
-        ...(format ? await formatsOf(one) : {}),
+      summaries.filter(fits).map(async (summary) => ({
+        storage: summary.config.storage,
+        ...showState(summary),
+        ...(summary.total > 0 ? { used_fraction: summary.used / summary.total } : {}),
+        ...(format ? await formatsOf(summary) : {}),
       })),
     );
   });
@@ -195,7 +195,7 @@ function featuresOf({ imageFormats, snapshot, linkedClone, thin, shared }: Stora
     thin,
     shared,
   };
-  return (['snapshots', 'clones', 'thin', 'shared'] as const).filter((one) => offers[one]);
+  return (['snapshots', 'clones', 'thin', 'shared'] as const).filter((feature) => offers[feature]);
 }
 
 function showState(summary: StorageSummary): ResultOf<typeof nodeStorageStatus> {
@@ -221,15 +221,15 @@ function contentHandlers(table: HandlerTable, services: Services): void {
     const seesAll = call.can(`/storage/${storage}`, ['Datastore.Allocate']);
     // Cache the permission check per content type and owner, because the result is the same for all such
     // volumes.
-    const seen = new Map<string, boolean>();
-    const isSeen = (volume: Volume) => {
+    const visibility = new Map<string, boolean>();
+    const isVisible = (volume: Volume) => {
       const key = `${volume.content} ${volume.vmid}`;
-      const known = seen.get(key) ?? mayReadVolume(call, { ...volume, storage });
-      seen.set(key, known);
+      const known = visibility.get(key) ?? mayReadVolume(call, { ...volume, storage });
+      visibility.set(key, known);
       return known;
     };
-    const isOrphan = orphansOf(services, storage);
-    return (seesAll ? volumes : volumes.filter(isSeen)).map((volume) => {
+    const isOrphan = createOrphanFilter(services, storage);
+    return (seesAll ? volumes : volumes.filter(isVisible)).map((volume) => {
       const shown = showVolume(volume);
       if (isOrphan(volume)) shown.orphaned = 1;
       return shown;
@@ -239,7 +239,7 @@ function contentHandlers(table: HandlerTable, services: Services): void {
   const allocate = (params: ParamsOf<typeof volumeAllocate>, call: Call) => {
     // Require permissions on the VMID, because the new disk either belongs to that guest or blocks the VMID
     // from being used.
-    call.demand(`/vms/${params.vmid}`, ['VM.Config.Disk', 'VM.Allocate'], true);
+    call.authorize(`/vms/${params.vmid}`, ['VM.Config.Disk', 'VM.Allocate'], true);
     return allocateVolume(manager, params);
   };
   table.on(volumeAllocate, allocate, {
@@ -248,9 +248,9 @@ function contentHandlers(table: HandlerTable, services: Services): void {
 
   table.on(volumeInfo, async (params, call): Promise<ResultOf<typeof volumeInfo>> => {
     const { storage, volid } = volumeIdOf(params);
-    demandSight(call, storage);
+    authorizeStorageView(call, storage);
     const volume = await manager.info(volid);
-    demandReadVolume(call, { ...volume, storage });
+    authorizeVolumeRead(call, { ...volume, storage });
     const { size, used, format, notes } = volume;
     const { localPath } = (await manager.driver(storage)).capabilities;
     return {
@@ -263,34 +263,34 @@ function contentHandlers(table: HandlerTable, services: Services): void {
     };
   });
 
-  const demandChange = async (params: ParamsOf<typeof volumeUpdate>, call: Call): Promise<string> => {
+  const checkVolumeUpdate = async (params: ParamsOf<typeof volumeUpdate>, call: Call): Promise<string> => {
     const { storage, volid } = volumeIdOf(params);
-    demandSight(call, storage);
+    authorizeStorageView(call, storage);
     const volume = await manager.info(volid);
-    demandChangeVolume(call, { ...volume, storage });
+    authorizeVolumeChange(call, { ...volume, storage });
     if (params.protected && !volume.protected && volume.vmid !== undefined) {
       const manages = call.can(`/storage/${storage}`, ['Datastore.Allocate']);
-      await demandProtectable(manager, storage, [volume.vmid], manages);
+      await assertBelowProtectedBackupLimit(manager, storage, [volume.vmid], manages);
     }
     return volid;
   };
   table.on(
     volumeUpdate,
     async (params, call) => {
-      const volid = await demandChange(params, call);
+      const volid = await checkVolumeUpdate(params, call);
       await manager.setAttributes(volid, { notes: params.notes, protected: params.protected });
       return null;
     },
     {
       async plan(params, call) {
-        rehearsed(`changes notes or protection of '${await demandChange(params, call)}'`);
+        skipInDryRun(`changes notes or protection of '${await checkVolumeUpdate(params, call)}'`);
       },
     },
   );
 
   table.on(volumePath, async ({ volume }, call) => {
     const { storage, volid } = volumeIdOf({ volume });
-    call.demand(`/storage/${storage}`, ['Datastore.Audit', 'Datastore.AllocateSpace'], true);
+    call.authorize(`/storage/${storage}`, ['Datastore.Audit', 'Datastore.AllocateSpace'], true);
     return manager.path(volid);
   });
 }
@@ -299,9 +299,9 @@ function contentHandlers(table: HandlerTable, services: Services): void {
  * Requires permission to see the storage. Call this first, so that other callers cannot learn whether a
  * volume exists.
  */
-export function demandSight(call: Call, storage: string): void {
+export function authorizeStorageView(call: Call, storage: string): void {
   if (!call.can(`/storage/${storage}`, ['Datastore.Allocate'])) {
-    call.demand(`/storage/${storage}`, ['Datastore.Audit', 'Datastore.AllocateSpace'], true);
+    call.authorize(`/storage/${storage}`, ['Datastore.Audit', 'Datastore.AllocateSpace'], true);
   }
 }
 
@@ -326,30 +326,30 @@ function showVolume(volume: Volume): ResultOf<typeof volumeList>[number] {
 function removalHandlers(table: HandlerTable, services: Services): void {
   const { storage: manager, store, tasks } = services;
 
-  const demandRemovable = async (params: ParamsOf<typeof volumeDelete>, call: Call) => {
+  const checkVolumeRemoval = async (params: ParamsOf<typeof volumeDelete>, call: Call) => {
     const { storage, volid } = volumeIdOf(params);
-    demandSight(call, storage);
+    authorizeStorageView(call, storage);
     const volume = await manager.info(volid);
-    demandChangeVolume(call, { ...volume, storage });
-    if (volume.content === 'snippets') await demandSnippetChange(services, call, volid);
+    authorizeVolumeChange(call, { ...volume, storage });
+    if (volume.content === 'snippets') await authorizeSnippetChange(services, call, volid);
     if (volume.protected) {
       throw new RyokanError(
         'state',
         msg('storage.protected')`volume '${volid}' is protected. Remove the protection first.`,
       );
     }
-    demandUnused(store, volume);
+    assertVolumeUnused(store, volume);
   };
   const remove = async (volid: string, task: TaskContext) => {
     await manager.remove(volid);
     task.log(msg('storage.volumeRemoved')`removed volume '${volid}'`);
-    if (isDeduplicated(volid)) await freeSpace(manager, parseVolumeId(volid).storage, task);
+    if (isDeduplicated(volid)) await collectStorageGarbage(manager, parseVolumeId(volid).storage, task);
   };
 
   table.onTask(volumeDelete, {
-    check: demandRemovable,
+    check: checkVolumeRemoval,
     run: (params, task) => remove(volumeIdOf(params).volid, task),
-    async answer(upid, { delay }, call) {
+    async buildResponse(upid, { delay }, call) {
       if (delay === undefined) return upid;
       const signal = withTimeLimit(call.signal, delay * 1000);
       const row = await tasks.wait(upid, signal).catch(() => undefined);
@@ -361,9 +361,9 @@ function removalHandlers(table: HandlerTable, services: Services): void {
   table.onTask(volumeCopy, {
     async check(params, call) {
       const copy = copyOf(params);
-      demandCopy(call, copy);
-      if (params.delete) await demandRemovable(params, call);
-      if (isHere(params)) return checkCopy(services, copy);
+      authorizeCopy(call, copy);
+      if (params.delete) await checkVolumeRemoval(params, call);
+      if (isLocalCopy(params)) return checkCopy(services, copy);
       await manager.info(copy.source);
       const target = parseVolumeId(copy.target).storage;
       if (readMembers(store)?.nodes[params.target_node ?? ''] === undefined)
@@ -380,7 +380,7 @@ function removalHandlers(table: HandlerTable, services: Services): void {
     },
     async run(params, task) {
       const copy = copyOf(params);
-      if (isHere(params)) await copyVolume(services, copy, task);
+      if (isLocalCopy(params)) await copyVolume(services, copy, task);
       else await copyToNode(services, { ...copy, node: params.target_node ?? '' }, task);
       if (!params.delete) return;
       // Keep the copy even if removing the source fails.
@@ -388,7 +388,7 @@ function removalHandlers(table: HandlerTable, services: Services): void {
       await remove(copy.source, task);
     },
   });
-  const isHere = ({ target_node: node }: ParamsOf<typeof volumeCopy>) =>
+  const isLocalCopy = ({ target_node: node }: ParamsOf<typeof volumeCopy>) =>
     node === undefined || node === services.settings.node;
 }
 
@@ -401,11 +401,11 @@ const copyOf = (params: ParamsOf<typeof volumeCopy>) => ({
  * Requires Datastore.Allocate on both storages, which already gives access to all their content. Only root
  * may copy snippets, because a snippet can be a script that the node runs as root.
  */
-function demandCopy(call: Call, { source, target }: { source: string; target: string }): void {
+function authorizeCopy(call: Call, { source, target }: { source: string; target: string }): void {
   if (call.isRoot) return;
   for (const volid of [source, target]) {
     const { storage, name } = parseVolumeId(volid);
-    call.demand(`/storage/${storage}`, ['Datastore.Allocate']);
+    call.authorize(`/storage/${storage}`, ['Datastore.Allocate']);
     if (name.startsWith('snippets/')) {
       throw new RyokanError(
         'forbidden',
@@ -441,7 +441,7 @@ function incomingHandlers(table: HandlerTable, services: Services): void {
   table.on(queryUrlMetadata, async ({ url, 'verify-certificates': verifyCertificates = true }, call) => {
     try {
       const reach = urlReach(services, call.user);
-      return await queryUrl(url, { verifyCertificates, signal: call.signal, silence: 20_000, reach });
+      return await queryUrl(url, { verifyCertificates, signal: call.signal, idleTimeoutMs: 20_000, reach });
     } catch (error) {
       if (error instanceof RyokanError && error.code !== 'forbidden')
         throw new ParameterError({ url: error.message });

@@ -4,12 +4,12 @@ import {
   ociPull,
   ociTags,
   templateBuild,
-  templateCatalogue,
-  templateCatalogueUpdate,
+  templateCatalogList,
+  templateCatalogUpdate,
   templateDownload,
 } from '@ryokan/api/methods/storage/templates.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { rehearsed } from '../../../config-store/dry-run.ts';
+import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import type { Services } from '../../../guests/core/services.ts';
 import { buildTemplate, checkBuild } from '../../../storage/templates/build.ts';
 import { fetchIndex, hasCatalogue, offeredTemplates } from '../../../storage/templates/catalogue.ts';
@@ -19,9 +19,9 @@ import type { HandlerTable } from '../../handler-table.ts';
 import { urlReach } from '../../policy/url-policy.ts';
 
 export function templateHandlers(table: HandlerTable, services: Services): void {
-  table.on(templateCatalogue, () => offeredTemplates(services));
-  table.onTask(templateCatalogueUpdate, {
-    plan: () => void rehearsed('downloads the list of container templates'),
+  table.on(templateCatalogList, () => offeredTemplates(services));
+  table.onTask(templateCatalogUpdate, {
+    plan: () => void skipInDryRun('downloads the list of container templates'),
     async run(_params, task) {
       if (hasCatalogue(services)) await fetchIndex(services, task.signal);
       else

@@ -50,7 +50,7 @@ function noise(size: number, seed: number): Buffer {
   return data;
 }
 
-interface Made {
+interface BackupResult {
   readonly name: string;
   /** Contents of the archive (`bytes`) and of its catalog (`listed`). */
   readonly bytes: Buffer;
@@ -68,7 +68,7 @@ async function backUp(
   last?: string,
   exclude: readonly string[] = [],
   change?: () => Promise<void>,
-): Promise<Made> {
+): Promise<BackupResult> {
   const root = change ? join(folder, 'copy') : tree;
   if (change) await run('cp', ['--archive', tree, root]);
   const datastore = new FolderDatastore(join(folder, 'store'));
@@ -114,7 +114,7 @@ async function backUp(
  * Waits until the files are old enough to be reused. A file modified within the last second always counts as
  * changed in the next backup, because a second write might not update its timestamp.
  */
-const untilSettled = () => sleep(1100);
+const waitForSettledTimestamps = () => sleep(1100);
 
 test('reads only changed files and produces the same archive as a full read', async () => {
   for (const [number, name] of ['bin', 'etc', 'lib', 'lib/deep', 'lib.d', 'srv'].entries()) {
@@ -126,7 +126,7 @@ test('reads only changed files and produces the same archive as a full read', as
   await symlink('a', join(tree, 'etc/link'));
   await link(join(tree, 'srv/a'), join(tree, 'srv/twin'));
   await mkdir(join(tree, 'srv/empty'));
-  await untilSettled();
+  await waitForSettledTimestamps();
   const first = await backUp();
   expect(first.read).toHaveLength(28);
   const same = await backUp(first.name);
@@ -142,7 +142,7 @@ test('reads only changed files and produces the same archive as a full read', as
   await rename(join(tree, 'etc/b'), join(tree, 'etc/d'));
   await rm(join(tree, 'lib.d/c'));
   await writeFile(join(tree, 'lib/new'), 'new');
-  await untilSettled();
+  await waitForSettledTimestamps();
   const next = await backUp(same.name);
   const whole = await backUp();
   expect(next.bytes.equals(whole.bytes)).toBe(true);
@@ -159,7 +159,7 @@ test('rereads files that were modified just before the last backup or excluded f
   await writeFile(join(tree, 'a'), noise(5_000_000, 1));
   await writeFile(join(tree, 'b'), noise(5_000_000, 2));
   const first = await backUp();
-  await untilSettled();
+  await waitForSettledTimestamps();
   const second = await backUp(first.name, ['b']);
   expect(second.read).toEqual(['.', './a', './b']);
   expect(second.bytes.length).toBeLessThan(6_000_000);
@@ -173,10 +173,10 @@ test('rereads files that were modified just before the last backup or excluded f
 
 test('reuses files that were backed up from a copy unless the originals have changed since', async () => {
   for (const [seed, name] of ['a', 'b'].entries()) await writeFile(join(tree, name), noise(5_000_000, seed));
-  await untilSettled();
+  await waitForSettledTimestamps();
   const first = await backUp(undefined, [], () => appendFile(join(tree, 'b'), 'more'));
   expect(first.bytes.includes('more')).toBe(false);
-  await untilSettled();
+  await waitForSettledTimestamps();
   const second = await backUp(first.name);
   expect(second.read).toEqual(['.', './b']);
   expect(second.bytes.equals((await backUp()).bytes)).toBe(true);
@@ -184,6 +184,6 @@ test('reuses files that were backed up from a copy unless the originals have cha
 
 test('sorts a directory and all its contents before its next sibling', () => {
   const paths = ['a-b', 'a/b', 'a', 'a.b', 'a/b/c', 'ab', ''];
-  const sorted = paths.sort((one, other) => (isBefore(one, other) ? -1 : 1));
+  const sorted = paths.sort((path, other) => (isBefore(path, other) ? -1 : 1));
   expect(sorted).toEqual(['', 'a', 'a/b', 'a/b/c', 'a-b', 'a.b', 'ab']);
 });

@@ -21,12 +21,12 @@ export interface JournalItem {
   readonly length: number;
 }
 
-export interface PlacedItem extends JournalItem {
+export interface JournalItemWithOffset extends JournalItem {
   /** Offset in the archive. */
   readonly start: number;
 }
 
-const linesAtOnce = 1000;
+const linesPerWrite = 1000;
 
 export class JournalWriter {
   private lines: string[];
@@ -40,7 +40,7 @@ export class JournalWriter {
 
   async add({ path, facts, length }: JournalItem): Promise<void> {
     this.lines.push(JSON.stringify(path === undefined ? [length] : [path, facts, length]));
-    if (this.lines.length >= linesAtOnce) await this.finish();
+    if (this.lines.length >= linesPerWrite) await this.finish();
   }
 
   async finish(): Promise<void> {
@@ -56,7 +56,7 @@ export class JournalWriter {
 export async function* readJournal(
   pieces: AsyncIterable<Buffer>,
   exclude: readonly string[],
-): AsyncGenerator<PlacedItem> {
+): AsyncGenerator<JournalItemWithOffset> {
   let start = 0;
   let isFirst = true;
   for await (const line of linesOf(pieces)) {
@@ -104,14 +104,14 @@ export function typeOf(stats: BigIntStats): FileType | undefined {
  *   tick.
  * - It has hard links, whose records depend on the offset of the first link.
  */
-export function factsOf(stats: BigIntStats, settled: bigint): string {
+export function fileFingerprint(stats: BigIntStats, settled: bigint): string {
   const type = typeOf(stats);
   if (type === undefined || stats.ctimeNs >= settled || (type !== 'folder' && stats.nlink > 1n)) return '';
   return [type, stats.size, stats.mtimeNs, stats.ctimeNs, stats.ino].join(' ');
 }
 
 /** Returns the catalog data of an unchanged file, parsed from its fingerprint. */
-export function listedFacts(facts: string): { type: FileType; size: number; time: { seconds: number } } {
+export function parseFingerprint(facts: string): { type: FileType; size: number; time: { seconds: number } } {
   const [type = 'file', size, changed = 0] = facts.split(' ');
   const seconds = Math.floor(Number(changed) / 1e9);
   return { type: type as FileType, size: Number(size), time: { seconds } };

@@ -6,16 +6,16 @@ import { DynamicIndex } from '../../../storage/datastore/index-file.ts';
 import { StoredStream } from '../../../storage/datastore/stored-stream.ts';
 import type { StreamWriter } from '../../../storage/datastore/stream.ts';
 import type { LastArchive } from '../pxar/writer.ts';
-import { JournalWriter, journalName, type PlacedItem, readJournal } from './journal.ts';
-import { factsAt, findUnchanged, isBefore, type UnchangedPart } from './unchanged.ts';
+import { type JournalItemWithOffset, JournalWriter, journalName, readJournal } from './journal.ts';
+import { findUnchanged, fingerprintAt, isBefore, type UnchangedPart } from './unchanged.ts';
 
 /** Name of the file that lists the paths for tar to read. */
 export const namesFile = 'names';
 
 /** Assumed resolution of file system timestamps and of the clock they are compared with, in ns. */
-const tick = 1_000_000_000n;
+const timestampResolutionNs = 1_000_000_000n;
 
-export interface TakenOver {
+export interface PreviousArchiveStreams {
   readonly archive: StoredStream;
   readonly journal: StoredStream;
 }
@@ -24,7 +24,10 @@ export interface TakenOver {
  * Opens the archive and journal of a backup. Returns undefined if the backup lacks the archive or a journal
  * in Ryokan's format.
  */
-export async function lastArchiveIn(backup: StoredBackup, name: string): Promise<TakenOver | undefined> {
+export async function lastArchiveIn(
+  backup: StoredBackup,
+  name: string,
+): Promise<PreviousArchiveStreams | undefined> {
   const has = (file: string) => backup.files.some(({ filename }) => filename === `${file}.didx`);
   if (!has(name) || !has(journalName)) return undefined;
   const stream = async (file: string) =>
@@ -35,15 +38,15 @@ export async function lastArchiveIn(backup: StoredBackup, name: string): Promise
 export class ContainerChanges implements LastArchive {
   /** Number of bytes reused from the previous archive. */
   unchanged = 0;
-  private readonly settled = BigInt(Date.now()) * 1_000_000n - tick;
+  private readonly settled = BigInt(Date.now()) * 1_000_000n - timestampResolutionNs;
   private readonly journal: JournalWriter;
   private parts: UnchangedPart[] = [];
   private root = '';
-  private old: AsyncIterator<PlacedItem> | undefined;
+  private old: AsyncIterator<JournalItemWithOffset> | undefined;
 
   /** Must be constructed before the container is suspended or snapshotted. */
   constructor(
-    private readonly last: TakenOver | undefined,
+    private readonly last: PreviousArchiveStreams | undefined,
     private readonly exclude: readonly string[],
     private readonly output: StreamWriter,
     journal: StreamWriter,
@@ -67,7 +70,7 @@ export class ContainerChanges implements LastArchive {
 
   async note(path: string | undefined, length: number): Promise<void> {
     if (path === undefined) return this.journal.add({ facts: '', length });
-    await this.journal.add({ path, length, facts: await factsAt(this.root, path, this.settled) });
+    await this.journal.add({ path, length, facts: await fingerprintAt(this.root, path, this.settled) });
   }
 
   next(path: string | undefined): UnchangedPart | undefined {
@@ -76,7 +79,7 @@ export class ContainerChanges implements LastArchive {
     return this.parts.shift();
   }
 
-  async *items({ start, end }: UnchangedPart): AsyncGenerator<PlacedItem> {
+  async *items({ start, end }: UnchangedPart): AsyncGenerator<JournalItemWithOffset> {
     while (this.old) {
       const { done, value } = await this.old.next();
       if (done) break;
@@ -96,10 +99,10 @@ export class ContainerChanges implements LastArchive {
     return this.journal.finish();
   }
 
-  private readLast(): AsyncGenerator<PlacedItem> {
+  private readLast(): AsyncGenerator<JournalItemWithOffset> {
     const { journal } = this.last ?? {};
-    return readJournal(journal ? journal.pieces(0, journal.size) : nothing(), this.exclude);
+    return readJournal(journal ? journal.pieces(0, journal.size) : emptyStream(), this.exclude);
   }
 }
 
-async function* nothing(): AsyncGenerator<Buffer> {}
+async function* emptyStream(): AsyncGenerator<Buffer> {}

@@ -7,7 +7,7 @@ import type { BigIntStats } from 'node:fs';
 import { type FileHandle, lstat, open, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { run } from '../../../host/process/exec.ts';
-import { factsOf, type PlacedItem, typeOf } from './journal.ts';
+import { fileFingerprint, type JournalItemWithOffset, typeOf } from './journal.ts';
 
 /** A byte range of the previous archive. */
 export interface UnchangedPart {
@@ -27,8 +27,8 @@ interface ListedPart extends UnchangedPart {
  * Minimum size of a reused part. For smaller parts, rereading the files is as fast as starting and ending a
  * part.
  */
-const shortestPart = 4 * 1024 ** 2;
-const statsAtOnce = 64;
+const minPartBytes = 4 * 1024 ** 2;
+const maxConcurrentStats = 64;
 
 export interface SearchOptions {
   /** See `fileFingerprint`. */
@@ -42,7 +42,7 @@ export interface SearchOptions {
  */
 export async function findUnchanged(
   root: string,
-  journal: AsyncIterator<PlacedItem>,
+  journal: AsyncIterator<JournalItemWithOffset>,
   names: string,
   options: SearchOptions,
 ): Promise<UnchangedPart[]> {
@@ -81,10 +81,10 @@ export function isBefore(path: string, other: string): boolean {
 
 /** Iterates over the previous backup's journal in step with the tree walk. */
 class Cursor {
-  next: PlacedItem | undefined;
+  next: JournalItemWithOffset | undefined;
   private isOpen = true;
 
-  constructor(private readonly items: AsyncIterator<PlacedItem>) {}
+  constructor(private readonly items: AsyncIterator<JournalItemWithOffset>) {}
 
   async step(): Promise<void> {
     const { done, value } = this.isOpen ? await this.items.next() : { done: true, value: undefined };
@@ -96,7 +96,7 @@ class Cursor {
    * Advances to `path`, then consumes and returns its item. Returns undefined if the journal has no such
    * item.
    */
-  async take(path: string): Promise<PlacedItem | undefined> {
+  async take(path: string): Promise<JournalItemWithOffset | undefined> {
     while (this.next && (this.next.path === undefined || isBefore(this.next.path, path))) await this.step();
     const found = this.next;
     if (found?.path !== path) return undefined;
@@ -121,28 +121,28 @@ class Search {
   async all(): Promise<ListedPart[]> {
     await this.last.step();
     const stats = await lstat(this.root, { bigint: true });
-    await settle(this.root);
+    await syncFileSystem(this.root);
     // The root has no name in an archive and is always rewritten.
     await this.note(Buffer.from('.'));
     await this.last.take('');
-    this.keep((await this.inside(Buffer.alloc(0), stats)).parts);
+    this.keep((await this.scanDirectory(Buffer.alloc(0), stats)).parts);
     await this.flush();
     return this.parts.sort((a, b) => a.from - b.from);
   }
 
   /** Visits a file or directory and returns it as a single part if nothing in it has changed. */
-  private async look(path: Buffer, stats: BigIntStats, device: bigint): Promise<ListedPart | undefined> {
+  private async visit(path: Buffer, stats: BigIntStats, device: bigint): Promise<ListedPart | undefined> {
     const from = this.listed;
     await this.note(Buffer.concat([Buffer.from('./'), path]));
     const first = path.toString('utf8');
     const known = await this.last.take(first);
-    const facts = factsOf(stats, this.options.settled);
+    const facts = fileFingerprint(stats, this.options.settled);
     const isSame = known !== undefined && facts !== '' && known.facts === facts;
     const end = known ? known.start + known.length : 0;
     if (!stats.isDirectory())
       return isSame ? { first, start: known.start, end, from, to: this.listed } : undefined;
-    if (stats.dev !== device) await settle(Buffer.concat([this.root, Buffer.from('/'), path]));
-    const { parts, isWhole } = await this.inside(path, stats);
+    if (stats.dev !== device) await syncFileSystem(Buffer.concat([this.root, Buffer.from('/'), path]));
+    const { parts, isWhole } = await this.scanDirectory(path, stats);
     const [only] = parts;
     const behind = this.last.next;
     const isComplete = isSame && isWhole && parts.length <= 1 && (only === undefined || only.start === end);
@@ -155,7 +155,7 @@ class Search {
   }
 
   /** Returns the unchanged parts of a directory and whether they cover all its entries. */
-  private async inside(
+  private async scanDirectory(
     folder: Buffer,
     { dev }: BigIntStats,
   ): Promise<{ readonly parts: ListedPart[]; readonly isWhole: boolean }> {
@@ -166,12 +166,12 @@ class Search {
     names.sort(Buffer.compare);
     const parts: ListedPart[] = [];
     let isWhole = true;
-    for (let place = 0; place < names.length; place += statsAtOnce) {
-      const paths = names.slice(place, place + statsAtOnce).map((name) => under(folder, name));
+    for (let place = 0; place < names.length; place += maxConcurrentStats) {
+      const paths = names.slice(place, place + maxConcurrentStats).map((name) => under(folder, name));
       const found = await Promise.all(paths.map((path) => lstat(under(this.root, path), { bigint: true })));
       for (const [index, stats] of found.entries()) {
         if (typeOf(stats) === undefined) continue;
-        const part = await this.look(paths[index] as Buffer, stats, dev);
+        const part = await this.visit(paths[index] as Buffer, stats, dev);
         const last = parts.at(-1);
         if (!part) isWhole = false;
         else if (last?.end === part.start && last.to === part.from)
@@ -183,7 +183,7 @@ class Search {
   }
 
   private keep(parts: readonly ListedPart[]): void {
-    this.parts.push(...parts.filter(({ start, end }) => end - start >= shortestPart));
+    this.parts.push(...parts.filter(({ start, end }) => end - start >= minPartBytes));
   }
 
   private async note(name: Buffer): Promise<void> {
@@ -202,14 +202,15 @@ class Search {
  * Syncs the file system. A write through a memory mapping updates the file's timestamp only if it is the
  * first write since the page was flushed.
  */
-const settle = (path: Buffer): Promise<unknown> => run('sync', ['--file-system', path.toString('utf8')]);
+const syncFileSystem = (path: Buffer): Promise<unknown> =>
+  run('sync', ['--file-system', path.toString('utf8')]);
 
 /**
  * Returns the fingerprint of a file for the new journal, or '' if `lstat` fails, for example because the name
  * is not valid UTF-8.
  */
-export const factsAt = (root: string, path: string, settled: bigint): Promise<string> =>
+export const fingerprintAt = (root: string, path: string, settled: bigint): Promise<string> =>
   lstat(join(root, path), { bigint: true }).then(
-    (stats) => factsOf(stats, settled),
+    (stats) => fileFingerprint(stats, settled),
     () => '',
   );

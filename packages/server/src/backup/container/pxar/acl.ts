@@ -37,14 +37,14 @@ export function aclRecords(acl: string | undefined, defaultAcl: string | undefin
   const standard = parse(defaultAcl ?? '');
   const bits = (wanted: string) => standard.find(({ tag, id }) => tag === wanted && id === '')?.bits ?? unset;
   return [
-    ...named(access, 'user').map((one) => entryRecord('aclUser', one)),
-    ...named(access, 'group').map((one) => entryRecord('aclGroup', one)),
+    ...named(access, 'user').map((entry) => entryRecord('aclUser', entry)),
+    ...named(access, 'group').map((entry) => entryRecord('aclGroup', entry)),
     ...(hasMask && group ? [record('aclGroupObj', numbers(group.bits))] : []),
     ...(standard.length > 0
       ? [record('aclDefault', numbers(bits('user'), bits('group'), bits('other'), bits('mask')))]
       : []),
-    ...named(standard, 'user').map((one) => entryRecord('aclDefaultUser', one)),
-    ...named(standard, 'group').map((one) => entryRecord('aclDefaultGroup', one)),
+    ...named(standard, 'user').map((entry) => entryRecord('aclDefaultUser', entry)),
+    ...named(standard, 'group').map((entry) => entryRecord('aclDefaultGroup', entry)),
   ];
 }
 

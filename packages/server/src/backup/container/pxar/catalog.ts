@@ -47,7 +47,7 @@ export class Catalog {
   }
 
   add(name: string, { type, size, time }: ListedFile): void {
-    const facts = type === 'file' ? [number(size), signed(time.seconds)] : [];
+    const facts = type === 'file' ? [encodeVarint(size), encodeSignedVarint(time.seconds)] : [];
     this.open.at(-1)?.entries.push({ data: Buffer.concat([head(letters[type], name), ...facts]) });
   }
 
@@ -55,11 +55,11 @@ export class Catalog {
     const folder = this.open.pop();
     if (!folder) return;
     const start = this.position;
-    const entries = folder.entries.map((one) =>
-      one.start === undefined ? one.data : Buffer.concat([one.data, number(start - one.start)]),
+    const entries = folder.entries.map((entry) =>
+      entry.start === undefined ? entry.data : Buffer.concat([entry.data, encodeVarint(start - entry.start)]),
     );
-    const table = Buffer.concat([number(entries.length), ...entries]);
-    await this.write(Buffer.concat([number(table.length), table]));
+    const table = Buffer.concat([encodeVarint(entries.length), ...entries]);
+    await this.write(Buffer.concat([encodeVarint(table.length), table]));
     this.open.at(-1)?.entries.push({ data: head('d', folder.name), start });
   }
 
@@ -68,9 +68,9 @@ export class Catalog {
     await this.leave();
     const start = this.position;
     await this.leave();
-    const place = Buffer.alloc(8);
-    place.writeBigUInt64LE(BigInt(start));
-    await this.write(place);
+    const offset = Buffer.alloc(8);
+    offset.writeBigUInt64LE(BigInt(start));
+    await this.write(offset);
   }
 
   private async write(data: Buffer): Promise<void> {
@@ -81,14 +81,14 @@ export class Catalog {
 
 const head = (letter: string, name: string): Buffer => {
   const text = Buffer.from(name);
-  return Buffer.concat([Buffer.from(letter), number(text.length), text]);
+  return Buffer.concat([Buffer.from(letter), encodeVarint(text.length), text]);
 };
 
 /**
  * Encodes a varint with seven bits per byte, least significant first. The top bit is set if more bytes
  * follow.
  */
-function number(value: number): Buffer {
+function encodeVarint(value: number): Buffer {
   const bytes: number[] = [];
   let rest = value;
   for (; rest >= 128; rest = Math.floor(rest / 128)) bytes.push((rest % 128) | 128);
@@ -96,8 +96,8 @@ function number(value: number): Buffer {
 }
 
 /** Encodes a signed varint. A negative number has the top bit set in every byte and ends with a zero byte. */
-function signed(value: number): Buffer {
-  if (value >= 0) return number(value);
+function encodeSignedVarint(value: number): Buffer {
+  if (value >= 0) return encodeVarint(value);
   const bytes: number[] = [];
   for (let rest = -value; rest > 0; rest = Math.floor(rest / 128)) bytes.push((rest % 128) | 128);
   return Buffer.from([...bytes, 0]);

@@ -9,7 +9,7 @@ import { modeTypes, type RecordType, recordHeader, recordTypes } from './format.
 import { tarEnd, tarHeader, tarPadding } from './tar-writer.ts';
 
 /** Maximum size of a record other than a file payload. */
-const longestRecord = 16 * 1024 ** 2;
+const maxRecordBytes = 16 * 1024 ** 2;
 
 const typeNames = new Map<bigint, RecordType>(
   Object.entries(recordTypes).map(([name, value]) => [value, name as RecordType]),
@@ -54,13 +54,13 @@ export async function* readPxar(archive: StoredStream, contents?: StoredStream):
     place = begin + length;
     if (type === undefined || length < 0 || place > archive.size) throw new Error('the archive is damaged');
     if (type === 'payload') {
-      const entry = demand(file).entry(length);
+      const entry = requireFile(file).entry(length);
       file = undefined;
       yield { entry, payload: { stream: archive, offset: begin, length } };
       continue;
     }
     if (type === 'version' || type === 'prelude') continue;
-    if (length > longestRecord) throw new Error('the archive is damaged');
+    if (length > maxRecordBytes) throw new Error('the archive is damaged');
     // A directory, FIFO or socket has no record after its attributes, so the next name or goodbye record
     // completes it.
     if ((type === 'filename' || type === 'goodbye') && file) {
@@ -83,12 +83,12 @@ export async function* readPxar(archive: StoredStream, contents?: StoredStream):
       file = new FileBuilder(folder === '' ? name : `${folder}/${name}`);
     } else if (type === 'payloadRef') {
       const [offset, size] = [Number(content.readBigUInt64LE(0)), Number(content.readBigUInt64LE(8))];
-      const entry = demand(file).entry(size);
+      const entry = requireFile(file).entry(size);
       file = undefined;
       if (!contents) throw new Error('the contents of the archive are missing');
       yield { entry, payload: { stream: contents, offset: offset + recordHeader, length: size } };
-    } else if (demand(file).take(type, content)) {
-      const entry = demand(file).entry();
+    } else if (requireFile(file).take(type, content)) {
+      const entry = requireFile(file).entry();
       file = undefined;
       yield { entry };
     }
@@ -96,7 +96,7 @@ export async function* readPxar(archive: StoredStream, contents?: StoredStream):
   throw new Error('the archive ends too early');
 }
 
-function demand(file: FileBuilder | undefined): FileBuilder {
+function requireFile(file: FileBuilder | undefined): FileBuilder {
   if (file) return file;
   throw new Error('the archive is damaged');
 }
@@ -119,7 +119,7 @@ class FileBuilder {
 
   /** Consumes a record. Returns true if the record completes the file. */
   take(type: RecordType, content: Buffer): boolean {
-    if (type === 'entry' || type === 'oldEntry') this.readFacts(content, type === 'oldEntry');
+    if (type === 'entry' || type === 'oldEntry') this.readMetadata(content, type === 'oldEntry');
     else if (type === 'xattr') {
       const end = content.indexOf(0);
       this.xattrs.set(content.toString('utf8', 0, end), content.subarray(end + 1));
@@ -152,7 +152,7 @@ class FileBuilder {
     };
   }
 
-  private readFacts(content: Buffer, isOld: boolean): void {
+  private readMetadata(content: Buffer, isOld: boolean): void {
     this.mode = Number(content.readBigUInt64LE(0));
     const [uid, gid] = [content.readUInt32LE(16), content.readUInt32LE(20)];
     const second = 1_000_000_000n;

@@ -4,7 +4,7 @@ import type { DataRange, FileEntry, FileType } from './file-entry.ts';
 
 const block = 512;
 /** Maximum size of a file's extended header, which includes its attributes. */
-const longestHeader = 16 * 1024 ** 2;
+const maxHeaderBytes = 16 * 1024 ** 2;
 
 const types: Readonly<Record<string, FileType>> = {
   '0': 'file',
@@ -35,8 +35,8 @@ export async function* readTar(bytes: ByteReader): AsyncGenerator<TarMember> {
     const kind = header.toString('latin1', 156, 157);
     const size = numberIn(header, 124, 12);
     if (kind === 'x' || kind === 'g') {
-      if (size > longestHeader) throw new Error('a header is too long');
-      const found = recordsIn(await exactly(bytes, size));
+      if (size > maxHeaderBytes) throw new Error('a header is too long');
+      const found = recordsIn(await readExactly(bytes, size));
       if (kind === 'x') records = found;
       await skip(bytes, padding(size));
       continue;
@@ -113,7 +113,7 @@ async function readMap(bytes: ByteReader): Promise<DataRange[]> {
   let text = '';
   const isWhole = () => numbers.length > 0 && numbers.length > 2 * (numbers[0] as number);
   while (!isWhole()) {
-    text += (await exactly(bytes, block)).toString('latin1');
+    text += (await readExactly(bytes, block)).toString('latin1');
     for (let end = text.indexOf('\n'); end >= 0 && !isWhole(); end = text.indexOf('\n')) {
       numbers.push(Number(text.slice(0, end)));
       text = text.slice(end + 1);
@@ -132,11 +132,11 @@ async function readMap(bytes: ByteReader): Promise<DataRange[]> {
 function recordsIn(data: Buffer): Map<string, Buffer> {
   const found = new Map<string, Buffer>();
   for (let place = 0; place < data.length; ) {
-    const blank = data.indexOf(0x20, place);
-    const length = Number(data.toString('latin1', place, blank));
-    const equals = data.indexOf(0x3d, blank);
-    if (blank < 0 || equals < 0 || !(length > 0)) throw new Error('a header is damaged');
-    found.set(data.toString('utf8', blank + 1, equals), data.subarray(equals + 1, place + length - 1));
+    const space = data.indexOf(0x20, place);
+    const length = Number(data.toString('latin1', place, space));
+    const equals = data.indexOf(0x3d, space);
+    if (space < 0 || equals < 0 || !(length > 0)) throw new Error('a header is damaged');
+    found.set(data.toString('utf8', space + 1, equals), data.subarray(equals + 1, place + length - 1));
     place += length;
   }
   return found;
@@ -171,7 +171,7 @@ function numberIn(header: Buffer, place: number, length: number): number {
 
 const padding = (length: number): number => (block - (length % block)) % block;
 
-async function exactly(bytes: ByteReader, length: number): Promise<Buffer> {
+async function readExactly(bytes: ByteReader, length: number): Promise<Buffer> {
   const data = await bytes.read(length);
   if (data.length < length) throw new Error('the archive ends too early');
   return data;

@@ -27,7 +27,7 @@ export function tarHeader(entry: FileEntry, ranges: readonly DataRange[]): Buffe
   const target = type === 'hardlink' ? `./${link}` : link;
   const records: [string, string | Buffer][] = [
     ['path', name],
-    ['mtime', `${time.seconds < 0 ? decimal(time) : `${time.seconds}.${nine(time.nanoseconds)}`}`],
+    ['mtime', `${time.seconds < 0 ? decimal(time) : `${time.seconds}.${padNanoseconds(time.nanoseconds)}`}`],
     ['uid', String(uid)],
     ['gid', String(gid)],
     ['size', String(map.length + stored)],
@@ -56,12 +56,12 @@ export const tarPadding = (length: number): Buffer => Buffer.alloc((block - (len
 export const tarEnd = Buffer.alloc(2 * block);
 
 const padded = (data: Buffer): Buffer => Buffer.concat([data, tarPadding(data.length)]);
-const nine = (nanoseconds: number): string => String(nanoseconds).padStart(9, '0');
+const padNanoseconds = (nanoseconds: number): string => String(nanoseconds).padStart(9, '0');
 
 /** Formats a timestamp before 1970 as a signed decimal, such as `-1.25`. */
 function decimal({ seconds, nanoseconds }: FileEntry['time']): string {
   if (nanoseconds === 0) return String(seconds);
-  return `-${-seconds - 1}.${nine(1_000_000_000 - nanoseconds)}`;
+  return `-${-seconds - 1}.${padNanoseconds(1_000_000_000 - nanoseconds)}`;
 }
 
 /** Encodes a sparse map. If the file ends in a hole, `ranges` must end with an empty range. */

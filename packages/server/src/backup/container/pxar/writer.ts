@@ -1,7 +1,7 @@
 /** Converts a container's tar stream to a pxar archive and its catalog on the fly. */
 import { createHash } from 'node:crypto';
 import type { ByteReader } from '../../../util/byte-reader.ts';
-import { listedFacts, type PlacedItem } from '../changes/journal.ts';
+import { type JournalItemWithOffset, parseFingerprint } from '../changes/journal.ts';
 import type { UnchangedPart } from '../changes/unchanged.ts';
 import { aclRecords } from './acl.ts';
 import type { Catalog } from './catalog.ts';
@@ -46,7 +46,7 @@ export interface LastArchive {
    * archive to get the remaining parts.
    */
   next(path: string | undefined): UnchangedPart | undefined;
-  items(part: UnchangedPart): AsyncIterable<PlacedItem>;
+  items(part: UnchangedPart): AsyncIterable<JournalItemWithOffset>;
   /** Copies the part from the previous archive to the output. */
   copy(part: UnchangedPart): Promise<void>;
 }
@@ -76,7 +76,7 @@ class PxarWriter {
    * Offset of each file, used as the target of hard links. Keyed by a hash of the path, because there may be
    * millions of files.
    */
-  private readonly places = new Map<number, number>();
+  private readonly fileOffsets = new Map<number, number>();
 
   constructor(
     private readonly output: PxarOutput,
@@ -102,7 +102,7 @@ class PxarWriter {
       } else {
         const own = Buffer.from(item.path.slice(item.path.lastIndexOf('/') + 1));
         if (depth === 0) [name, start] = [own, item.start];
-        const facts = listedFacts(item.facts);
+        const facts = parseFingerprint(item.facts);
         if (facts.type === 'folder') {
           depth++;
           this.catalog.enter(own.toString());
@@ -118,7 +118,7 @@ class PxarWriter {
     if (path === '') {
       const start = this.output.taken;
       this.open.push({ path, start, entry: start, name: Buffer.alloc(0), items: [] });
-      await this.output.write(Buffer.concat(factsOf(entry)));
+      await this.output.write(Buffer.concat(metadataRecords(entry)));
       return this.last?.note(path, this.output.taken - start);
     }
     await this.leaveUntil(parentOf(path));
@@ -129,14 +129,14 @@ class PxarWriter {
     if (type === 'folder') {
       this.open.push({ path, start: begin, entry: this.output.taken, name, items: [] });
       this.catalog.enter(name.toString());
-      await this.output.write(Buffer.concat(factsOf(entry)));
+      await this.output.write(Buffer.concat(metadataRecords(entry)));
       return this.last?.note(path, this.output.taken - begin);
     }
     this.catalog.add(name.toString(), entry);
     if (type === 'hardlink') await this.output.write(this.linkTo(entry.link, begin));
     else {
-      this.places.set(placeOf(path), begin);
-      await this.output.write(Buffer.concat([...factsOf(entry), ...contentOf(entry)]));
+      this.fileOffsets.set(hashPath(path), begin);
+      await this.output.write(Buffer.concat([...metadataRecords(entry), ...contentOf(entry)]));
       if (type === 'file') await this.fill(entry.size, ranges, data);
     }
     this.note(name, begin);
@@ -172,7 +172,7 @@ class PxarWriter {
   }
 
   private linkTo(first: string, start: number): Buffer {
-    const place = this.places.get(placeOf(first));
+    const place = this.fileOffsets.get(hashPath(first));
     if (place === undefined) throw new Error(`'${first}' has another name, but is not there itself`);
     return record('hardlink', Buffer.concat([numbers(start - place), Buffer.from(`${first}\0`)]));
   }
@@ -204,10 +204,10 @@ class PxarWriter {
 
 const parentOf = (path: string): string => path.slice(0, Math.max(0, path.lastIndexOf('/')));
 
-const placeOf = (path: string): number => createHash('sha1').update(path).digest().readUIntBE(0, 6);
+const hashPath = (path: string): number => createHash('sha1').update(path).digest().readUIntBE(0, 6);
 
 /** Returns the records for the file's mode, owner and attributes. */
-function factsOf(entry: FileEntry): Buffer[] {
+function metadataRecords(entry: FileEntry): Buffer[] {
   const { type, mode, uid, gid, time, xattrs } = entry;
   const facts = Buffer.alloc(40);
   const kind = type === 'hardlink' ? modeTypes.file : modeTypes[type];

@@ -26,7 +26,7 @@ export type ClientMessage =
  * Maximum accepted clipboard size in bytes. Viewers forward everything that the user copies, in any
  * application.
  */
-const longestCutText = 256 * 1024;
+const maxCutTextBytes = 256 * 1024;
 
 type Reader = (reader: ByteReader) => Promise<ClientMessage>;
 
@@ -81,7 +81,7 @@ type Quad = [number, number, number, number];
  */
 async function readCutText(reader: ByteReader): Promise<ClientMessage> {
   const length = Math.abs((await reader.read(7)).readInt32BE(3));
-  if (length > longestCutText) {
+  if (length > maxCutTextBytes) {
     await reader.skip(length);
     return { type: 'cut-text', text: undefined };
   }

@@ -19,13 +19,13 @@ export function rectangleHeader({ x, y, width, height }: Area, type: number): Bu
 }
 
 export function rawRectangle(picture: Framebuffer, area: Area, format: PixelFormat): Buffer {
-  const pixels = pixelsOf(picture, area, new PixelWriter(format, false));
+  const pixels = encodePixels(picture, area, new PixelWriter(format, false));
   return Buffer.concat([rectangleHeader(area, encoding.raw), pixels]);
 }
 
 const tileSize = 64;
 /** Maximum number of colors in a tile that is sent as a palette with packed indices. */
-const largestPalette = 16;
+const maxPaletteSize = 16;
 
 /**
  * Encodes rectangles as ZRLE, in tiles of 64x64 pixels. A single zlib stream is used for the lifetime of the
@@ -41,7 +41,7 @@ export class ZrleEncoder {
 
   /** Encodes one rectangle. Must not be called concurrently. */
   async rectangle(picture: Framebuffer, area: Area, format: PixelFormat): Promise<Buffer> {
-    const data = await this.#compressed(tilesOf(picture, area, new PixelWriter(format, true)));
+    const data = await this.#compressed(encodeTiles(picture, area, new PixelWriter(format, true)));
     const length = Buffer.alloc(4);
     length.writeUInt32BE(data.length);
     return Buffer.concat([rectangleHeader(area, encoding.zrle), length, data]);
@@ -65,13 +65,13 @@ export class ZrleEncoder {
   }
 }
 
-function tilesOf(picture: Framebuffer, area: Area, writer: PixelWriter): Buffer {
+function encodeTiles(picture: Framebuffer, area: Area, writer: PixelWriter): Buffer {
   const tiles: Buffer[] = [];
   for (let y = 0; y < area.height; y += tileSize) {
     for (let x = 0; x < area.width; x += tileSize) {
       const width = Math.min(tileSize, area.width - x);
       const height = Math.min(tileSize, area.height - y);
-      tiles.push(tileOf(picture, { x: area.x + x, y: area.y + y, width, height }, writer));
+      tiles.push(encodeTile(picture, { x: area.x + x, y: area.y + y, width, height }, writer));
     }
   }
   return Buffer.concat(tiles);
@@ -81,15 +81,15 @@ function tilesOf(picture: Framebuffer, area: Area, writer: PixelWriter): Buffer 
  * Encodes one tile. Text has few colors, so most tiles are sent as a solid color or as a palette with packed
  * indices. Tiles with too many colors are sent as raw pixels.
  */
-function tileOf(picture: Framebuffer, tile: Area, writer: PixelWriter): Buffer {
+function encodeTile(picture: Framebuffer, tile: Area, writer: PixelWriter): Buffer {
   const indexed = indexedTile(picture, tile);
-  if (!indexed) return Buffer.concat([Buffer.of(0), pixelsOf(picture, tile, writer)]);
+  if (!indexed) return Buffer.concat([Buffer.of(0), encodePixels(picture, tile, writer)]);
   const { palette, indices } = indexed;
-  const colours = palette.map((colour) => writer.bytesOf(colour));
-  const head = Buffer.concat([Buffer.of(palette.length), ...colours]);
+  const colors = palette.map((color) => writer.bytesOf(color));
+  const head = Buffer.concat([Buffer.of(palette.length), ...colors]);
   if (palette.length === 1) return head;
   const bits = palette.length <= 2 ? 1 : palette.length <= 4 ? 2 : 4;
-  return Buffer.concat([head, packed(indices, tile, bits)]);
+  return Buffer.concat([head, packIndices(indices, tile, bits)]);
 }
 
 /**
@@ -107,13 +107,13 @@ function indexedTile(
   let index = 0;
   for (let y = tile.y; y < tile.y + tile.height; y++) {
     const row = y * width + tile.x;
-    for (let place = row; place < row + tile.width; place++) {
-      const colour = pixels[place] as number;
-      if (colour !== last) {
-        last = colour;
-        index = palette.indexOf(colour);
-        if (index < 0) index = palette.push(colour) - 1;
-        if (index >= largestPalette) return undefined;
+    for (let offset = row; offset < row + tile.width; offset++) {
+      const color = pixels[offset] as number;
+      if (color !== last) {
+        last = color;
+        index = palette.indexOf(color);
+        if (index < 0) index = palette.push(color) - 1;
+        if (index >= maxPaletteSize) return undefined;
       }
       indices[at++] = index;
     }
@@ -124,21 +124,21 @@ function indexedTile(
 /**
  * Packs indices into 1, 2 or 4 bits each, most significant bits first. Each row starts on a byte boundary.
  */
-function packed(indices: Uint8Array, tile: Area, bits: number): Buffer {
+function packIndices(indices: Uint8Array, tile: Area, bits: number): Buffer {
   const rowLength = Math.ceil((tile.width * bits) / 8);
   const bytes = Buffer.alloc(rowLength * tile.height);
   let at = 0;
   for (let y = 0; y < tile.height; y++) {
     for (let x = 0; x < tile.width; x++) {
       const bit = x * bits;
-      const place = y * rowLength + (bit >> 3);
-      bytes[place] = (bytes[place] as number) | ((indices[at++] as number) << (8 - bits - (bit & 7)));
+      const offset = y * rowLength + (bit >> 3);
+      bytes[offset] = (bytes[offset] as number) | ((indices[at++] as number) << (8 - bits - (bit & 7)));
     }
   }
   return bytes;
 }
 
-function pixelsOf({ pixels, width }: Framebuffer, area: Area, writer: PixelWriter): Buffer {
+function encodePixels({ pixels, width }: Framebuffer, area: Area, writer: PixelWriter): Buffer {
   const bytes = Buffer.alloc(area.width * area.height * writer.size);
   let at = 0;
   for (let y = area.y; y < area.y + area.height; y++) {

@@ -5,14 +5,14 @@
 import { createCipheriv, randomBytes, timingSafeEqual } from 'node:crypto';
 import type { Writable } from 'node:stream';
 import type { ByteReader } from './byte-reader.ts';
-import { ownFormat, writePixelFormat } from './pixel-format.ts';
+import { serverPixelFormat, writePixelFormat } from './pixel-format.ts';
 import { RfbError } from './rfb-error.ts';
 
 /** Security type 2, VNC authentication. */
 const vncAuthentication = 2;
 const passwordLength = 8;
 
-interface Greeting {
+interface HandshakeOptions {
   /** VNC password. Only the first 8 bytes are used. */
   readonly password: string;
   /** Title of the viewer window. */
@@ -28,22 +28,22 @@ interface Greeting {
 export async function performHandshake(
   reader: ByteReader,
   output: Writable,
-  greeting: Greeting,
+  options: HandshakeOptions,
 ): Promise<void> {
   output.write('RFB 003.008\n');
   const minor = minorVersion((await reader.read(12)).toString('latin1'));
   await chooseSecurity(reader, output, minor);
   const challenge = randomBytes(16);
   output.write(challenge);
-  const answer = await reader.read(16);
-  if (!timingSafeEqual(answer, vncResponse(greeting.password, challenge))) {
+  const response = await reader.read(16);
+  if (!timingSafeEqual(response, vncResponse(options.password, challenge))) {
     output.write(Buffer.concat([uint32(1), minor >= 8 ? text('wrong password') : Buffer.alloc(0)]));
     throw new RfbError('wrong password');
   }
   output.write(uint32(0));
   // Ignore the shared flag in ClientInit, because each client has its own terminal.
   await reader.read(1);
-  output.write(serverInit(greeting));
+  output.write(serverInit(options));
 }
 
 /**
@@ -66,11 +66,11 @@ async function chooseSecurity(reader: ByteReader, output: Writable, minor: numbe
   if (chosen !== vncAuthentication) throw new RfbError(`security type ${chosen} was not offered`);
 }
 
-function serverInit({ width, height, name }: Greeting): Buffer {
+function serverInit({ width, height, name }: HandshakeOptions): Buffer {
   const size = Buffer.alloc(4);
   size.writeUInt16BE(width, 0);
   size.writeUInt16BE(height, 2);
-  return Buffer.concat([size, writePixelFormat(ownFormat), text(name)]);
+  return Buffer.concat([size, writePixelFormat(serverPixelFormat), text(name)]);
 }
 
 /**
@@ -81,13 +81,13 @@ function serverInit({ width, height, name }: Greeting): Buffer {
 export function vncResponse(password: string, challenge: Buffer): Buffer {
   const key = Buffer.alloc(passwordLength);
   Buffer.from(password).copy(key);
-  for (const [index, byte] of key.entries()) key[index] = reversed(byte);
+  for (const [index, byte] of key.entries()) key[index] = reverseBits(byte);
   const cipher = createCipheriv('des-ede3-ecb', Buffer.concat([key, key, key]), null);
   cipher.setAutoPadding(false);
   return Buffer.concat([cipher.update(challenge), cipher.final()]);
 }
 
-function reversed(byte: number): number {
+function reverseBits(byte: number): number {
   let result = 0;
   for (let bit = 0; bit < 8; bit++) if (byte & (1 << bit)) result |= 0x80 >> bit;
   return result;

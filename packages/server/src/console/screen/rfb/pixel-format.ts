@@ -17,7 +17,7 @@ export interface PixelFormat {
 export const pixelFormatLength = 16;
 
 /** Native pixel format of the server, 0x00RRGGBB in little-endian order. */
-export const ownFormat: PixelFormat = {
+export const serverPixelFormat: PixelFormat = {
   bitsPerPixel: 32,
   depth: 24,
   bigEndian: false,
@@ -75,8 +75,8 @@ function compactOffset(format: PixelFormat): number | undefined {
   return undefined;
 }
 
-function pixelValue(format: PixelFormat, colour: number): number {
-  const scale = (shift: number, max: number) => Math.round((((colour >> shift) & 0xff) * max) / 255);
+function pixelValue(format: PixelFormat, color: number): number {
+  const scale = (shift: number, max: number) => Math.round((((color >> shift) & 0xff) * max) / 255);
   return (
     (scale(16, format.redMax) << format.redShift) |
     (scale(8, format.greenMax) << format.greenShift) |
@@ -100,19 +100,19 @@ export class PixelWriter {
     this.size = offset === undefined ? format.bitsPerPixel / 8 : 3;
   }
 
-  bytesOf(colour: number): Buffer {
-    const known = this.#known.get(colour);
-    if (known) return known;
+  bytesOf(color: number): Buffer {
+    const cached = this.#known.get(color);
+    if (cached) return cached;
     const { bitsPerPixel, bigEndian } = this.#format;
     const length = bitsPerPixel / 8;
     const whole = Buffer.alloc(length);
     // The client chooses the shifts and maximums, so the value may overflow the pixel size.
-    const value = (pixelValue(this.#format, colour) >>> 0) % 2 ** bitsPerPixel;
+    const value = (pixelValue(this.#format, color) >>> 0) % 2 ** bitsPerPixel;
     if (bigEndian) whole.writeUIntBE(value, 0, length);
     else whole.writeUIntLE(value, 0, length);
     const bytes = whole.subarray(this.#offset, this.#offset + this.size);
     if (this.#known.size > 4096) this.#known.clear();
-    this.#known.set(colour, bytes);
+    this.#known.set(color, bytes);
     return bytes;
   }
 }

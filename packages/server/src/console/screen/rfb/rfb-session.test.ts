@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { Font } from '../font.ts';
 import { TerminalScreen } from '../terminal-screen.ts';
 import { RfbSession } from './rfb-session.ts';
-import { connection, TestClient } from './rfb-testbed.ts';
+import { createConnectionPair, TestClient } from './rfb-testbed.ts';
 
 const zrle = 16;
 /** Minimal font with a distinct glyph for each character used in the tests. */
@@ -27,7 +27,7 @@ function open(width = 200, height = 100) {
     onInput: (text) => input.push(text),
     onResize: (columns, rows) => sizes.push([columns, rows]),
   });
-  const [near, far] = connection();
+  const [near, far] = createConnectionPair();
   const end = new RfbSession(far, screen, 'secret-and-more').run().catch((error: unknown) => {
     far.destroy();
     return error as Error;
@@ -67,7 +67,7 @@ test.each([
   client.request(false);
   await client.update();
   expectSamePicture(client, screen);
-  for (let colour = 0; colour < 256; colour++) await screen.write(Buffer.from(`\x1b[48;5;${colour}mA`));
+  for (let color = 0; color < 256; color++) await screen.write(Buffer.from(`\x1b[48;5;${color}mA`));
   client.request(true);
   await client.update();
   expectSamePicture(client, screen);
@@ -89,7 +89,7 @@ test('resizes the screen on request and rejects unsupported sizes and layouts', 
   client.setEncodings(zrle, -308, -239);
   client.request(false);
   expect((await client.update()).map(({ encoding }) => encoding)).toEqual([-239, -308, zrle]);
-  const ask = async (width: number, height: number, screens = 1) => {
+  const requestResize = async (width: number, height: number, screens = 1) => {
     const bytes = Buffer.alloc(8 + 16 * screens);
     bytes.writeUInt8(251);
     bytes.writeUInt16BE(width, 2);
@@ -97,18 +97,18 @@ test('resizes the screen on request and rejects unsupported sizes and layouts', 
     bytes.writeUInt8(screens, 6);
     client.stream.write(bytes);
     client.request(true);
-    const [answer] = await client.update();
-    return answer;
+    const [response] = await client.update();
+    return response;
   };
-  expect(await ask(333, 77)).toMatchObject({ encoding: -308, x: 1, y: 0, width: 333, height: 77 });
+  expect(await requestResize(333, 77)).toMatchObject({ encoding: -308, x: 1, y: 0, width: 333, height: 77 });
   expectSamePicture(client, screen);
   expect(sizes).toEqual([
     [25, 6],
     [41, 4],
   ]);
-  expect(await ask(8, 8)).toMatchObject({ x: 1, y: 2, width: 333, height: 77 });
-  expect(await ask(9000, 800)).toMatchObject({ x: 1, y: 2 });
-  expect(await ask(400, 300, 2)).toMatchObject({ x: 1, y: 3 });
+  expect(await requestResize(8, 8)).toMatchObject({ x: 1, y: 2, width: 333, height: 77 });
+  expect(await requestResize(9000, 800)).toMatchObject({ x: 1, y: 2 });
+  expect(await requestResize(400, 300, 2)).toMatchObject({ x: 1, y: 3 });
 });
 
 test('forwards keys and pasted text to the program when messages arrive one byte at a time', async () => {

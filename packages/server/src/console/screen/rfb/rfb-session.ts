@@ -5,7 +5,7 @@ import { ByteReader } from './byte-reader.ts';
 import { type ClientMessage, readClientMessage } from './client-messages.ts';
 import { cursorRectangle, desktopSizeRectangle, encoding, rawRectangle, ZrleEncoder } from './encodings.ts';
 import { performHandshake } from './handshake.ts';
-import { ownFormat, type PixelFormat } from './pixel-format.ts';
+import { type PixelFormat, serverPixelFormat } from './pixel-format.ts';
 
 /** Screen that an RFB session displays and sends input to. */
 export interface Screen {
@@ -28,13 +28,13 @@ export interface Screen {
 }
 
 /** Minimum interval between updates in ms. Faster updates would use resources with no visible benefit. */
-const updateInterval = 20;
+const minUpdateIntervalMs = 20;
 
 /** Update request that stays pending until the screen changes. */
 type Request = Area & { readonly incremental: boolean };
 
 export class RfbSession {
-  #format: PixelFormat = ownFormat;
+  #format: PixelFormat = serverPixelFormat;
   #encodings: ReadonlySet<number> = new Set();
   readonly #zrle = new ZrleEncoder();
   #request: Request | undefined;
@@ -104,7 +104,7 @@ export class RfbSession {
         this.#announcements.push(() => desktopSizeRectangle(this.screen.picture, 0, 0));
       }
     }
-    this.#request = this.#request ? enclosing(this.#request, request) : request;
+    this.#request = this.#request ? mergeRequests(this.#request, request) : request;
     this.#schedule();
   }
 
@@ -117,7 +117,7 @@ export class RfbSession {
 
   #schedule(): void {
     if (this.#timer !== undefined || this.#sending || !this.#request) return;
-    const wait = Math.max(0, this.#lastUpdate + updateInterval - Date.now());
+    const wait = Math.max(0, this.#lastUpdate + minUpdateIntervalMs - Date.now());
     this.#timer = setTimeout(() => {
       this.#timer = undefined;
       // Destroy the stream if the update fails, which also ends the read loop.
@@ -174,14 +174,14 @@ function updateHeader(rectangles: number): Buffer {
   return bytes;
 }
 
-function enclosing(one: Request, other: Request): Request {
-  const x = Math.min(one.x, other.x);
-  const y = Math.min(one.y, other.y);
+function mergeRequests(request: Request, other: Request): Request {
+  const x = Math.min(request.x, other.x);
+  const y = Math.min(request.y, other.y);
   return {
     x,
     y,
-    width: Math.max(one.x + one.width, other.x + other.width) - x,
-    height: Math.max(one.y + one.height, other.y + other.height) - y,
-    incremental: one.incremental && other.incremental,
+    width: Math.max(request.x + request.width, other.x + other.width) - x,
+    height: Math.max(request.y + request.height, other.y + other.height) - y,
+    incremental: request.incremental && other.incremental,
   };
 }

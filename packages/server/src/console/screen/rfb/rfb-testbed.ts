@@ -5,7 +5,7 @@ import { ByteReader } from './byte-reader.ts';
 import { vncResponse } from './handshake.ts';
 
 /** Returns the two ends of an in-memory connection. */
-export function connection(): [Duplex, Duplex] {
+export function createConnectionPair(): [Duplex, Duplex] {
   const make = (other: () => Duplex): Duplex =>
     new Duplex({
       read() {},
@@ -18,9 +18,9 @@ export function connection(): [Duplex, Duplex] {
         done(error);
       },
     });
-  const one: Duplex = make(() => two);
-  const two: Duplex = make(() => one);
-  return [one, two];
+  const first: Duplex = make(() => second);
+  const second: Duplex = make(() => first);
+  return [first, second];
 }
 
 export interface Update {
@@ -125,16 +125,16 @@ export class TestClient {
     }
   }
 
-  #set(x: number, y: number, colour: number): void {
+  #set(x: number, y: number, color: number): void {
     if (x >= this.width || y >= this.height) throw new Error(`${x},${y} is beyond the picture`);
-    this.pixels[y * this.width + x] = colour;
+    this.pixels[y * this.width + x] = color;
   }
 
   async #fillTiles(update: Update): Promise<void> {
     const data = await this.reader.read((await this.reader.read(4)).readUInt32BE());
     const plain = await this.#inflated(data);
     let at = 0;
-    const colour = () => {
+    const color = () => {
       at += 3;
       return plain.readUIntLE(at - 3, 3);
     };
@@ -144,7 +144,7 @@ export class TestClient {
         const height = Math.min(64, update.height - top);
         const kind = plain.readUInt8(at++);
         if (kind > 16) throw new Error(`tiles of kind ${kind} are not made here`);
-        const palette = Array.from({ length: kind }, colour);
+        const palette = Array.from({ length: kind }, color);
         const bits = kind <= 1 ? 0 : kind === 2 ? 1 : kind <= 4 ? 2 : 4;
         for (let y = 0; y < height; y++) {
           for (let x = 0; x < width; x++) {
@@ -153,7 +153,7 @@ export class TestClient {
             this.#set(
               update.x + left + x,
               update.y + top + y,
-              kind === 0 ? colour() : (palette[index] as number),
+              kind === 0 ? color() : (palette[index] as number),
             );
           }
           at += Math.ceil((width * bits) / 8);

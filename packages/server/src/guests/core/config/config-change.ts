@@ -67,7 +67,7 @@ export function readChange(
       );
     }
   }
-  for (const [key, text] of Object.entries(set)) demandCompanions(kind.fields[key], key, text);
+  for (const [key, text] of Object.entries(set)) assertRequiredProperties(kind.fields[key], key, text);
   return change;
 }
 
@@ -75,7 +75,7 @@ export function readChange(
  * Throws if a property is set without another property that it requires, such as a gateway without an
  * address. Only new values are checked, because stored configs may already contain such values.
  */
-function demandCompanions(schema: TSchema | undefined, key: string, text: string): void {
+function assertRequiredProperties(schema: TSchema | undefined, key: string, text: string): void {
   const fields = schema && propertyStringFields(schema);
   const value = fields && readPropertyString(fields, text).value;
   if (!fields || !value) return;
@@ -122,7 +122,7 @@ export function configChanges(kind: ConfigKind) {
     for (const [key, value] of Object.entries(file.pending.properties)) {
       if (pending[key] === value || !kind.isVolumeKey(key)) continue;
       const volid = kind.volumeOf(key, value);
-      if (volid !== undefined && !namedIn(pending, volid)) keepUnused(properties, key, value);
+      if (volid !== undefined && !isReferencedIn(pending, volid)) keepUnused(properties, key, value);
     }
     return { ...file, properties, pending: { properties: pending, delete: removed } };
   }
@@ -173,7 +173,7 @@ export function configChanges(kind: ConfigKind) {
 
   function keepUnused(properties: Record<string, string>, key: string, text: string): void {
     const volid = kind.volumeOf(key, text);
-    if (volid === undefined || namedIn(properties, volid)) return;
+    if (volid === undefined || isReferencedIn(properties, volid)) return;
     const free = kind.unusedKeys.find((unused) => !(unused in properties));
     if (!free)
       throw new RyokanError(
@@ -185,19 +185,19 @@ export function configChanges(kind: ConfigKind) {
     properties[free] = volid;
   }
 
-  const namedIn = (properties: ConfigProperties, volid: string): boolean =>
+  const isReferencedIn = (properties: ConfigProperties, volid: string): boolean =>
     Object.entries(properties).some(
       ([key, text]) => kind.isVolumeKey(key) && kind.ownVolumeOf(key, text) === volid,
     );
 
   /** Returns whether any section of the config references the volume. */
-  function namesAnywhere(file: GuestConfigFile, volid: string): boolean {
-    return allProperties(file).some((properties) => namedIn(properties, volid));
+  function referencesVolume(file: GuestConfigFile, volid: string): boolean {
+    return allProperties(file).some((properties) => isReferencedIn(properties, volid));
   }
 
   /** Returns whether a snapshot references the volume. */
   function inSnapshot(file: GuestConfigFile, volid: string): boolean {
-    return Object.values(file.snapshots).some((properties) => namedIn(properties, volid));
+    return Object.values(file.snapshots).some((properties) => isReferencedIn(properties, volid));
   }
 
   /**
@@ -216,7 +216,7 @@ export function configChanges(kind: ConfigKind) {
     return [...volumes(before)].filter((volid) => !kept.has(volid));
   }
 
-  return { mergeChange, applyPending, namesAnywhere, inSnapshot, droppedVolumes };
+  return { mergeChange, applyPending, referencesVolume, inSnapshot, droppedVolumes };
 }
 
 /** Returns a config value as the API shows it, with the cloud-init password masked. */

@@ -151,18 +151,18 @@ function randomFile(random: (below: number) => number): GuestConfigFile {
   const value = () => pick([...'a0:=,;/%#[]"\'日\\', ' '], random(20)).trim();
   const note = () => pick([...'ab:%# 日😀é\t\u0007', '\n'], random(30));
   const properties = () => {
-    const made: Record<string, string> = {};
-    for (let i = random(6); i > 0; i--) made[key()] = value();
-    delete made.delete;
-    delete made.description;
+    const result: Record<string, string> = {};
+    for (let i = random(6); i > 0; i--) result[key()] = value();
+    delete result.delete;
+    delete result.description;
     const text = note();
-    if (text !== '') made.description = text;
-    return made;
+    if (text !== '') result.description = text;
+    return result;
   };
   const sections = () => {
-    const made: Record<string, Record<string, string>> = {};
-    for (let i = random(3); i > 0; i--) made[`s${i}${key()}`] = properties();
-    return made;
+    const result: Record<string, Record<string, string>> = {};
+    for (let i = random(3); i > 0; i--) result[`s${i}${key()}`] = properties();
+    return result;
   };
   const pending = random(2)
     ? { properties: properties(), delete: Object.fromEntries([[key(), { force: random(2) === 1 }]]) }

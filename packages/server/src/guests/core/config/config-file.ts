@@ -138,8 +138,8 @@ export function salvageConfigFile(text: string): { file: GuestConfigFile; proble
     else section[key] = decodeValue(key, line.slice(colon + 1).trim());
   }
   const { delete: deletions = '', ...rest } = pending;
-  const waiting = { properties: rest, delete: parseDelete(deletions) };
-  return { file: { properties: main, pending: waiting, snapshots, special }, problems };
+  const pendingSection = { properties: rest, delete: parseDelete(deletions) };
+  return { file: { properties: main, pending: pendingSection, snapshots, special }, problems };
 }
 
 function openSection(
@@ -161,7 +161,9 @@ function openSection(
 function damaged(path: string, { line, problem }: ConfigProblem): RyokanError {
   return new RyokanError(
     'failed',
-    msg('config.damaged')`The configuration '${path}' is damaged: line ${line}: ${problem}. ${remedy(path)}`,
+    msg(
+      'config.damaged',
+    )`The configuration '${path}' is damaged: line ${line}: ${problem}. ${repairHint(path)}`,
     { context: { path, line } },
   );
 }
@@ -170,7 +172,7 @@ function damaged(path: string, { line, problem }: ConfigProblem): RyokanError {
  * Returns a repair hint for the error message. Only guest configs can be read and replaced as text through
  * the API, so other paths get a generic hint.
  */
-function remedy(path: string): Text {
+function repairHint(path: string): Text {
   const match = /^(nodes\/[^/]+\/)(qemu|lxc)(?:-server)?(\/\d+)\.conf$/.exec(path);
   if (!match) return msg('config.correctLine')`Correct the line`;
   const document = `/${match[1]}${match[2]}${match[3]}/document`;
@@ -275,10 +277,10 @@ function writeProperties(properties: ConfigProperties): string {
 }
 
 /** Separator in the legacy format, which stores all variables in a single `env` line. */
-const writtenNul = '\\0';
+const legacyEnvSeparator = '\\0';
 
 const decodeValue = (key: string, text: string): string =>
-  key === 'env' ? text.replaceAll(writtenNul, '\0') : text;
+  key === 'env' ? text.replaceAll(legacyEnvSeparator, '\0') : text;
 
 /**
  * URL-encodes control characters, `%`, `:` and non-ASCII characters, which would break the line format or be
@@ -288,5 +290,5 @@ function encodeNote(text: string): string {
   return text
     .replace(/\p{Cs}/gu, '\ufffd') // encodeURIComponent throws on a lone surrogate.
     .replace(/[^\x20-\x7e]|[%:]/gu, encodeURIComponent)
-    .replace(/(?<! ) +$/, (blanks: string) => '%20'.repeat(blanks.length));
+    .replace(/(?<! ) +$/, (spaces: string) => '%20'.repeat(spaces.length));
 }

@@ -44,13 +44,13 @@ export function readValues<C>(
  * such as `VM 100`.
  */
 export function requireValid<C>(reading: ConfigReading<C>, vmid: number, guest: string): C {
-  const wrong = wrongText(reading, guest);
-  if (wrong === undefined) return reading.config;
-  throw new RyokanError('parameter', wrong, { context: { vmid } });
+  const message = invalidValuesMessage(reading, guest);
+  if (message === undefined) return reading.config;
+  throw new RyokanError('parameter', message, { context: { vmid } });
 }
 
 /** Returns a message that lists the invalid values by key, or undefined if there are none. */
-export function wrongText(
+export function invalidValuesMessage(
   { invalid }: Pick<ConfigReading<unknown>, 'invalid'>,
   guest: string,
 ): Text | undefined {

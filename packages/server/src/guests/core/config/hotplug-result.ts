@@ -4,7 +4,7 @@ import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { type AnyText, msg, Text } from '@ryokan/api/text.ts';
 
 /** Describes why a change is still pending. */
-export interface Waiting {
+export interface PendingReason {
   readonly reason: AnyText;
   /** Value now in effect, if the change was partly applied (memory, CPUs). */
   readonly reached?: string;
@@ -13,13 +13,13 @@ export interface Waiting {
 }
 
 /** Either the change took effect, or it is pending until the next start. */
-export type Outcome = 'done' | Waiting;
+export type HotplugOutcome = 'done' | PendingReason;
 
-export const waits = (reason: AnyText, reached?: string): Waiting =>
+export const staysPending = (reason: AnyText, reached?: string): PendingReason =>
   reached === undefined ? { reason } : { reason, reached };
 
-export const failed = (error: unknown, reached?: string): Waiting => ({
-  ...waits(textOf(error), reached),
+export const failed = (error: unknown, reached?: string): PendingReason => ({
+  ...staysPending(textOf(error), reached),
   failed: true,
 });
 
@@ -27,18 +27,18 @@ export const failed = (error: unknown, reached?: string): Waiting => ({
  * Runs `step`. If it fails, runs `rollBack` and rethrows the error. If `rollBack` fails too, the thrown error
  * describes both failures.
  */
-export async function orBack<T>(step: () => Promise<T>, back: () => Promise<unknown>): Promise<T> {
+export async function withRollback<T>(step: () => Promise<T>, rollBack: () => Promise<unknown>): Promise<T> {
   try {
     return await step();
   } catch (cause) {
     try {
-      await back();
-    } catch (second) {
+      await rollBack();
+    } catch (rollbackError) {
       throw new RyokanError(
         'failed',
         msg(
           'guest.notRestored',
-        )`${textOf(cause)}; the previous state could not be restored: ${textOf(second)}. Restart the guest to restore it`,
+        )`${textOf(cause)}; the previous state could not be restored: ${textOf(rollbackError)}. Restart the guest to restore it`,
         { cause },
       );
     }
@@ -47,7 +47,7 @@ export async function orBack<T>(step: () => Promise<T>, back: () => Promise<unkn
 }
 
 /** Error messages of failed hotplug attempts, by config key. */
-export type Problems = Readonly<Record<string, AnyText>>;
+export type HotplugProblems = Readonly<Record<string, AnyText>>;
 
 /** Strips the trailing period, so that a message can be embedded in another sentence. */
 const withoutPeriod = (text: AnyText): AnyText => {
@@ -62,15 +62,18 @@ export const hotplugProblem = (problem: AnyText): Text =>
   )`hotplug problem - ${withoutPeriod(problem)}. The change is saved and applies after a restart of the guest`;
 
 /** Returns the errors of the failed hotplug attempts. Changes that are merely pending are omitted. */
-export const problemsOf = (waiting: Readonly<Record<string, Waiting>>): Problems =>
+export const problemsOf = (pending: Readonly<Record<string, PendingReason>>): HotplugProblems =>
   Object.fromEntries(
-    Object.entries(waiting)
+    Object.entries(pending)
       .filter(([, { failed }]) => failed)
       .map(([key, { reason }]) => [key, reason]),
   );
 
 /** Logs hotplug errors as task warnings, without failing the task. */
-export function warnOf(problems: Problems, task: { readonly warn: (line: AnyText) => void }): void {
+export function warnHotplugProblems(
+  problems: HotplugProblems,
+  task: { readonly warn: (line: AnyText) => void },
+): void {
   for (const [key, problem] of Object.entries(problems))
     task.warn(msg('guest.ofOption')`${key}: ${hotplugProblem(problem)}`);
 }

@@ -8,7 +8,7 @@ const defaultPrefix = 'BC:24:11';
 const octets = 6;
 
 /** Returns a random address with the datacenter's prefix that no guest in the cluster uses. */
-export function freshMac(store: ConfigStore): string {
+export function generateUniqueMac(store: ConfigStore): string {
   const prefix = (datacenterOption(store, 'mac_prefix') ?? defaultPrefix)
     .toUpperCase()
     .split(':')

@@ -4,10 +4,10 @@
  * nothing is pending then. Losing a reason (full disk, crash) only loses the explanation.
  */
 import { rmSync } from 'node:fs';
-import { type AnyText, textOfWire, type WireText } from '@ryokan/api/text.ts';
+import { type AnyText, textFromWire, type WireText } from '@ryokan/api/text.ts';
 import { readTextIfPresent, writeFileAtomic } from '../../../host/files.ts';
 import type { GuestConfigFile } from './config-file.ts';
-import type { Waiting } from './hotplug-result.ts';
+import type { PendingReason } from './hotplug-result.ts';
 
 interface Note {
   /** The pending value, or null if the key is pending deletion. */
@@ -22,17 +22,17 @@ interface StoredNote {
 }
 
 /** Reasons by config key. */
-export type WaitingReasons = Readonly<Record<string, AnyText>>;
+export type PendingReasons = Readonly<Record<string, AnyText>>;
 
 /**
  * Records the outcome of applying the `tried` keys. Clears the stored reason for each key that was applied or
  * that is pending without a reason.
  */
-export async function noteWaiting(
+export async function recordPendingReasons(
   path: string,
   file: GuestConfigFile,
   tried: readonly string[],
-  waiting: Readonly<Record<string, Waiting>>,
+  waiting: Readonly<Record<string, PendingReason>>,
 ): Promise<void> {
   const before = readNotes(path);
   const notes = new Map(Object.entries(before).filter(([key]) => !tried.includes(key)));
@@ -48,7 +48,7 @@ export async function noteWaiting(
  * Returns the reasons for the pending changes in `file`. Ignores a reason that was recorded for a different
  * pending value.
  */
-export function waitingReasons(path: string, file: GuestConfigFile): WaitingReasons {
+export function readPendingReasons(path: string, file: GuestConfigFile): PendingReasons {
   const notes = Object.entries(readNotes(path)).filter(
     ([key, note]) =>
       (key in file.pending.properties || key in file.pending.delete) && note.change === changeOf(file, key),
@@ -65,7 +65,7 @@ function readNotes(path: string): Readonly<Record<string, Note>> {
     return Object.fromEntries(
       Object.entries(notes).map(([key, { change, reason }]) => [
         key,
-        { change, reason: typeof reason === 'string' ? reason : (textOfWire(reason) ?? '') },
+        { change, reason: typeof reason === 'string' ? reason : (textFromWire(reason) ?? '') },
       ]),
     );
   } catch {

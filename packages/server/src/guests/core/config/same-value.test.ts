@@ -29,7 +29,7 @@ test.each([
   ],
   [scsiDriveFields, 'local:100/a.raw,iothread=0,media=disk', 'local:100/a.raw', []],
   [scsiDriveFields, 'local:100/a.raw,ssd=1', 'local:100/a.raw', ['ssd']],
-])('differingFields case %# compares by meaning: %s, %s', (fields, one, other, expected) => {
+])('differingFields case %# compares by meaning: %s, %s', (fields, first, other, expected) => {
   const parse = (text: string) => parsePropertyString(fields, text) as Record<string, unknown>;
-  expect(differingFields(fields, parse(one), parse(other))).toEqual(expected);
+  expect(differingFields(fields, parse(first), parse(other))).toEqual(expected);
 });

@@ -14,11 +14,16 @@ const hexadecimal: ReadonlySet<string> = new Set(['mac-addr', 'ipv6', 'pve-ipv6-
  * Returns the names of the fields that differ between two parsed property strings. `absent` supplies defaults
  * for unset fields whose schema has none. An unset boolean counts as false.
  */
-export function differingFields(fields: TObject, one: Values, other: Values, absent: Values = {}): string[] {
+export function differingFields(
+  fields: TObject,
+  first: Values,
+  other: Values,
+  absent: Values = {},
+): string[] {
   const meaning = (values: Values, name: string) =>
     meaningOf(fields.properties[name], values[name] ?? absent[name]);
-  return [...new Set([...Object.keys(one), ...Object.keys(other)])].filter(
-    (name) => meaning(one, name) !== meaning(other, name),
+  return [...new Set([...Object.keys(first), ...Object.keys(other)])].filter(
+    (name) => meaning(first, name) !== meaning(other, name),
   );
 }
 

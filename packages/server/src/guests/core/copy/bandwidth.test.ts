@@ -36,11 +36,11 @@ test.each([
   ['a storage can have no limit, whatever the datacenter says', { storages: ['open'] }, undefined],
   ['memory has the limit of the datacenter', { storages: [] }, 200],
   ['the slowest storage counts', { operation: 'clone', storages: ['fast', 'slow'] }, 100],
-  ['a caller may ask for less', { wanted: 50 }, 50],
-  ['but for more only when the storages are his', { wanted: 500 }, 200],
-  ['for more, when they are', { wanted: 500, mayExceed: true }, 500],
-  ['and for no limit', { wanted: 0, mayExceed: true }, undefined],
-  ['no limit asked for is the limit that there is', { wanted: 0 }, 200],
+  ['a caller may ask for less', { requestedKib: 50 }, 50],
+  ['but for more only when the storages are his', { requestedKib: 500 }, 200],
+  ['for more, when they are', { requestedKib: 500, mayExceed: true }, 500],
+  ['and for no limit', { requestedKib: 0, mayExceed: true }, undefined],
+  ['no limit asked for is the limit that there is', { requestedKib: 0 }, 200],
 ] as const)('%s', (_name, request, kib) => {
   expect(limit(request)).toBe(kib === undefined ? undefined : kib * 1024);
 });

@@ -18,7 +18,7 @@ export interface BandwidthRequest {
   /** Source and target storages. Empty if only memory is copied. */
   readonly storages: readonly string[];
   /** Limit requested by the caller in KiB/s, or 0 for unlimited. */
-  readonly wanted?: number | undefined;
+  readonly requestedKib?: number | undefined;
   /** True if the caller administers all of the storages and may therefore exceed their limits. */
   readonly mayExceed?: boolean;
 }
@@ -26,15 +26,15 @@ export interface BandwidthRequest {
 /** Returns the effective limit in bytes per second, or undefined if unlimited. */
 export function bandwidthLimit(
   services: Pick<GuestServices, 'storage' | 'store'>,
-  { operation, storages, wanted, mayExceed }: BandwidthRequest,
+  { operation, storages, requestedKib: wanted, mayExceed }: BandwidthRequest,
 ): number | undefined {
-  const general = limitIn(datacenterOption(services.store, 'bwlimit'), operation);
+  const general = parseLimit(datacenterOption(services.store, 'bwlimit'), operation);
   const own = storages.map(
-    (storage) => limitIn(services.storage.config(storage).properties.bwlimit, operation) ?? general,
+    (storage) => parseLimit(services.storage.config(storage).properties.bwlimit, operation) ?? general,
   );
   // Copying VM memory involves no storage, so the datacenter limit applies.
-  const lowest = least(storages.length > 0 ? own : [general]);
-  const limit = wanted === undefined ? lowest : mayExceed ? wanted : least([wanted, lowest]);
+  const lowest = lowestLimit(storages.length > 0 ? own : [general]);
+  const limit = wanted === undefined ? lowest : mayExceed ? wanted : lowestLimit([wanted, lowest]);
   return limit ? Math.floor(limit * 1024) : undefined;
 }
 
@@ -42,7 +42,7 @@ export function bandwidthLimit(
  * Returns the operation's limit from a string such as `clone=51200,default=102400`, or undefined if none is
  * set.
  */
-function limitIn(text: string | undefined, operation: CopyOperation): number | undefined {
+function parseLimit(text: string | undefined, operation: CopyOperation): number | undefined {
   const values = new Map(
     (text ?? '')
       .split(',')
@@ -53,7 +53,7 @@ function limitIn(text: string | undefined, operation: CopyOperation): number | u
 }
 
 /** Returns the lowest limit, ignoring 0, which means unlimited. */
-function least(limits: readonly (number | undefined)[]): number | undefined {
-  const real = limits.filter((limit) => limit !== undefined && limit > 0) as number[];
-  return real.length === 0 ? undefined : Math.min(...real);
+function lowestLimit(limits: readonly (number | undefined)[]): number | undefined {
+  const positive = limits.filter((limit) => limit !== undefined && limit > 0) as number[];
+  return positive.length === 0 ? undefined : Math.min(...positive);
 }

@@ -26,7 +26,7 @@ export function baseVolumeOf(volid: string): string {
  * Throws if an interrupted template conversion left the guest with a base image. Base images are read-only,
  * so the guest must not start.
  */
-export function demandNoBase(kind: GuestKind, vmid: number, properties: ConfigProperties): void {
+export function assertNoBaseVolume(kind: GuestKind, vmid: number, properties: ConfigProperties): void {
   const { type, label, unusedKeys } = kind;
   const base = Object.keys(properties).find((key) => {
     if (!kind.isVolumeKey(key) || unusedKeys.includes(key)) return false;

@@ -6,7 +6,7 @@ import type { GuestKind } from '../guest-kind.ts';
  * Returns a name such as `Copy-of-VM-web`. Falls back to the VMID if the result would not be a valid DNS
  * name.
  */
-export function nameOfCopy(label: GuestKind['label'], name: string | undefined, vmid: number): string {
+export function defaultCloneName(label: GuestKind['label'], name: string | undefined, vmid: number): string {
   const wanted = `Copy-of-${label}-${name ?? vmid}`;
   return checkFormat('dns-name', wanted) === undefined ? wanted : `Copy-of-${label}-${vmid}`;
 }

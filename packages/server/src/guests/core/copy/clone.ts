@@ -13,10 +13,16 @@ import type { ConfigProperties, GuestConfigFile } from '../config/config-file.ts
 import type { GuestDisk, GuestKind } from '../guest-kind.ts';
 import { guestLock } from '../guest-lock.ts';
 import type { GuestServices } from '../guest-services.ts';
-import { demandUnlocked, readGuest } from '../guest-store.ts';
+import { assertGuestUnlocked, readGuest } from '../guest-store.ts';
 import type { LimitFor } from './bandwidth.ts';
 import { isBaseVolume } from './base-volume.ts';
-import { type CopyPlan, demandRoom, makeTarget, type NewVolume, planCopy } from './volume-copy.ts';
+import {
+  allocateCopyTarget,
+  assertSpaceForCopies,
+  type CopyPlan,
+  type NewVolume,
+  planCopy,
+} from './volume-copy.ts';
 
 export interface CloneRequest {
   readonly vmid: number;
@@ -46,8 +52,8 @@ export async function planClone(
 ): Promise<ClonePlan> {
   const { vmid, snapname, storage, format } = request;
   const { file } = readGuest(services.store, kind.type, services.settings.node, vmid);
-  demandUnlocked(file.properties, kind.type);
-  const properties = snapname === undefined ? file.properties : snapshotted(file, snapname);
+  assertGuestUnlocked(file.properties, kind.type);
+  const properties = snapname === undefined ? file.properties : snapshotProperties(file, snapname);
   const template = file.properties.template === '1';
   const full = request.full ?? !template;
   const disks = kind.disksOf(properties);
@@ -62,14 +68,14 @@ export async function planClone(
         );
       }
     }
-    for (const disk of disks) await demandLinkable(services, kind, disk, snapname);
+    for (const disk of disks) await assertLinkable(services, kind, disk, snapname);
     return { properties, template, full, disks, copies: [] };
   }
   const copies: CopyPlan[] = [];
   for (const disk of disks) {
     copies.push(await planCopy(services, kind, disk, { storage, format, snapshot: snapname }));
   }
-  await demandRoom(services, copies);
+  await assertSpaceForCopies(services, copies);
   return { properties, template, full, disks, copies };
 }
 
@@ -77,7 +83,7 @@ export async function planClone(
  * Returns the snapshot's properties with the guest's current notes, because the notes in the snapshot section
  * describe the snapshot.
  */
-function snapshotted(file: GuestConfigFile, snapname: string): ConfigProperties {
+function snapshotProperties(file: GuestConfigFile, snapname: string): ConfigProperties {
   const kept = file.snapshots[snapname];
   if (!kept)
     throw new RyokanError('not-found', msg('snapshot.missing')`snapshot '${snapname}' does not exist`);
@@ -99,7 +105,7 @@ export async function isLinkable(
   return isBaseVolume(volid) && kind.isLinkable(capabilities, format, 'base');
 }
 
-export async function demandLinkable(
+export async function assertLinkable(
   services: GuestServices,
   kind: GuestKind,
   disk: GuestDisk,
@@ -119,7 +125,7 @@ export async function demandLinkable(
  * Runs `work` under the guest lock. Templates are not locked: their disks are read-only, so they can be
  * cloned concurrently.
  */
-export async function whileCloned(
+export async function withCloneLock(
   services: GuestServices,
   { type }: GuestKind,
   vmid: number,
@@ -148,13 +154,13 @@ export async function copyFirewall(
  * Creates linked clones of the source disks. Like the functions below, it registers an undo for everything it
  * creates.
  */
-export async function linkedClones(
+export async function createLinkedClones(
   services: GuestServices,
   { newid, snapname }: CloneRequest,
   { disks }: ClonePlan,
   task: TaskContext,
 ): Promise<NewVolume[]> {
-  const made: NewVolume[] = [];
+  const created: NewVolume[] = [];
   for (const { volid: base } of disks) {
     const volid = await services.storage.linkedClone(base, newid, {
       onStaged: (path) => task.undo(stagedFileUndo, { path }),
@@ -162,10 +168,10 @@ export async function linkedClones(
       ...(snapname === undefined ? {} : { snapshot: snapname }),
     });
     task.log(msg('storage.volumeCreated')`created volume '${volid}'`);
-    made.push({ volid, size: (await services.storage.info(volid)).size });
+    created.push({ volid, size: (await services.storage.info(volid)).size });
     task.signal.throwIfAborted();
   }
-  return made;
+  return created;
 }
 
 /** A planned disk copy and its target volume. */
@@ -178,7 +184,7 @@ export interface DiskCopy {
  * Allocates the empty target volumes of a full clone and returns them with the rate limit in bytes per
  * second.
  */
-export async function cloneTargets(
+export async function allocateCloneTargets(
   services: GuestServices,
   { newid }: CloneRequest,
   { copies, disks }: ClonePlan,
@@ -190,7 +196,7 @@ export async function cloneTargets(
   const targets: DiskCopy[] = [];
   for (const plan of copies) {
     const undo = (volid: string) => task.undo('volume.remove', { volid });
-    targets.push({ plan, target: await makeTarget(services, plan, newid, task, undo) });
+    targets.push({ plan, target: await allocateCopyTarget(services, plan, newid, task, undo) });
   }
   return { copies: targets, rateLimit };
 }

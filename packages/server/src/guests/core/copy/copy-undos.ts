@@ -8,20 +8,20 @@ import { readGuest, type StoredGuest, writeGuest } from '../guest-store.ts';
 import { volumeExists } from '../owned-volumes.ts';
 import { removeUnusedVolume } from '../undo-volume.ts';
 import { baseVolumeOf } from './base-volume.ts';
-import { forgetGoneUndo, settleBaseUndo, settleCopyUndo, settleRenameUndo } from './undo-names.ts';
+import { dropMissingVolumeUndo, settleBaseUndo, settleCopyUndo, settleRenameUndo } from './undo-names.ts';
 import { dropVolume, replaceVolume } from './volume-switch.ts';
 
 /** Maximum time an undo waits for the guest lock, which another task may have acquired first. */
-const lockPatience = 60_000;
+const lockTimeoutMs = 60_000;
 
 /** Runs an undo while holding the guest lock. */
-export function whileUndisturbed(
+export function withGuestLockForUndo(
   services: GuestServices,
   vmid: number,
   work: (kind: GuestKind) => Promise<void>,
 ): Promise<void> {
   const kind = kindOf(services, vmid);
-  return services.locks.with(`${kind.type}-${vmid}`, () => work(kind), { timeout: lockPatience });
+  return services.locks.with(`${kind.type}-${vmid}`, () => work(kind), { timeout: lockTimeoutMs });
 }
 
 export function copyUndos(undos: UndoTable, services: GuestServices): void {
@@ -31,13 +31,15 @@ export function copyUndos(undos: UndoTable, services: GuestServices): void {
   ) =>
     undos.on(name, (args, context) => {
       const vmid = Number(args.vmid);
-      return whileUndisturbed(services, vmid, (kind) => settle(kind, vmid, args, context));
+      return withGuestLockForUndo(services, vmid, (kind) => settle(kind, vmid, args, context));
     });
   on(settleCopyUndo, (_kind, _vmid, args, context) =>
     removeUnusedVolume(services, textArg(args, 'volid'), context),
   );
   on(settleBaseUndo, (kind, vmid, args) => settleBase(services, kind, vmid, textArg(args, 'volid')));
-  on(forgetGoneUndo, (kind, vmid, args) => forgetGone(services, kind, vmid, textArg(args, 'volid')));
+  on(dropMissingVolumeUndo, (kind, vmid, args) =>
+    dropMissingVolume(services, kind, vmid, textArg(args, 'volid')),
+  );
   on(settleRenameUndo, (kind, vmid, args, context) => settleRename(services, kind, vmid, args, context));
 }
 
@@ -55,7 +57,7 @@ async function settleBase(
   await writeGuest(services.store, guest, replaceVolume(kind, guest.file, volid, base), 'undo');
 }
 
-async function forgetGone(
+async function dropMissingVolume(
   services: GuestServices,
   kind: GuestKind,
   vmid: number,
@@ -76,7 +78,7 @@ async function settleRename(
 ): Promise<void> {
   const [from, to] = [textArg(args, 'from'), textArg(args, 'to')];
   const owner = tryReadGuest(services, kind, vmid);
-  if (!owner || !kind.namesAnywhere(owner.file, from) || !(await volumeExists(services, to))) return;
+  if (!owner || !kind.referencesVolume(owner.file, from) || !(await volumeExists(services, to))) return;
   if (await volumeExists(services, from)) {
     // The rename was interrupted while the image had both names.
     await removeUnusedVolume(services, to, context);

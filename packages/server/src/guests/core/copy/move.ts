@@ -8,10 +8,16 @@ import { formatSize } from '../config/disk-size.ts';
 import type { GuestDisk, GuestKind } from '../guest-kind.ts';
 import { guestLock } from '../guest-lock.ts';
 import type { GuestServices } from '../guest-services.ts';
-import { demandUnlocked, readGuest, type StoredGuest, writeGuest } from '../guest-store.ts';
+import { assertGuestUnlocked, readGuest, type StoredGuest, writeGuest } from '../guest-store.ts';
 import type { LimitFor } from './bandwidth.ts';
-import { forgetGoneUndo, settleCopyUndo } from './undo-names.ts';
-import { type CopyPlan, demandRoom, makeTarget, type NewVolume, planCopy } from './volume-copy.ts';
+import { dropMissingVolumeUndo, settleCopyUndo } from './undo-names.ts';
+import {
+  allocateCopyTarget,
+  assertSpaceForCopies,
+  type CopyPlan,
+  type NewVolume,
+  planCopy,
+} from './volume-copy.ts';
 import { dropVolume, moveToVolume } from './volume-switch.ts';
 
 export interface MoveRequest {
@@ -33,7 +39,7 @@ export function readForMove(
 ): StoredGuest {
   const guest = readGuest(services.store, type, services.settings.node, vmid);
   if (digest !== undefined && digest !== guest.digest) throw digestMismatch();
-  demandUnlocked(guest.file.properties, type);
+  assertGuestUnlocked(guest.file.properties, type);
   return guest;
 }
 
@@ -64,7 +70,7 @@ export async function planVolumeMove(
       )`you can't move a disk with snapshots and delete the source: a snapshot uses '${disk.key}'`,
     );
   }
-  await demandRoom(services, [copy]);
+  await assertSpaceForCopies(services, [copy]);
   return copy;
 }
 
@@ -79,18 +85,18 @@ export async function moveVolume(
   services: GuestServices,
   kind: GuestKind,
   request: MoveRequest,
-  hands: { readonly plan: () => Promise<CopyPlan>; readonly move: MoveWork; readonly limitFor: LimitFor },
+  steps: { readonly plan: () => Promise<CopyPlan>; readonly move: MoveWork; readonly limitFor: LimitFor },
   task: TaskContext,
 ): Promise<void> {
   const { vmid } = request;
   await guestLock(services, kind.type, vmid, task, async () => {
-    const copy = await hands.plan();
+    const copy = await steps.plan();
     const source = copy.source.volid;
-    await hands.move(copy, hands.limitFor([parseVolumeId(source).storage, copy.storage]));
+    await steps.move(copy, steps.limitFor([parseVolumeId(source).storage, copy.storage]));
     // The disk is on its new volume. Later failures must not roll that back.
     task.keep();
     if (!request.delete) return;
-    task.undo(forgetGoneUndo, { vmid, volid: source });
+    task.undo(dropMissingVolumeUndo, { vmid, volid: source });
     await services.storage.remove(source);
     const guest = readGuest(services.store, kind.type, services.settings.node, vmid);
     await writeGuest(services.store, guest, dropVolume(kind, guest.file, source), task.user);
@@ -108,7 +114,7 @@ export async function moveStopped(
   task: TaskContext,
 ): Promise<void> {
   const undo = (volid: string) => task.undo(settleCopyUndo, { vmid, volid });
-  const target = await makeTarget(services, copy, vmid, task, undo);
+  const target = await allocateCopyTarget(services, copy, vmid, task, undo);
   await kind.fill(services, vmid, copy, target, {
     rateLimit,
     signal: task.signal,

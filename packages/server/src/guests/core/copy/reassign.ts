@@ -8,11 +8,11 @@ import { msg } from '@ryokan/api/text.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import type { GuestConfigFile } from '../config/config-file.ts';
 import { formatSize } from '../config/disk-size.ts';
-import { type Problems, warnOf } from '../config/hotplug-result.ts';
+import { type HotplugProblems, warnHotplugProblems } from '../config/hotplug-result.ts';
 import type { GuestKind } from '../guest-kind.ts';
-import { bothLocks } from '../guest-lock.ts';
+import { lockTwoGuests } from '../guest-lock.ts';
 import type { GuestServices } from '../guest-services.ts';
-import { demandUnlocked, guestOwner, readGuest, type StoredGuest, writeGuests } from '../guest-store.ts';
+import { assertGuestUnlocked, guestOwner, readGuest, type StoredGuest, writeGuests } from '../guest-store.ts';
 import { isBaseVolume } from './base-volume.ts';
 import { settleRenameUndo } from './undo-names.ts';
 import { dropVolume } from './volume-switch.ts';
@@ -46,7 +46,7 @@ export interface ReassignPlan extends Reassignment {
 export interface ReassignOperations {
   readonly kind: GuestKind;
   /** Returns the key's volume. Throws if the key cannot be reassigned. */
-  demandOwnVolume(key: string, text: string): string;
+  requireOwnVolume(key: string, text: string): string;
   /**
    * Returns the config value for the target key, with the given size. Throws if the disk is incompatible with
    * that key.
@@ -57,7 +57,7 @@ export interface ReassignOperations {
   /** Adds the disk to the target config. For a running guest, it is added as a pending change. */
   with(file: GuestConfigFile, key: string, text: string, running: boolean): GuestConfigFile;
   /** Tries to hotplug the disk into the running guest. Resolves to the changes that could not be applied. */
-  plugIn(services: GuestServices, vmid: number, key: string, task: TaskContext): Promise<Problems>;
+  hotplug(services: GuestServices, vmid: number, key: string, task: TaskContext): Promise<HotplugProblems>;
 }
 
 /** Validates a reassignment and returns the plan. Throws if the disk cannot be reassigned. */
@@ -68,9 +68,9 @@ export async function planReassign(
 ): Promise<ReassignPlan> {
   const { kind } = operations;
   const { vmid, disk, targetVmid, targetDisk = disk } = request;
-  const source = ownerOfDisk(services, kind, vmid, request.digest);
-  demandSameNode(services, kind, targetVmid);
-  const target = ownerOfDisk(services, kind, targetVmid, request.targetDigest);
+  const source = readGuestForReassign(services, kind, vmid, request.digest);
+  assertSameNode(services, kind, targetVmid);
+  const target = readGuestForReassign(services, kind, targetVmid, request.targetDigest);
   const text = source.file.properties[disk];
   if (text === undefined) {
     throw new RyokanError(
@@ -78,8 +78,8 @@ export async function planReassign(
       msg('guest.noDisk')`Disk '${disk}' for ${kind.label} '${vmid}' does not exist`,
     );
   }
-  const volid = operations.demandOwnVolume(disk, text);
-  demandMovable(services, kind, source, disk, volid);
+  const volid = operations.requireOwnVolume(disk, text);
+  assertMovable(services, kind, source, disk, volid);
   if (target.file.properties[targetDisk] !== undefined || targetDisk in target.file.pending.properties) {
     throw new RyokanError(
       'exists',
@@ -93,14 +93,14 @@ export async function planReassign(
   return { ...plan, text: operations.textFor(services, plan, formatSize(size)) };
 }
 
-function ownerOfDisk(
+function readGuestForReassign(
   services: GuestServices,
   { type, label }: GuestKind,
   vmid: number,
   digest: string | undefined,
 ): StoredGuest {
   const guest = readGuest(services.store, type, services.settings.node, vmid);
-  demandUnlocked(guest.file.properties, type);
+  assertGuestUnlocked(guest.file.properties, type);
   if (guest.file.properties.template === '1') {
     throw new RyokanError(
       'state',
@@ -116,7 +116,7 @@ function ownerOfDisk(
   return guest;
 }
 
-function demandSameNode({ store, settings }: GuestServices, kind: GuestKind, vmid: number): void {
+function assertSameNode({ store, settings }: GuestServices, kind: GuestKind, vmid: number): void {
   const owner = guestOwner(store, vmid);
   if (owner && owner.type !== kind.type) {
     throw new RyokanError(
@@ -140,7 +140,7 @@ function demandSameNode({ store, settings }: GuestServices, kind: GuestKind, vmi
   }
 }
 
-function demandMovable(
+function assertMovable(
   services: GuestServices,
   kind: GuestKind,
   { vmid, file }: StoredGuest,
@@ -181,7 +181,7 @@ export async function reassignDisk(
 ): Promise<void> {
   const { kind } = operations;
   const { vmid, targetVmid } = request;
-  await bothLocks(services, kind.type, [vmid, targetVmid], task, async () => {
+  await lockTwoGuests(services, kind.type, [vmid, targetVmid], task, async () => {
     const { source, target, disk, targetDisk, volid, text } = await planReassign(
       services,
       operations,
@@ -192,19 +192,24 @@ export async function reassignDisk(
     });
     task.log(msg('storage.volumeRenamed')`renamed volume '${volid}' to '${renamed}'`);
     const running = kind.isRunning(services.paths, targetVmid);
-    const taken = operations.without(dropVolume(kind, source.file, volid), disk);
-    const given = operations.with(target.file, targetDisk, kind.onVolume(targetDisk, text, renamed), running);
+    const sourceFile = operations.without(dropVolume(kind, source.file, volid), disk);
+    const targetFile = operations.with(
+      target.file,
+      targetDisk,
+      kind.withVolume(targetDisk, text, renamed),
+      running,
+    );
     await writeGuests(
       services.store,
       [
-        { guest: source, file: taken },
-        { guest: target, file: given },
+        { guest: source, file: sourceFile },
+        { guest: target, file: targetFile },
       ],
       task.user,
     );
     task.keep();
     const [from, to] = [`${kind.label} ${vmid}`, `${kind.label} ${targetVmid}`];
     task.log(msg('guest.diskReassigned')`reassigned '${disk}' of ${from} to '${targetDisk}' of ${to}`);
-    if (running) warnOf(await operations.plugIn(services, targetVmid, targetDisk, task), task);
+    if (running) warnHotplugProblems(await operations.hotplug(services, targetVmid, targetDisk, task), task);
   });
 }

@@ -3,14 +3,14 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { rehearsed } from '../../../config-store/dry-run.ts';
+import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import { textArg, type UndoTable } from '../../../tasks/undo.ts';
 import type { GuestDisk, GuestKind } from '../guest-kind.ts';
 import { guestLock } from '../guest-lock.ts';
 import type { ChangeContext, GuestServices } from '../guest-services.ts';
-import { demandUnlocked, readGuest, type StoredGuest, writeGuest } from '../guest-store.ts';
+import { assertGuestUnlocked, readGuest, type StoredGuest, writeGuest } from '../guest-store.ts';
 import { baseVolumeOf, isBaseVolume } from './base-volume.ts';
-import { tryReadGuest, whileUndisturbed } from './copy-undos.ts';
+import { tryReadGuest, withGuestLockForUndo } from './copy-undos.ts';
 import { settleBaseUndo } from './undo-names.ts';
 import { replaceVolume } from './volume-switch.ts';
 
@@ -18,7 +18,7 @@ import { replaceVolume } from './volume-switch.ts';
  * Returns the guest and the disks to convert, limited to `disk` if given. Throws if the guest cannot become a
  * template.
  */
-export async function demandTemplatable(
+export async function planTemplateConversion(
   services: GuestServices,
   kind: GuestKind,
   vmid: number,
@@ -27,7 +27,7 @@ export async function demandTemplatable(
   const guest = readGuest(services.store, kind.type, services.settings.node, vmid);
   const { properties, snapshots, pending } = guest.file;
   const name = `${kind.label} ${vmid}`;
-  demandUnlocked(properties, kind.type);
+  assertGuestUnlocked(properties, kind.type);
   if (Object.keys(snapshots).length > 0) {
     throw new RyokanError(
       'state',
@@ -58,15 +58,15 @@ export async function demandTemplatable(
       )`${name} has pending changes, which never apply to a template. Revert them, or start and stop the guest once`,
     );
   }
-  const disks = kind.disksOf(properties).filter((one) => disk === undefined || one.key === disk);
+  const disks = kind.disksOf(properties).filter((candidate) => disk === undefined || candidate.key === disk);
   if (disk !== undefined && disks.length === 0) {
     throw new RyokanError('not-found', msg('guest.diskMissing')`disk '${disk}' does not exist`);
   }
-  for (const one of disks) await demandBase(services, one);
+  for (const candidate of disks) await assertSupportsBaseImage(services, candidate);
   return { guest, disks };
 }
 
-async function demandBase(services: GuestServices, { key, volid }: GuestDisk): Promise<void> {
+async function assertSupportsBaseImage(services: GuestServices, { key, volid }: GuestDisk): Promise<void> {
   const { format } = await services.storage.info(volid);
   const { capabilities } = await services.storage.driver(parseVolumeId(volid).storage);
   if (capabilities.linkedClone.includes(format)) return;
@@ -89,7 +89,7 @@ const finishTemplateUndo = 'copy.finish-template';
 export function templateUndos(undos: UndoTable, services: GuestServices): void {
   undos.on(finishTemplateUndo, (args) => {
     const vmid = Number(args.vmid);
-    return whileUndisturbed(services, vmid, (kind) =>
+    return withGuestLockForUndo(services, vmid, (kind) =>
       finishTemplate(services, kind, vmid, textArg(args, 'disk') || undefined),
     );
   });
@@ -117,7 +117,7 @@ export async function makeTemplate(
   context: ChangeContext,
 ): Promise<void> {
   await guestLock(services, kind.type, vmid, context, async () => {
-    const plan = await demandTemplatable(services, kind, vmid, disk);
+    const plan = await planTemplateConversion(services, kind, vmid, disk);
     context.undo(finishTemplateUndo, { vmid, disk: disk ?? '' });
     await convert(services, kind, plan, author, context);
   });
@@ -138,7 +138,7 @@ async function convert(
   for (const { key, volid } of disks) {
     if (isBaseVolume(volid)) continue;
     context.undo(settleBaseUndo, { vmid: guest.vmid, volid });
-    const base = rehearsed(`converts '${volid}' ('${key}') to a base image`)
+    const base = skipInDryRun(`converts '${volid}' ('${key}') to a base image`)
       ? baseVolumeOf(volid)
       : await services.storage.makeBase(volid);
     const file = replaceVolume(kind, stored.file, volid, base);

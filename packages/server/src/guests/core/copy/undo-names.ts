@@ -22,4 +22,4 @@ export const settleRenameUndo = 'copy.settle-rename';
  * Undo for removing a volume that the config still references, with arguments `{ vmid, volid }`. Drops the
  * reference if the volume no longer exists.
  */
-export const forgetGoneUndo = 'copy.forget-gone';
+export const dropMissingVolumeUndo = 'copy.forget-gone';

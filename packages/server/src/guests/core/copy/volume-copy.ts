@@ -37,7 +37,7 @@ export async function planCopy(
   services: GuestServices,
   kind: GuestKind,
   disk: GuestDisk,
-  wish: {
+  request: {
     readonly storage?: string | undefined;
     readonly format?: string | undefined;
     readonly snapshot?: string | undefined;
@@ -45,10 +45,10 @@ export async function planCopy(
 ): Promise<CopyPlan> {
   const { key, volid } = disk;
   const source = await services.storage.info(volid);
-  const storage = wish.storage ?? parseVolumeId(volid).storage;
-  services.storage.demandContent(storage, kind.content);
+  const storage = request.storage ?? parseVolumeId(volid).storage;
+  services.storage.assertContentAllowed(storage, kind.content);
   const { capabilities } = await services.storage.driver(storage);
-  const format = kind.copyFormat({ key, format: source.format }, capabilities, wish.format);
+  const format = kind.copyFormat({ key, format: source.format }, capabilities, request.format);
   if (!format) {
     throw new RyokanError(
       'unsupported',
@@ -57,12 +57,15 @@ export async function planCopy(
       )`Storage '${storage}' does not support a disk format that a ${kind.label} on this node can use. Choose another storage`,
     );
   }
-  const size = source.size || (format === 'subvol' ? 0 : await kind.roomFor(services, volid));
-  return { key, source, snapshot: wish.snapshot, storage, format, size };
+  const size = source.size || (format === 'subvol' ? 0 : await kind.requiredImageSize(services, volid));
+  return { key, source, snapshot: request.snapshot, storage, format, size };
 }
 
 /** Throws 'no-space' if a target storage lacks free space for all of its copies. */
-export async function demandRoom(services: GuestServices, plans: readonly CopyPlan[]): Promise<void> {
+export async function assertSpaceForCopies(
+  services: GuestServices,
+  plans: readonly CopyPlan[],
+): Promise<void> {
   const needed = new Map<string, number>();
   for (const plan of plans) {
     const { capabilities } = await services.storage.driver(plan.storage);
@@ -81,9 +84,9 @@ export async function demandRoom(services: GuestServices, plans: readonly CopyPl
  */
 async function bytesToCopy(services: GuestServices, volume: Volume): Promise<number> {
   let used = 0;
-  for (let one: Volume | undefined = volume; one; ) {
-    used += one.used;
-    one = one.parent === undefined ? undefined : await services.storage.info(one.parent);
+  for (let layer: Volume | undefined = volume; layer; ) {
+    used += layer.used;
+    layer = layer.parent === undefined ? undefined : await services.storage.info(layer.parent);
   }
   return Math.min(used, volume.size);
 }
@@ -98,7 +101,7 @@ export interface NewVolume {
  * Allocates the empty target volume of a copy. `onPlaced` is called as soon as the volume has its final name,
  * so that the caller can register an undo.
  */
-export async function makeTarget(
+export async function allocateCopyTarget(
   services: GuestServices,
   plan: CopyPlan,
   vmid: number,

@@ -20,7 +20,7 @@ export function replaceVolume(
     Object.fromEntries(
       Object.entries(properties).map(([key, text]) => [
         key,
-        names(kind, key, text, from) ? kind.onVolume(key, text, to, size) : text,
+        referencesVolume(kind, key, text, from) ? kind.withVolume(key, text, to, size) : text,
       ]),
     );
   return {
@@ -44,7 +44,7 @@ export function renameVolumes(
       Object.entries(properties).map(([key, text]) => {
         const volid = kind.isVolumeKey(key) ? kind.volumeOf(key, text) : undefined;
         const name = volid === undefined ? undefined : nameOf(volid);
-        return [key, name === undefined || name === volid ? text : kind.onVolume(key, text, name)];
+        return [key, name === undefined || name === volid ? text : kind.withVolume(key, text, name)];
       }),
     );
   return {
@@ -68,7 +68,7 @@ export function moveToVolume(
   size?: string,
 ): GuestConfigFile {
   const moved = replaceVolume(kind, file, from, to, size);
-  return kind.namesAnywhere(moved, from) ? moved : addUnused(kind, moved, from);
+  return kind.referencesVolume(moved, from) ? moved : addUnused(kind, moved, from);
 }
 
 /** Adds a volume as an unused disk. Throws 'failed' if all `unusedN` keys are taken. */
@@ -89,9 +89,11 @@ export function addUnused(
 /** Removes all references to a volume from the current and pending config. */
 export function dropVolume(kind: GuestKind, file: GuestConfigFile, volid: string): GuestConfigFile {
   const without = (properties: ConfigProperties) =>
-    Object.fromEntries(Object.entries(properties).filter(([key, text]) => !names(kind, key, text, volid)));
+    Object.fromEntries(
+      Object.entries(properties).filter(([key, text]) => !referencesVolume(kind, key, text, volid)),
+    );
   const removals = Object.entries(file.pending.delete).filter(
-    ([key]) => !names(kind, key, file.properties[key], volid),
+    ([key]) => !referencesVolume(kind, key, file.properties[key], volid),
   );
   return {
     ...file,
@@ -100,5 +102,5 @@ export function dropVolume(kind: GuestKind, file: GuestConfigFile, volid: string
   };
 }
 
-const names = (kind: GuestKind, key: string, text: string | undefined, volid: string): boolean =>
+const referencesVolume = (kind: GuestKind, key: string, text: string | undefined, volid: string): boolean =>
   text !== undefined && kind.isVolumeKey(key) && kind.volumeOf(key, text) === volid;

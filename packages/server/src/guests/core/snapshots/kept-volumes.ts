@@ -7,13 +7,13 @@ import { addUnused } from '../copy/volume-switch.ts';
 import type { GuestDisk, GuestKind } from '../guest-kind.ts';
 
 /** Adds the volumes that are no longer referenced to the config as unusedN. */
-export function keepingVolumes(
+export function keepUnreferencedAsUnused(
   kind: GuestKind,
   disks: readonly GuestDisk[],
   file: GuestConfigFile,
 ): GuestConfigFile {
   return disks.reduce(
-    (kept, { volid }) => (kind.namesAnywhere(kept, volid) ? kept : addUnused(kind, kept, volid)),
+    (kept, { volid }) => (kind.referencesVolume(kept, volid) ? kept : addUnused(kind, kept, volid)),
     file,
   );
 }

@@ -28,7 +28,11 @@ export interface SnapshotOperations {
    * Throws 'unsupported', naming the responsible disk, if the guest cannot be snapshotted in its current
    * state.
    */
-  demandSnapshots(services: GuestServices, vmid: number, properties: ConfigProperties): Promise<void>;
+  assertSnapshotsSupported(
+    services: GuestServices,
+    vmid: number,
+    properties: ConfigProperties,
+  ): Promise<void>;
   withDisks<T>(
     services: GuestServices,
     vmid: number,
@@ -51,7 +55,7 @@ export async function driverOf(
 /**
  * Throws 'unsupported' if the disk's storage cannot snapshot the disk's format. The message suggests a fix.
  */
-export async function demandSnapshotFormat(
+export async function assertSnapshotFormat(
   services: Pick<GuestServices, 'storage'>,
   kind: GuestKind,
   { key, volid }: GuestDisk,
@@ -61,19 +65,19 @@ export async function demandSnapshotFormat(
   const { snapshot } = driver.capabilities;
   if (snapshot.includes(format)) return;
   const storage = parseVolumeId(volid).storage;
-  const possible = snapshot.filter((one) => kind.formats.includes(one));
+  const possible = snapshot.filter((candidate) => kind.formats.includes(candidate));
   const help =
     possible.length > 0
       ? msg(
           'snapshot.otherFormat',
         )`Formats with snapshots on this storage: ${possible.join(', ')}. Move the disk to convert it`
       : msg('snapshot.otherStorage')`Move the disk to a storage with snapshots, such as one of type btrfs`;
-  throw noSnapshots(
+  throw snapshotsUnsupportedError(
     msg('snapshot.formatUnsupported')`'${key}' on storage '${storage}' has the format ${format}. ${help}`,
   );
 }
 
-export function noSnapshots(reason: AnyText): RyokanError {
+export function snapshotsUnsupportedError(reason: AnyText): RyokanError {
   return new RyokanError(
     'unsupported',
     msg('storage.noSnapshots')`snapshot feature is not available: ${reason}`,

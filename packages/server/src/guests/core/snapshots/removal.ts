@@ -7,9 +7,9 @@ import type { ConfigProperties, GuestConfigFile } from '../config/config-file.ts
 import type { GuestDisk, GuestKind } from '../guest-kind.ts';
 import { guestLock } from '../guest-lock.ts';
 import type { GuestServices } from '../guest-services.ts';
-import { changeFile, demandUnlocked, readGuest, unlocked } from '../guest-store.ts';
-import { removeIfThere, volumeExists } from '../owned-volumes.ts';
-import { keepingVolumes } from './kept-volumes.ts';
+import { assertGuestUnlocked, readGuest, updateGuestConfigFile, withoutConfigLock } from '../guest-store.ts';
+import { removeVolumeIfExists, volumeExists } from '../owned-volumes.ts';
+import { keepUnreferencedAsUnused } from './kept-volumes.ts';
 import { hasSnapshot, type SnapshotOperations } from './operations.ts';
 import { sectionOf, withoutSnapshot, withSection } from './section.ts';
 
@@ -28,12 +28,12 @@ export async function removeSnapshot(
   const { kind } = operations;
   await guestLock(services, kind.type, vmid, task, async () => {
     const { file } = readGuest(services.store, kind.type, services.settings.node, vmid);
-    demandUnlocked(file.properties, kind.type);
+    assertGuestUnlocked(file.properties, kind.type);
     const disks = kind.disksOf(sectionOf(file, name));
     // If the snapshot is already incomplete, use -1 so that the undo step never marks it as complete.
-    const parts = sectionOf(file, name).snapstate === undefined ? partsOf(kind, file, name) : -1;
+    const parts = sectionOf(file, name).snapstate === undefined ? countSnapshotVolumes(kind, file, name) : -1;
     task.undo('snapshot.end-removal', { vmid, name, parts });
-    await changeFile(services, vmid, task.user, (now) => {
+    await updateGuestConfigFile(services, vmid, task.user, (now) => {
       const marked = withSection(now, name, { snapstate: 'delete' });
       return { ...marked, properties: { ...marked.properties, lock: 'snapshot-delete' } };
     });
@@ -46,14 +46,18 @@ export async function removeSnapshot(
             msg('snapshot.kept')`failed to remove the snapshot of '${disk.then.volid}': ${textOf(error)}`,
           );
         });
-        await changeFile(services, vmid, task.user, (now) => withoutParts(kind, now, name, [disk.then.key]));
+        await updateGuestConfigFile(services, vmid, task.user, (now) =>
+          withoutParts(kind, now, name, [disk.then.key]),
+        );
       }
     });
     const { vmstate } = sectionOf(file, name);
-    if (vmstate !== undefined && (await removeIfThere(services, vmstate))) {
+    if (vmstate !== undefined && (await removeVolumeIfExists(services, vmstate))) {
       task.log(msg('snapshot.memoryRemoved')`removed the memory state '${vmstate}'`);
     }
-    await changeFile(services, vmid, task.user, (now) => unlocked(withoutSnapshot(now, name)));
+    await updateGuestConfigFile(services, vmid, task.user, (now) =>
+      withoutConfigLock(withoutSnapshot(now, name)),
+    );
     task.keep();
   });
 }
@@ -63,7 +67,7 @@ export async function removeSnapshot(
  * exist, removes it if none do, and otherwise leaves it marked as `delete`. Always unlocks the guest.
  * Idempotent.
  */
-export async function endRemoval(
+export async function recoverSnapshotRemoval(
   services: GuestServices,
   operations: SnapshotOperations,
   vmid: number,
@@ -77,17 +81,17 @@ export async function endRemoval(
       for (const disk of kind.disksOf(file.properties)) await settleRemoval(disk, name);
     });
     const gone = await removedParts(services, kind, sectionOf(file, name), name);
-    await changeFile(services, vmid, 'undo', (now) => {
+    await updateGuestConfigFile(services, vmid, 'undo', (now) => {
       const rest = withoutParts(kind, now, name, gone);
-      const left = partsOf(kind, rest, name);
-      if (left === parts) return unlocked(withSection(rest, name, { snapstate: undefined }));
-      return unlocked(left === 0 ? withoutSnapshot(rest, name) : rest);
+      const left = countSnapshotVolumes(kind, rest, name);
+      if (left === parts) return withoutConfigLock(withSection(rest, name, { snapstate: undefined }));
+      return withoutConfigLock(left === 0 ? withoutSnapshot(rest, name) : rest);
     });
   });
 }
 
 /** Returns the number of volumes in a snapshot, including the memory state. */
-function partsOf(kind: GuestKind, file: GuestConfigFile, name: string): number {
+function countSnapshotVolumes(kind: GuestKind, file: GuestConfigFile, name: string): number {
   const section = sectionOf(file, name);
   return kind.disksOf(section).length + (section.vmstate === undefined ? 0 : 1);
 }
@@ -120,7 +124,7 @@ function withoutParts(
   const section = sectionOf(file, name);
   const disks = kind.disksOf(section).filter(({ key }) => keys.includes(key));
   const without = Object.fromEntries(keys.map((key) => [key, undefined]));
-  return keepingVolumes(kind, disks, withSection(file, name, without));
+  return keepUnreferencedAsUnused(kind, disks, withSection(file, name, without));
 }
 
 /**

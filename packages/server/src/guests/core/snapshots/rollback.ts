@@ -3,26 +3,26 @@
 import { randomUUID } from 'node:crypto';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { demandNewest } from '../../../storage/volumes.ts';
+import { assertNewestSnapshot } from '../../../storage/volumes.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import type { GuestKind } from '../guest-kind.ts';
 import { guestLock } from '../guest-lock.ts';
 import type { GuestServices } from '../guest-services.ts';
-import { changeFile, demandUnlocked, readGuest, unlocked } from '../guest-store.ts';
+import { assertGuestUnlocked, readGuest, updateGuestConfigFile, withoutConfigLock } from '../guest-store.ts';
 import { volumeExists } from '../owned-volumes.ts';
-import { keepingVolumes } from './kept-volumes.ts';
+import { keepUnreferencedAsUnused } from './kept-volumes.ts';
 import { driverOf, hasSnapshot, type SnapshotOperations } from './operations.ts';
 import { rolledBack, sectionOf } from './section.ts';
 
 /** Throws if the guest cannot be rolled back. Runs before the task is created. */
-export async function demandRollback(
+export async function assertCanRollBack(
   services: GuestServices,
   { type, disksOf }: GuestKind,
   vmid: number,
   name: string,
 ): Promise<void> {
   const { file } = readGuest(services.store, type, services.settings.node, vmid);
-  demandUnlocked(file.properties, type);
+  assertGuestUnlocked(file.properties, type);
   const section = sectionOf(file, name);
   if (section.snapstate) {
     throw new RyokanError(
@@ -43,7 +43,7 @@ export async function demandRollback(
   for (const { key, volid } of disksOf(section)) {
     if (await hasSnapshot(services, volid, name)) {
       const { driver, name: volume } = await driverOf(services, volid);
-      await demandNewest(driver, volume, name);
+      await assertNewestSnapshot(driver, volume, name);
       continue;
     }
     throw new RyokanError(
@@ -62,19 +62,19 @@ export async function rollbackGuest(
   task: TaskContext,
 ): Promise<void> {
   const { kind } = operations;
-  await demandRollback(services, kind, vmid, name);
+  await assertCanRollBack(services, kind, vmid, name);
   await operations.stop(services, vmid, task);
   await guestLock(services, kind.type, vmid, task, async () => {
-    await demandRollback(services, kind, vmid, name);
+    await assertCanRollBack(services, kind, vmid, name);
     task.signal.throwIfAborted();
     // Rolling back a disk discards its current state, so from here on the undo step can only finish the
     // rollback.
     task.undo('snapshot.finish-rollback', { vmid, name });
-    await changeFile(services, vmid, task.user, (file) => ({
+    await updateGuestConfigFile(services, vmid, task.user, (file) => ({
       ...file,
       properties: { ...file.properties, lock: 'rollback' },
     }));
-    await bringBack(services, kind, vmid, name, task.user);
+    await applyRollback(services, kind, vmid, name, task.user);
     task.keep();
   });
 }
@@ -88,11 +88,11 @@ export async function finishRollback(
 ): Promise<void> {
   await services.locks.with(`${kind.type}-${vmid}`, async () => {
     const { file } = readGuest(services.store, kind.type, services.settings.node, vmid);
-    if (file.properties.lock === 'rollback') await bringBack(services, kind, vmid, name, 'undo');
+    if (file.properties.lock === 'rollback') await applyRollback(services, kind, vmid, name, 'undo');
   });
 }
 
-async function bringBack(
+async function applyRollback(
   services: GuestServices,
   kind: GuestKind,
   vmid: number,
@@ -110,7 +110,11 @@ async function bringBack(
     const volid = text === undefined ? undefined : kind.volumeOf(key, text);
     return volid === undefined ? [] : [{ key, volid }];
   });
-  await changeFile(services, vmid, author, (now) =>
-    keepingVolumes(kind, [...before, ...unused], unlocked(rolledBack(now, name, randomUUID()))),
+  await updateGuestConfigFile(services, vmid, author, (now) =>
+    keepUnreferencedAsUnused(
+      kind,
+      [...before, ...unused],
+      withoutConfigLock(rolledBack(now, name, randomUUID())),
+    ),
   );
 }

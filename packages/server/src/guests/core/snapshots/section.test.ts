@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { parseConfigFile, serializeConfigFile } from '../config/config-file.ts';
 import {
-  demandFreeName,
+  assertSnapshotNameAvailable,
   rolledBack,
   snapshotRows,
   withFinished,
@@ -61,9 +61,9 @@ it('reparents the children of a removed snapshot', () => {
 it('keeps the current description and sets a new vmgenid on rollback', () => {
   const changed = { ...take(base, 'one') };
   const now = { ...changed, properties: { ...changed.properties, cores: '8', description: 'new notes' } };
-  const back = rolledBack(now, 'one', 'fresh').properties;
-  expect(back).toMatchObject({ cores: '2', description: 'new notes', parent: 'one', vmgenid: 'fresh' });
-  expect([back.snaptime, back.unused0, back.lock]).toEqual([undefined, undefined, undefined]);
+  const restored = rolledBack(now, 'one', 'fresh').properties;
+  expect(restored).toMatchObject({ cores: '2', description: 'new notes', parent: 'one', vmgenid: 'fresh' });
+  expect([restored.snaptime, restored.unused0, restored.lock]).toEqual([undefined, undefined, undefined]);
 });
 
 it('lists the current state last', () => {
@@ -75,9 +75,9 @@ it('lists the current state last', () => {
 
 it('rejects duplicate, reserved and invalid snapshot names', () => {
   const file = take(base, 'one');
-  expect(() => demandFreeName(file, 'one')).toThrow(/already used/);
-  expect(() => demandFreeName(file, 'Current')).toThrow(/reserved/);
+  expect(() => assertSnapshotNameAvailable(file, 'one')).toThrow(/already used/);
+  expect(() => assertSnapshotNameAvailable(file, 'Current')).toThrow(/reserved/);
   for (const bad of ['x', '1a', 'a b', 'a'.repeat(41)])
-    expect(() => demandFreeName(file, bad), bad).toThrow();
-  demandFreeName(file, 'two');
+    expect(() => assertSnapshotNameAvailable(file, bad), bad).toThrow();
+  assertSnapshotNameAvailable(file, 'two');
 });

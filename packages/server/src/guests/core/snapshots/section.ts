@@ -11,23 +11,23 @@ import type { ConfigProperties, GuestConfigFile } from '../config/config-file.ts
 /**
  * Config keys that are not copied into a snapshot: the state of operations in progress, and unused volumes.
  */
-const notKept = /^(?:lock|snapstate|snaptime|vmstate|running(?:machine|cpu|-nets-host-mtu)|unused\d+)$/;
+const excludedKeys = /^(?:lock|snapstate|snaptime|vmstate|running(?:machine|cpu|-nets-host-mtu)|unused\d+)$/;
 
 /** Section keys that describe the snapshot itself rather than the guest. */
-const ofSnapshot =
+const snapshotMetadataKeys =
   /^(?:snapstate|snaptime|vmstate|running(?:machine|cpu|-nets-host-mtu)|description|parent)$/;
 
-const maxName = 40;
+const maxNameLength = 40;
 
 /** Throws 'parameter' if the name is invalid or reserved, and 'exists' if it is already in use. */
-export function demandFreeName(file: GuestConfigFile, name: string): void {
+export function assertSnapshotNameAvailable(file: GuestConfigFile, name: string): void {
   if (/^(?:current|pending)$/i.test(name)) {
     throw new RyokanError(
       'parameter',
       msg('snapshot.reservedName')`unable to use snapshot name '${name}' (reserved name)`,
     );
   }
-  if (!/^[a-z][a-z0-9_-]+$/i.test(name) || name.length > maxName) {
+  if (!/^[a-z][a-z0-9_-]+$/i.test(name) || name.length > maxNameLength) {
     throw new RyokanError(
       'parameter',
       msg(
@@ -65,7 +65,7 @@ export function withPrepared(
 ): GuestConfigFile {
   const section: Record<string, string> = {
     ...Object.fromEntries(
-      Object.entries(file.properties).filter(([key]) => !notKept.test(key) && key !== 'description'),
+      Object.entries(file.properties).filter(([key]) => !excludedKeys.test(key) && key !== 'description'),
     ),
     ...(snapshot.description ? { description: snapshot.description } : {}),
     ...memory,
@@ -123,7 +123,7 @@ export function rolledBack(file: GuestConfigFile, name: string, vmgenid: string)
   const section = sectionOf(file, name);
   const { description } = file.properties;
   const properties: Record<string, string> = {
-    ...Object.fromEntries(Object.entries(section).filter(([key]) => !ofSnapshot.test(key))),
+    ...Object.fromEntries(Object.entries(section).filter(([key]) => !snapshotMetadataKeys.test(key))),
     ...(description === undefined ? {} : { description }),
     parent: name,
   };

@@ -7,9 +7,9 @@ import type { ConfigProperties } from '../config/config-file.ts';
 import type { GuestDisk } from '../guest-kind.ts';
 import { guestLock } from '../guest-lock.ts';
 import type { GuestServices } from '../guest-services.ts';
-import { changeFile, demandUnlocked, readGuest, unlocked } from '../guest-store.ts';
+import { assertGuestUnlocked, readGuest, updateGuestConfigFile, withoutConfigLock } from '../guest-store.ts';
 import type { SnapshotOperations } from './operations.ts';
-import { demandFreeName, withFinished, withoutSnapshot, withPrepared } from './section.ts';
+import { assertSnapshotNameAvailable, withFinished, withoutSnapshot, withPrepared } from './section.ts';
 
 export interface SnapshotRequest {
   readonly name: string;
@@ -17,7 +17,7 @@ export interface SnapshotRequest {
 }
 
 /** Throws if the snapshot cannot be taken. Runs before the task is created. */
-export async function demandSnapshotPossible(
+export async function assertCanSnapshot(
   services: GuestServices,
   operations: SnapshotOperations,
   vmid: number,
@@ -25,12 +25,12 @@ export async function demandSnapshotPossible(
 ): Promise<void> {
   const { type } = operations.kind;
   const { file } = readGuest(services.store, type, services.settings.node, vmid);
-  demandUnlocked(file.properties, type);
+  assertGuestUnlocked(file.properties, type);
   if (file.properties.template === '1') {
     throw new RyokanError('state', msg('snapshot.ofTemplate')`you can't take a snapshot if it's a template`);
   }
-  demandFreeName(file, name);
-  await operations.demandSnapshots(services, vmid, file.properties);
+  assertSnapshotNameAvailable(file, name);
+  await operations.assertSnapshotsSupported(services, vmid, file.properties);
 }
 
 /**
@@ -49,17 +49,17 @@ export async function takeSnapshot(
   const { kind } = operations;
   const { name } = request;
   await guestLock(services, kind.type, vmid, task, async () => {
-    await demandSnapshotPossible(services, operations, vmid, name);
+    await assertCanSnapshot(services, operations, vmid, name);
     const { file } = readGuest(services.store, kind.type, services.settings.node, vmid);
     const disks = kind.disksOf(file.properties);
     task.undo('snapshot.abandon', { vmid, name });
     await take(disks, async (memory) => {
       const snapshot = { ...request, time: Math.floor(Date.now() / 1000) };
-      await changeFile(services, vmid, task.user, (now) => withPrepared(now, snapshot, memory));
+      await updateGuestConfigFile(services, vmid, task.user, (now) => withPrepared(now, snapshot, memory));
       task.signal.throwIfAborted();
     });
     task.signal.throwIfAborted();
-    await changeFile(services, vmid, task.user, (now) => withFinished(now, name));
+    await updateGuestConfigFile(services, vmid, task.user, (now) => withFinished(now, name));
     task.keep();
     task.log(msg('snapshot.taken')`took snapshot '${name}' (disks: ${disks.length})`);
   });
@@ -80,6 +80,8 @@ export async function abandonSnapshot(
     await operations.withDisks(services, vmid, undefined, async ({ abandon }) => {
       for (const disk of disksOf(section)) await abandon(disk, name);
     });
-    await changeFile(services, vmid, 'undo', (now) => unlocked(withoutSnapshot(now, name)));
+    await updateGuestConfigFile(services, vmid, 'undo', (now) =>
+      withoutConfigLock(withoutSnapshot(now, name)),
+    );
   });
 }

@@ -10,16 +10,16 @@ import { type ConfigProperties, newConfigFile } from '../../core/config/config-f
 import { formatSize } from '../../core/config/disk-size.ts';
 import type { LimitFor } from '../../core/copy/bandwidth.ts';
 import {
+  allocateCloneTargets,
   type ClonePlan,
   type CloneRequest,
-  cloneTargets,
   copyFirewall,
+  createLinkedClones,
   fillTargets,
-  linkedClones,
   planClone,
-  whileCloned,
+  withCloneLock,
 } from '../../core/copy/clone.ts';
-import { nameOfCopy } from '../../core/copy/clone-name.ts';
+import { defaultCloneName } from '../../core/copy/clone-name.ts';
 import type { NewVolume } from '../../core/copy/volume-copy.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { readGuest, writeGuest } from '../../core/guest-store.ts';
@@ -27,11 +27,11 @@ import { requireLxcConfig } from '../config.ts';
 import { idRanges } from '../ids.ts';
 import { lxcKind } from '../kind.ts';
 import { isRunning } from '../lifecycle/process.ts';
-import { setUpInside } from '../lifecycle/run-setup.ts';
+import { runContainerSetup } from '../lifecycle/run-setup.ts';
 import { completeNetDevice, parseNetDevice } from '../net-device.ts';
-import { demandContainerSnapshots } from '../snapshot/operations.ts';
+import { assertContainerSupportsSnapshots } from '../snapshot/operations.ts';
 import { withMounted } from '../volumes/task-mount.ts';
-import { withMoment } from './point-in-time.ts';
+import { withPointInTime } from './point-in-time.ts';
 
 export interface ContainerCloneRequest extends CloneRequest {
   readonly hostname?: string | undefined;
@@ -44,7 +44,7 @@ export interface ContainerCloneRequest extends CloneRequest {
 export async function planContainerClone(services: GuestServices, request: CloneRequest): Promise<ClonePlan> {
   const plan = await planClone(services, lxcKind, request);
   const { vmid, snapname } = request;
-  if (plan.full && snapname === undefined) await demandCopyable(services, vmid, plan.properties);
+  if (plan.full && snapname === undefined) await assertContainerCopyable(services, vmid, plan.properties);
   return plan;
 }
 
@@ -52,13 +52,13 @@ export async function planContainerClone(services: GuestServices, request: Clone
  * Throws if the container is running and its storages do not support snapshots. Copying files while they
  * change would produce an inconsistent clone.
  */
-export async function demandCopyable(
+export async function assertContainerCopyable(
   services: GuestServices,
   vmid: number,
   properties: ConfigProperties,
 ): Promise<void> {
   if (!isRunning(services.paths, vmid)) return;
-  await demandContainerSnapshots(services, properties).catch((cause: unknown) => {
+  await assertContainerSupportsSnapshots(services, properties).catch((cause: unknown) => {
     throw new RyokanError(
       'state',
       msg(
@@ -77,20 +77,20 @@ export async function cloneContainer(
   task: TaskContext,
 ): Promise<void> {
   const { vmid, newid } = request;
-  await whileCloned(services, lxcKind, vmid, task, async () => {
+  await withCloneLock(services, lxcKind, vmid, task, async () => {
     const plan = await planContainerClone(services, request);
-    const made = plan.full
+    const volumes = plan.full
       ? await fullCopies(services, request, plan, limitFor, task)
-      : await linkedClones(services, request, plan, task);
+      : await createLinkedClones(services, request, plan, task);
     const values = cloneValues(plan.properties, request, services.store);
     for (const [i, { key }] of plan.disks.entries()) {
-      const volume = made[i];
+      const volume = volumes[i];
       if (!volume) continue;
       // A directory without a size limit has no `size` property.
       const size = volume.size > 0 ? formatSize(volume.size) : undefined;
-      values[key] = lxcKind.onVolume(key, plan.properties[key] ?? '', volume.volid, size);
+      values[key] = lxcKind.withVolume(key, plan.properties[key] ?? '', volume.volid, size);
     }
-    await giveIdentity(services, newid, values, task);
+    await resetIdentity(services, newid, values, task);
     const claimed = readGuest(services.store, 'lxc', services.settings.node, newid);
     await copyFirewall(services, vmid, newid, task.user);
     await writeGuest(services.store, claimed, newConfigFile(values), task.user);
@@ -98,7 +98,7 @@ export async function cloneContainer(
 }
 
 /** Keys that are specific to the source container or its snapshot and are not copied. */
-const ownKeys: ReadonlySet<string> = new Set([
+const excludedKeys: ReadonlySet<string> = new Set([
   ...['lock', 'template', 'parent', 'snaptime', 'snapstate'],
   ...lxcUnusedKeys,
 ]);
@@ -114,10 +114,10 @@ function cloneValues(
 ): Record<string, string> {
   const values: Record<string, string> = {};
   for (const [key, text] of Object.entries(original)) {
-    if (ownKeys.has(key)) continue;
+    if (excludedKeys.has(key)) continue;
     values[key] = (lxcNetKeys as readonly string[]).includes(key) ? withNewMac(key, text, store) : text;
   }
-  values.hostname = hostname ?? nameOfCopy('CT', original.hostname, vmid);
+  values.hostname = hostname ?? defaultCloneName('CT', original.hostname, vmid);
   if (description) values.description = description;
   return values;
 }
@@ -135,14 +135,14 @@ async function fullCopies(
   task: TaskContext,
 ): Promise<NewVolume[]> {
   const { vmid, newid, snapname } = request;
-  const { copies, rateLimit } = await cloneTargets(services, request, plan, limitFor, task);
+  const { copies, rateLimit } = await allocateCloneTargets(services, request, plan, limitFor, task);
   const inUse = isRunning(services.paths, vmid);
   const copy = (snapshot: string | undefined) => {
-    const ofMoment = copies.map((one) => ({ ...one, plan: { ...one.plan, snapshot } }));
-    return fillTargets(services, lxcKind, newid, ofMoment, { rateLimit, inUse }, task);
+    const fromSnapshot = copies.map((diskCopy) => ({ ...diskCopy, plan: { ...diskCopy.plan, snapshot } }));
+    return fillTargets(services, lxcKind, newid, fromSnapshot, { rateLimit, inUse }, task);
   };
   if (inUse && snapname === undefined)
-    await withMoment(services, vmid, `clone-${newid}`, plan.disks, task, copy);
+    await withPointInTime(services, vmid, `clone-${newid}`, plan.disks, task, copy);
   else await copy(snapname);
   return copies.map(({ target }) => target);
 }
@@ -151,7 +151,7 @@ async function fullCopies(
  * Gives the clone its own identity. Two systems with the same machine-id would request the same DHCP lease
  * (systemd-networkd puts it in the client identifier) and would appear as one machine in aggregated journals.
  */
-async function giveIdentity(
+async function resetIdentity(
   services: GuestServices,
   newid: number,
   values: Readonly<Record<string, string>>,
@@ -163,6 +163,6 @@ async function giveIdentity(
   if (rootfs === undefined) return;
   const { log } = task;
   await withMounted({ services, vmid: newid, ids }, { rootfs }, task, (root) =>
-    setUpInside({ vmid: newid, root, ids, config, made: 'clone', log }),
+    runContainerSetup({ vmid: newid, root, ids, config, made: 'clone', log }),
   );
 }

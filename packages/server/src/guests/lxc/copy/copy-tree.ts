@@ -12,7 +12,7 @@ import { type Readable, Transform, type Writable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { holdProgram } from '../../../host/process/pause-when-full.ts';
+import { pauseProcessWhile } from '../../../host/process/pause-when-full.ts';
 import type { FillOptions } from '../../core/copy/volume-copy.ts';
 
 export interface TreeCopy {
@@ -32,11 +32,11 @@ const attributes = [
   ...['--acls', '--xattrs', '--xattrs-include=user.*', '--xattrs-include=trusted.*'],
   '--xattrs-include=security.capability',
 ];
-const reading = [
+const createArgs = [
   ...['--create', '--file=-', '--format=posix', '--numeric-owner', '--one-file-system', '--sparse'],
   ...[...attributes, '--warning=no-file-ignored', '--exclude=./lost+found', '--anchored'],
 ];
-const writing = [
+const extractArgs = [
   ...['--extract', '--file=-', '--preserve-permissions', '--same-owner', '--numeric-owner'],
   ...[...attributes, '--delay-directory-restore'],
 ];
@@ -49,27 +49,27 @@ export async function copyTree(copy: TreeCopy, options: Omit<FillOptions, 'inUse
   const { namespace, source } = copy;
   options.signal.throwIfAborted();
   const { blocks, bfree, bsize } = await statfs(`/proc/${namespace}/root${source}`);
-  const reader = tar(copy.namespace, [...reading, '--directory', source, '.']);
-  const writer = tar(copy.namespace, [...writing, '--directory', copy.copy], 'pipe');
-  if (options.mustWait) holdProgram(writer.child, options.mustWait);
+  const reader = tar(copy.namespace, [...createArgs, '--directory', source, '.']);
+  const writer = tar(copy.namespace, [...extractArgs, '--directory', copy.copy], 'pipe');
+  if (options.mustWait) pauseProcessWhile(writer.child, options.mustWait);
   const kill = () => {
     for (const { child } of [reader, writer]) child.kill('SIGKILL');
   };
   options.signal.addEventListener('abort', kill);
   try {
-    const meter = meterOf((blocks - bfree) * bsize, options);
+    const meter = throttledProgressStream((blocks - bfree) * bsize, options);
     // Ignore pipe errors. The tar process that broke the pipe reports the actual cause.
     await pipeline(reader.child.stdout as Readable, meter, writer.child.stdin as Writable).catch(() => {});
     const [read, written] = await Promise.all([reader.end, writer.end]);
     options.signal.throwIfAborted();
-    demandDone(copy.key, [written, read]);
+    assertCopySucceeded(copy.key, [written, read]);
   } finally {
     options.signal.removeEventListener('abort', kill);
     kill();
   }
 }
 
-interface TarEnd {
+interface TarExit {
   readonly code: number | null;
   readonly complaints: string;
 }
@@ -78,7 +78,7 @@ function tar(
   namespace: number,
   args: readonly string[],
   stdin: 'ignore' | 'pipe' = 'ignore',
-): { child: ChildProcess; end: Promise<TarEnd> } {
+): { child: ChildProcess; end: Promise<TarExit> } {
   const child = spawn('nsenter', ['--target', String(namespace), '--mount', '--', 'tar', ...args], {
     stdio: [stdin, stdin === 'pipe' ? 'ignore' : 'pipe', 'pipe'],
     env: { PATH: '/usr/sbin:/usr/bin:/sbin:/bin', LC_ALL: 'C.UTF-8' },
@@ -94,7 +94,10 @@ function tar(
  * Returns a pass-through stream that enforces the rate limit and reports progress. `total` is the disk usage
  * of the source in bytes.
  */
-function meterOf(total: number, { rateLimit, onProgress }: Omit<FillOptions, 'inUse' | 'signal'>): Transform {
+function throttledProgressStream(
+  total: number,
+  { rateLimit, onProgress }: Omit<FillOptions, 'inUse' | 'signal'>,
+): Transform {
   const begin = performance.now();
   let done = 0;
   return new Transform({
@@ -109,16 +112,16 @@ function meterOf(total: number, { rateLimit, onProgress }: Omit<FillOptions, 'in
 }
 
 /** Throws if any program that copied the tree of `key` failed. The error is derived from its stderr. */
-export function demandDone(key: string, ends: readonly TarEnd[], program = 'tar'): void {
+export function assertCopySucceeded(key: string, ends: readonly TarExit[], program = 'tar'): void {
   if (ends.every(({ code }) => code === 0)) return;
-  const said = ends.map(({ complaints }) => complaints).join('');
-  if (/No space left on device|Disk quota exceeded/.test(said)) {
+  const stderrText = ends.map(({ complaints }) => complaints).join('');
+  if (/No space left on device|Disk quota exceeded/.test(stderrText)) {
     throw new RyokanError(
       'no-space',
       msg('lxc.copyNoSpace')`'${key}' could not be copied: the new volume or its storage is full.`,
     );
   }
-  const first = said.split('\n').find(Boolean) ?? `${program} was killed`;
+  const first = stderrText.split('\n').find(Boolean) ?? `${program} was killed`;
   throw new RyokanError(
     'failed',
     msg('lxc.copyFailed')`'${key}' could not be copied: ${first.slice(0, 300)}`,

@@ -13,7 +13,7 @@ import {
 import type { GuestServices } from '../../core/guest-services.ts';
 import { fileSystemOf } from '../volumes/file-system.ts';
 import { MountNamespace } from '../volumes/mount-namespace.ts';
-import { makeTree } from '../volumes/volumes.ts';
+import { initEmptyVolume } from '../volumes/volumes.ts';
 import { copyTree } from './copy-tree.ts';
 
 /** Copies an idle container volume, or one of its snapshots, into a new volume. */
@@ -30,15 +30,15 @@ export async function fillVolume(
   const { storage } = services;
   const to = await storage.path(target.volid);
   // The root directory gets its owner and mode from the source.
-  if (plan.format === 'raw') await makeTree(to, 'raw', []);
+  if (plan.format === 'raw') await initEmptyVolume(to, 'raw', []);
   // A private namespace hides the mounts from other processes and removes them when this process exits, even
   // after a crash.
   const namespace = await MountNamespace.open([], services.paths.lxcRun);
   try {
     const [source, copy] = [namespace.folder('source'), namespace.folder('copy')];
     const [from, into] = [await sourceMount(services, plan), await mountOf(plan.format, to, 'rw')];
-    await mounted(namespace, from, source, () =>
-      mounted(namespace, into, copy, () =>
+    await withMount(namespace, from, source, () =>
+      withMount(namespace, into, copy, () =>
         copyTree(
           { namespace: namespace.pid, key: plan.key, source, copy },
           { ...options, mustWait: () => storage.mustWait(plan.storage) },
@@ -56,7 +56,7 @@ export async function fillVolume(
  * Runs `work` with a volume mounted, and unmounts it before returning. The volume may be mounted again right
  * afterward, and two concurrent mounts would corrupt an image.
  */
-async function mounted(
+async function withMount(
   namespace: MountNamespace,
   mount: readonly string[],
   target: string,
@@ -77,12 +77,12 @@ async function mounted(
 async function sourceMount(services: GuestServices, { source, snapshot }: CopyPlan): Promise<string[]> {
   const { storage } = services;
   const name = parseVolumeName(source.volid.slice(source.volid.indexOf(':') + 1));
-  const fixed = snapshot !== undefined || (name.kind === 'image' && name.isBase);
+  const readOnly = snapshot !== undefined || (name.kind === 'image' && name.isBase);
   const path =
     snapshot === undefined
       ? await storage.path(source.volid)
       : String((await storage.imageSource(source.volid, snapshot)).source.filename);
-  return mountOf(source.format, path, fixed ? 'ro' : 'rw');
+  return mountOf(source.format, path, readOnly ? 'ro' : 'rw');
 }
 
 /**
@@ -92,8 +92,8 @@ async function sourceMount(services: GuestServices, { source, snapshot }: CopyPl
 export async function mountOf(format: string, path: string, access: 'ro' | 'rw'): Promise<string[]> {
   if (format === 'subvol') return ['--bind', '-o', `${access},nodev,nosuid`, path];
   // The source of a copy, or its snapshot, may be mounted at the same time and has the same file system UUID.
-  const twin = (await fileSystemOf(path)) === 'xfs' ? ',nouuid' : '';
-  return ['-o', `loop,${access},nodev,nosuid,noatime${twin}`, path];
+  const uuidOption = (await fileSystemOf(path)) === 'xfs' ? ',nouuid' : '';
+  return ['-o', `loop,${access},nodev,nosuid,noatime${uuidOption}`, path];
 }
 
 const mib = 1024 ** 2;
@@ -102,7 +102,7 @@ const mib = 1024 ** 2;
  * Returns the image size needed for a directory: its disk usage plus file system overhead, rounded up to
  * whole GiB.
  */
-export async function roomFor({ storage }: GuestServices, volid: string): Promise<number> {
+export async function imageSizeForDirectory({ storage }: GuestServices, volid: string): Promise<number> {
   const path = await storage.path(volid);
   const { stdout } = await run('du', ['--summarize', '--one-file-system', '--block-size=1', path]);
   const used = Number(/^\d+/.exec(stdout)?.[0] ?? 0);

@@ -7,15 +7,15 @@ import { tryReadGuest } from '../../core/copy/copy-undos.ts';
 import type { GuestDisk } from '../../core/guest-kind.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { lxcKind } from '../kind.ts';
-import { whileHeld } from '../snapshot/hold.ts';
+import { withContainerFrozen } from '../snapshot/hold.ts';
 import { containerSnapshots } from '../snapshot/operations.ts';
 import { snapshotVolumes } from '../snapshot/snapshot.ts';
 
 /** Undo that removes the temporary snapshots, with arguments `{ vmid, name }`. */
-export const dropMomentUndo = 'lxc.drop-moment';
+export const dropPointInTimeUndo = 'lxc.drop-moment';
 
 /** Runs `work` with temporary snapshots of the given name. The caller must hold the container's lock. */
-export async function withMoment(
+export async function withPointInTime(
   services: GuestServices,
   vmid: number,
   name: string,
@@ -23,9 +23,9 @@ export async function withMoment(
   task: TaskContext,
   work: (snapshot: string) => Promise<void>,
 ): Promise<void> {
-  task.undo(dropMomentUndo, { vmid, name });
+  task.undo(dropPointInTimeUndo, { vmid, name });
   try {
-    await whileHeld(services, vmid, task, () => snapshotVolumes(services, disks, name));
+    await withContainerFrozen(services, vmid, task, () => snapshotVolumes(services, disks, name));
     await work(name);
   } finally {
     await drop(services, vmid, disks, name);
@@ -33,7 +33,7 @@ export async function withMoment(
 }
 
 /** Removes the temporary snapshots as an undo. Does nothing if they do not exist. */
-export async function dropMoment(services: GuestServices, vmid: number, name: string): Promise<void> {
+export async function dropPointInTime(services: GuestServices, vmid: number, name: string): Promise<void> {
   const guest = tryReadGuest(services, lxcKind, vmid);
   if (guest) await drop(services, vmid, lxcKind.disksOf(guest.file.properties), name);
 }

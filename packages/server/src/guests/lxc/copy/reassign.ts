@@ -12,7 +12,7 @@ import { formatVolume, parseVolume } from '../volumes/volume-value.ts';
 
 export const containerReassign: ReassignOperations = {
   kind: lxcKind,
-  demandOwnVolume(key, text) {
+  requireOwnVolume(key, text) {
     if (key === 'rootfs') {
       throw new RyokanError(
         'unsupported',
@@ -29,7 +29,7 @@ export const containerReassign: ReassignOperations = {
     );
   },
   textFor(_services, { source, target, disk, targetDisk, volid }, size) {
-    demandSameIds(source, target);
+    assertSameIdMapping(source, target);
     if (targetDisk.startsWith('unused')) return formatVolume(targetDisk, { volume: volid });
     const value = parseVolume(disk, source.file.properties[disk] ?? '');
     if (targetDisk === 'rootfs' || value.mp === undefined) {
@@ -44,14 +44,14 @@ export const containerReassign: ReassignOperations = {
   without: (file) => file,
   with: (file, key, text, running) =>
     mergeChange(file, { set: { [key]: text }, delete: [], revert: [], force: false }, running),
-  plugIn: (services, vmid, key, task) => applyToRunning(services, vmid, [key], task.user, task),
+  hotplug: (services, vmid, key, task) => applyToRunning(services, vmid, [key], task.user, task),
 };
 
 /**
  * Throws if the containers have different ID mappings. Files are stored with host IDs, so they would appear
  * as owned by `nobody` in the target.
  */
-function demandSameIds(source: StoredGuest, target: StoredGuest): void {
+function assertSameIdMapping(source: StoredGuest, target: StoredGuest): void {
   const idsOf = ({ file, vmid }: StoredGuest) =>
     JSON.stringify(idRanges(requireLxcConfig(file.properties, vmid)));
   if (idsOf(source) === idsOf(target)) return;

@@ -6,13 +6,13 @@
 import { msg } from '@ryokan/api/text.ts';
 import {
   failed,
-  type Outcome,
-  type Problems,
+  type HotplugOutcome,
+  type HotplugProblems,
+  type PendingReason,
   problemsOf,
-  type Waiting,
-  waits,
+  staysPending,
 } from '../../core/config/hotplug-result.ts';
-import { noteWaiting } from '../../core/config/pending-reasons.ts';
+import { recordPendingReasons } from '../../core/config/pending-reasons.ts';
 import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
 import { readGuest, writeGuest } from '../../core/guest-store.ts';
 import { type LxcConfig, readLxcConfig } from '../config.ts';
@@ -22,9 +22,9 @@ import { changeMountPoint } from './mount-points.ts';
 import { changeNetDevice } from './net-devices.ts';
 import { changeResources, isResource } from './resources.ts';
 
-export const betweenStates = msg('lxc.betweenStates')`the container is starting or stopping`;
+export const containerInTransitionReason = msg('lxc.betweenStates')`the container is starting or stopping`;
 
-export interface LiveChange {
+export interface ContainerHotplugChange {
   readonly services: GuestServices;
   readonly vmid: number;
   readonly key: string;
@@ -47,9 +47,9 @@ export async function applyToRunning(
   keys: readonly string[],
   author: string,
   context: ChangeContext,
-): Promise<Problems> {
+): Promise<HotplugProblems> {
   const { store, settings, paths } = services;
-  const waiting: Record<string, Waiting> = {};
+  const stillPending: Record<string, PendingReason> = {};
   for (const key of keys) {
     const guest = readGuest(store, 'lxc', settings.node, vmid);
     const { properties, pending } = guest.file;
@@ -60,7 +60,7 @@ export async function applyToRunning(
     const outcome = await tryChange({ services, vmid, key, ...values, config, context });
     if (outcome === 'done') await writeGuest(store, guest, next, author);
     else {
-      waiting[key] = outcome;
+      stillPending[key] = outcome;
       if (outcome.reason !== '')
         context.log(
           msg('guest.changeWaits')`${key}: applies after a restart of the guest: ${outcome.reason}`,
@@ -68,16 +68,16 @@ export async function applyToRunning(
     }
   }
   const { file } = readGuest(store, 'lxc', settings.node, vmid);
-  await noteWaiting(lxcRunPaths(paths, vmid).waiting, file, keys, waiting);
-  return problemsOf(waiting);
+  await recordPendingReasons(lxcRunPaths(paths, vmid).waiting, file, keys, stillPending);
+  return problemsOf(stillPending);
 }
 
-async function tryChange(change: LiveChange): Promise<Outcome> {
+async function tryChange(change: ContainerHotplugChange): Promise<HotplugOutcome> {
   const { services, vmid, key, config } = change;
   try {
     if (isResource(key)) return await changeResources(services, vmid, config);
     if (isNetDevice(key)) return await changeNetDevice(change);
-    return isMountPoint(key) ? await changeMountPoint(change) : waits('');
+    return isMountPoint(key) ? await changeMountPoint(change) : staysPending('');
   } catch (error) {
     return failed(error);
   }

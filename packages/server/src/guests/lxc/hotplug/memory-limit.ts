@@ -20,15 +20,15 @@ export function setMemoryLimit(group: string, bytes: number): void {
     const before = readFileSync(reclaim, 'utf8').trim();
     // Above `memory.high`, the kernel reclaims memory and throttles processes, but does not kill them.
     writeFileSync(reclaim, String(bytes));
-    const left = used();
+    const remaining = used();
     writeFileSync(reclaim, before);
-    if (left > bytes) {
-      const [now, asked] = [Math.ceil(left / mib), Math.floor(bytes / mib)];
+    if (remaining > bytes) {
+      const [usedMib, requestedMib] = [Math.ceil(remaining / mib), Math.floor(bytes / mib)];
       throw new RyokanError(
         'state',
         msg(
           'lxc.memoryInUse',
-        )`The container uses ${now} MiB of memory; a limit of ${asked} MiB would kill its processes. Stop some of them, or restart the container.`,
+        )`The container uses ${usedMib} MiB of memory; a limit of ${requestedMib} MiB would kill its processes. Stop some of them, or restart the container.`,
         { context: { key: 'memory' } },
       );
     }

@@ -9,8 +9,8 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { readTextIfPresent } from '../../../host/files.ts';
 import { run } from '../../../host/process/exec.ts';
-import { type Outcome, orBack, waits } from '../../core/config/hotplug-result.ts';
-import { stage } from '../host-input.ts';
+import { type HotplugOutcome, staysPending, withRollback } from '../../core/config/hotplug-result.ts';
+import { stagingDir } from '../host-input.ts';
 import { idRanges } from '../ids.ts';
 import { initProcess, monitorProcess } from '../lifecycle/process.ts';
 import { ContainerTree } from '../setup/tree.ts';
@@ -18,7 +18,7 @@ import { translateOwners } from '../volumes/idmapped-mounts.ts';
 import { makeReadOnly, mountInNamespace } from '../volumes/mount-namespace.ts';
 import { parseVolume, type VolumeValue } from '../volumes/volume-value.ts';
 import { keepAttributes, mountArguments } from '../volumes/volumes.ts';
-import { betweenStates, type LiveChange } from './apply.ts';
+import { type ContainerHotplugChange, containerInTransitionReason } from './apply.ts';
 import { moveIntoNamespace, unmountInNamespace } from './move-mount.ts';
 
 interface Processes {
@@ -28,21 +28,21 @@ interface Processes {
   readonly init: number;
 }
 
-export async function changeMountPoint(change: LiveChange): Promise<Outcome> {
+export async function changeMountPoint(change: ContainerHotplugChange): Promise<HotplugOutcome> {
   const { services, vmid, key, before, after } = change;
   const monitor = monitorProcess(services.paths, vmid)?.pid;
   const init = initProcess(services.paths, vmid)?.pid;
-  if (monitor === undefined || init === undefined) return waits(betweenStates);
+  if (monitor === undefined || init === undefined) return staysPending(containerInTransitionReason);
   const processes = { monitor, init };
   const [old, next] = [before, after].map((text) =>
     text === undefined ? undefined : parseVolume(key, text),
   );
   if (old && next && sameMount(old, next)) return 'done';
-  if (old) await takeOut(processes, key, old);
+  if (old) await unplugMount(processes, key, old);
   if (next) {
-    await orBack(
-      () => bringIn(change, processes, next),
-      async () => old && bringIn(change, processes, old),
+    await withRollback(
+      () => plugMount(change, processes, next),
+      async () => old && plugMount(change, processes, old),
     );
   }
   return 'done';
@@ -58,8 +58,8 @@ function sameMount(a: VolumeValue, b: VolumeValue): boolean {
   return JSON.stringify(Object.entries(one).sort()) === JSON.stringify(Object.entries(other).sort());
 }
 
-async function bringIn(
-  { services, key, config }: LiveChange,
+async function plugMount(
+  { services, key, config }: ContainerHotplugChange,
   { monitor, init }: Processes,
   value: VolumeValue,
 ): Promise<void> {
@@ -71,8 +71,8 @@ async function bringIn(
       msg('lxc.mountPointTaken')`Something is already mounted at '${target}' in the container.`,
     );
   }
-  const source = `${stage}/${key}`;
-  await leaveStage(monitor, source);
+  const source = `${stagingDir}/${key}`;
+  await unmountStaging(monitor, source);
   mkdirSync(`/proc/${monitor}/root${source}`, { recursive: true, mode: 0o755 });
   await mountInNamespace(monitor, await mountArguments({ services }, key, value, source));
   try {
@@ -87,18 +87,18 @@ async function bringIn(
     if (value.ro) await makeReadOnly(monitor, source);
     await moveIntoNamespace({ from: monitor, source, to: init, target });
   } catch (error) {
-    await leaveStage(monitor, source);
+    await unmountStaging(monitor, source);
     throw error;
   }
 }
 
-async function takeOut({ monitor, init }: Processes, key: string, value: VolumeValue): Promise<void> {
-  const source = `${stage}/${key}`;
+async function unplugMount({ monitor, init }: Processes, key: string, value: VolumeValue): Promise<void> {
+  const source = `${stagingDir}/${key}`;
   const ours = mountedAt(monitor, source);
-  const there = mountsOf(init).filter(({ what }) => what === ours);
+  const matching = mountsOf(init).filter(({ id }) => id === ours);
   // Symlinks in the container may have redirected the mount, or a process inside may already have unmounted
   // it.
-  const mounted = there.find(({ path }) => path === value.mp) ?? there.at(-1);
+  const mounted = matching.find(({ path }) => path === value.mp) ?? matching.at(-1);
   if (mounted && !(await unmountInNamespace(init, mounted.path))) {
     throw new RyokanError(
       'state',
@@ -107,10 +107,10 @@ async function takeOut({ monitor, init }: Processes, key: string, value: VolumeV
       )`'${mounted.path}' is in use in the container. Stop the processes that use it, or restart the container.`,
     );
   }
-  await leaveStage(monitor, source);
+  await unmountStaging(monitor, source);
 }
 
-async function leaveStage(monitor: number, source: string): Promise<void> {
+async function unmountStaging(monitor: number, source: string): Promise<void> {
   if (!mountedAt(monitor, source)) return;
   await run('umount', ['--namespace', String(monitor), source], { timeout: 30_000 });
 }
@@ -118,7 +118,7 @@ async function leaveStage(monitor: number, source: string): Promise<void> {
 interface Mounted {
   readonly path: string;
   /** Device number and the mounted directory within that device. */
-  readonly what: string;
+  readonly id: string;
 }
 
 /** Returns the mounts that a process sees, in mount order. See proc(5). */
@@ -129,10 +129,10 @@ function mountsOf(pid: number): Mounted[] {
     const readable = path.replace(/\\([0-7]{3})/g, (_, octal) =>
       String.fromCharCode(Number.parseInt(octal, 8)),
     );
-    return { path: readable, what: `${device} ${folder}` };
+    return { path: readable, id: `${device} ${folder}` };
   });
 }
 
 /** Returns the identifier of the topmost mount at a path, or undefined if nothing is mounted there. */
 const mountedAt = (pid: number, path: string): string | undefined =>
-  mountsOf(pid).findLast((one) => one.path === path)?.what;
+  mountsOf(pid).findLast((mount) => mount.path === path)?.id;

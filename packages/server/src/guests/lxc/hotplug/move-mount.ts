@@ -24,12 +24,12 @@ export interface MountMove {
  */
 const openTree = 428;
 const moveMount = 429;
-const numbers: Readonly<Record<string, Readonly<Record<'setns' | 'unshare' | 'umount2', number>>>> = {
+const syscallNumbers: Readonly<Record<string, Readonly<Record<'setns' | 'unshare' | 'umount2', number>>>> = {
   x64: { setns: 308, unshare: 272, umount2: 166 },
   arm64: { setns: 268, unshare: 97, umount2: 39 },
 };
 /** EBUSY, see errno(3). */
-const busy = 16;
+const errnoBusy = 16;
 
 /**
  * Perl script that moves a mount into a container. Arguments: the setns and unshare system call numbers, the
@@ -40,7 +40,7 @@ const busy = 16;
  * container's root could lift them (see mount_namespaces(7)). Directories are created as the container's
  * root, so a symlink in the tree cannot reach anything that this user could not already modify.
  */
-const bringIn = String.raw`
+const moveMountScript = String.raw`
 use strict;
 my ($setns, $unshare, $from, $to, $source, $target) = @ARGV;
 # A text would be handed on as a pointer.
@@ -74,7 +74,7 @@ syscall(${moveMount}, $tree, $none, $here, $target, $empty_path) == 0 or die "mo
  * Perl script that unmounts a path in a container. Arguments: the setns and umount2 system call numbers, the
  * PID and the path. A symlink in the last path component is not followed.
  */
-const takeOut = String.raw`
+const unmountScript = String.raw`
 use strict;
 my ($setns, $umount2, $pid, $path) = @ARGV;
 $_ += 0 for ($setns, $umount2);
@@ -87,19 +87,19 @@ syscall($umount2, $path, $nofollow) == 0 or do { print STDERR "umount $path: $!\
 export async function moveIntoNamespace(move: MountMove): Promise<void> {
   const { from, to, source, target } = move;
   const { setns, unshare } = systemCalls();
-  await perl(bringIn, [...[setns, unshare, from, to].map(String), source, target], [0]);
+  await perl(moveMountScript, [...[setns, unshare, from, to].map(String), source, target], [0]);
 }
 
 /** Unmounts a path in the mount namespace of `pid`. Returns false if the mount is busy. */
 export async function unmountInNamespace(pid: number, path: string): Promise<boolean> {
   const { setns, umount2 } = systemCalls();
-  const code = await perl(takeOut, [String(setns), String(umount2), String(pid), path], [0, busy]);
+  const code = await perl(unmountScript, [String(setns), String(umount2), String(pid), path], [0, errnoBusy]);
   return code === 0;
 }
 
 /** Returns the system call numbers for this architecture. */
 export function systemCalls() {
-  const known = numbers[arch];
+  const known = syscallNumbers[arch];
   if (known) return known;
   throw new RyokanError(
     'unsupported',
@@ -107,9 +107,9 @@ export function systemCalls() {
   );
 }
 
-async function perl(program: string, words: readonly string[], okCodes: readonly number[]): Promise<number> {
+async function perl(program: string, args: readonly string[], okCodes: readonly number[]): Promise<number> {
   try {
-    const { code } = await run('/usr/bin/perl', ['-e', program, '--', ...words], {
+    const { code } = await run('/usr/bin/perl', ['-e', program, '--', ...args], {
       okCodes,
       timeout: 30_000,
     });

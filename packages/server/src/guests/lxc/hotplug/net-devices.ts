@@ -4,7 +4,7 @@ import { run } from '../../../host/process/exec.ts';
 import { guardNetDevice } from '../../../network/firewall/guard.ts';
 import { configureTap, removeTap, setTapLink } from '../../../network/tap.ts';
 import { moveIntoContainer, vethName } from '../../../network/veth.ts';
-import { type Outcome, orBack, waits } from '../../core/config/hotplug-result.ts';
+import { type HotplugOutcome, staysPending, withRollback } from '../../core/config/hotplug-result.ts';
 import { differingFields } from '../../core/config/same-value.ts';
 import { startDhcpClient, stopDhcpClient } from '../dhcp-client.ts';
 import { initProcess } from '../lifecycle/process.ts';
@@ -15,26 +15,26 @@ import {
   netDeviceSettings,
   parseNetDevice,
 } from '../net-device.ts';
-import { betweenStates, type LiveChange } from './apply.ts';
+import { type ContainerHotplugChange, containerInTransitionReason } from './apply.ts';
 
 /**
  * Applies a network device change. The container's own network config files are not updated until the next
  * start.
  */
-export async function changeNetDevice(change: LiveChange): Promise<Outcome> {
+export async function changeNetDevice(change: ContainerHotplugChange): Promise<HotplugOutcome> {
   const { services, vmid, key, before, after } = change;
   const init = initProcess(services.paths, vmid);
-  if (!init) return waits(betweenStates);
+  if (!init) return staysPending(containerInTransitionReason);
   if (before !== undefined && after !== undefined && sameDevice(key, before, after)) {
-    await orBack(
-      () => adjust(change, init.pid, before, after),
-      () => adjust(change, init.pid, after, before),
+    await withRollback(
+      () => reconfigure(change, init.pid, before, after),
+      () => reconfigure(change, init.pid, after, before),
     );
     return 'done';
   }
   stopDhcpClient(services.paths, vmid, key);
   if (before !== undefined) await removeTap(vethName(vmid, netDeviceIndex(key)), services.paths.root);
-  await orBack(
+  await withRollback(
     () => plugIn(change, init.pid, after),
     () => plugIn(change, init.pid, before),
   );
@@ -52,8 +52,8 @@ function sameDevice(key: string, before: string, after: string): boolean {
   return same && old.bridge !== undefined && next.bridge !== undefined;
 }
 
-async function adjust(
-  { services, vmid, key, config, context }: LiveChange,
+async function reconfigure(
+  { services, vmid, key, config, context }: ContainerHotplugChange,
   pid: number,
   before: string,
   after: string,
@@ -65,8 +65,8 @@ async function adjust(
   await setTapLink(name, next.link_down !== true);
   if (differingFields(lxcNetFields, old, next).some((field) => /^(ip|gw)6?$|^host-managed$/.test(field))) {
     stopDhcpClient(services.paths, vmid, key);
-    await inContainer(pid, ['address', 'flush', 'dev', next.name, 'scope', 'global']);
-    await giveAddresses(pid, after, key);
+    await runIpInContainer(pid, ['address', 'flush', 'dev', next.name, 'scope', 'global']);
+    await configureAddresses(pid, after, key);
     startDhcpClient(services, vmid, { key, text: after, config }, context);
   }
 }
@@ -76,17 +76,17 @@ async function adjust(
  * updated.
  */
 async function plugIn(
-  { services, vmid, key, config, context }: LiveChange,
+  { services, vmid, key, config, context }: ContainerHotplugChange,
   pid: number,
   text: string | undefined,
 ): Promise<void> {
   await guardNetDevice(services, vmid, key, firewallNetDevice(vmid, key, text));
-  const made = text === undefined ? undefined : await makeNetDevice(services, vmid, key, text);
-  if (!made || text === undefined) return;
+  const created = text === undefined ? undefined : await makeNetDevice(services, vmid, key, text);
+  if (!created || text === undefined) return;
   const { name, hwaddr } = parseNetDevice(key, text);
   try {
-    await moveIntoContainer(made.device, pid, { name, hwaddr });
-    await giveAddresses(pid, text, key);
+    await moveIntoContainer(created.device, pid, { name, hwaddr });
+    await configureAddresses(pid, text, key);
     startDhcpClient(services, vmid, { key, text, config }, context);
   } catch (error) {
     await removeTap(vethName(vmid, netDeviceIndex(key)), services.paths.root);
@@ -95,18 +95,18 @@ async function plugIn(
 }
 
 /** Configures the static addresses and gateways. */
-async function giveAddresses(pid: number, text: string, key: string): Promise<void> {
+async function configureAddresses(pid: number, text: string, key: string): Promise<void> {
   const { name, ip, gw, ip6, gw6 } = parseNetDevice(key, text);
   for (const address of [ip, ip6]) {
-    if (address?.includes('/')) await inContainer(pid, ['address', 'replace', address, 'dev', name]);
+    if (address?.includes('/')) await runIpInContainer(pid, ['address', 'replace', address, 'dev', name]);
   }
   for (const gateway of [gw, gw6]) {
     if (gateway)
-      await inContainer(pid, ['route', 'replace', 'default', 'via', gateway, 'dev', name, 'onlink']);
+      await runIpInContainer(pid, ['route', 'replace', 'default', 'via', gateway, 'dev', name, 'onlink']);
   }
 }
 
 /** Runs the host's `ip` in the container's network namespace. */
-async function inContainer(pid: number, args: readonly string[]): Promise<void> {
+async function runIpInContainer(pid: number, args: readonly string[]): Promise<void> {
   await run('nsenter', ['--target', String(pid), '--net', 'ip', ...args], { timeout: 10_000 });
 }

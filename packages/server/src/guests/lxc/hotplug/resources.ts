@@ -37,7 +37,7 @@ export async function changeResources(
   });
   // The memory+swap limit must never be below the memory limit, so it is written first when growing and last
   // when shrinking.
-  for (const { path, value } of inOrder(writes)) {
+  for (const { path, value } of inWriteOrder(writes)) {
     if (path === undefined || !existsSync(path)) continue;
     if (path.endsWith('/cpuset.cpus')) writeCpus(path, value);
     else if (path.endsWith('/memory.max')) setMemoryLimit(dirname(path), Number(value));
@@ -55,12 +55,12 @@ interface Write {
   readonly value: string;
 }
 
-function inOrder(writes: readonly Write[]): Write[] {
-  const sum = writes.find(({ path }) => path?.endsWith('memory.memsw.limit_in_bytes'));
-  if (!sum?.path) return [...writes];
-  const grows = Number(sum.value) > Number(readTextIfPresent(sum.path) ?? 0);
-  const others = writes.filter((one) => one !== sum);
-  return grows ? [sum, ...others] : [...others, sum];
+function inWriteOrder(writes: readonly Write[]): Write[] {
+  const memswWrite = writes.find(({ path }) => path?.endsWith('memory.memsw.limit_in_bytes'));
+  if (!memswWrite?.path) return [...writes];
+  const grows = Number(memswWrite.value) > Number(readTextIfPresent(memswWrite.path) ?? 0);
+  const others = writes.filter((entry) => entry !== memswWrite);
+  return grows ? [memswWrite, ...others] : [...others, memswWrite];
 }
 
 /**
@@ -68,9 +68,9 @@ function inOrder(writes: readonly Write[]): Write[] {
  * the parent and grow after it.
  */
 function writeCpus(path: string, value: string): void {
-  const inner = innerGroups(dirname(path)).map((folder) => join(folder, 'cpuset.cpus'));
+  const inner = descendantGroups(dirname(path)).map((folder) => join(folder, 'cpuset.cpus'));
   const set = (paths: readonly string[]) => {
-    for (const one of paths) if (existsSync(one)) write(one, value);
+    for (const file of paths) if (existsSync(file)) write(file, value);
   };
   try {
     write(path, value);
@@ -83,9 +83,9 @@ function writeCpus(path: string, value: string): void {
 }
 
 /** Returns all descendant cgroups, parents before their children. */
-function innerGroups(folder: string): string[] {
+function descendantGroups(folder: string): string[] {
   const found = readdirSync(folder, { withFileTypes: true }).filter((entry) => entry.isDirectory());
-  return found.flatMap(({ name }) => [join(folder, name), ...innerGroups(join(folder, name))]);
+  return found.flatMap(({ name }) => [join(folder, name), ...descendantGroups(join(folder, name))]);
 }
 
 function write(path: string, value: string): void {

@@ -25,7 +25,7 @@ import { unpackTemplate } from '../template/unpack.ts';
 import { withMounted } from '../volumes/task-mount.ts';
 import { formatVolume, newVolumeRequest, parseVolume } from '../volumes/volume-value.ts';
 import { prepareVolume, type VolumeOwner } from '../volumes/volumes.ts';
-import { setUpInside } from './run-setup.ts';
+import { runContainerSetup } from './run-setup.ts';
 
 export interface CreateOptions {
   readonly change: ConfigChange;
@@ -53,13 +53,13 @@ export async function createContainer(
   options: CreateOptions,
   context: ChangeContext,
 ): Promise<void> {
-  const values = await makeContainer(services, vmid, options, context);
+  const values = await provisionContainer(services, vmid, options, context);
   const claimed = readGuest(services.store, 'lxc', services.settings.node, vmid);
   await writeGuest(services.store, claimed, newConfigFile(values), 'create');
 }
 
 /** Creates and populates the container's volumes. Returns the config values to store. */
-export async function makeContainer(
+export async function provisionContainer(
   services: GuestServices,
   vmid: number,
   options: CreateOptions,
@@ -81,12 +81,12 @@ export async function makeContainer(
     if (text !== undefined) values[key] = await prepareVolume(owner, key, text, context);
     context.signal.throwIfAborted();
   }
-  await fill(owner, values, options, context);
+  await populateVolumes(owner, values, options, context);
   return values;
 }
 
 /** Mounts the volumes, unpacks the template into them and runs the initial setup. */
-async function fill(
+async function populateVolumes(
   owner: VolumeOwner,
   values: Record<string, string>,
   options: CreateOptions,
@@ -112,13 +112,13 @@ async function fill(
       log: (line) => context.log(line),
     });
     if (restores) return;
-    if (program) takeProgram(values, program);
+    if (program) applyImageProgram(values, program);
     const found = detectSystem(new ContainerTree(root, ids));
     values.ostype ??= found.ostype;
     values.arch ??= found.arch ?? 'amd64';
     const config = requireLxcConfig(values, vmid);
     const { password, sshKeys } = options;
-    await setUpInside({
+    await runContainerSetup({
       vmid,
       root,
       ids,
@@ -148,7 +148,7 @@ const noLogin = (vmid: number): Text =>
  * Copies the entrypoint, environment and LXC settings of an OCI image into the config. An entrypoint or
  * environment set by the caller takes precedence.
  */
-function takeProgram(values: Record<string, string>, { entrypoint, env, lxc }: ContainerProgram): void {
+function applyImageProgram(values: Record<string, string>, { entrypoint, env, lxc }: ContainerProgram): void {
   if (values.entrypoint === undefined && entrypoint !== undefined) values.entrypoint = entrypoint;
   // Without an init system, nothing in the container configures the network, so the host must do it.
   if (values.entrypoint !== undefined && values.entrypoint !== '/sbin/init') {
@@ -170,7 +170,7 @@ function managedByNode(key: string, text: string): string {
 /** Returns the config values with defaults applied. The volumes are not allocated yet. */
 function withDefaults(services: GuestServices, { change, storage }: CreateOptions): Record<string, string> {
   const values: Record<string, string> = { memory: '512', swap: '512', unprivileged: '1', ...change.set };
-  values.rootfs ??= `${storage ?? 'local'}:${defaultRootSize}`;
+  values.rootfs ??= `${storage ?? 'local'}:${defaultRootSizeGib}`;
   values.rootfs = withStorage(values.rootfs, storage);
   for (const key of lxcNetKeys) {
     const text = values[key];
@@ -180,7 +180,7 @@ function withDefaults(services: GuestServices, { change, storage }: CreateOption
 }
 
 /** Default size of the root file system. */
-const defaultRootSize = 4;
+const defaultRootSizeGib = 4;
 
 /** Adds the storage to a size-only value such as `rootfs=8`, using the `storage` parameter. */
 function withStorage(text: string, storage = 'local'): string {
@@ -198,19 +198,19 @@ const withoutVolumes = (values: Record<string, string>): Record<string, string> 
  * before the task is created.
  */
 export function storagesOf(change: ConfigChange, storage: string | undefined): string[] {
-  const asked = ['rootfs', ...lxcMountKeys].flatMap((key) => {
+  const requested = ['rootfs', ...lxcMountKeys].flatMap((key) => {
     const text =
-      change.set[key] ?? (key === 'rootfs' ? `${storage ?? 'local'}:${defaultRootSize}` : undefined);
+      change.set[key] ?? (key === 'rootfs' ? `${storage ?? 'local'}:${defaultRootSizeGib}` : undefined);
     if (text === undefined) return [];
     return (
       newVolumeRequest(parseVolume(key, key === 'rootfs' ? withStorage(text, storage) : text))?.storage ?? []
     );
   });
-  return [...new Set(asked)];
+  return [...new Set(requested)];
 }
 
 /** Throws if the volume is not a container template. Runs before the task is created. */
-export async function demandTemplate(services: GuestServices, volid: string): Promise<void> {
+export async function assertContainerTemplate(services: GuestServices, volid: string): Promise<void> {
   const volume = await services.storage.info(volid);
   if (volume.content === 'vztmpl') return;
   throw new RyokanError(

@@ -3,7 +3,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
-import { demandUnlocked, salvageGuest } from '../../core/guest-store.ts';
+import { assertGuestUnlocked, salvageGuest } from '../../core/guest-store.ts';
 import { volumesOfGuest } from '../../core/owned-volumes.ts';
 import { removeWithVolumes } from '../../core/removal.ts';
 import { lxcKind } from '../kind.ts';
@@ -18,7 +18,7 @@ export interface DestroyOptions {
 }
 
 /** Throws if the container cannot be removed. Runs before the task is created. */
-export function demandRemovable(services: GuestServices, vmid: number, force: boolean): void {
+export function assertContainerRemovable(services: GuestServices, vmid: number, force: boolean): void {
   const { file } = salvageGuest(services.store, 'lxc', services.settings.node, vmid);
   if (file.properties.protection === '1') {
     throw new RyokanError(
@@ -28,7 +28,7 @@ export function demandRemovable(services: GuestServices, vmid: number, force: bo
       )`can't remove CT ${vmid} - protection mode enabled. Turn off the option 'protection' first.`,
     );
   }
-  demandUnlocked(file.properties, 'lxc');
+  assertGuestUnlocked(file.properties, 'lxc');
   if (!force && isRunning(services.paths, vmid)) {
     throw new RyokanError(
       'state',
@@ -45,7 +45,7 @@ export async function destroyContainer(
 ): Promise<void> {
   const { store, settings } = services;
   await containerLock(services, vmid, task, async () => {
-    demandRemovable(services, vmid, options.force);
+    assertContainerRemovable(services, vmid, options.force);
     if (isRunning(services.paths, vmid)) await kill(services, vmid, task);
     const { file, problems } = salvageGuest(store, 'lxc', settings.node, vmid);
     for (const { line, problem } of problems) {

@@ -5,7 +5,7 @@ import { msg } from '@ryokan/api/text.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { containerCgroup } from '../cgroup.ts';
-import { containerLock, demandFree, demandRunning } from './power.ts';
+import { assertContainerUnlocked, containerLock, requireRunningContainer } from './power.ts';
 
 /** Undo that thaws a container, with arguments `{ vmid }`. */
 export const thawContainerUndo = 'lxc.thaw';
@@ -13,17 +13,17 @@ export const thawContainerUndo = 'lxc.thaw';
 const cgroupOf = ({ settings }: GuestServices, vmid: number) => containerCgroup(vmid, settings.controlGroup);
 
 /** Throws if the container cannot be suspended. Runs before the task is created. */
-export function demandSuspendable(services: GuestServices, vmid: number): void {
-  demandFree(services, vmid);
-  demandRunning(services, vmid);
+export function assertContainerSuspendable(services: GuestServices, vmid: number): void {
+  assertContainerUnlocked(services, vmid);
+  requireRunningContainer(services, vmid);
   if (cgroupOf(services, vmid).frozen())
     throw new RyokanError('state', msg('lxc.alreadySuspended')`CT ${vmid} is already suspended.`, {
       context: { vmid },
     });
 }
 
-export function demandResumable(services: GuestServices, vmid: number): void {
-  demandRunning(services, vmid);
+export function assertContainerResumable(services: GuestServices, vmid: number): void {
+  requireRunningContainer(services, vmid);
   if (!cgroupOf(services, vmid).frozen())
     throw new RyokanError('state', msg('lxc.notSuspended')`CT ${vmid} is not suspended.`, {
       context: { vmid },
@@ -36,7 +36,7 @@ export async function suspendContainer(
   task: TaskContext,
 ): Promise<void> {
   await containerLock(services, vmid, task, async () => {
-    demandSuspendable(services, vmid);
+    assertContainerSuspendable(services, vmid);
     task.undo(thawContainerUndo, { vmid });
     try {
       await cgroupOf(services, vmid).freeze(task.signal);

@@ -7,26 +7,26 @@ import { signalProcess, waitForExit } from '../../../host/process/terminate.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { guestLock } from '../../core/guest-lock.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
-import { demandUnlocked, salvageGuest } from '../../core/guest-store.ts';
+import { assertGuestUnlocked, salvageGuest } from '../../core/guest-store.ts';
 import { preStop } from '../../core/hookscript.ts';
-import { guestEnded } from '../../core/on-exit.ts';
+import { handleGuestExit } from '../../core/on-exit.ts';
 import { containerCgroup } from '../cgroup.ts';
 import { lxcKind } from '../kind.ts';
 import { initProcess, isRunning, monitorProcess } from './process.ts';
 
 /** Timeout for a killed container to exit. */
-const killPatience = 15_000;
+const killTimeoutMs = 15_000;
 /** Exit code of lxc-stop if the container is not running. */
-const notRunning = 2;
-const defaultTimeout = 60;
+const notRunningExitCode = 2;
+const defaultShutdownTimeoutSeconds = 60;
 
 /** Returns the arguments that select a local container in LXC's tools. */
-export const lxcName = (services: GuestServices, vmid: number): string[] => [
+export const lxcContainerArgs = (services: GuestServices, vmid: number): string[] => [
   ...['--name', String(vmid)],
   ...['--lxcpath', services.paths.lxcRun],
 ];
 
-export function demandRunning(services: GuestServices, vmid: number): ProcessId {
+export function requireRunningContainer(services: GuestServices, vmid: number): ProcessId {
   const process = monitorProcess(services.paths, vmid);
   if (!process)
     throw new RyokanError('state', msg('lxc.notRunning')`CT ${vmid} not running`, { context: { vmid } });
@@ -47,9 +47,9 @@ export function containerLock<T>(
  * Throws if the config has a `lock` key, unless `skiplock` is set. Parses leniently, so that a damaged config
  * does not block the action.
  */
-export function demandFree(services: GuestServices, vmid: number, skiplock = false): void {
+export function assertContainerUnlocked(services: GuestServices, vmid: number, skiplock = false): void {
   const guest = salvageGuest(services.store, 'lxc', services.settings.node, vmid);
-  if (!skiplock) demandUnlocked(guest.file.properties, 'lxc');
+  if (!skiplock) assertGuestUnlocked(guest.file.properties, 'lxc');
 }
 
 /** Kills all processes of the container. Succeeds if it is not running. */
@@ -70,7 +70,7 @@ export async function kill(
   vmid: number,
   task: Pick<TaskContext, 'log' | 'warn'>,
 ): Promise<void> {
-  const monitor = demandRunning(services, vmid);
+  const monitor = requireRunningContainer(services, vmid);
   const init = initProcess(services.paths, vmid);
   const cgroup = containerCgroup(vmid, services.settings.controlGroup);
   if (init && cgroup.frozen()) {
@@ -79,12 +79,14 @@ export async function kill(
     signalProcess(init, 'SIGKILL');
     cgroup.thaw();
   }
-  await run('lxc-stop', [...lxcName(services, vmid), '--kill'], { timeout: killPatience }).catch(() => {});
-  if (!(await waitForExit(monitor, killPatience))) {
+  await run('lxc-stop', [...lxcContainerArgs(services, vmid), '--kill'], { timeout: killTimeoutMs }).catch(
+    () => {},
+  );
+  if (!(await waitForExit(monitor, killTimeoutMs))) {
     task.warn(msg('lxc.killing')`LXC did not exit in time; killing it`);
     if (init) signalProcess(init, 'SIGKILL');
     signalProcess(monitor, 'SIGKILL');
-    if (!(await waitForExit(monitor, killPatience))) {
+    if (!(await waitForExit(monitor, killTimeoutMs))) {
       throw new RyokanError(
         'failed',
         msg(
@@ -93,7 +95,7 @@ export async function kill(
       );
     }
   }
-  await guestEnded(services, lxcKind, vmid, task);
+  await handleGuestExit(services, lxcKind, vmid, task);
 }
 
 export interface ShutdownOptions {
@@ -130,14 +132,14 @@ export async function shutDown(
     task.log(msg('lxc.resumingToShutDown')`the container is suspended; resuming it so that it can shut down`);
     cgroup.thaw();
   }
-  const timeout = options.timeout ?? defaultTimeout;
+  const timeout = options.timeout ?? defaultShutdownTimeoutSeconds;
   // Let LXC choose the signal, but wait here instead of in lxc-stop, so that the task can be canceled.
-  await run('lxc-stop', [...lxcName(services, vmid), '--nokill', '--nowait'], {
-    okCodes: [0, notRunning],
-    timeout: killPatience,
+  await run('lxc-stop', [...lxcContainerArgs(services, vmid), '--nokill', '--nowait'], {
+    okCodes: [0, notRunningExitCode],
+    timeout: killTimeoutMs,
   });
   if (await waitForExit(monitor, timeout * 1000, task.signal))
-    return guestEnded(services, lxcKind, vmid, task);
+    return handleGuestExit(services, lxcKind, vmid, task);
   if (options.forceStop) {
     task.log(
       msg('lxc.stoppingAfterTimeout')`the container did not shut down within ${timeout} s; stopping it`,

@@ -13,8 +13,8 @@ import { containerCgroup } from '../cgroup.ts';
 import { lxcRunPaths } from '../run-paths.ts';
 
 /** Interval between scans for orphaned LXC monitor processes. */
-const strayPause = 10;
-const strayPatience = 15_000;
+const orphanScanIntervalMs = 10;
+const orphanExitTimeoutMs = 15_000;
 
 /** Returns the LXC monitor process, which runs as long as the container does. */
 export function monitorProcess(paths: DataPaths, vmid: number): ProcessId | undefined {
@@ -39,11 +39,13 @@ export function initProcess(paths: DataPaths, vmid: number): ProcessId | undefin
  * Returns the VMIDs of the running containers. The list is empty if the node has never run on this machine.
  */
 export function runningContainers(paths: DataPaths): number[] {
-  return existsSync(paths.lxcRun) ? leftovers(paths).filter((vmid) => isRunning(paths, vmid)) : [];
+  return existsSync(paths.lxcRun)
+    ? containersWithPidFile(paths).filter((vmid) => isRunning(paths, vmid))
+    : [];
 }
 
 /** Returns the VMIDs that have a pid file, whether or not the container is still running. */
-export function leftovers(paths: DataPaths): number[] {
+export function containersWithPidFile(paths: DataPaths): number[] {
   return readdirSync(paths.lxcRun)
     .map((name) => /^(\d+)\.pid$/.exec(name)?.[1])
     .filter((vmid) => vmid !== undefined)
@@ -51,7 +53,7 @@ export function leftovers(paths: DataPaths): number[] {
 }
 
 /** Returns how the container last exited. `reboot` means that it must be started again. */
-export function lastEnd(paths: DataPaths, vmid: number): 'stop' | 'reboot' | undefined {
+export function lastExitReason(paths: DataPaths, vmid: number): 'stop' | 'reboot' | undefined {
   const text = readTextIfPresent(lxcRunPaths(paths, vmid).ended)?.trim();
   return text === undefined || text === '' ? undefined : text === 'reboot' ? 'reboot' : 'stop';
 }
@@ -85,16 +87,16 @@ export async function cleanUpAfter(paths: DataPaths, controlGroup: string, vmid:
  * startup, so a single scan of /proc can miss a process. The loop therefore stops only after two consecutive
  * empty scans.
  */
-export async function endOrphanedMonitor(paths: DataPaths, vmid: number): Promise<void> {
+export async function killOrphanedLxcMonitor(paths: DataPaths, vmid: number): Promise<void> {
   if (isRunning(paths, vmid)) return;
-  const end = performance.now() + strayPatience;
-  for (let inVain = 0; inVain < 2 && performance.now() < end; ) {
+  const end = performance.now() + orphanExitTimeoutMs;
+  for (let emptyScans = 0; emptyScans < 2 && performance.now() < end; ) {
     const strays = strayMonitors(paths, vmid);
     // This also kills the container's init, because LXC sets a parent-death signal on it.
     for (const stray of strays) signalProcess(stray, 'SIGKILL');
     for (const stray of strays) await waitForExit(stray, 5000);
-    inVain = strays.length === 0 ? inVain + 1 : 0;
-    await sleep(strayPause);
+    emptyScans = strays.length === 0 ? emptyScans + 1 : 0;
+    await sleep(orphanScanIntervalMs);
   }
 }
 
@@ -127,7 +129,7 @@ function isMonitorOf(pid: number, paths: DataPaths, vmid: number): boolean {
  * Returns the first errors in the LXC log after byte offset `from`, for use in an error message. Later errors
  * are omitted because they follow from the first.
  */
-export function lastWords(paths: DataPaths, vmid: number, from: number): string {
+export function lxcLogErrors(paths: DataPaths, vmid: number, from: number): string {
   const errors = readTail(lxcRunPaths(paths, vmid).log, from)
     .split('\n')
     .filter((line) => / ERROR /.test(line));

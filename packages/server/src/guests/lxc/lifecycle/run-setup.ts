@@ -7,7 +7,7 @@ import { defaultHostname, type LxcConfig } from '../config.ts';
 import { parseNetDevice } from '../net-device.ts';
 import { type SetUpOptions, setUpContainer } from '../setup/setup.ts';
 
-export interface SetUpInside {
+export interface ContainerSetupRequest {
   readonly vmid: number;
   /** Mount point of the container's root file system. */
   readonly root: string;
@@ -25,13 +25,13 @@ export interface SetUpInside {
  * Configures the host name, name servers, network and terminals in the container. See
  * guests/lxc/setup/setup.ts.
  */
-export async function setUpInside(options: SetUpInside): Promise<void> {
+export async function runContainerSetup(options: ContainerSetupRequest): Promise<void> {
   const { vmid, root, ids, config, password, sshKeys, made, log, onNoLogin } = options;
   const nets = lxcNetKeys.flatMap((key) => {
     const text = config[key];
     if (text === undefined) return [];
     const { name, ip, gw, ip6, gw6 } = parseNetDevice(key, text);
-    return [{ name, ...present({ ip, gw, ip6, gw6 }) }];
+    return [{ name, ...omitUndefined({ ip, gw, ip6, gw6 }) }];
   });
   const { hostname = defaultHostname(vmid), nameserver, searchdomain, timezone, ostype, tty } = config;
   await setUpContainer({
@@ -40,15 +40,15 @@ export async function setUpInside(options: SetUpInside): Promise<void> {
     config: {
       hostname,
       nets,
-      ...present({ nameserver, searchdomain, timezone, ostype, tty, console: config.console }),
+      ...omitUndefined({ nameserver, searchdomain, timezone, ostype, tty, console: config.console }),
     },
-    ...present({ password, sshKeys, made, onNoLogin }),
+    ...omitUndefined({ password, sshKeys, made, onNoLogin }),
     log,
   });
 }
 
 /** Returns the object without its undefined values. */
-function present<T extends Record<string, unknown>>(
+function omitUndefined<T extends Record<string, unknown>>(
   values: T,
 ): { [K in keyof T]?: Exclude<T[K], undefined> } {
   return Object.fromEntries(Object.entries(values).filter(([, value]) => value !== undefined)) as never;

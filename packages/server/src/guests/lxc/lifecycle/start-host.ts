@@ -15,7 +15,7 @@ import { hostId, type IdRange } from '../../../host/process/user-namespace.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { containerCgroup } from '../cgroup.ts';
 import { featuresOf, fieldsOfKey, type LxcConfig } from '../config.ts';
-import { type LxcHost, lxcfsRoot, type PreparedMount, stage } from '../host-input.ts';
+import { type LxcHost, lxcfsRoot, type PreparedMount, stagingDir } from '../host-input.ts';
 import { makeNetDevice } from '../net-device.ts';
 import { lxcRunPaths } from '../run-paths.ts';
 import { seccompText } from '../seccomp.ts';
@@ -46,7 +46,7 @@ export async function mountRoot({ services, config, ids, namespace }: ContainerS
 }
 
 /** Prepares all host resources other than the root file system. */
-export async function gatherHost(start: ContainerStart): Promise<LxcHost> {
+export async function prepareLxcHost(start: ContainerStart): Promise<LxcHost> {
   const { services, vmid, config, ids } = start;
   const { seccomp } = lxcRunPaths(services.paths, vmid);
   const features = featuresOf(config);
@@ -92,7 +92,7 @@ async function mountPoints({ services, config, ids, namespace }: ContainerStart)
     if (value.keepattrs && !value.ro) {
       const path = value.mp ?? '/';
       const outer = prepared.findLast(({ target }) => path.startsWith(join(target, '/')));
-      const tree = new ContainerTree(namespace.path(outer?.source ?? `${stage}/root`), ids);
+      const tree = new ContainerTree(namespace.path(outer?.source ?? `${stagingDir}/root`), ids);
       await keepAttributes(tree, path.slice((outer?.target ?? '').length), namespace.path(source));
     }
     if (value.ro) await makeReadOnly(namespace.pid, source);
@@ -158,11 +158,11 @@ function deviceNumbers(rdev: number): [number, number] {
 export function chosenCpus(
   cores: number | undefined,
   vmid: number,
-  present = availableParallelism(),
+  hostCpuCount = availableParallelism(),
 ): string | undefined {
-  if (cores === undefined || cores >= present) return undefined;
-  const first = (vmid * cores) % present;
-  const chosen = Array.from({ length: cores }, (_, i) => (first + i) % present);
+  if (cores === undefined || cores >= hostCpuCount) return undefined;
+  const first = (vmid * cores) % hostCpuCount;
+  const chosen = Array.from({ length: cores }, (_, i) => (first + i) % hostCpuCount);
   return chosen.sort((a, b) => a - b).join(',');
 }
 

@@ -7,16 +7,16 @@ import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { readTextIfPresent } from '../../../host/files.ts';
 import { claimPidFile } from '../../../host/process/pidfile.ts';
-import { adoptReplica } from '../../../replication/target/promote.ts';
-import { demandNoBase } from '../../core/copy/base-volume.ts';
+import { promoteReplica } from '../../../replication/target/promote.ts';
+import { assertNoBaseVolume } from '../../core/copy/base-volume.ts';
 import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
-import { demandUnlocked, readGuest } from '../../core/guest-store.ts';
+import { assertGuestUnlocked, readGuest } from '../../core/guest-store.ts';
 import { containerStartGroup, guardedStart, haGuests, removeStartGroup } from '../../core/ha-start.ts';
 import { postStart, preStart, scheduleStopHook } from '../../core/hookscript.ts';
-import { guestEnded } from '../../core/on-exit.ts';
-import { demandOnlyCopy, storeForStart } from '../../core/start-without-quorum.ts';
+import { handleGuestExit } from '../../core/on-exit.ts';
+import { assertNotRunningElsewhere, storeForStart } from '../../core/start-without-quorum.ts';
 import { featuresOf, type LxcConfig, requireLxcConfig } from '../config.ts';
-import { applyPending, droppedVolumes, namesAnywhere } from '../config-change.ts';
+import { applyPending, droppedVolumes, referencesVolume } from '../config-change.ts';
 import { startDhcpClients } from '../dhcp-client.ts';
 import type { LxcHost } from '../host-input.ts';
 import { allowIds, idRanges } from '../ids.ts';
@@ -24,13 +24,13 @@ import { lxcKind } from '../kind.ts';
 import { logSize, rotateLog } from '../log.ts';
 import { lxcText } from '../lxc-config.ts';
 import { ensureLxcfs } from '../lxcfs.ts';
-import { protectNetDevices } from '../net-device.ts';
+import { loadContainerFirewall } from '../net-device.ts';
 import { lxcRunPaths } from '../run-paths.ts';
 import { MountNamespace } from '../volumes/mount-namespace.ts';
 import { removeVolumes } from '../volumes/owned-volumes.ts';
-import { hasLeftovers, isRunning, lastWords } from './process.ts';
-import { setUpInside } from './run-setup.ts';
-import { type ContainerStart, gatherHost, mountRoot } from './start-host.ts';
+import { hasLeftovers, isRunning, lxcLogErrors } from './process.ts';
+import { runContainerSetup } from './run-setup.ts';
+import { type ContainerStart, mountRoot, prepareLxcHost } from './start-host.ts';
 
 export interface StartOptions {
   readonly skiplock?: boolean | undefined;
@@ -49,12 +49,12 @@ export async function startContainer(
   options: StartOptions,
   context: ChangeContext,
 ): Promise<void> {
-  demandStartable(services, vmid, options.skiplock === true);
-  await demandOnlyCopy(services, lxcKind, vmid, options.withoutQuorum === true);
-  await adoptReplica(services, vmid, context);
+  assertContainerStartable(services, vmid, options.skiplock === true);
+  await assertNotRunningElsewhere(services, lxcKind, vmid, options.withoutQuorum === true);
+  await promoteReplica(services, vmid, context);
   const config = await configForStart(services, vmid, options, context);
   // Clean up after an earlier run that ended while the machine or the daemon was down.
-  if (hasLeftovers(services.paths, vmid)) await guestEnded(services, lxcKind, vmid, context);
+  if (hasLeftovers(services.paths, vmid)) await handleGuestExit(services, lxcKind, vmid, context);
   await preStart(services, vmid, context);
   context.undo('lxc.clean-up', { vmid });
   const ids = idRanges(config);
@@ -69,9 +69,9 @@ export async function startContainer(
   try {
     const start: ContainerStart = { services, vmid, config, ids, namespace };
     const root = await mountRoot(start);
-    await setUpInside({ vmid, root, ids, config, log: (line) => context.log(line) });
-    await protectNetDevices(services, vmid, config);
-    const host = await gatherHost(start);
+    await runContainerSetup({ vmid, root, ids, config, log: (line) => context.log(line) });
+    await loadContainerFirewall(services, vmid, config);
+    const host = await prepareLxcHost(start);
     for (const note of notes(config, host)) context.log(note);
     writeFileSync(run.config, lxcText(config, host), { mode: 0o600 });
     await scheduleStopHook(services, vmid);
@@ -85,7 +85,7 @@ export async function startContainer(
 }
 
 /** Throws if the container cannot be started. Runs before the task is created. */
-export function demandStartable(services: GuestServices, vmid: number, skiplock: boolean): void {
+export function assertContainerStartable(services: GuestServices, vmid: number, skiplock: boolean): void {
   const { file } = readGuest(services.store, 'lxc', services.settings.node, vmid);
   if (file.properties.template === '1') {
     throw new RyokanError(
@@ -95,8 +95,8 @@ export function demandStartable(services: GuestServices, vmid: number, skiplock:
       )`you can't start a CT if it's a template. Clone CT ${vmid} and start the clone.`,
     );
   }
-  demandNoBase(lxcKind, vmid, file.properties);
-  if (!skiplock) demandUnlocked(file.properties, 'lxc');
+  assertNoBaseVolume(lxcKind, vmid, file.properties);
+  if (!skiplock) assertGuestUnlocked(file.properties, 'lxc');
   if (isRunning(services.paths, vmid) && !isBeingStopped(services, vmid))
     throw new RyokanError('state', msg('lxc.alreadyRunning')`CT ${vmid} already running`);
 }
@@ -125,7 +125,7 @@ async function configForStart(
   await removeVolumes(
     services,
     vmid,
-    dropped.filter((volid) => !namesAnywhere(guest.file, volid)),
+    dropped.filter((volid) => !referencesVolume(guest.file, volid)),
     context,
   );
   const config = requireLxcConfig(guest.file.properties, vmid);
@@ -191,10 +191,10 @@ async function runLxc(
   const run = lxcRunPaths(services.paths, vmid);
   rotateLog(run.log);
   const logStart = logSize(run.log);
-  const { code, words } = await namespace.become(context.signal);
+  const { code, words } = await namespace.runCommand(context.signal);
   const pid = Number(readTextIfPresent(run.monitorPid)?.trim());
   if (code !== 0 || !(pid > 0)) {
-    const reason = lastWords(services.paths, vmid, logStart) || words.trim().split('\n')[0];
+    const reason = lxcLogErrors(services.paths, vmid, logStart) || words.trim().split('\n')[0];
     throw new RyokanError(
       'failed',
       msg('lxc.startFailed')`start failed: ${reason || `lxc-start exited with code ${code}`}`,
@@ -206,7 +206,7 @@ async function runLxc(
   try {
     claimPidFile(run.pid, pid);
   } catch (cause) {
-    const reason = lastWords(services.paths, vmid, logStart);
+    const reason = lxcLogErrors(services.paths, vmid, logStart);
     throw new RyokanError(
       'failed',
       msg('lxc.exitedAtStart')`The container exited right after its start: ${reason || textOf(cause)}`,

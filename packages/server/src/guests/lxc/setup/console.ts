@@ -3,12 +3,12 @@ import type { SetupFiles } from './setup-files.ts';
 import type { Step } from './step.ts';
 
 /** Maximum value of the `tty` option. */
-const mostTerminals = 6;
+const maxTerminals = 6;
 
 export const consoleLogins: Step = ({ files, config, ostype }) => {
   // NixOS generates its own systemd units.
   if (ostype === 'nixos') return;
-  const count = Math.min(config.tty ?? 2, mostTerminals);
+  const count = Math.min(config.tty ?? 2, maxTerminals);
   if (unitFolder(files) !== undefined) systemdLogins(files, unitFolder(files) ?? '', count);
   if (files.has('/etc/inittab'))
     files.edit('/etc/inittab', (text) => inittabText(text, count, config.console ?? true));
@@ -38,14 +38,14 @@ UtmpIdentifier=tty%I
  */
 function systemdLogins(files: SetupFiles, folder: string, count: number): void {
   files.write('/etc/systemd/system/container-getty@.service.d/terminals.conf', unitOverride);
-  for (let number = 1; number <= mostTerminals; number++) {
+  for (let number = 1; number <= maxTerminals; number++) {
     const wants = `/etc/systemd/system/getty.target.wants/container-getty@${number}.service`;
     if (number <= count) files.tree.link(wants, `${folder}/container-getty@.service`);
     else files.tree.remove(wants);
   }
 }
 
-const off = '#no-terminal# ';
+const disabledPrefix = '#no-terminal# ';
 
 /**
  * Updates the inittab(5) of sysvinit or busybox. Logins on terminals that do not exist are commented out,
@@ -53,10 +53,10 @@ const off = '#no-terminal# ';
  */
 export function inittabText(text: string, count: number, console: boolean): string {
   const lines = text.split(/(?<=\n)/).map((line) => {
-    const bare = line.startsWith(off) ? line.slice(off.length) : line;
+    const bare = line.startsWith(disabledPrefix) ? line.slice(disabledPrefix.length) : line;
     const number = /^[^#].*respawn:.*getty\b.*\btty(\d+)\b/.exec(bare)?.[1];
     if (number === undefined) return line;
-    return Number(number) <= count ? bare : off + bare;
+    return Number(number) <= count ? bare : disabledPrefix + bare;
   });
   const busybox = lines.some((line) => /^::sysinit:/.test(line));
   if (console && busybox && !lines.some((line) => /^console::respawn:/.test(line))) {

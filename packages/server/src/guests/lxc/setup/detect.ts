@@ -11,7 +11,7 @@ export type OsType = (typeof osTypes)[number];
 /** Values of the `arch` option. */
 export type Architecture = 'amd64' | 'i386' | 'arm64' | 'armhf' | 'riscv32' | 'riscv64';
 
-export interface FoundSystem {
+export interface DetectedSystem {
   /** `unmanaged` if the system is not recognized. */
   readonly ostype: OsType;
   /** VERSION_ID of os-release(5). */
@@ -58,7 +58,7 @@ const ostypeByFile: readonly (readonly [string, OsType])[] = [
   ['/etc/NIXOS', 'nixos'],
 ];
 
-export function detectSystem(tree: ContainerTree): FoundSystem {
+export function detectSystem(tree: ContainerTree): DetectedSystem {
   const release = readRelease(tree.read('/etc/os-release') ?? tree.read('/usr/lib/os-release') ?? '');
   const ids = [release.get('ID') ?? '', ...(release.get('ID_LIKE') ?? '').split(/\s+/)];
   const named = ids.map((id) => ostypeById[id.toLowerCase()]).find((found) => found !== undefined);

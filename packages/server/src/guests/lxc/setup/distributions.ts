@@ -23,8 +23,8 @@ export function distributionOf(ostype: OsType, tree: ContainerTree): readonly St
  */
 function networkOf(ostype: OsType, tree: ContainerTree): Step {
   const has = (...paths: string[]) => paths.some((path) => tree.kind(path) !== undefined);
-  const manager = has('/usr/sbin/NetworkManager', '/usr/bin/NetworkManager');
-  const networkdThere = has('/usr/lib/systemd/systemd-networkd', '/lib/systemd/systemd-networkd');
+  const hasNetworkManager = has('/usr/sbin/NetworkManager', '/usr/bin/NetworkManager');
+  const hasNetworkd = has('/usr/lib/systemd/systemd-networkd', '/lib/systemd/systemd-networkd');
   switch (ostype) {
     case 'archlinux':
     case 'nixos':
@@ -33,14 +33,14 @@ function networkOf(ostype: OsType, tree: ContainerTree): Step {
       return netifrc;
     case 'centos':
     case 'fedora':
-      return manager
+      return hasNetworkManager
         ? networkManager
-        : networkdThere && !has('/etc/sysconfig/network-scripts/ifup')
+        : hasNetworkd && !has('/etc/sysconfig/network-scripts/ifup')
           ? networkd
           : ifcfg;
     case 'opensuse':
-      return manager ? networkManager : networkdThere && !has('/usr/sbin/wicked') ? networkd : wicked;
+      return hasNetworkManager ? networkManager : hasNetworkd && !has('/usr/sbin/wicked') ? networkd : wicked;
     default:
-      return !has('/sbin/ifup', '/usr/sbin/ifup') && networkdThere ? networkd : ifupdown;
+      return !has('/sbin/ifup', '/usr/sbin/ifup') && hasNetworkd ? networkd : ifupdown;
   }
 }

@@ -94,7 +94,7 @@ async function renewHostKeys(files: SetupFiles, name: string): Promise<void> {
   if (wanted.length === 0) return;
   const folder = await mkdtemp(join(tmpdir(), 'ryokan-host-keys-'));
   try {
-    const made = wanted.map((type) =>
+    const keygens = wanted.map((type) =>
       run('/usr/bin/ssh-keygen', [
         '-q',
         '-t',
@@ -107,7 +107,7 @@ async function renewHostKeys(files: SetupFiles, name: string): Promise<void> {
         join(folder, type),
       ]),
     );
-    await Promise.all(made);
+    await Promise.all(keygens);
     for (const type of wanted) {
       const file = join(folder, type);
       files.write(path(type), await readFile(file, 'utf8'), { mode: 0o600 });

@@ -54,8 +54,8 @@ export function withVariable(text: string, name: string, value: string): string 
  */
 export const hostsFile: Step = ({ files, config }) => {
   const [first] = config.nets;
-  const [address = '127.0.1.1'] = [first?.ip, first?.ip6].flatMap((one) =>
-    one?.includes('/') ? [one.slice(0, one.indexOf('/'))] : [],
+  const [address = '127.0.1.1'] = [first?.ip, first?.ip6].flatMap((cidr) =>
+    cidr?.includes('/') ? [cidr.slice(0, cidr.indexOf('/'))] : [],
   );
   files.edit('/etc/hosts', (text) => {
     const own = outsideSection(text);

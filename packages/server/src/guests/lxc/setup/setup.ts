@@ -69,7 +69,7 @@ export async function setUpContainer(options: SetUpOptions): Promise<void> {
   const tree = new ContainerTree(root, ids);
   const files = new SetupFiles(tree, log);
   const ostype = config.ostype ?? detectSystem(tree).ostype;
-  if (ostype === 'unmanaged') return tellOfLogin(options);
+  if (ostype === 'unmanaged') return logLoginNotSet(options);
   const distribution = distributionOf(ostype, tree);
   for (const step of distribution) step({ files, config, ostype, first: made === 'new', log });
   await setUpLogin(files, options);
@@ -80,7 +80,7 @@ export async function setUpContainer(options: SetUpOptions): Promise<void> {
  * anywhere. This must not be a task warning: clients such as the Ansible module pass a password for every
  * container and wait for the task to end with OK.
  */
-function tellOfLogin({ password, sshKeys, log }: SetUpOptions): void {
+function logLoginNotSet({ password, sshKeys, log }: SetUpOptions): void {
   if (password === undefined && sshKeys === undefined) return;
   log(
     msg(

@@ -43,10 +43,10 @@ const pathOnly = 0o10000000;
 const { O_RDONLY, O_WRONLY, O_CREAT, O_EXCL, O_NOFOLLOW, O_DIRECTORY } = constants;
 
 /** Maximum number of symlinks followed in one path. This matches the kernel's limit. */
-const mostLinks = 40;
+const maxSymlinks = 40;
 
 /** Maximum size of a file that is read. The files edited here are small, hand-written config files. */
-const longestFile = 1024 * 1024;
+const maxFileBytes = 1024 * 1024;
 
 export type EntryKind = 'file' | 'folder' | 'link' | 'other';
 
@@ -61,7 +61,7 @@ export interface WriteOptions {
  * A resolved path: the file descriptor of the parent directory and the last name. The descriptor must be
  * closed after use.
  */
-interface Place {
+interface ResolvedPath {
   readonly folder: number;
   readonly name: string;
 }
@@ -107,17 +107,17 @@ export class ContainerTree {
    */
   read(path: string): string | undefined {
     return this.at(path, { follow: true }, ({ folder, name }) => {
-      const pointed = openIn(folder, name);
-      if (pointed === undefined) return undefined;
+      const pathFd = openIn(folder, name);
+      if (pathFd === undefined) return undefined;
       try {
-        const stats = fstatSync(pointed);
+        const stats = fstatSync(pathFd);
         if (!stats.isFile()) return undefined;
-        if (stats.size > longestFile)
-          throw problem(msg('lxc.fileTooLarge')`'${path}' in the container is too long to be edited.`);
+        if (stats.size > maxFileBytes)
+          throw treeError(msg('lxc.fileTooLarge')`'${path}' in the container is too long to be edited.`);
         // This is a regular file, so reopening it for reading has no side effects.
-        return readFileSync(`/proc/self/fd/${pointed}`, 'utf8');
+        return readFileSync(`/proc/self/fd/${pathFd}`, 'utf8');
       } finally {
-        closeSync(pointed);
+        closeSync(pathFd);
       }
     });
   }
@@ -125,12 +125,12 @@ export class ContainerTree {
   /** Returns the first `length` bytes of a file, or undefined if there is no such file. */
   readStart(path: string, length: number): Buffer | undefined {
     return this.at(path, { follow: true }, ({ folder, name }) => {
-      const pointed = openIn(folder, name);
-      if (pointed === undefined) return undefined;
+      const pathFd = openIn(folder, name);
+      if (pathFd === undefined) return undefined;
       try {
-        return fstatSync(pointed).isFile() ? readStart(`/proc/self/fd/${pointed}`, length) : undefined;
+        return fstatSync(pathFd).isFile() ? readStart(`/proc/self/fd/${pathFd}`, length) : undefined;
       } finally {
-        closeSync(pointed);
+        closeSync(pathFd);
       }
     });
   }
@@ -166,7 +166,7 @@ export class ContainerTree {
     this.at(path, { follow: !replaceLink, make: true }, ({ folder, name }) => {
       const found = statIn(folder, name);
       if (found?.isDirectory())
-        throw problem(msg('lxc.fileIsFolder')`'${path}' in the container is a folder, not a file.`);
+        throw treeError(msg('lxc.fileIsFolder')`'${path}' in the container is a folder, not a file.`);
       const before = found?.isFile() ? found : undefined;
       const temporary = `.ryokan-${randomBytes(8).toString('hex')}`;
       try {
@@ -203,7 +203,7 @@ export class ContainerTree {
   folderOnNode(path: string): string {
     const kind = this.kind(path);
     if (kind !== undefined && kind !== 'folder')
-      throw problem(msg('lxc.notFolder')`'${path}' in the container is not a folder.`);
+      throw treeError(msg('lxc.notFolder')`'${path}' in the container is not a folder.`);
     this.makeFolder(path);
     const found = this.at(path, { follow: true }, ({ folder, name }) => {
       const opened = openIn(folder, name);
@@ -214,7 +214,8 @@ export class ContainerTree {
         closeSync(opened);
       }
     });
-    if (found === undefined) throw problem(msg('lxc.fileGone')`'${path}' in the container no longer exists.`);
+    if (found === undefined)
+      throw treeError(msg('lxc.fileGone')`'${path}' in the container no longer exists.`);
     return found;
   }
 
@@ -223,7 +224,7 @@ export class ContainerTree {
     if (this.readLink(path) === target) return;
     this.at(path, { follow: false, make: true }, ({ folder, name }) => {
       if (statIn(folder, name)?.isDirectory())
-        throw problem(msg('lxc.fileIsFolder')`'${path}' in the container is a folder, not a file.`);
+        throw treeError(msg('lxc.fileIsFolder')`'${path}' in the container is a folder, not a file.`);
       rmSync(inFolder(folder, name), { force: true });
       symlinkSync(target, inFolder(folder, name));
       lchownSync(inFolder(folder, name), this.owner.uid, this.owner.gid);
@@ -246,7 +247,7 @@ export class ContainerTree {
   private at<T>(
     path: string,
     { follow, make = false }: { follow: boolean; make?: boolean },
-    work: (place: Place) => T,
+    work: (place: ResolvedPath) => T,
   ): T | undefined {
     const walk = new Walk(path, this.root);
     try {
@@ -259,7 +260,7 @@ export class ContainerTree {
         else if (walk.atEnd) return work({ folder: walk.folder, name });
         else if (found?.isDirectory()) walk.enter(name);
         else if (found)
-          throw problem(
+          throw treeError(
             msg('lxc.parentNotFolder')`The parent of '${path}' in the container is not a folder.`,
           );
         else if (make) {
@@ -274,12 +275,12 @@ export class ContainerTree {
 
   private addFolder(folder: number, name: string, mode: number): void {
     mkdirSync(inFolder(folder, name), { mode });
-    const made = openSync(inFolder(folder, name), O_RDONLY | O_DIRECTORY | O_NOFOLLOW);
+    const fd = openSync(inFolder(folder, name), O_RDONLY | O_DIRECTORY | O_NOFOLLOW);
     try {
-      fchmodSync(made, mode);
-      fchownSync(made, this.owner.uid, this.owner.gid);
+      fchmodSync(fd, mode);
+      fchownSync(fd, this.owner.uid, this.owner.gid);
     } finally {
-      closeSync(made);
+      closeSync(fd);
     }
   }
 }
@@ -321,14 +322,16 @@ class Walk {
   }
 
   follow(target: string): void {
-    if (++this.links > mostLinks)
-      throw problem(msg('lxc.tooManyLinks')`'${this.path}' in the container has too many links in its path.`);
-    if (target.startsWith('/')) for (const one of this.folders.splice(1)) closeSync(one);
+    if (++this.links > maxSymlinks)
+      throw treeError(
+        msg('lxc.tooManyLinks')`'${this.path}' in the container has too many links in its path.`,
+      );
+    if (target.startsWith('/')) for (const fd of this.folders.splice(1)) closeSync(fd);
     this.rest = [...parts(target), ...this.rest];
   }
 
   close(): void {
-    for (const one of this.folders) closeSync(one);
+    for (const fd of this.folders) closeSync(fd);
   }
 }
 
@@ -350,12 +353,12 @@ function openIn(folder: number, name: string): number | undefined {
 }
 
 function statIn(folder: number, name: string): Stats | undefined {
-  const pointed = openIn(folder, name);
-  if (pointed === undefined) return undefined;
+  const pathFd = openIn(folder, name);
+  if (pathFd === undefined) return undefined;
   try {
-    return fstatSync(pointed);
+    return fstatSync(pathFd);
   } finally {
-    closeSync(pointed);
+    closeSync(pathFd);
   }
 }
 
@@ -376,4 +379,4 @@ function readStart(path: string, length: number): Buffer {
   }
 }
 
-const problem = (text: Text): RyokanError => new RyokanError('failed', text);
+const treeError = (text: Text): RyokanError => new RyokanError('failed', text);

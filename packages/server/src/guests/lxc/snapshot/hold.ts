@@ -11,22 +11,22 @@ import type { TaskContext } from '../../../tasks/task.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { readGuest } from '../../core/guest-store.ts';
 import { type ContainerCgroup, containerCgroup } from '../cgroup.ts';
-import { stage } from '../host-input.ts';
+import { stagingDir } from '../host-input.ts';
 import { lxcKind } from '../kind.ts';
 import { monitorProcess } from '../lifecycle/process.ts';
-import { Holder } from './holder.ts';
+import { FreezeHolder } from './holder.ts';
 
 /**
  * Undo that thaws a container's file systems and processes, with arguments `{ vmid, processes }`. `processes`
  * is 0 if the container was already suspended and must stay so.
  */
-export const releaseUndo = 'lxc.release';
+export const thawAfterSnapshotUndo = 'lxc.release';
 
 /**
  * Runs `work` while the container is frozen, and always thaws it afterward. A stopped container is not
  * frozen.
  */
-export async function whileHeld(
+export async function withContainerFrozen(
   services: GuestServices,
   vmid: number,
   task: TaskContext,
@@ -37,16 +37,16 @@ export async function whileHeld(
   const processes = !cgroup.frozen();
   const holder = await startHolder(services, vmid, processes);
   if (!holder) return work();
-  task.undo(releaseUndo, { vmid, processes: processes ? 1 : 0 });
+  task.undo(thawAfterSnapshotUndo, { vmid, processes: processes ? 1 : 0 });
   const begin = performance.now();
-  let end: Awaited<ReturnType<Holder['end']>> = 'killed';
+  let end: Awaited<ReturnType<FreezeHolder['end']>> = 'killed';
   try {
-    if (processes) await holdProcesses(cgroup, task);
+    if (processes) await freezeProcesses(cgroup, task);
     await holder.hold(task.signal);
     await work();
   } finally {
     end = await holder.end();
-    if (end === 'killed') await release(services, vmid, processes);
+    if (end === 'killed') await thawAfterSnapshot(services, vmid, processes);
   }
   if (end !== 'in time') {
     throw new RyokanError(
@@ -63,7 +63,7 @@ export async function whileHeld(
   task.log(msg('lxc.frozenFor')`the container was frozen for ${Math.round(performance.now() - begin)} ms`);
 }
 
-async function holdProcesses(cgroup: ContainerCgroup, task: TaskContext): Promise<void> {
+async function freezeProcesses(cgroup: ContainerCgroup, task: TaskContext): Promise<void> {
   try {
     await cgroup.freeze(task.signal);
   } catch (error) {
@@ -80,7 +80,11 @@ async function holdProcesses(cgroup: ContainerCgroup, task: TaskContext): Promis
  * Thaws the container if the holder process was killed together with its worker. Does nothing if the
  * container is not frozen or has exited.
  */
-export async function release(services: GuestServices, vmid: number, processes: boolean): Promise<void> {
+export async function thawAfterSnapshot(
+  services: GuestServices,
+  vmid: number,
+  processes: boolean,
+): Promise<void> {
   await (await startHolder(services, vmid, processes))?.end();
 }
 
@@ -89,12 +93,12 @@ async function startHolder(
   services: GuestServices,
   vmid: number,
   processes: boolean,
-): Promise<Holder | undefined> {
+): Promise<FreezeHolder | undefined> {
   const pid = monitorProcess(services.paths, vmid)?.pid;
   if (pid === undefined) return undefined;
   const { freezer } = containerCgroup(vmid, services.settings.controlGroup);
   const paths = await imageMounts(services, vmid, pid);
-  return Holder.start({ pid, paths, freezer: processes ? freezer : undefined });
+  return FreezeHolder.start({ pid, paths, freezer: processes ? freezer : undefined });
 }
 
 /**
@@ -108,7 +112,7 @@ async function imageMounts(services: GuestServices, vmid: number, monitor: numbe
   const { file } = readGuest(services.store, 'lxc', services.settings.node, vmid);
   const paths: string[] = [];
   for (const { key, volid } of lxcKind.disksOf(file.properties)) {
-    const path = `${stage}/${key === 'rootfs' ? 'root' : key}`;
+    const path = `${stagingDir}/${key === 'rootfs' ? 'root' : key}`;
     if (mounted.includes(path) && (await services.storage.info(volid)).format === 'raw') paths.push(path);
   }
   return paths;

@@ -21,11 +21,11 @@ export interface HoldTarget {
 }
 
 /** Timeout for the file systems to flush and freeze. */
-const patience = 30_000;
+const freezeTimeoutMs = 30_000;
 /** Maximum time that the file systems stay frozen, so that a hung storage does not hang the container. */
-const longestHold = 30;
+const maxFreezeSeconds = 30;
 /** Exit code of timeout(1), which the holder returns if it was not released in time. */
-const late = 124;
+const timeoutExitCode = 124;
 
 /**
  * Script of the holder process. Arguments: the time limit in seconds, the freezer file and the value that
@@ -34,7 +34,7 @@ const late = 124;
  * The script waits for a line on stdin, freezes the file systems, prints `ready`, and thaws them at EOF,
  * which also occurs if the worker dies. If stdin closes before the first line, it only thaws.
  */
-const holdAndLetGo = `
+const holderScript = `
 trap '' PIPE
 limit=$1 freezer=$2 word=$3
 shift 3
@@ -46,19 +46,19 @@ for path; do fsfreeze --unfreeze "$path" || [ $end = 1 ] || end=2; done
 exit $end
 `;
 
-export class Holder {
-  private words = '';
+export class FreezeHolder {
+  private stderrText = '';
   private readonly ended: Promise<number | null>;
 
   private constructor(private readonly child: ChildProcess) {
     child.stdin?.on('error', () => {});
     child.stderr?.on('data', (data) => {
-      this.words += String(data);
+      this.stderrText += String(data);
     });
     this.ended = once(child, 'close').then(
       ([code]: (number | null)[]) => code ?? null,
       (error: unknown) => {
-        this.words = messageOf(error);
+        this.stderrText = messageOf(error);
         return null;
       },
     );
@@ -68,10 +68,10 @@ export class Holder {
    * Starts a holder without freezing anything yet. It is controlled through a pipe that no other process
    * shares.
    */
-  static start({ pid, paths, freezer }: HoldTarget): Holder {
+  static start({ pid, paths, freezer }: HoldTarget): FreezeHolder {
     const args = [
-      ...['--target', String(pid), '--mount', '--', 'sh', '-c', holdAndLetGo, 'sh'],
-      ...[String(longestHold), freezer?.path ?? '', freezer?.thaw ?? '', ...paths],
+      ...['--target', String(pid), '--mount', '--', 'sh', '-c', holderScript, 'sh'],
+      ...[String(maxFreezeSeconds), freezer?.path ?? '', freezer?.thaw ?? '', ...paths],
     ];
     // Run in a separate session, because the remaining processes in a killed worker's session are killed too.
     const child = spawn('nsenter', args, {
@@ -80,13 +80,13 @@ export class Holder {
       stdio: ['pipe', 'pipe', 'pipe'],
       env: { PATH: '/usr/sbin:/usr/bin:/sbin:/bin', LC_ALL: 'C.UTF-8' },
     });
-    return new Holder(child);
+    return new FreezeHolder(child);
   }
 
   /** Resolves once the file systems are frozen. The caller must always call `end`, even if this fails. */
   async hold(signal: AbortSignal): Promise<void> {
     const { stdout, stdin } = this.child;
-    const limit = withTimeLimit(signal, patience);
+    const limit = withTimeLimit(signal, freezeTimeoutMs);
     const ready = stdout ? once(stdout, 'data', { signal: limit }) : Promise.resolve();
     stdin?.write('\n');
     const first = await Promise.race([ready.then(() => 'ready'), this.ended]).catch(() => 'time');
@@ -97,10 +97,10 @@ export class Holder {
       first === 'time'
         ? msg(
             'lxc.fileSystemFreezeTimeout',
-          )`The file systems of the container could not be frozen within ${patience / 1000} s.`
+          )`The file systems of the container could not be frozen within ${freezeTimeoutMs / 1000} s.`
         : msg(
             'lxc.fileSystemFreezeFailed',
-          )`The file systems of the container could not be frozen: ${this.firstWords()}`,
+          )`The file systems of the container could not be frozen: ${this.firstErrorLine()}`,
     );
   }
 
@@ -115,12 +115,14 @@ export class Holder {
     if (code === 2)
       throw new RyokanError(
         'failed',
-        msg('lxc.fileSystemThawFailed')`A file system of the container is still frozen: ${this.firstWords()}`,
+        msg(
+          'lxc.fileSystemThawFailed',
+        )`A file system of the container is still frozen: ${this.firstErrorLine()}`,
       );
-    return code === late ? 'late' : 'in time';
+    return code === timeoutExitCode ? 'late' : 'in time';
   }
 
-  private firstWords(): string {
-    return this.words.trim().split('\n')[0] || 'the process that holds them ended';
+  private firstErrorLine(): string {
+    return this.stderrText.trim().split('\n')[0] || 'the process that holds them ended';
   }
 }

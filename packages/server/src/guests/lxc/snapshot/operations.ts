@@ -2,7 +2,7 @@
 import type { ConfigProperties } from '../../core/config/config-file.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import {
-  demandSnapshotFormat,
+  assertSnapshotFormat,
   driverOf,
   hasSnapshot,
   type SnapshotOperations,
@@ -11,16 +11,17 @@ import { lxcKind } from '../kind.ts';
 import { stopContainer } from '../lifecycle/power.ts';
 
 /** Throws 'unsupported', naming the volume, if any of the container's volumes does not support snapshots. */
-export async function demandContainerSnapshots(
+export async function assertContainerSupportsSnapshots(
   services: GuestServices,
   properties: ConfigProperties,
 ): Promise<void> {
-  for (const disk of lxcKind.disksOf(properties)) await demandSnapshotFormat(services, lxcKind, disk);
+  for (const disk of lxcKind.disksOf(properties)) await assertSnapshotFormat(services, lxcKind, disk);
 }
 
 export const containerSnapshots: SnapshotOperations = {
   kind: lxcKind,
-  demandSnapshots: (services, _vmid, properties) => demandContainerSnapshots(services, properties),
+  assertSnapshotsSupported: (services, _vmid, properties) =>
+    assertContainerSupportsSnapshots(services, properties),
   withDisks(services, _vmid, _signal, work) {
     // The storage deletes snapshots directly, whether or not the container is running.
     const remove = async ({ volid }: { readonly volid: string }, snapshot: string) => {

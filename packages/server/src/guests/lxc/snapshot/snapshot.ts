@@ -4,7 +4,7 @@ import type { GuestDisk } from '../../core/guest-kind.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { driverOf } from '../../core/snapshots/operations.ts';
 import { type SnapshotRequest, takeSnapshot } from '../../core/snapshots/snapshot.ts';
-import { whileHeld } from './hold.ts';
+import { withContainerFrozen } from './hold.ts';
 import { containerSnapshots } from './operations.ts';
 
 export async function takeContainerSnapshot(
@@ -20,7 +20,7 @@ export async function takeContainerSnapshot(
     request,
     async (disks, enter) => {
       await enter({});
-      await whileHeld(services, vmid, task, () => snapshotVolumes(services, disks, request.name));
+      await withContainerFrozen(services, vmid, task, () => snapshotVolumes(services, disks, request.name));
     },
     task,
   );

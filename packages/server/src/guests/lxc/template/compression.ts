@@ -29,6 +29,6 @@ const programs: Readonly<Record<Compression, string>> = {
 };
 
 /** Returns the tar options that decompress the archive. */
-export function unpacker(compression: Compression | undefined): string[] {
+export function tarDecompressOptions(compression: Compression | undefined): string[] {
   return compression === undefined ? [] : [`--use-compress-program=${programs[compression]}`];
 }

@@ -16,11 +16,11 @@ import { type ContainerProgram, containerProgram } from './oci-program.ts';
 import { runInRoot } from './root-sandbox.ts';
 
 /** CPU time limit for listing an archive's contents. */
-const longestLook = 120;
+const maxListCpuSeconds = 120;
 
 /** Returns whether an uncompressed archive contains an OCI layout. */
 export async function isOciArchive(archive: string, signal?: AbortSignal): Promise<boolean> {
-  const command = await sandboxed({ read: { '/input': archive }, cpu: longestLook }, '/usr/bin/tar', [
+  const command = await sandboxed({ read: { '/input': archive }, cpu: maxListCpuSeconds }, '/usr/bin/tar', [
     ...['--list', '--file=/input', '--occurrence', 'oci-layout', './oci-layout'],
   ]);
   const { stdout } = await run(command.program, command.args, {
@@ -57,10 +57,10 @@ export async function unpackOciImage(options: OciUnpackOptions): Promise<Contain
   await mkdir(inner);
   await chmod(inner, 0o755);
   try {
-    await takeApart(options, inner);
+    await extractLayout(options, inner);
     options.onProgress?.(0.4);
     const image = readImage(inner, options.name);
-    for (const layer of image.layers) await demandBounded(options, join(inner, 'image', layer));
+    for (const layer of image.layers) await assertLayerWithinLimits(options, join(inner, 'image', layer));
     options.onProgress?.(0.6);
     await runInRoot(
       { root: options.root, ids: options.ids, read: { '/image': join(inner, 'image') } },
@@ -76,15 +76,18 @@ export async function unpackOciImage(options: OciUnpackOptions): Promise<Contain
   }
 }
 
-async function takeApart({ archive, signal, ...options }: OciUnpackOptions, folder: string): Promise<void> {
+async function extractLayout(
+  { archive, signal, ...options }: OciUnpackOptions,
+  folder: string,
+): Promise<void> {
   const sandbox = { read: { '/input': archive }, write: { '/folder': folder } };
   const command = await sandboxed(sandbox, '/usr/bin/skopeo', [
     ...['--insecure-policy', '--tmpdir', '/folder', 'copy', '--dest-oci-accept-uncompressed-layers'],
     ...['oci-archive:/input', 'oci:/folder/image:latest'],
   ]);
   // The output must be readable by the container's IDs.
-  const how = { umask: 0o022, ...(signal ? { signal } : {}) };
-  await run(command.program, command.args, how).catch((error: unknown) => {
+  const runOptions = { umask: 0o022, ...(signal ? { signal } : {}) };
+  await run(command.program, command.args, runOptions).catch((error: unknown) => {
     throw explain({ ...options, ...(signal ? { signal } : {}) }, error);
   });
 }
@@ -97,8 +100,8 @@ function explain({ name, signal }: Pick<OciUnpackOptions, 'name' | 'signal'>, er
     )`The container's disk is too small for the image '${name}'. Choose a larger disk.`;
     return new RyokanError('no-space', text, { cause: error });
   }
-  const said = /msg="((?:[^"\\]|\\.)*)"/.exec(error.stderr)?.[1] ?? error.stderr.trim().split('\n').at(-1);
-  return unusable(name, String(said).slice(0, 300), error);
+  const detail = /msg="((?:[^"\\]|\\.)*)"/.exec(error.stderr)?.[1] ?? error.stderr.trim().split('\n').at(-1);
+  return unusable(name, String(detail).slice(0, 300), error);
 }
 
 const unusable = (name: string, problem: string, cause?: unknown): RyokanError =>
@@ -109,7 +112,7 @@ const unusable = (name: string, problem: string, cause?: unknown): RyokanError =
   );
 
 /** Maximum number of layers in an image. Docker's limit is 127. */
-const mostLayers = 500;
+const maxLayers = 500;
 
 interface Image {
   /** Paths of the layers, relative to the OCI layout. */
@@ -133,7 +136,7 @@ function readImage(folder: string, name: string): Image {
   const [manifest] = list(json('index.json').manifests);
   const { layers, config } = json(blobPath(manifest));
   const paths = list(layers).map(blobPath);
-  if (paths.length > mostLayers) throw unusable(name, `it has more than ${mostLayers} layers`);
+  if (paths.length > maxLayers) throw unusable(name, `it has more than ${maxLayers} layers`);
   if (!paths.every((path) => path !== undefined)) throw unusable(name, 'its manifest is damaged');
   return { layers: paths, config: json(blobPath(config)).config };
 }
@@ -151,7 +154,7 @@ function blobPath(descriptor: unknown): string | undefined {
  * Throws if a layer exceeds the limits on file count or size. umoci enforces no limits, so the layer is
  * listed before it is unpacked.
  */
-async function demandBounded(options: OciUnpackOptions, layer: string): Promise<void> {
+async function assertLayerWithinLimits(options: OciUnpackOptions, layer: string): Promise<void> {
   const { name, maxEntries, maxBytes, signal } = options;
   const stopped = new AbortController();
   let entries = 0;

@@ -26,19 +26,19 @@ const plain = /^[^\x00-\x08\x0a-\x1f\x7f]*$/;
  * user names.
  */
 export function containerProgram(config: unknown, tree: ContainerTree): ContainerProgram {
-  const given = (typeof config === 'object' && config !== null ? config : {}) as Record<string, unknown>;
+  const fields = (typeof config === 'object' && config !== null ? config : {}) as Record<string, unknown>;
   const problems: string[] = [];
-  const entrypoint = commandLine([...texts(given.Entrypoint), ...texts(given.Cmd)], tree);
+  const entrypoint = commandLine([...texts(fields.Entrypoint), ...texts(fields.Cmd)], tree);
   if (entrypoint === undefined)
     problems.push('its program has words with blanks, and it has no /bin/sh to take them');
-  const env = texts(given.Env).filter((one) => /^\w+=/.test(one) && plain.test(one));
-  if (env.length < texts(given.Env).length)
+  const env = texts(fields.Env).filter((variable) => /^\w+=/.test(variable) && plain.test(variable));
+  if (env.length < texts(fields.Env).length)
     problems.push('some variables of its environment are not plain text');
-  const user = userOf(text(given.User), tree);
+  const user = userOf(text(fields.User), tree);
   if (user === undefined)
-    problems.push(`its user '${text(given.User).slice(0, 100)}' is not in it: it runs as root`);
-  const folder = text(given.WorkingDir);
-  const signal = /^(SIG[A-Z0-9+-]+|\d+)$/.exec(text(given.StopSignal))?.[0];
+    problems.push(`its user '${text(fields.User).slice(0, 100)}' is not in it: it runs as root`);
+  const folder = text(fields.WorkingDir);
+  const signal = /^(SIG[A-Z0-9+-]+|\d+)$/.exec(text(fields.StopSignal))?.[0];
   return {
     ...(entrypoint ? { entrypoint } : {}),
     ...(env.length === 0 ? {} : { env: env.join('\0') }),
@@ -65,10 +65,10 @@ const script = '/.oci-program';
  * Returns the value for lxc.init.cmd. LXC splits it at spaces and does not support quoting (tested with
  * 5.0.2), so arguments that need quoting go through a wrapper script in the container.
  */
-function commandLine(words: readonly string[], tree: ContainerTree): string | undefined {
-  if (words.every((word) => /^[^\s'"]+$/.test(word) && plain.test(word))) return words.join(' ');
+function commandLine(argv: readonly string[], tree: ContainerTree): string | undefined {
+  if (argv.every((word) => /^[^\s'"]+$/.test(word) && plain.test(word))) return argv.join(' ');
   if (tree.kind('/bin/sh') === undefined) return undefined;
-  const quoted = words.map((word) => `'${word.replaceAll("'", "'\\''")}'`);
+  const quoted = argv.map((word) => `'${word.replaceAll("'", "'\\''")}'`);
   tree.write(script, `#!/bin/sh\nexec ${quoted.join(' ')}\n`, { mode: 0o755 });
   return script;
 }
@@ -93,6 +93,6 @@ function entry(tree: ContainerTree, path: string, name: string): string[] | unde
   const found = lines.find(([first]) => first === name) ?? lines.find(([, , id]) => id === name);
   const numbers = found?.slice(2, 4) ?? [];
   return numbers[0] !== undefined && /^\d+$/.test(numbers[0])
-    ? numbers.filter((one) => /^\d+$/.test(one))
+    ? numbers.filter((field) => /^\d+$/.test(field))
     : undefined;
 }

@@ -43,7 +43,7 @@ const bubblewrap = '/usr/bin/bwrap';
  */
 export const enterRoot = (root: string): string[] => [
   ...[bubblewrap, '--dev-bind', '/dev/null', '/dev/null'],
-  ...[...view({ root, ids: [], folder: '/' }), '--'],
+  ...[...bubblewrapArgs({ root, ids: [], folder: '/' }), '--'],
 ];
 
 /**
@@ -65,16 +65,20 @@ export async function runInRoot(
     )`Templates are unpacked in a sandbox, which needs bubblewrap: apt install bubblewrap`;
     throw new RyokanError('unsupported', text, { cause });
   });
-  const before = ['--core=0', '--nofile=1024', ...(sandbox.memory ? [`--as=${sandbox.memory}`] : [])];
+  const limitArgs = ['--core=0', '--nofile=1024', ...(sandbox.memory ? [`--as=${sandbox.memory}`] : [])];
   const start = (enter: readonly string[], files: readonly number[]) =>
-    run('/usr/bin/prlimit', [...before, bubblewrap, ...view(sandbox), '--', ...enter, program, ...args], {
-      ...options,
-      files,
-      untilGone: true,
-      // Give directories that the archive does not list the usual mode, instead of inheriting the node's
-      // stricter umask.
-      umask: 0o022,
-    });
+    run(
+      '/usr/bin/prlimit',
+      [...limitArgs, bubblewrap, ...bubblewrapArgs(sandbox), '--', ...enter, program, ...args],
+      {
+        ...options,
+        files,
+        waitForExitOnAbort: true,
+        // Give directories that the archive does not list the usual mode, instead of inheriting the node's
+        // stricter umask.
+        umask: 0o022,
+      },
+    );
   if (sandbox.ids.length === 0) return start([], []);
   // Enter the user namespace only after bubblewrap has set up its mounts as host root, because the
   // container's IDs cannot reach the tree's host path.
@@ -82,12 +86,14 @@ export async function runInRoot(
   return withUserNamespace(sandbox.ids, (namespace) => start(enter, [namespace]));
 }
 
-function view({ root, ids, folder = '/rootfs', read = {} }: RootSandbox): string[] {
+function bubblewrapArgs({ root, ids, folder = '/rootfs', read = {} }: RootSandbox): string[] {
   return [
     ...['--unshare-ipc', '--unshare-net', '--unshare-pid', '--unshare-uts', '--unshare-cgroup-try'],
     ...['--die-with-parent', '--new-session', '--cap-drop', 'ALL'],
     // With a user namespace, the capabilities come from that namespace.
-    ...(ids.length > 0 ? ['--proc', '/proc'] : unpackingCapabilities.flatMap((one) => ['--cap-add', one])),
+    ...(ids.length > 0
+      ? ['--proc', '/proc']
+      : unpackingCapabilities.flatMap((capability) => ['--cap-add', capability])),
     ...['--clearenv', '--setenv', 'PATH', '/usr/bin', '--setenv', 'LC_ALL', 'C.UTF-8'],
     ...['--ro-bind', '/usr', '/usr', '--symlink', 'usr/lib', '/lib', '--symlink', 'usr/lib64', '/lib64'],
     ...['--symlink', 'usr/bin', '/bin'],

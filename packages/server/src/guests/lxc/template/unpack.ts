@@ -14,7 +14,7 @@ import { withStreamPipe } from '../../../host/process/stream-pipe.ts';
 import { type IdRange, rootOwner } from '../../../host/process/user-namespace.ts';
 import { readableSize } from '../../../storage/images/image-names.ts';
 import { stagingPath } from '../../../storage/uploads/staging.ts';
-import { type Compression, compressionOf, unpacker } from './compression.ts';
+import { type Compression, compressionOf, tarDecompressOptions } from './compression.ts';
 import { isOciArchive, unpackOciImage } from './oci-image.ts';
 import type { ContainerProgram } from './oci-program.ts';
 import { runInRoot } from './root-sandbox.ts';
@@ -61,7 +61,7 @@ export interface UnpackedTemplate {
  * Default limit on archive entries. It is far above the size of any operating system, but low enough that
  * extraction cannot keep a file system busy for hours.
  */
-const mostEntries = 2_000_000;
+const defaultMaxEntries = 2_000_000;
 
 /** Address space limit for each program. It covers xz's memory limit plus space for headers. */
 const memory = 2 * 1024 ** 3;
@@ -75,7 +75,7 @@ const recordSize = 1024 ** 2;
 const checkpoint = 64;
 
 /** Interval between reads of the file names that tar has printed. */
-const countEvery = 20;
+const countIntervalMs = 20;
 
 const tarOptions = [
   ...[
@@ -103,7 +103,7 @@ export async function unpackTemplate(options: UnpackOptions): Promise<UnpackedTe
   const { archive, root, ids, signal } = options;
   signal?.throwIfAborted();
   const name = basename(archive);
-  await takeRoot(root, ids);
+  await initRootDirectory(root, ids);
   const unpackStream = (content: AsyncIterable<Buffer>, compression?: Compression) =>
     withStreamPipe(
       stagingPath(options.scratch ?? dirname(archive)),
@@ -134,7 +134,7 @@ export async function unpackTemplate(options: UnpackOptions): Promise<UnpackedTe
       compression === undefined && (await isOciArchive(archive, signal))
         ? await unpackImage(name, options)
         : await unpack();
-    const entries = (await readdir(root)).filter((one) => one !== 'lost+found');
+    const entries = (await readdir(root)).filter((entry) => entry !== 'lost+found');
     if (entries.length === 0) throw unusable(name, 'there is nothing in it');
     options.onProgress?.(1);
     return program ? { program } : {};
@@ -154,7 +154,7 @@ async function* paced(
 }
 
 /** Sets the owner and mode of the root directory, which the archive may not include. */
-async function takeRoot(root: string, ids: readonly IdRange[]): Promise<void> {
+async function initRootDirectory(root: string, ids: readonly IdRange[]): Promise<void> {
   const owner = rootOwner(ids);
   if (owner === undefined)
     throw new RyokanError(
@@ -166,7 +166,14 @@ async function takeRoot(root: string, ids: readonly IdRange[]): Promise<void> {
 }
 
 async function unpackImage(name: string, options: UnpackOptions): Promise<ContainerProgram> {
-  const { archive, root, maxEntries = mostEntries, scratch = dirname(archive), onScratch, log } = options;
+  const {
+    archive,
+    root,
+    maxEntries = defaultMaxEntries,
+    scratch = dirname(archive),
+    onScratch,
+    log,
+  } = options;
   const folder = stagingPath(scratch);
   onScratch?.(folder);
   const program = await unpackOciImage({
@@ -192,28 +199,32 @@ async function unpackTree(
   options: UnpackOptions,
 ): Promise<undefined> {
   const { root, ids, signal } = options;
-  const limits = new Limits(options.maxEntries ?? mostEntries, await freeFiles(root), await freeBytes(root));
+  const limits = new Limits(
+    options.maxEntries ?? defaultMaxEntries,
+    await freeFiles(root),
+    await freeBytes(root),
+  );
   const stopped = new AbortController();
-  const see = (line: string, stream: 'stdout' | 'stderr') => {
-    limits.see(line, stream);
+  const handleLine = (line: string, stream: 'stdout' | 'stderr') => {
+    limits.processLine(line, stream);
     if (limits.problem) stopped.abort();
   };
   const names = {
     path: stagingPath(options.scratch ?? dirname(options.archive)),
-    every: countEvery,
-    onLine: (line: string) => see(line, 'stdout'),
+    intervalMs: countIntervalMs,
+    onLine: (line: string) => handleLine(line, 'stdout'),
   };
   const stopMeter = startMeter(file, options.onProgress);
   try {
     const excluded = (options.exclude ?? []).map((member) => `--exclude=${member}`);
-    const args = [...unpacker(compression), ...tarOptions, ...excluded];
+    const args = [...tarDecompressOptions(compression), ...tarOptions, ...excluded];
     await withLinePipe(names, (stdout) =>
       runInRoot({ root, ids, memory }, '/usr/bin/tar', args, {
         stdin: file,
         stdout,
         mustWait: options.mustWait,
         signal: signal ? AbortSignal.any([signal, stopped.signal]) : stopped.signal,
-        onLine: see,
+        onLine: handleLine,
       }),
     );
     options.log(msg('lxc.unpacked')`extracted ${limits.entries} files from '${name}'`);
@@ -252,7 +263,7 @@ class Limits {
       );
   }
 
-  see(line: string, stream: 'stdout' | 'stderr'): void {
+  processLine(line: string, stream: 'stdout' | 'stderr'): void {
     if (stream === 'stdout') {
       this.entries++;
       if (this.entries > this.maxEntries) {
@@ -296,7 +307,7 @@ async function freeBytes(root: string): Promise<number> {
  */
 function startMeter(file: number, onProgress: UnpackOptions['onProgress']): () => void {
   if (!onProgress) return () => {};
-  const look = async () => {
+  const poll = async () => {
     const [info, { size }] = await Promise.all([
       readFile(`/proc/self/fdinfo/${file}`, 'utf8'),
       stat(`/proc/self/fd/${file}`),
@@ -305,7 +316,7 @@ function startMeter(file: number, onProgress: UnpackOptions['onProgress']): () =
     onProgress(Math.min(1, size === 0 ? 1 : position / size));
   };
   // The file may be closed during a poll.
-  const timer = setInterval(() => void look().catch(() => {}), 250);
+  const timer = setInterval(() => void poll().catch(() => {}), 250);
   return () => clearInterval(timer);
 }
 
@@ -318,7 +329,7 @@ function unusable(name: string, problem: string, cause?: unknown): RyokanError {
 }
 
 /** Maps tar errors to user-facing explanations. The first match wins. */
-const meanings: readonly (readonly [RegExp, string])[] = [
+const errorExplanations: readonly (readonly [RegExp, string])[] = [
   [
     /Cannot mknod: Operation not permitted/,
     'it has device nodes outside /dev, which an unprivileged container cannot have',
@@ -340,19 +351,19 @@ const meanings: readonly (readonly [RegExp, string])[] = [
 ];
 
 function explain(name: string, error: ExecError, complaints: readonly string[]): RyokanError {
-  const said = complaints.join('\n');
-  if (/No space left on device|Disk quota exceeded|Wrote only/.test(said)) {
+  const stderrText = complaints.join('\n');
+  if (/No space left on device|Disk quota exceeded|Wrote only/.test(stderrText)) {
     const text = msg(
       'lxc.diskTooSmall',
     )`The container's disk is too small for the template '${name}'. Choose a larger disk.`;
     return new RyokanError('no-space', text, { cause: error });
   }
-  const meaning = meanings.find(([pattern]) => pattern.test(said))?.[1];
+  const explanation = errorExplanations.find(([pattern]) => pattern.test(stderrText))?.[1];
   // gzip's error output starts with an empty line.
   const first =
     complaints
       .find((line) => line.trim() !== '')
       ?.replace(/^tar: /, '')
       .slice(0, 300) ?? error.message;
-  return unusable(name, meaning === undefined ? first : `${meaning} (${first})`, error);
+  return unusable(name, explanation === undefined ? first : `${explanation} (${first})`, error);
 }

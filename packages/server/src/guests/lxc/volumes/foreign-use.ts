@@ -13,7 +13,7 @@ import { commandLine } from '../../../host/process/procfs.ts';
 /**
  * Throws 'state' if a container outside `lxcPath`, this node's container directory, uses the image at `path`.
  */
-export async function demandNotForeign(path: string, lxcPath: string): Promise<void> {
+export async function assertNotMountedByOtherNode(path: string, lxcPath: string): Promise<void> {
   const devices = loopDevicesOf(path);
   if (devices.length === 0) return;
   for (const { pid, folder, name } of monitors()) {
@@ -34,14 +34,14 @@ export async function demandNotForeign(path: string, lxcPath: string): Promise<v
  * Timeout for the kernel to unmount a container's images. This can happen shortly after the last process
  * exits, and only then is all data flushed.
  */
-const releasePatience = 15_000;
+const releaseTimeoutMs = 15_000;
 
 /**
  * Waits until the image is no longer mounted, so that another node can mount it. Rejects with 'state' on
  * timeout.
  */
-export async function untilReleased(path: string): Promise<void> {
-  for (const end = Date.now() + releasePatience; loopDevicesOf(path).length > 0; await sleep(10))
+export async function waitForImageUnmount(path: string): Promise<void> {
+  for (const end = Date.now() + releaseTimeoutMs; loopDevicesOf(path).length > 0; await sleep(10))
     if (Date.now() > end)
       throw new RyokanError(
         'state',

@@ -30,9 +30,9 @@ export function mountIds(ids: readonly IdRange[], idmap: string): IdRange[] {
   });
   return (['user', 'group'] as const).flatMap((kind) =>
     rangesOf(ids, kind).flatMap((range) =>
-      translated(
+      applyExceptions(
         range,
-        exceptions.filter((one) => one.kind === kind),
+        exceptions.filter((exception) => exception.kind === kind),
         kind,
       ),
     ),
@@ -67,15 +67,17 @@ interface Exception {
  * Applies the exceptions to a range. Splits the range at every exception boundary, so that each piece is
  * either entirely inside one exception or outside all of them.
  */
-function translated(range: IdRange, exceptions: readonly Exception[], kind: IdKind): IdRange[] {
+function applyExceptions(range: IdRange, exceptions: readonly Exception[], kind: IdKind): IdRange[] {
   const end = range.container + range.count;
-  const borders = exceptions.flatMap(({ container, count }) => [container, container + count]);
-  const cuts = [...new Set([range.container, end, ...borders])]
+  const boundaries = exceptions.flatMap(({ container, count }) => [container, container + count]);
+  const cuts = [...new Set([range.container, end, ...boundaries])]
     .filter((cut) => cut >= range.container && cut <= end)
     .sort((a, b) => a - b);
   return cuts.slice(0, -1).map((from, i) => {
     const host = range.host + from - range.container;
-    const inside = exceptions.find((one) => from >= one.container && from < one.container + one.count);
+    const inside = exceptions.find(
+      (exception) => from >= exception.container && from < exception.container + exception.count,
+    );
     const disk = inside ? inside.disk + from - inside.container : host;
     return { container: disk, host, count: (cuts[i + 1] ?? end) - from, kind };
   });
@@ -90,7 +92,7 @@ const mountSetattr = 442;
  * is not attached yet. Arguments: the setns and umount2 system call numbers, a PID in the mount namespace,
  * and the path. File descriptor 3 is the user namespace.
  */
-const translate = String.raw`
+const idmapScript = String.raw`
 use strict;
 my ($setns, $umount2, $pid, $path) = @ARGV;
 $_ += 0 for ($setns, $umount2);
@@ -114,7 +116,7 @@ export async function translateOwners(
   // A privileged container uses host IDs, so there is nothing to translate.
   if (idmap === undefined || ids.length === 0) return;
   const { setns, umount2 } = systemCalls();
-  const args = ['-e', translate, '--', ...[setns, umount2, pid].map(String), path];
+  const args = ['-e', idmapScript, '--', ...[setns, umount2, pid].map(String), path];
   try {
     await withUserNamespace(mountIds(ids, idmap), (namespace) =>
       run('/usr/bin/perl', args, { files: [namespace], timeout: 30_000 }),

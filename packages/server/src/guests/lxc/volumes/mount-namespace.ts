@@ -12,14 +12,14 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { readMounts } from '../../../host/mount-table.ts';
 import { run } from '../../../host/process/exec.ts';
-import { stage } from '../host-input.ts';
+import { stagingDir } from '../host-input.ts';
 
 /**
  * Shell script that mounts the staging directory (its first argument), waits for a line on stdin, and then
  * execs the remaining arguments. It exits if stdin closes first. The umask is reset so that the container's
  * root can traverse the cgroup directories that LXC creates.
  */
-const waitThenBecome =
+const waitThenExecScript =
   'umask 022 && mount -t tmpfs -o mode=0755,size=256k tmpfs "$1" && shift && echo ready && read -r _ && exec "$@" <&-';
 
 /**
@@ -56,11 +56,11 @@ export class MountNamespace {
   static async open(
     command: readonly string[],
     hidden: string,
-    before: readonly string[] = [],
+    commandPrefix: readonly string[] = [],
   ): Promise<MountNamespace> {
-    mkdirSync(stage, { recursive: true, mode: 0o755 });
+    mkdirSync(stagingDir, { recursive: true, mode: 0o755 });
     const [program = 'unshare', ...args] = [
-      ...before,
+      ...commandPrefix,
       'unshare',
       '--mount',
       '--propagation',
@@ -68,9 +68,9 @@ export class MountNamespace {
       '--',
       'sh',
       '-c',
-      waitThenBecome,
+      waitThenExecScript,
       'sh',
-      stage,
+      stagingDir,
       ...command,
     ];
     const child = spawn(program, args, {
@@ -118,7 +118,7 @@ export class MountNamespace {
 
   /** Creates a subdirectory of the staging directory and returns its path in the namespace. */
   folder(name: string): string {
-    const path = `${stage}/${name}`;
+    const path = `${stagingDir}/${name}`;
     mkdirSync(this.path(path));
     // The container's root must be able to traverse the directory, regardless of this process's umask.
     chmodSync(this.path(path), 0o755);
@@ -126,7 +126,7 @@ export class MountNamespace {
   }
 
   /** Runs the command. Resolves to its exit code and stderr output. */
-  async become(signal: AbortSignal): Promise<{ code: number; words: string }> {
+  async runCommand(signal: AbortSignal): Promise<{ code: number; words: string }> {
     let words = '';
     this.child.stderr?.on('data', (data) => {
       words += String(data);

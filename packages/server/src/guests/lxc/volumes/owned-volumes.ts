@@ -3,7 +3,7 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { rehearsed } from '../../../config-store/dry-run.ts';
+import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import { allProperties } from '../../core/config/config-change.ts';
 import type { GuestConfigFile } from '../../core/config/config-file.ts';
 import { settleCopyUndo } from '../../core/copy/undo-names.ts';
@@ -38,7 +38,7 @@ export async function removeVolumes(
       else throw error;
       return undefined;
     });
-    if (volume?.vmid === vmid && !rehearsed(`removes the volume '${volid}'`)) own.push(volid);
+    if (volume?.vmid === vmid && !skipInDryRun(`removes the volume '${volid}'`)) own.push(volid);
   }
   for (const volid of own) context.undo(settleCopyUndo, { vmid, volid });
   for (const volid of own) {

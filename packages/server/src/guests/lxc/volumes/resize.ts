@@ -7,7 +7,7 @@ import { run } from '../../../host/process/exec.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { formatSize, parseSize } from '../../core/config/disk-size.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
-import { demandUnlocked, readGuest, writeGuest } from '../../core/guest-store.ts';
+import { assertGuestUnlocked, readGuest, writeGuest } from '../../core/guest-store.ts';
 import { stagePath } from '../host-input.ts';
 import { containerLock } from '../lifecycle/power.ts';
 import { monitorProcess } from '../lifecycle/process.ts';
@@ -43,7 +43,7 @@ export async function resizeTarget(
   const { disk, size, digest } = request;
   const guest = readGuest(services.store, 'lxc', services.settings.node, vmid);
   if (digest !== undefined && digest !== guest.digest) throw digestMismatch();
-  demandUnlocked(guest.file.properties, 'lxc');
+  assertGuestUnlocked(guest.file.properties, 'lxc');
   const text = guest.file.properties[disk];
   if (!(lxcVolumeKeys as readonly string[]).includes(disk) || text === undefined)
     throw new RyokanError('parameter', msg('lxc.noVolume')`CT ${vmid} has no volume '${disk}'.`, {
@@ -57,13 +57,13 @@ export async function resizeTarget(
     );
   }
   const info = await services.storage.info(value.volume);
-  const given = parseSize(size.replace(/^\+/, ''));
-  if (given === undefined)
+  const parsedSize = parseSize(size.replace(/^\+/, ''));
+  if (parsedSize === undefined)
     throw new RyokanError(
       'parameter',
       msg('lxc.invalidSize')`'${size}' is not a valid size. Examples: 10G, +2G`,
     );
-  const wanted = size.startsWith('+') ? info.size + given : given;
+  const wanted = size.startsWith('+') ? info.size + parsedSize : parsedSize;
   if (wanted < info.size) {
     throw new RyokanError(
       'parameter',

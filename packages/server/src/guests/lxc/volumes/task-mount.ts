@@ -72,7 +72,7 @@ export async function withVolume<T>(
 }
 
 /** Returns the mount(8) arguments that mount a volume on `target`. */
-export type MountHow = (volume: ContainerVolume, target: string) => Promise<string[]>;
+export type MountArgsProvider = (volume: ContainerVolume, target: string) => Promise<string[]>;
 
 /**
  * Mounts a container's volumes and returns the mount point of the first one. The caller must unmount them.
@@ -82,7 +82,7 @@ export async function mountVolumes(
   { services, vmid, ids }: VolumeOwner,
   volumes: readonly ContainerVolume[],
   context: Pick<ChangeContext, 'undo'>,
-  how: MountHow = ({ key, value }, target) =>
+  mountArgs: MountArgsProvider = ({ key, value }, target) =>
     mountArguments({ services }, key, { ...value, ro: false }, target),
 ): Promise<string> {
   const { mount: root } = lxcRunPaths(services.paths, vmid);
@@ -92,7 +92,7 @@ export async function mountVolumes(
   for (const { key, value } of volumes) {
     // Resolve the path within the tree, because it may contain symlinks that point outside.
     const target = value.mp === undefined ? root : new ContainerTree(root, ids).folderOnNode(value.mp);
-    await run('mount', await how({ key, value }, target));
+    await run('mount', await mountArgs({ key, value }, target));
     await translateOwners({ pid: process.pid, path: target, key }, ids, value.idmap);
   }
   return root;

@@ -6,16 +6,16 @@ import { statSync } from 'node:fs';
 import { chmod, chown } from 'node:fs/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { rehearsed } from '../../../config-store/dry-run.ts';
+import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import { type IdRange, rootOwner } from '../../../host/process/user-namespace.ts';
-import { demandGuestFolder, grantGuestFolder } from '../../../storage/allowed-directories.ts';
+import { grantGuestFolder, requireAllowedGuestFolder } from '../../../storage/allowed-directories.ts';
 import type { StorageCapabilities } from '../../../storage/driver.ts';
 import { stagedFileUndo } from '../../../storage/uploads/undos.ts';
 import { formatSize } from '../../core/config/disk-size.ts';
 import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
 import type { ContainerTree } from '../setup/tree.ts';
 import { fileSystemOf, makeFileSystem, mountOptions } from './file-system.ts';
-import { demandNotForeign } from './foreign-use.ts';
+import { assertNotMountedByOtherNode } from './foreign-use.ts';
 import { rootOnDisk } from './idmapped-mounts.ts';
 import { formatVolume, newVolumeRequest, parseVolume, type VolumeValue, volumeKind } from './volume-value.ts';
 
@@ -38,19 +38,22 @@ export async function prepareVolume(
 ): Promise<string> {
   const value = parseVolume(key, text);
   const request = newVolumeRequest(value);
-  if (request && rehearsed(`makes a volume of ${request.gib} GiB on storage '${request.storage}' (${key})`))
+  if (
+    request &&
+    skipInDryRun(`makes a volume of ${request.gib} GiB on storage '${request.storage}' (${key})`)
+  )
     return text;
   if (request) return formatVolume(key, await makeVolume(owner, key, value, request, context));
   if (volumeKind(value) === 'bind') {
     // Permissions have already been checked, and only root@pam may specify host directories.
     await grantGuestFolder(owner.services, value.volume, 'root@pam');
-    return formatVolume(key, demandFolder(key, value));
+    return formatVolume(key, requireBindMountValue(key, value));
   }
   if (volumeKind(value) === 'device') return formatVolume(key, value);
   return formatVolume(key, await checkVolume(owner, key, value));
 }
 
-function demandFolder(key: string, value: VolumeValue): VolumeValue {
+function requireBindMountValue(key: string, value: VolumeValue): VolumeValue {
   const { volume, size: _size, ...rest } = value;
   if (value.quota) throw noQuota(key, 'a directory of the node');
   return { volume, ...rest };
@@ -70,7 +73,7 @@ async function makeVolume(
   context: ChangeContext,
 ): Promise<VolumeValue> {
   const { storage } = services;
-  storage.demandContent(request.storage, 'rootdir');
+  storage.assertContentAllowed(request.storage, 'rootdir');
   const { capabilities } = await storage.driver(request.storage);
   const format = containerFormat(capabilities);
   if (format === undefined) {
@@ -102,16 +105,16 @@ async function makeVolume(
       context.log(msg('storage.volumeCreated')`created volume '${placed}'`);
     },
   });
-  await makeTree(await storage.path(volid), format, rootOnDisk(ids, value.idmap));
+  await initEmptyVolume(await storage.path(volid), format, rootOnDisk(ids, value.idmap));
   // Without quota support, a subvolume has no size limit, regardless of the requested size.
-  const made = await storage.info(volid);
-  if (made.size < size)
+  const allocated = await storage.info(volid);
+  if (allocated.size < size)
     context.warn(
       msg(
         'lxc.sizeNotLimited',
       )`${key}: storage '${request.storage}' does not support quotas; the size of the volume is not limited`,
     );
-  return { ...value, volume: volid, size: formatSize(made.size) };
+  return { ...value, volume: volid, size: formatSize(allocated.size) };
 }
 
 /**
@@ -122,11 +125,11 @@ export function containerFormat({
   imageFormats,
   localPath,
 }: Pick<StorageCapabilities, 'imageFormats' | 'localPath'>): 'subvol' | 'raw' | undefined {
-  return localPath ? (['subvol', 'raw'] as const).find((one) => imageFormats.includes(one)) : undefined;
+  return localPath ? (['subvol', 'raw'] as const).find((format) => imageFormats.includes(format)) : undefined;
 }
 
 /** Initializes an empty volume whose root directory belongs to the container's root user. */
-export async function makeTree(
+export async function initEmptyVolume(
   path: string,
   format: 'raw' | 'subvol',
   ids: readonly IdRange[],
@@ -195,7 +198,7 @@ export async function mountArguments(
     kind === 'volume'
       ? await services.storage.path(value.volume)
       : kind === 'bind'
-        ? await demandGuestFolder(services, value.volume)
+        ? await requireAllowedGuestFolder(services, value.volume)
         : value.volume;
   const stats = statSync(path, { throwIfNoEntry: false });
   if (!stats)
@@ -212,7 +215,7 @@ export async function mountArguments(
   options.push(...mountOptions(await fileSystemOf(path), value));
   if (value.ro) options.push('ro');
   if (stats.isFile()) {
-    await demandNotForeign(path, services.paths.lxcRun);
+    await assertNotMountedByOtherNode(path, services.paths.lxcRun);
     options.push('loop');
   }
   return [...(options.length > 0 ? ['-o', options.join(',')] : []), path, target];

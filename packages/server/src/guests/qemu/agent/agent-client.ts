@@ -7,7 +7,7 @@ import type { Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { type JsonValue, limited, type QmpArguments } from '../qmp/client.ts';
+import { type JsonValue, type QmpArguments, withDeadline } from '../qmp/client.ts';
 import { connectUnix, readLines } from '../qmp/json-socket.ts';
 
 /**
@@ -70,9 +70,9 @@ const silentOnSuccess: ReadonlyMap<string, number> = new Map([
 ]);
 
 /** Timeout for the initial handshake. A running agent responds within a few milliseconds. */
-const syncTimeout = 3_000;
+const syncTimeoutMs = 3_000;
 
-const defaultTimeout = 10_000;
+const defaultTimeoutMs = 10_000;
 
 /**
  * Connects to the agent's socket and runs `work`. `timeout` (ms) applies to the connection and the handshake.
@@ -82,7 +82,7 @@ const defaultTimeout = 10_000;
 export async function withAgentSocket<T>(
   socketPath: string,
   work: (agent: AgentSession) => Promise<T>,
-  { timeout = defaultTimeout, signal, leave }: AgentSocketOptions = {},
+  { timeout = defaultTimeoutMs, signal, leave }: AgentSocketOptions = {},
 ): Promise<T> {
   let socket: Socket;
   try {
@@ -92,13 +92,13 @@ export async function withAgentSocket<T>(
   }
   const channel = new AgentChannel(socket);
   try {
-    await channel.sync(Math.min(syncTimeout, timeout), signal).catch((error: unknown) => {
+    await channel.sync(Math.min(syncTimeoutMs, timeout), signal).catch((error: unknown) => {
       if (leave !== undefined) channel.send(leave);
       throw error;
     });
     return await work(channel);
   } finally {
-    if (channel.owesAnswer) await sleep(lingerTime);
+    if (channel.hasPendingResponse) await sleep(lingerMs);
     // Close after pending writes are flushed. If the peer has closed the connection, the socket is already
     // destroyed.
     socket.destroySoon();
@@ -109,7 +109,7 @@ export async function withAgentSocket<T>(
  * How long to keep the connection open after a command whose response is not awaited. QEMU forwards data only
  * as fast as the guest reads it and discards unread data on disconnect.
  */
-const lingerTime = 1_000;
+const lingerMs = 1_000;
 
 /** Returns the "not running" error. Clients match on its message text. */
 export function agentNotRunning(cause?: unknown): RyokanError {
@@ -120,7 +120,7 @@ class AgentChannel implements AgentSession {
   private synced = false;
   private receiver: ((message: AgentMessage) => void) | undefined;
   /** Error message for further commands, set when the response to an earlier command is still outstanding. */
-  private outOfStep: string | undefined;
+  private desyncReason: string | undefined;
   private readonly ended: Promise<void>;
   private readonly socket: Socket;
   private sent = 0;
@@ -150,7 +150,7 @@ class AgentChannel implements AgentSession {
     const answered = this.receive((message) => message.return === id);
     this.socket.write(Buffer.concat([Buffer.of(0xff), encode('guest-sync-delimited', { id })]));
     try {
-      await limited(answered, { timeout, signal }, 'no answer from the guest agent');
+      await withDeadline(answered, { timeout, signal }, 'no answer from the guest agent');
       this.synced = true;
     } catch (cause) {
       if (signal?.aborted) throw cause;
@@ -165,8 +165,8 @@ class AgentChannel implements AgentSession {
   }
 
   async call<T>(command: string, args: QmpArguments = {}, options: AgentCallOptions = {}): Promise<T> {
-    if (this.outOfStep !== undefined) throw new RyokanError('failed', this.outOfStep);
-    const { timeout = defaultTimeout, signal } = options;
+    if (this.desyncReason !== undefined) throw new RyokanError('failed', this.desyncReason);
+    const { timeout = defaultTimeoutMs, signal } = options;
     const answered = this.receive(() => true);
     this.send(command, args);
     const what = `guest agent command '${command}' did not finish`;
@@ -175,18 +175,18 @@ class AgentChannel implements AgentSession {
       const message =
         grace !== undefined
           ? await this.unlessFailed(answered, Math.min(grace, timeout))
-          : await limited(answered, { timeout, signal }, what);
+          : await withDeadline(answered, { timeout, signal }, what);
       this.answered = this.sent;
       if (message.error) throw new AgentError(command, message.error.class, message.error.desc);
       return (message.return ?? null) as T;
     } catch (error) {
-      if (!(error instanceof AgentError)) this.outOfStep = what;
+      if (!(error instanceof AgentError)) this.desyncReason = what;
       throw error;
     }
   }
 
   /** True if the last command has had no response and the connection is still open. */
-  get owesAnswer(): boolean {
+  get hasPendingResponse(): boolean {
     return this.sent > this.answered && !this.socket.destroyed;
   }
 
@@ -201,10 +201,10 @@ class AgentChannel implements AgentSession {
   }
 
   /** Resolves to the next matching message. Rejects if the connection closes first. */
-  private receive(fits: (message: AgentMessage) => boolean): Promise<AgentMessage> {
+  private receive(matches: (message: AgentMessage) => boolean): Promise<AgentMessage> {
     const found = new Promise<AgentMessage>((resolve, reject) => {
       this.receiver = (message) => {
-        if (fits(message)) resolve(message);
+        if (matches(message)) resolve(message);
       };
       void this.ended.then(() => reject(agentNotRunning()));
     });

@@ -17,7 +17,7 @@ export async function execInGuest(
   return pid;
 }
 
-interface ExecAnswer {
+interface ExecResponse {
   readonly exited: boolean;
   readonly exitcode?: number;
   readonly signal?: number;
@@ -39,19 +39,19 @@ export interface ExecStatus {
 }
 
 /** Timeout for a response that includes output. The agent buffers up to 16 MiB per stream. */
-const outputTimeout = 60_000;
+const outputTimeoutMs = 60_000;
 
 /**
  * Returns the status of a program started by `execInGuest`. The agent reports an exited program only once.
  */
 export async function execStatus(agent: AgentSession, pid: number): Promise<ExecStatus> {
-  const answer = await agent.call<ExecAnswer>('guest-exec-status', { pid }, { timeout: outputTimeout });
-  const status: ExecStatus = { exited: bit(answer.exited) };
-  if (answer.exitcode !== undefined) status.exitcode = answer.exitcode;
-  if (answer.signal !== undefined) status.signal = answer.signal;
+  const response = await agent.call<ExecResponse>('guest-exec-status', { pid }, { timeout: outputTimeoutMs });
+  const status: ExecStatus = { exited: bit(response.exited) };
+  if (response.exitcode !== undefined) status.exitcode = response.exitcode;
+  if (response.signal !== undefined) status.signal = response.signal;
   for (const stream of ['out', 'err'] as const) {
-    const data = answer[`${stream}-data`];
-    const truncated = answer[`${stream}-truncated`];
+    const data = response[`${stream}-data`];
+    const truncated = response[`${stream}-truncated`];
     if (data !== undefined) status[`${stream}-data`] = textOf(Buffer.from(data, 'base64'));
     if (truncated !== undefined) status[`${stream}-truncated`] = bit(truncated);
   }
@@ -110,8 +110,11 @@ async function readChunk(
   handle: number,
   count: number,
 ): Promise<{ bytes: Buffer; eof: boolean }> {
-  const answer = await agent.call<{ 'buf-b64': string; eof: boolean }>('guest-file-read', { handle, count });
-  return { bytes: Buffer.from(answer['buf-b64'], 'base64'), eof: answer.eof };
+  const response = await agent.call<{ 'buf-b64': string; eof: boolean }>('guest-file-read', {
+    handle,
+    count,
+  });
+  return { bytes: Buffer.from(response['buf-b64'], 'base64'), eof: response.eof };
 }
 
 /** Overwrites a file in the guest. `content` is base64-encoded. */
@@ -136,9 +139,9 @@ async function closeQuietly(agent: AgentSession, handle: number): Promise<void> 
 }
 
 /** Timeout for freezing, during which the guest flushes all dirty data. */
-export const freezeTimeout = 10 * 60_000;
+export const agentFreezeTimeoutMs = 10 * 60_000;
 /** Timeout for thawing, which is instant on Linux but slow on Windows. */
-export const thawTimeout = 3 * 60_000;
+export const agentThawTimeoutMs = 3 * 60_000;
 
 export const thawCommand = 'guest-fsfreeze-thaw';
 
@@ -150,7 +153,7 @@ export async function freezeFileSystems(
   agent: AgentSession,
   options: { readonly timeout?: number; readonly signal?: AbortSignal } = {},
 ): Promise<number> {
-  const { timeout = freezeTimeout, signal } = options;
+  const { timeout = agentFreezeTimeoutMs, signal } = options;
   try {
     return await agent.call<number>('guest-fsfreeze-freeze', {}, { timeout, signal });
   } catch (error) {
@@ -160,12 +163,12 @@ export async function freezeFileSystems(
 }
 
 /** Thaws the guest's file systems and returns how many were frozen. */
-export function thawFileSystems(agent: AgentSession, timeout = thawTimeout): Promise<number> {
+export function thawFileSystems(agent: AgentSession, timeout = agentThawTimeoutMs): Promise<number> {
   return agent.call<number>(thawCommand, {}, { timeout });
 }
 
 /** Timeout for setting a password. Password hashing is deliberately slow, especially in a busy guest. */
-const passwordTimeout = 60_000;
+const passwordTimeoutMs = 60_000;
 
 /** Sets the password of a user in the guest. `crypted` means that the password is already a crypt(3) hash. */
 export async function setGuestPassword(
@@ -174,5 +177,5 @@ export async function setGuestPassword(
 ): Promise<unknown> {
   const encoded = Buffer.from(password).toString('base64');
   const args = { username, password: encoded, crypted };
-  return agent.call('guest-set-user-password', args, { timeout: passwordTimeout });
+  return agent.call('guest-set-user-password', args, { timeout: passwordTimeoutMs });
 }

@@ -6,14 +6,14 @@ import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { readGuest } from '../../core/guest-store.ts';
 import { optionOf, readQemuConfig } from '../config.ts';
-import { demandRunning, hasAgent } from '../lifecycle/power.ts';
+import { hasAgent, requireRunningVm } from '../lifecycle/power.ts';
 import type { QmpClient } from '../qmp/client.ts';
 import { qemuRunPaths } from '../run-paths.ts';
 import { type AgentSession, agentNotRunning, withAgentSocket } from './agent-client.ts';
 
 export interface AgentAccess {
   /** Maximum time to wait for other callers to finish. Defaults to 10 s. */
-  readonly patience?: number;
+  readonly lockTimeoutMs?: number;
   readonly signal?: AbortSignal;
   /** See `AgentSocketOptions`. */
   readonly leave?: string;
@@ -25,8 +25,8 @@ export interface AgentAccess {
 }
 
 /** Throws 'state' unless the VM is running and has a guest agent channel. */
-export function demandAgent(services: GuestServices, vmid: number): void {
-  demandRunning(services, vmid);
+export function assertAgentConfigured(services: GuestServices, vmid: number): void {
+  requireRunningVm(services, vmid);
   if (hasAgent(services, vmid)) return;
   throw new RyokanError(
     'state',
@@ -38,7 +38,7 @@ export function demandAgent(services: GuestServices, vmid: number): void {
  * Throws 'state' if the VM could not be woken from a guest-initiated suspend. Without ACPI S3, Linux enters a
  * sleep state that QEMU is unaware of.
  */
-export function demandWakeable(services: GuestServices, vmid: number): void {
+export function assertVmWakeable(services: GuestServices, vmid: number): void {
   const { properties } = readGuest(services.store, 'qemu', services.settings.node, vmid).file;
   const { config } = readQemuConfig(properties);
   if (optionOf(config, 'machine', machineFields)?.['enable-s3']) return;
@@ -60,19 +60,19 @@ export async function withGuestAgent<T>(
   services: GuestServices,
   vmid: number,
   work: (agent: AgentSession) => Promise<T>,
-  { patience = 10_000, signal, leave, qmp }: AgentAccess = {},
+  { lockTimeoutMs = 10_000, signal, leave, qmp }: AgentAccess = {},
 ): Promise<T> {
-  demandAgent(services, vmid);
+  assertAgentConfigured(services, vmid);
   const { qga } = qemuRunPaths(services.paths, vmid);
   const name = `agent-${vmid}`;
   let begun = false;
   try {
-    const options = { timeout: patience, ...(signal ? { signal } : {}) };
+    const options = { timeout: lockTimeoutMs, ...(signal ? { signal } : {}) };
     return await services.locks.with(
       name,
       async () => {
         begun = true;
-        if (qmp) await demandOpenChannel(qmp);
+        if (qmp) await assertChannelOpen(qmp);
         return withAgentSocket(qga, work, { signal, leave });
       },
       options,
@@ -94,19 +94,19 @@ export async function withGuestAgent<T>(
 /** ID of the agent's chardev on the QEMU command line. See guests/qemu/command-line/devices/ports.ts. */
 const channelName = 'qga0';
 /** Timeout for asking QEMU whether the channel is open. */
-const questionTimeout = 2_000;
+const queryTimeoutMs = 2_000;
 
 /** Throws 'state' if no program in the guest has opened the channel. */
-async function demandOpenChannel(connect: () => Promise<QmpClient>): Promise<void> {
+async function assertChannelOpen(connect: () => Promise<QmpClient>): Promise<void> {
   let open: boolean | undefined;
   try {
     const qmp = await connect();
     const channels = await qmp.execute<{ label: string; 'frontend-open': boolean }[]>(
       'query-chardev',
       {},
-      { timeout: questionTimeout },
+      { timeout: queryTimeoutMs },
     );
-    open = channels.find((one) => one.label === channelName)?.['frontend-open'];
+    open = channels.find((channel) => channel.label === channelName)?.['frontend-open'];
   } catch {
     // QMP is unresponsive, but the agent may still work.
     return;

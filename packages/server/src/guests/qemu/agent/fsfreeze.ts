@@ -19,9 +19,9 @@ import { freezeFileSystems, thawCommand, thawFileSystems } from './agent-command
 export const thawUndo = 'guest.thaw';
 
 /** Timeout for the freeze command, during which the guest flushes its cached writes to disk. */
-const freezePatience = 60_000;
+const freezeTimeoutMs = 60_000;
 /** Timeout for the thaw command. A busy agent still executes the command after the timeout. */
-const thawPatience = 30_000;
+const thawTimeoutMs = 30_000;
 
 /** Returns true if the guest agent is enabled and allowed to freeze file systems. */
 function mayFreeze(services: GuestServices, vmid: number): boolean {
@@ -45,21 +45,21 @@ export async function whileFrozen(
   work: () => Promise<void>,
 ): Promise<boolean> {
   if (!mayFreeze(services, vmid)) return false;
-  let [asked, begun] = [false, false];
+  let [freezeRequested, workStarted] = [false, false];
   try {
     await withGuestAgent(
       services,
       vmid,
       async (agent) => {
         task.undo(thawUndo, { vmid });
-        asked = true;
-        const count = await freezeFileSystems(agent, { timeout: freezePatience, signal: task.signal });
+        freezeRequested = true;
+        const count = await freezeFileSystems(agent, { timeout: freezeTimeoutMs, signal: task.signal });
         task.log(msg('qemu.fileSystemsFrozen')`froze ${count} file systems of the guest`);
-        begun = true;
+        workStarted = true;
         try {
           await work();
         } finally {
-          await thawFileSystems(agent, thawPatience).catch((error: unknown) =>
+          await thawFileSystems(agent, thawTimeoutMs).catch((error: unknown) =>
             task.warn(
               msg(
                 'qemu.thawUnconfirmed',
@@ -72,9 +72,9 @@ export async function whileFrozen(
     );
     return true;
   } catch (error) {
-    if (begun || task.signal.aborted) throw error;
+    if (workStarted || task.signal.aborted) throw error;
     const failed = msg('qemu.notFrozen')`the guest agent failed to freeze the file systems: ${textOf(error)}`;
-    if (asked) task.warn(msg('qemu.copyNotFrozen')`${failed}; the copy is only crash-consistent`);
+    if (freezeRequested) task.warn(msg('qemu.copyNotFrozen')`${failed}; the copy is only crash-consistent`);
     else task.log(failed);
     return false;
   }
@@ -84,9 +84,9 @@ export async function whileFrozen(
  * Undo step that thaws the file systems. Succeeds if nothing is frozen. An unresponsive agent may still be
  * executing the interrupted task's freeze, so the thaw command is left queued for it.
  */
-export async function thawGuest(services: GuestServices, vmid: number): Promise<void> {
+export async function thawVm(services: GuestServices, vmid: number): Promise<void> {
   if (!isRunning(services.paths, vmid)) return;
-  const thaw = (agent: AgentSession) => thawFileSystems(agent, thawPatience);
+  const thaw = (agent: AgentSession) => thawFileSystems(agent, thawTimeoutMs);
   await withGuestAgent(services, vmid, thaw, { leave: thawCommand }).catch((cause: unknown) => {
     throw new RyokanError(
       'failed',

@@ -10,7 +10,7 @@ import { type BalloonGuest, balloonTargets, type HostMemory } from './targets.ts
  * Maximum age of a balloon driver's report. A driver that has stopped reporting does not react to balloon
  * changes either.
  */
-const freshReport = 60;
+const maxReportAgeSeconds = 60;
 
 export interface BalancerSources {
   readonly monitor: QemuMonitor;
@@ -49,7 +49,7 @@ export class Balancer {
     this.busy = true;
     try {
       const running = [...this.sources.monitor.all()];
-      await Promise.all(running.map((guest) => this.ask(guest)));
+      await Promise.all(running.map((guest) => this.pollGuest(guest)));
       for (const vmid of this.known.keys()) if (!this.sources.monitor.get(vmid)) this.known.delete(vmid);
       await this.balance(running);
     } finally {
@@ -57,7 +57,7 @@ export class Balancer {
     }
   }
 
-  private async ask({ vmid, watch }: RunningGuest): Promise<void> {
+  private async pollGuest({ vmid, watch }: RunningGuest): Promise<void> {
     if (!watch || watch.silent) return;
     const { qmp } = watch;
     try {
@@ -94,7 +94,7 @@ export class Balancer {
     // Skip locked guests, because a task that saves or migrates memory needs its size to stay constant.
     if (watch?.qmpstatus !== 'running' || watch.silent || guest.lock !== undefined || !figures?.report)
       return undefined;
-    if (Date.now() / 1000 - figures.report.time > freshReport) return undefined;
+    if (Date.now() / 1000 - figures.report.time > maxReportAgeSeconds) return undefined;
     return { vmid, actual: figures.actual, min, max: guest.maxmem, shares: guest.shares };
   }
 }

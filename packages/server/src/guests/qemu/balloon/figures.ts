@@ -25,7 +25,7 @@ export interface BalloonReport {
 }
 
 /** Timeout for QMP queries, so that one hung guest does not delay the others for long. */
-const patience = 2000;
+const queryTimeoutMs = 2000;
 
 /**
  * Returns the balloon statistics, or undefined if the guest has no balloon. Rejects if QEMU does not respond.
@@ -33,11 +33,11 @@ const patience = 2000;
 export async function readBalloon(qmp: QmpClient): Promise<BalloonFigures | undefined> {
   try {
     const [{ actual }, stats] = await Promise.all([
-      qmp.execute<{ actual: number }>('query-balloon', {}, { timeout: patience }),
+      qmp.execute<{ actual: number }>('query-balloon', {}, { timeout: queryTimeoutMs }),
       qmp.execute<GuestStats>(
         'qom-get',
         { path: '/machine/peripheral/balloon0', property: 'guest-stats' },
-        { timeout: patience },
+        { timeout: queryTimeoutMs },
       ),
     ]);
     const report = parseStats(stats);
@@ -71,6 +71,6 @@ export function parseStats({ 'last-update': time, stats }: GuestStats): BalloonR
     majorFaults: value('major-faults'),
     minorFaults: value('minor-faults'),
   };
-  const known = Object.entries(optional).filter(([, one]) => one !== undefined);
+  const known = Object.entries(optional).filter(([, stat]) => stat !== undefined);
   return { time, total, free: Math.min(free, total), ...Object.fromEntries(known) };
 }

@@ -24,12 +24,12 @@ const targets = (usedMib: number, ...guests: BalloonGuest[]) =>
 function settle(others: number, guests: BalloonGuest[], rounds = 200): number[] {
   let now = guests;
   for (let round = 0; round < rounds; round++) {
-    const used = others * mib + now.reduce((total, one) => total + one.actual, 0);
+    const used = others * mib + now.reduce((total, entry) => total + entry.actual, 0);
     const changes = balloonTargets({ total: 10 * gib, used }, now, 0.8);
     if (changes.size === 0) break;
-    now = now.map((one) => ({ ...one, actual: changes.get(one.vmid) ?? one.actual }));
+    now = now.map((entry) => ({ ...entry, actual: changes.get(entry.vmid) ?? entry.actual }));
   }
-  return now.map((one) => Math.round(one.actual / mib));
+  return now.map((entry) => Math.round(entry.actual / mib));
 }
 
 test('grows all guests step by step to their maximum when memory is plentiful', () => {

@@ -22,9 +22,9 @@ export interface HostMemory {
 
 const mib = 1024 * 1024;
 /** Maximum change per round. A guest needs time to free memory, and the next round sees the result. */
-const step = 100 * mib;
+const maxStepBytes = 100 * mib;
 /** Smaller changes are skipped so that the sizes converge. */
-const smallest = 10 * mib;
+const minChangeBytes = 10 * mib;
 
 /**
  * Returns the new sizes by VMID, only for guests that change. `target` is the node's target memory usage as a
@@ -38,13 +38,13 @@ export function balloonTargets(
   const spare = host.total * target - host.used;
   const wanted = divide(guests, sum(guests, ({ actual, min }) => actual - min) + spare);
   const changes = new Map<number, number>();
-  let toGive = Math.max(0, spare);
+  let spareLeft = Math.max(0, spare);
   for (const [index, { vmid, actual }] of guests.entries()) {
-    const difference = Math.min((wanted[index] ?? actual) - actual, step, toGive);
+    const difference = Math.min((wanted[index] ?? actual) - actual, maxStepBytes, spareLeft);
     // Memory that one guest has yet to release is not available to another until the next round.
-    const change = Math.max(difference, -step);
-    if (Math.abs(change) < smallest && !reaches(guests[index], wanted[index], change)) continue;
-    toGive -= Math.max(0, change);
+    const change = Math.max(difference, -maxStepBytes);
+    if (Math.abs(change) < minChangeBytes && !reachesLimit(guests[index], wanted[index], change)) continue;
+    spareLeft -= Math.max(0, change);
     changes.set(vmid, Math.round((actual + change) / mib) * mib);
   }
   return changes;
@@ -54,7 +54,7 @@ export function balloonTargets(
  * Returns whether a change takes the guest exactly to its minimum or maximum. Such a change is made even if
  * it is small.
  */
-function reaches(guest: BalloonGuest | undefined, wanted: number | undefined, change: number): boolean {
+function reachesLimit(guest: BalloonGuest | undefined, wanted: number | undefined, change: number): boolean {
   if (!guest || Math.abs(change) < mib || guest.actual + change !== wanted) return false;
   return wanted === guest.min || wanted === guest.max;
 }

@@ -21,9 +21,9 @@ const recordedKeys: readonly string[] = [...cloudInitKeys, 'name', ...qemuNetKey
 const section = 'cloudinit';
 
 /** Returns the value that a key had when the image was generated. */
-function imageValue(recorded: ConfigProperties, present: ConfigProperties, key: string): string | undefined {
+function imageValue(recorded: ConfigProperties, current: ConfigProperties, key: string): string | undefined {
   if (splitList(recorded.added ?? '').includes(key)) return undefined;
-  return recorded[key] ?? present[key];
+  return recorded[key] ?? current[key];
 }
 
 /**
@@ -31,7 +31,7 @@ function imageValue(recorded: ConfigProperties, present: ConfigProperties, key: 
  * file before the change.
  */
 export function recordChanges(before: GuestConfigFile, after: GuestConfigFile): GuestConfigFile {
-  if (cloudInitKey(after.properties) === undefined) return withoutRecord(after);
+  if (cloudInitKey(after.properties) === undefined) return clearCloudInitChanges(after);
   const old = before.special[section] ?? {};
   const record: Record<string, string> = {};
   const added: string[] = [];
@@ -42,7 +42,7 @@ export function recordChanges(before: GuestConfigFile, after: GuestConfigFile): 
     else record[key] = inImage;
   }
   if (added.length > 0) record.added = added.sort().join(',');
-  if (Object.keys(record).length === 0) return withoutRecord(after);
+  if (Object.keys(record).length === 0) return clearCloudInitChanges(after);
   return { ...after, special: { ...after.special, [section]: record } };
 }
 
@@ -50,7 +50,7 @@ export const hasChanges = (file: GuestConfigFile): boolean =>
   Object.keys(file.special[section] ?? {}).length > 0;
 
 /** Returns the config file with the change record cleared, as it should be after the image is regenerated. */
-export function withoutRecord(file: GuestConfigFile): GuestConfigFile {
+export function clearCloudInitChanges(file: GuestConfigFile): GuestConfigFile {
   if (file.special[section] === undefined) return file;
   const { [section]: _record, ...special } = file.special;
   return { ...file, special };

@@ -29,13 +29,13 @@ export interface CustomFiles {
 }
 
 /** Maximum total size of all files. They must fit into the 4 MiB image. */
-const mostBytes = 3 * 1024 * 1024;
+const maxTotalBytes = 3 * 1024 * 1024;
 
 /** Returns the label and files of the image. Throws 'parameter' if the files are too large to fit. */
 export function cloudInitContent(settings: CloudInitSettings, custom: CustomFiles = {}): CloudInitContent {
   const content = contentOf(settings, custom);
   const bytes = Object.values(content.files).reduce((sum, file) => sum + Buffer.byteLength(file), 0);
-  if (bytes > mostBytes) {
+  if (bytes > maxTotalBytes) {
     throw new RyokanError(
       'parameter',
       msg(
@@ -51,8 +51,9 @@ function contentOf(settings: CloudInitSettings, custom: CustomFiles): CloudInitC
     return { label: 'CONTEXT', files: { 'context.sh': contextScript(settings) } };
   }
   const user = custom.user ?? userData(settings);
-  const network = custom.network ?? shownNetwork(settings);
-  const meta = custom.meta ?? metaData(settings, user, custom.network ?? networkIdentity(settings));
+  const network = custom.network ?? networkConfig(settings);
+  const meta =
+    custom.meta ?? metaData(settings, user, custom.network ?? networkConfigForInstanceId(settings));
   const vendor = custom.vendor ?? '';
   if (settings.type === 'nocloud') {
     const files = { 'user-data': user, 'network-config': network, 'meta-data': meta, 'vendor-data': vendor };
@@ -86,7 +87,7 @@ function asJson(file: FileContent): FileContent {
   }
 }
 
-function shownNetwork(settings: CloudInitSettings): string {
+function networkConfig(settings: CloudInitSettings): string {
   return settings.type === 'nocloud' ? networkV1(settings) : networkInterfaces(settings, true);
 }
 
@@ -94,7 +95,7 @@ function shownNetwork(settings: CloudInitSettings): string {
  * Returns the network config text that is hashed into the instance ID. It matches the output of Proxmox VE so
  * that imported guests keep their instance ID.
  */
-function networkIdentity(settings: CloudInitSettings): string {
+function networkConfigForInstanceId(settings: CloudInitSettings): string {
   return settings.type === 'nocloud' ? networkV1(settings) : networkInterfaces(settings);
 }
 
@@ -135,8 +136,8 @@ export function dumpCloudInit(settings: CloudInitSettings, type: DumpType, secre
     secrets || settings.password === undefined ? settings : { ...settings, password: hiddenPassword };
   if (settings.type === 'opennebula') return contextScript(shown);
   if (type === 'user') return userData(shown);
-  if (type === 'network') return shownNetwork(settings);
-  const network = networkIdentity(settings);
+  if (type === 'network') return networkConfig(settings);
+  const network = networkConfigForInstanceId(settings);
   if (settings.type === 'configdrive2' && settings.windows)
     return windowsMetaData(shown, instanceId(userData(settings), network));
   return metaData(settings, userData(settings), network);

@@ -33,7 +33,7 @@ export function newCloudInitStorage(drive: DriveValue): string | undefined {
 }
 
 /** Throws if the config has more than one cloud-init drive, because the guest would read only one of them. */
-export function demandOneCloudInit(properties: ConfigProperties): void {
+export function assertSingleCloudInitDrive(properties: ConfigProperties): void {
   const key = cloudInitKey(properties);
   const other = key === undefined ? undefined : cloudInitKey(properties, key);
   if (other === undefined) return;
@@ -49,18 +49,18 @@ export function demandOneCloudInit(properties: ConfigProperties): void {
  * Allocates the volume for a cloud-init drive, or reuses the VM's existing cloud-init volume. The image is
  * written to the volume when the VM starts.
  */
-export async function makeCloudInitDrive(
+export async function createCloudInitDrive(
   services: GuestServices,
   vmid: number,
   drive: DriveValue,
   storage: string,
   context: Pick<ChangeContext, 'log' | 'undo'>,
 ): Promise<DriveValue> {
-  services.storage.demandContent(storage, 'images');
+  services.storage.assertContentAllowed(storage, 'images');
   const driver = await services.storage.driver(storage);
   const format = formatFor(driver, drive);
   const { format: _format, ...rest } = drive;
-  const made = { ...rest, media: 'cdrom', size: formatSize(imageBytes) } as const;
+  const newDrive = { ...rest, media: 'cdrom', size: formatSize(imageBytes) } as const;
   const name = volumeName(driver, vmid, 'cloudinit', format);
   try {
     const file = await services.storage.allocate(storage, {
@@ -74,13 +74,13 @@ export async function makeCloudInitDrive(
         context.log(msg('storage.volumeCreated')`created volume '${volid}'`);
       },
     });
-    return { ...made, file };
+    return { ...newDrive, file };
   } catch (error) {
     if (!(error instanceof RyokanError) || error.code !== 'exists') throw error;
     const volumes = await services.storage.list(storage, { content: 'images', vmid });
-    const present = volumes.find((volume) => volume.name.split('/').at(-1) === name);
-    if (!present) throw error;
-    return { ...made, file: present.volid };
+    const existing = volumes.find((volume) => volume.name.split('/').at(-1) === name);
+    if (!existing) throw error;
+    return { ...newDrive, file: existing.volid };
   }
 }
 

@@ -14,7 +14,7 @@ import type { ChangeContext, GuestServices } from '../../core/guest-services.ts'
 import type { CloudInitContent } from './content.ts';
 
 /** Timeout for each run of xorriso and qemu-img. The image is small, but the storage may be slow. */
-const programTimeout = 60_000;
+const commandTimeoutMs = 60_000;
 
 /**
  * Writes an ISO 9660 image of the files to the volume. The volume must not be open in any process. The write
@@ -43,7 +43,7 @@ export async function writeImage(
     await run(
       'qemu-img',
       ['convert', '-n', '-t', 'writeback', '-f', 'raw', '--target-image-opts', iso, target],
-      { ...user, timeout: programTimeout },
+      { ...user, timeout: commandTimeoutMs },
     );
   } catch (cause) {
     throw new RyokanError(
@@ -71,7 +71,7 @@ async function makeIso(folder: string, content: CloudInitContent, size: number):
   await run(
     'xorriso',
     ['-as', 'mkisofs', '-quiet', '-iso-level', '3', '-J', '-R', '-V', content.label, '-o', iso, root],
-    { timeout: programTimeout },
+    { timeout: commandTimeoutMs },
   );
   await truncate(iso, size);
   return iso;

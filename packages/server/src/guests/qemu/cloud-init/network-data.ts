@@ -3,7 +3,7 @@
  * "Network data" in the documentation of the OpenStack metadata service. cloud-init prefers this file to the
  * interfaces(5) file, from which it reads neither DNS settings nor a second address on the same device.
  */
-import { type CloudInitNetDevice, type CloudInitSettings, withNetmask, withPrefix } from './settings.ts';
+import { type CloudInitNetDevice, type CloudInitSettings, splitIpv4Cidr, splitIpv6Cidr } from './settings.ts';
 
 interface Network {
   readonly type: string;
@@ -50,7 +50,7 @@ function nameServers({ servers, search }: CloudInitSettings['dns']): object[] {
 function network4({ ip, gateway }: CloudInitNetDevice): Network[] {
   if (ip === undefined || ip === 'manual') return [];
   if (ip === 'dhcp') return [{ type: 'ipv4_dhcp' }];
-  const { address, netmask } = withNetmask(ip);
+  const { address, netmask } = splitIpv4Cidr(ip);
   return [{ type: 'ipv4', ip_address: address, netmask, ...defaultRoute('0.0.0.0', gateway) }];
 }
 
@@ -58,7 +58,7 @@ function network6({ ip6, gateway6 }: CloudInitNetDevice): Network[] {
   if (ip6 === undefined || ip6 === 'manual') return [];
   if (ip6 === 'dhcp') return [{ type: 'ipv6_dhcp' }];
   if (ip6 === 'auto') return [{ type: 'ipv6_slaac' }];
-  const { address, prefix } = withPrefix(ip6);
+  const { address, prefix } = splitIpv6Cidr(ip6);
   const netmask = netmask6(Number(prefix));
   return [{ type: 'ipv6', ip_address: address, netmask, ...defaultRoute('::', gateway6) }];
 }

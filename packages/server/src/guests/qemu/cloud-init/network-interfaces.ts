@@ -2,7 +2,7 @@
  * Generates the network config of a config drive in interfaces(5) format, which both cloud-init and
  * cloudbase-init read.
  */
-import { type CloudInitNetDevice, type CloudInitSettings, withNetmask, withPrefix } from './settings.ts';
+import { type CloudInitNetDevice, type CloudInitSettings, splitIpv4Cidr, splitIpv6Cidr } from './settings.ts';
 
 /**
  * Renders the file as Proxmox VE does (see `userData` for the reason). For Linux, name servers go on the
@@ -11,7 +11,7 @@ import { type CloudInitNetDevice, type CloudInitSettings, withNetmask, withPrefi
  * With `includeMacs`, cloud-init identifies each device by its MAC address and renames it. Without it, the
  * guest itself must name its devices eth0, eth1 and so on.
  */
-export function networkInterfaces(settings: CloudInitSettings, addresses = false): string {
+export function networkInterfaces(settings: CloudInitSettings, includeMacs = false): string {
   const { servers, search } = settings.dns;
   const lines: string[] = [];
   if (!settings.windows) {
@@ -22,7 +22,7 @@ export function networkInterfaces(settings: CloudInitSettings, addresses = false
   const perNetDevice =
     settings.windows && servers.length > 0 ? [`        dns-nameservers ${servers.join(' ')}`] : [];
   for (const netDevice of settings.netDevices) {
-    const mac = addresses && !settings.windows ? [`        hwaddress ether ${netDevice.mac}`] : [];
+    const mac = includeMacs && !settings.windows ? [`        hwaddress ether ${netDevice.mac}`] : [];
     lines.push(...netDeviceLines(netDevice, mac, perNetDevice));
   }
   return lines.map((line) => `${line}\n`).join('');
@@ -37,10 +37,10 @@ function netDeviceLines(
   const { ip, ip6 } = netDevice;
   const lines = [`auto ${name}`];
   if (ip !== undefined)
-    lines.push(...stanza(`iface ${name} inet`, ip, netDevice.gateway, withNetmask, mac, dns));
+    lines.push(...stanza(`iface ${name} inet`, ip, netDevice.gateway, splitIpv4Cidr, mac, dns));
   if (ip6 !== undefined) {
     const split = (cidr: string) => {
-      const { address, prefix } = withPrefix(cidr);
+      const { address, prefix } = splitIpv6Cidr(cidr);
       return { address, netmask: prefix };
     };
     lines.push(...stanza(`iface ${name} inet6`, ip6, netDevice.gateway6, split, mac, dns));

@@ -1,5 +1,5 @@
 /** Generates cloud-init's version 1 network config for the NoCloud data source. */
-import { type CloudInitNetDevice, type CloudInitSettings, withNetmask } from './settings.ts';
+import { type CloudInitNetDevice, type CloudInitSettings, splitIpv4Cidr } from './settings.ts';
 
 /** Wraps a string in YAML single quotes. Addresses and domains never contain a quote themselves. */
 const quoted = (text: string): string => `'${text.replaceAll("'", "''")}'`;
@@ -33,7 +33,7 @@ function subnet4({ ip, gateway }: CloudInitNetDevice): string[] {
   if (ip === undefined) return [];
   if (ip === 'dhcp') return ['- type: dhcp4'];
   if (ip === 'manual') return ['- type: manual'];
-  const { address, netmask } = withNetmask(ip);
+  const { address, netmask } = splitIpv4Cidr(ip);
   return [
     '- type: static',
     `  address: ${quoted(address)}`,

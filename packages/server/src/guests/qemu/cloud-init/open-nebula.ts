@@ -1,5 +1,5 @@
 /** Generates the OpenNebula contextualization script, which is a list of shell variables. */
-import { type CloudInitNetDevice, type CloudInitSettings, withNetmask, withPrefix } from './settings.ts';
+import { type CloudInitNetDevice, type CloudInitSettings, splitIpv4Cidr, splitIpv6Cidr } from './settings.ts';
 
 /**
  * Writes the variables that Proxmox VE uses, plus those that current OpenNebula packages and cloud-init
@@ -42,7 +42,7 @@ function addresses4({ ip, gateway }: CloudInitNetDevice): Record<string, string 
   // Without an explicit `skip`, the guest derives an IP address from the MAC address.
   if (ip === undefined || ip === 'manual') return { METHOD: 'skip' };
   if (ip === 'dhcp') return { DHCP: 'YES', METHOD: 'dhcp' };
-  const { address, netmask } = withNetmask(ip);
+  const { address, netmask } = splitIpv4Cidr(ip);
   return { IP: address, MASK: netmask, GATEWAY: gateway };
 }
 
@@ -51,7 +51,7 @@ function addresses6({ ip6, mac, gateway6 }: CloudInitNetDevice): Record<string, 
   if (ip6 === 'manual') return { IP6_METHOD: 'skip' };
   if (ip6 === 'dhcp') return { DHCP6: 'YES', IP6_METHOD: 'dhcp' };
   if (ip6 === 'auto') return { AUTO6: 'YES', IP6_METHOD: 'auto' };
-  const { address, prefix } = withPrefix(ip6);
+  const { address, prefix } = splitIpv6Cidr(ip6);
   return {
     IP6: address,
     MASK6: prefix,

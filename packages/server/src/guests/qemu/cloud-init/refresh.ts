@@ -7,7 +7,7 @@ import type { ChangeContext, GuestServices } from '../../core/guest-services.ts'
 import { readGuest, writeGuest } from '../../core/guest-store.ts';
 import { requireQemuConfig } from '../config.ts';
 import { parseDrive } from '../drive-value.ts';
-import { withoutRecord } from './changes.ts';
+import { clearCloudInitChanges } from './changes.ts';
 import { cloudInitContent, type DumpType, dumpCloudInit } from './content.ts';
 import { cloudInitKey } from './drive.ts';
 import { writeImage } from './image.ts';
@@ -24,7 +24,7 @@ const settingsOf = (vmid: number, config: QemuConfig): CloudInitSettings =>
   cloudInitSettings(vmid, config, nodeNameService());
 
 /** Regenerates the image during VM start so that it reflects the current config and snippets. */
-export async function refreshAtStart(start: {
+export async function refreshCloudInitAtStart(start: {
   readonly services: GuestServices;
   readonly vmid: number;
   readonly config: QemuConfig;
@@ -43,7 +43,7 @@ export async function refreshAtStart(start: {
     user,
     context,
   );
-  await writeGuest(services.store, guest, withoutRecord(guest.file), 'start');
+  await writeGuest(services.store, guest, clearCloudInitChanges(guest.file), 'start');
   return {};
 }
 
@@ -66,7 +66,7 @@ export async function writeCloudInit(
 }
 
 /** Returns a generated file for display. The password hash is included only if `secrets` is true. */
-export function dumpForGuest(
+export function dumpVmCloudInit(
   services: GuestServices,
   vmid: number,
   type: DumpType,

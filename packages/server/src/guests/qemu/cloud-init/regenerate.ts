@@ -11,7 +11,7 @@ import { exchangeDisc, openDisc } from '../hotplug/cdrom.ts';
 import { withQmp } from '../lifecycle/power.ts';
 import { isRunning } from '../lifecycle/process.ts';
 import { resolveVolume } from '../lifecycle/start-host.ts';
-import { withoutRecord } from './changes.ts';
+import { clearCloudInitChanges } from './changes.ts';
 import { cloudInitKey } from './drive.ts';
 import { type Account, writeCloudInit } from './refresh.ts';
 
@@ -39,13 +39,13 @@ export async function regenerateCloudInit(
   const { file } = parseDrive(key, text);
   const config = requireQemuConfig(guest.file.properties, vmid);
   const write = () => writeCloudInit(services, vmid, config, file, user, context);
-  if (isRunning(services.paths, vmid)) await withDiscOut(services, guest, key, context, write);
+  if (isRunning(services.paths, vmid)) await withDiscEjected(services, guest, key, context, write);
   else await write();
-  await writeGuest(services.store, guest, withoutRecord(guest.file), 'cloudinit');
+  await writeGuest(services.store, guest, clearCloudInitChanges(guest.file), 'cloudinit');
 }
 
 /** Ejects the disc from the running VM, runs `work`, and reinserts the disc even if `work` fails. */
-async function withDiscOut(
+async function withDiscEjected(
   services: GuestServices,
   guest: StoredGuest,
   key: string,
@@ -53,7 +53,9 @@ async function withDiscOut(
   work: () => Promise<void>,
 ): Promise<void> {
   const { vmid, file } = guest;
-  const drive = configuredDrives(requireQemuConfig(file.properties, vmid)).find((one) => one.key === key);
+  const drive = configuredDrives(requireQemuConfig(file.properties, vmid)).find(
+    (candidate) => candidate.key === key,
+  );
   const volume = await resolveVolume(services, key, file.properties[key] ?? '');
   if (!drive || !volume)
     throw new RyokanError('state', msg('qemu.noVolume')`'${key}' does not have a volume`);

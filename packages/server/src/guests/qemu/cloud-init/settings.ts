@@ -7,7 +7,7 @@ import { parsePropertyString } from '@ryokan/api/schema/property-string.ts';
 import { type QemuConfig, qemuNetKeys } from '@ryokan/api/schema/qemu-config.ts';
 import { ipconfigFields, qemuNetFields } from '@ryokan/api/schema/qemu-net.ts';
 import type { NameService } from '../../../host/net/resolv-conf.ts';
-import { cannot } from '../command-line/context.ts';
+import { invalidConfigError } from '../command-line/context.ts';
 
 export const cloudInitTypes = ['nocloud', 'configdrive2', 'opennebula'] as const;
 export type CloudInitType = (typeof cloudInitTypes)[number];
@@ -78,7 +78,7 @@ function sshKeys(encoded: string | undefined): string[] {
   try {
     text = decodeURIComponent(encoded);
   } catch {
-    throw cannot('sshkeys', 'the keys are not URL-encoded UTF-8');
+    throw invalidConfigError('sshkeys', 'the keys are not URL-encoded UTF-8');
   }
   const lines = text.split('\n').map((line) => line.trim());
   return lines.filter((line) => line !== '');
@@ -95,7 +95,7 @@ function netDevices(config: QemuConfig): CloudInitNetDevice[] {
     const addresses = config[`ipconfig${index}` as 'ipconfig0'];
     if (config[key] === undefined || !addresses) continue;
     const { macaddr, mtu } = parsePropertyString(qemuNetFields, config[key]);
-    if (macaddr === undefined) throw cannot(key, 'the network device has no MAC address');
+    if (macaddr === undefined) throw invalidConfigError(key, 'the network device has no MAC address');
     const { ip, gw, ip6, gw6 } = parsePropertyString(ipconfigFields, addresses);
     found.push({
       index,
@@ -111,14 +111,14 @@ function netDevices(config: QemuConfig): CloudInitNetDevice[] {
 }
 
 /** Splits an IPv4 CIDR such as `192.0.2.5/24` into address and netmask. */
-export function withNetmask(cidr: string): { address: string; netmask: string } {
+export function splitIpv4Cidr(cidr: string): { address: string; netmask: string } {
   const [address = '', bits = ''] = cidr.split('/');
   const mask = bits === '0' ? 0 : (0xffffffff << (32 - Number(bits))) >>> 0;
   return { address, netmask: [24, 16, 8, 0].map((shift) => (mask >>> shift) & 255).join('.') };
 }
 
 /** Splits an IPv6 CIDR such as `2001:db8::5/64` into address and prefix length. */
-export function withPrefix(cidr: string): { address: string; prefix: string } {
+export function splitIpv6Cidr(cidr: string): { address: string; prefix: string } {
   const [address = '', prefix = ''] = cidr.split('/');
   return { address, prefix };
 }

@@ -10,11 +10,11 @@ import type { QemuConfig } from '@ryokan/api/schema/qemu-config.ts';
 import { cloudInitFileFields } from '@ryokan/api/schema/qemu-options.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
-import { cannot } from '../command-line/context.ts';
+import { invalidConfigError } from '../command-line/context.ts';
 import type { CustomFiles, FileContent } from './content.ts';
 
 /** Maximum size of a single snippet. All snippets together must fit into the image. */
-const mostBytes = 1024 * 1024;
+const maxSnippetBytes = 1024 * 1024;
 
 export async function readCustomFiles(services: GuestServices, config: QemuConfig): Promise<CustomFiles> {
   const custom: Record<string, FileContent> = {};
@@ -42,9 +42,10 @@ async function readSnippet(services: GuestServices, part: string, volid: string)
       },
     );
   });
-  if (volume.content !== 'snippets') throw cannot('cicustom', `'${volid}' is no snippet`);
+  if (volume.content !== 'snippets') throw invalidConfigError('cicustom', `'${volid}' is no snippet`);
   const path = await services.storage.path(volid);
-  if ((await stat(path)).size > mostBytes) throw cannot('cicustom', `'${volid}' is larger than 1 MiB`);
+  if ((await stat(path)).size > maxSnippetBytes)
+    throw invalidConfigError('cicustom', `'${volid}' is larger than 1 MiB`);
   return fileContent(await readFile(path));
 }
 

@@ -10,7 +10,7 @@ import { isCdrom } from './drive-options.ts';
 export type BootIndexes = ReadonlyMap<string, number>;
 
 /** The lowest index assigned. Lower values stay free so that a device added through `args` can boot first. */
-const first = 100;
+const firstBootIndex = 100;
 
 export function bootIndexes(config: QemuConfig): BootIndexes {
   const boot = optionOf(config, 'boot', bootFields);
@@ -19,7 +19,7 @@ export function bootIndexes(config: QemuConfig): BootIndexes {
     boot?.order === undefined
       ? legacyOrder(config, boot?.legacy ?? 'cdn')
       : boot.order.split(/[;,\s]+/).filter(Boolean);
-  return new Map(order.map((key, position) => [key, first + position]));
+  return new Map(order.map((key, position) => [key, firstBootIndex + position]));
 }
 
 /**
@@ -48,6 +48,6 @@ export function withoutBootDevice(properties: ConfigProperties, key: string): Co
   const order = boot === undefined ? undefined : parsePropertyString(bootFields, boot).order;
   const devices = order?.split(/[;,\s]+/).filter(Boolean) ?? [];
   if (!devices.includes(key)) return properties;
-  const left = devices.filter((device) => device !== key);
-  return left.length === 0 ? rest : { ...rest, boot: `order=${left.join(';')}` };
+  const remaining = devices.filter((device) => device !== key);
+  return remaining.length === 0 ? rest : { ...rest, boot: `order=${remaining.join(';')}` };
 }

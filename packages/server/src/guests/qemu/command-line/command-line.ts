@@ -7,7 +7,7 @@
 import type { QemuConfig } from '@ryokan/api/schema/qemu-config.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { Arguments, optionText, splitWords } from './arguments.ts';
-import { cannot, type Guest, guestContext, notSupported } from './context.ts';
+import { type CommandLineContext, commandLineContext, invalidConfigError, notSupported } from './context.ts';
 import { addBuses } from './devices/buses.ts';
 import { addCpu } from './devices/cpu.ts';
 import { addDisplay } from './devices/display.ts';
@@ -44,8 +44,8 @@ export function qemuCommandLine(
   host: QemuHost,
   note: (line: AnyText) => void = () => {},
 ): string[] {
-  const guest = guestContext(config, host, note);
-  refuseUnsupported(config);
+  const guest = commandLineContext(config, host, note);
+  assertSupported(config);
   const args = new Arguments();
   addIdentity(guest, args);
   addMonitors(guest, args);
@@ -74,11 +74,11 @@ export function qemuCommandLine(
   addNetwork(guest, args);
   addVirtioIommu(guest, args, devices);
   addVirtiofs(guest, args);
-  addOwnArguments(guest, args);
+  addCustomArguments(guest, args);
   return args.list;
 }
 
-function refuseUnsupported(config: QemuConfig): void {
+function assertSupported(config: QemuConfig): void {
   if (config.arch === 'aarch64')
     throw notSupported('arch', msg('qemu.onlyX86')`this node runs x86_64 guests only`);
   if (config['amd-sev'] !== undefined)
@@ -91,7 +91,7 @@ function refuseUnsupported(config: QemuConfig): void {
  * Sets the name and sandbox. Also disables QEMU's defaults, so that the VM has only the devices added
  * explicitly.
  */
-function addIdentity(guest: Guest, args: Arguments): void {
+function addIdentity(guest: CommandLineContext, args: Arguments): void {
   const { config, host } = guest;
   args.add(
     '-name',
@@ -108,7 +108,7 @@ function addIdentity(guest: Guest, args: Arguments): void {
  * Adds two QMP monitors, one for commands from tasks and one on which the daemon continuously listens for
  * events.
  */
-function addMonitors(guest: Guest, args: Arguments): void {
+function addMonitors(guest: CommandLineContext, args: Arguments): void {
   for (const [id, path] of [
     ['qmp', guest.paths.qmp],
     ['event', guest.paths.event],
@@ -122,7 +122,7 @@ function addMonitors(guest: Guest, args: Arguments): void {
  * Enables the boot menu (Esc key) and restricts booting to devices with a `bootindex`. A failed boot is
  * retried after one second in case the network comes up late.
  */
-function addBoot(guest: Guest, args: Arguments): void {
+function addBoot(guest: CommandLineContext, args: Arguments): void {
   args.add('-boot', 'menu=on,strict=on,reboot-timeout=1000');
   // QEMU cannot pass an empty boot order to the firmware. If no device has a `bootindex`, the firmware tries
   // all of them.
@@ -137,9 +137,9 @@ function addBoot(guest: Guest, args: Arguments): void {
  * Appends the `args` option, which only root@pam can set. It comes last so that it can override earlier
  * arguments.
  */
-function addOwnArguments(guest: Guest, args: Arguments): void {
+function addCustomArguments(guest: CommandLineContext, args: Arguments): void {
   if (guest.config.args === undefined) return;
   const words = splitWords(guest.config.args);
-  if (!words) throw cannot('args', msg('qemu.openQuote')`a quote is not closed`);
+  if (!words) throw invalidConfigError('args', msg('qemu.openQuote')`a quote is not closed`);
   args.add(...words);
 }

@@ -12,11 +12,11 @@ import { type BootIndexes, bootIndexes } from './boot-order.ts';
 import { type Chipset, chipsetOf } from './devices/chipset.ts';
 import type { HardwareVersion } from './hardware-version.ts';
 import { type GuestRunPaths, guestRunPaths, type QemuHost } from './host-input.ts';
-import { typeForStart } from './machine-pin.ts';
+import { machineTypeForStart } from './machine-pin.ts';
 import { type MachineVersion, machineVersion } from './machine-version.ts';
 import { windowsVersion } from './windows.ts';
 
-export interface Guest {
+export interface CommandLineContext {
   readonly config: QemuConfig;
   readonly host: QemuHost;
   readonly accelerator: 'kvm' | 'tcg';
@@ -37,9 +37,13 @@ export interface Guest {
   readonly note: (line: AnyText) => void;
 }
 
-export function guestContext(config: QemuConfig, host: QemuHost, note: (line: AnyText) => void): Guest {
+export function commandLineContext(
+  config: QemuConfig,
+  host: QemuHost,
+  note: (line: AnyText) => void,
+): CommandLineContext {
   const hardware = config['hardware-version'] === 1 ? 1 : 2;
-  const machine = host.machine ?? typeForStart(config, host.qemuVersion, hardware);
+  const machine = host.machine ?? machineTypeForStart(config, host.qemuVersion, hardware);
   const windows = windowsVersion(config);
   return {
     config,
@@ -52,7 +56,7 @@ export function guestContext(config: QemuConfig, host: QemuHost, note: (line: An
     chipset: chipsetOf(config),
     windows: windows > 0,
     windowsVersion: windows,
-    memory: guestMemory(config),
+    memory: vmMemoryMib(config),
     paths: guestRunPaths(host.runDir, host.vmid),
     boot: bootIndexes(config),
   };
@@ -68,14 +72,14 @@ export function effectiveAccelerator(config: QemuConfig, node: 'kvm' | 'tcg'): '
 }
 
 /** Returns the configured memory in MiB. */
-export function guestMemory(config: QemuConfig): number {
+export function vmMemoryMib(config: QemuConfig): number {
   return optionOf(config, 'memory', memoryFields)?.current ?? 512;
 }
 
 const inOption = (key: string, problem: AnyText) => msg('qemu.inOption')`${key}: ${problem}`;
 
 /** Creates the error for an invalid or contradictory value of the config key `key`. */
-export function cannot(key: string, problem: AnyText): RyokanError {
+export function invalidConfigError(key: string, problem: AnyText): RyokanError {
   return new RyokanError('parameter', inOption(key, problem), { context: { key } });
 }
 

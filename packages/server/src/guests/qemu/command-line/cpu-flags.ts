@@ -16,7 +16,7 @@ export interface CpuFlag {
 export type Accelerator = 'kvm' | 'tcg';
 
 /** Flags that users commonly set on a VM, with descriptions. */
-const described: Readonly<Record<string, { readonly text: string; readonly only?: Accelerator }>> = {
+const commonFlags: Readonly<Record<string, { readonly text: string; readonly only?: Accelerator }>> = {
   'nested-virt': { text: 'Let the guest run virtual machines itself (vmx or svm, whichever the node has).' },
   'md-clear': { text: 'Tell an Intel guest that its CPU can clear buffers (MDS mitigation).' },
   pcid: { text: 'Cheaper switches with Meltdown mitigation on Westmere to Broadwell.' },
@@ -36,18 +36,18 @@ const described: Readonly<Record<string, { readonly text: string; readonly only?
 };
 
 /** Returns the commonly set per-VM flags that apply to the accelerator. */
-export function guestCpuFlags(accelerator: Accelerator): CpuFlag[] {
-  return Object.entries(described)
+export function vmCpuFlags(accelerator: Accelerator): CpuFlag[] {
+  return Object.entries(commonFlags)
     .filter(([, { only }]) => only === undefined || only === accelerator)
     .map(([name, { text }]) => ({ name, description: text }));
 }
 
 export function flagDescription(name: string): string | undefined {
-  return described[name]?.text;
+  return commonFlags[name]?.text;
 }
 
 /** Timeout for QEMU's response to the CPU model query. */
-const patience = 10_000;
+const queryTimeoutMs = 10_000;
 
 /**
  * Returns the flags that this QEMU can expose with the given accelerator. The result is cached until the QEMU
@@ -57,8 +57,8 @@ export async function supportedCpuFlags(paths: DataPaths, accelerator: Accelerat
   const cacheFile = join(paths.run, `qemu-cpu-flags-${accelerator}.json`);
   const { mtimeMs, size } = statSync(qemuProgram);
   const stamp = `${mtimeMs} ${size} ${readTextIfPresent('/proc/sys/kernel/osrelease')?.trim() ?? ''}`;
-  const kept = JSON.parse(readTextIfPresent(cacheFile) ?? '{}') as { stamp?: string; flags?: string[] };
-  if (kept.stamp === stamp && kept.flags) return kept.flags;
+  const cached = JSON.parse(readTextIfPresent(cacheFile) ?? '{}') as { stamp?: string; flags?: string[] };
+  if (cached.stamp === stamp && cached.flags) return cached.flags;
   const flags = await flagsOfCpu(accelerator === 'kvm' ? 'host' : 'max', accelerator);
   await writeFileAtomic(cacheFile, JSON.stringify({ stamp, flags }));
   return flags;
@@ -88,7 +88,7 @@ export function parseFlagNames(help: string): Set<string> {
   return new Set(list.split(/\s+/).filter(Boolean));
 }
 
-interface Answer {
+interface QmpMessage {
   readonly QMP?: object;
   readonly return?: { readonly model?: { readonly props: Record<string, unknown> } };
   readonly error?: { readonly desc: string };
@@ -118,7 +118,10 @@ function expandedModel(
       ],
       { stdio: ['pipe', 'pipe', 'ignore'] },
     );
-    const timer = setTimeout(() => finish(new Error('QEMU did not tell its processor flags')), patience);
+    const timer = setTimeout(
+      () => finish(new Error('QEMU did not tell its processor flags')),
+      queryTimeoutMs,
+    );
     const finish = (result: Error | Record<string, unknown>) => {
       clearTimeout(timer);
       qemu.kill('SIGKILL');
@@ -132,16 +135,16 @@ function expandedModel(
       finish(new Error(`QEMU ended before it told its processor flags (accelerator ${accelerator})`)),
     );
     readLines(qemu.stdout, (line) => {
-      const answer = JSON.parse(line) as Answer;
-      if (answer.QMP) {
+      const response = JSON.parse(line) as QmpMessage;
+      if (response.QMP) {
         send({ execute: 'qmp_capabilities' });
         send({
           execute: 'query-cpu-model-expansion',
           arguments: { type: 'full', model },
           id: 'expand',
         });
-      } else if (answer.id === 'expand') {
-        finish(answer.return?.model?.props ?? new Error(answer.error?.desc ?? 'no answer'));
+      } else if (response.id === 'expand') {
+        finish(response.return?.model?.props ?? new Error(response.error?.desc ?? 'no answer'));
       }
     });
   });

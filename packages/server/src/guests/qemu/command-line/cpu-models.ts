@@ -10,7 +10,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { parseSections, type Section } from '../../../config-store/documents/section-document.ts';
 import type { ConfigStore } from '../../../config-store/store.ts';
 import { optionOf } from '../config.ts';
-import type { GuestStart } from '../lifecycle/start-host.ts';
+import type { VmStartContext } from '../lifecycle/start-host.ts';
 import type { QemuHost } from './host-input.ts';
 
 export const cpuModelsPath = 'virtual-guest/cpu-models.conf';
@@ -29,7 +29,7 @@ export const bareModelName = (name: string): string => name.replace(/^custom-/, 
 /** Returns the config section of a custom model. Throws 'not-found' if the model does not exist. */
 export function requireCpuModel(store: ConfigStore, name: string): Section {
   const id = bareModelName(name);
-  const found = cpuModelSections(store).find((one) => one.id === id);
+  const found = cpuModelSections(store).find((section) => section.id === id);
   if (!found) {
     throw new RyokanError(
       'not-found',
@@ -63,7 +63,7 @@ export function customCpu(section: Section): CustomCpu {
 export function customCpuOf({
   services,
   config,
-}: Pick<GuestStart, 'services' | 'config'>): Partial<QemuHost> {
+}: Pick<VmStartContext, 'services' | 'config'>): Partial<QemuHost> {
   const type = optionOf(config, 'cpu', cpuFields)?.cputype;
   if (!type?.startsWith('custom-')) return {};
   return { customCpu: customCpu(requireCpuModel(services.store, type)) };

@@ -38,7 +38,7 @@ export function keepHardware(before: ConfigProperties, after: GuestConfigFile): 
  * Adds the hardware version key to the main section and every snapshot of a Proxmox VE config. The rest of
  * the text is unchanged.
  */
-export function markForeignConfig(text: string): string {
+export function markImportedConfig(text: string): string {
   if (new RegExp(`^${hardwareKey}:`, 'm').test(text)) return text;
   const line = `${hardwareKey}: ${newestHardware[hardwareKey]}\n`;
   const snapshot = /^\[(?!PENDING\]|special:)[^\]\n]+\][ \t\r]*\n/gim;

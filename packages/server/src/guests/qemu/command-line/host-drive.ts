@@ -13,7 +13,7 @@ import { type DriveValue, isCdrom } from '../drive-value.ts';
 import type { ResolvedVolume } from './host-input.ts';
 
 /** Debian's name for the first CD-ROM drive of the host. */
-const nodeDrive = '/dev/cdrom';
+const hostCdromPath = '/dev/cdrom';
 
 /**
  * Resolves a host drive for QEMU, or returns undefined for any other drive. Changes the owner of a block
@@ -28,7 +28,7 @@ export function hostDrive(drive: DriveValue): ResolvedVolume | undefined {
   return volume;
 }
 
-const pathOf = ({ file }: DriveValue): string => (file === 'cdrom' ? nodeDrive : file);
+const pathOf = ({ file }: DriveValue): string => (file === 'cdrom' ? hostCdromPath : file);
 
 /** Like `hostDrive`, but does not change the owner of the device. */
 export function describeHostDrive(drive: DriveValue): ResolvedVolume | undefined {

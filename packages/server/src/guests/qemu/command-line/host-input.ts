@@ -126,17 +126,17 @@ export interface GuestRunPaths {
 }
 
 /** Maximum path length that fits into `sockaddr_un` with its terminating NUL. See unix(7). */
-const longestSocketPath = 107;
+const maxSocketPathBytes = 107;
 
 /** Returns the paths for a VM. Throws 'unsupported' if the directory path is too long for Unix sockets. */
 export function guestRunPaths(runDir: string, vmid: number): GuestRunPaths {
-  const path = (ending: string) => join(runDir, `${vmid}.${ending}`);
-  if (Buffer.byteLength(path('serial0')) > longestSocketPath) {
+  const path = (suffix: string) => join(runDir, `${vmid}.${suffix}`);
+  if (Buffer.byteLength(path('serial0')) > maxSocketPathBytes) {
     throw new RyokanError(
       'unsupported',
       msg(
         'node.pathTooLong',
-      )`the path '${runDir}' is too long for Unix sockets (at most ${longestSocketPath} bytes including the name of the socket). Use a data folder with a shorter path`,
+      )`the path '${runDir}' is too long for Unix sockets (at most ${maxSocketPathBytes} bytes including the name of the socket). Use a data folder with a shorter path`,
       { context: { path: runDir } },
     );
   }
@@ -155,7 +155,7 @@ export function guestRunPaths(runDir: string, vmid: number): GuestRunPaths {
  * Path from which QEMU reads the disk encryption key at startup. The key is passed as the first file
  * descriptor after stdio.
  */
-export const keyAtStart = '/dev/fd/3';
+export const startupDiskKeyPath = '/dev/fd/3';
 
 /** Returns the ID of the disk encryption key, or undefined if no disk is encrypted. */
 export const keyIdOf = ({ volumes }: Pick<QemuHost, 'volumes'>): string | undefined =>

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { requireQemuConfig } from '../config.ts';
-import { pinMachine, typeForStart } from './machine-pin.ts';
+import { machineTypeForStart, pinMachine } from './machine-pin.ts';
 
 describe('pinMachine', () => {
   const windows = { ostype: 'win11' };
@@ -20,9 +20,9 @@ describe('pinMachine', () => {
   });
 });
 
-describe('typeForStart', () => {
+describe('machineTypeForStart', () => {
   const start = (properties: Record<string, string>, hardware: 1 | 2) =>
-    typeForStart(requireQemuConfig(properties, 100), [10, 0], hardware);
+    machineTypeForStart(requireQemuConfig(properties, 100), [10, 0], hardware);
   test.each([
     // For Proxmox VE VMs, creation-qemu is honored only from 9.1 on.
     [{ ostype: 'win10', meta: 'creation-qemu=6.2.0,ctime=1' }, 'pc-i440fx-5.1', 'pc-i440fx-6.2'],

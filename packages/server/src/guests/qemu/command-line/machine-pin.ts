@@ -54,28 +54,33 @@ export function pinMachine(
  * Returns the machine type to start a VM with. An unpinned Windows VM gets the version of the QEMU that it
  * was created with, capped at the installed version.
  */
-export function typeForStart(config: QemuConfig, installed: Version, hardware: HardwareVersion): string {
+export function machineTypeForStart(
+  config: QemuConfig,
+  installed: Version,
+  hardware: HardwareVersion,
+): string {
   const machine = configuredMachine(config);
   const configured = machine.type ?? 'pc';
   if (!isWindows(config)) return configured;
-  const version = versionMadeWith(config, hardware);
+  const version = effectiveCreationVersion(config, hardware);
   return withVersion(machine, isNewer(version, installed) ? installed : version) ?? configured;
 }
 
-function versionMadeWith(config: QemuConfig, hardware: HardwareVersion): Version {
-  const made = creationVersion(config);
-  if (made === undefined || (hardware === 2 && isNewer(firstTrusted, made))) return versionBeforeMeta;
-  return made;
+function effectiveCreationVersion(config: QemuConfig, hardware: HardwareVersion): Version {
+  const createdWith = creationVersion(config);
+  if (createdWith === undefined || (hardware === 2 && isNewer(firstTrusted, createdWith)))
+    return versionBeforeMeta;
+  return createdWith;
 }
 
 /** Returns the QEMU version that the VM was created with, if its config records it. */
 export function creationVersion(config: QemuConfig): Version | undefined {
-  const made = /creation-qemu=(\d+\.\d+)/.exec(config.meta ?? '')?.[1];
-  return made === undefined ? undefined : parseVersion(made);
+  const createdWith = /creation-qemu=(\d+\.\d+)/.exec(config.meta ?? '')?.[1];
+  return createdWith === undefined ? undefined : parseVersion(createdWith);
 }
 
-export const isNewer = (one: Version, other: Version): boolean =>
-  one[0] > other[0] || (one[0] === other[0] && one[1] > other[1]);
+export const isNewer = (version: Version, other: Version): boolean =>
+  version[0] > other[0] || (version[0] === other[0] && version[1] > other[1]);
 
 function parseVersion(text: string): Version {
   const [major = 0, minor = 0] = text.split('.').map(Number);

@@ -9,7 +9,7 @@ import type { QmpClient } from '../qmp/client.ts';
 import { throttleLimits } from './devices/block.ts';
 
 /** Creates a throttle group without limits for a filter that is about to be added. */
-export async function addFreeGroup(qmp: QmpClient, root: string): Promise<void> {
+export async function addUnlimitedThrottleGroup(qmp: QmpClient, root: string): Promise<void> {
   await qmp.execute('object-add', { 'qom-type': 'throttle-group', id: throttleGroupOf(root), limits: {} });
 }
 
@@ -35,7 +35,7 @@ export async function setLimits(qmp: QmpClient, key: string, options: QemuDrive)
  * Removes all throttle groups of a disk except the one for the filter `root`, if given. The filters that used
  * them must already be removed.
  */
-export async function dropGroups(qmp: QmpClient, key: string, root?: string): Promise<void> {
+export async function removeThrottleGroups(qmp: QmpClient, key: string, root?: string): Promise<void> {
   const objects = await qmp.execute<{ name: string }[]>('qom-list', { path: '/objects' });
   const own = new RegExp(`^throttle-${key}(?:-\\d+)?$`);
   const kept = root === undefined ? undefined : throttleGroupOf(root);

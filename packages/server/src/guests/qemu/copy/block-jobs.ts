@@ -5,7 +5,7 @@
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
-import { holdWhile, type MustWait } from '../../../host/process/pause-when-full.ts';
+import { type MustWait, pauseWriterWhile } from '../../../host/process/pause-when-full.ts';
 import { type NodeNames, removeNodes, rootNode } from '../qmp/block-graph.ts';
 import { type JsonObject, nextEvent, type QmpClient } from '../qmp/client.ts';
 
@@ -25,13 +25,13 @@ interface Job {
 }
 
 /** Maximum interval between job status queries. QEMU emits no events for job progress. */
-const lookEvery = 400;
+const pollIntervalMs = 400;
 
 /**
  * QMP timeout in ms for job commands. QEMU flushes on job state transitions and does not respond until the
  * flush completes, which can take a long time on slow storage.
  */
-const patience = { timeout: 600_000 };
+const jobCommandOptions = { timeout: 600_000 };
 
 /**
  * Derives the job ID from the target's node names, so that the undo step can be registered before the job or
@@ -94,26 +94,26 @@ export interface WatchOptions {
  * Waits until every job has reached one of `statuses`. Rejects with the job's error if a job fails, or with
  * the abort reason if the signal is aborted.
  */
-export async function untilJobs(
+export async function waitForBlockJobs(
   qmp: QmpClient,
   mirrors: readonly Mirror[],
   statuses: readonly string[],
   { mustWait, ...options }: WatchOptions = {},
 ): Promise<void> {
-  const hold = (isHeld: boolean) => {
+  const setPaused = (paused: boolean) => {
     // Ignore errors, because a job that has just ended cannot be paused.
     for (const { job } of mirrors)
-      void qmp.execute(isHeld ? 'job-pause' : 'job-resume', { id: job }).catch(() => {});
+      void qmp.execute(paused ? 'job-pause' : 'job-resume', { id: job }).catch(() => {});
   };
-  const end = mustWait && holdWhile(mustWait, hold);
+  const end = mustWait && pauseWriterWhile(mustWait, setPaused);
   try {
-    await followJobs(qmp, mirrors, statuses, options);
+    await pollJobs(qmp, mirrors, statuses, options);
   } finally {
     end?.();
   }
 }
 
-async function followJobs(
+async function pollJobs(
   qmp: QmpClient,
   mirrors: readonly Mirror[],
   statuses: readonly string[],
@@ -122,9 +122,9 @@ async function followJobs(
   for (;;) {
     signal?.throwIfAborted();
     const changed = nextChange(qmp, statuses, signal);
-    const jobs = await Promise.all(mirrors.map(async ({ job }) => demandJob(await findJob(qmp, job), job)));
+    const jobs = await Promise.all(mirrors.map(async ({ job }) => requireJob(await findJob(qmp, job), job)));
     onProgress?.(progressOf(jobs));
-    for (const job of jobs) demandSound(job, statuses);
+    for (const job of jobs) assertJobHealthy(job, statuses);
     if (jobs.every((job) => statuses.includes(job.status))) {
       changed.cancel();
       return;
@@ -138,15 +138,15 @@ async function followJobs(
  * changes are ignored because QEMU 7.2 can crash if it answers a query while it is tearing down a job.
  */
 const nextChange = (qmp: QmpClient, statuses: readonly string[], signal?: AbortSignal) =>
-  nextEvent(qmp, 'JOB_STATUS_CHANGE', lookEvery, signal, ({ status }) =>
+  nextEvent(qmp, 'JOB_STATUS_CHANGE', pollIntervalMs, signal, ({ status }) =>
     [...statuses, 'concluded', 'null'].includes(String(status)),
   );
 
 async function findJob(qmp: QmpClient, id: string): Promise<Job | undefined> {
-  return (await qmp.execute<Job[]>('query-jobs', {}, patience)).find((job) => job.id === id);
+  return (await qmp.execute<Job[]>('query-jobs', {}, jobCommandOptions)).find((job) => job.id === id);
 }
 
-function demandJob(job: Job | undefined, id: string): Job {
+function requireJob(job: Job | undefined, id: string): Job {
   if (job) return job;
   throw new RyokanError(
     'failed',
@@ -162,10 +162,10 @@ function progressOf(jobs: readonly Job[]): number {
   return sum('total-progress') === 0 ? 0 : sum('current-progress') / sum('total-progress');
 }
 
-function demandSound(job: Job, statuses: readonly string[]): void {
+function assertJobHealthy(job: Job, statuses: readonly string[]): void {
   if (job.error !== undefined) throw failure(job.error);
-  const over = ['aborting', 'concluded', 'null'].includes(job.status);
-  if (over && !statuses.includes(job.status))
+  const hasEnded = ['aborting', 'concluded', 'null'].includes(job.status);
+  if (hasEnded && !statuses.includes(job.status))
     throw failure(msg('qemu.copyEndedEarly')`the block job ended early`);
 }
 
@@ -179,9 +179,9 @@ function failure(reason: AnyText): RyokanError {
  * Ends mirror jobs that are in the ready state. Each target is left as a copy of its disk at this point in
  * time.
  */
-export async function endReady(qmp: QmpClient, mirrors: readonly Mirror[]): Promise<void> {
-  for (const { job } of mirrors) await qmp.execute('block-job-cancel', { device: job }, patience);
-  await untilJobs(qmp, mirrors, ['concluded']);
+export async function finishReadyMirrors(qmp: QmpClient, mirrors: readonly Mirror[]): Promise<void> {
+  for (const { job } of mirrors) await qmp.execute('block-job-cancel', { device: job }, jobCommandOptions);
+  await waitForBlockJobs(qmp, mirrors, ['concluded']);
 }
 
 /** Dismisses concluded jobs and closes their targets, unless QEMU still uses the nodes elsewhere. */
@@ -204,15 +204,15 @@ export async function closeTargets(
  * QEMU 7.2 acquires the lock of the disk's I/O thread twice and deadlocks.
  */
 export async function switchOver(qmp: QmpClient, mirror: Mirror): Promise<void> {
-  await qmp.execute('job-complete', { id: mirror.job }, patience);
-  await untilJobs(qmp, [mirror], ['concluded']);
+  await qmp.execute('job-complete', { id: mirror.job }, jobCommandOptions);
+  await waitForBlockJobs(qmp, [mirror], ['concluded']);
   await dismiss(qmp, mirror);
 }
 
 /** Finalizes a job that is waiting in the `pending` state, then dismisses it. */
 export async function finalize(qmp: QmpClient, mirror: Mirror): Promise<void> {
-  await qmp.execute('job-finalize', { id: mirror.job }, patience);
-  await untilJobs(qmp, [mirror], ['concluded']);
+  await qmp.execute('job-finalize', { id: mirror.job }, jobCommandOptions);
+  await waitForBlockJobs(qmp, [mirror], ['concluded']);
   await dismiss(qmp, mirror);
 }
 
@@ -220,7 +220,7 @@ export async function finalize(qmp: QmpClient, mirror: Mirror): Promise<void> {
 const dismiss = (qmp: QmpClient, { job }: Mirror) => qmp.execute('job-dismiss', { id: job }).catch(() => {});
 
 /** Cancels a mirror in any state and closes its target. Idempotent. */
-export async function abandon(qmp: QmpClient, mirror: Mirror): Promise<void> {
+export async function abortMirror(qmp: QmpClient, mirror: Mirror): Promise<void> {
   await endJob(qmp, mirror.job);
   await removeNodes(qmp, mirror.nodes);
 }
@@ -230,7 +230,7 @@ export async function endJob(qmp: QmpClient, job: string): Promise<void> {
   let found = await findJob(qmp, job);
   if (found && found.status !== 'concluded') {
     // Ignore errors, because the job may conclude on its own before the cancel arrives.
-    await qmp.execute('job-cancel', { id: job }, patience).catch(() => {});
+    await qmp.execute('job-cancel', { id: job }, jobCommandOptions).catch(() => {});
     while (found && found.status !== 'concluded') {
       await nextChange(qmp, ['concluded']).happened;
       found = await findJob(qmp, job);

@@ -4,11 +4,11 @@
  */
 import { qemuNetKeys, qemuUnusedKeys } from '@ryokan/api/schema/qemu-config.ts';
 import type { ConfigProperties } from '../../core/config/config-file.ts';
-import { nameOfCopy } from '../../core/copy/clone-name.ts';
+import { defaultCloneName } from '../../core/copy/clone-name.ts';
 import { disksOf } from './guest-disks.ts';
 
 /** Keys that are specific to the source VM or to a snapshot and are not copied to the clone. */
-const ownKeys: ReadonlySet<string> = new Set([
+const excludedKeys: ReadonlySet<string> = new Set([
   'lock',
   'template',
   'parent',
@@ -39,10 +39,10 @@ export function cloneProperties(original: ConfigProperties, identity: CloneIdent
   const disks = new Set(disksOf(original).map((disk) => disk.key));
   const clone: Record<string, string> = {};
   for (const [key, text] of Object.entries(original)) {
-    if (ownKeys.has(key) || disks.has(key)) continue;
+    if (excludedKeys.has(key) || disks.has(key)) continue;
     clone[key] = (qemuNetKeys as readonly string[]).includes(key) ? identity.newNetDevice(text) : text;
   }
-  clone.name = identity.name ?? nameOfCopy('VM', original.name, identity.vmid);
+  clone.name = identity.name ?? defaultCloneName('VM', original.name, identity.vmid);
   if (identity.description) clone.description = identity.description;
   clone.meta = identity.meta;
   clone.smbios1 = withUuid(original.smbios1, identity.newUuid());

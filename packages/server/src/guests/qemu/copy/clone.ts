@@ -8,19 +8,19 @@ import { newConfigFile } from '../../core/config/config-file.ts';
 import { formatSize } from '../../core/config/disk-size.ts';
 import type { LimitFor } from '../../core/copy/bandwidth.ts';
 import {
+  allocateCloneTargets,
   type ClonePlan,
   type CloneRequest,
-  cloneTargets,
   copyFirewall,
+  createLinkedClones,
   fillTargets,
-  linkedClones,
   planClone,
-  whileCloned,
+  withCloneLock,
 } from '../../core/copy/clone.ts';
 import type { NewVolume } from '../../core/copy/volume-copy.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { readGuest, writeGuest } from '../../core/guest-store.ts';
-import { makeCloudInitDrive } from '../cloud-init/drive.ts';
+import { createCloudInitDrive } from '../cloud-init/drive.ts';
 import { formatDrive } from '../drive-value.ts';
 import { qemuKind } from '../kind.ts';
 import { withNewMac } from '../lifecycle/create.ts';
@@ -51,18 +51,18 @@ export async function planVmClone(services: GuestServices, request: CloneRequest
  * Creates the clone under the already reserved VMID `newid`. Registers an undo step for everything it
  * creates.
  */
-export async function cloneGuest(
+export async function cloneVm(
   services: GuestServices,
   request: VmCloneRequest,
   options: { readonly qemuVersion: string; readonly limitFor: LimitFor },
   task: TaskContext,
 ): Promise<void> {
   const { vmid, newid } = request;
-  await whileCloned(services, qemuKind, vmid, task, async () => {
+  await withCloneLock(services, qemuKind, vmid, task, async () => {
     const plan = await planVmClone(services, request);
-    const made = plan.full
+    const volumes = plan.full
       ? await fullCopies(services, request, plan, options.limitFor, task)
-      : await linkedClones(services, request, plan, task);
+      : await createLinkedClones(services, request, plan, task);
     const values = cloneProperties(plan.properties, {
       vmid,
       name: request.name,
@@ -72,10 +72,10 @@ export async function cloneGuest(
       newNetDevice: (text) => withNewMac(text, services.store),
     });
     for (const [i, { key }] of plan.disks.entries()) {
-      const volume = made[i];
+      const volume = volumes[i];
       if (!volume) continue;
       const size = formatSize(volume.size);
-      values[key] = qemuKind.onVolume(key, plan.properties[key] ?? '', volume.volid, size);
+      values[key] = qemuKind.withVolume(key, plan.properties[key] ?? '', volume.volid, size);
     }
     await newCloudInit(services, request, values, task);
     const claimed = readGuest(services.store, 'qemu', services.settings.node, newid);
@@ -93,7 +93,7 @@ async function fullCopies(
 ): Promise<NewVolume[]> {
   const { vmid, newid, snapname } = request;
   const live = isRunning(services.paths, vmid);
-  const { copies, rateLimit } = await cloneTargets(services, request, plan, limitFor, task);
+  const { copies, rateLimit } = await allocateCloneTargets(services, request, plan, limitFor, task);
   if (live && snapname === undefined) await copyLive(services, vmid, copies, rateLimit, task);
   else await fillTargets(services, qemuKind, newid, copies, { rateLimit, inUse: live }, task);
   return copies.map(({ target }) => target);
@@ -109,7 +109,7 @@ async function newCloudInit(
   task: TaskContext,
 ): Promise<void> {
   for (const { key, drive, volid } of cloudInitDrives(values)) {
-    const place = storage ?? parseVolumeId(volid).storage;
-    values[key] = formatDrive(key, await makeCloudInitDrive(services, newid, drive, place, task));
+    const targetStorage = storage ?? parseVolumeId(volid).storage;
+    values[key] = formatDrive(key, await createCloudInitDrive(services, newid, drive, targetStorage, task));
   }
 }

@@ -11,7 +11,7 @@ import {
   UndoSkipped,
   type UndoTable,
 } from '../../../tasks/undo.ts';
-import { tryReadGuest, whileUndisturbed } from '../../core/copy/copy-undos.ts';
+import { tryReadGuest, withGuestLockForUndo } from '../../core/copy/copy-undos.ts';
 import { moveToVolume } from '../../core/copy/volume-switch.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { type StoredGuest, writeGuest } from '../../core/guest-store.ts';
@@ -19,14 +19,14 @@ import { removeUnusedVolume } from '../../core/undo-volume.ts';
 import { configuredDrives } from '../command-line/drive-options.ts';
 import { setLimits } from '../command-line/throttle-group.ts';
 import { requireQemuConfig } from '../config.ts';
-import { namesAnywhere } from '../config-change.ts';
+import { referencesVolume } from '../config-change.ts';
 import { qemuKind } from '../kind.ts';
 import { withQmp } from '../lifecycle/power.ts';
 import { isRunning } from '../lifecycle/process.ts';
 import { driveGraph } from '../qmp/block-graph.ts';
 import type { QmpClient } from '../qmp/client.ts';
 import { closeUnused } from '../snapshot/layers.ts';
-import { abandon, endJob, type Mirror } from './block-jobs.ts';
+import { abortMirror, endJob, type Mirror } from './block-jobs.ts';
 
 /**
  * Cancels a mirror in a running VM. Arguments: `{ vmid, job, nodes }`, where `nodes` is a space-separated
@@ -44,11 +44,11 @@ export const settleMoveUndo = 'qemu.settle-move';
 
 export function mirrorUndos(undos: UndoTable, services: GuestServices): void {
   const whileRunning = (vmid: number, work: (qmp: QmpClient) => Promise<void>) =>
-    whileUndisturbed(services, vmid, async () => {
+    withGuestLockForUndo(services, vmid, async () => {
       if (isRunning(services.paths, vmid)) await withQmp(services, vmid, work);
     });
   undos.onLocal(endMirrorUndo, (args) =>
-    whileRunning(Number(args.vmid), (qmp) => abandon(qmp, mirrorIn(args))),
+    whileRunning(Number(args.vmid), (qmp) => abortMirror(qmp, mirrorFromArgs(args))),
   );
   undos.onLocal(resumeUndo, (args) =>
     whileRunning(Number(args.vmid), async (qmp) => {
@@ -57,11 +57,11 @@ export function mirrorUndos(undos: UndoTable, services: GuestServices): void {
     }),
   );
   undos.onLocal(settleMoveUndo, (args, context) =>
-    whileUndisturbed(services, Number(args.vmid), () => settleMove(services, args, context)),
+    withGuestLockForUndo(services, Number(args.vmid), () => settleMove(services, args, context)),
   );
 }
 
-const mirrorIn = (args: UndoArgs): Mirror => ({
+const mirrorFromArgs = (args: UndoArgs): Mirror => ({
   job: textArg(args, 'job'),
   nodes: textArg(args, 'nodes').split(' ').filter(Boolean),
 });
@@ -70,11 +70,11 @@ async function settleMove(services: GuestServices, args: UndoArgs, context: Undo
   const [vmid, from, volid] = [Number(args.vmid), textArg(args, 'from'), textArg(args, 'volid')];
   const switched =
     isRunning(services.paths, vmid) &&
-    (await withQmp(services, vmid, (qmp) => settleMirror(qmp, textArg(args, 'disk'), mirrorIn(args))));
+    (await withQmp(services, vmid, (qmp) => settleMirror(qmp, textArg(args, 'disk'), mirrorFromArgs(args))));
   if (switched) context.remember({ switched: 1 });
   await context.catchUp();
   const guest = tryReadGuest(services, qemuKind, vmid);
-  if (!guest || !switched || namesAnywhere(guest.file, volid)) {
+  if (!guest || !switched || referencesVolume(guest.file, volid)) {
     // The VM switched to the new volume and stopped while this undo was deferred.
     if (!switched && args.switched === 1)
       throw new UndoSkipped(
@@ -85,11 +85,15 @@ async function settleMove(services: GuestServices, args: UndoArgs, context: Undo
     return removeUnusedVolume(services, volid, context);
   }
   await writeGuest(services.store, guest, moveToVolume(qemuKind, guest.file, from, volid), 'undo');
-  await limitAgain(services, guest, textArg(args, 'disk'));
+  await restoreIoLimits(services, guest, textArg(args, 'disk'));
 }
 
 /** Reapplies the disk's I/O limits. The target of a move is unthrottled while the copy runs. */
-async function limitAgain(services: GuestServices, { vmid, file }: StoredGuest, disk: string): Promise<void> {
+async function restoreIoLimits(
+  services: GuestServices,
+  { vmid, file }: StoredGuest,
+  disk: string,
+): Promise<void> {
   const drives = configuredDrives(requireQemuConfig(file.properties, vmid));
   const drive = drives.find(({ key }) => key === disk);
   if (drive) await withQmp(services, vmid, (qmp) => setLimits(qmp, disk, drive.options));

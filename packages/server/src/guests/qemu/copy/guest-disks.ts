@@ -4,7 +4,7 @@ import { qemuVolumeKeys } from '@ryokan/api/schema/qemu-config.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ConfigProperties } from '../../core/config/config-file.ts';
 import type { GuestDisk } from '../../core/guest-kind.ts';
-import { type DriveValue, isCdrom, isCloudInit, namesVolume, parseDrive } from '../drive-value.ts';
+import { type DriveValue, isCdrom, isCloudInit, parseDrive, refersToVolume } from '../drive-value.ts';
 
 /**
  * Returns the disks that are backed by a volume, excluding unused disks. Throws 'unsupported' if a disk is a
@@ -17,7 +17,7 @@ export function disksOf(properties: ConfigProperties): GuestDisk[] {
     if (text === undefined) continue;
     const drive = parseDrive(key, text);
     if (isCdrom(drive)) continue;
-    if (!namesVolume(drive)) {
+    if (!refersToVolume(drive)) {
       throw new RyokanError(
         'unsupported',
         msg(
@@ -40,6 +40,6 @@ export function cloudInitDrives(properties: ConfigProperties): CloudInitDrive[] 
   return qemuVolumeKeys
     .filter((key) => properties[key] !== undefined)
     .map((key) => ({ key, drive: parseDrive(key, properties[key] ?? '') }))
-    .filter(({ drive }) => isCloudInit(drive) && namesVolume(drive))
+    .filter(({ drive }) => isCloudInit(drive) && refersToVolume(drive))
     .map(({ key, drive }) => ({ key, drive, volid: drive.file }));
 }

@@ -10,17 +10,17 @@ import { whileFrozen } from '../agent/fsfreeze.ts';
 import { addDiskKey } from '../disk-key.ts';
 import { whilePaused } from '../lifecycle/pause.ts';
 import { withQmp } from '../lifecycle/power.ts';
-import { freshNodeNames } from '../qmp/block-graph.ts';
+import { unusedNodeNames } from '../qmp/block-graph.ts';
 import type { JsonObject, QmpClient } from '../qmp/client.ts';
 import {
-  abandon,
+  abortMirror,
   closeTargets,
-  endReady,
+  finishReadyMirrors,
   type Mirror,
   mirrorOf,
   sparseTarget,
   startMirror,
-  untilJobs,
+  waitForBlockJobs,
 } from './block-jobs.ts';
 import { endMirrorUndo, resumeUndo } from './copy-undos.ts';
 
@@ -39,7 +39,7 @@ export async function copyLive(
     const mirrors: Mirror[] = [];
     try {
       for (const copy of copies) {
-        const mirror = mirrorOf(await freshNodeNames(qmp, copy.plan.key));
+        const mirror = mirrorOf(await unusedNodeNames(qmp, copy.plan.key));
         mirrors.push(mirror);
         task.undo(endMirrorUndo, { vmid, job: mirror.job, nodes: mirror.nodes.join(' ') });
         await addDiskKey(services, qmp, copy.target.volid);
@@ -47,7 +47,7 @@ export async function copyLive(
         const speed = rateLimit === undefined ? undefined : Math.ceil(rateLimit / copies.length);
         await startMirror(qmp, copy.plan.key, target, mirror, { speed });
       }
-      await untilJobs(qmp, mirrors, ['ready'], {
+      await waitForBlockJobs(qmp, mirrors, ['ready'], {
         signal: task.signal,
         onProgress: (fraction) => task.progress(fraction, msg('task.copying')`copying`),
         mustWait: mustWaitFor(
@@ -55,12 +55,12 @@ export async function copyLive(
           copies.map(({ plan }) => plan.storage),
         ),
       });
-      await atOneMoment(services, vmid, qmp, task, () => endReady(qmp, mirrors));
+      await withWritesQuiesced(services, vmid, qmp, task, () => finishReadyMirrors(qmp, mirrors));
       await closeTargets(qmp, mirrors);
     } catch (error) {
       // Clean up each mirror separately so that one failure does not block the others.
       for (const mirror of mirrors) {
-        await abandon(qmp, mirror).catch((cause) =>
+        await abortMirror(qmp, mirror).catch((cause) =>
           task.log(msg('qemu.ofJob')`${mirror.job}: ${textOf(cause)}`),
         );
       }
@@ -89,7 +89,7 @@ async function targetNode(services: GuestServices, volid: string, mirror: Mirror
  * Runs `work` while the guest cannot write. The guest agent freezes the file systems so that they are clean
  * in the copy. Without an agent the VM is paused instead, and the copy is only crash-consistent.
  */
-async function atOneMoment(
+async function withWritesQuiesced(
   services: GuestServices,
   vmid: number,
   qmp: QmpClient,

@@ -12,25 +12,25 @@ import {
   readForMove,
   switchConfig,
 } from '../../core/copy/move.ts';
-import { type CopyPlan, makeTarget } from '../../core/copy/volume-copy.ts';
+import { allocateCopyTarget, type CopyPlan } from '../../core/copy/volume-copy.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { readGuest } from '../../core/guest-store.ts';
 import { driveNodes } from '../command-line/devices/block.ts';
 import { type ConfiguredDrive, configuredDrives } from '../command-line/drive-options.ts';
-import { addFreeGroup, setLimits } from '../command-line/throttle-group.ts';
+import { addUnlimitedThrottleGroup, setLimits } from '../command-line/throttle-group.ts';
 import { requireQemuConfig } from '../config.ts';
 import { addDiskKey } from '../disk-key.ts';
-import { isCdrom, namesVolume, parseDrive } from '../drive-value.ts';
+import { isCdrom, parseDrive, refersToVolume } from '../drive-value.ts';
 import { qemuKind } from '../kind.ts';
 import { whilePaused } from '../lifecycle/pause.ts';
 import { withQmp } from '../lifecycle/power.ts';
 import { isRunning } from '../lifecycle/process.ts';
 import { resolveVolume } from '../lifecycle/start-host.ts';
 import { hasIoUring } from '../qemu-facts.ts';
-import { freshNodeNames, type NodeNames } from '../qmp/block-graph.ts';
+import { type NodeNames, unusedNodeNames } from '../qmp/block-graph.ts';
 import type { JsonObject } from '../qmp/client.ts';
 import { closeUnused } from '../snapshot/layers.ts';
-import { movingMirrorOf, sparseTarget, startMirror, switchOver, untilJobs } from './block-jobs.ts';
+import { movingMirrorOf, sparseTarget, startMirror, switchOver, waitForBlockJobs } from './block-jobs.ts';
 import { resumeUndo, settleMoveUndo } from './copy-undos.ts';
 
 /** Plans the move. Throws if the disk cannot be moved. */
@@ -47,7 +47,7 @@ export async function planMove(services: GuestServices, request: MoveRequest): P
   }
   const text = guest.file.properties[disk];
   const drive = text === undefined ? undefined : parseDrive(disk, text);
-  if (!drive || !namesVolume(drive))
+  if (!drive || !refersToVolume(drive))
     throw new RyokanError('not-found', msg('qemu.noDisk')`disk '${disk}' does not exist`);
   if (isCdrom(drive))
     throw new RyokanError('parameter', msg('qemu.moveCdrom')`you can't move a cdrom: '${disk}'`);
@@ -89,7 +89,7 @@ async function moveLive(
 ): Promise<void> {
   const { key, source } = copy;
   await withQmp(services, vmid, async (qmp) => {
-    const names = await freshNodeNames(qmp, key);
+    const names = await unusedNodeNames(qmp, key);
     const mirror = movingMirrorOf(names);
     // Undo steps run in reverse order, so the move is resolved before the VM is resumed.
     const { status } = await qmp.execute<{ status: string }>('query-status');
@@ -103,14 +103,14 @@ async function moveLive(
         job: mirror.job,
         nodes: mirror.nodes.join(' '),
       });
-    const target = await makeTarget(services, copy, vmid, task, undo);
+    const target = await allocateCopyTarget(services, copy, vmid, task, undo);
     await addDiskKey(services, qmp, target.volid);
     const { drive, node } = await targetNode(services, vmid, key, target.volid, names);
-    await addFreeGroup(qmp, names.root);
+    await addUnlimitedThrottleGroup(qmp, names.root);
     await startMirror(qmp, key, node, mirror, { speed: rateLimit });
     const onProgress = (fraction: number) => task.progress(fraction, msg('storage.copying')`copying ${key}`);
     const mustWait = () => services.storage.mustWait(copy.storage);
-    await untilJobs(qmp, [mirror], ['ready'], { signal: task.signal, onProgress, mustWait });
+    await waitForBlockJobs(qmp, [mirror], ['ready'], { signal: task.signal, onProgress, mustWait });
     await whilePaused(
       qmp,
       () => {},
@@ -137,7 +137,7 @@ async function targetNode(
 ): Promise<{ drive: ConfiguredDrive; node: JsonObject }> {
   const { file } = readGuest(services.store, 'qemu', services.settings.node, vmid);
   const config = requireQemuConfig(file.properties, vmid);
-  const drive = configuredDrives(config).find((one) => one.key === key);
+  const drive = configuredDrives(config).find((candidate) => candidate.key === key);
   const volume = await resolveVolume(services, key, volid);
   if (!drive || !volume)
     throw new RyokanError('state', msg('qemu.noRunningDisk')`The running VM has no disk '${key}'.`);

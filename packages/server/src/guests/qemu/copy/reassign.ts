@@ -5,16 +5,16 @@ import type { ReassignOperations } from '../../core/copy/reassign.ts';
 import { recordChanges } from '../cloud-init/changes.ts';
 import { withoutBootDevice } from '../command-line/boot-order.ts';
 import { applyPending, mergeChange } from '../config-change.ts';
-import { demandDistinctVolumes } from '../disks.ts';
-import { formatDrive, isCdrom, namesVolume, parseDrive } from '../drive-value.ts';
-import { applyToRunning } from '../hotplug/apply.ts';
+import { assertDistinctVolumes } from '../disks.ts';
+import { formatDrive, isCdrom, parseDrive, refersToVolume } from '../drive-value.ts';
+import { hotplugPendingChanges } from '../hotplug/apply.ts';
 import { qemuKind } from '../kind.ts';
 
 export const vmReassign: ReassignOperations = {
   kind: qemuKind,
-  demandOwnVolume(disk, text) {
+  requireOwnVolume(disk, text) {
     const drive = parseDrive(disk, text);
-    if (!namesVolume(drive)) {
+    if (!refersToVolume(drive)) {
       throw new RyokanError(
         'unsupported',
         msg('qemu.diskNoVolume')`disk '${disk}' has no associated volume: it is '${drive.file}'`,
@@ -50,8 +50,8 @@ export const vmReassign: ReassignOperations = {
   with(file, key, text, running) {
     const change = { set: { [key]: text }, delete: [], revert: [], force: false };
     const changed = recordChanges(file, mergeChange(file, change, running && !key.startsWith('unused')));
-    demandDistinctVolumes(applyPending(changed).properties);
+    assertDistinctVolumes(applyPending(changed).properties);
     return changed;
   },
-  plugIn: (services, vmid, key, task) => applyToRunning(services, vmid, [key], task.user, task),
+  hotplug: (services, vmid, key, task) => hotplugPendingChanges(services, vmid, [key], task.user, task),
 };

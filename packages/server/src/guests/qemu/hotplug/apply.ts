@@ -10,29 +10,29 @@ import { msg } from '@ryokan/api/text.ts';
 import type { GuestConfigFile } from '../../core/config/config-file.ts';
 import {
   failed,
-  type Outcome,
-  type Problems,
+  type HotplugOutcome,
+  type HotplugProblems,
+  type PendingReason,
   problemsOf,
-  type Waiting,
-  waits,
+  staysPending,
 } from '../../core/config/hotplug-result.ts';
-import { noteWaiting } from '../../core/config/pending-reasons.ts';
+import { recordPendingReasons } from '../../core/config/pending-reasons.ts';
 import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
 import { readGuest, type StoredGuest, writeGuest } from '../../core/guest-store.ts';
-import { applyPending, droppedVolumes, namesAnywhere } from '../config-change.ts';
+import { applyPending, droppedVolumes, referencesVolume } from '../config-change.ts';
 import { removeVolumes } from '../disks.ts';
 import { withQmp } from '../lifecycle/power.ts';
 import type { QmpClient } from '../qmp/client.ts';
 import { qemuRunPaths } from '../run-paths.ts';
 import { changeCpuCount, changeCpuLimits } from './cpu.ts';
 import { changeDrive } from './drive.ts';
-import { type LiveChange, type LiveGuest, liveGuest } from './live-guest.ts';
+import { createHotplugContext, type HotplugChange, type HotplugContext } from './live-guest.ts';
 import { changeBalloon, changeMemory } from './memory.ts';
 import { changeNetDevice } from './network.ts';
 import { changeAgent } from './options.ts';
 import { changeTablet, changeUsb } from './usb.ts';
 
-type Applier = (live: LiveGuest, change: LiveChange) => Promise<Outcome> | Outcome;
+type Applier = (live: HotplugContext, change: HotplugChange) => Promise<HotplugOutcome> | HotplugOutcome;
 
 const byKey: Readonly<Record<string, Applier>> = {
   agent: changeAgent,
@@ -57,30 +57,30 @@ function applierOf(key: string): Applier | undefined {
  * Applies the pending changes among `keys` to a running VM. The caller must hold the guest lock. If QEMU or
  * the guest refuses a change, the key stays pending and the problem is returned instead of thrown.
  */
-export async function applyToRunning(
+export async function hotplugPendingChanges(
   services: GuestServices,
   vmid: number,
   keys: readonly string[],
   author: string,
   context: ChangeContext,
-): Promise<Problems> {
+): Promise<HotplugProblems> {
   const { file } = readGuest(services.store, 'qemu', services.settings.node, vmid);
-  const due = inOrder(file, keys);
+  const due = orderedPendingKeys(file, keys);
   if (due.length === 0) return {};
-  const waiting: Record<string, Waiting> = {};
-  const each = async (qmp: QmpClient) => {
+  const waiting: Record<string, PendingReason> = {};
+  const applyAll = async (qmp: QmpClient) => {
     for (const key of due) {
       const outcome = await applyKey(services, vmid, key, author, qmp, context);
       if (outcome !== 'done') waiting[key] = outcome;
     }
   };
   try {
-    await withQmp(services, vmid, each);
+    await withQmp(services, vmid, applyAll);
   } catch (error) {
     for (const key of due) waiting[key] ??= failed(error);
   }
   const now = readGuest(services.store, 'qemu', services.settings.node, vmid).file;
-  await noteWaiting(qemuRunPaths(services.paths, vmid).waiting, now, due, waiting);
+  await recordPendingReasons(qemuRunPaths(services.paths, vmid).waiting, now, due, waiting);
   return problemsOf(waiting);
 }
 
@@ -88,7 +88,7 @@ export async function applyToRunning(
  * Returns the pending keys that can be hotplugged. Removals come first so that they free resources for
  * additions.
  */
-function inOrder(file: GuestConfigFile, keys: readonly string[]): string[] {
+function orderedPendingKeys(file: GuestConfigFile, keys: readonly string[]): string[] {
   const { properties, delete: removed } = file.pending;
   const due = [...new Set(keys)].filter((key) => applierOf(key) !== undefined);
   return [...due.filter((key) => key in removed), ...due.filter((key) => key in properties)];
@@ -105,24 +105,24 @@ async function applyKey(
   author: string,
   qmp: QmpClient,
   context: ChangeContext,
-): Promise<Outcome> {
+): Promise<HotplugOutcome> {
   const { file } = readGuest(services.store, 'qemu', services.settings.node, vmid);
   const change = { key, before: file.properties[key], after: file.pending.properties[key] };
-  let outcome: Outcome;
+  let outcome: HotplugOutcome;
   try {
-    const live = await liveGuest(services, vmid, file.properties, qmp, context);
-    outcome = (await applierOf(key)?.(live, change)) ?? waits('');
+    const live = await createHotplugContext(services, vmid, file.properties, qmp, context);
+    outcome = (await applierOf(key)?.(live, change)) ?? staysPending('');
   } catch (error) {
     outcome = failed(error);
   }
   if (outcome === 'done') {
-    await settle(services, vmid, author, context, (stored) => applyPending(stored, key));
+    await commitChange(services, vmid, author, context, (stored) => applyPending(stored, key));
     context.log(msg('guest.changeApplied')`${key}: applied to the running guest`);
     return outcome;
   }
   const { reason, reached } = outcome;
   if (reached !== undefined)
-    await settle(services, vmid, author, context, (stored) => withValue(stored, key, reached));
+    await commitChange(services, vmid, author, context, (stored) => withValue(stored, key, reached));
   if (!outcome.failed)
     context.log(msg('guest.changeWaits')`${key}: applies after a restart of the guest: ${reason}`);
   return outcome;
@@ -136,12 +136,12 @@ function withValue(file: GuestConfigFile, key: string, value: string): GuestConf
  * Maximum attempts to write the config. Other writers, such as a snapshot that sets the `lock` key, can cause
  * conflicts.
  */
-const writeAttempts = 10;
+const maxWriteAttempts = 10;
 
 /**
  * Stores the state that is now in effect, then removes the volumes that were to be deleted with their disks.
  */
-async function settle(
+async function commitChange(
   services: GuestServices,
   vmid: number,
   author: string,
@@ -155,7 +155,7 @@ async function settle(
     try {
       await writeGuest(store, before, file, author);
     } catch (error) {
-      if (attempt < writeAttempts && error instanceof RyokanError && error.code === 'conflict') continue;
+      if (attempt < maxWriteAttempts && error instanceof RyokanError && error.code === 'conflict') continue;
       throw error;
     }
     context.keep?.();
@@ -171,6 +171,6 @@ async function removeDropped(
   context: ChangeContext,
 ): Promise<void> {
   const dropped = droppedVolumes(before.file.properties, file.properties);
-  const gone = dropped.filter((volid) => !namesAnywhere(file, volid));
+  const gone = dropped.filter((volid) => !referencesVolume(file, volid));
   await removeVolumes(services, vmid, gone, context);
 }

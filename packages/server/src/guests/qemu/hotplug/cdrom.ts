@@ -4,7 +4,7 @@
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
-import { type Outcome, waits } from '../../core/config/hotplug-result.ts';
+import { type HotplugOutcome, staysPending } from '../../core/config/hotplug-result.ts';
 import { imageNodes } from '../command-line/devices/block.ts';
 import type { ConfiguredDrive } from '../command-line/drive-options.ts';
 import type { ResolvedVolume } from '../command-line/host-input.ts';
@@ -13,10 +13,10 @@ import { keyOfDevice } from '../monitor/io-errors.ts';
 import { hasIoUring } from '../qemu-facts.ts';
 import type { QmpClient } from '../qmp/client.ts';
 import { driveNodeNames, releaseVolume } from './drive-nodes.ts';
-import type { LiveGuest } from './live-guest.ts';
+import type { HotplugContext } from './live-guest.ts';
 
 /** Time that a guest gets to open a locked tray after an eject request. */
-const trayPatience = 3_000;
+const trayOpenTimeoutMs = 3_000;
 
 /** An entry returned by `query-block`. */
 interface BlockDevice {
@@ -38,28 +38,32 @@ export interface LiveCdrom {
  * Inserts the disc specified by `text`, or ejects the current disc. The new image is opened first, so a
  * failure to open it does not affect the guest. If a later step fails, the old disc is reinserted.
  */
-export async function changeMedium(live: LiveGuest, drive: ConfiguredDrive, text: string): Promise<Outcome> {
+export async function changeMedium(
+  live: HotplugContext,
+  drive: ConfiguredDrive,
+  text: string,
+): Promise<HotplugOutcome> {
   const { qmp } = live;
   const { key } = drive;
   if (!(await blockDevice(qmp, key)))
-    return waits(msg('qemu.noSuchCdrom')`the running guest does not have this CD/DVD drive`);
+    return staysPending(msg('qemu.noSuchCdrom')`the running guest does not have this CD/DVD drive`);
   const volume = await resolveVolume(live.services, key, text);
   if (!volume && !drive.empty)
     throw new RyokanError(
       'parameter',
       msg('qemu.noDisc')`${key}: '${drive.options.file}' cannot be inserted into a CD-ROM drive.`,
     );
-  const fresh = volume && (await openDisc(qmp, drive, volume));
+  const newNode = volume && (await openDisc(qmp, drive, volume));
   const cdrom = { qmp, key, log: (line: AnyText) => live.context.log(line) };
   let before: string | undefined;
   try {
-    before = await exchangeDisc(cdrom, async () => fresh);
+    before = await exchangeDisc(cdrom, async () => newNode);
   } catch (error) {
-    if (fresh !== undefined) await qmp.execute('blockdev-del', { 'node-name': fresh });
+    if (newNode !== undefined) await qmp.execute('blockdev-del', { 'node-name': newNode });
     throw error;
   }
   if (before !== undefined) await qmp.execute('blockdev-del', { 'node-name': before });
-  if (fresh === undefined) await releaseVolume(qmp, key);
+  if (newNode === undefined) await releaseVolume(qmp, key);
   return 'done';
 }
 
@@ -97,8 +101,8 @@ export async function exchangeDisc(
   try {
     if (before !== undefined) await qmp.execute('blockdev-remove-medium', { id: key });
     try {
-      const fresh = await next(before);
-      if (fresh !== undefined) await insert(qmp, key, fresh);
+      const newNode = await next(before);
+      if (newNode !== undefined) await insert(qmp, key, newNode);
     } catch (error) {
       if (before !== undefined) await insert(qmp, key, before).catch(() => {});
       throw error;
@@ -124,7 +128,7 @@ async function blockDevice(qmp: QmpClient, key: string): Promise<BlockDevice | u
 async function openTray({ qmp, key, log }: LiveCdrom): Promise<void> {
   const opened = qmp
     .waitForEvent('DEVICE_TRAY_MOVED', {
-      timeout: trayPatience,
+      timeout: trayOpenTimeoutMs,
       where: ({ data }) => data['tray-open'] === true && String(data.id).split('/').includes(key),
     })
     .catch(() => undefined);
@@ -140,8 +144,8 @@ async function openTray({ qmp, key, log }: LiveCdrom): Promise<void> {
 async function freshDiscNames(qmp: QmpClient, key: string): Promise<{ format: string; file: string }> {
   const taken = new Set(await driveNodeNames(qmp, key));
   for (let number = 1; ; number++) {
-    const ending = number === 1 ? key : `${key}-${number}`;
-    const names = { format: `drive-${ending}`, file: `file-${ending}` };
+    const suffix = number === 1 ? key : `${key}-${number}`;
+    const names = { format: `drive-${suffix}`, file: `file-${suffix}` };
     if (!taken.has(names.format) && !taken.has(names.file)) return names;
   }
 }

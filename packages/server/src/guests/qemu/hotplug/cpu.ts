@@ -1,10 +1,10 @@
 /** Hotplugs the vCPUs of a running VM one at a time and updates its CPU limits. */
 import { msg } from '@ryokan/api/text.ts';
 import { guestCgroup } from '../../../host/process/cgroup.ts';
-import { failed, type Outcome, waits } from '../../core/config/hotplug-result.ts';
+import { failed, type HotplugOutcome, staysPending } from '../../core/config/hotplug-result.ts';
 import { addPluggedCpu, cpuTopology } from '../command-line/devices/cpu.ts';
-import type { LiveChange, LiveGuest } from './live-guest.ts';
-import { LivePlan } from './plan.ts';
+import type { HotplugChange, HotplugContext } from './live-guest.ts';
+import { HotplugPlan } from './plan.ts';
 import { deviceIds, releaseDevice } from './release.ts';
 
 /** A CPU slot returned by `query-hotpluggable-cpus`. */
@@ -20,9 +20,12 @@ interface CpuSlot {
 }
 
 /** Applies a change to `vcpus`, the number of plugged CPUs. */
-export async function changeCpuCount(live: LiveGuest, { key, after }: LiveChange): Promise<Outcome> {
+export async function changeCpuCount(
+  live: HotplugContext,
+  { key, after }: HotplugChange,
+): Promise<HotplugOutcome> {
   if (!live.features.has('cpu'))
-    return waits(msg('qemu.hotplugNoCpu')`the option 'hotplug' of this guest does not include 'cpu'`);
+    return staysPending(msg('qemu.hotplugNoCpu')`the option 'hotplug' of this guest does not include 'cpu'`);
   const { cores, present: wanted } = cpuTopology(live.describe({ key, value: after }));
   const slots = await live.qmp.execute<CpuSlot[]>('query-hotpluggable-cpus');
   const before = presentCpus(slots, cores);
@@ -36,7 +39,7 @@ export async function changeCpuCount(live: LiveGuest, { key, after }: LiveChange
     for (const number of [...before].sort((a, b) => b - a)) {
       if (number <= wanted) break;
       if (!(await deviceIds(live.qmp)).has(`cpu${number}`)) {
-        return waits(
+        return staysPending(
           msg(
             'qemu.cpuFromStart',
           )`CPU ${number} was present when the guest started and cannot be removed while it is running`,
@@ -52,10 +55,10 @@ export async function changeCpuCount(live: LiveGuest, { key, after }: LiveChange
   return 'done';
 }
 
-async function plugCpu(live: LiveGuest, type: string, number: number, cores: number): Promise<void> {
-  const plan = new LivePlan();
+async function plugCpu(live: HotplugContext, type: string, number: number, cores: number): Promise<void> {
+  const plan = new HotplugPlan();
   addPluggedCpu(type, number, cores, plan);
-  await plan.carryOut(live.qmp, (line) => live.context.log(line));
+  await plan.apply(live.qmp, (line) => live.context.log(line));
 }
 
 /** Returns the 1-based numbers of the plugged CPUs. */
@@ -69,7 +72,7 @@ function presentCpus(slots: readonly CpuSlot[], cores: number): Set<number> {
 }
 
 /** Applies CPU limits. They are enforced on the QEMU process and are not QEMU options. */
-export function changeCpuLimits(live: LiveGuest, { key, after }: LiveChange): Outcome {
+export function changeCpuLimits(live: HotplugContext, { key, after }: HotplugChange): HotplugOutcome {
   const { config } = live.describe({ key, value: after });
   const { controlGroup } = live.services.settings;
   for (const warning of guestCgroup(live.vmid, controlGroup).apply(config)) live.context.warn(warning);

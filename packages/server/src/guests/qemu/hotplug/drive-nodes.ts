@@ -1,7 +1,7 @@
 /** Cleans up the block nodes that remain in QEMU after a drive's device is removed. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { dropGroups } from '../command-line/throttle-group.ts';
+import { removeThrottleGroups } from '../command-line/throttle-group.ts';
 import { removeDriveNodes } from '../qmp/block-graph.ts';
 import { type QmpClient, QmpError } from '../qmp/client.ts';
 
@@ -20,13 +20,13 @@ export async function driveNodeNames(qmp: QmpClient, key: string): Promise<strin
  * they are already gone. Rejects with 'state' if the volume is still in use, for example by a block job.
  */
 export async function releaseVolume(qmp: QmpClient, key: string): Promise<void> {
-  await ignoringRefusal(removeDriveNodes(qmp, key));
+  await ignoreQmpError(removeDriveNodes(qmp, key));
   let names = await driveNodeNames(qmp, key);
   // Repeat until nothing changes. A node cannot be deleted before its parents, and deleting a node also
   // removes the children that were created with it.
   for (let progress = true; progress && names.length > 0; ) {
     const before = names.length;
-    for (const name of names) await ignoringRefusal(qmp.execute('blockdev-del', { 'node-name': name }));
+    for (const name of names) await ignoreQmpError(qmp.execute('blockdev-del', { 'node-name': name }));
     names = await driveNodeNames(qmp, key);
     progress = names.length < before;
   }
@@ -41,14 +41,14 @@ export async function releaseVolume(qmp: QmpClient, key: string): Promise<void> 
       },
     );
   }
-  await dropGroups(qmp, key);
+  await removeThrottleGroups(qmp, key);
 }
 
 /**
  * Ignores QMP errors, which occur if a node is in use, is owned by its parent or is already gone. The caller
  * checks afterward which nodes remain.
  */
-async function ignoringRefusal(work: Promise<unknown>): Promise<void> {
+async function ignoreQmpError(work: Promise<unknown>): Promise<void> {
   try {
     await work;
   } catch (error) {

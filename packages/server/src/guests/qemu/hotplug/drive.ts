@@ -1,9 +1,9 @@
 /** Hotplugs, unplugs and updates the disks and CD-ROM drives of a running VM. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
-import { type Outcome, orBack, waits } from '../../core/config/hotplug-result.ts';
+import { type HotplugOutcome, staysPending, withRollback } from '../../core/config/hotplug-result.ts';
 import { differingFields } from '../../core/config/same-value.ts';
-import type { Guest } from '../command-line/context.ts';
+import type { CommandLineContext } from '../command-line/context.ts';
 import { addDrive, controllerOf, hasSingleControllers, iothreadId } from '../command-line/devices/drives.ts';
 import { type ConfiguredDrive, configuredDrives } from '../command-line/drive-options.ts';
 import type { QemuHost } from '../command-line/host-input.ts';
@@ -15,20 +15,20 @@ import { resolveVolume } from '../lifecycle/start-host.ts';
 import type { QmpClient } from '../qmp/client.ts';
 import { changeMedium } from './cdrom.ts';
 import { releaseVolume } from './drive-nodes.ts';
-import type { LiveChange, LiveGuest } from './live-guest.ts';
-import { LivePlan } from './plan.ts';
+import type { HotplugChange, HotplugContext } from './live-guest.ts';
+import { HotplugPlan } from './plan.ts';
 import { deviceIds, releaseDevice } from './release.ts';
 
 /**
  * Drive options that have no effect on a running VM. They are used by backup and replication or are
  * informational.
  */
-const inert: ReadonlySet<string> = new Set(['backup', 'replicate', 'shared', 'size']);
+const ignoredOptions: ReadonlySet<string> = new Set(['backup', 'replicate', 'shared', 'size']);
 /** Default values of unset drive options. See guests/qemu/command-line/devices/block.ts. */
-const whenAbsent = { detect_zeroes: true, discard: 'ignore' };
+const optionDefaults = { detect_zeroes: true, discard: 'ignore' };
 const limit = /^(?:m?bps|iops)(?:_|$)/;
 
-export async function changeDrive(live: LiveGuest, change: LiveChange): Promise<Outcome> {
+export async function changeDrive(live: HotplugContext, change: HotplugChange): Promise<HotplugOutcome> {
   const { key, before, after } = change;
   if (before === undefined) return after === undefined ? 'done' : plugDrive(live, key, after);
   if (after === undefined) return unplugDrive(live, key, before);
@@ -36,7 +36,7 @@ export async function changeDrive(live: LiveGuest, change: LiveChange): Promise<
   const different = differingOptions(key, before, after);
   if (old.drive.cdrom && wanted.drive.cdrom) {
     if (different.some((option) => option !== 'file'))
-      return waits(
+      return staysPending(
         msg('qemu.cdromOptions')`options of a CD/DVD drive cannot be changed while the guest is running`,
       );
     return different.length === 0 ? 'done' : changeMedium(live, wanted.drive, after);
@@ -44,7 +44,7 @@ export async function changeDrive(live: LiveGuest, change: LiveChange): Promise<
   if (different.includes('file') || old.drive.cdrom !== wanted.drive.cdrom) return replaceDrive(live, change);
   const fixed = different.filter((option) => !limit.test(option));
   if (fixed.length > 0)
-    return waits(
+    return staysPending(
       msg('qemu.driveOptionsFixed')`${fixed.join(', ')} cannot be changed while the guest is running`,
     );
   if (different.length > 0) await setLimits(live.qmp, key, wanted.drive.options);
@@ -55,23 +55,23 @@ export async function changeDrive(live: LiveGuest, change: LiveChange): Promise<
 function differingOptions(key: string, before: string, after: string): string[] {
   const fields = fieldsOf(key);
   if (!fields) return [];
-  const different = differingFields(fields, parseDrive(key, before), parseDrive(key, after), whenAbsent);
-  return different.filter((option) => !inert.has(option));
+  const different = differingFields(fields, parseDrive(key, before), parseDrive(key, after), optionDefaults);
+  return different.filter((option) => !ignoredOptions.has(option));
 }
 
 interface DescribedDrive {
-  readonly guest: Guest;
+  readonly guest: CommandLineContext;
   readonly drive: ConfiguredDrive;
 }
 
 function describedDrive(
-  live: LiveGuest,
+  live: HotplugContext,
   key: string,
   text: string,
-  made?: Partial<QemuHost>,
+  resources?: Partial<QemuHost>,
 ): DescribedDrive {
-  const guest = live.describe({ key, value: text }, made);
-  const drive = configuredDrives(guest.config).find((one) => one.key === key);
+  const guest = live.describe({ key, value: text }, resources);
+  const drive = configuredDrives(guest.config).find((candidate) => candidate.key === key);
   if (!drive)
     throw new RyokanError('parameter', msg('qemu.notDrive')`'${key}: ${text}' is not a valid drive.`, {
       context: { key },
@@ -80,7 +80,7 @@ function describedDrive(
 }
 
 /** Returns the reason why a drive cannot be hotplugged or unplugged, or undefined if it can. */
-function notPluggable(live: LiveGuest, { guest, drive }: DescribedDrive): AnyText | undefined {
+function hotplugBlockingReason(live: HotplugContext, { guest, drive }: DescribedDrive): AnyText | undefined {
   if (!live.features.has('disk'))
     return msg('qemu.hotplugNoDisk')`the option 'hotplug' of this guest does not include 'disk'`;
   if (drive.bus === 'ide' || drive.bus === 'sata') {
@@ -97,10 +97,10 @@ function notPluggable(live: LiveGuest, { guest, drive }: DescribedDrive): AnyTex
   return undefined;
 }
 
-async function plugDrive(live: LiveGuest, key: string, text: string): Promise<Outcome> {
+async function plugDrive(live: HotplugContext, key: string, text: string): Promise<HotplugOutcome> {
   const { qmp } = live;
-  const reason = notPluggable(live, describedDrive(live, key, text));
-  if (reason !== undefined) return waits(reason);
+  const reason = hotplugBlockingReason(live, describedDrive(live, key, text));
+  if (reason !== undefined) return staysPending(reason);
   const present = await deviceIds(qmp);
   // Clean up leftovers from an interrupted plug or unplug. According to the config, this key has no drive.
   if (present.delete(key)) await releaseDevice(qmp, key);
@@ -109,25 +109,25 @@ async function plugDrive(live: LiveGuest, key: string, text: string): Promise<Ou
   if (volume?.keyId !== undefined) await addDiskKey(live.services, qmp, parseDrive(key, text).file);
   const described = describedDrive(live, key, text, volume ? { volumes: { [key]: volume } } : {});
   if (hasSingleControllers(described.guest)) await removeController(live, described, present);
-  const plan = new LivePlan();
+  const plan = new HotplugPlan();
   addDrive(described.guest, described.drive, present, plan);
   live.context.undo('guest.unplug', { vmid: live.vmid, key });
-  await plan.carryOut(qmp, (line) => live.context.log(line));
+  await plan.apply(qmp, (line) => live.context.log(line));
   return 'done';
 }
 
-async function unplugDrive(live: LiveGuest, key: string, text: string): Promise<Outcome> {
+async function unplugDrive(live: HotplugContext, key: string, text: string): Promise<HotplugOutcome> {
   const described = describedDrive(live, key, text);
-  const reason = notPluggable(live, described);
-  if (reason !== undefined) return waits(reason);
+  const reason = hotplugBlockingReason(live, described);
+  if (reason !== undefined) return staysPending(reason);
   if (!described.drive.cdrom && described.guest.boot.has(key)) {
-    return waits(
+    return staysPending(
       msg(
         'qemu.isBootDisk',
       )`the guest boots from it; to remove it now, first remove '${key}' from the option 'boot'`,
     );
   }
-  await takeAway(live, described);
+  await removeDrive(live, described);
   return 'done';
 }
 
@@ -135,7 +135,7 @@ async function unplugDrive(live: LiveGuest, key: string, text: string): Promise<
  * Unplugs a drive and removes its backend objects. It is not an error if the guest holds on to the empty
  * controller, because the guest may release it later and it disappears when the VM stops.
  */
-async function takeAway(live: LiveGuest, described: DescribedDrive): Promise<void> {
+async function removeDrive(live: HotplugContext, described: DescribedDrive): Promise<void> {
   const { key } = described.drive;
   await releaseDevice(live.qmp, key);
   if (described.drive.bus === 'virtio') await removeObject(live.qmp, iothreadId(described.drive));
@@ -158,7 +158,7 @@ async function takeAway(live: LiveGuest, described: DescribedDrive): Promise<voi
  * it.
  */
 async function removeController(
-  live: LiveGuest,
+  live: HotplugContext,
   { guest, drive }: DescribedDrive,
   present?: Set<string>,
 ): Promise<void> {
@@ -175,19 +175,22 @@ async function removeObject(qmp: QmpClient, id: string): Promise<void> {
 }
 
 /** Replaces the volume of a drive. The guest sees the old disk unplugged and a new one plugged in. */
-async function replaceDrive(live: LiveGuest, { key, before, after }: Required<LiveChange>): Promise<Outcome> {
+async function replaceDrive(
+  live: HotplugContext,
+  { key, before, after }: Required<HotplugChange>,
+): Promise<HotplugOutcome> {
   const [old, wanted] = [before ?? '', after ?? ''];
-  const reason = notPluggable(live, describedDrive(live, key, wanted));
-  if (reason !== undefined) return waits(reason);
+  const reason = hotplugBlockingReason(live, describedDrive(live, key, wanted));
+  if (reason !== undefined) return staysPending(reason);
   const gone = await unplugDrive(live, key, old);
   if (gone !== 'done') return gone;
-  return orBack(
+  return withRollback(
     () => plugDrive(live, key, wanted),
     () => plugDrive(live, key, old),
   );
 }
 
 /** Removes a drive that is not in the config. Used to undo a hotplug. */
-export async function dropDrive(live: LiveGuest, key: string, text: string): Promise<void> {
-  await takeAway(live, describedDrive(live, key, text));
+export async function dropDrive(live: HotplugContext, key: string, text: string): Promise<void> {
+  await removeDrive(live, describedDrive(live, key, text));
 }

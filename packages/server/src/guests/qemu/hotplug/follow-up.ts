@@ -5,17 +5,21 @@ import type { AnyText } from '@ryokan/api/text.ts';
 import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
 import { readGuest } from '../../core/guest-store.ts';
 import { isRunning } from '../lifecycle/process.ts';
-import { applyToRunning } from './apply.ts';
+import { hotplugPendingChanges } from './apply.ts';
 
 /** Timeout for acquiring the guest lock while another task holds it. */
-const patience = 60_000;
+const lockTimeoutMs = 60_000;
 
 /**
  * Handles a DEVICE_DELETED event for the device ID `device`. Never rejects. On failure, the change stays
  * pending until the next start.
  */
-export async function followRelease(services: GuestServices, vmid: number, device: string): Promise<void> {
-  const key = keyOfReleased(device);
+export async function handleDeviceDeleted(
+  services: GuestServices,
+  vmid: number,
+  device: string,
+): Promise<void> {
+  const key = configKeyForReleasedDevice(device);
   if (key === undefined) return;
   const { locks, log, paths, store, settings } = services;
   const pending = () => {
@@ -37,10 +41,10 @@ export async function followRelease(services: GuestServices, vmid: number, devic
       async () => {
         if (!isRunning(paths, vmid) || !pending()) return;
         line('the guest has let go of a device at last');
-        const problems = await applyToRunning(services, vmid, [key], 'hotplug', context);
+        const problems = await hotplugPendingChanges(services, vmid, [key], 'hotplug', context);
         for (const problem of Object.values(problems)) log.warn({ vmid, device, problem }, 'hotplug');
       },
-      { timeout: patience },
+      { timeout: lockTimeoutMs },
     );
   } catch (error) {
     log.warn({ vmid, device, reason: messageOf(error) }, 'a change could not be completed');
@@ -48,7 +52,7 @@ export async function followRelease(services: GuestServices, vmid: number, devic
 }
 
 /** Returns the config key whose pending change may be waiting for the device to be released. */
-export function keyOfReleased(device: string): string | undefined {
+export function configKeyForReleasedDevice(device: string): string | undefined {
   if (/^(?:net|usb|ide|sata|scsi|virtio)\d+$/.test(device)) return device;
   if (/^cpu\d+$/.test(device)) return 'vcpus';
   if (/^dimm\d+$/.test(device)) return 'memory';

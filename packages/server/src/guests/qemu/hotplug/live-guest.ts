@@ -1,7 +1,7 @@
 /** Context for changing the config of a running VM. It provides the active config and the QMP connection. */
 import type { ConfigProperties } from '../../core/config/config-file.ts';
 import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
-import { type Guest, guestContext } from '../command-line/context.ts';
+import { type CommandLineContext, commandLineContext } from '../command-line/context.ts';
 import { withHardware } from '../command-line/hardware-version.ts';
 import type { QemuHost } from '../command-line/host-input.ts';
 import { runningMachineType } from '../command-line/machine-version.ts';
@@ -11,7 +11,7 @@ import { nodeFacts } from '../lifecycle/start-host.ts';
 import type { QmpClient } from '../qmp/client.ts';
 
 /** A change to a single config key. */
-export interface LiveChange {
+export interface HotplugChange {
   readonly key: string;
   /** The value that the VM is running with, or undefined if the key is unset. */
   readonly before: string | undefined;
@@ -19,7 +19,7 @@ export interface LiveChange {
   readonly after: string | undefined;
 }
 
-export interface LiveGuest {
+export interface HotplugContext {
   readonly services: GuestServices;
   readonly vmid: number;
   readonly qmp: QmpClient;
@@ -31,16 +31,19 @@ export interface LiveGuest {
    * Returns the command line context (see guests/qemu/command-line/context.ts) for the VM with one key
    * changed. `resources` holds the host resources prepared for that change.
    */
-  describe(change: { key: string; value: string | undefined }, made?: Partial<QemuHost>): Guest;
+  describe(
+    change: { key: string; value: string | undefined },
+    resources?: Partial<QemuHost>,
+  ): CommandLineContext;
 }
 
-export async function liveGuest(
+export async function createHotplugContext(
   services: GuestServices,
   vmid: number,
   properties: ConfigProperties,
   qmp: QmpClient,
   context: ChangeContext,
-): Promise<LiveGuest> {
+): Promise<HotplugContext> {
   const facts = await nodeFacts({ services });
   const { enabled: kvm } = await qmp.execute<{ enabled: boolean }>('query-kvm');
   // Use the accelerator that the VM was started with, even if the node would now choose another.
@@ -54,11 +57,11 @@ export async function liveGuest(
     context,
     properties,
     features: hotplugFeatures(properties.hotplug),
-    describe({ key, value }, made = {}) {
+    describe({ key, value }, resources = {}) {
       const { [key]: _before, ...others } = withHardware(properties);
       const { config } = readQemuConfig(value === undefined ? others : { ...others, [key]: value });
-      const host = { ...facts, vmid, machine, volumes: {}, taps: {}, ...made, accelerator } as QemuHost;
-      return guestContext({ ...config, kvm }, host, (line) => context.log(line));
+      const host = { ...facts, vmid, machine, volumes: {}, taps: {}, ...resources, accelerator } as QemuHost;
+      return commandLineContext({ ...config, kvm }, host, (line) => context.log(line));
     },
   };
 }

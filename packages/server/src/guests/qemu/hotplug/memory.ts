@@ -1,8 +1,8 @@
 /** Hotplugs the memory modules of a running VM and updates its balloon target. */
 
 import { type AnyText, msg } from '@ryokan/api/text.ts';
-import { failed, type Outcome, waits } from '../../core/config/hotplug-result.ts';
-import type { Guest } from '../command-line/context.ts';
+import { failed, type HotplugOutcome, staysPending } from '../../core/config/hotplug-result.ts';
+import type { CommandLineContext } from '../command-line/context.ts';
 import {
   addMemoryModule,
   hasPluggableMemory,
@@ -10,19 +10,22 @@ import {
   memoryLayout,
 } from '../command-line/devices/memory.ts';
 import type { QmpClient } from '../qmp/client.ts';
-import type { LiveChange, LiveGuest } from './live-guest.ts';
-import { LivePlan } from './plan.ts';
+import type { HotplugChange, HotplugContext } from './live-guest.ts';
+import { HotplugPlan } from './plan.ts';
 import { deviceIds, releaseDevice } from './release.ts';
 
 const mib = 1024 * 1024;
 
 /** Timeout for unplugging a module. The guest needs time to move the module's pages elsewhere. */
-const moduleTimeout = 20_000;
+const moduleUnplugTimeoutMs = 20_000;
 
-export async function changeMemory(live: LiveGuest, { key, after }: LiveChange): Promise<Outcome> {
+export async function changeMemory(
+  live: HotplugContext,
+  { key, after }: HotplugChange,
+): Promise<HotplugOutcome> {
   const guest = live.describe({ key, value: after });
-  const reason = await notPluggable(live, guest);
-  if (reason !== undefined) return waits(reason);
+  const reason = await hotplugBlockingReason(live, guest);
+  if (reason !== undefined) return staysPending(reason);
   const { modules } = memoryLayout(guest);
   const present = await deviceIds(live.qmp);
   const before = [...present].filter((id) => /^dimm\d+$/.test(id));
@@ -45,7 +48,7 @@ export async function changeMemory(live: LiveGuest, { key, after }: LiveChange):
     return failed(error, reached === start ? undefined : String(reached));
   }
   if (reached !== guest.memory)
-    return waits(
+    return staysPending(
       msg(
         'qemu.memoryModules',
       )`with memory modules, the guest can only get ${reached} MiB while it is running`,
@@ -55,7 +58,10 @@ export async function changeMemory(live: LiveGuest, { key, after }: LiveChange):
   return 'done';
 }
 
-async function notPluggable(live: LiveGuest, guest: Guest): Promise<AnyText | undefined> {
+async function hotplugBlockingReason(
+  live: HotplugContext,
+  guest: CommandLineContext,
+): Promise<AnyText | undefined> {
   if (!live.features.has('memory'))
     return msg('qemu.hotplugNoMemory')`the option 'hotplug' of this guest does not include 'memory'`;
   if (!hasPluggableMemory(guest)) {
@@ -67,11 +73,11 @@ async function notPluggable(live: LiveGuest, guest: Guest): Promise<AnyText | un
     )`${guest.memory} MiB is more than the memory of this node (${Math.floor(guest.host.memoryTotal / mib)} MiB)`;
   }
   const { 'base-memory': base } = await sizes(live.qmp);
-  const { soldered } = memoryLayout(guest);
-  if (base === soldered * mib) return undefined;
+  const { baseMemory: requiredBaseMib } = memoryLayout(guest);
+  if (base === requiredBaseMib * mib) return undefined;
   return msg(
     'qemu.memoryNotPluggable',
-  )`the guest was started with ${base / mib} MiB that cannot be unplugged, but ${guest.memory} MiB requires ${soldered} MiB of this kind; from 1024 MiB on, memory can be changed in steps of 512 MiB`;
+  )`the guest was started with ${base / mib} MiB that cannot be unplugged, but ${guest.memory} MiB requires ${requiredBaseMib} MiB of this kind; from 1024 MiB on, memory can be changed in steps of 512 MiB`;
 }
 
 const sizes = (qmp: QmpClient) =>
@@ -85,19 +91,23 @@ async function presentMemory(qmp: QmpClient): Promise<number> {
 
 const byNumber = (a: string, b: string) => Number(a.slice('dimm'.length)) - Number(b.slice('dimm'.length));
 
-async function plugModule(live: LiveGuest, guest: Guest, module: MemoryModule): Promise<void> {
-  const plan = new LivePlan();
+async function plugModule(
+  live: HotplugContext,
+  guest: CommandLineContext,
+  module: MemoryModule,
+): Promise<void> {
+  const plan = new HotplugPlan();
   addMemoryModule(guest, module, plan);
-  await removeBacking(live.qmp, module.id);
-  await plan.carryOut(live.qmp, (line) => live.context.log(line));
+  await removeMemoryBackend(live.qmp, module.id);
+  await plan.apply(live.qmp, (line) => live.context.log(line));
 }
 
 async function unplugModule(qmp: QmpClient, id: string): Promise<void> {
-  await releaseDevice(qmp, id, moduleTimeout);
-  await removeBacking(qmp, id);
+  await releaseDevice(qmp, id, moduleUnplugTimeoutMs);
+  await removeMemoryBackend(qmp, id);
 }
 
-async function removeBacking(qmp: QmpClient, id: string): Promise<void> {
+async function removeMemoryBackend(qmp: QmpClient, id: string): Promise<void> {
   const objects = await qmp.execute<{ name: string }[]>('qom-list', { path: '/objects' });
   if (objects.some((object) => object.name === `mem-${id}`))
     await qmp.execute('object-del', { id: `mem-${id}` });
@@ -107,18 +117,21 @@ async function removeBacking(qmp: QmpClient, id: string): Promise<void> {
  * Applies a change to `balloon`, the amount of memory that the guest keeps. Adding or removing the balloon
  * device requires a restart.
  */
-export async function changeBalloon(live: LiveGuest, { key, after }: LiveChange): Promise<Outcome> {
+export async function changeBalloon(
+  live: HotplugContext,
+  { key, after }: HotplugChange,
+): Promise<HotplugOutcome> {
   const guest = live.describe({ key, value: after });
   const present = (await deviceIds(live.qmp)).has('balloon0');
   const wanted = guest.config.balloon !== 0;
   if (present !== wanted)
-    return waits(
+    return staysPending(
       msg('qemu.balloonFixed')`the balloon device can only be added or removed while the guest is stopped`,
     );
   if (wanted) await setBalloon(live.qmp, guest);
   return 'done';
 }
 
-async function setBalloon(qmp: QmpClient, { config, memory }: Guest): Promise<void> {
+async function setBalloon(qmp: QmpClient, { config, memory }: CommandLineContext): Promise<void> {
   await qmp.execute('balloon', { value: Math.min(config.balloon ?? memory, memory) * mib });
 }

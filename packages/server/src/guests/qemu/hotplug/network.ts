@@ -6,15 +6,15 @@
 import { parsePropertyString } from '@ryokan/api/schema/property-string.ts';
 import { type QemuNet, qemuNetFields } from '@ryokan/api/schema/qemu-net.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
-import { type Outcome, orBack, waits } from '../../core/config/hotplug-result.ts';
+import { type HotplugOutcome, staysPending, withRollback } from '../../core/config/hotplug-result.ts';
 import { differingFields } from '../../core/config/same-value.ts';
 import { addNetDevice } from '../command-line/devices/network.ts';
 import { guestAccount } from '../guest-account.ts';
 import type { QmpClient } from '../qmp/client.ts';
 import { protectNetDevice } from '../resources/net-device-firewall.ts';
-import { changeTap, makeTap, removeGuestTap, type TapGuest } from '../resources/net-device-tap.ts';
-import type { LiveChange, LiveGuest } from './live-guest.ts';
-import { LivePlan } from './plan.ts';
+import { changeTap, createVmTap, removeVmTap, type TapGuest } from '../resources/net-device-tap.ts';
+import type { HotplugChange, HotplugContext } from './live-guest.ts';
+import { HotplugPlan } from './plan.ts';
 import { deviceIds, releaseDevice } from './release.ts';
 
 /** Options that are visible to the guest. Changing one requires replacing the device. */
@@ -22,7 +22,7 @@ const hardware = ['model', 'macaddr', 'queues', 'mtu', 'host-tunnel'] as const;
 /** Options that only affect how the host forwards the device's packets. */
 const network = ['bridge', 'tag', 'trunks', 'rate'] as const;
 
-export async function changeNetDevice(live: LiveGuest, change: LiveChange): Promise<Outcome> {
+export async function changeNetDevice(live: HotplugContext, change: HotplugChange): Promise<HotplugOutcome> {
   const { key, before, after } = change;
   if (before === undefined) return after === undefined ? 'done' : plugNetDevice(live, key, after);
   if (after === undefined) return unplugNetDevice(live, key);
@@ -34,8 +34,8 @@ export async function changeNetDevice(live: LiveGuest, change: LiveChange): Prom
   const otherBackend = (old.bridge === undefined) !== (wanted.bridge === undefined);
   if (differs(hardware) || otherBackend) return replaceNetDevice(live, key, before, after);
   if (!(await deviceIds(live.qmp)).has(key))
-    return waits(msg('qemu.noSuchNetworkDevice')`the running guest does not have this network device`);
-  await orBack(
+    return staysPending(msg('qemu.noSuchNetworkDevice')`the running guest does not have this network device`);
+  await withRollback(
     async () => {
       if (differs(['firewall'])) await protectNetDevice(live, key, after);
       if (differs(network)) await changeTap(tapGuest(live), key, after);
@@ -51,7 +51,7 @@ export async function changeNetDevice(live: LiveGuest, change: LiveChange): Prom
 
 const netDeviceOf = (text: string): QemuNet => parsePropertyString(qemuNetFields, text);
 
-const tapGuest = ({ services, vmid }: LiveGuest): TapGuest => ({
+const tapGuest = ({ services, vmid }: HotplugContext): TapGuest => ({
   services,
   vmid,
   user: guestAccount(),
@@ -60,7 +60,7 @@ const tapGuest = ({ services, vmid }: LiveGuest): TapGuest => ({
 /** Sets the link state that the guest sees. */
 const setLink = (qmp: QmpClient, key: string, up: boolean) => qmp.execute('set_link', { name: key, up });
 
-function notPluggable(live: LiveGuest, key: string, text: string): AnyText | undefined {
+function hotplugBlockingReason(live: HotplugContext, key: string, text: string): AnyText | undefined {
   if (!live.features.has('network'))
     return msg('qemu.hotplugNoNetwork')`the option 'hotplug' of this guest does not include 'network'`;
   if (netDeviceOf(text).model === 'ne2k_isa')
@@ -68,22 +68,22 @@ function notPluggable(live: LiveGuest, key: string, text: string): AnyText | und
   return undefined;
 }
 
-async function plugNetDevice(live: LiveGuest, key: string, text: string): Promise<Outcome> {
+async function plugNetDevice(live: HotplugContext, key: string, text: string): Promise<HotplugOutcome> {
   const { qmp, vmid, context } = live;
-  const reason = notPluggable(live, key, text);
-  if (reason !== undefined) return waits(reason);
+  const reason = hotplugBlockingReason(live, key, text);
+  if (reason !== undefined) return staysPending(reason);
   // Clean up leftovers from an interrupted plug or unplug. According to the config, this key has no network
   // device.
   await dropNetDevice(live, key);
   context.undo('guest.unplug', { vmid, key });
-  await orBack(
+  await withRollback(
     async () => {
       await protectNetDevice(live, key, text);
-      const tap = await makeTap(tapGuest(live), key, text);
+      const tap = await createVmTap(tapGuest(live), key, text);
       const guest = live.describe({ key, value: text }, tap ? { taps: { [key]: tap } } : {});
-      const plan = new LivePlan();
+      const plan = new HotplugPlan();
       addNetDevice(guest, key, netDeviceOf(text), plan);
-      await plan.carryOut(qmp, (line) => context.log(line));
+      await plan.apply(qmp, (line) => context.log(line));
       if (netDeviceOf(text).link_down) await setLink(qmp, key, false);
     },
     () => dropNetDevice(live, key),
@@ -91,9 +91,9 @@ async function plugNetDevice(live: LiveGuest, key: string, text: string): Promis
   return 'done';
 }
 
-async function unplugNetDevice(live: LiveGuest, key: string): Promise<Outcome> {
-  const reason = notPluggable(live, key, live.properties[key] ?? '');
-  if (reason !== undefined) return waits(reason);
+async function unplugNetDevice(live: HotplugContext, key: string): Promise<HotplugOutcome> {
+  const reason = hotplugBlockingReason(live, key, live.properties[key] ?? '');
+  if (reason !== undefined) return staysPending(reason);
   await dropNetDevice(live, key);
   return 'done';
 }
@@ -101,17 +101,17 @@ async function unplugNetDevice(live: LiveGuest, key: string): Promise<Outcome> {
 /**
  * Unplugs a network device and removes its backend and tap device. Does nothing if the device does not exist.
  */
-export async function dropNetDevice(live: LiveGuest, key: string): Promise<void> {
+export async function dropNetDevice(live: HotplugContext, key: string): Promise<void> {
   await releaseDevice(live.qmp, key);
   await removeBackend(live, key);
 }
 
-async function removeBackend(live: LiveGuest, key: string): Promise<void> {
+async function removeBackend(live: HotplugContext, key: string): Promise<void> {
   // QEMU lists network backends only through the human monitor.
   const text = await live.qmp.execute<string>('human-monitor-command', { 'command-line': 'info network' });
   const present = text.split(/\r?\n/).some((line) => line.replace(/^[\s\\]+/, '').startsWith(`${key}: `));
   if (present) await live.qmp.execute('netdev_del', { id: key });
-  await removeGuestTap(live, key);
+  await removeVmTap(live, key);
   await protectNetDevice(live, key, undefined);
 }
 
@@ -120,15 +120,15 @@ async function removeBackend(live: LiveGuest, key: string): Promise<void> {
  * unplugged and a new one plugged in.
  */
 async function replaceNetDevice(
-  live: LiveGuest,
+  live: HotplugContext,
   key: string,
   before: string,
   after: string,
-): Promise<Outcome> {
-  const reason = notPluggable(live, key, before) ?? notPluggable(live, key, after);
-  if (reason !== undefined) return waits(reason);
+): Promise<HotplugOutcome> {
+  const reason = hotplugBlockingReason(live, key, before) ?? hotplugBlockingReason(live, key, after);
+  if (reason !== undefined) return staysPending(reason);
   await dropNetDevice(live, key);
-  return orBack(
+  return withRollback(
     () => plugNetDevice(live, key, after),
     () => plugNetDevice(live, key, before),
   );

@@ -2,15 +2,15 @@
 
 import { agentFields, type QemuAgent } from '@ryokan/api/schema/qemu-options.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { type Outcome, waits } from '../../core/config/hotplug-result.ts';
+import { type HotplugOutcome, staysPending } from '../../core/config/hotplug-result.ts';
 import { optionOf } from '../config.ts';
-import type { LiveChange, LiveGuest } from './live-guest.ts';
+import type { HotplugChange, HotplugContext } from './live-guest.ts';
 
 /**
  * Applies a change to `agent`. Changing the channel requires a restart, but other settings, such as freezing
  * file systems for backups, apply immediately.
  */
-export function changeAgent(live: LiveGuest, { key, before, after }: LiveChange): Outcome {
+export function changeAgent(live: HotplugContext, { key, before, after }: HotplugChange): HotplugOutcome {
   const channel = (value: string | undefined) => {
     const agent: Partial<QemuAgent> =
       optionOf(live.describe({ key, value }).config, 'agent', agentFields) ?? {};
@@ -18,5 +18,5 @@ export function changeAgent(live: LiveGuest, { key, before, after }: LiveChange)
   };
   return channel(before) === channel(after)
     ? 'done'
-    : waits(msg('qemu.agentChannel')`the channel of the guest agent is created when the guest starts`);
+    : staysPending(msg('qemu.agentChannel')`the channel of the guest agent is created when the guest starts`);
 }

@@ -13,25 +13,25 @@ import { releaseDevice } from './release.ts';
 interface PlanStep {
   readonly command: QmpCommand;
   /** Rolls back the step. */
-  readonly back: (qmp: QmpClient) => Promise<unknown>;
+  readonly revert: (qmp: QmpClient) => Promise<unknown>;
 }
 
 /**
  * Timeout for unplugging a device during rollback. It is short because the guest has barely started to use
  * the device.
  */
-const takeBackTimeout = 3_000;
+const rollbackTimeoutMs = 3_000;
 
 /**
  * Collects the devices and objects that a device builder emits, so that they can be added to a running VM.
  */
-export class LivePlan implements DeviceSink {
+export class HotplugPlan implements DeviceSink {
   private readonly steps: PlanStep[] = [];
 
   device(driver: string, properties: Record<string, OptionValue>): void {
     const id = String(properties.id);
     this.add('device_add', { driver, ...typedProperties(properties) }, (qmp) =>
-      releaseDevice(qmp, id, takeBackTimeout),
+      releaseDevice(qmp, id, rollbackTimeoutMs),
     );
   }
 
@@ -55,31 +55,31 @@ export class LivePlan implements DeviceSink {
    * Runs the steps in order. If one fails, rolls back the earlier steps in reverse order and rethrows its
    * error. Rollback failures are passed to `log`.
    */
-  async carryOut(qmp: QmpClient, log: (line: AnyText) => void): Promise<void> {
+  async apply(qmp: QmpClient, log: (line: AnyText) => void): Promise<void> {
     const done: PlanStep[] = [];
     for (const step of this.steps) {
       try {
-        await qmp.execute(step.command.execute, step.command.arguments, { timeout: stepTimeout });
+        await qmp.execute(step.command.execute, step.command.arguments, { timeout: stepTimeoutMs });
       } catch (error) {
-        await takeBack(qmp, done, log);
+        await rollBack(qmp, done, log);
         throw error;
       }
       done.push(step);
     }
   }
 
-  private add(execute: string, args: JsonObject, back: PlanStep['back']): void {
-    this.steps.push({ command: { execute, arguments: args }, back });
+  private add(execute: string, args: JsonObject, revert: PlanStep['revert']): void {
+    this.steps.push({ command: { execute, arguments: args }, revert });
   }
 }
 
 /** Timeout for each step. Opening an image on slow storage can take a while. */
-const stepTimeout = 30_000;
+const stepTimeoutMs = 30_000;
 
-async function takeBack(qmp: QmpClient, done: PlanStep[], log: (line: AnyText) => void): Promise<void> {
-  for (const { command, back } of done.reverse()) {
+async function rollBack(qmp: QmpClient, done: PlanStep[], log: (line: AnyText) => void): Promise<void> {
+  for (const { command, revert } of done.reverse()) {
     const { id, 'node-name': node } = command.arguments;
-    await back(qmp).catch((error: unknown) =>
+    await revert(qmp).catch((error: unknown) =>
       log(
         msg(
           'qemu.stepNotReverted',
@@ -97,13 +97,13 @@ function typedProperties(properties: Record<string, OptionValue>): Record<string
   return Object.fromEntries(Object.entries(properties).map(([name, value]) => [name, typed(name, value)]));
 }
 
-const numbers: ReadonlySet<string> = new Set(['vendorid', 'productid', 'hostbus']);
-const texts: ReadonlySet<string> = new Set(['port', 'hostport']);
+const numericProperties: ReadonlySet<string> = new Set(['vendorid', 'productid', 'hostbus']);
+const stringProperties: ReadonlySet<string> = new Set(['port', 'hostport']);
 
 function typed(name: string, value: OptionValue): JsonValue | undefined {
   if (value === undefined) return undefined;
-  if (numbers.has(name)) return Number(value);
-  if (texts.has(name)) return String(value);
+  if (numericProperties.has(name)) return Number(value);
+  if (stringProperties.has(name)) return String(value);
   // A 64-bit value does not fit into a JavaScript number.
   if (name === 'wwn') return BigInt(value);
   // This property is an on/off/auto enum rather than a boolean.

@@ -4,12 +4,12 @@ import { msg } from '@ryokan/api/text.ts';
 import { type QmpClient, QmpError, type QmpEvent } from '../qmp/client.ts';
 
 /** Timeout for the guest to release a device. */
-export const releaseTimeout = 10_000;
+export const deviceReleaseTimeoutMs = 10_000;
 /**
  * Shorter timeout for a paused VM. A paused guest cannot release anything, but QEMU removes some devices
  * without involving the guest.
  */
-const haltedTimeout = 500;
+const pausedTimeoutMs = 500;
 
 /**
  * Returns the IDs of all devices that have one, whether they came from the command line or were hotplugged.
@@ -24,9 +24,13 @@ export async function deviceIds(qmp: QmpClient): Promise<Set<string>> {
  * Rejects with 'state' if the guest refuses or does not respond in time. follow-up.ts handles a release that
  * arrives later.
  */
-export async function releaseDevice(qmp: QmpClient, id: string, timeout = releaseTimeout): Promise<void> {
+export async function releaseDevice(
+  qmp: QmpClient,
+  id: string,
+  timeout = deviceReleaseTimeoutMs,
+): Promise<void> {
   const { running } = await qmp.execute<{ running: boolean }>('query-status');
-  const answer = awaitRelease(qmp, id, running ? timeout : Math.min(timeout, haltedTimeout));
+  const released = awaitRelease(qmp, id, running ? timeout : Math.min(timeout, pausedTimeoutMs));
   try {
     await qmp.execute('device_del', { id });
   } catch (error) {
@@ -35,7 +39,7 @@ export async function releaseDevice(qmp: QmpClient, id: string, timeout = releas
     // An earlier unplug request is still outstanding, so keep waiting for the guest.
     if (!/in the process of unplug/.test(error.message)) throw error;
   }
-  const outcome = await answer;
+  const outcome = await released;
   if (outcome === 'gone' || !(await deviceIds(qmp)).has(id)) return;
   const why =
     outcome === 'refused'

@@ -10,7 +10,7 @@ import { readGuest } from '../../core/guest-store.ts';
 import { withQmp } from '../lifecycle/power.ts';
 import { isRunning } from '../lifecycle/process.ts';
 import { dropDrive } from './drive.ts';
-import { type LiveGuest, liveGuest } from './live-guest.ts';
+import { createHotplugContext, type HotplugContext } from './live-guest.ts';
 import { dropNetDevice } from './network.ts';
 import { releaseDevice } from './release.ts';
 
@@ -33,7 +33,7 @@ export async function undoPlug(services: GuestServices, vmid: number, key: strin
     };
     await withQmp(services, vmid, async (qmp) => {
       await drop(
-        await liveGuest(services, vmid, file.properties, qmp, context),
+        await createHotplugContext(services, vmid, file.properties, qmp, context),
         key,
         file.pending.properties[key],
       );
@@ -41,7 +41,7 @@ export async function undoPlug(services: GuestServices, vmid: number, key: strin
   });
 }
 
-async function drop(live: LiveGuest, key: string, pending: string | undefined): Promise<void> {
+async function drop(live: HotplugContext, key: string, pending: string | undefined): Promise<void> {
   if (/^net\d+$/.test(key)) await dropNetDevice(live, key);
   else if ((qemuUsbKeys as readonly string[]).includes(key)) await releaseDevice(live.qmp, key);
   else await dropDrive(live, key, pending ?? 'none,media=cdrom');

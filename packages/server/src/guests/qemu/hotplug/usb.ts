@@ -4,7 +4,7 @@
 
 import type { QemuConfigKey } from '@ryokan/api/schema/qemu-config.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { type Outcome, orBack, waits } from '../../core/config/hotplug-result.ts';
+import { type HotplugOutcome, staysPending, withRollback } from '../../core/config/hotplug-result.ts';
 import { hasTablet } from '../command-line/devices/display.ts';
 import {
   addTablet,
@@ -15,29 +15,32 @@ import {
 } from '../command-line/devices/usb.ts';
 import { guestAccount } from '../guest-account.ts';
 import { hostUsb } from '../resources/host-devices.ts';
-import type { LiveChange, LiveGuest } from './live-guest.ts';
-import { LivePlan } from './plan.ts';
+import type { HotplugChange, HotplugContext } from './live-guest.ts';
+import { HotplugPlan } from './plan.ts';
 import { deviceIds, releaseDevice } from './release.ts';
 
 const notAllowed = msg('qemu.hotplugNoUsb')`the option 'hotplug' of this guest does not include 'usb'`;
 
-export async function changeUsb(live: LiveGuest, { key, before, after }: LiveChange): Promise<Outcome> {
-  if (!live.features.has('usb')) return waits(notAllowed);
+export async function changeUsb(
+  live: HotplugContext,
+  { key, before, after }: HotplugChange,
+): Promise<HotplugOutcome> {
+  if (!live.features.has('usb')) return staysPending(notAllowed);
   const present = await deviceIds(live.qmp);
   const guest = live.describe({ key, value: after });
   if (!present.has('xhci') && (guest.hardware === 1 || !usesOneController(guest))) {
-    return waits(
+    return staysPending(
       msg('qemu.noUsbController')`the guest was started without a USB controller that supports hotplugging`,
     );
   }
-  if ([before, after].some((value) => value !== undefined && isOfViewer(live, key, value))) {
-    return waits(
+  if ([before, after].some((value) => value !== undefined && isSpiceRedirect(live, key, value))) {
+    return staysPending(
       msg('qemu.spiceUsbPorts')`USB redirection ports for SPICE are created when the guest starts`,
     );
   }
   if (present.has(key)) await releaseDevice(live.qmp, key);
   if (after === undefined) return 'done';
-  await orBack(
+  await withRollback(
     () => plug(live, key, after),
     async () => {
       if (before !== undefined && present.has(key)) await plug(live, key, before);
@@ -46,32 +49,39 @@ export async function changeUsb(live: LiveGuest, { key, before, after }: LiveCha
   return 'done';
 }
 
-const isOfViewer = (live: LiveGuest, key: string, value: string): boolean =>
+const isSpiceRedirect = (live: HotplugContext, key: string, value: string): boolean =>
   isRedirected(live.describe({ key, value }), key as Parameters<typeof isRedirected>[1]);
 
-async function plug(live: LiveGuest, key: string, value: string): Promise<void> {
-  const plan = new LivePlan();
+async function plug(live: HotplugContext, key: string, value: string): Promise<void> {
+  const plan = new HotplugPlan();
   const guest = live.describe({ key, value });
   if (!(await deviceIds(live.qmp)).has('xhci')) addXhci(guest, plan);
   const { config } = guest;
-  const made = hostUsb({ ...live, config: { [key]: config[key as QemuConfigKey] }, user: guestAccount() });
-  addUsbDevice(live.describe({ key, value }, made), key as `usb${number}` & QemuConfigKey, plan);
+  const resources = hostUsb({
+    ...live,
+    config: { [key]: config[key as QemuConfigKey] },
+    user: guestAccount(),
+  });
+  addUsbDevice(live.describe({ key, value }, resources), key as `usb${number}` & QemuConfigKey, plan);
   live.context.undo('guest.unplug', { vmid: live.vmid, key });
-  await plan.carryOut(live.qmp, (line) => live.context.log(line));
+  await plan.apply(live.qmp, (line) => live.context.log(line));
 }
 
 /** Adds or removes the tablet, which switches the pointer between absolute and relative mode. */
-export async function changeTablet(live: LiveGuest, { key, after }: LiveChange): Promise<Outcome> {
+export async function changeTablet(
+  live: HotplugContext,
+  { key, after }: HotplugChange,
+): Promise<HotplugOutcome> {
   const guest = live.describe({ key, value: after });
   const present = (await deviceIds(live.qmp)).has('tablet');
   if (hasTablet(guest) === present) return 'done';
-  if (!live.features.has('usb')) return waits(notAllowed);
+  if (!live.features.has('usb')) return staysPending(notAllowed);
   if (present) {
     await releaseDevice(live.qmp, 'tablet');
     return 'done';
   }
-  const plan = new LivePlan();
+  const plan = new HotplugPlan();
   addTablet(guest, plan);
-  await plan.carryOut(live.qmp, (line) => live.context.log(line));
+  await plan.apply(live.qmp, (line) => live.context.log(line));
   return 'done';
 }

@@ -11,19 +11,19 @@ import { qemuNetFields } from '@ryokan/api/schema/qemu-net.ts';
 import type { ConfigStore } from '../../../config-store/store.ts';
 import type { ConfigProperties } from '../../core/config/config-file.ts';
 import { newConfigFile } from '../../core/config/config-file.ts';
-import { freshMac } from '../../core/config/mac-address.ts';
+import { generateUniqueMac } from '../../core/config/mac-address.ts';
 import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
 import { readGuest, writeGuest } from '../../core/guest-store.ts';
 import { approveScript } from '../../core/hookscript.ts';
 import { newestHardware } from '../command-line/hardware-version.ts';
 import { pinMachine } from '../command-line/machine-pin.ts';
 import type { ConfigChange } from '../config-change.ts';
-import { demandDistinctVolumes, planVolumes, prepareDrive } from '../disks.ts';
+import { assertDistinctVolumes, planVolumes, prepareDrive } from '../disks.ts';
 import { isCdrom, parseDrive } from '../drive-value.ts';
 import { hashGuestPassword } from '../guest-password.ts';
 
 /** Creates the VM under an already reserved VMID. Registers an undo step for everything it creates. */
-export async function createGuest(
+export async function createVm(
   services: GuestServices,
   vmid: number,
   change: ConfigChange,
@@ -36,7 +36,7 @@ export async function createGuest(
     if ((qemuNetKeys as readonly string[]).includes(key))
       values[key] = withMac(values[key] ?? '', services.store);
   }
-  demandDistinctVolumes(values);
+  assertDistinctVolumes(values);
   if (values.hookscript !== undefined) await approveScript(services, values.hookscript);
   await hashGuestPassword(values);
   for (const key of volumeKeysOf(values)) {
@@ -49,8 +49,12 @@ export async function createGuest(
 }
 
 /** Dry-run counterpart of `createVm`. Reports the planned writes and actions, omitting generated values. */
-export async function planGuest(services: GuestServices, vmid: number, change: ConfigChange): Promise<void> {
-  demandDistinctVolumes(change.set);
+export async function planVmCreation(
+  services: GuestServices,
+  vmid: number,
+  change: ConfigChange,
+): Promise<void> {
+  assertDistinctVolumes(change.set);
   planVolumes(change.set);
   const claimed = readGuest(services.store, 'qemu', services.settings.node, vmid);
   await writeGuest(services.store, claimed, newConfigFile(change.set), 'create');
@@ -75,12 +79,12 @@ function defaults(given: ConfigProperties, qemuVersion: string): ConfigPropertie
  */
 export function withMac(text: string, store: ConfigStore): string {
   const netDevice = parsePropertyString(qemuNetFields, text);
-  return formatNet({ ...netDevice, macaddr: netDevice.macaddr ?? freshMac(store) });
+  return formatNet({ ...netDevice, macaddr: netDevice.macaddr ?? generateUniqueMac(store) });
 }
 
 /** Returns the network device value with a new MAC address, for use in another VM. */
 export function withNewMac(text: string, store: ConfigStore): string {
-  return formatNet({ ...parsePropertyString(qemuNetFields, text), macaddr: freshMac(store) });
+  return formatNet({ ...parsePropertyString(qemuNetFields, text), macaddr: generateUniqueMac(store) });
 }
 
 /** Formats a network device as `virtio=MAC,bridge=…`, the form that all clients understand. */

@@ -2,17 +2,17 @@
 
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { rehearsed } from '../../../config-store/dry-run.ts';
+import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import type { GuestConfigFile } from '../../core/config/config-file.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
-import { demandUnlocked, removeGuest, salvageGuest } from '../../core/guest-store.ts';
+import { assertGuestUnlocked, removeGuest, salvageGuest } from '../../core/guest-store.ts';
 import { volumesOfGuest } from '../../core/owned-volumes.ts';
 import { removeWithVolumes } from '../../core/removal.ts';
 import { allProperties, isVolumeKey } from '../config-change.ts';
 import { ownVolumes } from '../disks.ts';
 import { qemuKind } from '../kind.ts';
-import { guestLock } from './power.ts';
+import { withVmLock } from './power.ts';
 import { isRunning } from './process.ts';
 
 export interface DestroyOptions {
@@ -21,7 +21,7 @@ export interface DestroyOptions {
 }
 
 /** Throws if the VM cannot be destroyed. Runs before the task is created. */
-export function demandRemovable(services: GuestServices, vmid: number, skiplock: boolean): void {
+export function assertVmRemovable(services: GuestServices, vmid: number, skiplock: boolean): void {
   const { file } = salvageGuest(services.store, 'qemu', services.settings.node, vmid);
   if (file.properties.protection === '1') {
     throw new RyokanError(
@@ -31,7 +31,7 @@ export function demandRemovable(services: GuestServices, vmid: number, skiplock:
       )`can't remove VM ${vmid} - protection mode enabled: switch the protection option off first`,
     );
   }
-  if (!skiplock) demandUnlocked(file.properties);
+  if (!skiplock) assertGuestUnlocked(file.properties);
   if (isRunning(services.paths, vmid))
     throw new RyokanError(
       'state',
@@ -39,15 +39,15 @@ export function demandRemovable(services: GuestServices, vmid: number, skiplock:
     );
 }
 
-export async function destroyGuest(
+export async function destroyVm(
   services: GuestServices,
   vmid: number,
   options: DestroyOptions,
   task: TaskContext,
 ): Promise<void> {
   const { store, settings } = services;
-  await guestLock(services, vmid, task, async () => {
-    demandRemovable(services, vmid, options.skiplock);
+  await withVmLock(services, vmid, task, async () => {
+    assertVmRemovable(services, vmid, options.skiplock);
     const { file, problems } = salvageGuest(store, 'qemu', settings.node, vmid);
     for (const { line, problem } of problems) {
       task.warn(
@@ -72,7 +72,7 @@ export async function planDestroy(
   const { file } = salvageGuest(store, 'qemu', settings.node, vmid);
   const quiet = { log: () => {}, warn: () => {} };
   for (const volid of await volumesToRemove(services, vmid, file, unreferenced, quiet))
-    rehearsed(`removes the volume '${volid}'`);
+    skipInDryRun(`removes the volume '${volid}'`);
   await removeGuest(store, 'qemu', settings.node, vmid, author);
 }
 
@@ -87,7 +87,7 @@ async function volumesToRemove(
     .flatMap((properties) => Object.entries(properties))
     .filter(([key]) => isVolumeKey(key));
   const states = allProperties(file).flatMap(({ vmstate }) => (vmstate === undefined ? [] : [vmstate]));
-  const volumes = new Set([...ownVolumes(vmid, drives).map((one) => one.volid), ...states]);
+  const volumes = new Set([...ownVolumes(vmid, drives).map((volume) => volume.volid), ...states]);
   if (unreferenced)
     for (const { volid } of await volumesOfGuest(services, qemuKind, vmid, task)) volumes.add(volid);
   return volumes;

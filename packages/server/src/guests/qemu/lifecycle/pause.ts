@@ -5,7 +5,7 @@ import type { QmpClient } from '../qmp/client.ts';
  * QMP timeout in ms for `stop`. QEMU flushes pending writes first, which can take a long time on slow
  * storage.
  */
-const patience = { timeout: 600_000 };
+const stopCommandOptions = { timeout: 600_000 };
 
 /**
  * Runs `work` while the VM is paused, then resumes it. A VM that was not in the running state is left as it
@@ -19,7 +19,7 @@ export async function whilePaused(
   const { status } = await qmp.execute<{ status: string }>('query-status');
   if (status !== 'running') return work();
   prepare();
-  await qmp.execute('stop', {}, patience);
+  await qmp.execute('stop', {}, stopCommandOptions);
   try {
     await work();
   } finally {

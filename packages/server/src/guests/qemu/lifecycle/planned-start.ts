@@ -23,13 +23,13 @@ import { readGuest } from '../../core/guest-store.ts';
 import { pciEntries, requireMapping } from '../../core/mappings.ts';
 import { sectionOf } from '../../core/snapshots/section.ts';
 import { qemuCommandLine } from '../command-line/command-line.ts';
-import { guestMemory } from '../command-line/context.ts';
+import { vmMemoryMib } from '../command-line/context.ts';
 import { customCpuOf } from '../command-line/cpu-models.ts';
 import { withHardware } from '../command-line/hardware-version.ts';
 import { describeHostDrive } from '../command-line/host-drive.ts';
 import type { QemuHost, ResolvedPci, ResolvedTap, ResolvedVolume } from '../command-line/host-input.ts';
 import { optionOf, requireQemuConfig } from '../config.ts';
-import { namesVolume, parseDrive } from '../drive-value.ts';
+import { parseDrive, refersToVolume } from '../drive-value.ts';
 import { guestAccount } from '../guest-account.ts';
 import { qemuProgram } from '../qemu-facts.ts';
 import { mappedUsb } from '../resources/host-devices.ts';
@@ -63,7 +63,7 @@ async function plannedHost(services: GuestServices, vmid: number, config: QemuCo
     ...customCpuOf({ services, config }),
     vmid,
     // A VM with more memory than the node cannot start, but its command line should still be shown.
-    memoryTotal: Math.max(facts.memoryTotal, guestMemory(config) * 1024 ** 2),
+    memoryTotal: Math.max(facts.memoryTotal, vmMemoryMib(config) * 1024 ** 2),
     temporaryEfiVars: paths.efiVars,
     tpmSocket: paths.tpm,
     hugepagePaths: { 2: hugepagesFolder(2), 1024: hugepagesFolder(1024) },
@@ -91,11 +91,11 @@ async function volumeOf(
 ): Promise<ResolvedVolume | undefined> {
   const drive = parseDrive(key, text);
   try {
-    return namesVolume(drive) ? await resolveVolume(services, key, text) : describeHostDrive(drive);
+    return refersToVolume(drive) ? await resolveVolume(services, key, text) : describeHostDrive(drive);
   } catch {
     // The volume may not exist yet, so show its name in place of its path.
-    const ending = /\.(qcow2|vmdk|luks)$/.exec(drive.file)?.[1];
-    const format = (['qcow2', 'vmdk', 'luks'] as const).find((one) => one === ending) ?? 'raw';
+    const extension = /\.(qcow2|vmdk|luks)$/.exec(drive.file)?.[1];
+    const format = (['qcow2', 'vmdk', 'luks'] as const).find((candidate) => candidate === extension) ?? 'raw';
     const driver = drive.file.startsWith('/dev/') ? 'host_device' : 'file';
     return { source: { driver, filename: drive.file }, format };
   }

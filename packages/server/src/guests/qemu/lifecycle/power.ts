@@ -8,25 +8,25 @@ import { isAlive } from '../../../host/process/procfs.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { guestLock as lockGuest } from '../../core/guest-lock.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
-import { demandUnlocked, salvageGuest } from '../../core/guest-store.ts';
+import { assertGuestUnlocked, salvageGuest } from '../../core/guest-store.ts';
 import { preStop } from '../../core/hookscript.ts';
-import { guestEnded } from '../../core/on-exit.ts';
+import { handleGuestExit } from '../../core/on-exit.ts';
 import { optionOf, readQemuConfig } from '../config.ts';
 import { qemuKind } from '../kind.ts';
-import { notAnswering } from '../monitor/guest-warning.ts';
+import { qemuUnresponsiveError } from '../monitor/guest-warning.ts';
 import { connectQmp, type QmpClient } from '../qmp/client.ts';
 import { qemuRunPaths } from '../run-paths.ts';
-import { guestProcess, isRunning, signalProcess, waitForExit } from './process.ts';
+import { isRunning, signalProcess, vmProcess, waitForExit } from './process.ts';
 
 /**
  * Time that QEMU gets to exit after the `quit` command, and after the SIGTERM that is sent if it does not
  * respond.
  */
-const quitTimeout = 10_000;
-const signalTimeout = 5_000;
+const quitTimeoutMs = 10_000;
+const signalTimeoutMs = 5_000;
 
-export function demandRunning(services: GuestServices, vmid: number): ProcessId {
-  const process = guestProcess(services.paths, vmid);
+export function requireRunningVm(services: GuestServices, vmid: number): ProcessId {
+  const process = vmProcess(services.paths, vmid);
   if (!process)
     throw new RyokanError('state', msg('qemu.notRunning')`VM ${vmid} not running`, { context: { vmid } });
   return process;
@@ -42,8 +42,8 @@ export async function withQmp<T>(
   work: (qmp: QmpClient) => Promise<T>,
 ): Promise<T> {
   const qmp = await connectQmp(qemuRunPaths(services.paths, vmid).qmp).catch((cause: unknown) => {
-    const process = guestProcess(services.paths, vmid);
-    throw process ? notAnswering(vmid, process, cause) : cause;
+    const process = vmProcess(services.paths, vmid);
+    throw process ? qemuUnresponsiveError(vmid, process, cause) : cause;
   });
   try {
     return await work(qmp);
@@ -62,9 +62,9 @@ export function withQmpIfRunning<T>(
 }
 
 /** Stops the VM immediately. Does nothing if it is not running. */
-export async function stopGuest(services: GuestServices, vmid: number, task: TaskContext): Promise<void> {
-  await guestLock(services, vmid, task, async () => {
-    const process = guestProcess(services.paths, vmid);
+export async function stopVm(services: GuestServices, vmid: number, task: TaskContext): Promise<void> {
+  await withVmLock(services, vmid, task, async () => {
+    const process = vmProcess(services.paths, vmid);
     if (!process) {
       task.log(msg('qemu.isNotRunning')`VM ${vmid} is not running`);
       return;
@@ -87,7 +87,7 @@ export async function endProcess(
   if (!(await waitForExit(target, await askToQuit(services, vmid, target, task)))) {
     task.warn(msg('qemu.killing')`QEMU did not exit in time; killing it`);
     signalProcess(target, 'SIGKILL');
-    if (!(await waitForExit(target, quitTimeout))) {
+    if (!(await waitForExit(target, quitTimeoutMs))) {
       throw new RyokanError(
         'failed',
         msg(
@@ -96,7 +96,7 @@ export async function endProcess(
       );
     }
   }
-  await guestEnded(services, qemuKind, vmid, task);
+  await handleGuestExit(services, qemuKind, vmid, task);
 }
 
 /** Asks QEMU to exit and returns how long to wait for the exit, in ms. */
@@ -107,14 +107,14 @@ async function askToQuit(
   task: Pick<TaskContext, 'log'>,
 ): Promise<number> {
   try {
-    await withQmp(services, vmid, (qmp) => qmp.execute('quit', {}, { timeout: signalTimeout }));
-    return quitTimeout;
+    await withQmp(services, vmid, (qmp) => qmp.execute('quit', {}, { timeout: signalTimeoutMs }));
+    return quitTimeoutMs;
   } catch (error) {
     // QEMU closes the connection when it exits, which may happen before it sends the response.
-    if (!isAlive(target.pid, target.startTime)) return quitTimeout;
+    if (!isAlive(target.pid, target.startTime)) return quitTimeoutMs;
     task.log(textOf(error));
     signalProcess(target, 'SIGTERM');
-    return signalTimeout;
+    return signalTimeoutMs;
   }
 }
 
@@ -125,23 +125,23 @@ export function hasAgent(services: GuestServices, vmid: number): boolean {
   return optionOf(config, 'agent', agentFields)?.enabled === true;
 }
 
-export async function resetGuest(services: GuestServices, vmid: number, task: TaskContext): Promise<void> {
-  await guestLock(services, vmid, task, async () => {
-    demandRunning(services, vmid);
+export async function resetVm(services: GuestServices, vmid: number, task: TaskContext): Promise<void> {
+  await withVmLock(services, vmid, task, async () => {
+    requireRunningVm(services, vmid);
     await withQmp(services, vmid, (qmp) => qmp.execute('system_reset'));
   });
 }
 
-export async function suspendGuest(services: GuestServices, vmid: number, task: TaskContext): Promise<void> {
-  await guestLock(services, vmid, task, async () => {
-    demandRunning(services, vmid);
+export async function suspendVm(services: GuestServices, vmid: number, task: TaskContext): Promise<void> {
+  await withVmLock(services, vmid, task, async () => {
+    requireRunningVm(services, vmid);
     await withQmp(services, vmid, (qmp) => qmp.execute('stop'));
   });
 }
 
-export async function resumeGuest(services: GuestServices, vmid: number, task: TaskContext): Promise<void> {
-  await guestLock(services, vmid, task, async () => {
-    demandRunning(services, vmid);
+export async function resumeVm(services: GuestServices, vmid: number, task: TaskContext): Promise<void> {
+  await withVmLock(services, vmid, task, async () => {
+    requireRunningVm(services, vmid);
     await withQmp(services, vmid, async (qmp) => {
       const state = await qmp.execute<{ status: string }>('query-status');
       // After an ACPI suspend, the VM needs `system_wakeup` instead of `cont`.
@@ -151,7 +151,7 @@ export async function resumeGuest(services: GuestServices, vmid: number, task: T
 }
 
 /** Runs `work` with the guest lock held, so that only one task operates on a VM at a time. */
-export function guestLock<T>(
+export function withVmLock<T>(
   services: GuestServices,
   vmid: number,
   task: { signal: AbortSignal },
@@ -161,7 +161,7 @@ export function guestLock<T>(
 }
 
 /** Throws if the config's `lock` key is set. Tolerates a damaged config, which must not block the action. */
-export function demandFree(services: GuestServices, vmid: number, skiplock = false): void {
+export function assertVmUnlocked(services: GuestServices, vmid: number, skiplock = false): void {
   const guest = salvageGuest(services.store, 'qemu', services.settings.node, vmid);
-  if (!skiplock) demandUnlocked(guest.file.properties);
+  if (!skiplock) assertGuestUnlocked(guest.file.properties);
 }

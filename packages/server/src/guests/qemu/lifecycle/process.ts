@@ -2,7 +2,7 @@
 import { readdirSync, renameSync, statSync } from 'node:fs';
 import { qemuVirtiofsKeys } from '@ryokan/api/schema/qemu-config.ts';
 import { removeFiles } from '../../../host/files.ts';
-import { removeMediated } from '../../../host/hardware/pci-binding.ts';
+import { removeMediatedDevices } from '../../../host/hardware/pci-binding.ts';
 import { readTail } from '../../../host/line-file.ts';
 import type { DataPaths } from '../../../host/paths.ts';
 import { guestCgroup } from '../../../host/process/cgroup.ts';
@@ -14,28 +14,28 @@ import { removeTap } from '../../../network/tap.ts';
 import { qemuProgram } from '../qemu-facts.ts';
 import { releaseHugepages } from '../resources/hugepages.ts';
 import { releasePci } from '../resources/pci-reservation.ts';
-import { endTpm, swtpmProgram } from '../resources/tpm-process.ts';
-import { endVirtiofs, olderVirtiofsdProgram, virtiofsdProgram } from '../resources/virtiofs-process.ts';
+import { stopTpm, swtpmProgram } from '../resources/tpm-process.ts';
+import { olderVirtiofsdProgram, stopVirtiofs, virtiofsdProgram } from '../resources/virtiofs-process.ts';
 import { qemuRunPaths } from '../run-paths.ts';
 
 export { signalProcess, waitForExit } from '../../../host/process/terminate.ts';
 
 /** Returns the VM's QEMU process on this node, or undefined if it is not running. */
-export function guestProcess(paths: DataPaths, vmid: number): ProcessId | undefined {
+export function vmProcess(paths: DataPaths, vmid: number): ProcessId | undefined {
   return readPidFile(qemuRunPaths(paths, vmid).pid);
 }
 
 export function isRunning(paths: DataPaths, vmid: number): boolean {
-  return guestProcess(paths, vmid) !== undefined;
+  return vmProcess(paths, vmid) !== undefined;
 }
 
 /** Returns the VMIDs whose PID file refers to a running QEMU process. */
-export function runningGuests(paths: DataPaths): number[] {
-  return leftovers(paths).filter((vmid) => isRunning(paths, vmid));
+export function runningVms(paths: DataPaths): number[] {
+  return vmidsWithPidFile(paths).filter((vmid) => isRunning(paths, vmid));
 }
 
 /** Returns the VMIDs that have a PID file, whether or not the process is still running. */
-export function leftovers(paths: DataPaths): number[] {
+export function vmidsWithPidFile(paths: DataPaths): number[] {
   let names: string[];
   try {
     names = readdirSync(paths.qemuRun);
@@ -58,11 +58,11 @@ export async function cleanUpAfter(paths: DataPaths, controlGroup: string, vmid:
   for (const name of readdirSync('/sys/class/net')) if (taps.test(name)) await removeTap(name, paths.root);
   forgetGuest(paths, vmid);
   guestCgroup(vmid, controlGroup).remove();
-  await endTpm(paths, vmid);
-  await endVirtiofs(paths, vmid);
+  await stopTpm(paths, vmid);
+  await stopVirtiofs(paths, vmid);
   releaseHugepages(paths, vmid);
   releasePci(paths, vmid);
-  removeMediated(vmid);
+  removeMediatedDevices(vmid);
   removeFiles([
     run.qmp,
     run.event,
@@ -82,8 +82,8 @@ export async function cleanUpAfter(paths: DataPaths, controlGroup: string, vmid:
  * Kills processes of a VM that are not recorded in a PID file, which happens if their parent was killed
  * before writing it. They are identified by the socket path in their arguments.
  */
-export async function endOrphans(paths: DataPaths, vmid: number): Promise<void> {
-  const known = guestProcess(paths, vmid)?.pid;
+export async function killOrphanedProcesses(paths: DataPaths, vmid: number): Promise<void> {
+  const known = vmProcess(paths, vmid)?.pid;
   const { qmp, tpm, virtiofs } = qemuRunPaths(paths, vmid);
   const shares = qemuVirtiofsKeys.map(virtiofs);
   // swtpm and virtiofsd count as orphans only if the VM is not running.
@@ -104,7 +104,7 @@ export async function endOrphans(paths: DataPaths, vmid: number): Promise<void> 
     // Check every argument, because the program may still be wrapped in prlimit and setpriv, which are about
     // to exec it.
     const sockets = args.flatMap((word) => socketsOf.get(word) ?? []);
-    if (!sockets.some((socket) => args.some((one) => namesSocket(one, socket)))) continue;
+    if (!sockets.some((socket) => args.some((argument) => refersToSocket(argument, socket)))) continue;
     const startTime = processStat(pid)?.startTime;
     if (startTime === undefined) continue;
     signalProcess({ pid, startTime }, 'SIGKILL');
@@ -117,11 +117,11 @@ export async function endOrphans(paths: DataPaths, vmid: number): Promise<void> 
  * `unix:/…/100.qmp,server=on` or `--socket-path=/…/100.vfs0`. A longer path with the same suffix does not
  * match.
  */
-const namesSocket = (argument: string, socket: string): boolean =>
+const refersToSocket = (argument: string, socket: string): boolean =>
   argument.includes(`=${socket},`) || argument.includes(`:${socket},`) || argument.endsWith(`=${socket}`);
 
 /** Returns the last lines of the QEMU log after byte offset `from`, for use in an error message. */
-export function lastWords(paths: DataPaths, vmid: number, from: number): string {
+export function qemuLogTail(paths: DataPaths, vmid: number, from: number): string {
   const lines = readTail(qemuRunPaths(paths, vmid).log, from).trim().split('\n').slice(-5);
   return lines.map(withoutArgument).join('; ');
 }
@@ -140,11 +140,11 @@ export function logSize(paths: DataPaths, vmid: number): number {
 }
 
 /** Log size at which the next start rotates a VM's log. One previous log is kept. */
-const longLog = 1024 * 1024;
+const maxLogBytes = 1024 * 1024;
 
 /** Rotates the log if it is too large, so that a VM that logs constantly cannot fill the disk over time. */
 export function rotateLog(paths: DataPaths, vmid: number): void {
-  if (logSize(paths, vmid) < longLog) return;
+  if (logSize(paths, vmid) < maxLogBytes) return;
   const { log } = qemuRunPaths(paths, vmid);
   renameSync(log, `${log}.1`);
 }

@@ -6,17 +6,17 @@ import type { ProcessId } from '../../../host/process/pidfile.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { preStop } from '../../core/hookscript.ts';
-import { guestEnded } from '../../core/on-exit.ts';
+import { handleGuestExit } from '../../core/on-exit.ts';
 import { withGuestAgent } from '../agent/agent.ts';
 import { qemuKind } from '../kind.ts';
 import type { QmpClient } from '../qmp/client.ts';
-import { endProcess, guestLock, hasAgent, withQmp } from './power.ts';
-import { guestProcess, waitForExit } from './process.ts';
+import { endProcess, hasAgent, withQmp, withVmLock } from './power.ts';
+import { vmProcess, waitForExit } from './process.ts';
 
 /** Default time that a guest gets to shut down. */
-const defaultTimeout = 180;
+const defaultTimeoutSeconds = 180;
 /** Timeout for gaining access to the guest agent, and for the agent's response. */
-const agentPatience = 5_000;
+const agentTimeoutMs = 5_000;
 
 export interface ShutdownOptions {
   /** Timeout in seconds. */
@@ -28,13 +28,13 @@ export interface ShutdownOptions {
  * Asks the guest to shut down, through the guest agent if there is one and otherwise with the ACPI power
  * button.
  */
-export async function shutdownGuest(
+export async function shutdownVm(
   services: GuestServices,
   vmid: number,
   options: ShutdownOptions,
   task: TaskContext,
 ): Promise<void> {
-  await guestLock(services, vmid, task, () => shutDown(services, vmid, options, task));
+  await withVmLock(services, vmid, task, () => shutDown(services, vmid, options, task));
 }
 
 /** Like `shutdownVm`, but the caller must hold the guest lock. */
@@ -44,15 +44,21 @@ export async function shutDown(
   options: ShutdownOptions,
   task: TaskContext,
 ): Promise<void> {
-  const process = guestProcess(services.paths, vmid);
+  const process = vmProcess(services.paths, vmid);
   if (!process) {
     task.log(msg('qemu.isNotRunning')`VM ${vmid} is not running`);
     return;
   }
   await preStop(services, vmid, task);
-  const problem = await askAndWait(services, vmid, process, options.timeout ?? defaultTimeout, task);
+  const problem = await requestShutdownAndWait(
+    services,
+    vmid,
+    process,
+    options.timeout ?? defaultTimeoutSeconds,
+    task,
+  );
   if (problem === undefined) {
-    await guestEnded(services, qemuKind, vmid, task);
+    await handleGuestExit(services, qemuKind, vmid, task);
   } else if (options.forceStop) {
     task.log(msg('qemu.stoppingInstead')`${textOf(problem)}; stopping it`);
     await endProcess(services, vmid, process, task);
@@ -63,7 +69,7 @@ export async function shutDown(
  * Requests a shutdown and waits for QEMU to exit. Returns undefined on success, or an error that describes
  * the failure. Rejects if the task is aborted.
  */
-async function askAndWait(
+async function requestShutdownAndWait(
   services: GuestServices,
   vmid: number,
   process: ProcessId,
@@ -72,9 +78,9 @@ async function askAndWait(
 ): Promise<RyokanError | undefined> {
   try {
     // Release the QMP connection before waiting, because opening a console in the meantime needs it.
-    await withQmp(services, vmid, (qmp) => ask(services, vmid, qmp, task));
+    await withQmp(services, vmid, (qmp) => requestShutdown(services, vmid, qmp, task));
   } catch (cause) {
-    if (!guestProcess(services.paths, vmid)) return undefined;
+    if (!vmProcess(services.paths, vmid)) return undefined;
     return new RyokanError(
       'failed',
       msg('qemu.shutdownFailed')`VM quit/powerdown failed - ${textOf(cause)}`,
@@ -90,13 +96,18 @@ async function askAndWait(
   );
 }
 
-async function ask(services: GuestServices, vmid: number, qmp: QmpClient, task: TaskContext): Promise<void> {
+async function requestShutdown(
+  services: GuestServices,
+  vmid: number,
+  qmp: QmpClient,
+  task: TaskContext,
+): Promise<void> {
   const state = await qmp.execute<{ status: string }>('query-status');
   if (state.status === 'paused') {
     task.log(msg('qemu.resumingToShutDown')`the guest is paused; resuming it so that it can shut down`);
     await qmp.execute('cont');
   }
-  if (hasAgent(services, vmid) && (await askAgent(services, vmid, qmp, task))) return;
+  if (hasAgent(services, vmid) && (await requestAgentShutdown(services, vmid, qmp, task))) return;
   await qmp.execute('system_powerdown');
 }
 
@@ -104,7 +115,7 @@ async function ask(services: GuestServices, vmid: number, qmp: QmpClient, task: 
  * Sends the shutdown request to the guest agent. It is queued behind other callers so that their commands are
  * not interrupted.
  */
-async function askAgent(
+async function requestAgentShutdown(
   services: GuestServices,
   vmid: number,
   qmp: QmpClient,
@@ -114,8 +125,8 @@ async function askAgent(
     await withGuestAgent(
       services,
       vmid,
-      (agent) => agent.call('guest-shutdown', {}, { timeout: agentPatience, signal: task.signal }),
-      { patience: agentPatience, signal: task.signal, qmp: async () => qmp },
+      (agent) => agent.call('guest-shutdown', {}, { timeout: agentTimeoutMs, signal: task.signal }),
+      { lockTimeoutMs: agentTimeoutMs, signal: task.signal, qmp: async () => qmp },
     );
     task.log(msg('qemu.agentAsked')`sent a shutdown request to the guest agent`);
     return true;

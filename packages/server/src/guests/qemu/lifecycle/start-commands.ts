@@ -4,7 +4,7 @@
  */
 import { type QemuConfig, qemuNetKeys } from '@ryokan/api/schema/qemu-config.ts';
 import { qemuNetFields } from '@ryokan/api/schema/qemu-net.ts';
-import { guestMemory } from '../command-line/context.ts';
+import { vmMemoryMib } from '../command-line/context.ts';
 import { optionOf } from '../config.ts';
 import type { QmpArguments } from '../qmp/client.ts';
 
@@ -14,7 +14,7 @@ export interface QmpCommand {
 }
 
 /** Interval between the guest's memory statistics reports. Each report wakes up the guest. */
-const balloonInterval = 2;
+const balloonStatsIntervalSeconds = 2;
 
 /** Returns the commands in the order in which they must run. */
 export function startCommands(config: QemuConfig): QmpCommand[] {
@@ -24,7 +24,7 @@ export function startCommands(config: QemuConfig): QmpCommand[] {
     commands.push({ execute: 'set_link', arguments: { name: key, up: false } });
   }
   if (config.balloon === 0) return commands;
-  if (config.balloon !== undefined && config.balloon < guestMemory(config)) {
+  if (config.balloon !== undefined && config.balloon < vmMemoryMib(config)) {
     commands.push({ execute: 'balloon', arguments: { value: config.balloon * 1024 * 1024 } });
   }
   commands.push({
@@ -32,7 +32,7 @@ export function startCommands(config: QemuConfig): QmpCommand[] {
     arguments: {
       path: '/machine/peripheral/balloon0',
       property: 'guest-stats-polling-interval',
-      value: balloonInterval,
+      value: balloonStatsIntervalSeconds,
     },
   });
   return commands;

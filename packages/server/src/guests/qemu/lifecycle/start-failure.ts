@@ -7,7 +7,7 @@ import type { DataPaths } from '../../../host/paths.ts';
 import { commandLine } from '../../../host/process/procfs.ts';
 import { findUser, guestUser } from '../../../host/process/users.ts';
 import { qemuRunPaths } from '../run-paths.ts';
-import { lastWords } from './process.ts';
+import { qemuLogTail } from './process.ts';
 
 /** The drive that a QEMU error line refers to. */
 interface Subject {
@@ -18,48 +18,48 @@ interface Subject {
 }
 
 interface Explanation {
-  readonly sign: RegExp;
+  readonly pattern: RegExp;
   readonly text: (subject: Subject, match: RegExpExecArray) => Text;
 }
 
 const explanations: readonly Explanation[] = [
   {
-    sign: /Failed to get (?:shared )?"[\w ]+" lock/,
+    pattern: /Failed to get (?:shared )?"[\w ]+" lock/,
     text: ({ key, path }) =>
       msg(
         'qemu.imageInUse',
-      )`${key}the image '${path}' is in use by ${users(path)}. Wait until it has finished, or stop it`,
+      )`${key}the image '${path}' is in use by ${processesUsing(path)}. Wait until it has finished, or stop it`,
   },
   {
-    sign: /Could not open '(.+?)': Permission denied/,
+    pattern: /Could not open '(.+?)': Permission denied/,
     text: ({ key }, [, path = '']) =>
       msg(
         'qemu.imageNotReadable',
       )`${key}QEMU has no permission to open '${path}'${ownerOf(path)}. Make the user of the guests its owner: chown ${guestUser} '${path}'`,
   },
   {
-    sign: /Could not open '(.+?)': No such file or directory/,
+    pattern: /Could not open '(.+?)': No such file or directory/,
     text: ({ key }, [, path = '']) =>
       msg(
         'qemu.imageMissing',
       )`${key}'${path}' is missing. Restore it, or remove the drive from the configuration`,
   },
   {
-    sign: /Could not open '(.+?)': Read-only file system/,
+    pattern: /Could not open '(.+?)': Read-only file system/,
     text: ({ key }, [, path = '']) =>
       msg(
         'qemu.imageReadOnly',
       )`${key}'${path}' is on a read-only file system. Check the kernel log of the node for the reason`,
   },
   {
-    sign: /Image is not in (\w+) format/,
+    pattern: /Image is not in (\w+) format/,
     text: ({ key, path }, [, format]) =>
       msg(
         'qemu.imageFormat',
       )`${key}'${path}' is not a ${format ?? ''} image: it is damaged, or has the wrong file extension. Check it with 'qemu-img info', or restore it from a backup`,
   },
   {
-    sign: /Image is corrupt|is marked corrupt/,
+    pattern: /Image is corrupt|is marked corrupt/,
     text: ({ key, path }) =>
       msg(
         'qemu.imageDamaged',
@@ -72,14 +72,14 @@ const explanations: readonly Explanation[] = [
  * otherwise the last log lines, or an empty string if nothing was logged.
  */
 export function startFailure(paths: DataPaths, vmid: number, from: number): AnyText {
-  const words = lastWords(paths, vmid, from);
+  const logTail = qemuLogTail(paths, vmid, from);
   for (const line of readTail(qemuRunPaths(paths, vmid).log, from).split('\n')) {
-    for (const { sign, text } of explanations) {
-      const match = sign.exec(line);
-      if (match) return msg('qemu.explained')`${text(subjectOf(line), match)} (${words})`;
+    for (const { pattern, text } of explanations) {
+      const match = pattern.exec(line);
+      if (match) return msg('qemu.explained')`${text(subjectOf(line), match)} (${logTail})`;
     }
   }
-  return words;
+  return logTail;
 }
 
 /** Extracts the drive from a line such as `-blockdev {"node-name":"drive-scsi0",…,"filename":"/…"}: …`. */
@@ -93,7 +93,7 @@ export function subjectOf(line: string): Subject {
 }
 
 /** Describes the processes that have the file open. */
-function users(path: string): AnyText {
+function processesUsing(path: string): AnyText {
   const found = readdirSync('/proc')
     .filter((name) => /^\d+$/.test(name) && hasOpen(name, path))
     .map((pid) => `process ${pid} (${commandLine(Number(pid)).join(' ').slice(0, 80)})`);

@@ -15,24 +15,24 @@ import { readAccelerator } from '../../../host/hardware/accelerator.ts';
 import { readSettings } from '../../../host/node-settings.ts';
 import { keyId } from '../../../storage/images/disk-keys.ts';
 import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
-import { refreshAtStart } from '../cloud-init/refresh.ts';
+import { refreshCloudInitAtStart } from '../cloud-init/refresh.ts';
 import { customCpuOf } from '../command-line/cpu-models.ts';
 import { ovmfFiles } from '../command-line/devices/machine.ts';
 import { hostDrive } from '../command-line/host-drive.ts';
 import type { QemuHost, ResolvedTap, ResolvedVolume } from '../command-line/host-input.ts';
-import { isCdrom, namesVolume, parseDrive } from '../drive-value.ts';
+import { isCdrom, parseDrive, refersToVolume } from '../drive-value.ts';
 import { cpuFacts, hasIoUring, ovmfFolder, qemuVersion } from '../qemu-facts.ts';
 import { grantPortAccess } from '../resources/device-ownership.ts';
 import { hostPci, hostUsb } from '../resources/host-devices.ts';
 import { hugepages } from '../resources/hugepages.ts';
 import { protectNetDevices } from '../resources/net-device-firewall.ts';
-import { makeTap } from '../resources/net-device-tap.ts';
+import { createVmTap } from '../resources/net-device-tap.ts';
 import { tpm } from '../resources/tpm.ts';
 import { virtiofs } from '../resources/virtiofs.ts';
 import { qemuRunPaths } from '../run-paths.ts';
 
 /** Context passed to each step of a VM start. */
-export interface GuestStart {
+export interface VmStartContext {
   readonly services: GuestServices;
   readonly vmid: number;
   /** The VM config with pending changes applied. */
@@ -44,21 +44,21 @@ export interface GuestStart {
    * True for an incoming migration. Disk contents, such as the cloud-init image and TPM state, must then be
    * left unchanged.
    */
-  readonly arrives?: boolean;
+  readonly isIncoming?: boolean;
 }
 
 /**
  * Creates or looks up one resource that QEMU needs and returns its location. A step registers an undo for
  * anything it creates on the node, and `cleanUpAfter` removes the resource when the VM exits.
  */
-type StartPart = (start: GuestStart) => Promise<Partial<QemuHost>> | Partial<QemuHost>;
+type StartStep = (start: VmStartContext) => Promise<Partial<QemuHost>> | Partial<QemuHost>;
 
 /** The steps run sequentially in this order. */
-const parts: readonly StartPart[] = [
+const steps: readonly StartStep[] = [
   nodeFacts,
   customCpuOf,
-  temporaryVariables,
-  (start) => (start.arrives ? {} : refreshAtStart(start)),
+  temporaryEfiVariables,
+  (start) => (start.isIncoming ? {} : refreshCloudInitAtStart(start)),
   volumes,
   hugepages,
   (start) => grantPortAccess(start),
@@ -70,16 +70,16 @@ const parts: readonly StartPart[] = [
   virtiofs,
 ];
 
-export async function gatherHost(start: GuestStart): Promise<QemuHost> {
+export async function prepareQemuHost(start: VmStartContext): Promise<QemuHost> {
   const host: Record<string, unknown> = { vmid: start.vmid, startPaused: true };
-  for (const part of parts) Object.assign(host, await part(start));
+  for (const step of steps) Object.assign(host, await step(start));
   return host as unknown as QemuHost;
 }
 
 /** Returns the properties and capabilities of this node and its QEMU. */
 export async function nodeFacts({
   services: { paths, store },
-}: Pick<GuestStart, 'services'>): Promise<Partial<QemuHost>> {
+}: Pick<VmStartContext, 'services'>): Promise<Partial<QemuHost>> {
   const [major = 0, minor = 0] = (await qemuVersion(join(paths.run, 'qemu-version'))).split('.').map(Number);
   const keyboard = datacenterOption(store, 'keyboard');
   return {
@@ -96,7 +96,7 @@ export async function nodeFacts({
 }
 
 /** Creates a temporary variable store for a UEFI VM without efidisk0. It lasts until the VM stops. */
-async function temporaryVariables(start: GuestStart): Promise<Partial<QemuHost>> {
+async function temporaryEfiVariables(start: VmStartContext): Promise<Partial<QemuHost>> {
   const { config, user } = start;
   if (config.bios !== 'ovmf' || config.efidisk0 !== undefined) return {};
   const path = qemuRunPaths(start.services.paths, start.vmid).efiVars;
@@ -105,7 +105,7 @@ async function temporaryVariables(start: GuestStart): Promise<Partial<QemuHost>>
   return { temporaryEfiVars: path };
 }
 
-async function volumes({ services, config }: GuestStart): Promise<Partial<QemuHost>> {
+async function volumes({ services, config }: VmStartContext): Promise<Partial<QemuHost>> {
   const resolved: Record<string, ResolvedVolume> = {};
   for (const key of qemuVolumeKeys) {
     const volume = config[key] === undefined ? undefined : await volumeOf(services, key, config[key]);
@@ -141,9 +141,10 @@ export async function resolveVolume(
   text: string,
 ): Promise<ResolvedVolume | undefined> {
   const drive = parseDrive(key, text);
-  if (!namesVolume(drive)) return hostDrive(drive);
+  if (!refersToVolume(drive)) return hostDrive(drive);
   const volume = await services.storage.info(drive.file);
-  const format = (['qcow2', 'vmdk', 'luks'] as const).find((one) => one === volume.format) ?? 'raw';
+  const format =
+    (['qcow2', 'vmdk', 'luks'] as const).find((candidate) => candidate === volume.format) ?? 'raw';
   const { capabilities } = await services.storage.driver(parseVolumeId(drive.file).storage);
   return {
     source: await services.storage.blockSource(drive.file),
@@ -170,12 +171,12 @@ async function layersOf(
   return below.length === 0 ? {} : { layers: below.map(({ source }) => source) };
 }
 
-async function taps(start: GuestStart): Promise<Partial<QemuHost>> {
-  const made: Record<string, ResolvedTap> = {};
+async function taps(start: VmStartContext): Promise<Partial<QemuHost>> {
+  const created: Record<string, ResolvedTap> = {};
   for (const key of qemuNetKeys) {
     const text = start.config[key];
-    const tap = text === undefined ? undefined : await makeTap(start, key, text);
-    if (tap) made[key] = tap;
+    const tap = text === undefined ? undefined : await createVmTap(start, key, text);
+    if (tap) created[key] = tap;
   }
-  return { taps: made };
+  return { taps: created };
 }

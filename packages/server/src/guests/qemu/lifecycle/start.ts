@@ -14,23 +14,23 @@ import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { guestCgroup } from '../../../host/process/cgroup.ts';
 import { claimPidFile } from '../../../host/process/pidfile.ts';
 import { processStat } from '../../../host/process/procfs.ts';
-import { adoptReplica } from '../../../replication/target/promote.ts';
-import { demandNoBase } from '../../core/copy/base-volume.ts';
+import { promoteReplica } from '../../../replication/target/promote.ts';
+import { assertNoBaseVolume } from '../../core/copy/base-volume.ts';
 import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
-import { demandUnlocked, readGuest } from '../../core/guest-store.ts';
+import { assertGuestUnlocked, readGuest } from '../../core/guest-store.ts';
 import { guardedStart } from '../../core/ha-start.ts';
 import { postStart, preStart, scheduleStopHook } from '../../core/hookscript.ts';
-import { guestEnded } from '../../core/on-exit.ts';
-import { demandOnlyCopy, storeForStart } from '../../core/start-without-quorum.ts';
+import { handleGuestExit } from '../../core/on-exit.ts';
+import { assertNotRunningElsewhere, storeForStart } from '../../core/start-without-quorum.ts';
 import { qemuCommandLine } from '../command-line/command-line.ts';
-import { guestMemory } from '../command-line/context.ts';
+import { vmMemoryMib } from '../command-line/context.ts';
 import { withHardware } from '../command-line/hardware-version.ts';
 import { keyIdOf, type QemuHost } from '../command-line/host-input.ts';
 import { requireQemuConfig } from '../config.ts';
-import { applyPending, droppedVolumes, namesAnywhere } from '../config-change.ts';
+import { applyPending, droppedVolumes, referencesVolume } from '../config-change.ts';
 import { openDiskKey } from '../disk-key.ts';
 import { removeVolumes } from '../disks.ts';
-import { demandFirmware } from '../efi-disk.ts';
+import { assertFirmwareInstalled } from '../efi-disk.ts';
 import { guestAccount } from '../guest-account.ts';
 import { qemuKind } from '../kind.ts';
 import { qemuProgram } from '../qemu-facts.ts';
@@ -41,7 +41,7 @@ import { isSuspended, suspendedState, wakeUp } from '../saved-state/wake.ts';
 import { isRunning, logSize, rotateLog } from './process.ts';
 import { startCommands } from './start-commands.ts';
 import { startFailure } from './start-failure.ts';
-import { gatherHost } from './start-host.ts';
+import { prepareQemuHost } from './start-host.ts';
 
 export interface StartOptions {
   readonly skiplock?: boolean | undefined;
@@ -57,10 +57,10 @@ export interface StartOptions {
   /** Leaves the VM paused before its first instruction, so that the caller can resume it later. */
   readonly paused?: boolean;
   /** Set if the VM is being migrated from another node. */
-  readonly arrival?: Arrival | undefined;
+  readonly arrival?: IncomingVmHooks | undefined;
 }
 
-export interface Arrival {
+export interface IncomingVmHooks {
   /** The hardware that the VM has on the source node. */
   readonly hardware: Partial<QemuHost>;
   /** Runs concurrently with QEMU's startup. */
@@ -72,38 +72,38 @@ export interface Arrival {
   receive(qmp: QmpClient): Promise<boolean>;
 }
 
-const defaultStartTimeout = 30_000;
+const defaultStartTimeoutMs = 30_000;
 
 /** Starts the VM. The caller must hold the guest lock. Rejects if the VM is already running. */
-export async function startGuest(
+export async function startVm(
   services: GuestServices,
   vmid: number,
   options: StartOptions,
   context: ChangeContext,
 ): Promise<void> {
-  demandStartable(services, vmid, options.skiplock === true);
+  assertVmStartable(services, vmid, options.skiplock === true);
   const { arrival } = options;
-  if (!arrival) await demandOnlyCopy(services, qemuKind, vmid, options.withoutQuorum === true);
-  if (!arrival) await adoptReplica(services, vmid, context);
+  if (!arrival) await assertNotRunningElsewhere(services, qemuKind, vmid, options.withoutQuorum === true);
+  if (!arrival) await promoteReplica(services, vmid, context);
   const state = arrival ? undefined : (options.state ?? suspendedState(services, vmid));
   const hardware = (arrival ?? state)?.hardware;
   const config = hardware
     ? configForState(services, vmid)
     : await configForStart(services, vmid, options, context);
-  demandMemory(config, vmid);
-  demandFirmware(config);
+  assertEnoughMemory(config, vmid);
+  assertFirmwareInstalled(config);
   const user = guestAccount();
   // Clean up anything that a previous QEMU of this VM left behind when the host or the daemon went down.
-  await guestEnded(services, qemuKind, vmid, context);
+  await handleGuestExit(services, qemuKind, vmid, context);
   if (!arrival) await preStart(services, vmid, context);
   context.undo('guest.clean-up', { vmid });
-  const gathered = await gatherHost({
+  const gathered = await prepareQemuHost({
     services,
     vmid,
     config,
     user,
     context,
-    arrives: arrival !== undefined,
+    isIncoming: arrival !== undefined,
   });
   const host = { ...gathered, ...hardware };
   const { args, notes } = commandLine(config, host);
@@ -121,9 +121,9 @@ export async function startGuest(
   claimPidFile(qemuRunPaths(services.paths, vmid).pid, pid);
   if (!arrival) await scheduleStopHook(services, vmid);
   for (const warning of cgroup.addProcess(pid)) context.warn(warning);
-  const timeout = options.timeout ?? defaultStartTimeout;
+  const timeout = options.timeout ?? defaultStartTimeoutMs;
   const [qmp] = await Promise.all([
-    untilReady(services, vmid, qemu, timeout, logStart, context),
+    waitForQmp(services, vmid, qemu, timeout, logStart, context),
     arrival?.prepare?.(),
   ]);
   try {
@@ -144,7 +144,7 @@ export async function startGuest(
 }
 
 /** Throws if the VM cannot be started. Runs before the task is created. */
-export function demandStartable(services: GuestServices, vmid: number, skiplock: boolean): void {
+export function assertVmStartable(services: GuestServices, vmid: number, skiplock: boolean): void {
   const { file } = readGuest(services.store, 'qemu', services.settings.node, vmid);
   if (file.properties.template === '1') {
     throw new RyokanError(
@@ -154,8 +154,8 @@ export function demandStartable(services: GuestServices, vmid: number, skiplock:
       )`you can't start a vm if it's a template: make a clone of VM ${vmid} and start that`,
     );
   }
-  demandNoBase(qemuKind, vmid, file.properties);
-  if (!skiplock && !isSuspended(file.properties)) demandUnlocked(file.properties);
+  assertNoBaseVolume(qemuKind, vmid, file.properties);
+  if (!skiplock && !isSuspended(file.properties)) assertGuestUnlocked(file.properties);
   if (isRunning(services.paths, vmid) && !isBeingStopped(services, vmid))
     throw new RyokanError('state', msg('qemu.alreadyRunning')`VM ${vmid} already running`);
 }
@@ -183,7 +183,7 @@ async function configForStart(
   const guest = await storeForStart(services, stored, pinned, (line) => context.warn(line));
   // Remove the volumes of disks whose deletion was pending until this start.
   const dropped = droppedVolumes(stored.file.properties, guest.file.properties);
-  const gone = dropped.filter((volid) => !namesAnywhere(guest.file, volid));
+  const gone = dropped.filter((volid) => !referencesVolume(guest.file, volid));
   await removeVolumes(services, vmid, gone, context);
   const machine: Record<string, string> = options.machine === undefined ? {} : { machine: options.machine };
   return requireQemuConfig({ ...withHardware(guest.file.properties), ...machine }, vmid);
@@ -198,8 +198,8 @@ function configForState(services: GuestServices, vmid: number): QemuConfig {
   return requireQemuConfig(withHardware(file.properties), vmid);
 }
 
-function demandMemory(config: QemuConfig, vmid: number): void {
-  const wanted = guestMemory(config);
+function assertEnoughMemory(config: QemuConfig, vmid: number): void {
+  const wanted = vmMemoryMib(config);
   const present = Math.floor(totalmem() / 1024 ** 2);
   if (wanted > present) {
     throw new RyokanError(
@@ -246,8 +246,8 @@ function launch(
     if (first === undefined) return spawn(qemuProgram, args, { ...options, uid: user.uid, gid: user.gid });
     // The wrappers need root, so privileges are dropped after them. Each program execs the next, so the PID
     // stays the same.
-    const become = ['setpriv', `--reuid=${user.uid}`, `--regid=${user.gid}`, '--clear-groups'];
-    return spawn(first, [...rest, ...become, qemuProgram, ...args], options);
+    const dropPrivileges = ['setpriv', `--reuid=${user.uid}`, `--regid=${user.gid}`, '--clear-groups'];
+    return spawn(first, [...rest, ...dropPrivileges, qemuProgram, ...args], options);
   } finally {
     closeSync(output);
     if (key !== undefined) closeSync(key);
@@ -268,7 +268,7 @@ function startedPid(qemu: ChildProcess): Promise<number> {
   });
 }
 
-async function untilReady(
+async function waitForQmp(
   services: GuestServices,
   vmid: number,
   qemu: ChildProcess,
@@ -291,15 +291,15 @@ async function untilReady(
   } catch (cause) {
     // The socket may close slightly before the process exit is reported.
     for (let waited = 0; waited < 300 && !ended.signal.aborted; waited += 20) await sleep(20);
-    const words = startFailure(services.paths, vmid, logStart);
+    const details = startFailure(services.paths, vmid, logStart);
     const reason = ended.signal.aborted
       ? msg('qemu.endedAtOnce')`QEMU exited immediately`
       : msg('qemu.noAnswerAtStart')`QEMU did not respond within ${timeout / 1000} s`;
     throw new RyokanError(
       'failed',
-      String(words) === ''
+      String(details) === ''
         ? msg('qemu.startFailed')`start failed: ${reason}`
-        : msg('qemu.startFailedSaying')`start failed: ${reason}: ${words}`,
+        : msg('qemu.startFailedSaying')`start failed: ${reason}: ${details}`,
       {
         cause,
         context: { vmid },

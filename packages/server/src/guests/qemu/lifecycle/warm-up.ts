@@ -22,7 +22,7 @@ import { startCommands } from './start-commands.ts';
 const vmid = 100;
 
 /** A typical VM config with one device of each common kind. */
-const ordinary = `agent: 1
+const typicalConfig = `agent: 1
 balloon: 512
 boot: order=scsi0;ide2;net0
 cores: 2
@@ -47,9 +47,9 @@ vmgenid: 6f3b4d63-6c47-4f4e-9c05-0b6b7a3c7f02
  * Runs the warm-up and returns the generated command line without executing it. Yields to the event loop
  * regularly so that an incoming job is not delayed for long.
  */
-export async function rehearseStart(services: GuestServices): Promise<string[]> {
+export async function warmUpVmStart(services: GuestServices): Promise<string[]> {
   const { paths, settings, storage } = services;
-  const file = applyPending(parseConfigFile(ordinary, 'rehearsal'));
+  const file = applyPending(parseConfigFile(typicalConfig, 'rehearsal'));
   configDigest(serializeConfigFile(file));
   await turn();
   const config = requireQemuConfig(file.properties, vmid);

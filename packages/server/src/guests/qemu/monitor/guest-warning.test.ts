@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
 import { salvageConfigFile } from '../../core/config/config-file.ts';
 import { salvageDrive } from '../drive-value.ts';
-import { keyOfReleased } from '../hotplug/follow-up.ts';
+import { configKeyForReleasedDevice } from '../hotplug/follow-up.ts';
 import { subjectOf } from '../lifecycle/start-failure.ts';
-import { enoughRoom, failingDiskText } from './guest-warning.ts';
-import { BlockErrors, hasRoomAgain, keyOfDevice } from './io-errors.ts';
+import { failingDiskText, hasSpaceToResume } from './guest-warning.ts';
+import { BlockErrors, canResumeAfterNoSpace, keyOfDevice } from './io-errors.ts';
 
 const mib = 1024 * 1024;
 const event = (data: Record<string, string | boolean>, time = Date.now()) => ({
@@ -22,10 +22,10 @@ const full = {
 
 test('keeps a disk error that paused the VM until it resumes, and other errors for a limited time', () => {
   const errors = new BlockErrors();
-  errors.hear(event(full));
-  errors.hear(event({ ...full, 'node-name': 'drive-virtio1-2', action: 'report', nospace: false }));
-  errors.hear(event({ ...full, 'node-name': 'drive-ide2', action: 'report' }, Date.now() - 11 * 60_000));
-  errors.hear(event({ 'node-name': '#block123' }));
+  errors.record(event(full));
+  errors.record(event({ ...full, 'node-name': 'drive-virtio1-2', action: 'report', nospace: false }));
+  errors.record(event({ ...full, 'node-name': 'drive-ide2', action: 'report' }, Date.now() - 11 * 60_000));
+  errors.record(event({ 'node-name': '#block123' }));
   expect([...errors.current().keys()]).toEqual(['scsi0', 'virtio1']);
   errors.resumed();
   expect([...errors.current().keys()]).toEqual(['virtio1']);
@@ -43,13 +43,13 @@ test.each([
 test('resumes a VM only if all pausing errors are out-of-space errors and enough space is free', () => {
   const disk = { key: 'scsi0', operation: 'write', reason: 'full', noSpace: true, paused: true };
   const small = (free: number) => ({ ...disk, storage: { name: 's', space: { free, total: 100 * mib } } });
-  expect(hasRoomAgain([small(9 * mib)])).toBe(false);
-  expect(hasRoomAgain([small(10 * mib)])).toBe(true);
-  expect(hasRoomAgain([small(10 * mib), { ...small(10 * mib), noSpace: false }])).toBe(false);
-  expect(hasRoomAgain([{ ...disk, storage: { name: 's' } }])).toBe(false);
-  expect(hasRoomAgain([{ ...small(10 * mib), paused: false }])).toBe(false);
-  expect(enoughRoom({ free: 64 * mib, total: 1e15 })).toBe(true);
-  expect(enoughRoom({ free: 63 * mib, total: 1e15 })).toBe(false);
+  expect(canResumeAfterNoSpace([small(9 * mib)])).toBe(false);
+  expect(canResumeAfterNoSpace([small(10 * mib)])).toBe(true);
+  expect(canResumeAfterNoSpace([small(10 * mib), { ...small(10 * mib), noSpace: false }])).toBe(false);
+  expect(canResumeAfterNoSpace([{ ...disk, storage: { name: 's' } }])).toBe(false);
+  expect(canResumeAfterNoSpace([{ ...small(10 * mib), paused: false }])).toBe(false);
+  expect(hasSpaceToResume({ free: 64 * mib, total: 1e15 })).toBe(true);
+  expect(hasSpaceToResume({ free: 63 * mib, total: 1e15 })).toBe(false);
 });
 
 test('names the unavailable storage in the disk warning', () => {
@@ -67,7 +67,7 @@ test.each([
   ['cpu2', 'vcpus'],
   ['balloon0', undefined],
 ])('finds the pending config key for released device %s', (device, key) => {
-  expect(keyOfReleased(device)).toBe(key);
+  expect(configKeyForReleasedDevice(device)).toBe(key);
 });
 
 test('extracts the drive key and path from a QEMU error line', () => {

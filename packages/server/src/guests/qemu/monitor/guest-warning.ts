@@ -10,7 +10,7 @@ import { processStat } from '../../../host/process/procfs.ts';
 import { readableSize } from '../../../storage/images/image-names.ts';
 
 /** Explains why QEMU is unresponsive, based on the state of its process. */
-export function silenceText({ pid }: ProcessId): Text {
+export function unresponsiveQemuText({ pid }: ProcessId): Text {
   const state = processStat(pid)?.state;
   if (state === 'T' || state === 't')
     return msg(
@@ -26,10 +26,10 @@ export function silenceText({ pid }: ProcessId): Text {
 }
 
 /** Creates the error for an operation that needs a response from an unresponsive QEMU. */
-export const notAnswering = (vmid: number, process: ProcessId, cause?: unknown) =>
+export const qemuUnresponsiveError = (vmid: number, process: ProcessId, cause?: unknown) =>
   new RyokanError(
     'unavailable',
-    msg('qemu.runsSilently')`VM ${vmid} is running, but ${silenceText(process)}`,
+    msg('qemu.runsSilently')`VM ${vmid} is running, but ${unresponsiveQemuText(process)}`,
     {
       context: { vmid },
       cause,
@@ -108,18 +108,18 @@ function spaceText(storage: DiskStorage | undefined): AnyText {
  * Returns true if a storage has enough free space to resume a VM that ran out of it. The threshold avoids
  * resuming when only a few blocks are free.
  */
-export const enoughRoom = ({ free, total }: { free: number; total: number }): boolean =>
+export const hasSpaceToResume = ({ free, total }: { free: number; total: number }): boolean =>
   free >= Math.min(64 * 1024 * 1024, total / 10);
 
 /** Returns the message for a QEMU process that exited unexpectedly. `lastOutput` is the end of its log. */
-export function crashText(time: Date, words: string): Text {
+export function crashText(time: Date, lastOutput: string): Text {
   const at = `${time.toISOString().slice(0, 19)}Z`;
   const advice = msg(
     'qemu.afterCrash',
   )`The guest can be started again. Check the kernel log of the node: it may have run out of memory`;
-  return words
+  return lastOutput
     ? msg(
         'qemu.crashedSaying',
-      )`QEMU ended unexpectedly at ${at} (it was killed or crashed). Last output: ${words}. ${advice}`
+      )`QEMU ended unexpectedly at ${at} (it was killed or crashed). Last output: ${lastOutput}. ${advice}`
     : msg('qemu.crashed')`QEMU ended unexpectedly at ${at} (it was killed or crashed). ${advice}`;
 }

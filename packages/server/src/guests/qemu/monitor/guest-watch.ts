@@ -3,11 +3,11 @@
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { type AnyText, joinTexts } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
-import { followRelease } from '../hotplug/follow-up.ts';
-import { guestProcess } from '../lifecycle/process.ts';
+import { handleDeviceDeleted } from '../hotplug/follow-up.ts';
+import { vmProcess } from '../lifecycle/process.ts';
 import type { QmpClient, QmpEvent } from '../qmp/client.ts';
-import { failingDiskText, silenceText, stateText } from './guest-warning.ts';
-import { BlockErrors, failingDisks, hasRoomAgain } from './io-errors.ts';
+import { failingDiskText, stateText, unresponsiveQemuText } from './guest-warning.ts';
+import { BlockErrors, canResumeAfterNoSpace, failingDisks } from './io-errors.ts';
 
 /** Events that indicate a change of run state or a disk error. */
 const stateEvents: ReadonlySet<string> = new Set([
@@ -22,12 +22,12 @@ const stateEvents: ReadonlySet<string> = new Set([
 ]);
 
 /** Time to wait for a QMP response before the VM is marked as unresponsive. */
-export const answerPatience = 3_000;
+export const qmpResponseTimeoutMs = 3_000;
 /**
  * Effectively no timeout. The status query stays open until the connection closes, because a late response
  * shows that QEMU has recovered.
  */
-const untilClosed = 2 ** 31 - 1;
+const noTimeoutMs = 2 ** 31 - 1;
 
 export class GuestWatch {
   /** The last run state that QEMU reported, such as running, paused, prelaunch or io-error. */
@@ -35,7 +35,7 @@ export class GuestWatch {
   /** Machine type, such as `pc-i440fx-7.2`. */
   machine = '';
   /** Current problem with QEMU or its disks, if any. */
-  private trouble: AnyText | undefined;
+  private currentProblem: AnyText | undefined;
   /** Problems with the VM's helper processes. */
   private readonly helperProblems: AnyText[] = [];
   /** True while a status query is overdue. */
@@ -43,8 +43,8 @@ export class GuestWatch {
   /** True once QEMU has announced its shutdown, so that its exit is not treated as a crash. */
   ending = false;
   private readonly errors = new BlockErrors();
-  private looking: Promise<void> | undefined;
-  private again = false;
+  private refreshing: Promise<void> | undefined;
+  private refreshAgain = false;
 
   /** Subscribes to QMP events. Call `refresh` to fetch the initial state. */
   constructor(
@@ -53,7 +53,7 @@ export class GuestWatch {
     readonly qmp: QmpClient,
     private readonly onChange: () => void,
   ) {
-    qmp.onEvent((event) => this.hear(event));
+    qmp.onEvent((event) => this.handleEvent(event));
   }
 
   get qemuVersion(): string {
@@ -63,7 +63,10 @@ export class GuestWatch {
 
   /** Describes what prevents the VM from working and how to fix it. */
   get warning(): AnyText | undefined {
-    const problems = [...(this.trouble === undefined ? [] : [this.trouble]), ...this.helperProblems];
+    const problems = [
+      ...(this.currentProblem === undefined ? [] : [this.currentProblem]),
+      ...this.helperProblems,
+    ];
     return problems.length === 0 ? undefined : joinTexts(problems, '\n');
   }
 
@@ -81,7 +84,7 @@ export class GuestWatch {
    * Queries the machine type, which does not change while the VM runs. QEMU responds in order, so the value
    * is set by the time a later `refresh` resolves.
    */
-  ask(): void {
+  queryMachineType(): void {
     this.qmp.execute<string>('qom-get', { path: '/machine', property: 'type' }).then(
       (type) => {
         this.machine = type.replace(/-machine$/, '');
@@ -92,72 +95,75 @@ export class GuestWatch {
   }
 
   /** Updates the run state and the warning. Rejects if the connection closes. */
-  look(): Promise<void> {
+  refresh(): Promise<void> {
     // Events arrive in bursts. One more refresh after the current one covers all of them.
-    if (this.looking) this.again = true;
-    this.looking ??= this.lookUntilQuiet().finally(() => {
-      this.looking = undefined;
+    if (this.refreshing) this.refreshAgain = true;
+    this.refreshing ??= this.refreshUntilStable().finally(() => {
+      this.refreshing = undefined;
     });
-    return this.looking;
+    return this.refreshing;
   }
 
-  private hear(event: QmpEvent): void {
+  private handleEvent(event: QmpEvent): void {
     if (event.event === 'SHUTDOWN') this.ending = true;
     if (event.event === 'DEVICE_DELETED' && typeof event.data.device === 'string')
-      void followRelease(this.services, this.vmid, event.data.device);
-    if (event.event === 'BLOCK_IO_ERROR') this.errors.hear(event);
+      void handleDeviceDeleted(this.services, this.vmid, event.data.device);
+    if (event.event === 'BLOCK_IO_ERROR') this.errors.record(event);
     if (event.event === 'WATCHDOG')
       this.services.log.warn({ vmid: this.vmid, ...event.data }, 'the watchdog of a guest ran out');
     if (event.event === 'RESUME' || event.event === 'RESET') this.errors.resumed();
     // QEMU may exit during the query. The owner of the connection handles that case.
-    if (stateEvents.has(event.event)) this.look().catch(() => {});
+    if (stateEvents.has(event.event)) this.refresh().catch(() => {});
   }
 
-  private async lookUntilQuiet(): Promise<void> {
+  private async refreshUntilStable(): Promise<void> {
     do {
-      this.again = false;
-      const before = [this.qmpstatus, String(this.trouble)];
-      this.qmpstatus = await this.askState();
-      this.trouble = await this.findTrouble();
-      if (before[0] !== this.qmpstatus || before[1] !== String(this.trouble)) this.onChange();
-    } while (this.again);
+      this.refreshAgain = false;
+      const before = [this.qmpstatus, String(this.currentProblem)];
+      this.qmpstatus = await this.queryRunState();
+      this.currentProblem = await this.diagnose();
+      if (before[0] !== this.qmpstatus || before[1] !== String(this.currentProblem)) this.onChange();
+    } while (this.refreshAgain);
   }
 
   /** Queries the run state. QEMU responds in order, so the latest response reflects the latest event. */
-  private async askState(): Promise<string> {
-    const late = setTimeout(() => this.fallSilent(), answerPatience);
+  private async queryRunState(): Promise<string> {
+    const overdueTimer = setTimeout(() => this.markUnresponsive(), qmpResponseTimeoutMs);
     try {
       const { status } = await this.qmp.execute<{ status: string }>(
         'query-status',
         {},
-        { timeout: untilClosed },
+        { timeout: noTimeoutMs },
       );
       this.silent = false;
       return status;
     } finally {
-      clearTimeout(late);
+      clearTimeout(overdueTimer);
     }
   }
 
-  private fallSilent(): void {
-    const process = guestProcess(this.services.paths, this.vmid);
+  private markUnresponsive(): void {
+    const process = vmProcess(this.services.paths, this.vmid);
     if (!process) return;
     this.silent = true;
-    this.trouble = silenceText(process);
-    this.services.log.warn({ vmid: this.vmid, reason: String(this.trouble) }, 'a guest does not answer');
+    this.currentProblem = unresponsiveQemuText(process);
+    this.services.log.warn(
+      { vmid: this.vmid, reason: String(this.currentProblem) },
+      'a guest does not answer',
+    );
     this.onChange();
   }
 
-  private async findTrouble(): Promise<AnyText | undefined> {
+  private async diagnose(): Promise<AnyText | undefined> {
     const errors = this.errors.current();
     if (this.qmpstatus !== 'io-error' && errors.size === 0) return stateText(this.qmpstatus);
     const disks = await failingDisks(this.services, this.vmid, this.qmp, errors);
-    if (this.qmpstatus === 'io-error' && hasRoomAgain(disks)) await this.goOn();
+    if (this.qmpstatus === 'io-error' && canResumeAfterNoSpace(disks)) await this.resumeAfterSpaceFreed();
     return disks.length === 0 ? undefined : joinTexts(disks.map(failingDiskText), '\n');
   }
 
   /** Resumes a VM whose storage has free space again. Does nothing while a task holds the guest lock. */
-  private async goOn(): Promise<void> {
+  private async resumeAfterSpaceFreed(): Promise<void> {
     const { locks, log } = this.services;
     const { vmid } = this;
     try {

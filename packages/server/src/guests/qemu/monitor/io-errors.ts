@@ -1,9 +1,9 @@
 /** Tracks the I/O errors of a running VM's disks and checks whether a full storage has free space again. */
 import type { GuestServices } from '../../core/guest-services.ts';
 import { salvageGuest } from '../../core/guest-store.ts';
-import { namesVolume, salvageDrive } from '../drive-value.ts';
-import { limited, type QmpClient, type QmpEvent } from '../qmp/client.ts';
-import { type DiskStorage, enoughRoom, type FailingDisk } from './guest-warning.ts';
+import { refersToVolume, salvageDrive } from '../drive-value.ts';
+import { type QmpClient, type QmpEvent, withDeadline } from '../qmp/client.ts';
+import { type DiskStorage, type FailingDisk, hasSpaceToResume } from './guest-warning.ts';
 
 /** The most recent BLOCK_IO_ERROR event of a disk. */
 export interface BlockError {
@@ -16,13 +16,13 @@ export interface BlockError {
 }
 
 /** How long to keep showing an error that was reported to the guest and did not pause the VM. */
-const reportHolds = 10 * 60_000;
+const reportedErrorTtlMs = 10 * 60_000;
 
 /** Records the most recent error event of each disk. */
 export class BlockErrors {
   private readonly byKey = new Map<string, BlockError>();
 
-  hear({ data, time }: QmpEvent): void {
+  record({ data, time }: QmpEvent): void {
     const key = keyOfNode(data['node-name']) ?? keyOfDevice(data['qom-path']);
     if (key === undefined) return;
     this.byKey.set(key, {
@@ -45,7 +45,7 @@ export class BlockErrors {
   /** Returns the errors that have not expired. */
   current(): ReadonlyMap<string, BlockError> {
     for (const [key, { paused, time }] of this.byKey) {
-      if (!paused && Date.now() - time > reportHolds) this.byKey.delete(key);
+      if (!paused && Date.now() - time > reportedErrorTtlMs) this.byKey.delete(key);
     }
     return this.byKey;
   }
@@ -102,17 +102,21 @@ export async function failingDisks(
 
 function volumeOf(key: string, text: string | undefined): string | undefined {
   const drive = text === undefined ? undefined : salvageDrive(key, text);
-  return drive && namesVolume(drive) ? drive.file : undefined;
+  return drive && refersToVolume(drive) ? drive.file : undefined;
 }
 
 /** Timeout for the storage status query. An unreachable storage may hang instead of failing. */
-const storagePatience = 2_000;
+const storageTimeoutMs = 2_000;
 
 async function storageOf(services: GuestServices, volid: string): Promise<DiskStorage> {
   const name = volid.slice(0, volid.indexOf(':'));
   try {
-    const asked = services.storage.summary(name);
-    const { active, available, total } = await limited(asked, { timeout: storagePatience }, 'no answer');
+    const summary = services.storage.summary(name);
+    const { active, available, total } = await withDeadline(
+      summary,
+      { timeout: storageTimeoutMs },
+      'no answer',
+    );
     return { name, ...(active ? { space: { free: available, total } } : {}) };
   } catch {
     return { name };
@@ -123,10 +127,10 @@ async function storageOf(services: GuestServices, volid: string): Promise<DiskSt
  * Returns true if the VM was paused only by out-of-space errors and all affected storages have enough free
  * space again.
  */
-export function hasRoomAgain(disks: readonly FailingDisk[]): boolean {
+export function canResumeAfterNoSpace(disks: readonly FailingDisk[]): boolean {
   const paused = disks.filter((disk) => disk.paused);
   return (
     paused.length > 0 &&
-    paused.every(({ noSpace, storage }) => noSpace && storage?.space && enoughRoom(storage.space))
+    paused.every(({ noSpace, storage }) => noSpace && storage?.space && hasSpaceToResume(storage.space))
   );
 }

@@ -27,8 +27,8 @@ afterEach(async () => {
  * Starts a fake QMP server. `responses` are the successive replies to `query-status`, each sent in a single
  * write.
  */
-function fakeQemu(path: string, answers: readonly ((id: number) => string)[]): Promise<void> {
-  const left = [...answers];
+function fakeQemu(path: string, responses: readonly ((id: number) => string)[]): Promise<void> {
+  const remaining = [...responses];
   server = createServer((socket) => {
     socket.on('error', () => {});
     socket.write('{"QMP":{"version":{"qemu":{"major":7,"minor":2,"micro":0}},"capabilities":[]}}\r\n');
@@ -36,10 +36,10 @@ function fakeQemu(path: string, answers: readonly ((id: number) => string)[]): P
       for (const line of String(chunk).trim().split('\n')) {
         const { execute, id } = JSON.parse(line) as { execute: string; id: number };
         if (execute === 'query-status')
-          socket.write(left.length > 1 ? (left.shift()?.(id) ?? '') : (left[0]?.(id) ?? ''));
+          socket.write(remaining.length > 1 ? (remaining.shift()?.(id) ?? '') : (remaining[0]?.(id) ?? ''));
         else {
-          const answer = execute === 'qom-get' ? '"pc-i440fx-7.2-machine"' : '{}';
-          socket.write(`{"return":${answer},"id":${id}}\r\n`);
+          const result = execute === 'qom-get' ? '"pc-i440fx-7.2-machine"' : '{}';
+          socket.write(`{"return":${result},"id":${id}}\r\n`);
         }
       }
     });
@@ -50,10 +50,10 @@ function fakeQemu(path: string, answers: readonly ((id: number) => string)[]): P
 const status = (name: string) => (id: number) => `{"return":{"status":"${name}"},"id":${id}}\r\n`;
 const event = (name: string) => `{"event":"${name}","timestamp":{"seconds":1,"microseconds":0}}\r\n`;
 
-async function monitored(answers: readonly ((id: number) => string)[]): Promise<void> {
+async function monitored(responses: readonly ((id: number) => string)[]): Promise<void> {
   const paths = dataPaths(root);
   mkdirSync(paths.qemuRun, { recursive: true });
-  await fakeQemu(qemuRunPaths(paths, 100).event, answers);
+  await fakeQemu(qemuRunPaths(paths, 100).event, responses);
   claimPidFile(qemuRunPaths(paths, 100).pid);
   const log = { warn() {}, error() {} };
   monitor = new QemuMonitor({ paths, log } as unknown as GuestServices, () => {});

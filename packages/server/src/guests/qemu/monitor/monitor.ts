@@ -9,26 +9,26 @@ import { type FSWatcher, watch } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { messageOf } from '@ryokan/api/errors.ts';
 import type { AnyText } from '@ryokan/api/text.ts';
-import { demandReal } from '../../../config-store/dry-run.ts';
+import { assertNotDryRun } from '../../../config-store/dry-run.ts';
 import type { ProcessId } from '../../../host/process/pidfile.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
-import { endedOutsideTask } from '../../core/on-exit.ts';
+import { handleExitOutsideTask } from '../../core/on-exit.ts';
 import { qemuKind } from '../kind.ts';
-import { demandRunning } from '../lifecycle/power.ts';
+import { requireRunningVm } from '../lifecycle/power.ts';
 import {
-  guestProcess,
   isRunning,
-  lastWords,
-  leftovers,
   logSize,
-  runningGuests,
+  qemuLogTail,
+  runningVms,
+  vmidsWithPidFile,
+  vmProcess,
   waitForExit,
 } from '../lifecycle/process.ts';
 import { connectQmp, type QmpClient } from '../qmp/client.ts';
 import { watchHelpers } from '../resources/helper-watch.ts';
 import { qemuRunPaths } from '../run-paths.ts';
-import { crashText, notAnswering, silenceText } from './guest-warning.ts';
-import { answerPatience, GuestWatch } from './guest-watch.ts';
+import { crashText, qemuUnresponsiveError, unresponsiveQemuText } from './guest-warning.ts';
+import { GuestWatch, qmpResponseTimeoutMs } from './guest-watch.ts';
 
 export interface RunningGuest {
   readonly vmid: number;
@@ -41,23 +41,23 @@ export interface RunningGuest {
 }
 
 /** Initial and maximum backoff between attempts to connect to an unresponsive VM. */
-const firstRetry = 500;
-const longestRetry = 5_000;
+const initialRetryDelayMs = 500;
+const maxRetryDelayMs = 5_000;
 /** Maximum time that `settled` waits for the state of a VM that has just started. */
-const settlePatience = 1000;
+const settleTimeoutMs = 1000;
 /** Maximum time that daemon startup waits for VMs to respond. */
-const openPatience = 3000;
+const startupTimeoutMs = 3000;
 /** Interval between health checks of each VM. A hung QEMU emits no events. */
-const lookEvery = 5_000;
+const healthCheckIntervalMs = 5_000;
 
 /** Time to wait for QEMU to exit after its connection has closed. */
-const exitPatience = 2_000;
+const exitTimeoutMs = 2_000;
 
 /** Time to wait for QEMU to exit after one of its helpers has exited, before warning about the helper. */
-const helperGrace = 1_000;
+const helperGracePeriodMs = 1_000;
 
 /** Maximum time that `connection` waits for the connection to a VM. */
-const connectPatience = 10_000;
+const connectTimeoutMs = 10_000;
 
 export class QemuMonitor {
   private readonly guests = new Map<number, RunningGuest>();
@@ -65,9 +65,9 @@ export class QemuMonitor {
   /** Crash messages by VMID. An entry is kept until the VM runs again. */
   private readonly crashes = new Map<number, AnyText>();
   private watcher: FSWatcher | undefined;
-  private lookTimer: NodeJS.Timeout | undefined;
+  private healthCheckTimer: NodeJS.Timeout | undefined;
   private closed = false;
-  private readonly news = new EventEmitter();
+  private readonly events = new EventEmitter();
 
   constructor(
     private readonly services: GuestServices,
@@ -84,21 +84,21 @@ export class QemuMonitor {
     this.watcher.on('error', (error) =>
       this.services.log.error({ err: error }, 'guests that start are no longer noticed'),
     );
-    this.lookTimer = setInterval(() => this.lookAtAll(), lookEvery);
-    const found = runningGuests(this.services.paths);
+    this.healthCheckTimer = setInterval(() => this.refreshAll(), healthCheckIntervalMs);
+    const found = runningVms(this.services.paths);
     const attached = Promise.all(found.map((vmid) => this.attach(vmid)));
     // An unresponsive VM must not block daemon startup.
-    await Promise.race([attached, sleep(openPatience, undefined, { ref: false })]);
+    await Promise.race([attached, sleep(startupTimeoutMs, undefined, { ref: false })]);
     await this.cleanUpEnded(found);
   }
 
-  private lookAtAll(): void {
-    for (const { watch } of this.guests.values()) watch?.look().catch(() => {});
+  private refreshAll(): void {
+    for (const { watch } of this.guests.values()) watch?.refresh().catch(() => {});
   }
 
   /** Cleans up after VMs that exited while the daemon was not running. */
   private async cleanUpEnded(running: readonly number[]): Promise<void> {
-    const ended = leftovers(this.services.paths).filter((vmid) => !running.includes(vmid));
+    const ended = vmidsWithPidFile(this.services.paths).filter((vmid) => !running.includes(vmid));
     await Promise.all(ended.map((vmid) => this.cleanUp(vmid)));
   }
 
@@ -111,7 +111,7 @@ export class QemuMonitor {
    * arrives right after the start completes.
    */
   async settled(vmid: number): Promise<RunningGuest | undefined> {
-    const deadline = Date.now() + settlePatience;
+    const deadline = Date.now() + settleTimeoutMs;
     while (!this.guests.has(vmid) && isRunning(this.services.paths, vmid) && Date.now() < deadline)
       await this.connected(deadline - Date.now());
     return this.guests.get(vmid);
@@ -125,7 +125,7 @@ export class QemuMonitor {
   warning(vmid: number): AnyText | undefined {
     const guest = this.guests.get(vmid);
     if (!guest) return this.crashes.get(vmid);
-    return guest.watch ? guest.watch.warning : silenceText(guest.process);
+    return guest.watch ? guest.watch.warning : unresponsiveQemuText(guest.process);
   }
 
   /**
@@ -133,26 +133,26 @@ export class QemuMonitor {
    * 'state' if the VM is not running, or with 'unavailable' if it does not respond.
    */
   async connection(vmid: number): Promise<QmpClient> {
-    demandReal(`a command to VM ${vmid}`);
-    const deadline = Date.now() + connectPatience;
+    assertNotDryRun(`a command to VM ${vmid}`);
+    const deadline = Date.now() + connectTimeoutMs;
     for (;;) {
       const guest = this.guests.get(vmid);
-      if (guest && (!guest.watch || guest.watch.silent)) throw notAnswering(vmid, guest.process);
+      if (guest && (!guest.watch || guest.watch.silent)) throw qemuUnresponsiveError(vmid, guest.process);
       if (guest?.watch) return guest.watch.qmp;
-      const process = demandRunning(this.services, vmid);
-      if (Date.now() >= deadline) throw notAnswering(vmid, process);
+      const process = requireRunningVm(this.services, vmid);
+      if (Date.now() >= deadline) throw qemuUnresponsiveError(vmid, process);
       await this.connected(deadline - Date.now());
     }
   }
 
   /** Resolves when a connection to any VM is established, or after `timeoutMs` at the latest. */
-  private async connected(patience: number): Promise<void> {
+  private async connected(timeoutMs: number): Promise<void> {
     const ended = new AbortController();
     try {
       await Promise.race([
-        once(this.news, 'connected', { signal: ended.signal }),
+        once(this.events, 'connected', { signal: ended.signal }),
         // Wake up regularly so that the caller notices a VM that exits in the meantime.
-        sleep(Math.min(patience, 500), undefined, { signal: ended.signal }),
+        sleep(Math.min(timeoutMs, 500), undefined, { signal: ended.signal }),
       ]);
     } finally {
       ended.abort();
@@ -162,7 +162,7 @@ export class QemuMonitor {
   close(): void {
     this.closed = true;
     this.watcher?.close();
-    clearInterval(this.lookTimer);
+    clearInterval(this.healthCheckTimer);
     for (const guest of this.guests.values()) guest.watch?.qmp.close();
   }
 
@@ -171,38 +171,42 @@ export class QemuMonitor {
     if (this.guests.get(vmid)?.watch || this.connecting.has(vmid)) return;
     this.connecting.add(vmid);
     const { paths } = this.services;
-    let late: NodeJS.Timeout | undefined;
+    let overdueTimer: NodeJS.Timeout | undefined;
     // The VM may be restarted in the meantime, and a new QEMU process gets its own timeout.
-    const expectAnswer = (of: ProcessId | undefined) => {
-      late = setTimeout(() => {
-        const now = guestProcess(paths, vmid);
-        if (now && now.pid === of?.pid && now.startTime === of.startTime) this.showSilent(vmid);
-        else expectAnswer(now);
-      }, answerPatience);
+    const startResponseTimer = (expected: ProcessId | undefined) => {
+      overdueTimer = setTimeout(() => {
+        const now = vmProcess(paths, vmid);
+        if (now && now.pid === expected?.pid && now.startTime === expected.startTime)
+          this.markUnresponsive(vmid);
+        else startResponseTimer(now);
+      }, qmpResponseTimeoutMs);
     };
-    expectAnswer(guestProcess(paths, vmid));
+    startResponseTimer(vmProcess(paths, vmid));
     try {
-      for (let pause = firstRetry; !this.closed && isRunning(paths, vmid); ) {
+      for (let pause = initialRetryDelayMs; !this.closed && isRunning(paths, vmid); ) {
         if (await this.connect(vmid)) return;
         await sleep(pause, undefined, { ref: false });
-        pause = Math.min(pause * 2, longestRetry);
+        pause = Math.min(pause * 2, maxRetryDelayMs);
       }
     } finally {
-      clearTimeout(late);
+      clearTimeout(overdueTimer);
       this.connecting.delete(vmid);
     }
     const silent = this.guests.get(vmid);
     if (silent) this.detach(silent);
     // The VM exited before the monitor could connect.
-    else if (!this.closed && leftovers(paths).includes(vmid)) void this.cleanUp(vmid);
+    else if (!this.closed && vmidsWithPidFile(paths).includes(vmid)) void this.cleanUp(vmid);
   }
 
   /** Lists a running VM as unresponsive even though it has never responded. */
-  private showSilent(vmid: number): void {
-    const process = guestProcess(this.services.paths, vmid);
+  private markUnresponsive(vmid: number): void {
+    const process = vmProcess(this.services.paths, vmid);
     if (!process || this.closed) return;
     this.guests.set(vmid, { vmid, process, watch: undefined });
-    this.services.log.warn({ vmid, reason: String(silenceText(process)) }, 'a guest does not answer');
+    this.services.log.warn(
+      { vmid, reason: String(unresponsiveQemuText(process)) },
+      'a guest does not answer',
+    );
     this.onChange(vmid);
   }
 
@@ -214,10 +218,10 @@ export class QemuMonitor {
       // lost and the state would stay stale.
       const watch = new GuestWatch(this.services, vmid, qmp, () => this.onChange(vmid));
       const logStart = logSize(paths, vmid);
-      watch.ask();
-      await watch.look();
+      watch.queryMachineType();
+      await watch.refresh();
       // Look up the process only after connecting, because the VM may have been restarted during the wait.
-      const process = guestProcess(paths, vmid);
+      const process = vmProcess(paths, vmid);
       if (!process || this.closed) {
         qmp.close();
         return false;
@@ -225,11 +229,11 @@ export class QemuMonitor {
       const guest: RunningGuest = { vmid, process, watch };
       this.guests.set(vmid, guest);
       this.crashes.delete(vmid);
-      this.news.emit('connected');
+      this.events.emit('connected');
       const unwatch = watchHelpers(paths, vmid, (problem) => void this.helperEnded(watch, problem));
       void qmp.closed.then(() => {
         unwatch();
-        return this.lost(guest, watch, logStart);
+        return this.handleDisconnect(guest, watch, logStart);
       });
       this.onChange(vmid);
       return true;
@@ -246,13 +250,13 @@ export class QemuMonitor {
    */
   private async helperEnded(watch: GuestWatch, problem: AnyText): Promise<void> {
     const ending = watch.qmp.closed.then(() => true);
-    if (!(await Promise.race([ending, sleep(helperGrace, false, { ref: false })])))
+    if (!(await Promise.race([ending, sleep(helperGracePeriodMs, false, { ref: false })])))
       watch.helperEnded(problem);
   }
 
   /** Handles a closed connection, which usually means that QEMU has exited or is about to. */
-  private async lost(guest: RunningGuest, watch: GuestWatch, logStart: number): Promise<void> {
-    const gone = this.closed || (await waitForExit(guest.process, exitPatience));
+  private async handleDisconnect(guest: RunningGuest, watch: GuestWatch, logStart: number): Promise<void> {
+    const gone = this.closed || (await waitForExit(guest.process, exitTimeoutMs));
     // QEMU announces every orderly shutdown, even one triggered by a signal. If it was unresponsive, assume
     // that an administrator killed it.
     if (gone && !this.closed && !watch.ending && !watch.silent) this.noteCrash(guest.vmid, logStart);
@@ -260,7 +264,7 @@ export class QemuMonitor {
   }
 
   private noteCrash(vmid: number, logStart: number): void {
-    const text = crashText(new Date(), lastWords(this.services.paths, vmid, logStart));
+    const text = crashText(new Date(), qemuLogTail(this.services.paths, vmid, logStart));
     this.crashes.set(vmid, text);
     this.services.log.warn({ vmid, reason: String(text) }, 'a guest has crashed');
   }
@@ -278,7 +282,7 @@ export class QemuMonitor {
    */
   private async cleanUp(vmid: number): Promise<void> {
     try {
-      await endedOutsideTask(this.services, qemuKind, vmid, 600_000);
+      await handleExitOutsideTask(this.services, qemuKind, vmid, 600_000);
       this.onChange(vmid);
       // Reattach in case only the connection was lost or the VM has been restarted since.
       await this.attach(vmid);

@@ -8,7 +8,7 @@ import { textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import type { DiskCopy } from '../../core/copy/clone.ts';
-import { demandRoom, makeTarget, planCopy } from '../../core/copy/volume-copy.ts';
+import { allocateCopyTarget, assertSpaceForCopies, planCopy } from '../../core/copy/volume-copy.ts';
 import type { GuestDisk } from '../../core/guest-kind.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { readGuest } from '../../core/guest-store.ts';
@@ -37,7 +37,7 @@ export async function withCopiedDisks(
 ): Promise<void> {
   const plans = [];
   for (const disk of disks) plans.push(await planCopy(services, qemuKind, disk, { storage }));
-  await demandRoom(services, plans);
+  await assertSpaceForCopies(services, plans);
   const copies: DiskCopy[] = [];
   try {
     task.log(
@@ -45,7 +45,7 @@ export async function withCopiedDisks(
     );
     for (const plan of plans) {
       const undo = (volid: string) => task.undo('volume.remove', { volid });
-      copies.push({ plan, target: await makeTarget(services, plan, vmid, task, undo) });
+      copies.push({ plan, target: await allocateCopyTarget(services, plan, vmid, task, undo) });
     }
     await copyLive(services, vmid, copies, undefined, task);
     await work(new Map(copies.map(({ plan, target }) => [plan.key, target.volid])));

@@ -33,17 +33,17 @@ const prefix = 'ryokan:';
 const nameOf = (storage: string, uuid: string): string => `${prefix}${storage}:${uuid}`;
 
 /** Identifies the dirty bitmap that records the changes since the previous backup. */
-export interface Changes {
+export interface DirtyBitmapRef {
   readonly node: string;
   readonly name: string;
 }
 
 /** Starts the bitmap for the next backup. Returns the bitmap of the previous backup if QEMU still has it. */
-export async function beginChanges(
+export async function startDirtyBitmap(
   qmp: QmpClient,
   key: string,
   { storage, uuid, since, granularity = chunkSize }: Tracking,
-): Promise<Changes | undefined> {
+): Promise<DirtyBitmapRef | undefined> {
   const { name: node } = await imageNode(qmp, key);
   const last = nameOf(storage, since.get(key) ?? '');
   let found = false;
@@ -71,11 +71,11 @@ export async function trackedSince(qmp: QmpClient, key: string, storage: string)
  * included, because QEMU drains all requests for the transaction. `node` is the image's block node, which
  * holds the other bitmaps. The new bitmap is cleaned up together with them.
  */
-export async function noteLaterChanges(
+export async function captureLaterWrites(
   qmp: QmpClient,
   node: string,
   { storage, uuid, granularity = chunkSize }: Tracking,
-): Promise<Changes> {
+): Promise<DirtyBitmapRef> {
   const later = { node, name: `${prefix}later:${uuid}` };
   await qmp.execute('transaction', {
     actions: [
@@ -92,22 +92,22 @@ export async function noteLaterChanges(
 /**
  * Disables the bitmaps once the point in time is captured, because later writes are not part of this backup.
  */
-export async function endChanges(qmp: QmpClient, changes: Iterable<Changes>): Promise<void> {
-  for (const one of changes) await qmp.execute('block-dirty-bitmap-disable', { ...one });
+export async function disableDirtyBitmaps(qmp: QmpClient, changes: Iterable<DirtyBitmapRef>): Promise<void> {
+  for (const bitmap of changes) await qmp.execute('block-dirty-bitmap-disable', { ...bitmap });
 }
 
 /**
  * Removes the old bitmaps after a successful backup. After a failure, merges the new bitmaps into the old
  * ones, which then continue recording in their place.
  */
-export async function settleChanges(qmp: QmpClient, isFinished: boolean): Promise<void> {
+export async function finalizeDirtyBitmaps(qmp: QmpClient, isFinished: boolean): Promise<void> {
   const nodes = await qmp.execute<BlockNodeInfo[]>('query-named-block-nodes', { flat: true });
   for (const { 'node-name': node } of nodes) {
     const bitmaps = await bitmapsOf(qmp, node, nodes);
     for (const { name, recording } of bitmaps) {
       if (recording) continue;
       const storage = name.slice(0, name.lastIndexOf(':'));
-      const next = bitmaps.find((one) => one.recording && one.name.startsWith(`${storage}:`));
+      const next = bitmaps.find((other) => other.recording && other.name.startsWith(`${storage}:`));
       if (!isFinished && next) {
         await qmp.execute('block-dirty-bitmap-enable', { node, name });
         await qmp.execute('block-dirty-bitmap-merge', { node, target: name, bitmaps: [next.name] });
@@ -123,6 +123,6 @@ async function bitmapsOf(
   nodes?: readonly BlockNodeInfo[],
 ): Promise<{ readonly name: string; readonly recording: boolean }[]> {
   const all = nodes ?? (await qmp.execute<BlockNodeInfo[]>('query-named-block-nodes', { flat: true }));
-  const bitmaps = all.find((one) => one['node-name'] === node)?.['dirty-bitmaps'] ?? [];
+  const bitmaps = all.find((info) => info['node-name'] === node)?.['dirty-bitmaps'] ?? [];
   return bitmaps.flatMap(({ name, recording }) => (name?.startsWith(prefix) ? [{ name, recording }] : []));
 }

@@ -28,35 +28,35 @@ import { ovmfFiles } from '../command-line/devices/machine.ts';
 import { configuredDrives } from '../command-line/drive-options.ts';
 import { requireQemuConfig } from '../config.ts';
 import { endProcess, withQmp } from '../lifecycle/power.ts';
-import { guestProcess, isRunning } from '../lifecycle/process.ts';
+import { isRunning, vmProcess } from '../lifecycle/process.ts';
 import { resolveVolume } from '../lifecycle/start-host.ts';
 import { hasIoUring } from '../qemu-facts.ts';
 import { type BlockNode, driveGraph, imageNode, removeNodes, rootNode } from '../qmp/block-graph.ts';
 import type { JsonObject, QmpClient } from '../qmp/client.ts';
 import { qemuRunPaths } from '../run-paths.ts';
 import {
-  beginChanges,
-  type Changes,
-  endChanges,
-  noteLaterChanges,
-  settleChanges,
+  captureLaterWrites,
+  type DirtyBitmapRef,
+  disableDirtyBitmaps,
+  finalizeDirtyBitmaps,
+  startDirtyBitmap,
   type Tracking,
 } from './dirty-bitmaps.ts';
 
 /** Undo step that stops fleecing after a backup has crashed. Arguments: `{ vmid }`. */
-export const endMomentUndo = 'backup.end-moment';
+export const stopFleecingUndo = 'backup.end-moment';
 
 /** Maximum time a guest write may wait for the old data to be copied. After that, the backup fails. */
-const longestWrite = 45;
+const copyBeforeWriteTimeoutSeconds = 45;
 /**
  * QMP timeout in ms for block graph changes. They wait for a disk flush, which can take a long time on slow
  * storage.
  */
-const patience = { timeout: 600_000 };
+const graphChangeOptions = { timeout: 600_000 };
 /** Initial size of a file-based fleecing image. The file grows as data is written to it. */
-const smallImage = 1024 ** 2;
+const initialImageBytes = 1024 ** 2;
 
-export interface MomentOptions {
+export interface FleecingOptions {
   /** Storage for the fleecing images. */
   readonly scratch: string;
   /** Runs `work` while the guest is paused. By default, the guest agent freezes the file systems instead. */
@@ -66,7 +66,7 @@ export interface MomentOptions {
 }
 
 /** The point-in-time view of a disk. The caller must close both `disk` and `changes`. */
-export interface HeldDisk {
+export interface FleecingDisk {
   readonly disk: NbdClient;
   /** Client whose extents report the changes since the last backup. Absent if they are not known. */
   readonly changes?: NbdClient;
@@ -86,58 +86,59 @@ export interface DirectImage {
 }
 
 /** Opens the point-in-time view of the disk with the given key. */
-export type OpenHeldDisk = (key: string) => Promise<HeldDisk>;
+export type OpenFleecingDisk = (key: string) => Promise<FleecingDisk>;
 
 /** Starts fleecing and runs `work` with the point-in-time view. The caller must hold the guest lock. */
-export async function withMoment<T>(
+export async function withFleecing<T>(
   services: GuestServices,
   vmid: number,
   disks: readonly GuestDisk[],
-  options: MomentOptions,
+  options: FleecingOptions,
   task: TaskContext,
-  work: (open: OpenHeldDisk) => Promise<T>,
+  work: (open: OpenFleecingDisk) => Promise<T>,
 ): Promise<T> {
   const socket = qemuRunPaths(services.paths, vmid).nbd;
   const scratch: string[] = [];
-  const changes = new Map<string, Changes>();
+  const changes = new Map<string, DirtyBitmapRef>();
   /** Block node name of each image, by disk key. */
   const images = new Map<string, string>();
   let isFinished = false;
-  task.undo(endMomentUndo, { vmid });
+  task.undo(stopFleecingUndo, { vmid });
   try {
     await withQmp(services, vmid, async (qmp) => {
       const filters: JsonObject[] = [];
       for (const disk of disks) {
-        const volid = await makeScratch(services, vmid, disk, options.scratch, task);
+        const volid = await allocateFleecingImage(services, vmid, disk, options.scratch, task);
         scratch.push(volid);
         filters.push(await addFilter(services, vmid, qmp, disk.key, volid));
         images.set(disk.key, (await imageNode(qmp, disk.key)).name);
-        const known = options.tracking && (await beginChanges(qmp, disk.key, options.tracking));
+        const known = options.tracking && (await startDirtyBitmap(qmp, disk.key, options.tracking));
         if (known) changes.set(disk.key, known);
       }
       // If the guest shuts down during the backup, keep QEMU alive until the backup ends.
       await qmp.execute('set-action', { shutdown: 'pause' });
       // Switch all disks atomically. QEMU blocks guest writes while it reopens the nodes.
-      const begin = async () => void (await qmp.execute('blockdev-reopen', { options: filters }, patience));
+      const begin = async () =>
+        void (await qmp.execute('blockdev-reopen', { options: filters }, graphChangeOptions));
       if (options.hold) await options.hold(qmp, begin);
       else if (!(await whileFrozen(services, vmid, qmp, task, begin))) await begin();
-      await endChanges(qmp, changes.values());
+      await disableDirtyBitmaps(qmp, changes.values());
       await rm(socket, { force: true });
       await qmp.execute('nbd-server-start', { addr: { type: 'unix', data: { path: socket } } });
       for (const { key } of disks) {
         const file = `before-${key}`;
         await qmp.execute('blockdev-add', { driver: 'snapshot-access', 'node-name': `moment-${key}`, file });
         const id = `backup-${key}`;
-        const bitmaps = changes.has(key) ? [changes.get(key) as JsonObject & Changes] : [];
-        const moment = { type: 'nbd', id, 'node-name': `moment-${key}`, name: key };
-        await qmp.execute('block-export-add', { ...moment, bitmaps });
+        const bitmaps = changes.has(key) ? [changes.get(key) as JsonObject & DirtyBitmapRef] : [];
+        const exportOptions = { type: 'nbd', id, 'node-name': `moment-${key}`, name: key };
+        await qmp.execute('block-export-add', { ...exportOptions, bitmaps });
       }
     });
     const result = await work(async (key) => {
       const bitmap = changes.get(key)?.name;
       const path = options.tracking && (await rawImage(services, disks, key));
       const later = () =>
-        openLater(services, vmid, key, images.get(key) ?? '', options.tracking as Tracking, task);
+        openLaterWrites(services, vmid, key, images.get(key) ?? '', options.tracking as Tracking, task);
       return {
         disk: await NbdClient.connect(socket, key),
         ...(bitmap === undefined ? {} : { changes: await NbdClient.connect(socket, key, { bitmap }) }),
@@ -157,7 +158,7 @@ export async function withMoment<T>(
       { cause: error },
     );
   } finally {
-    await endMoment(services, vmid, task, isFinished);
+    await stopFleecing(services, vmid, task, isFinished);
     for (const volid of scratch)
       await services.storage.remove(volid).catch((error) => task.warn(textOf(error)));
   }
@@ -183,7 +184,7 @@ async function rawImage(
   return isPlain && (driver === 'file' || driver === 'host_device') ? String(filename) : undefined;
 }
 
-async function openLater(
+async function openLaterWrites(
   services: GuestServices,
   vmid: number,
   key: string,
@@ -193,8 +194,8 @@ async function openLater(
 ): Promise<NbdClient> {
   const name = `later-${key}`;
   const bitmap = await withQmp(services, vmid, async (qmp) => {
-    await untilScratchAnswers(qmp, log);
-    const later = await noteLaterChanges(qmp, image, tracking);
+    await waitForFleecingStorage(qmp, log);
+    const later = await captureLaterWrites(qmp, image, tracking);
     const node = `moment-${key}`;
     const bitmaps = [{ ...later }];
     await qmp.execute('block-export-add', { type: 'nbd', id: name, 'node-name': node, name, bitmaps });
@@ -204,28 +205,28 @@ async function openLater(
 }
 
 /** Allocates an empty fleecing image of the same size as the disk. */
-async function makeScratch(
+async function allocateFleecingImage(
   services: GuestServices,
   vmid: number,
   { volid }: GuestDisk,
-  place: string,
+  storageId: string,
   task: TaskContext,
 ): Promise<string> {
   const { storage } = services;
   const { size } = await storage.info(volid);
-  const { capabilities } = await storage.driver(place);
+  const { capabilities } = await storage.driver(storageId);
   const grows = capabilities.thin && capabilities.localPath;
-  const made = await storage.allocate(place, {
+  const allocated = await storage.allocate(storageId, {
     vmid,
     format: 'raw',
-    size: grows ? Math.min(size, smallImage) : size,
+    size: grows ? Math.min(size, initialImageBytes) : size,
     onStaged: (path) => task.undo(stagedFileUndo, { path }),
     onPlaced: (placed) => task.undo('volume.remove', { volid: placed }),
   });
-  const path = grows ? await storage.path(made) : undefined;
+  const path = grows ? await storage.path(allocated) : undefined;
   if (path !== undefined && (await stat(path)).isFile()) await truncate(path, size);
-  else if (grows && size > smallImage) await storage.resize(made, size);
-  return made;
+  else if (grows && size > initialImageBytes) await storage.resize(allocated, size);
+  return allocated;
 }
 
 /**
@@ -249,7 +250,7 @@ async function addFilter(
     file: image.name,
     target,
     'on-cbw-error': 'break-snapshot',
-    'cbw-timeout': longestWrite,
+    'cbw-timeout': copyBeforeWriteTimeoutSeconds,
   });
   return { ...(await rootOptions(services, vmid, qmp, key)), file: `before-${key}` };
 }
@@ -265,7 +266,7 @@ async function rootOptions(
   const { file } = readGuest(services.store, 'qemu', services.settings.node, vmid);
   const config = requireQemuConfig(file.properties, vmid);
   if (key === 'efidisk0') return { driver: 'raw', 'node-name': root, size: ovmfFiles(config).varsSize };
-  const drive = configuredDrives(config).find((one) => one.key === key);
+  const drive = configuredDrives(config).find((candidate) => candidate.key === key);
   const volume = await resolveVolume(services, key, file.properties[key] ?? '');
   if (!drive || !volume) throw new Error(`the configuration has no disk '${key}'`);
   const names = { root, format: `format-${key}`, file: `file-${key}` };
@@ -277,7 +278,7 @@ async function rootOptions(
  * Restores the original block graph and terminates QEMU if the guest has shut down in the meantime.
  * `isFinished` is true if the backup succeeded. Does nothing if there is nothing to clean up.
  */
-export async function endMoment(
+export async function stopFleecing(
   services: GuestServices,
   vmid: number,
   log: Pick<TaskContext, 'log' | 'warn'>,
@@ -287,42 +288,42 @@ export async function endMoment(
   const status = await withQmp(services, vmid, async (qmp) => {
     const nodes = await qmp.execute<{ 'node-name': string }[]>('query-named-block-nodes', { flat: true });
     const keys = nodes.flatMap((node) => /^before-(.+)$/.exec(node['node-name'])?.[1] ?? []);
-    await untilScratchAnswers(qmp, log);
+    await waitForFleecingStorage(qmp, log);
     // The NBD server may never have been started.
-    await qmp.execute('nbd-server-stop', {}, patience).catch(() => {});
-    await settleChanges(qmp, isFinished);
+    await qmp.execute('nbd-server-stop', {}, graphChangeOptions).catch(() => {});
+    await finalizeDirtyBitmaps(qmp, isFinished);
     await removeNodes(
       qmp,
       keys.map((key) => `moment-${key}`),
     );
-    const inTheWay: { key: string; below: BlockNode }[] = [];
+    const activeFilters: { key: string; below: BlockNode }[] = [];
     for (const key of keys) {
       const filter = (await driveGraph(qmp, key))?.file;
-      if (filter?.name === `before-${key}` && filter.file) inTheWay.push({ key, below: filter.file });
+      if (filter?.name === `before-${key}` && filter.file) activeFilters.push({ key, below: filter.file });
     }
     const options: JsonObject[] = [];
-    for (const { key, below } of inTheWay)
+    for (const { key, below } of activeFilters)
       options.push({ ...(await rootOptions(services, vmid, qmp, key)), file: below.name });
-    if (options.length > 0) await qmp.execute('blockdev-reopen', { options }, patience);
+    if (options.length > 0) await qmp.execute('blockdev-reopen', { options }, graphChangeOptions);
     await removeNodes(qmp, [...keys.map((key) => `before-${key}`), ...scratchNodes(nodes)]);
     await qmp.execute('set-action', { shutdown: 'poweroff' });
     return (await qmp.execute<{ status: string }>('query-status')).status;
   });
   await rm(qemuRunPaths(services.paths, vmid).nbd, { force: true });
-  const process = guestProcess(services.paths, vmid);
+  const process = vmProcess(services.paths, vmid);
   if (status !== 'shutdown' || !process) return;
   log.log(msg('backup.guestShutDown')`the guest has shut down during its backup; ending it`);
   await endProcess(services, vmid, process, log);
 }
 
 /** Time after which a warning about an unresponsive directory is logged. */
-const silence = 10;
+const unresponsiveWarningSeconds = 10;
 
 /**
  * Waits until the file systems of the fleecing images respond. Changing the block graph before then would
  * stall the guest, because QEMU blocks all other work while it drains the in-flight requests.
  */
-async function untilScratchAnswers(qmp: QmpClient, log: Pick<TaskContext, 'warn'>): Promise<void> {
+async function waitForFleecingStorage(qmp: QmpClient, log: Pick<TaskContext, 'warn'>): Promise<void> {
   const nodes = await qmp.execute<{ 'node-name': string; drv: string; file: string }[]>(
     'query-named-block-nodes',
     { flat: true },
@@ -330,19 +331,19 @@ async function untilScratchAnswers(qmp: QmpClient, log: Pick<TaskContext, 'warn'
   const own = new Set(scratchNodes(nodes));
   const files = nodes.filter((node) => own.has(node['node-name']) && node.drv === 'file');
   for (const folder of new Set(files.map(({ file }) => dirname(file)))) {
-    const late = setTimeout(
+    const warningTimer = setTimeout(
       () =>
         log.warn(
           msg(
             'backup.scratchSilent',
           )`'${folder}' with the temporary images does not respond. The guest keeps running; the backup ends when it responds again`,
         ),
-      silence * 1000,
+      unresponsiveWarningSeconds * 1000,
     );
     const probe = stagingPath(folder);
     // Ignore errors, because even ENOSPC shows that the file system responds.
     await writeFile(probe, '').catch(() => {});
-    clearTimeout(late);
+    clearTimeout(warningTimer);
     await rm(probe, { force: true });
   }
 }

@@ -18,10 +18,10 @@ import { disksOf } from '../copy/guest-disks.ts';
 import { parseDrive } from '../drive-value.ts';
 import { whilePaused } from '../lifecycle/pause.ts';
 import { isRunning } from '../lifecycle/process.ts';
-import { startGuest } from '../lifecycle/start.ts';
+import { startVm } from '../lifecycle/start.ts';
 import { hasIoThreads, withCopiedDisks } from './copied-disks.ts';
 import type { Tracking } from './dirty-bitmaps.ts';
-import { type DirectImage, withMoment } from './fleecing.ts';
+import { type DirectImage, withFleecing } from './fleecing.ts';
 
 export type BackupMode = 'snapshot' | 'suspend' | 'stop';
 
@@ -95,25 +95,25 @@ export async function readVm(
     await withImage(image, { name: volid, run: services.paths.run, signal, undo, inUse, ionice }, work);
   };
   const { scratch, mode, restart, tracking } = options;
-  const copies = hasIoThreads(services, vmid);
-  if (restart && !copies) {
+  const needsDiskCopies = hasIoThreads(services, vmid);
+  if (restart && !needsDiskCopies) {
     task.log(msg('backup.startsAgainEarly')`starting the guest again; its backup goes on`);
-    await startGuest(services, vmid, { skiplock: true, paused: true }, task);
+    await startVm(services, vmid, { skiplock: true, paused: true }, task);
   }
   if (!isRunning(services.paths, vmid)) return write(fromVolume);
   const held = included.filter(({ key }) => key !== 'tpmstate0');
-  if (copies) {
+  if (needsDiskCopies) {
     return withCopiedDisks(services, vmid, held, scratch, task, (volumes) =>
       write((disk, work) => fromVolume({ ...disk, volid: volumes.get(disk.key) ?? disk.volid }, work)),
     );
   }
-  const hold: Parameters<typeof withMoment>[3]['hold'] = async (qmp, begin) => {
+  const hold: Parameters<typeof withFleecing>[3]['hold'] = async (qmp, begin) => {
     if (!restart) return whilePaused(qmp, () => task.undo(resumeUndo, { vmid }), begin);
     await begin();
     await qmp.execute('cont');
   };
-  const moment = { scratch, tracking, ...(mode === 'snapshot' ? {} : { hold }) };
-  await withMoment(services, vmid, held, moment, task, (open) =>
+  const fleecingOptions = { scratch, tracking, ...(mode === 'snapshot' ? {} : { hold }) };
+  await withFleecing(services, vmid, held, fleecingOptions, task, (open) =>
     write(async (disk, work) => {
       if (disk.key === 'tpmstate0') return fromVolume(disk, work);
       const held = await open(disk.key);

@@ -81,7 +81,7 @@ export interface QmpClient {
   close(): void;
 }
 
-const defaultTimeout = 10_000;
+const defaultTimeoutMs = 10_000;
 
 /**
  * Connects, reads the greeting and completes capability negotiation. By default the timeout is 5 s and the
@@ -95,10 +95,10 @@ export async function connectQmp(
   const started = Date.now();
   const socket = await connectUnix(socketPath, { ...options, timeout });
   const connection = new Connection(socket, socketPath);
-  const left = Math.max(1, timeout - (Date.now() - started));
+  const remainingMs = Math.max(1, timeout - (Date.now() - started));
   try {
-    connection.greeting = await connection.greeted(left, options.signal);
-    await connection.execute('qmp_capabilities', {}, { timeout: left, signal: options.signal });
+    connection.greeting = await connection.waitForGreeting(remainingMs, options.signal);
+    await connection.execute('qmp_capabilities', {}, { timeout: remainingMs, signal: options.signal });
     return connection;
   } catch (error) {
     connection.close();
@@ -129,7 +129,7 @@ class Connection implements QmpClient {
   private readonly waiting = new Map<number, Waiter>();
   private readonly listeners = new Set<(event: QmpEvent) => void>();
   private onGreeting: ((greeting: QmpGreeting) => void) | undefined;
-  private early: QmpGreeting | undefined;
+  private receivedGreeting: QmpGreeting | undefined;
   private lastId = 0;
   private ended = false;
   private readonly socket: Socket;
@@ -144,7 +144,7 @@ class Connection implements QmpClient {
     this.closed = new Promise((resolve) => {
       socket.once('close', () => {
         this.ended = true;
-        for (const waiter of this.waiting.values()) waiter.reject(this.gone(waiter.command));
+        for (const waiter of this.waiting.values()) waiter.reject(this.connectionClosedError(waiter.command));
         this.waiting.clear();
         resolve();
       });
@@ -153,13 +153,13 @@ class Connection implements QmpClient {
   }
 
   /** Waits for the greeting, which may already have arrived right after connecting. */
-  greeted(timeout: number, signal?: AbortSignal): Promise<QmpGreeting> {
-    if (this.early) return Promise.resolve(this.early);
+  waitForGreeting(timeout: number, signal?: AbortSignal): Promise<QmpGreeting> {
+    if (this.receivedGreeting) return Promise.resolve(this.receivedGreeting);
     const greeting = new Promise<QmpGreeting>((resolve, reject) => {
       this.onGreeting = resolve;
-      void this.closed.then(() => reject(this.gone('greeting')));
+      void this.closed.then(() => reject(this.connectionClosedError('greeting')));
     });
-    return limited(
+    return withDeadline(
       greeting,
       { timeout, signal },
       `QEMU did not greet on '${this.path}'; is another client connected?`,
@@ -167,14 +167,16 @@ class Connection implements QmpClient {
   }
 
   execute<T>(command: string, args: QmpArguments = {}, options: ExecuteOptions = {}): Promise<T> {
-    if (this.ended) return Promise.reject(this.gone(command));
+    if (this.ended) return Promise.reject(this.connectionClosedError(command));
     const id = ++this.lastId;
     const answer = new Promise<T>((resolve, reject) => {
       this.waiting.set(id, { command, resolve: resolve as (value: unknown) => void, reject });
     });
     this.socket.write(`${jsonText({ execute: command, arguments: args, id })}\n`);
-    const limit = { timeout: options.timeout ?? defaultTimeout, signal: options.signal };
-    return limited(answer, limit, `QEMU did not answer '${command}'`).finally(() => this.waiting.delete(id));
+    const limit = { timeout: options.timeout ?? defaultTimeoutMs, signal: options.signal };
+    return withDeadline(answer, limit, `QEMU did not answer '${command}'`).finally(() =>
+      this.waiting.delete(id),
+    );
   }
 
   onEvent(listener: (event: QmpEvent) => void): () => void {
@@ -188,9 +190,9 @@ class Connection implements QmpClient {
       stop = this.onEvent((candidate) => {
         if (candidate.event === name && (options.where?.(candidate) ?? true)) resolve(candidate);
       });
-      void this.closed.then(() => reject(this.gone(`event ${name}`)));
+      void this.closed.then(() => reject(this.connectionClosedError(`event ${name}`)));
     });
-    return limited(event, options, `no event ${name} from QEMU`).finally(() => stop?.());
+    return withDeadline(event, options, `no event ${name} from QEMU`).finally(() => stop?.());
   }
 
   close(): void {
@@ -208,9 +210,9 @@ class Connection implements QmpClient {
     }
     if (message.event !== undefined) this.publish(message, message.event);
     else if (message.QMP) {
-      this.early = message.QMP;
+      this.receivedGreeting = message.QMP;
       this.onGreeting?.(message.QMP);
-    } else this.answer(message);
+    } else this.handleResponse(message);
   }
 
   private publish(message: Message, name: string): void {
@@ -223,7 +225,7 @@ class Connection implements QmpClient {
     for (const listener of [...this.listeners]) guarded(`the event ${name} of QEMU`, listener)(event);
   }
 
-  private answer(message: Message): void {
+  private handleResponse(message: Message): void {
     // Ignore unmatched responses. A response has no ID if QEMU could not parse the request, and an unknown ID
     // if the caller has stopped waiting.
     const waiter = message.id === undefined ? undefined : this.waiting.get(message.id);
@@ -232,7 +234,7 @@ class Connection implements QmpClient {
     else waiter.resolve(message.return);
   }
 
-  private gone(what: string): RyokanError {
+  private connectionClosedError(what: string): RyokanError {
     return new RyokanError(
       'unavailable',
       msg(
@@ -253,7 +255,7 @@ class Connection implements QmpClient {
 export function nextEvent(
   qmp: QmpClient,
   name: string,
-  within: number,
+  timeoutMs: number,
   signal?: AbortSignal,
   where: (data: JsonObject) => boolean = () => true,
 ): { readonly happened: Promise<void>; cancel(): void } {
@@ -265,7 +267,7 @@ export function nextEvent(
       signal?.removeEventListener('abort', done);
       resolve();
     };
-    const timer = setTimeout(done, within);
+    const timer = setTimeout(done, timeoutMs);
     const stop = qmp.onEvent(({ event, data }) => {
       if (event === name && where(data)) done();
     });
@@ -285,7 +287,7 @@ export function jsonText(value: JsonValue | undefined): string {
 }
 
 /** Returns the result of `promise`, or rejects with 'failed' after `timeout` ms or when `signal` aborts. */
-export function limited<T>(
+export function withDeadline<T>(
   promise: Promise<T>,
   limit: { readonly timeout: number; readonly signal?: AbortSignal },
   what: string,

@@ -26,7 +26,7 @@ export interface ConnectOptions {
  * connect(2) errors that are expected while the server is starting, when the socket file is missing or is
  * bound but not yet listening.
  */
-const notYet = new Set(['ENOENT', 'ECONNREFUSED']);
+const notListeningCodes = new Set(['ENOENT', 'ECONNREFUSED']);
 
 /**
  * Error for a full listen backlog. QEMU and the agent serve one client at a time and have a very short
@@ -39,7 +39,7 @@ const queueFull = 'EAGAIN';
  * listen, or when a stale socket file exists. The gap between bind and listen lasts only microseconds, so the
  * first delays are short.
  */
-const retryDelays = [1, 2, 5, 10, 25, 50, 100];
+const retryDelaysMs = [1, 2, 5, 10, 25, 50, 100];
 
 /**
  * Connects to a Unix socket. Rejects with 'unavailable' if nothing is listening, or with 'failed' for other
@@ -61,10 +61,10 @@ export async function connectUnix(path: string, options: ConnectOptions): Promis
         return await connectOnce(path);
       } catch (error) {
         const code = (error as NodeJS.ErrnoException).code ?? '';
-        const left = deadline - Date.now();
-        const retry = code === queueFull || (options.waitForSocket && notYet.has(code));
-        if (!retry || left <= 0) throw connectError(path, code, error, options);
-        await change.next(Math.min(left, retryDelays[attempt] ?? 100), options.signal);
+        const remainingMs = deadline - Date.now();
+        const retry = code === queueFull || (options.waitForSocket && notListeningCodes.has(code));
+        if (!retry || remainingMs <= 0) throw connectError(path, code, error, options);
+        await change.next(Math.min(remainingMs, retryDelaysMs[attempt] ?? 100), options.signal);
       }
     }
   } finally {
@@ -81,7 +81,7 @@ function connectError(path: string, code: string, cause: unknown, options: Conne
   const waited = options.waitForSocket || code === queueFull ? ` (waited ${options.timeout} ms)` : '';
   const reason = reasons[code] ?? (cause as Error).message;
   return new RyokanError(
-    notYet.has(code) ? 'unavailable' : 'failed',
+    notListeningCodes.has(code) ? 'unavailable' : 'failed',
     `cannot connect to '${path}': ${reason}${waited}`,
     { context: { path }, cause },
   );
@@ -145,7 +145,7 @@ function watchFile(
  * Maximum line length (64 MiB), to protect against a runaway peer. The largest legitimate response is from
  * guest-file-read, which returns up to 48 MiB.
  */
-const longestLine = 64 * 1024 * 1024;
+const maxLineBytes = 64 * 1024 * 1024;
 
 /**
  * Calls `onLine` for each line received on the socket. A large response arrives in many chunks, so they are
@@ -154,7 +154,7 @@ const longestLine = 64 * 1024 * 1024;
 export function readLines(socket: Readable, onLine: (line: string) => void): void {
   // If a line from a guest or a broken peer makes the handler throw, close only this connection instead of
   // crashing the process.
-  const take = guarded('a line of QEMU or of a guest', onLine, () => socket.destroy());
+  const handleLine = guarded('a line of QEMU or of a guest', onLine, () => socket.destroy());
   let pieces: Buffer[] = [];
   let length = 0;
   socket.on('data', (data: Buffer) => {
@@ -165,11 +165,11 @@ export function readLines(socket: Readable, onLine: (line: string) => void): voi
       pieces = [];
       length = 0;
       start = end + 1;
-      take(line);
+      handleLine(line);
     }
     if (start === data.length) return;
     pieces.push(data.subarray(start));
     length += data.length - start;
-    if (length > longestLine) socket.destroy(new Error(`a line of more than ${longestLine} bytes`));
+    if (length > maxLineBytes) socket.destroy(new Error(`a line of more than ${maxLineBytes} bytes`));
   });
 }

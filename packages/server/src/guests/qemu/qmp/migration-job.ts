@@ -17,7 +17,7 @@ export interface Migration {
 }
 
 /** Maximum interval between progress queries. QEMU emits no events for migration progress. */
-const lookEvery = 250;
+const pollIntervalMs = 250;
 /**
  * Effectively unlimited bandwidth, in bytes per second. QEMU's default limit is far too low for modern
  * networks.
@@ -27,38 +27,38 @@ export const noLimit = 2 ** 40;
  * QMP timeout in ms for `stop`. QEMU flushes pending writes first, which can take a long time on slow
  * storage.
  */
-const stopPatience = { timeout: 600_000 };
+const stopCommandOptions = { timeout: 600_000 };
 
 /**
  * Pauses a VM that runs without KVM before its memory is copied. QEMU 7.2 misses some writes by emulated CPUs
  * during the copy, and the guest kernel crashes when the inconsistent memory is loaded. This occurs with a
  * running 2-CPU guest but not with a paused one.
  */
-export async function stopEmulated(qmp: QmpClient, task: TaskContext): Promise<void> {
+export async function pauseIfEmulated(qmp: QmpClient, task: TaskContext): Promise<void> {
   const { enabled } = await qmp.execute<{ enabled: boolean }>('query-kvm');
   if (enabled) return;
   task.log(msg('qemu.pausedWithoutKvm')`the guest runs without KVM: it is paused while its memory is copied`);
-  await qmp.execute('stop', {}, stopPatience);
+  await qmp.execute('stop', {}, stopCommandOptions);
 }
 
 /**
  * Waits until the migration reaches the given status. Rejects with QEMU's error if the migration ends in any
  * other status.
  */
-export async function untilStatus(
+export async function waitForMigrationStatus(
   qmp: QmpClient,
   wanted: string,
   task: Pick<TaskContext, 'signal'>,
-  look: (now: Migration) => Promise<void> = async () => {},
+  onPoll: (now: Migration) => Promise<void> = async () => {},
 ): Promise<Migration> {
   for (;;) {
     task.signal.throwIfAborted();
-    const changed = nextEvent(qmp, 'MIGRATION', lookEvery, task.signal);
+    const changed = nextEvent(qmp, 'MIGRATION', pollIntervalMs, task.signal);
     const now = await qmp.execute<Migration>('query-migrate');
     if (now.status === wanted || isOver(now.status)) changed.cancel();
     if (now.status === wanted) return now;
     if (isOver(now.status)) throw new RyokanError('failed', reasonOf(now));
-    await look(now);
+    await onPoll(now);
     await changed.happened;
   }
 }
@@ -71,8 +71,8 @@ const isOver = (status: string | undefined): boolean =>
 
 /** Cancels a migration in any state and waits for it to end. Idempotent. */
 export async function endMigration(qmp: QmpClient): Promise<void> {
-  for (let status = await statusOf(qmp); isUnderWay(status); status = await statusOf(qmp)) {
-    const changed = nextEvent(qmp, 'MIGRATION', lookEvery);
+  for (let status = await statusOf(qmp); isInProgress(status); status = await statusOf(qmp)) {
+    const changed = nextEvent(qmp, 'MIGRATION', pollIntervalMs);
     if (status !== 'cancelling') await qmp.execute('migrate_cancel');
     await changed.happened;
   }
@@ -85,15 +85,15 @@ export interface RunState {
 }
 
 /** Timeout and poll interval for QEMU's cleanup after a migration has ended. */
-const putAwayPatience = 30_000;
-const putAwayEvery = 10;
+const cleanupTimeoutMs = 30_000;
+const cleanupPollIntervalMs = 10;
 
 /**
  * Returns the run state once QEMU's own threads have finished the migration. Until then, QEMU refuses to
  * resume the VM.
  */
 export async function settledStatus(qmp: QmpClient): Promise<RunState> {
-  for (const deadline = Date.now() + putAwayPatience; ; await sleep(putAwayEvery)) {
+  for (const deadline = Date.now() + cleanupTimeoutMs; ; await sleep(cleanupPollIntervalMs)) {
     const state = await qmp.execute<RunState>('query-status');
     if (state.status !== 'finish-migrate' || Date.now() > deadline) return state;
   }
@@ -102,5 +102,5 @@ export async function settledStatus(qmp: QmpClient): Promise<RunState> {
 export const statusOf = async (qmp: QmpClient): Promise<string | undefined> =>
   (await qmp.execute<Migration>('query-migrate')).status;
 
-const isUnderWay = (status: string | undefined): boolean =>
+const isInProgress = (status: string | undefined): boolean =>
   status !== undefined && status !== 'none' && !isOver(status);

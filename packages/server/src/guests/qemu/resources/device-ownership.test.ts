@@ -3,13 +3,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { requireQemuConfig } from '../config.ts';
-import type { GuestStart } from '../lifecycle/start-host.ts';
+import type { VmStartContext } from '../lifecycle/start-host.ts';
 import { type GrantAccess, grantPortAccess, grantUsbAccess } from './device-ownership.ts';
 
 let folder: string;
-const lent: string[] = [];
-const lend: GrantAccess = (path) => lent.push(path);
-const taken = () => lent.splice(0);
+const granted: string[] = [];
+const grant: GrantAccess = (path) => granted.push(path);
+const drainGranted = () => granted.splice(0);
 
 beforeAll(() => {
   folder = mkdtempSync(join(tmpdir(), 'lent-'));
@@ -36,15 +36,15 @@ describe('grantUsbAccess', () => {
     // Both matching devices are granted because QEMU may pick either.
     ['0951:1666', ['/dev/bus/usb/002/003', '/dev/bus/usb/002/012']],
   ])('grants access to the device nodes for %s', (device, paths) => {
-    expect(grantUsbAccess('usb0', device, lend, folder)).toBe(true);
-    expect(taken()).toEqual(paths);
+    expect(grantUsbAccess('usb0', device, grant, folder)).toBe(true);
+    expect(drainGranted()).toEqual(paths);
   });
 
   test.each(['1234:5678', '3-1', '1d6b:0002'])(
     'grants nothing for %s, which is missing or a root hub',
     (device) => {
-      expect(grantUsbAccess('usb0', device, lend, folder)).toBe(false);
-      expect(taken()).toEqual([]);
+      expect(grantUsbAccess('usb0', device, grant, folder)).toBe(false);
+      expect(drainGranted()).toEqual([]);
     },
   );
 });
@@ -59,13 +59,13 @@ test('grantPortAccess grants access to host device paths and skips sockets', () 
     },
     100,
   );
-  expect(grantPortAccess({ config, user: { uid: 0, gid: 0 } } as GuestStart, lend)).toEqual({});
-  expect(taken()).toEqual(['/dev/ttyS1', '/dev/parport0', '/dev/hwrng']);
+  expect(grantPortAccess({ config, user: { uid: 0, gid: 0 } } as VmStartContext, grant)).toEqual({});
+  expect(drainGranted()).toEqual(['/dev/ttyS1', '/dev/parport0', '/dev/hwrng']);
 });
 
 test('names the config key when a host device does not exist', () => {
   const config = requireQemuConfig({ serial1: '/dev/no-such-port' }, 100);
-  expect(() => grantPortAccess({ config, user: { uid: 0, gid: 0 } } as GuestStart)).toThrow(
+  expect(() => grantPortAccess({ config, user: { uid: 0, gid: 0 } } as VmStartContext)).toThrow(
     "serial1: '/dev/no-such-port' does not exist on this node",
   );
 });

@@ -14,7 +14,7 @@ import { errorCode } from '../../../host/files.ts';
 import { usbDevices } from '../../../host/hardware/usb.ts';
 import type { QemuHost } from '../command-line/host-input.ts';
 import { optionOf } from '../config.ts';
-import type { GuestStart } from '../lifecycle/start-host.ts';
+import type { VmStartContext } from '../lifecycle/start-host.ts';
 
 /** Makes the account that VMs run as the owner of `path`. Throws 'failed' if the path does not exist. */
 export type GrantAccess = (path: string) => void;
@@ -35,20 +35,20 @@ export const grantAccessTo =
 
 /** Grants access to serial ports, parallel ports and the host's hardware RNG. Runs during VM start. */
 export function grantPortAccess(
-  { config, user }: GuestStart,
-  lend: GrantAccess = grantAccessTo(user.uid),
+  { config, user }: VmStartContext,
+  grantAccess: GrantAccess = grantAccessTo(user.uid),
 ): Partial<QemuHost> {
   for (const key of [...qemuSerialKeys, ...qemuParallelKeys]) {
     const path = config[key];
-    if (path?.startsWith('/dev/')) naming(key, () => lend(path));
+    if (path?.startsWith('/dev/')) withKeyInError(key, () => grantAccess(path));
   }
   const source = optionOf(config, 'rng0', rngFields)?.source;
-  if (source === '/dev/hwrng') naming('rng0', () => lend(source));
+  if (source === '/dev/hwrng') withKeyInError('rng0', () => grantAccess(source));
   return {};
 }
 
 /** Runs `work` and prefixes any error with the config key. */
-function naming<T>(key: string, work: () => T): T {
+function withKeyInError<T>(key: string, work: () => T): T {
   try {
     return work();
   } catch (cause) {
@@ -63,7 +63,7 @@ function naming<T>(key: string, work: () => T): T {
  * Grants access to the USB devices that match `1234:5678` or `1-2.3`. Returns false if none is plugged in, in
  * which case QEMU waits for one. Tests override the sysfs root with `sys`.
  */
-export function grantUsbAccess(key: string, device: string, lend: GrantAccess, sys = '/sys'): boolean {
+export function grantUsbAccess(key: string, device: string, grantAccess: GrantAccess, sys = '/sys'): boolean {
   const wanted = device.toLowerCase().replaceAll('0x', '');
   const found = usbDevices(sys).filter(
     ({ bus, path, vendor, product }) =>
@@ -71,6 +71,6 @@ export function grantUsbAccess(key: string, device: string, lend: GrantAccess, s
   );
   const digits = (number: number) => String(number).padStart(3, '0');
   for (const { bus, number } of found)
-    naming(key, () => lend(join('/dev/bus/usb', digits(bus), digits(number))));
+    withKeyInError(key, () => grantAccess(join('/dev/bus/usb', digits(bus), digits(number))));
   return found.length > 0;
 }

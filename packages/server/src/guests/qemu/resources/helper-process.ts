@@ -17,24 +17,24 @@ export interface HelperFiles {
  * Returns the path of the FIFO used to detect a helper's exit. The helper inherits an open descriptor for it,
  * so the reader gets EOF when the helper exits. See helper-watch.ts.
  */
-export const lifeFile = (socket: string): string => `${socket}-life`;
+export const livenessFifoPath = (socket: string): string => `${socket}-life`;
 
 /** Time that a helper gets to exit on its own after QEMU has exited, and to exit after each signal. */
-const ownEndPatience = 500;
-const toldEndPatience = 3000;
+const selfExitTimeoutMs = 500;
+const signalExitTimeoutMs = 3000;
 
 /**
  * Stops a helper after its QEMU has exited and removes its files. Idempotent, and safe to call if the helper
  * never existed.
  */
-export async function endHelper({ socket, pidFile }: HelperFiles): Promise<void> {
+export async function stopHelper({ socket, pidFile }: HelperFiles): Promise<void> {
   const process = existsSync(pidFile) ? readPidFile(pidFile) : undefined;
   if (process) {
     // A helper normally exits on its own when QEMU does. Only a hung one needs a signal.
     for (const signal of [undefined, 'SIGTERM', 'SIGKILL'] as const) {
       if (signal) signalProcess(process, signal);
-      if (await waitForExit(process, signal ? toldEndPatience : ownEndPatience)) break;
+      if (await waitForExit(process, signal ? signalExitTimeoutMs : selfExitTimeoutMs)) break;
     }
   }
-  removeFiles([socket, pidFile, lifeFile(socket)]);
+  removeFiles([socket, pidFile, livenessFifoPath(socket)]);
 }

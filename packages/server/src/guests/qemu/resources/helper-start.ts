@@ -11,13 +11,13 @@ import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { run } from '../../../host/process/exec.ts';
 import { claimPidFile } from '../../../host/process/pidfile.ts';
 import { isAlive } from '../../../host/process/procfs.ts';
-import { lastWords, logSize } from '../lifecycle/process.ts';
-import type { GuestStart } from '../lifecycle/start-host.ts';
+import { logSize, qemuLogTail } from '../lifecycle/process.ts';
+import type { VmStartContext } from '../lifecycle/start-host.ts';
 import { qemuRunPaths } from '../run-paths.ts';
-import { type HelperFiles, lifeFile } from './helper-process.ts';
+import { type HelperFiles, livenessFifoPath } from './helper-process.ts';
 
 /** Timeout for a helper to start listening on its socket. */
-const listenPatience = 5000;
+const listenTimeoutMs = 5000;
 
 export interface HelperProgram extends HelperFiles {
   readonly program: string;
@@ -30,48 +30,48 @@ export interface HelperProgram extends HelperFiles {
 
 /** Starts the helper with its output appended to the VM's log, and waits until it is listening. */
 export async function startHelper(
-  { services, vmid, context }: Pick<GuestStart, 'services' | 'vmid' | 'context'>,
+  { services, vmid, context }: Pick<VmStartContext, 'services' | 'vmid' | 'context'>,
   { program, args, socket, pidFile, account, failure }: HelperProgram,
 ): Promise<void> {
   const { log } = qemuRunPaths(services.paths, vmid);
   mkdirSync(dirname(log), { recursive: true });
   const logStart = logSize(services.paths, vmid);
-  const life = lifeFile(socket);
-  rmSync(life, { force: true });
-  await run('mkfifo', ['-m', '600', life]);
+  const fifoPath = livenessFifoPath(socket);
+  rmSync(fifoPath, { force: true });
+  await run('mkfifo', ['-m', '600', fifoPath]);
   const output = openSync(log, 'a', 0o640);
   // Open read-write, because opening a FIFO write-only blocks until there is a reader.
-  const held = openSync(life, 'r+');
+  const fifoFd = openSync(fifoPath, 'r+');
   const child = spawn(program, args, {
     detached: true,
     cwd: '/',
-    stdio: ['ignore', output, output, held],
+    stdio: ['ignore', output, output, fifoFd],
     env: { PATH: '/usr/bin:/bin', LC_ALL: 'C.UTF-8' },
     ...account,
   });
   closeSync(output);
-  closeSync(held);
+  closeSync(fifoFd);
   const ended = new Promise<void>((resolve) =>
     child.once('exit', () => resolve()).once('error', () => resolve()),
   );
   if (child.pid !== undefined && isAlive(child.pid)) claimPidFile(pidFile, child.pid);
-  const listens = await untilListening(socket, ended, context.signal);
+  const listens = await waitForSocket(socket, ended, context.signal);
   child.unref();
   if (listens) return;
-  const words = lastWords(services.paths, vmid, logStart);
-  throw failure(msg('qemu.helperNotStarted')`${program.split('/').at(-1) ?? ''} did not start: ${words}`);
+  const logTail = qemuLogTail(services.paths, vmid, logStart);
+  throw failure(msg('qemu.helperNotStarted')`${program.split('/').at(-1) ?? ''} did not start: ${logTail}`);
 }
 
 /** Waits for the socket to appear. Returns false if the helper exits or the timeout expires first. */
-async function untilListening(socket: string, ended: Promise<void>, signal: AbortSignal): Promise<boolean> {
-  let over = false;
+async function waitForSocket(socket: string, ended: Promise<void>, signal: AbortSignal): Promise<boolean> {
+  let exited = false;
   void ended.then(() => {
-    over = true;
+    exited = true;
   });
-  const deadline = Date.now() + listenPatience;
+  const deadline = Date.now() + listenTimeoutMs;
   while (!existsSync(socket)) {
-    if (over || Date.now() > deadline) return false;
+    if (exited || Date.now() > deadline) return false;
     await sleep(10, undefined, { signal });
   }
-  return !over;
+  return !exited;
 }

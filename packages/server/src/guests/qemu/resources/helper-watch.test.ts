@@ -21,9 +21,9 @@ afterEach(() => {
 function helper(name: string): ChildProcess {
   const path = join(dataPaths(root).qemuRun, `${name}-life`);
   execFileSync('mkfifo', [path]);
-  const held = openSync(path, 'r+');
-  const child = spawn('sleep', ['60'], { stdio: ['ignore', 'ignore', 'ignore', held] });
-  closeSync(held);
+  const fifoFd = openSync(path, 'r+');
+  const child = spawn('sleep', ['60'], { stdio: ['ignore', 'ignore', 'ignore', fifoFd] });
+  closeSync(fifoFd);
   children.push(child);
   return child;
 }
@@ -44,11 +44,11 @@ test('reports each helper exit once, including an exit before the watch started'
 
 test('reports nothing after the watch is stopped', async () => {
   const child = helper('100.tpm');
-  let told = false;
+  let notified = false;
   watchHelpers(dataPaths(root), 100, () => {
-    told = true;
+    notified = true;
   })();
   child.kill('SIGKILL');
   await new Promise((resolve) => child.once('exit', () => setTimeout(resolve, 50)));
-  expect(told).toBe(false);
+  expect(notified).toBe(false);
 });

@@ -11,57 +11,65 @@ import { hostpciFields, type QemuHostpci, usbFields } from '@ryokan/api/schema/q
 import { type AnyText, joinTexts, msg } from '@ryokan/api/text.ts';
 import { pciDevice, pciFunctions } from '../../../host/hardware/pci.ts';
 import {
+  assertIommuGroupAvailable,
   bindToVfio,
-  demandPassable,
-  demandWholeGroup,
-  makeMediated,
+  createMediatedDevice,
   mediatedUuid,
   type PciHost,
   realPciHost,
+  requirePassthroughDevice,
   vfioDriver,
 } from '../../../host/hardware/pci-binding.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { pciEntries, pciProblems, requireMapping, usbEntries, usbProblems } from '../../core/mappings.ts';
-import { cannot } from '../command-line/context.ts';
+import { invalidConfigError } from '../command-line/context.ts';
 import type { QemuHost, ResolvedPci } from '../command-line/host-input.ts';
 import { optionOf } from '../config.ts';
-import { runningGuests } from '../lifecycle/process.ts';
-import type { GuestStart } from '../lifecycle/start-host.ts';
+import { runningVms } from '../lifecycle/process.ts';
+import type { VmStartContext } from '../lifecycle/start-host.ts';
 import { type GrantAccess, grantAccessTo, grantUsbAccess } from './device-ownership.ts';
 import { reservedPci, reservePci } from './pci-reservation.ts';
 
 /** Lock that serializes device selection across concurrent VM starts. */
-const choosing = 'pci-devices';
+const pciSelectionLock = 'pci-devices';
 
 /**
  * Resolves the `hostpciN` keys to devices on this node and takes them over for the VM. Runs during VM start.
  */
-export async function hostPci(start: GuestStart, host: PciHost = realPciHost): Promise<Partial<QemuHost>> {
+export async function hostPci(
+  start: VmStartContext,
+  host: PciHost = realPciHost,
+): Promise<Partial<QemuHost>> {
   const wanted = qemuHostpciKeys.flatMap((key, index) => {
     const device = optionOf(start.config, key, hostpciFields);
     return device ? [{ key, index, device }] : [];
   });
   if (wanted.length === 0) return {};
   const { services, vmid } = start;
-  const found = await services.locks.with(choosing, async () => {
+  const found = await services.locks.with(pciSelectionLock, async () => {
     const taken = takenByOthers(start);
-    const chosen = wanted.map((one) => ({
-      ...one,
-      addresses: choose(start, one.key, one.device, taken, host),
+    const chosen = wanted.map((request) => ({
+      ...request,
+      addresses: selectPciFunctions(start, request.key, request.device, taken, host),
     }));
-    reservePci(services.paths, vmid, Object.fromEntries(chosen.flatMap((one) => reservationOf(one, host))));
+    reservePci(
+      services.paths,
+      vmid,
+      Object.fromEntries(chosen.flatMap((selection) => reservationOf(selection, host))),
+    );
     return chosen;
   });
   const passed = new Set(found.flatMap(({ addresses }) => addresses));
   const resolved: Record<string, ResolvedPci> = {};
-  for (const one of found) resolved[one.key] = await take(start, one, passed, host);
+  for (const selection of found)
+    resolved[selection.key] = await claimPciDevice(start, selection, passed, host);
   return { pciDevices: resolved, locksMemory: true };
 }
 
 /** Returns the PCI functions reserved by other running VMs, mapped to their VMIDs. */
-function takenByOthers({ services, vmid }: GuestStart): Map<string, number> {
+function takenByOthers({ services, vmid }: VmStartContext): Map<string, number> {
   const taken = new Map<string, number>();
-  for (const other of runningGuests(services.paths)) {
+  for (const other of runningVms(services.paths)) {
     if (other === vmid) continue;
     for (const address of Object.keys(reservedPci(services.paths, other))) taken.set(address, other);
   }
@@ -87,8 +95,8 @@ function reservationOf(
  * Returns the full addresses of the PCI functions for one config key. If a mapping lists several devices, the
  * first free one is used.
  */
-function choose(
-  { services, vmid }: GuestStart,
+function selectPciFunctions(
+  { services, vmid }: VmStartContext,
   key: string,
   device: QemuHostpci,
   taken: Map<string, number>,
@@ -102,9 +110,9 @@ function choose(
     if (entries.length === 0)
       problems.push(msg('mapping.noEntry')`it has no entry for node ${services.settings.node}`);
     for (const entry of entries) {
-      const wrong = pciProblems(entry, host.sys);
-      if (wrong.length === 0) candidates.push(functionsOf(entry.path, host));
-      else problems.push(...wrong);
+      const entryProblems = pciProblems(entry, host.sys);
+      if (entryProblems.length === 0) candidates.push(functionsOf(entry.path, host));
+      else problems.push(...entryProblems);
     }
   }
   for (const addresses of candidates) {
@@ -140,34 +148,34 @@ interface Chosen {
   readonly addresses: readonly string[];
 }
 
-async function take(
-  { vmid, user }: GuestStart,
+async function claimPciDevice(
+  { vmid, user }: VmStartContext,
   { key, index, device, addresses }: Chosen,
   passed: ReadonlySet<string>,
   host: PciHost,
 ): Promise<ResolvedPci> {
   if (device.mdev !== undefined) {
     const [parent] = addresses;
-    if (parent === undefined) throw cannot(key, 'mdev needs a device');
-    const mdevPath = makeMediated(parent, device.mdev, mediatedUuid(vmid, index), host);
-    openGroup(basename(readlinkSync(join(mdevPath, 'iommu_group'))), user.uid);
+    if (parent === undefined) throw invalidConfigError(key, 'mdev needs a device');
+    const mdevPath = createMediatedDevice(parent, device.mdev, mediatedUuid(vmid, index), host);
+    grantVfioGroupAccess(basename(readlinkSync(join(mdevPath, 'iommu_group'))), user.uid);
     return { functions: [], mdevPath };
   }
   const groups = new Set<number>();
   for (const address of addresses) {
-    groups.add(demandPassable(address, host).iommuGroup);
+    groups.add(requirePassthroughDevice(address, host).iommuGroup);
     if (device.driver === 'keep') continue;
     await bindToVfio(address, host);
   }
   for (const group of groups) {
-    demandWholeGroup(group, passed, host);
-    openGroup(String(group), user.uid);
+    assertIommuGroupAvailable(group, passed, host);
+    grantVfioGroupAccess(String(group), user.uid);
   }
   return { functions: addresses };
 }
 
 /** Changes the owner of the VFIO group device so that the unprivileged QEMU process can open it. */
-function openGroup(group: string, uid: number): void {
+function grantVfioGroupAccess(group: string, uid: number): void {
   const path = join('/dev/vfio', group);
   try {
     chownSync(path, uid, -1);
@@ -185,8 +193,8 @@ function openGroup(group: string, uid: number): void {
  * to them. Runs during VM start.
  */
 export function hostUsb(
-  { services, config, user, context }: GuestStart,
-  lend: GrantAccess = grantAccessTo(user.uid),
+  { services, config, user, context }: VmStartContext,
+  grantAccess: GrantAccess = grantAccessTo(user.uid),
   sys = '/sys',
 ): Partial<QemuHost> {
   const usbMappings: Record<string, string> = {};
@@ -195,7 +203,7 @@ export function hostUsb(
     if (usb?.mapping !== undefined) usbMappings[key] = mappedUsb(services, key, usb.mapping, sys);
     const device = usbMappings[key] ?? usb?.host;
     if (device === undefined || device.toLowerCase() === 'spice') continue;
-    if (!grantUsbAccess(key, device, lend, sys))
+    if (!grantUsbAccess(key, device, grantAccess, sys))
       context.log(
         msg(
           'qemu.usbMissing',

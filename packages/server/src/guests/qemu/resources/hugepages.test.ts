@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { releasePages, takePages, wantedSizes } from './hugepages.ts';
+import { allocateHugepages, candidatePageSizes, releasePages } from './hugepages.ts';
 
 let sys: string;
 const pool = () => join(sys, 'kernel/mm/hugepages/hugepages-2048kB');
@@ -17,7 +17,7 @@ beforeEach(() => {
 afterEach(() => rmSync(sys, { recursive: true, force: true }));
 
 it('allocates only the missing pages and releases the same number', () => {
-  const taken = takePages(2, new Map([[undefined, 64]]), sys);
+  const taken = allocateHugepages(2, new Map([[undefined, 64]]), sys);
   expect(taken).toEqual([{ size: 2, count: 28 }]);
   expect(total()).toBe('38');
   writeFileSync(join(pool(), 'free_hugepages'), '34');
@@ -26,7 +26,7 @@ it('allocates only the missing pages and releases the same number', () => {
 });
 
 it('allocates nothing if enough pages are free and never releases pages in use', () => {
-  expect(takePages(2, new Map([[undefined, 8]]), sys)).toEqual([]);
+  expect(allocateHugepages(2, new Map([[undefined, 8]]), sys)).toEqual([]);
   releasePages([{ size: 2, count: 9 }], sys);
   expect(total()).toBe('6');
 });
@@ -36,14 +36,16 @@ it('rolls back earlier allocations when one NUMA node has no huge pages', () => 
     [undefined, 64],
     [1, 64],
   ]);
-  expect(() => takePages(2, needs, sys)).toThrow(/does not support huge pages of 2 MiB/);
+  expect(() => allocateHugepages(2, needs, sys)).toThrow(/does not support huge pages of 2 MiB/);
   // The fake pool's free count does not grow, so only the four pages that were initially free can be
   // released.
   expect(total()).toBe('34');
 });
 
 it('prefers 1 GiB pages for hugepages=any if the memory size is a multiple of 1 GiB', () => {
-  expect(wantedSizes('any', new Map([[undefined, 2048]]))).toEqual([1024, 2]);
-  expect(wantedSizes('any', new Map([[undefined, 1536]]))).toEqual([2]);
-  expect(() => wantedSizes('1024', new Map([[undefined, 1536]]))).toThrow(/1536 MiB is not a multiple/);
+  expect(candidatePageSizes('any', new Map([[undefined, 2048]]))).toEqual([1024, 2]);
+  expect(candidatePageSizes('any', new Map([[undefined, 1536]]))).toEqual([2]);
+  expect(() => candidatePageSizes('1024', new Map([[undefined, 1536]]))).toThrow(
+    /1536 MiB is not a multiple/,
+  );
 });

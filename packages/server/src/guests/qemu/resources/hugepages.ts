@@ -21,10 +21,10 @@ import { msg } from '@ryokan/api/text.ts';
 import { readTextIfPresent } from '../../../host/files.ts';
 import type { DataPaths } from '../../../host/paths.ts';
 import { run } from '../../../host/process/exec.ts';
-import { guestMemory } from '../command-line/context.ts';
+import { vmMemoryMib } from '../command-line/context.ts';
 import type { QemuHost } from '../command-line/host-input.ts';
 import { optionOf } from '../config.ts';
-import type { GuestStart } from '../lifecycle/start-host.ts';
+import type { VmStartContext } from '../lifecycle/start-host.ts';
 import { qemuRunPaths } from '../run-paths.ts';
 
 /** Page size in MiB. */
@@ -34,14 +34,14 @@ export type PageSize = 2 | 1024;
  * Pages that were added to the pool for a VM. `node` is the host NUMA node, or undefined if the pages may
  * come from any node.
  */
-export interface TakenPages {
+export interface AllocatedHugepages {
   readonly size: PageSize;
   readonly node?: number;
   readonly count: number;
 }
 
 /** Lock that serializes allocations. Without it, two VMs starting at once would count the same free pages. */
-const counting = 'hugepages';
+const allocationLock = 'hugepages';
 const mountFolder = '/run/ryokan-hugepages';
 /** Returns the hugetlbfs mount point for a page size. */
 export const hugepagesFolder = (size: PageSize): string => join(mountFolder, `${size * 1024}kB`);
@@ -49,12 +49,12 @@ export const hugepagesFolder = (size: PageSize): string => join(mountFolder, `${
 const hugetlbfsMagic = 0x958458f6;
 
 /** Allocates the huge pages that the config requests. Runs during VM start. */
-export async function hugepages(start: GuestStart): Promise<Partial<QemuHost>> {
+export async function hugepages(start: VmStartContext): Promise<Partial<QemuHost>> {
   const { config, services, vmid, context } = start;
   if (config.hugepages === undefined) return {};
   const needs = memoryByNode(start);
-  const taken = await services.locks.with(counting, async () => {
-    const pages = takeAny(wantedSizes(config.hugepages ?? 'any', needs), needs);
+  const taken = await services.locks.with(allocationLock, async () => {
+    const pages = allocateFirstAvailableSize(candidatePageSizes(config.hugepages ?? 'any', needs), needs);
     const file = qemuRunPaths(services.paths, vmid).hugepages;
     if (!config.keephugepages) writeFileSync(file, JSON.stringify(pages.added), { mode: 0o600 });
     return pages;
@@ -63,15 +63,15 @@ export async function hugepages(start: GuestStart): Promise<Partial<QemuHost>> {
     context.log(
       msg('qemu.hugepagesTaken')`allocated ${count} additional huge pages of ${taken.size} MiB on the node`,
     );
-  return { hugepagePaths: { [taken.size]: await mounted(taken.size, start.user) } };
+  return { hugepagePaths: { [taken.size]: await ensureMounted(taken.size, start.user) } };
 }
 
 /**
  * Required memory in MiB per host NUMA node. The key `undefined` is for memory that may come from any node.
  */
-type Needs = ReadonlyMap<number | undefined, number>;
+type MemoryPerNode = ReadonlyMap<number | undefined, number>;
 
-function memoryByNode({ config }: GuestStart): Needs {
+function memoryByNode({ config }: VmStartContext): MemoryPerNode {
   const needs = new Map<number | undefined, number>();
   const add = (node: number | undefined, size: number) => needs.set(node, (needs.get(node) ?? 0) + size);
   const nodes = config.numa ? qemuNumaKeys.map((key) => optionOf(config, key, numaFields)) : [];
@@ -81,7 +81,7 @@ function memoryByNode({ config }: GuestStart): Needs {
     const single = /^\d+$/.test(node.hostnodes ?? '') ? Number(node.hostnodes) : undefined;
     add(single, node.memory);
   }
-  if (needs.size === 0) add(undefined, guestMemory(config));
+  if (needs.size === 0) add(undefined, vmMemoryMib(config));
   return needs;
 }
 
@@ -89,7 +89,7 @@ function memoryByNode({ config }: GuestStart): Needs {
  * Returns the page sizes to try, in order of preference. Throws if the memory size is not a multiple of any
  * of them.
  */
-export function wantedSizes(option: 'any' | '2' | '1024', needs: Needs): PageSize[] {
+export function candidatePageSizes(option: 'any' | '2' | '1024', needs: MemoryPerNode): PageSize[] {
   const sizes: PageSize[] = option === 'any' ? [1024, 2] : [option === '1024' ? 1024 : 2];
   const fitting = sizes.filter((size) => [...needs.values()].every((mib) => mib % size === 0));
   if (fitting.length > 0) return fitting;
@@ -103,11 +103,14 @@ export function wantedSizes(option: 'any' | '2' | '1024', needs: Needs): PageSiz
   );
 }
 
-function takeAny(sizes: readonly PageSize[], needs: Needs): { size: PageSize; added: TakenPages[] } {
+function allocateFirstAvailableSize(
+  sizes: readonly PageSize[],
+  needs: MemoryPerNode,
+): { size: PageSize; added: AllocatedHugepages[] } {
   let last: unknown;
   for (const size of sizes) {
     try {
-      return { size, added: takePages(size, needs) };
+      return { size, added: allocateHugepages(size, needs) };
     } catch (error) {
       last = error;
     }
@@ -119,11 +122,11 @@ function takeAny(sizes: readonly PageSize[], needs: Needs): { size: PageSize; ad
  * Allocates the missing pages, and rolls back if it cannot get all of them. Tests override the sysfs root
  * with `sys`.
  */
-export function takePages(size: PageSize, needs: Needs, sys = '/sys'): TakenPages[] {
-  const added: TakenPages[] = [];
+export function allocateHugepages(size: PageSize, needs: MemoryPerNode, sys = '/sys'): AllocatedHugepages[] {
+  const added: AllocatedHugepages[] = [];
   try {
     for (const [node, mib] of needs) {
-      const count = takeFrom(size, node, mib / size, sys);
+      const count = growPool(size, node, mib / size, sys);
       if (count > 0) added.push({ size, count, ...(node === undefined ? {} : { node }) });
     }
     return added;
@@ -133,7 +136,7 @@ export function takePages(size: PageSize, needs: Needs, sys = '/sys'): TakenPage
   }
 }
 
-function takeFrom(size: PageSize, node: number | undefined, wanted: number, sys: string): number {
+function growPool(size: PageSize, node: number | undefined, wanted: number, sys: string): number {
   const folder = poolFolder(size, node, sys);
   if (!existsSync(folder)) {
     throw new RyokanError(
@@ -164,13 +167,14 @@ function takeFrom(size: PageSize, node: number | undefined, wanted: number, sys:
 }
 
 /** Returns pages to the kernel, except for those that others have started to use. */
-export function releasePages(pages: readonly TakenPages[], sys = '/sys'): void {
+export function releasePages(pages: readonly AllocatedHugepages[], sys = '/sys'): void {
   for (const { size, node, count } of pages) {
     const folder = poolFolder(size, node, sys);
     if (!existsSync(folder)) continue;
     const free = read(folder, 'free_hugepages') - read(folder, 'resv_hugepages');
-    const gone = Math.min(count, Math.max(0, free));
-    if (gone > 0) writeFileSync(join(folder, 'nr_hugepages'), String(read(folder, 'nr_hugepages') - gone));
+    const releasable = Math.min(count, Math.max(0, free));
+    if (releasable > 0)
+      writeFileSync(join(folder, 'nr_hugepages'), String(read(folder, 'nr_hugepages') - releasable));
   }
 }
 
@@ -182,7 +186,7 @@ export function releaseHugepages(paths: DataPaths, vmid: number): void {
   const text = readTextIfPresent(file);
   if (text === undefined) return;
   rmSync(file, { force: true });
-  releasePages(JSON.parse(text) as TakenPages[]);
+  releasePages(JSON.parse(text) as AllocatedHugepages[]);
 }
 
 /**
@@ -202,7 +206,7 @@ function read(folder: string, file: string): number {
 }
 
 /** Mounts hugetlbfs for a page size if necessary, makes `user` its owner and returns the mount point. */
-async function mounted(size: PageSize, user: GuestStart['user']): Promise<string> {
+async function ensureMounted(size: PageSize, user: VmStartContext['user']): Promise<string> {
   const folder = hugepagesFolder(size);
   mkdirSync(folder, { recursive: true });
   // The daemon's umask denies access to other users, but QEMU must be able to traverse this directory.

@@ -19,7 +19,7 @@ function firewallNetDevice(vmid: number, key: string, properties: Properties): F
   if (typeof text !== 'string') return undefined;
   const { bridge, firewall, macaddr } = parsePropertyString(qemuNetFields, text);
   if (!firewall || bridge === undefined || macaddr === undefined) return undefined;
-  const addresses = givenAddresses(properties[`ipconfig${key.slice('net'.length)}`]);
+  const addresses = staticAddresses(properties[`ipconfig${key.slice('net'.length)}`]);
   return {
     key,
     ifname: tapNameOf(vmid, key),
@@ -31,7 +31,7 @@ function firewallNetDevice(vmid: number, key: string, properties: Properties): F
 /**
  * Extracts the static addresses from a cloud-init value such as `ip=192.0.2.5/24,gw=…,ip6=2001:db8::5/64`.
  */
-function givenAddresses(ipconfig: unknown): string[] {
+function staticAddresses(ipconfig: unknown): string[] {
   if (typeof ipconfig !== 'string') return [];
   return [...ipconfig.matchAll(/(?:^|,)ip6?=([^,/]+)\//g)].map(([, address = '']) => address);
 }

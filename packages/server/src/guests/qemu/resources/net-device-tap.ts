@@ -25,7 +25,7 @@ export interface TapGuest {
  *
  * The tap is removed by `removeVmTap`, or by `cleanUpAfter` when the VM exits.
  */
-export async function makeTap(
+export async function createVmTap(
   { services, vmid, user }: TapGuest,
   key: string,
   text: string,
@@ -51,7 +51,7 @@ export async function changeTap({ vmid }: Pick<TapGuest, 'vmid'>, key: string, t
 }
 
 /** Removes the tap of an unplugged network device. Does nothing if the tap does not exist. */
-export async function removeGuestTap(
+export async function removeVmTap(
   { services, vmid }: Pick<TapGuest, 'services' | 'vmid'>,
   key: string,
 ): Promise<void> {

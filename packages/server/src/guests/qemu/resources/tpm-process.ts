@@ -1,7 +1,7 @@
 /** Stops the swtpm process of a VM. See tpm.ts for how it is started. */
 import type { DataPaths } from '../../../host/paths.ts';
 import { qemuRunPaths } from '../run-paths.ts';
-import { endHelper } from './helper-process.ts';
+import { stopHelper } from './helper-process.ts';
 
 export const swtpmProgram = '/usr/bin/swtpm';
 
@@ -9,7 +9,7 @@ export const swtpmProgram = '/usr/bin/swtpm';
  * Stops swtpm after the VM's QEMU has exited and removes its files. Idempotent, and safe to call for a VM
  * without a TPM.
  */
-export async function endTpm(paths: DataPaths, vmid: number): Promise<void> {
+export async function stopTpm(paths: DataPaths, vmid: number): Promise<void> {
   const { tpm: socket, tpmPid: pidFile } = qemuRunPaths(paths, vmid);
-  await endHelper({ socket, pidFile });
+  await stopHelper({ socket, pidFile });
 }

@@ -24,19 +24,19 @@ import { run } from '../../../host/process/exec.ts';
 import type { QemuHost } from '../command-line/host-input.ts';
 import { optionOf } from '../config.ts';
 import { parseDrive } from '../drive-value.ts';
-import type { GuestStart } from '../lifecycle/start-host.ts';
+import type { VmStartContext } from '../lifecycle/start-host.ts';
 import { qemuRunPaths } from '../run-paths.ts';
 import { startHelper } from './helper-start.ts';
 import { swtpmProgram } from './tpm-process.ts';
 
 const setupProgram = '/usr/bin/swtpm_setup';
 /** Timeout for initializing a new TPM state, which takes 1.5 s on an idle machine. */
-const manufacturePatience = 60_000;
+const setupTimeoutMs = 60_000;
 /** Magic bytes at the start of an initialized state volume (SWTPM_NVSTORE_LINEAR_MAGIC, little-endian). */
 const stateMagic = 'nilmptws';
 
 /** Starts swtpm if the VM has a TPM. A new state volume is first initialized with keys and certificates. */
-export async function tpm(start: GuestStart): Promise<Partial<QemuHost>> {
+export async function tpm(start: VmStartContext): Promise<Partial<QemuHost>> {
   const { services, vmid, config } = start;
   if (config.tpmstate0 === undefined) return {};
   for (const program of [swtpmProgram, setupProgram]) {
@@ -46,12 +46,12 @@ export async function tpm(start: GuestStart): Promise<Partial<QemuHost>> {
   const state = await statePath(start, config.tpmstate0);
   const version = optionOf(config, 'tpmstate0', tpmstateFields)?.version ?? 'v1.2';
   // An incoming migration brings its own TPM state.
-  if (!start.arrives && isNew(state)) await manufacture(start, state, version);
+  if (!start.isIncoming && isNew(state)) await manufacture(start, state, version);
   await launch(start, state, version);
   return { tpmSocket: qemuRunPaths(services.paths, vmid).tpm };
 }
 
-async function statePath({ services }: GuestStart, text: string): Promise<string> {
+async function statePath({ services }: VmStartContext, text: string): Promise<string> {
   const { file } = parseDrive('tpmstate0', text);
   const { format } = await services.storage.info(file);
   if (format !== 'raw') throw tpmError(`'${file}' has the format ${format}; a TPM's state has to be raw`);
@@ -78,9 +78,9 @@ function isNew(path: string): boolean {
  * Provisions a new TPM with an endorsement key and certificates, as a manufacturer would. The node's own CA
  * signs the certificates.
  */
-async function manufacture(start: GuestStart, state: string, version: string): Promise<void> {
+async function manufacture(start: VmStartContext, state: string, version: string): Promise<void> {
   const { services, user, context } = start;
-  const config = await authority(services.paths);
+  const config = await writeSetupConfig(services.paths);
   const volume = statSync(state);
   context.log(msg('qemu.tpmNew')`tpmstate0: initializing a new TPM state with its own keys`);
   await run(
@@ -90,7 +90,7 @@ async function manufacture(start: GuestStart, state: string, version: string): P
       ...['--createek', '--create-ek-cert', '--create-platform-cert', '--lock-nvram'],
       ...(version === 'v2.0' ? ['--tpm2', '--ecc'] : []),
     ],
-    { timeout: manufacturePatience, signal: context.signal },
+    { timeout: setupTimeoutMs, signal: context.signal },
   ).catch((cause: Error) => {
     throw tpmError(`its state could not be made: ${cause.message}`, cause);
   });
@@ -105,7 +105,7 @@ async function manufacture(start: GuestStart, state: string, version: string): P
  * default CA belongs to another user and is shared by all programs on the host. The CA keys are generated on
  * first use.
  */
-async function authority(paths: DataPaths): Promise<string> {
+async function writeSetupConfig(paths: DataPaths): Promise<string> {
   const folder = join(paths.pki, 'tpm');
   mkdirSync(folder, { recursive: true, mode: 0o700 });
   const file = (name: string) => join(folder, name);
@@ -132,7 +132,7 @@ async function authority(paths: DataPaths): Promise<string> {
   return file('setup.conf');
 }
 
-async function launch(start: GuestStart, state: string, version: string): Promise<void> {
+async function launch(start: VmStartContext, state: string, version: string): Promise<void> {
   const { tpm: socket, tpmPid } = qemuRunPaths(start.services.paths, start.vmid);
   await startHelper(start, {
     program: swtpmProgram,

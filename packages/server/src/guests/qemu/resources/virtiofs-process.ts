@@ -2,7 +2,7 @@
 import { qemuVirtiofsKeys } from '@ryokan/api/schema/qemu-config.ts';
 import type { DataPaths } from '../../../host/paths.ts';
 import { qemuRunPaths } from '../run-paths.ts';
-import { endHelper, type HelperFiles } from './helper-process.ts';
+import { type HelperFiles, stopHelper } from './helper-process.ts';
 
 /** Paths of virtiofsd on Debian 13, and of the older implementation bundled with QEMU on Debian 12. */
 export const virtiofsdProgram = '/usr/libexec/virtiofsd';
@@ -17,6 +17,6 @@ export function virtiofsFiles(paths: DataPaths, vmid: number, key: string): Help
  * Stops the VM's virtiofsd processes after its QEMU has exited and removes their files. Idempotent, and safe
  * to call for a VM without shares.
  */
-export async function endVirtiofs(paths: DataPaths, vmid: number): Promise<void> {
-  await Promise.all(qemuVirtiofsKeys.map((key) => endHelper(virtiofsFiles(paths, vmid, key))));
+export async function stopVirtiofs(paths: DataPaths, vmid: number): Promise<void> {
+  await Promise.all(qemuVirtiofsKeys.map((key) => stopHelper(virtiofsFiles(paths, vmid, key))));
 }

@@ -9,16 +9,16 @@ import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { qemuVirtiofsKeys } from '@ryokan/api/schema/qemu-config.ts';
 import { type QemuVirtiofs, virtiofsFields } from '@ryokan/api/schema/qemu-options.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
-import { demandGuestFolder } from '../../../storage/allowed-directories.ts';
+import { requireAllowedGuestFolder } from '../../../storage/allowed-directories.ts';
 import { dirEntries, dirProblems, requireMapping } from '../../core/mappings.ts';
 import type { QemuHost } from '../command-line/host-input.ts';
 import { optionOf } from '../config.ts';
-import type { GuestStart } from '../lifecycle/start-host.ts';
+import type { VmStartContext } from '../lifecycle/start-host.ts';
 import { startHelper } from './helper-start.ts';
 import { olderVirtiofsdProgram, virtiofsdProgram, virtiofsFiles } from './virtiofs-process.ts';
 
 /** Starts a virtiofsd for each shared directory. Runs during VM start. */
-export async function virtiofs(start: GuestStart): Promise<Partial<QemuHost>> {
+export async function virtiofs(start: VmStartContext): Promise<Partial<QemuHost>> {
   const sockets: Record<string, string> = {};
   for (const key of qemuVirtiofsKeys) {
     const share = optionOf(start.config, key, virtiofsFields);
@@ -27,12 +27,12 @@ export async function virtiofs(start: GuestStart): Promise<Partial<QemuHost>> {
   return Object.keys(sockets).length === 0 ? {} : { virtiofsSockets: sockets };
 }
 
-async function serve(start: GuestStart, key: string, share: QemuVirtiofs): Promise<string> {
+async function serve(start: VmStartContext, key: string, share: QemuVirtiofs): Promise<string> {
   const { services, vmid, user } = start;
   const failure = (problem: AnyText) =>
     new RyokanError('failed', msg('guest.ofOption')`${key}: ${problem}`, { context: { key } });
   const path = await directory(start, share.dirid, failure);
-  const program = [virtiofsdProgram, olderVirtiofsdProgram].find((one) => existsSync(one));
+  const program = [virtiofsdProgram, olderVirtiofsdProgram].find((candidate) => existsSync(candidate));
   if (program === undefined) {
     throw failure(
       msg('qemu.noVirtiofsd')`'${virtiofsdProgram}' is missing. Install the Debian package virtiofsd`,
@@ -52,7 +52,7 @@ async function serve(start: GuestStart, key: string, share: QemuVirtiofs): Promi
 
 /** Resolves a directory mapping to its path on this node. */
 async function directory(
-  { services }: GuestStart,
+  { services }: VmStartContext,
   dirid: string,
   failure: (problem: string) => RyokanError,
 ): Promise<string> {
@@ -62,7 +62,7 @@ async function directory(
   if (!entry || problems.length > 0) {
     throw failure(`mapping '${dirid}' cannot be used: ${problems.join('; ')}`);
   }
-  return demandGuestFolder(services, entry.path).catch((error: unknown) => {
+  return requireAllowedGuestFolder(services, entry.path).catch((error: unknown) => {
     throw failure(`mapping '${dirid}' cannot be used: ${messageOf(error)}`);
   });
 }

@@ -16,7 +16,7 @@ export interface StateToLoad {
 }
 
 /** Returns the saved state that a config section refers to, either a snapshot's or a suspended VM's. */
-export function stateIn(properties: Readonly<Record<string, string>>): StateToLoad | undefined {
+export function savedStateOf(properties: Readonly<Record<string, string>>): StateToLoad | undefined {
   const { vmstate } = properties;
   return vmstate === undefined ? undefined : { volid: vmstate, hardware: savedHardware(properties) };
 }
@@ -37,7 +37,7 @@ export function savedHardware(properties: Readonly<Record<string, string>>): Par
 }
 
 /** Maximum interval between migration status queries. */
-const lookEvery = 250;
+const pollIntervalMs = 250;
 
 /** Loads the state. The VM is paused afterward, as it was when the state was saved. */
 export async function loadState(
@@ -56,7 +56,7 @@ export async function loadState(
   const sent = sendState(path, socket, signal);
   sent.catch(() => {});
   try {
-    await untilLoaded(qmp, context.signal);
+    await waitForStateLoaded(qmp, context.signal);
     await sent;
   } catch (cause) {
     throw new RyokanError(
@@ -74,10 +74,10 @@ export async function loadState(
  * Waits for the incoming migration to complete. If the state is incompatible, QEMU exits and the query fails
  * with a closed connection.
  */
-async function untilLoaded(qmp: QmpClient, signal: AbortSignal): Promise<void> {
+async function waitForStateLoaded(qmp: QmpClient, signal: AbortSignal): Promise<void> {
   for (;;) {
     signal.throwIfAborted();
-    const changed = nextEvent(qmp, 'MIGRATION', lookEvery, signal);
+    const changed = nextEvent(qmp, 'MIGRATION', pollIntervalMs, signal);
     const { status, 'error-desc': error } = await qmp.execute<{ status?: string; 'error-desc'?: string }>(
       'query-migrate',
     );

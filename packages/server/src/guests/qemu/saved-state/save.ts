@@ -16,31 +16,31 @@ import { runningMachineType } from '../command-line/machine-version.ts';
 import { optionOf, readQemuConfig } from '../config.ts';
 import { guestAccount } from '../guest-account.ts';
 import { deviceIds } from '../hotplug/release.ts';
-import { demandRunning } from '../lifecycle/power.ts';
+import { requireRunningVm } from '../lifecycle/power.ts';
 import { type QmpClient, QmpError } from '../qmp/client.ts';
 import {
   endMigration,
   type Migration,
   noLimit,
+  pauseIfEmulated,
   settledStatus,
-  stopEmulated,
-  untilStatus,
+  waitForMigrationStatus,
 } from '../qmp/migration-job.ts';
 import { qemuRunPaths } from '../run-paths.ts';
 import { StateReceiver } from './stream.ts';
 
 /** Interval between progress lines in the task log. */
-const logEvery = 5_000;
+const logIntervalMs = 5_000;
 /**
  * Target for the final pause, in which the last dirty pages are saved. QEMU can only estimate this in
  * advance.
  */
-const standstill = 100;
+const downtimeLimitMs = 100;
 /**
  * Amount of data beyond the VM's memory size that may be transferred before a VM that keeps dirtying pages is
  * paused.
  */
-const patience = 200 * 1024 * 1024;
+const maxExtraTransferBytes = 200 * 1024 * 1024;
 
 /** The hardware that a VM is running on. It must be identical when the state is loaded. */
 export interface RunningHardware {
@@ -54,12 +54,12 @@ export async function runningHardware(
   vmid: number,
   qmp: QmpClient,
 ): Promise<RunningHardware> {
-  const { pid } = demandRunning(services, vmid);
+  const { pid } = requireRunningVm(services, vmid);
   const { properties } = readGuest(services.store, 'qemu', services.settings.node, vmid).file;
   const { config } = readQemuConfig(properties);
   const [type, mtus] = await Promise.all([
     qmp.execute<string>('qom-get', { path: '/machine', property: 'type' }),
-    toldMtus(qmp, config),
+    advertisedMtus(qmp, config),
   ]);
   const args = commandLine(pid);
   const cpu = args[args.indexOf('-cpu') + 1];
@@ -79,7 +79,7 @@ export async function runningHardware(
  * Returns the MTU that each VirtIO network device advertises to the guest. Loading the state with a different
  * MTU, or with none, would change the device.
  */
-async function toldMtus(qmp: QmpClient, config: QemuConfig): Promise<string> {
+async function advertisedMtus(qmp: QmpClient, config: QemuConfig): Promise<string> {
   const present = await deviceIds(qmp);
   const netDevices = qemuNetKeys.filter(
     (key) => present.has(key) && optionOf(config, key, qemuNetFields)?.model === 'virtio',
@@ -111,20 +111,22 @@ export async function saveState(
   qmp: QmpClient,
   volid: string,
   task: TaskContext,
-  still: () => Promise<void> = async () => {},
+  onPaused: () => Promise<void> = async () => {},
 ): Promise<SavedState> {
   const socket = qemuRunPaths(services.paths, vmid).state;
   const { size } = await services.storage.info(volid);
   const receiver = await StateReceiver.open(socket, guestAccount(), await services.storage.path(volid), size);
   try {
     await prepare(qmp);
-    await stopEmulated(qmp, task);
+    await pauseIfEmulated(qmp, task);
     await qmp.execute('migrate', { uri: `unix:${socket}` });
-    await untilStatus(qmp, 'pre-switchover', task, saving(qmp, task)).catch(notSaved);
-    await still();
+    await waitForMigrationStatus(qmp, 'pre-switchover', task, createProgressHandler(qmp, task)).catch(
+      throwSaveFailed,
+    );
+    await onPaused();
     task.signal.throwIfAborted();
     await qmp.execute('migrate-continue', { state: 'pre-switchover' });
-    await untilStatus(qmp, 'completed', task).catch(notSaved);
+    await waitForMigrationStatus(qmp, 'completed', task).catch(throwSaveFailed);
     await settledStatus(qmp);
   } catch (error) {
     await receiver.close();
@@ -132,7 +134,7 @@ export async function saveState(
     await receiver.done.catch((reason: unknown) => {
       if (reason instanceof RyokanError && reason.code === 'no-space') throw reason;
     });
-    throw explained(error);
+    throw explainMigrateError(error);
   }
   return {
     onDisk: receiver.done.then(() =>
@@ -150,7 +152,7 @@ async function prepare(qmp: QmpClient): Promise<void> {
   });
   await qmp.execute('migrate-set-parameters', {
     'max-bandwidth': noLimit,
-    'downtime-limit': standstill,
+    'downtime-limit': downtimeLimitMs,
     // A VM that was migrated from another node still has that migration's TLS credentials set.
     'tls-creds': '',
   });
@@ -160,21 +162,21 @@ async function prepare(qmp: QmpClient): Promise<void> {
  * Returns a poll callback that reports progress and pauses the VM if it dirties memory faster than the memory
  * can be saved.
  */
-function saving(qmp: QmpClient, task: TaskContext): (now: Migration) => Promise<void> {
-  let said = Date.now();
+function createProgressHandler(qmp: QmpClient, task: TaskContext): (now: Migration) => Promise<void> {
+  let lastLogTime = Date.now();
   let stopped = false;
   return async ({ ram }) => {
     if (!ram || ram.total === 0) return;
     task.progress(1 - ram.remaining / ram.total, msg('qemu.savingMemory')`saving memory`);
-    if (Date.now() - said >= logEvery) {
-      said = Date.now();
+    if (Date.now() - lastLogTime >= logIntervalMs) {
+      lastLogTime = Date.now();
       task.log(
         msg(
           'qemu.memoryProgress',
         )`saved ${readableSize(ram.transferred)}, ${readableSize(ram.remaining)} remaining`,
       );
     }
-    if (stopped || ram.transferred < ram.total + patience) return;
+    if (stopped || ram.transferred < ram.total + maxExtraTransferBytes) return;
     stopped = true;
     task.log(
       msg(
@@ -185,7 +187,7 @@ function saving(qmp: QmpClient, task: TaskContext): (now: Migration) => Promise<
   };
 }
 
-function notSaved(error: unknown): never {
+function throwSaveFailed(error: unknown): never {
   if (!(error instanceof RyokanError)) throw error;
   throw new RyokanError(
     'failed',
@@ -197,7 +199,7 @@ function notSaved(error: unknown): never {
 /**
  * Adds advice to the error for a device that cannot be migrated. QEMU's own message only names the device.
  */
-function explained(error: unknown): unknown {
+function explainMigrateError(error: unknown): unknown {
   if (!(error instanceof QmpError) || error.command !== 'migrate') return error;
   return new RyokanError(
     'unsupported',
@@ -209,15 +211,15 @@ function explained(error: unknown): unknown {
 }
 
 /** Ends a state save at any stage, and resumes the VM if `resume` is true. Idempotent. */
-export async function endSaving(
+export async function endStateSave(
   services: GuestServices,
   vmid: number,
   qmp: QmpClient,
-  go: boolean,
+  resume: boolean,
 ): Promise<void> {
   await endMigration(qmp);
   const { running } = await settledStatus(qmp);
-  if (go && !running) await qmp.execute('cont');
+  if (resume && !running) await qmp.execute('cont');
   // Remove the socket that a killed receiver may have left behind.
   await rm(qemuRunPaths(services.paths, vmid).state, { force: true });
 }

@@ -12,7 +12,7 @@ import { readableSize } from '../../../storage/images/image-names.ts';
 import { connectUnix } from '../qmp/json-socket.ts';
 
 /** Size of each read from the volume. */
-const piece = 1024 * 1024;
+const chunkBytes = 1024 * 1024;
 
 /** Receives the state stream from one QEMU and writes it to a volume. */
 export class StateReceiver {
@@ -22,10 +22,10 @@ export class StateReceiver {
   #bytes = 0;
   #socket: Socket | undefined;
 
-  private constructor(server: Server, path: string, file: FileHandle, room: number) {
+  private constructor(server: Server, path: string, file: FileHandle, capacityBytes: number) {
     this.#server = server;
     this.#path = path;
-    this.#done = this.#receive(file, room);
+    this.#done = this.#receive(file, capacityBytes);
     // Avoid an unhandled rejection if QEMU fails before anything awaits `done`. Callers still receive the
     // error.
     this.#done.catch(() => {});
@@ -36,7 +36,7 @@ export class StateReceiver {
     socketPath: string,
     user: Owner,
     volumePath: string,
-    room: number,
+    capacityBytes: number,
   ): Promise<StateReceiver> {
     await rm(socketPath, { force: true });
     const file = await open(volumePath, 'r+');
@@ -51,7 +51,7 @@ export class StateReceiver {
       await file.close();
       throw error;
     }
-    return new StateReceiver(server, socketPath, file, room);
+    return new StateReceiver(server, socketPath, file, capacityBytes);
   }
 
   /** Number of bytes written so far. */
@@ -72,11 +72,11 @@ export class StateReceiver {
     await rm(this.#path, { force: true });
   }
 
-  async #receive(file: FileHandle, room: number): Promise<void> {
+  async #receive(file: FileHandle, capacityBytes: number): Promise<void> {
     try {
       const socket = await this.#connection();
       for await (const chunk of socket as AsyncIterable<Buffer>) {
-        if (this.#bytes + chunk.length > room) throw tooLarge(room);
+        if (this.#bytes + chunk.length > capacityBytes) throw tooLarge(capacityBytes);
         await file.write(chunk, 0, chunk.length, this.#bytes);
         this.#bytes += chunk.length;
       }
@@ -104,10 +104,10 @@ export class StateReceiver {
   }
 }
 
-const tooLarge = (room: number) =>
+const tooLarge = (capacityBytes: number) =>
   new RyokanError(
     'no-space',
-    msg('qemu.stateTooLarge')`The VM state is larger than its volume (${readableSize(room)}).`,
+    msg('qemu.stateTooLarge')`The VM state is larger than its volume (${readableSize(capacityBytes)}).`,
   );
 
 function writeError(error: unknown): unknown {
@@ -153,11 +153,11 @@ async function pump(file: FileHandle, socket: Socket, signal: AbortSignal): Prom
     closed = true;
   });
   socket.on('error', () => {});
-  const buffers = [Buffer.allocUnsafe(piece), Buffer.allocUnsafe(piece)];
+  const buffers = [Buffer.allocUnsafe(chunkBytes), Buffer.allocUnsafe(chunkBytes)];
   for (let number = 0; !closed; number++) {
     signal.throwIfAborted();
     const buffer = buffers[number % 2] as Buffer;
-    const { bytesRead } = await file.read(buffer, 0, piece, number * piece);
+    const { bytesRead } = await file.read(buffer, 0, chunkBytes, number * chunkBytes);
     if (bytesRead === 0) return;
     const written = new Promise<void>((resolve) =>
       socket.write(buffer.subarray(0, bytesRead), () => resolve()),

@@ -7,12 +7,12 @@ import type { AnyText } from '@ryokan/api/text.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import type { UndoContext } from '../../../tasks/undo.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
-import { changeFile, demandUnlocked, readGuest } from '../../core/guest-store.ts';
+import { assertGuestUnlocked, readGuest, updateGuestConfigFile } from '../../core/guest-store.ts';
 import { removeUnusedVolume } from '../../core/undo-volume.ts';
-import { demandRunning, endProcess, guestLock, withQmp, withQmpIfRunning } from '../lifecycle/power.ts';
-import { guestProcess } from '../lifecycle/process.ts';
-import { endSaving, runningHardware, saveState } from './save.ts';
-import { makeStateVolume, stateStorage } from './volume.ts';
+import { endProcess, requireRunningVm, withQmp, withQmpIfRunning, withVmLock } from '../lifecycle/power.ts';
+import { vmProcess } from '../lifecycle/process.ts';
+import { endStateSave, runningHardware, saveState } from './save.ts';
+import { createStateVolume, stateStorage } from './volume.ts';
 import { withoutState } from './wake.ts';
 
 export interface SuspendOptions {
@@ -26,18 +26,18 @@ export async function suspendToDisk(
   options: SuspendOptions,
   task: TaskContext,
 ): Promise<void> {
-  await guestLock(services, vmid, task, async () => {
+  await withVmLock(services, vmid, task, async () => {
     const { properties } = readGuest(services.store, 'qemu', services.settings.node, vmid).file;
-    if (!options.skiplock) demandUnlocked(properties);
-    const process = demandRunning(services, vmid);
+    if (!options.skiplock) assertGuestUnlocked(properties);
+    const process = requireRunningVm(services, vmid);
     const storage = await stateStorage(services, properties, options.storage);
     await withQmp(services, vmid, async (qmp) => {
       const { running } = await qmp.execute<{ running: boolean }>('query-status');
       const undo = (volid: string) => task.undo('suspend.settle', { vmid, volid, running: running ? 1 : 0 });
       const request = { purpose: `suspend-${today()}`, storage, onPlaced: undo };
-      const volid = await makeStateVolume(services, vmid, properties, request, task);
+      const volid = await createStateVolume(services, vmid, properties, request, task);
       const hardware = await runningHardware(services, vmid, qmp);
-      await changeFile(services, vmid, task.user, (file) => ({
+      await updateGuestConfigFile(services, vmid, task.user, (file) => ({
         ...file,
         properties: { ...file.properties, ...hardware, vmstate: volid, lock: 'suspending' },
       }));
@@ -46,7 +46,7 @@ export async function suspendToDisk(
     });
     task.signal.throwIfAborted();
     // This is the commit point. From here on, the VM always resumes from the saved state.
-    await changeFile(services, vmid, task.user, (file) => ({
+    await updateGuestConfigFile(services, vmid, task.user, (file) => ({
       ...file,
       properties: { ...file.properties, lock: 'suspended' },
     }));
@@ -63,7 +63,7 @@ export async function settleSuspend(
   services: GuestServices,
   vmid: number,
   volid: string,
-  go: boolean,
+  resume: boolean,
   context: UndoContext,
 ): Promise<void> {
   await services.locks.with(`qemu-${vmid}`, async () => {
@@ -73,14 +73,14 @@ export async function settleSuspend(
     };
     const { properties } = readGuest(services.store, 'qemu', services.settings.node, vmid).file;
     if (properties.lock === 'suspended' && properties.vmstate === volid) {
-      const process = guestProcess(services.paths, vmid);
+      const process = vmProcess(services.paths, vmid);
       if (process) await endProcess(services, vmid, process, log);
       return;
     }
     await withQmpIfRunning(services, vmid, async (qmp) => {
-      if (qmp) await endSaving(services, vmid, qmp, go);
+      if (qmp) await endStateSave(services, vmid, qmp, resume);
     });
-    if (properties.vmstate === volid) await changeFile(services, vmid, 'undo', withoutState);
+    if (properties.vmstate === volid) await updateGuestConfigFile(services, vmid, 'undo', withoutState);
     await removeUnusedVolume(services, volid, context);
   });
 }
@@ -88,6 +88,6 @@ export async function settleSuspend(
 /** Returns the current date in the node's time zone, such as `2026-01-31`. */
 function today(): string {
   const now = new Date();
-  const two = (number: number) => String(number).padStart(2, '0');
-  return `${now.getFullYear()}-${two(now.getMonth() + 1)}-${two(now.getDate())}`;
+  const pad = (number: number) => String(number).padStart(2, '0');
+  return `${now.getFullYear()}-${pad(now.getMonth() + 1)}-${pad(now.getDate())}`;
 }

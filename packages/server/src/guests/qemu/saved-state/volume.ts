@@ -5,18 +5,18 @@ import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { stagedFileUndo } from '../../../storage/uploads/undos.ts';
 import type { ConfigProperties } from '../../core/config/config-file.ts';
-import { demandFree } from '../../core/free-space.ts';
+import { assertStorageFreeSpace } from '../../core/free-space.ts';
 import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
-import { removeIfThere } from '../../core/owned-volumes.ts';
-import { guestMemory } from '../command-line/context.ts';
+import { removeVolumeIfExists } from '../../core/owned-volumes.ts';
+import { vmMemoryMib } from '../command-line/context.ts';
 import { requireQemuConfig } from '../config.ts';
-import { isCdrom, namesVolume, parseDrive } from '../drive-value.ts';
+import { isCdrom, parseDrive, refersToVolume } from '../drive-value.ts';
 import { volumeName } from '../volume-name.ts';
 
 const mib = 1024 * 1024;
 
 /** Maximum number of volume names to try. */
-const mostNames = 20;
+const maxNameAttempts = 20;
 
 /**
  * Returns the volume size in bytes for `memory` MiB. The extra space is for device state and for pages that
@@ -36,17 +36,17 @@ export async function stateStorage(
 ): Promise<string> {
   const named = wanted ?? properties.vmstatestorage;
   if (named !== undefined) {
-    const problem = await unfit(services, named);
+    const problem = await stateStorageProblem(services, named);
     if (problem) throw problem;
     return named;
   }
   const candidates: { storage: string; shared: boolean }[] = [];
   for (const storage of new Set([...diskStorages(properties), 'local'])) {
-    if (await unfit(services, storage)) continue;
+    if (await stateStorageProblem(services, storage)) continue;
     const { capabilities } = await services.storage.driver(storage);
     candidates.push({ storage, shared: capabilities.shared });
   }
-  const best = candidates.find((one) => one.shared) ?? candidates[0];
+  const best = candidates.find((candidate) => candidate.shared) ?? candidates[0];
   if (best) return best.storage;
   throw new RyokanError(
     'unsupported',
@@ -62,14 +62,14 @@ function diskStorages(properties: ConfigProperties): string[] {
     return text === undefined ? [] : [parseDrive(key, text)];
   });
   return drives
-    .filter((drive) => namesVolume(drive) && !isCdrom(drive))
+    .filter((drive) => refersToVolume(drive) && !isCdrom(drive))
     .map((drive) => parseVolumeId(drive.file).storage);
 }
 
 /** Returns the reason why a storage cannot hold a saved state, which needs a raw volume with a local path. */
-async function unfit(services: GuestServices, storage: string): Promise<Error | undefined> {
+async function stateStorageProblem(services: GuestServices, storage: string): Promise<Error | undefined> {
   try {
-    services.storage.demandContent(storage, 'images');
+    services.storage.assertContentAllowed(storage, 'images');
     const { capabilities } = await services.storage.driver(storage);
     if (capabilities.localPath && capabilities.imageFormats.includes('raw')) return undefined;
     return new RyokanError(
@@ -89,7 +89,7 @@ export interface StateVolumeRequest {
 }
 
 /** Creates the state volume and returns its ID. */
-export async function makeStateVolume(
+export async function createStateVolume(
   services: GuestServices,
   vmid: number,
   properties: ConfigProperties,
@@ -97,8 +97,8 @@ export async function makeStateVolume(
   context: Pick<ChangeContext, 'log' | 'undo'>,
 ): Promise<string> {
   const driver = await services.storage.driver(storage);
-  const size = stateBytes(guestMemory(requireQemuConfig(properties, vmid)));
-  await demandFree(services, storage, 'the memory', size);
+  const size = stateBytes(vmMemoryMib(requireQemuConfig(properties, vmid)));
+  await assertStorageFreeSpace(services, storage, 'the memory', size);
   const onStaged = (path: string) => context.undo(stagedFileUndo, { path });
   const allocate = (name: string) =>
     services.storage.allocate(storage, {
@@ -109,7 +109,7 @@ export async function makeStateVolume(
       onPlaced,
       name: volumeName(driver, vmid, `state-${name}`, 'raw'),
     });
-  const volid = await underFreeName(purpose, allocate);
+  const volid = await allocateWithUniqueName(purpose, allocate);
   context.log(msg('qemu.memoryVolumeCreated')`created volume '${volid}' for the memory`);
   return volid;
 }
@@ -118,13 +118,16 @@ export async function makeStateVolume(
  * Allocates the volume, adding a numeric suffix if the name is taken. This happens if an earlier state volume
  * could not be removed on resume.
  */
-async function underFreeName(name: string, allocate: (name: string) => Promise<string>): Promise<string> {
+async function allocateWithUniqueName(
+  name: string,
+  allocate: (name: string) => Promise<string>,
+): Promise<string> {
   for (let number = 1; ; number++) {
     try {
       return await allocate(number === 1 ? name : `${name}-${number}`);
     } catch (error) {
       const taken = error instanceof RyokanError && error.code === 'exists';
-      if (!taken || number === mostNames) throw error;
+      if (!taken || number === maxNameAttempts) throw error;
     }
   }
 }
@@ -135,6 +138,6 @@ export async function removeState(
   volid: string,
   context: Pick<ChangeContext, 'log'>,
 ): Promise<void> {
-  if (await removeIfThere(services, volid))
+  if (await removeVolumeIfExists(services, volid))
     context.log(msg('qemu.memoryVolumeRemoved')`removed volume '${volid}' with the memory`);
 }

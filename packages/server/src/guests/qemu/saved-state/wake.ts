@@ -5,14 +5,14 @@ import { type AnyText, msg } from '@ryokan/api/text.ts';
 import type { UndoContext } from '../../../tasks/undo.ts';
 import type { ConfigProperties, GuestConfigFile } from '../../core/config/config-file.ts';
 import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
-import { changeFile, readGuest, salvageGuest, unlocked } from '../../core/guest-store.ts';
-import { guestEnded } from '../../core/on-exit.ts';
+import { readGuest, salvageGuest, updateGuestConfigFile, withoutConfigLock } from '../../core/guest-store.ts';
+import { handleGuestExit } from '../../core/on-exit.ts';
 import { removeUnusedVolume } from '../../core/undo-volume.ts';
 import { qemuKind } from '../kind.ts';
 import { withQmpIfRunning } from '../lifecycle/power.ts';
-import { guestProcess, signalProcess, waitForExit } from '../lifecycle/process.ts';
+import { signalProcess, vmProcess, waitForExit } from '../lifecycle/process.ts';
 import type { QmpClient } from '../qmp/client.ts';
-import { type StateToLoad, stateIn } from './load.ts';
+import { type StateToLoad, savedStateOf } from './load.ts';
 import { removeState } from './volume.ts';
 
 /**
@@ -25,13 +25,13 @@ export const isSuspended = (properties: ConfigProperties): boolean =>
 /** Returns the saved state of a suspended VM, or undefined if the VM is not suspended. */
 export function suspendedState(services: GuestServices, vmid: number): StateToLoad | undefined {
   const { properties } = salvageGuest(services.store, 'qemu', services.settings.node, vmid).file;
-  return isSuspended(properties) ? stateIn(properties) : undefined;
+  return isSuspended(properties) ? savedStateOf(properties) : undefined;
 }
 
 /** Returns the config file with the saved state keys and the lock removed. */
 export function withoutState(file: GuestConfigFile): GuestConfigFile {
   const { vmstate: _volume, runningmachine: _machine, runningcpu: _cpu, ...properties } = file.properties;
-  return unlocked({ ...file, properties });
+  return withoutConfigLock({ ...file, properties });
 }
 
 /**
@@ -47,7 +47,7 @@ export async function wakeUp(
 ): Promise<void> {
   context.keep?.();
   context.undo('suspend.settle-wake', { vmid, volid });
-  await changeFile(services, vmid, 'start', withoutState);
+  await updateGuestConfigFile(services, vmid, 'start', withoutState);
   await qmp.execute('cont');
   await removeState(services, volid, context).catch((error: unknown) =>
     context.warn(
@@ -75,12 +75,12 @@ export async function settleWake(
       warn: (reason: AnyText) => services.log.warn({ vmid, reason: String(reason) }, 'hook script'),
     };
     if (properties.vmstate === volid) {
-      const process = guestProcess(services.paths, vmid);
+      const process = vmProcess(services.paths, vmid);
       if (process) {
         signalProcess(process, 'SIGKILL');
         await waitForExit(process, 5000);
       }
-      await guestEnded(services, qemuKind, vmid, log);
+      await handleGuestExit(services, qemuKind, vmid, log);
       return;
     }
     await withQmpIfRunning(services, vmid, async (qmp) => {

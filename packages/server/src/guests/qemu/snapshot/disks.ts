@@ -4,7 +4,11 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import type { ConfigProperties } from '../../core/config/config-file.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
-import { demandSnapshotFormat, driverOf, noSnapshots } from '../../core/snapshots/operations.ts';
+import {
+  assertSnapshotFormat,
+  driverOf,
+  snapshotsUnsupportedError,
+} from '../../core/snapshots/operations.ts';
 import { disksOf } from '../copy/guest-disks.ts';
 import { parseDrive } from '../drive-value.ts';
 import { qemuKind } from '../kind.ts';
@@ -12,19 +16,19 @@ import { isRunning } from '../lifecycle/process.ts';
 import { qemuVersion } from '../qemu-facts.ts';
 
 /** Throws 'unsupported' if the VM cannot be snapshotted right now. The error names the responsible disk. */
-export async function demandSnapshots(
+export async function assertVmSnapshotSupported(
   services: GuestServices,
   vmid: number,
   properties: ConfigProperties,
 ): Promise<void> {
   const running = isRunning(services.paths, vmid);
   for (const disk of disksOf(properties)) {
-    await demandSnapshotFormat(services, qemuKind, disk);
+    await assertSnapshotFormat(services, qemuKind, disk);
     if (!running) continue;
     const { driver } = await driverOf(services, disk.volid);
     if (driver.capabilities.liveSnapshot !== 'layers') continue;
     const problem = await layerProblem(services, disk.key, properties[disk.key] ?? '');
-    if (problem) throw noSnapshots(problem);
+    if (problem) throw snapshotsUnsupportedError(problem);
   }
 }
 
@@ -32,7 +36,7 @@ export async function demandSnapshots(
  * First QEMU major version that can safely replace the file of an image that uses an I/O thread. Earlier
  * versions occasionally abort.
  */
-const safeExchange = 9;
+const minReopenQemuVersion = 9;
 
 /**
  * Returns the reason why a disk's backing chain cannot be changed while the VM runs, or undefined if it can.
@@ -43,10 +47,11 @@ export async function layerProblem(
   text: string,
 ): Promise<Text | undefined> {
   const version = await qemuVersion(join(paths.run, 'qemu-version'));
-  if (!parseDrive(key, text).iothread || Number.parseInt(version, 10) >= safeExchange) return undefined;
+  if (!parseDrive(key, text).iothread || Number.parseInt(version, 10) >= minReopenQemuVersion)
+    return undefined;
   return msg(
     'qemu.snapshotIothread',
-  )`'${key}' has iothread=1 and keeps its snapshots in separate files. QEMU ${version} does not support this combination while the VM is running (QEMU ${safeExchange}.0 does). Shut down the VM, or remove 'iothread' from the disk.`;
+  )`'${key}' has iothread=1 and keeps its snapshots in separate files. QEMU ${version} does not support this combination while the VM is running (QEMU ${minReopenQemuVersion}.0 does). Shut down the VM, or remove 'iothread' from the disk.`;
 }
 
 /** Implements the API's feature check for `snapshot`. */
@@ -56,7 +61,7 @@ export async function canSnapshot(
   properties: ConfigProperties,
 ): Promise<boolean> {
   try {
-    await demandSnapshots(services, vmid, properties);
+    await assertVmSnapshotSupported(services, vmid, properties);
     return true;
   } catch (error) {
     if (error instanceof RyokanError && error.code === 'unsupported') return false;

@@ -6,17 +6,17 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { LiveLayers, QemuBlockSource } from '../../../storage/driver.ts';
-import { dropGroups } from '../command-line/throttle-group.ts';
-import { abandon, endJob, finalize, type Mirror, untilJobs } from '../copy/block-jobs.ts';
+import { removeThrottleGroups } from '../command-line/throttle-group.ts';
+import { abortMirror, endJob, finalize, type Mirror, waitForBlockJobs } from '../copy/block-jobs.ts';
 import { driveNodeNames } from '../hotplug/drive-nodes.ts';
 import {
   type BlockNode,
   driveGraph,
-  freshNodeNames,
   imageNode,
-  namesFrom,
   removeNodes,
   rootNode,
+  subtreeNodeNames,
+  unusedNodeNames,
 } from '../qmp/block-graph.ts';
 import type { JsonObject, QmpClient } from '../qmp/client.ts';
 
@@ -73,7 +73,7 @@ export async function openFiles(qmp: QmpClient, key: string): Promise<(string | 
 
 export function liveLayers(disk: RunningDisk): LiveLayers {
   return {
-    moved: (depth, to) => follow(disk, depth, to),
+    moved: (depth, to) => reopenLayer(disk, depth, to),
     commit: (depth, backing, to, replace) => commit(disk, depth, backing, to, replace),
     stream: (depth, backing) => stream(disk, depth, backing),
   };
@@ -82,7 +82,7 @@ export function liveLayers(disk: RunningDisk): LiveLayers {
 /**
  * Reopens a layer's file under its new name. The format node is kept, so the nodes above it are unaffected.
  */
-async function follow(disk: RunningDisk, depth: number, to: QemuBlockSource): Promise<void> {
+async function reopenLayer(disk: RunningDisk, depth: number, to: QemuBlockSource): Promise<void> {
   if ((await openFiles(disk.qmp, disk.key))[depth] === to.filename) return;
   // The old node may hold a lock on the same file, so reopen without locking first. Locking can be enabled
   // once the old node is gone.
@@ -97,7 +97,7 @@ async function exchangeFile(
   locking: 'auto' | 'off',
 ): Promise<void> {
   const layer = await layerAt(qmp, key, depth);
-  const names = await freshNodeNames(qmp, key);
+  const names = await unusedNodeNames(qmp, key);
   const { file, ...image } = describe(to, { format: layer.name, file: names.file });
   const access = depth === 0 ? {} : { 'read-only': true };
   await qmp.execute('blockdev-add', { ...(file as JsonObject), ...access, locking });
@@ -116,7 +116,7 @@ async function exchangeFile(
  * Opens a new overlay image and returns its node name. The snapshot is taken later by a transaction action.
  */
 export async function openOverlay(disk: RunningDisk, source: QemuBlockSource): Promise<string> {
-  const names = await freshNodeNames(disk.qmp, disk.key);
+  const names = await unusedNodeNames(disk.qmp, disk.key);
   await disk.qmp.execute('blockdev-add', { ...disk.describe(source, names), backing: null });
   return names.format;
 }
@@ -124,14 +124,14 @@ export async function openOverlay(disk: RunningDisk, source: QemuBlockSource): P
 /** Closes a disk's images and filters that were never used or are no longer in use. */
 export async function closeUnused(qmp: QmpClient, key: string): Promise<void> {
   const graph = await driveGraph(qmp, key);
-  const used = new Set(graph ? namesFrom(graph) : []);
+  const used = new Set(graph ? subtreeNodeNames(graph) : []);
   const stray = (await driveNodeNames(qmp, key)).filter((name) => !used.has(name));
   // Remove parents before their children: filters first, then format nodes, then file nodes.
   const [filters, others] = [true, false].map((wanted) =>
     stray.filter((name) => name.startsWith('drive-') === wanted),
   );
   await removeNodes(qmp, [...(filters ?? []), ...(others ?? []).sort().reverse()]);
-  if (graph) await dropGroups(qmp, key, graph.name);
+  if (graph) await removeThrottleGroups(qmp, key, graph.name);
 }
 
 /** Returns the merge job after ending any stale job that still holds its fixed ID. */
@@ -163,52 +163,52 @@ async function commit(
     'auto-dismiss': false,
   });
   if (depth === 0) {
-    await untilJobs(qmp, [merge], ['ready'], { signal });
+    await waitForBlockJobs(qmp, [merge], ['ready'], { signal });
     await qmp.execute('job-complete', { id: merge.job });
   }
   // While the job is pending, both layers have the same content and guest writes are blocked.
-  await untilJobs(qmp, [merge], ['pending'], { signal });
+  await waitForBlockJobs(qmp, [merge], ['pending'], { signal });
   await replace();
   await finalize(qmp, merge);
-  await removeNodes(qmp, ownNames(upper));
-  await follow(disk, depth, to);
+  await removeNodes(qmp, layerNodeNames(upper));
+  await reopenLayer(disk, depth, to);
 }
 
 async function stream(disk: RunningDisk, depth: number, backing: string | undefined): Promise<void> {
   const { qmp, key, signal } = disk;
   const upper = await layerAt(qmp, key, depth);
-  const doomed = await layerAt(qmp, key, depth + 1);
-  await demandStreamable(qmp, upper.name, key);
+  const removedLayer = await layerAt(qmp, key, depth + 1);
+  await assertStreamable(qmp, upper.name, key);
   const merge = await freeMergeJob(disk);
   await qmp.execute('block-stream', {
     'job-id': merge.job,
     device: upper.name,
-    ...(doomed.backing ? { 'base-node': doomed.backing.name, 'backing-file': backing } : {}),
+    ...(removedLayer.backing ? { 'base-node': removedLayer.backing.name, 'backing-file': backing } : {}),
     'auto-dismiss': false,
   });
-  await untilJobs(qmp, [merge], ['concluded'], { signal });
+  await waitForBlockJobs(qmp, [merge], ['concluded'], { signal });
   await qmp.execute('job-dismiss', { id: merge.job });
-  await removeNodes(qmp, ownNames(doomed));
+  await removeNodes(qmp, layerNodeNames(removedLayer));
 }
 
 /**
  * First QEMU version that does not abort when streaming into an image with subclusters, which linked clones
  * use.
  */
-const safeSubclusters = [8, 2] as const;
+const minSubclusterStreamVersion = [8, 2] as const;
 
-async function demandStreamable(qmp: QmpClient, node: string, key: string): Promise<void> {
+async function assertStreamable(qmp: QmpClient, node: string, key: string): Promise<void> {
   const { major, minor } = qmp.greeting.version.qemu;
-  const [safeMajor, safeMinor] = safeSubclusters;
+  const [safeMajor, safeMinor] = minSubclusterStreamVersion;
   if (major > safeMajor || (major === safeMajor && minor >= safeMinor)) return;
   const nodes = await qmp.execute<NodeWithFormat[]>('query-named-block-nodes', { flat: true });
-  const found = nodes.find((one) => one['node-name'] === node);
+  const found = nodes.find((candidate) => candidate['node-name'] === node);
   if (!found?.image?.['format-specific']?.data?.['extended-l2']) return;
   throw new RyokanError(
     'unsupported',
     msg(
       'qemu.mergeRunning',
-    )`'${key}' is a linked clone, whose snapshots QEMU ${major}.${minor} cannot merge while the VM is running (QEMU ${safeSubclusters.join('.')} can). Shut down the VM first.`,
+    )`'${key}' is a linked clone, whose snapshots QEMU ${major}.${minor} cannot merge while the VM is running (QEMU ${minSubclusterStreamVersion.join('.')} can). Shut down the VM first.`,
   );
 }
 
@@ -218,7 +218,8 @@ interface NodeWithFormat {
 }
 
 /** Returns the node names of a layer, excluding its backing chain. */
-const ownNames = ({ name, file }: BlockNode): string[] => namesFrom({ name, ...(file ? { file } : {}) });
+const layerNodeNames = ({ name, file }: BlockNode): string[] =>
+  subtreeNodeNames({ name, ...(file ? { file } : {}) });
 
 /**
  * Resolves a merge whose task was interrupted and updates QEMU's file names to match the storage. If
@@ -233,9 +234,9 @@ export async function settleMerge(
   const { qmp, key } = disk;
   const merge = mergeJob(key);
   const jobs = await qmp.execute<{ id: string; status: string }[]>('query-jobs');
-  const job = jobs.find((one) => one.id === merge.job);
+  const job = jobs.find((candidate) => candidate.id === merge.job);
   if (job?.status === 'pending' && replaced) await finalize(qmp, merge);
-  else if (job) await abandon(qmp, merge);
+  else if (job) await abortMirror(qmp, merge);
   await closeUnused(qmp, key);
-  for (const [depth, source] of chain.entries()) await follow(disk, depth, source);
+  for (const [depth, source] of chain.entries()) await reopenLayer(disk, depth, source);
 }

@@ -13,7 +13,7 @@ import { closeUnused, liveLayers, openFiles, openOverlay, type RunningDisk, sett
 import { runningDisk } from './running-disk.ts';
 
 /** QMP timeout in ms for snapshot commands. Writing the tables of a large image can take a long time. */
-const patience = { timeout: 300_000 };
+const snapshotCommandOptions = { timeout: 300_000 };
 
 /** The VM whose disks a snapshot operation acts on. */
 export interface SnapshotGuest {
@@ -28,7 +28,7 @@ export interface SnapshotGuest {
  * How a disk's snapshots are managed: by the storage driver, by QEMU inside the image, or by both as a chain
  * of files.
  */
-type Place =
+type SnapshotBackend =
   | { readonly by: 'storage'; readonly driver: StorageDriver; readonly name: string }
   | { readonly by: 'qemu'; readonly qmp: QmpClient }
   | {
@@ -38,7 +38,7 @@ type Place =
       readonly running: RunningDisk;
     };
 
-async function placeOf(guest: SnapshotGuest, disk: GuestDisk): Promise<Place> {
+async function snapshotBackendOf(guest: SnapshotGuest, disk: GuestDisk): Promise<SnapshotBackend> {
   const { services, vmid, qmp, signal } = guest;
   const { driver, name } = await driverOf(services, disk.volid);
   if (!qmp || !(await driveGraph(qmp, disk.key))) return { by: 'storage', driver, name };
@@ -77,24 +77,24 @@ export async function prepareSnapshot(
   const actions: JsonObject[] = [];
   const below: (() => Promise<void>)[] = [];
   for (const disk of disks) {
-    const place = await placeOf(guest, disk);
-    if (place.by === 'storage') below.push(() => place.driver.snapshotCreate(place.name, snapshot));
-    else if (place.by === 'layers') actions.push(await layOn(place, snapshot));
+    const backend = await snapshotBackendOf(guest, disk);
+    if (backend.by === 'storage') below.push(() => backend.driver.snapshotCreate(backend.name, snapshot));
+    else if (backend.by === 'layers') actions.push(await prepareOverlay(backend, snapshot));
     else {
-      const data = { device: await rootNode(place.qmp, disk.key), name: snapshot };
+      const data = { device: await rootNode(backend.qmp, disk.key), name: snapshot };
       actions.push({ type: 'blockdev-snapshot-internal-sync', data });
     }
   }
   const take = async () => {
-    if (qmp && actions.length > 0) await qmp.execute('transaction', { actions }, patience);
-    for (const one of below) await one();
+    if (qmp && actions.length > 0) await qmp.execute('transaction', { actions }, snapshotCommandOptions);
+    for (const takeStorageSnapshot of below) await takeStorageSnapshot();
   };
   return { take: (paused) => (qmp && below.length > 0 ? whilePaused(qmp, paused, take) : take()) };
 }
 
 /** Creates a new layer for the disk and returns the transaction action that makes QEMU write to it. */
-async function layOn(
-  { layers, name, running }: Extract<Place, { by: 'layers' }>,
+async function prepareOverlay(
+  { layers, name, running }: Extract<SnapshotBackend, { by: 'layers' }>,
   snapshot: string,
 ): Promise<JsonObject> {
   await layers.create(name, snapshot, liveLayers(running));
@@ -108,25 +108,33 @@ async function layOn(
 /** Removes the snapshot from one disk. Does nothing if the snapshot does not exist. */
 export async function removeFromDisk(guest: SnapshotGuest, disk: GuestDisk, snapshot: string): Promise<void> {
   if (!(await hasSnapshot(guest.services, disk.volid, snapshot))) return;
-  const place = await placeOf(guest, disk);
-  if (place.by === 'storage') await place.driver.snapshotDelete(place.name, snapshot);
-  else if (place.by === 'layers') {
-    await place.layers.delete(place.name, snapshot, liveLayers(place.running));
+  const backend = await snapshotBackendOf(guest, disk);
+  if (backend.by === 'storage') await backend.driver.snapshotDelete(backend.name, snapshot);
+  else if (backend.by === 'layers') {
+    await backend.layers.delete(backend.name, snapshot, liveLayers(backend.running));
   } else {
-    const device = await rootNode(place.qmp, disk.key);
-    await place.qmp.execute('blockdev-snapshot-delete-internal-sync', { device, name: snapshot }, patience);
+    const device = await rootNode(backend.qmp, disk.key);
+    await backend.qmp.execute(
+      'blockdev-snapshot-delete-internal-sync',
+      { device, name: snapshot },
+      snapshotCommandOptions,
+    );
   }
 }
 
 /** Undoes an unfinished snapshot of one disk, regardless of how far it got. */
-export async function abandonDisk(guest: SnapshotGuest, disk: GuestDisk, snapshot: string): Promise<void> {
-  const place = await placeOf(guest, disk);
-  if (place.by === 'layers') {
-    const { layers, name, running } = place;
+export async function abortDiskSnapshot(
+  guest: SnapshotGuest,
+  disk: GuestDisk,
+  snapshot: string,
+): Promise<void> {
+  const backend = await snapshotBackendOf(guest, disk);
+  if (backend.by === 'layers') {
+    const { layers, name, running } = backend;
     await closeUnused(running.qmp, disk.key);
     const [, ...below] = await openFiles(running.qmp, disk.key);
-    const aside = (path = '') => layers.keeps(name, snapshot, path);
-    if (!(await Promise.all(below.map(aside))).includes(true))
+    const belongsToSnapshot = (path = '') => layers.keeps(name, snapshot, path);
+    if (!(await Promise.all(below.map(belongsToSnapshot))).includes(true))
       return layers.takeBack(name, snapshot, liveLayers(running));
   }
   await removeFromDisk(guest, disk, snapshot);
@@ -137,12 +145,12 @@ export async function abandonDisk(guest: SnapshotGuest, disk: GuestDisk, snapsho
  * still exist afterward.
  */
 export async function settleRemoval(guest: SnapshotGuest, disk: GuestDisk, snapshot: string): Promise<void> {
-  const place = await placeOf(guest, disk);
-  if (place.by !== 'layers') return;
+  const backend = await snapshotBackendOf(guest, disk);
+  if (backend.by !== 'layers') return;
   const replaced = !(await hasSnapshot(guest.services, disk.volid, snapshot));
-  const chain = await place.layers.chain(place.name);
+  const chain = await backend.layers.chain(backend.name);
   await settleMerge(
-    place.running,
+    backend.running,
     replaced,
     chain.map(({ source }) => source),
   );

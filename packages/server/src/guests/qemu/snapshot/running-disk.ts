@@ -21,7 +21,9 @@ export async function runningDisk(
   { key, volid }: GuestDisk,
 ): Promise<RunningDisk> {
   const { file } = readGuest(services.store, 'qemu', services.settings.node, vmid);
-  const drive = configuredDrives(requireQemuConfig(file.properties, vmid)).find((one) => one.key === key);
+  const drive = configuredDrives(requireQemuConfig(file.properties, vmid)).find(
+    (candidate) => candidate.key === key,
+  );
   const problem = await layerProblem(services, key, file.properties[key] ?? volid);
   if (problem) throw new RyokanError('unsupported', problem);
   const volume = await resolveVolume(services, key, file.properties[key] ?? volid);

@@ -11,8 +11,8 @@ import { whileFrozen } from '../agent/fsfreeze.ts';
 import { resumeUndo } from '../copy/copy-undos.ts';
 import { withQmpIfRunning } from '../lifecycle/power.ts';
 import type { QmpClient } from '../qmp/client.ts';
-import { endSaving, runningHardware, saveState } from '../saved-state/save.ts';
-import { makeStateVolume, stateStorage } from '../saved-state/volume.ts';
+import { endStateSave, runningHardware, saveState } from '../saved-state/save.ts';
+import { createStateVolume, stateStorage } from '../saved-state/volume.ts';
 import { prepareSnapshot } from './live.ts';
 import { vmSnapshots } from './operations.ts';
 
@@ -59,7 +59,13 @@ async function memoryKeys(
   const { properties } = readGuest(services.store, 'qemu', services.settings.node, vmid).file;
   const storage = await stateStorage(services, properties);
   const onPlaced = (volid: string) => task.undo('snapshot.abandon-memory', { vmid, name, volid });
-  const volid = await makeStateVolume(services, vmid, properties, { purpose: name, storage, onPlaced }, task);
+  const volid = await createStateVolume(
+    services,
+    vmid,
+    properties,
+    { purpose: name, storage, onPlaced },
+    task,
+  );
   return { vmstate: volid, ...(await runningHardware(services, vmid, qmp)) };
 }
 
@@ -74,17 +80,17 @@ async function withMemory(
 ): Promise<void> {
   const { running } = await qmp.execute<{ running: boolean }>('query-status');
   task.undo('snapshot.end-saving', { vmid, running: running ? 1 : 0 });
-  const stood = standstill(qmp);
+  const pauseDuration = measurePauseMs(qmp);
   const { onDisk } = await saveState(services, vmid, qmp, volid, task, takeDisks);
   // Even a paused VM must be resumed briefly, because only `cont` makes QEMU reactivate its disks.
   await qmp.execute('cont');
   if (!running) await qmp.execute('stop');
-  else task.log(msg('qemu.pausedFor')`the guest was paused for ${await stood} ms`);
+  else task.log(msg('qemu.pausedFor')`the guest was paused for ${await pauseDuration} ms`);
   await onDisk;
 }
 
 /** Measures the time in ms from the VM's next pause until it resumes, using QEMU's event timestamps. */
-function standstill(qmp: QmpClient): Promise<number> {
+function measurePauseMs(qmp: QmpClient): Promise<number> {
   return new Promise((resolve) => {
     let since = 0;
     const end = qmp.onEvent(({ event, time }) => {
@@ -113,10 +119,10 @@ export async function abandonMemory(
 }
 
 /** Undo step that aborts a state save, and resumes the VM if `resume` is true. */
-export async function abandonSaving(services: GuestServices, vmid: number, go: boolean): Promise<void> {
+export async function abandonSaving(services: GuestServices, vmid: number, resume: boolean): Promise<void> {
   await services.locks.with(`qemu-${vmid}`, () =>
     withQmpIfRunning(services, vmid, async (qmp) => {
-      if (qmp) await endSaving(services, vmid, qmp, go);
+      if (qmp) await endStateSave(services, vmid, qmp, resume);
     }),
   );
 }

@@ -11,7 +11,7 @@ import {
   removeLine,
   setEntry,
 } from '../document.ts';
-import { demandDigest } from './change.ts';
+import { assertListDigest } from './change.ts';
 
 export type AliasRow = Alias & { readonly ipversion: number; readonly digest: string };
 
@@ -23,7 +23,8 @@ export interface AliasFields {
 }
 
 const linesOf = (document: FirewallDocument) => entryLines(document, 'aliases');
-const same = (one: string | undefined, other: string): boolean => one?.toLowerCase() === other.toLowerCase();
+const sameName = (name: string | undefined, other: string): boolean =>
+  name?.toLowerCase() === other.toLowerCase();
 
 export function listAliases(document: FirewallDocument): AliasRow[] {
   const lines = linesOf(document);
@@ -33,8 +34,8 @@ export function listAliases(document: FirewallDocument): AliasRow[] {
     .map((entry) => ({ ...entry, ipversion: parseAddress(entry.cidr)?.family ?? 4, digest }));
 }
 
-export function aliasNamed(document: FirewallDocument, name: string): AliasRow {
-  const found = listAliases(document).find((one) => same(one.name, name));
+export function requireAlias(document: FirewallDocument, name: string): AliasRow {
+  const found = listAliases(document).find((alias) => sameName(alias.name, name));
   if (!found) throw noSuchAlias();
   return found;
 }
@@ -42,32 +43,32 @@ export function aliasNamed(document: FirewallDocument, name: string): AliasRow {
 const noSuchAlias = () => new ParameterError({ name: msg('firewall.noAlias')`no such alias` });
 
 export function addAlias(document: FirewallDocument, name: string, fields: AliasFields): void {
-  demandFree(document, name);
+  assertNameAvailable(document, name);
   addEntry(document, 'aliases', { name, cidr: fields.cidr, comment: fields.comment });
 }
 
 /** Updates an alias. An omitted comment is removed, as API clients expect. */
 export function changeAlias(document: FirewallDocument, name: string, fields: AliasFields): void {
-  demandDigest(linesOf(document), fields.digest);
+  assertListDigest(linesOf(document), fields.digest);
   const line = lineOf(document, name);
   const { rename = line.entry?.name ?? name, cidr, comment } = fields;
-  if (!same(rename, name)) demandFree(document, rename);
+  if (!sameName(rename, name)) assertNameAvailable(document, rename);
   setEntry('aliases', line, { name: rename, cidr, comment });
 }
 
 export function removeAlias(document: FirewallDocument, name: string, digest: string | undefined): void {
-  demandDigest(linesOf(document), digest);
+  assertListDigest(linesOf(document), digest);
   removeLine(document, 'aliases', lineOf(document, name));
 }
 
 function lineOf(document: FirewallDocument, name: string) {
-  const line = linesOf(document).find(({ entry }) => same(entry?.name, name));
+  const line = linesOf(document).find(({ entry }) => sameName(entry?.name, name));
   if (!line) throw noSuchAlias();
   return line;
 }
 
-function demandFree(document: FirewallDocument, name: string): void {
-  if (linesOf(document).some(({ entry }) => same(entry?.name, name))) {
+function assertNameAvailable(document: FirewallDocument, name: string): void {
+  if (linesOf(document).some(({ entry }) => sameName(entry?.name, name))) {
     throw new ParameterError({ name: msg('firewall.aliasExists')`alias '${name}' already exists` });
   }
 }

@@ -37,6 +37,9 @@ export async function changeDocument(
 }
 
 /** Throws RyokanError 'conflict' if the caller's digest does not match the list. */
-export function demandDigest(lines: readonly { readonly text: string }[], digest: string | undefined): void {
+export function assertListDigest(
+  lines: readonly { readonly text: string }[],
+  digest: string | undefined,
+): void {
   if (digest !== undefined && digest !== digestOf(lines)) throw digestMismatch();
 }

@@ -17,13 +17,13 @@ import { clusterFirewall } from '../documents.ts';
 import { renameSections, type SectionFields } from './named-sections.ts';
 
 /** Maximum number of attempts when concurrent changes cause conflicts. */
-const attempts = 10;
+const maxAttempts = 10;
 
 /**
  * Creates a group. If `rename` is set, renames that group instead and updates all rules that refer to it in
  * the same transaction.
  */
-export async function makeGroup(
+export async function createOrRenameSecurityGroup(
   store: ConfigStore,
   name: string,
   fields: SectionFields,
@@ -32,7 +32,7 @@ export async function makeGroup(
   for (let attempt = 1; ; attempt++) {
     const changes = [clusterFirewall, ...documentPaths(store)].flatMap((path) => {
       const doc = store.get(path);
-      const text = changed(path, doc?.text ?? '', name, fields);
+      const text = applyGroupChange(path, doc?.text ?? '', name, fields);
       return text === (doc?.text ?? '') ? [] : [{ path, revision: doc?.revision ?? 0, text }];
     });
     try {
@@ -43,7 +43,7 @@ export async function makeGroup(
       );
       return;
     } catch (error) {
-      if (!(error instanceof ConflictError) || attempt >= attempts) throw error;
+      if (!(error instanceof ConflictError) || attempt >= maxAttempts) throw error;
     }
   }
 }
@@ -60,14 +60,14 @@ const documentPaths = (store: ConfigStore): string[] => [
     .filter((path) => /^nodes\/[^/]+\/host\.fw$/.test(path)),
 ];
 
-function changed(path: string, text: string, name: string, fields: SectionFields): string {
+function applyGroupChange(path: string, text: string, name: string, fields: SectionFields): string {
   const document = parseDocument(text);
-  if (path === clusterFirewall) makeOrRename(document, name, fields);
+  if (path === clusterFirewall) createOrRename(document, name, fields);
   if (fields.rename !== undefined) renameInRules(document, fields.rename, name);
   return formatDocument(document);
 }
 
-function makeOrRename(document: FirewallDocument, name: string, fields: SectionFields): void {
+function createOrRename(document: FirewallDocument, name: string, fields: SectionFields): void {
   if (renameSections(document, 'group', name, fields)) return;
   if (sections(document, 'group', name).length > 0) {
     throw new ParameterError({ group: msg('firewall.groupExists')`Security group '${name}' already exists` });

@@ -2,7 +2,7 @@
 import { ParameterError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { digestOf, type FirewallDocument, sections, setHeader } from '../document.ts';
-import { demandDigest } from './change.ts';
+import { assertListDigest } from './change.ts';
 
 type Kind = 'ipset' | 'group';
 
@@ -56,7 +56,7 @@ export function renameSections(
   name: string,
   { rename, comment, digest }: SectionFields,
 ): boolean {
-  demandDigest(headersOf(document, kind), digest);
+  assertListDigest(headersOf(document, kind), digest);
   if (rename === undefined) return false;
   const { key, missing, taken } = texts[kind];
   const found = sections(document, kind, rename);

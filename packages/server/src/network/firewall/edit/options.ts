@@ -4,7 +4,7 @@ import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { isOn, optionsOf } from '../compile-chain.ts';
 import { addEntry, digestOf, entryLines, type FirewallDocument, removeLine, setEntry } from '../document.ts';
-import { demandDigest } from './change.ts';
+import { assertListDigest } from './change.ts';
 
 /** The options available at one firewall level, with the type that each has in API responses. */
 export type OptionKinds = Readonly<Record<string, 'switch' | 'number' | 'text'>>;
@@ -36,7 +36,7 @@ export function changeOptions(
   removed: string | undefined,
   digest: string | undefined,
 ): void {
-  demandDigest(entryLines(document, 'options'), digest);
+  assertListDigest(entryLines(document, 'options'), digest);
   for (const key of splitList(removed ?? '')) {
     if (!Object.hasOwn(kinds, key))
       throw new ParameterError({ delete: msg('firewall.noOption')`no such option '${key}'` });

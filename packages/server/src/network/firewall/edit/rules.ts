@@ -3,7 +3,7 @@ import { errorFields } from '@ryokan/api/error-body.ts';
 import { ParameterError, RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { type AnyText, msg, type TextsByProperty } from '@ryokan/api/text.ts';
-import { type Names, ruleMatches } from '../compile-rule.ts';
+import { type FirewallNameScope, ruleMatches } from '../compile-rule.ts';
 import {
   addEntry,
   digestOf,
@@ -17,7 +17,7 @@ import {
 } from '../document.ts';
 import { findMacro } from '../macros.ts';
 import { type Rule, type RuleType, ruleProblems } from '../rule.ts';
-import { demandDigest } from './change.ts';
+import { assertListDigest } from './change.ts';
 
 /** Identifies a rule list within a document. */
 export interface RuleList {
@@ -73,14 +73,19 @@ export function ruleAt<T>(rules: readonly T[], pos: number): T {
 }
 
 /** Inserts a rule at the top of the list. The rule is disabled unless `enable` is set. */
-export function addRule(document: FirewallDocument, list: RuleList, fields: RuleFields, names: Names): void {
+export function addRule(
+  document: FirewallDocument,
+  list: RuleList,
+  fields: RuleFields,
+  names: FirewallNameScope,
+): void {
   const lines = linesOf(document, list);
-  demandDigest(lines, fields.digest as string | undefined);
+  assertListDigest(lines, fields.digest as string | undefined);
   const rule = withFields(
     { type: fields.type as RuleType, action: String(fields.action), enable: false },
     fields,
   );
-  demandSensible(rule, list, names);
+  assertValidRule(rule, list, names);
   addEntry(document, list.kind, rule, { name: list.name, before: lines[0] });
 }
 
@@ -92,10 +97,10 @@ export function changeRule(
   list: RuleList,
   pos: number,
   fields: RuleFields,
-  names: Names,
+  names: FirewallNameScope,
 ): void {
   const lines = linesOf(document, list);
-  demandDigest(lines, fields.digest as string | undefined);
+  assertListDigest(lines, fields.digest as string | undefined);
   const line = ruleAt(lines, pos);
   const { moveto } = fields;
   if (typeof moveto === 'number') {
@@ -104,7 +109,7 @@ export function changeRule(
     return insertLine(document, list.kind, line, { name: list.name, before: lines[moveto] });
   }
   const rule = withoutFields(withFields(line.entry as Rule, fields), fields.delete as string | undefined);
-  demandSensible(rule, list, names);
+  assertValidRule(rule, list, names);
   setEntry(list.kind, line, rule);
 }
 
@@ -115,7 +120,7 @@ export function removeRule(
   digest: string | undefined,
 ): void {
   const lines = linesOf(document, list);
-  demandDigest(lines, digest);
+  assertListDigest(lines, digest);
   removeLine(document, list.kind, ruleAt(lines, pos));
 }
 
@@ -149,7 +154,7 @@ function withoutFields(rule: Rule, removed = ''): Rule {
   const changed: Record<string, unknown> = { ...rule };
   for (const key of splitList(removed)) {
     if (key === 'enable') changed.enable = false;
-    else if (optional.some((one) => one === key)) delete changed[key];
+    else if (optional.some((field) => field === key)) delete changed[key];
     else
       throw new ParameterError({
         delete: msg('firewall.fieldNotRemovable')`'${key}' is not an optional field of a rule`,
@@ -166,12 +171,12 @@ const types: Readonly<Record<RuleList['owner'], readonly RuleType[]>> = {
 };
 
 /** Throws ParameterError with a message for each invalid field. */
-function demandSensible(rule: Rule, { owner }: RuleList, names: Names): void {
-  const problems = { ...ruleProblems(rule), ...placeProblems(rule, owner), ...nameProblems(rule, names) };
+function assertValidRule(rule: Rule, { owner }: RuleList, names: FirewallNameScope): void {
+  const problems = { ...ruleProblems(rule), ...ownerProblems(rule, owner), ...nameProblems(rule, names) };
   if (Object.keys(problems).length > 0) throw new ParameterError(problems);
 }
 
-function placeProblems({ type, action, iface }: Rule, owner: RuleList['owner']): Record<string, AnyText> {
+function ownerProblems({ type, action, iface }: Rule, owner: RuleList['owner']): Record<string, AnyText> {
   const problems: Record<string, AnyText> = {};
   if (!types[owner].includes(type)) {
     problems.type = msg(
@@ -193,7 +198,7 @@ function placeProblems({ type, action, iface }: Rule, owner: RuleList['owner']):
 }
 
 /** Reports references to unknown groups, aliases and IP sets, which the compiler could not resolve. */
-function nameProblems(rule: Rule, names: Names): Record<string, AnyText> {
+function nameProblems(rule: Rule, names: FirewallNameScope): Record<string, AnyText> {
   if (rule.type === 'group') {
     const known = sections(names.dc, 'group', rule.action).length > 0;
     return known ? {} : { action: msg('firewall.groupMissing')`there is no security group '${rule.action}'` };

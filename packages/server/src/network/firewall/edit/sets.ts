@@ -15,7 +15,7 @@ import {
   sections,
   setEntry,
 } from '../document.ts';
-import { demandDigest } from './change.ts';
+import { assertListDigest } from './change.ts';
 import { renameSections, type SectionFields } from './named-sections.ts';
 
 export interface SetMemberFields {
@@ -26,7 +26,7 @@ export interface SetMemberFields {
 
 export type SetMemberRow = Omit<SetMember, 'nomatch'> & { readonly nomatch?: 1; readonly digest: string };
 
-export function makeSet(document: FirewallDocument, name: string, fields: SectionFields): void {
+export function createOrRenameIpSet(document: FirewallDocument, name: string, fields: SectionFields): void {
   if (renameSections(document, 'ipset', name, fields)) return;
   if (sections(document, 'ipset', name).length > 0) {
     throw new ParameterError({ name: msg('firewall.setExists')`IPSet '${name}' already exists` });
@@ -35,7 +35,7 @@ export function makeSet(document: FirewallDocument, name: string, fields: Sectio
 }
 
 export function removeSet(document: FirewallDocument, name: string, force: boolean): void {
-  const found = demandSet(document, name);
+  const found = requireIpSet(document, name);
   if (!force && entryLines(document, 'ipset', name).length > 0) {
     throw new RyokanError('state', msg('firewall.setNotEmpty')`IPSet '${name}' is not empty`);
   }
@@ -43,7 +43,7 @@ export function removeSet(document: FirewallDocument, name: string, force: boole
 }
 
 export function listMembers(document: FirewallDocument, name: string): SetMemberRow[] {
-  demandSet(document, name);
+  requireIpSet(document, name);
   const lines = entryLines(document, 'ipset', name);
   const digest = digestOf(lines);
   return lines
@@ -52,8 +52,8 @@ export function listMembers(document: FirewallDocument, name: string): SetMember
 }
 
 export function memberOf(document: FirewallDocument, name: string, cidr: string): SetMemberRow {
-  const wanted = plain(cidr);
-  const found = listMembers(document, name).find((one) => plain(one.cidr) === wanted);
+  const wanted = normalizeMember(cidr);
+  const found = listMembers(document, name).find((member) => normalizeMember(member.cidr) === wanted);
   if (!found) throw noSuchMember();
   return found;
 }
@@ -64,13 +64,17 @@ export function addMember(
   cidr: string,
   fields: SetMemberFields,
 ): void {
-  demandSet(document, name);
+  requireIpSet(document, name);
   if (/\/0+$/.test(cidr)) {
     throw new ParameterError({
       cidr: msg('firewall.zeroPrefix')`a zero prefix is not allowed in ipset entries`,
     });
   }
-  if (entryLines(document, 'ipset', name).some(({ entry }) => plain(entry?.cidr ?? '') === plain(cidr))) {
+  if (
+    entryLines(document, 'ipset', name).some(
+      ({ entry }) => normalizeMember(entry?.cidr ?? '') === normalizeMember(cidr),
+    )
+  ) {
     throw new ParameterError({ cidr: msg('firewall.memberExists')`address '${cidr}' already exists` });
   }
   addEntry(document, 'ipset', { cidr, nomatch: fields.nomatch === true, comment: fields.comment }, { name });
@@ -101,10 +105,10 @@ export function removeMember(
 }
 
 function lineOf(document: FirewallDocument, name: string, cidr: string, digest: string | undefined) {
-  demandSet(document, name);
+  requireIpSet(document, name);
   const lines = entryLines(document, 'ipset', name);
-  demandDigest(lines, digest);
-  const line = lines.find(({ entry }) => plain(entry?.cidr ?? '') === plain(cidr));
+  assertListDigest(lines, digest);
+  const line = lines.find(({ entry }) => normalizeMember(entry?.cidr ?? '') === normalizeMember(cidr));
   if (!line) throw noSuchMember();
   return line;
 }
@@ -112,12 +116,12 @@ function lineOf(document: FirewallDocument, name: string, cidr: string, digest: 
 const noSuchMember = () => new ParameterError({ cidr: msg('firewall.noMember')`no such IP/Network` });
 
 /** Returns the canonical form of an address, or the lowercase name of an alias. */
-function plain(cidr: string): string {
+function normalizeMember(cidr: string): string {
   const range = parseAddress(cidr);
   return range ? formatRange(range) : cidr.toLowerCase();
 }
 
-function demandSet(document: FirewallDocument, name: string): Section<'ipset'>[] {
+function requireIpSet(document: FirewallDocument, name: string): Section<'ipset'>[] {
   const found = sections(document, 'ipset', name);
   if (found.length === 0) throw new RyokanError('not-found', msg('firewall.noSet')`no such IPSet '${name}'`);
   return found;

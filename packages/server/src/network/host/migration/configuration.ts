@@ -43,7 +43,7 @@ export interface KernelRoute {
   readonly protocol?: string;
 }
 
-const basis = 'auto lo\niface lo inet loopback\n';
+const loopbackConfig = 'auto lo\niface lo inet loopback\n';
 const types: Readonly<Record<string, InterfaceFields['type']>> = {
   bridge: 'bridge',
   bond: 'bond',
@@ -56,9 +56,9 @@ export function configurationOf(
   links: readonly KernelLink[],
   routes: readonly KernelRoute[],
 ): string {
-  const file = InterfacesFile.parse(present.trim() === '' ? basis : present);
-  const all = links.filter(isOfTheHost);
-  const chosen = all.filter((link) => !isBridgeOfAProgram(link, all));
+  const file = InterfacesFile.parse(present.trim() === '' ? loopbackConfig : present);
+  const all = links.filter(isHostInterface);
+  const chosen = all.filter((link) => !isExternallyManagedBridge(link, all));
   for (const link of chosen.filter(({ ifname }) => file.ifaces(ifname).length === 0)) {
     addInterface(file, link.ifname, fieldsOf(link, chosen, routes));
     const [stanza] = file.ifaces(link.ifname);
@@ -67,15 +67,17 @@ export function configurationOf(
     const more = addressesOf(link, 'inet').slice(1);
     if (stanza && more.length > 0)
       file.setValues(stanza, 'address', [...file.values(stanza, 'address'), ...more.map(({ cidr }) => cidr)]);
-    const ways = routes.filter(
+    const staticRoutes = routes.filter(
       ({ dev, dst, gateway, protocol }) =>
         dev === link.ifname && dst !== 'default' && gateway && protocol !== 'dhcp' && protocol !== 'ra',
     );
-    if (stanza && ways.length > 0)
+    if (stanza && staticRoutes.length > 0)
       file.setValues(
         stanza,
         'up',
-        ways.map(({ dst, gateway = '' }) => `ip route replace ${dst} via ${gateway} dev ${link.ifname}`),
+        staticRoutes.map(
+          ({ dst, gateway = '' }) => `ip route replace ${dst} via ${gateway} dev ${link.ifname}`,
+        ),
       );
   }
   return file.toString();
@@ -85,19 +87,19 @@ export function configurationOf(
  * Returns true for physical interfaces, bridges, bonds and VLANs. Guest devices, tunnels and loopback are
  * managed elsewhere.
  */
-const isOfTheHost = ({ link_type: type, linkinfo, ifname }: KernelLink): boolean =>
+const isHostInterface = ({ link_type: type, linkinfo, ifname }: KernelLink): boolean =>
   type === 'ether' &&
-  (linkinfo?.info_kind === undefined || linkinfo.info_kind in types || isCable(ifname, linkinfo));
+  (linkinfo?.info_kind === undefined || linkinfo.info_kind in types || isNodeVeth(ifname, linkinfo));
 
 /** Returns true for a veth that belongs to the node rather than a guest. */
-const isCable = (name: string, linkinfo: KernelLink['linkinfo']): boolean =>
+const isNodeVeth = (name: string, linkinfo: KernelLink['linkinfo']): boolean =>
   linkinfo?.info_kind === 'veth' && !/^veth/.test(name);
 
 /**
  * Returns true for a bridge without host ports. Docker, libvirt and the NAT network create such bridges
  * themselves.
  */
-const isBridgeOfAProgram = ({ ifname, linkinfo }: KernelLink, all: readonly KernelLink[]): boolean =>
+const isExternallyManagedBridge = ({ ifname, linkinfo }: KernelLink, all: readonly KernelLink[]): boolean =>
   linkinfo?.info_kind === 'bridge' && !all.some(({ master }) => master === ifname);
 
 function addressesOf(
@@ -105,7 +107,7 @@ function addressesOf(
   family: 'inet' | 'inet6',
 ): { cidr: string; dynamic: boolean }[] {
   return addresses
-    .filter((one) => one.family === family && one.scope === 'global')
+    .filter((info) => info.family === family && info.scope === 'global')
     .map(({ local, prefixlen, dynamic = false }) => ({ cidr: `${local}/${prefixlen}`, dynamic }));
 }
 
@@ -117,8 +119,8 @@ function fieldsOf(
   const { ifname, linkinfo, mtu } = link;
   const data = linkinfo?.info_data ?? {};
   // In a container, a VLAN's parent device may be in the host's namespace.
-  const isWhole = linkinfo?.info_kind !== 'vlan' || link.link !== undefined;
-  const type = (isWhole ? types[linkinfo?.info_kind ?? ''] : undefined) ?? 'eth';
+  const hasVisibleParent = linkinfo?.info_kind !== 'vlan' || link.link !== undefined;
+  const type = (hasVisibleParent ? types[linkinfo?.info_kind ?? ''] : undefined) ?? 'eth';
   const ports = all.filter(({ master }) => master === ifname).map((port) => port.ifname);
   const [v4] = addressesOf(link, 'inet');
   const [v6] = addressesOf(link, 'inet6');
@@ -127,16 +129,20 @@ function fieldsOf(
       ({ dst, dev, gateway: via }) =>
         dst === 'default' && dev === ifname && via !== undefined && via.includes(':') === six,
     )?.gateway;
-  const [way4, way6] = [gateway(false), gateway(true)];
+  const [gatewayV4, gatewayV6] = [gateway(false), gateway(true)];
   return {
     type,
     autostart: link.master === undefined || type !== 'eth',
     ...(mtu === 1500 ? {} : { mtu }),
-    ...(v4?.dynamic ? { method: 'dhcp' } : v4 ? { cidr: v4.cidr, ...(way4 ? { gateway: way4 } : {}) } : {}),
+    ...(v4?.dynamic
+      ? { method: 'dhcp' }
+      : v4
+        ? { cidr: v4.cidr, ...(gatewayV4 ? { gateway: gatewayV4 } : {}) }
+        : {}),
     ...(v6?.dynamic
       ? { method6: 'auto' }
       : v6
-        ? { cidr6: v6.cidr, ...(way6 ? { gateway6: way6 } : {}) }
+        ? { cidr6: v6.cidr, ...(gatewayV6 ? { gateway6: gatewayV6 } : {}) }
         : {}),
     ...(type === 'bridge'
       ? { bridge_ports: ports.join(' '), bridge_vlan_aware: data.vlan_filtering === 1 }

@@ -77,7 +77,7 @@ export async function draftMigration(): Promise<void> {
 }
 
 /** Drafts the migration back to the original manager. */
-export async function draftReturn(): Promise<void> {
+export async function draftReverseMigration(): Promise<void> {
   const migration = readMigration();
   if (!migration || otherManager() !== undefined)
     throw new RyokanError(
@@ -131,11 +131,11 @@ async function activeServices(manager: NetworkManager): Promise<string[]> {
 }
 
 /** Timeout for each systemctl call. It is short because the trial has a deadline. */
-const servicePatience = 10_000;
+const serviceTimeoutMs = 10_000;
 
 async function control(command: 'start' | 'stop' | 'enable' | 'disable'): Promise<void> {
   for (const service of readMigration()?.services ?? [])
-    await run('systemctl', [command, service], { timeout: servicePatience, okCodes: [0, 1, 5] });
+    await run('systemctl', [command, service], { timeout: serviceTimeoutMs, okCodes: [0, 1, 5] });
 }
 
 /**
@@ -162,10 +162,10 @@ async function clearAddresses(interfaces: readonly string[]): Promise<void> {
     await run('ip', ['-4', 'address', 'flush', 'dev', name], { okCodes: [0, 1, 2] });
 }
 
-const aside = '.replaced';
+const disabledSuffix = '.replaced';
 
 /** Persists the switch of managers across reboots. */
-export async function settleManagers({ to }: ManagerChange): Promise<void> {
+export async function persistManagerChange({ to }: ManagerChange): Promise<void> {
   const resolv = systemFile('resolv.conf');
   const migration = readMigration();
   if (to === 'ifupdown2') {
@@ -178,7 +178,7 @@ export async function settleManagers({ to }: ManagerChange): Promise<void> {
       rmSync(resolv);
       await writeSystemFile(resolv, text);
     }
-    renameNetplan('.yaml', `.yaml${aside}`);
+    renameNetplan('.yaml', `.yaml${disabledSuffix}`);
     await control('disable');
     // Remove leftover state, which would make it look as if the manager were still active.
     for (const state of [knownDevices, '/run/systemd/netif/links'])
@@ -189,7 +189,7 @@ export async function settleManagers({ to }: ManagerChange): Promise<void> {
     rmSync(resolv, { force: true });
     symlinkSync(migration.resolvLink, resolv);
   }
-  renameNetplan(`.yaml${aside}`, '.yaml');
+  renameNetplan(`.yaml${disabledSuffix}`, '.yaml');
   await control('enable');
   rmSync(recordPath(), { force: true });
 }
@@ -201,7 +201,7 @@ const upstreamServers = (): string | undefined => readTextIfPresent('/run/system
 
 function renameNetplan(from: string, to: string): void {
   const folder = systemFile('netplan');
-  for (const name of namesIn(folder).filter((one) => one.endsWith(from)))
+  for (const name of namesIn(folder).filter((entry) => entry.endsWith(from)))
     renameSync(join(folder, name), join(folder, `${name.slice(0, -from.length)}${to}`));
 }
 

@@ -18,28 +18,40 @@ import { InterfacesFile } from '../../interfaces-file.ts';
 import { definitionsIn } from '../definition.ts';
 import { discardDraft, draftPath, interfacesPath } from '../draft.ts';
 import { readGuestPorts, restoreGuestPorts } from '../guest-ports.ts';
-import { type ManagerChange, settleManagers, startManager, stopManager } from '../migration/migration.ts';
+import {
+  type ManagerChange,
+  persistManagerChange,
+  startManager,
+  stopManager,
+} from '../migration/migration.ts';
 import { pinNames } from '../pinned-names.ts';
-import { busy } from '../syntax.ts';
-import { compare, lost, reach } from './reach.ts';
-import { askRouters, routedInterfaces } from './router-addresses.ts';
-import { isOver, readTrial, type TrialState, takeAnswer, trialFiles, writeTrial } from './state.ts';
+import { ifupdownBusyExitCode } from '../syntax.ts';
+import { compareConnectivity, lostTargets, probeConnectivity } from './reach.ts';
+import { autoconfiguredInterfaces, solicitRouters } from './router-addresses.ts';
+import {
+  isTrialFinished,
+  readTrial,
+  type TrialState,
+  takeTrialDecision,
+  trialFiles,
+  writeTrial,
+} from './state.ts';
 
 /** Polling interval for the user's decision, and delay between attempts to restore the old config. */
-const answerPause = 200;
-const retryPause = 1500;
+const pollIntervalMs = 200;
+const retryDelayMs = 1500;
 const revertAttempts = 5;
 /** Interval between connectivity checks. */
-const checkPause = 5;
+const checkIntervalSeconds = 5;
 /** Timeout for one ifupdown2 call during a revert. */
-const revertPatience = 40_000;
+const revertTimeoutMs = 40_000;
 
 /**
  * Sysctls that make the kernel announce MAC address changes immediately. A bridge takes the MAC address of
  * its first port, so the address changes while that port is detached. Without an announcement, a gateway
  * would keep using the old address for up to a minute.
  */
-const announcing = ['ipv4/conf/all/arp_notify', 'ipv6/conf/all/ndisc_notify'];
+const notifySysctls = ['ipv4/conf/all/arp_notify', 'ipv6/conf/all/ndisc_notify'];
 
 /** Runs the trial in `folder` to completion. A trial abandoned by an earlier process is reverted. */
 export async function runTrial(folder: string): Promise<void> {
@@ -47,7 +59,7 @@ export async function runTrial(folder: string): Promise<void> {
   if (claimPidFile(files.pid)) return;
   const found = readTrial(folder);
   try {
-    if (found && !isOver(found)) await new Trial(folder, found).run();
+    if (found && !isTrialFinished(found)) await new Trial(folder, found).run();
   } finally {
     releasePidFile(files.pid);
   }
@@ -71,7 +83,7 @@ class Trial {
 
   async run(): Promise<void> {
     // A kernel without IPv6 has only the IPv4 setting.
-    for (const name of announcing) await writeFile(`/proc/sys/net/${name}`, '1').catch(() => {});
+    for (const name of notifySysctls) await writeFile(`/proc/sys/net/${name}`, '1').catch(() => {});
     try {
       if (this.state.phase === 'keeping') return await this.keep();
       if (this.state.deadline > 0)
@@ -84,31 +96,31 @@ class Trial {
 
   private async attempt(): Promise<void> {
     const ports = await readGuestPorts();
-    const before = await reach(this.state.targets);
+    const before = await probeConnectivity(this.state.targets);
     await this.store({ ports, deadline: uptime() + this.state.seconds });
-    await this.note(msg('network.trialLoads')`loading the new configuration`);
+    await this.appendLog(msg('network.trialLoads')`loading the new configuration`);
     await this.switchManagers('ifupdown2', () =>
       this.load(this.files.next, () => (this.state.deadline - uptime()) * 1000),
     );
-    for (const line of await restoreGuestPorts(ports)) await this.note(line);
+    for (const line of await restoreGuestPorts(ports)) await this.appendLog(line);
     await this.store({ phase: 'waiting', loadedAt: uptime() });
-    await this.note(
+    await this.appendLog(
       msg('network.trialWaits')`waiting for the confirmation in the Web UI or by 'ryokan network keep'`,
     );
     let checked = 0;
     while (uptime() < this.state.deadline) {
-      const answer = takeAnswer(this.folder);
-      if (answer === 'revert') return this.revert(msg('network.revertRequested')`on request`);
-      if (answer === 'keep' || uptime() - checked > checkPause) {
-        const checks = compare(before, await reach(this.state.targets));
+      const decision = takeTrialDecision(this.folder);
+      if (decision === 'revert') return this.revert(msg('network.revertRequested')`on request`);
+      if (decision === 'keep' || uptime() - checked > checkIntervalSeconds) {
+        const checks = compareConnectivity(before, await probeConnectivity(this.state.targets));
         checked = uptime();
         await this.store({ checks });
-        const missing = lost(checks).map(({ target }) => target);
-        if (answer === 'keep' && missing.length === 0) return this.keep();
-        if (answer === 'keep')
-          await this.note(msg('network.trialRefused')`not kept: ${missing.join(', ')} does not respond`);
+        const missing = lostTargets(checks).map(({ target }) => target);
+        if (decision === 'keep' && missing.length === 0) return this.keep();
+        if (decision === 'keep')
+          await this.appendLog(msg('network.trialRefused')`not kept: ${missing.join(', ')} does not respond`);
       }
-      await sleep(answerPause);
+      await sleep(pollIntervalMs);
     }
     await this.revert(msg('network.notConfirmed')`it was not confirmed in time`);
   }
@@ -117,11 +129,11 @@ class Trial {
     const text = readTextIfPresent(this.files.next);
     if (text === undefined) throw new Error('the new configuration is missing');
     await this.store({ phase: 'keeping' });
-    await this.uncover();
+    await this.unmountConfig();
     const before = readTextIfPresent(interfacesPath());
     await writeSystemFile(interfacesPath(), text);
     try {
-      if (this.state.managers) await settleManagers(this.state.managers);
+      if (this.state.managers) await persistManagerChange(this.state.managers);
     } catch (error) {
       // The trial is about to be reverted, so restore the old file for the next boot.
       if (before !== undefined) await writeSystemFile(interfacesPath(), before);
@@ -134,15 +146,15 @@ class Trial {
 
   private async revert(reason: AnyText): Promise<void> {
     await this.store({ phase: 'reverting', reason });
-    await this.note(msg('network.trialReverts')`reverting: ${reason}`);
+    await this.appendLog(msg('network.trialReverts')`reverting: ${reason}`);
     let failure = '';
     for (let attempt = 1; attempt <= revertAttempts; attempt++) {
-      failure = await this.switchManagers('manager', () => this.load(this.files.old, () => revertPatience));
-      for (const line of await restoreGuestPorts(this.state.ports)) await this.note(line);
+      failure = await this.switchManagers('manager', () => this.load(this.files.old, () => revertTimeoutMs));
+      for (const line of await restoreGuestPorts(this.state.ports)) await this.appendLog(line);
       if (failure === '') break;
-      await sleep(retryPause);
+      await sleep(retryDelayMs);
     }
-    await this.uncover();
+    await this.unmountConfig();
     if (failure === '')
       await this.finish(
         'reverted',
@@ -163,16 +175,16 @@ class Trial {
     const { managers } = this.state;
     if (!managers) return load();
     const { manager } = managers;
-    const isManagers = (managers.to === 'ifupdown2') === (to === 'manager');
+    const managerTakesOver = (managers.to === 'ifupdown2') === (to === 'manager');
     const files = [this.files.old, this.files.next].map((file) =>
       InterfacesFile.parse(readTextIfPresent(file) ?? ''),
     );
     const names = files.flatMap((file) => definitionsIn(file).map(({ iface }) => iface));
-    if (!isManagers) await stopManager(names);
+    if (!managerTakesOver) await stopManager(names);
     const failure = await load();
-    if (isManagers) await startManager(names);
-    await this.note(
-      isManagers
+    if (managerTakesOver) await startManager(names);
+    await this.appendLog(
+      managerTakesOver
         ? msg('network.managerStarted')`${manager} manages the network`
         : msg('network.managerStopped')`${manager} is stopped`,
     );
@@ -184,27 +196,27 @@ class Trial {
    * necessarily fatal, because ifupdown2 applies all that it can and reports even an interface with missing
    * hardware as an error.
    */
-  private async load(file: string, patience: () => number): Promise<string> {
-    for (const name of await routedInterfaces().catch(() => [])) this.routed.add(name);
-    const failure = await this.reload(file, patience);
-    await askRouters(this.routed).catch(() => {});
+  private async load(file: string, remainingMs: () => number): Promise<string> {
+    for (const name of await autoconfiguredInterfaces().catch(() => [])) this.routed.add(name);
+    const failure = await this.reload(file, remainingMs);
+    await solicitRouters(this.routed).catch(() => {});
     return failure;
   }
 
-  private async reload(file: string, patience: () => number): Promise<string> {
-    await this.uncover();
+  private async reload(file: string, remainingMs: () => number): Promise<string> {
+    await this.unmountConfig();
     await run('mount', ['--bind', file, interfacesPath()]);
     this.mounted = true;
-    while (patience() > 0) {
+    while (remainingMs() > 0) {
       try {
-        await run('ifreload', ['-a'], { timeout: Math.max(1, Math.round(patience())) });
+        await run('ifreload', ['-a'], { timeout: Math.max(1, Math.round(remainingMs())) });
         return '';
       } catch (error) {
         if (!(error instanceof ExecError)) throw error;
-        if (error.code === busy) await sleep(answerPause);
+        if (error.code === ifupdownBusyExitCode) await sleep(pollIntervalMs);
         else {
           const lines = error.stderr.split('\n').filter((line) => line !== '');
-          for (const line of lines.slice(0, 20)) await this.note(line);
+          for (const line of lines.slice(0, 20)) await this.appendLog(line);
           return lines.at(-1) ?? error.message;
         }
       }
@@ -212,18 +224,18 @@ class Trial {
     return 'ifupdown2 took too long';
   }
 
-  private async uncover(): Promise<void> {
+  private async unmountConfig(): Promise<void> {
     if (this.mounted) await run('umount', [interfacesPath()]);
     this.mounted = false;
   }
 
   private async finish(phase: 'kept' | 'reverted' | 'failed', line: AnyText): Promise<void> {
-    await this.note(line);
+    await this.appendLog(line);
     await this.store({ phase });
     for (const file of [this.files.next, this.files.old, this.files.answer]) rmSync(file, { force: true });
   }
 
-  private note(line: AnyText): Promise<void> {
+  private appendLog(line: AnyText): Promise<void> {
     return this.store({ log: [...this.state.log, line] });
   }
 

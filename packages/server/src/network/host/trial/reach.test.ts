@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { compare, lost, mountedServers, type ReachCheck } from './reach.ts';
+import { compareConnectivity, lostTargets, mountedServers, type ReachCheck } from './reach.ts';
 
 test('finds the distinct NFS and CIFS servers in the mount table', () => {
   const mounts = `31 1 8:1 / / rw - ext4 /dev/sda1 rw
@@ -16,17 +16,20 @@ test('finds the distinct NFS and CIFS servers in the mount table', () => {
 });
 
 test('reports targets that stopped responding, including a gateway that replaced a working one', () => {
-  const one = (kind: ReachCheck['kind'], target: string, ok: boolean) => ({ kind, target, ok });
+  const check = (kind: ReachCheck['kind'], target: string, ok: boolean) => ({ kind, target, ok });
   const before = [
-    one('gateway', '192.0.2.1', true),
-    one('member', '192.0.2.11', true),
-    one('storage', '192.0.2.5', false),
+    check('gateway', '192.0.2.1', true),
+    check('member', '192.0.2.11', true),
+    check('storage', '192.0.2.5', false),
   ];
   const after = [
-    one('gateway', '192.0.2.99', false),
-    one('gateway', '2001:db8::1', false),
-    one('member', '192.0.2.11', false),
-    one('storage', '192.0.2.5', false),
+    check('gateway', '192.0.2.99', false),
+    check('gateway', '2001:db8::1', false),
+    check('member', '192.0.2.11', false),
+    check('storage', '192.0.2.5', false),
   ];
-  expect(lost(compare(before, after)).map(({ target }) => target)).toEqual(['192.0.2.99', '192.0.2.11']);
+  expect(lostTargets(compareConnectivity(before, after)).map(({ target }) => target)).toEqual([
+    '192.0.2.99',
+    '192.0.2.11',
+  ]);
 });

@@ -25,24 +25,28 @@ export interface ReachCheck {
 }
 
 /** Timeout for each connectivity probe. */
-const patience = 2000;
+const probeTimeoutMs = 2000;
 
-interface Reached {
+interface ProbeResult {
   readonly kind: ReachCheck['kind'];
   readonly target: string;
   readonly ok: boolean;
 }
 
 /** Probes the default gateways and all targets concurrently. */
-export async function reach(targets: readonly ReachTarget[]): Promise<Reached[]> {
+export async function probeConnectivity(targets: readonly ReachTarget[]): Promise<ProbeResult[]> {
   const gateways = await defaultGateways();
   return Promise.all([
     ...gateways.map(async ({ gateway, dev }) => ({
       kind: 'gateway' as const,
       target: gateway,
-      ok: await isNeighbour(gateway, dev),
+      ok: await isNeighborReachable(gateway, dev),
     })),
-    ...targets.map(async ({ kind, host, port }) => ({ kind, target: host, ok: await answers(host, port) })),
+    ...targets.map(async ({ kind, host, port }) => ({
+      kind,
+      target: host,
+      ok: await isTcpReachable(host, port),
+    })),
   ]);
 }
 
@@ -50,19 +54,22 @@ export async function reach(targets: readonly ReachTarget[]): Promise<Reached[]>
  * Pairs the results from before and after the change. A new gateway is compared with the old gateway of the
  * same address family, so it has to respond if the old one did.
  */
-export function compare(before: readonly Reached[], now: readonly Reached[]): ReachCheck[] {
+export function compareConnectivity(
+  before: readonly ProbeResult[],
+  now: readonly ProbeResult[],
+): ReachCheck[] {
   return now.map(({ kind, target, ok }) => {
     const earlier = before.filter(
-      (one) =>
-        one.kind === kind &&
-        (kind === 'gateway' ? isIpv6(one.target) === isIpv6(target) : one.target === target),
+      (result) =>
+        result.kind === kind &&
+        (kind === 'gateway' ? isIpv6(result.target) === isIpv6(target) : result.target === target),
     );
-    return { kind, target, before: earlier.some((one) => one.ok) ? 1 : 0, now: ok ? 1 : 0 };
+    return { kind, target, before: earlier.some((result) => result.ok) ? 1 : 0, now: ok ? 1 : 0 };
   });
 }
 
 /** Returns the targets that were reachable before the change and are unreachable after it. */
-export const lost = (checks: readonly ReachCheck[]): ReachCheck[] =>
+export const lostTargets = (checks: readonly ReachCheck[]): ReachCheck[] =>
   checks.filter(({ before, now }) => before === 1 && now === 0);
 
 interface DefaultRoute {
@@ -86,13 +93,13 @@ async function defaultGateways(): Promise<DefaultRoute[]> {
  * Probes a gateway with ARP or NDP, which a router's firewall does not block. The neighbor cache entry is
  * flushed first, so that a stale entry does not count.
  */
-async function isNeighbour(address: string, dev: string): Promise<boolean> {
+async function isNeighborReachable(address: string, dev: string): Promise<boolean> {
   await run('ip', ['neighbour', 'flush', 'to', address, 'dev', dev], { okCodes: [0, 1, 2, 255] });
   const socket = createSocket(isIpv6(address) ? 'udp6' : 'udp4');
   socket.on('error', () => {});
   const scoped = /^fe80/i.test(address) ? `${address}%${dev}` : address;
   try {
-    for (let waited = 0; waited < patience; waited += 250) {
+    for (let waited = 0; waited < probeTimeoutMs; waited += 250) {
       // Sending any packet triggers neighbor resolution. Port 9 is the discard service.
       socket.send(Buffer.alloc(1), 9, scoped, () => {});
       await sleep(250);
@@ -110,9 +117,9 @@ async function isNeighbour(address: string, dev: string): Promise<boolean> {
 /**
  * Returns true if the host responds to a TCP connection attempt. A refused connection counts as a response.
  */
-function answers(host: string, port: number): Promise<boolean> {
+function isTcpReachable(host: string, port: number): Promise<boolean> {
   return new Promise((resolve) => {
-    const socket = connect({ host, port, timeout: patience });
+    const socket = connect({ host, port, timeout: probeTimeoutMs });
     const end = (ok: boolean) => {
       socket.destroy();
       resolve(ok);

@@ -17,7 +17,7 @@ async function addresses(...filter: string[]): Promise<Addresses[]> {
 }
 
 /** Returns the interfaces that currently have a dynamic global IPv6 address. */
-export async function routedInterfaces(): Promise<string[]> {
+export async function autoconfiguredInterfaces(): Promise<string[]> {
   const found = await addresses('scope', 'global', 'dynamic');
   return found.flatMap(({ ifname, addr_info: all = [] }) => (ifname && all.length > 0 ? [ifname] : []));
 }
@@ -26,9 +26,11 @@ export async function routedInterfaces(): Promise<string[]> {
  * Triggers a router solicitation on each given interface that has lost its address. The kernel sends one when
  * the interface's only link-local address is removed and added again.
  */
-export async function askRouters(names: Iterable<string>): Promise<void> {
-  const present = await routedInterfaces();
-  for (const name of [...names].filter((one) => interfaceExists(one) && !present.includes(one))) {
+export async function solicitRouters(names: Iterable<string>): Promise<void> {
+  const present = await autoconfiguredInterfaces();
+  for (const name of [...names].filter(
+    (candidate) => interfaceExists(candidate) && !present.includes(candidate),
+  )) {
     const [own] = await addresses('dev', name, 'scope', 'link');
     const lines = (own?.addr_info ?? []).flatMap(({ local, prefixlen }) => {
       const address = `${local}/${prefixlen} dev ${name}`;

@@ -76,7 +76,7 @@ export const writeTrial = (folder: string, state: TrialState): Promise<void> =>
   writeFileAtomic(trialFiles(folder).state, `${JSON.stringify(state, null, 1)}\n`, { mode: 0o600 });
 
 const final: ReadonlySet<TrialPhase> = new Set(['kept', 'reverted', 'failed']);
-export const isOver = ({ phase }: TrialState): boolean => final.has(phase);
+export const isTrialFinished = ({ phase }: TrialState): boolean => final.has(phase);
 
 /** Returns true if the trial process is alive. */
 export const isTrialRunning = (folder: string): boolean => readPidFile(trialFiles(folder).pid) !== undefined;
@@ -90,13 +90,13 @@ export function emptyTrialFolder(folder: string): void {
   mkdirSync(folder, { recursive: true, mode: 0o700 });
 }
 
-export type Answer = 'keep' | 'revert';
+export type TrialDecision = 'keep' | 'revert';
 
-export const giveAnswer = (folder: string, answer: Answer): void =>
+export const writeTrialDecision = (folder: string, answer: TrialDecision): void =>
   writeFileSync(trialFiles(folder).answer, answer);
 
 /** Reads the pending decision and deletes it, so that it is handled only once. */
-export function takeAnswer(folder: string): Answer | undefined {
+export function takeTrialDecision(folder: string): TrialDecision | undefined {
   const { answer } = trialFiles(folder);
   const text = readTextIfPresent(answer);
   if (text === undefined) return undefined;
@@ -106,5 +106,5 @@ export function takeAnswer(folder: string): Answer | undefined {
 
 export const codeHash = (code: string): string => createHash('sha256').update(code).digest('hex');
 
-export const isCode = ({ code }: TrialState, given: string): boolean =>
+export const matchesConfirmationCode = ({ code }: TrialState, given: string): boolean =>
   code !== undefined && timingSafeEqual(Buffer.from(code), Buffer.from(codeHash(given)));

@@ -8,25 +8,25 @@ import { type AnyText, msg, Text } from '@ryokan/api/text.ts';
 import { writeFileAtomic } from '../../../host/files.ts';
 import type { FirewallHost } from '../../firewall/guard.ts';
 import { InterfacesFile } from '../../interfaces-file.ts';
-import { demandNewConnection } from '../../new-connection.ts';
+import { assertNewConnection } from '../../new-connection.ts';
 import { readNetworkFiles } from '../draft.ts';
 import { keepGuestPorts } from '../edit.ts';
-import { demandChangeable } from '../manager.ts';
+import { assertNetworkEditable } from '../manager.ts';
 import { pendingManagerChange } from '../migration/migration.ts';
-import { lost, mountedServers, type ReachTarget } from './reach.ts';
+import { lostTargets, mountedServers, type ReachTarget } from './reach.ts';
 import {
-  type Answer,
   bootId,
   codeHash,
   emptyTrialFolder,
-  giveAnswer,
-  isOver,
+  isTrialFinished,
   isTrialRunning,
   readTrial,
+  type TrialDecision,
   type TrialState,
   trialFiles,
   trialFolder,
   writeTrial,
+  writeTrialDecision,
 } from './state.ts';
 
 interface TrialHost {
@@ -38,12 +38,12 @@ const script = fileURLToPath(new URL('./network-trial.js', import.meta.url));
 /** Returns the trial in progress, or undefined if there is none. */
 export function activeTrial(host: TrialHost): TrialState | undefined {
   const state = readTrial(trialFolder(host));
-  return state && !isOver(state) && state.boot === bootId() ? state : undefined;
+  return state && !isTrialFinished(state) && state.boot === bootId() ? state : undefined;
 }
 
 /** Throws RyokanError if there are no pending changes or they cannot be applied at this time. */
-export function demandApplicable(host: TrialHost): void {
-  demandChangeable();
+export function assertDraftApplicable(host: TrialHost): void {
+  assertNetworkEditable();
   if (activeTrial(host))
     throw new RyokanError(
       'locked',
@@ -71,7 +71,7 @@ export async function startTrial(
   host: TrialHost,
   { user, code, members, seconds }: TrialRequest,
 ): Promise<void> {
-  demandApplicable(host);
+  assertDraftApplicable(host);
   const { current = '', draft = '' } = readNetworkFiles();
   const folder = trialFolder(host);
   emptyTrialFolder(folder);
@@ -114,7 +114,7 @@ function launch(folder: string): void {
 export async function adoptTrial(host: TrialHost): Promise<void> {
   const folder = trialFolder(host);
   const state = readTrial(folder);
-  if (!state || isOver(state) || isTrialRunning(folder)) return;
+  if (!state || isTrialFinished(state) || isTrialRunning(folder)) return;
   if (state.boot === bootId()) return launch(folder);
   const line = msg(
     'network.restartedInTrial',
@@ -123,13 +123,16 @@ export async function adoptTrial(host: TrialHost): Promise<void> {
 }
 
 /** Time to wait for the trial process to act on a decision. */
-const answerPatience = 15_000;
+const decisionTimeoutMs = 15_000;
 
 /**
  * Confirms the change if the caller's connection proves that the node is reachable. Rejects like
- * `demandNewConnection` and `decideNetworkTrial`.
+ * `assertNewConnection` and `decideNetworkTrial`.
  */
-export async function keepTrial(host: FirewallHost, connectedAt: number | undefined): Promise<void> {
+export async function confirmNetworkTrial(
+  host: FirewallHost,
+  connectedAt: number | undefined,
+): Promise<void> {
   const trial = activeTrial(host);
   if (trial?.phase === 'applying')
     throw new RyokanError(
@@ -138,32 +141,32 @@ export async function keepTrial(host: FirewallHost, connectedAt: number | undefi
         'network.stillLoading',
       )`The new network configuration is still being loaded. Confirm it after that.`,
     );
-  if (trial) await demandNewConnection(host, connectedAt, trial.loadedAt);
-  await answerTrial(host, 'keep');
+  if (trial) await assertNewConnection(host, connectedAt, trial.loadedAt);
+  await decideNetworkTrial(host, 'keep');
 }
 
 /**
  * Tells the trial process to keep or revert the change and waits for the outcome. Rejects with RyokanError
  * 'state' if there is no trial or the change cannot be kept.
  */
-export async function answerTrial(host: TrialHost, answer: Answer): Promise<void> {
+export async function decideNetworkTrial(host: TrialHost, decision: TrialDecision): Promise<void> {
   const folder = trialFolder(host);
   const before = activeTrial(host);
   if (!before)
     throw new RyokanError('state', msg('network.noTrial')`No network change is on trial on this node.`);
-  giveAnswer(folder, answer);
-  const end = Date.now() + answerPatience;
+  writeTrialDecision(folder, decision);
+  const end = Date.now() + decisionTimeoutMs;
   while (Date.now() < end) {
     const state = readTrial(folder);
-    if (!state || state.phase === (answer === 'keep' ? 'kept' : 'reverted')) return;
-    if (answer === 'revert' && state.phase === 'reverting') return;
+    if (!state || state.phase === (decision === 'keep' ? 'kept' : 'reverted')) return;
+    if (decision === 'revert' && state.phase === 'reverting') return;
     const refused =
-      answer === 'keep' &&
+      decision === 'keep' &&
       state.log
         .slice(before.log.length)
         .some((line) => line instanceof Text && line.id === 'network.trialRefused');
-    if (refused || isOver(state) || state.phase === 'reverting') {
-      const missing = lost(state.checks).map(({ target }) => target);
+    if (refused || isTrialFinished(state) || state.phase === 'reverting') {
+      const missing = lostTargets(state.checks).map(({ target }) => target);
       throw new RyokanError(
         'state',
         missing.length > 0
@@ -179,7 +182,7 @@ export async function answerTrial(host: TrialHost, answer: Answer): Promise<void
 }
 
 /** Time allowed for the trial process to start. If it is not running after that, it is presumed killed. */
-const startPatience = 8000;
+const startTimeoutMs = 8000;
 
 /** Calls `report` for each new line of the trial's log and resolves with the final state. */
 export async function followTrial(
@@ -188,18 +191,18 @@ export async function followTrial(
   signal: AbortSignal,
 ): Promise<TrialState | undefined> {
   const folder = trialFolder(host);
-  let told = 0;
-  let seen = Date.now();
+  let reportedLines = 0;
+  let lastSeenAt = Date.now();
   for (;;) {
     const state = readTrial(folder);
-    if (isTrialRunning(folder)) seen = Date.now();
-    else if (Date.now() - seen > startPatience) {
-      seen = Date.now();
+    if (isTrialRunning(folder)) lastSeenAt = Date.now();
+    else if (Date.now() - lastSeenAt > startTimeoutMs) {
+      lastSeenAt = Date.now();
       await adoptTrial(host);
     }
-    for (const line of state?.log.slice(told) ?? []) report(line);
-    told = state?.log.length ?? 0;
-    if (!state || isOver(state)) return state;
+    for (const line of state?.log.slice(reportedLines) ?? []) report(line);
+    reportedLines = state?.log.length ?? 0;
+    if (!state || isTrialFinished(state)) return state;
     await sleep(250, undefined, { signal });
   }
 }

@@ -34,14 +34,14 @@ export interface ServerCall {
   readonly body?: Buffer;
 }
 
-const answerWithin = 30_000;
-const connectWithin = 10_000;
-const longestAnswer = 64 * 1024 ** 2;
+const responseTimeoutMs = 30_000;
+const connectTimeoutMs = 10_000;
+const maxResponseBytes = 64 * 1024 ** 2;
 /** Tickets are valid for two hours. They are cached for one hour. */
-const ticketHolds = 3_600_000;
+const ticketCacheMs = 3_600_000;
 
 /** Error for a request that the server answered with an HTTP error status. */
-export class ServerRefusal extends Error {
+export class BackupServerHttpError extends Error {
   constructor(
     readonly status: number,
     text: string,
@@ -81,16 +81,16 @@ export class BackupServerApi {
     if (username.includes('!'))
       return { Authorization: `PBSAPIToken=${username}:${encodeURIComponent(password)}` };
     if (this.ticket && this.ticket.until > performance.now()) return this.ticket.headers;
-    const answer = await this.send<{ ticket: string; CSRFPreventionToken?: string }>(
+    const session = await this.send<{ ticket: string; CSRFPreventionToken?: string }>(
       '/access/ticket',
       { method: 'POST', form: { username, password } },
       {},
     );
     const headers = {
-      Cookie: `PBSAuthCookie=${encodeURIComponent(answer.ticket)}`,
-      ...(answer.CSRFPreventionToken ? { CSRFPreventionToken: answer.CSRFPreventionToken } : {}),
+      Cookie: `PBSAuthCookie=${encodeURIComponent(session.ticket)}`,
+      ...(session.CSRFPreventionToken ? { CSRFPreventionToken: session.CSRFPreventionToken } : {}),
     };
-    this.ticket = { headers, until: performance.now() + ticketHolds };
+    this.ticket = { headers, until: performance.now() + ticketCacheMs };
     return headers;
   }
 
@@ -98,17 +98,20 @@ export class BackupServerApi {
   async upgrade(path: string, protocol: string): Promise<Duplex> {
     const headers = { ...(await this.headers()), Connection: 'Upgrade', Upgrade: protocol };
     return new Promise((resolve, reject) => {
-      const sent = this.request(`/api2/json${path}`, 'GET', headers);
-      sent.on('upgrade', (_response, socket, head) => {
+      const outgoing = this.request(`/api2/json${path}`, 'GET', headers);
+      outgoing.on('upgrade', (_response, socket, head) => {
         socket.setTimeout(0);
         if (head.length > 0) socket.unshift(head);
         // HTTP/2 takes over the socket handle, so let the pending write of the request complete first.
         setImmediate(() => resolve(socket));
       });
-      sent.on('response', (response) =>
-        bodyOf(response).then((text) => reject(new ServerRefusal(response.statusCode ?? 0, text)), reject),
+      outgoing.on('response', (response) =>
+        readBody(response).then(
+          (text) => reject(new BackupServerHttpError(response.statusCode ?? 0, text)),
+          reject,
+        ),
       );
-      sent.on('error', reject).end();
+      outgoing.on('error', reject).end();
     });
   }
 
@@ -120,31 +123,31 @@ export class BackupServerApi {
     const content = form ? Buffer.from(new URLSearchParams(form).toString()) : body;
     const type = form ? 'application/x-www-form-urlencoded' : 'application/octet-stream';
     return new Promise((resolve, reject) => {
-      const sent = this.request(`/api2/json${path}${queryOf(query)}`, method, {
+      const outgoing = this.request(`/api2/json${path}${queryOf(query)}`, method, {
         ...headers,
         ...(content ? { 'Content-Type': type, 'Content-Length': String(content.length) } : {}),
       });
-      sent.on('response', (response) => {
-        bodyOf(response)
+      outgoing.on('response', (response) => {
+        readBody(response)
           .then((text) => {
-            if (response.statusCode !== 200) throw new ServerRefusal(response.statusCode ?? 0, text);
+            if (response.statusCode !== 200) throw new BackupServerHttpError(response.statusCode ?? 0, text);
             resolve(dataOf<T>(text));
           }, reject)
           .catch(reject);
       });
-      sent.on('error', reject).end(content);
+      outgoing.on('error', reject).end(content);
     });
   }
 
   private request(path: string, method: string, headers: Readonly<Record<string, string>>) {
     const { server: host, port } = this.target;
-    const signal = AbortSignal.timeout(answerWithin);
-    const sent = request({ host: hostOf(host), port, path, method, headers, agent: this.agent });
-    const stop = () => sent.destroy(new Error(`no answer within ${answerWithin / 1000} s`));
+    const signal = AbortSignal.timeout(responseTimeoutMs);
+    const outgoing = request({ host: hostOf(host), port, path, method, headers, agent: this.agent });
+    const stop = () => outgoing.destroy(new Error(`no answer within ${responseTimeoutMs / 1000} s`));
     signal.addEventListener('abort', stop);
     for (const event of ['upgrade', 'close'] as const)
-      sent.once(event, () => signal.removeEventListener('abort', stop));
-    return sent;
+      outgoing.once(event, () => signal.removeEventListener('abort', stop));
+    return outgoing;
   }
 }
 
@@ -164,12 +167,12 @@ export function dataOf<T>(text: string): T {
   }
 }
 
-async function bodyOf(response: AsyncIterable<Buffer>): Promise<string> {
+async function readBody(response: AsyncIterable<Buffer>): Promise<string> {
   const parts: Buffer[] = [];
   let length = 0;
   for await (const part of response) {
     length += part.length;
-    if (length > longestAnswer) throw new Error('its answer is too long');
+    if (length > maxResponseBytes) throw new Error('its answer is too long');
     parts.push(part);
   }
   return Buffer.concat(parts).toString('utf8');
@@ -177,10 +180,10 @@ async function bodyOf(response: AsyncIterable<Buffer>): Promise<string> {
 
 export function serverError({ server }: BackupServer, cause: unknown): RyokanError {
   if (cause instanceof RyokanError) return cause;
-  const isMissing = cause instanceof ServerRefusal && cause.status === 404;
+  const isMissing = cause instanceof BackupServerHttpError && cause.status === 404;
   return new RyokanError(
     isMissing ? 'not-found' : 'failed',
-    cause instanceof ServerRefusal && cause.status === 401
+    cause instanceof BackupServerHttpError && cause.status === 401
       ? msg(
           'storage.backupServerLogin',
         )`The backup server ${server} does not accept the login. Check the user name, which needs a realm, and the password`
@@ -218,8 +221,8 @@ function open(
     ...(isIP(host) ? {} : { servername: host }),
   });
   const timer = setTimeout(
-    () => socket.destroy(new Error(`no answer within ${connectWithin / 1000} s`)),
-    connectWithin,
+    () => socket.destroy(new Error(`no answer within ${connectTimeoutMs / 1000} s`)),
+    connectTimeoutMs,
   );
   const fail = (error: Error) => {
     clearTimeout(timer);

@@ -9,21 +9,21 @@ import { type DynamicIndex, digestsIn, type FixedIndex, sha256 } from '../index-
 import {
   addMasterBlob,
   decodeManifest,
-  demandIndex,
   encodeManifest,
   entryOf,
   keyFor,
   type Manifest,
   type ManifestEntry,
-  type ManifestOf,
+  type ManifestInput,
   manifestFile,
   newManifest,
+  requireValidIndex,
 } from '../manifest.ts';
 import { snapshotTime } from '../snapshots.ts';
 import type { ServerSession } from './session.ts';
 
 /** Maximum number of digests per request. The request body is limited to 512 KiB. */
-const digestsAtOnce = 2048;
+const maxDigestsPerRequest = 2048;
 /** Manifest field that holds the backup's UUID, next to the fields that the server maintains. */
 const uuidField = 'ryokan-uuid';
 
@@ -37,7 +37,7 @@ export class NewServerBackup implements NewBackup {
 
   constructor(
     private readonly session: ServerSession,
-    private readonly wish: Pick<ManifestOf, 'type' | 'vmid' | 'time'>,
+    private readonly wish: Pick<ManifestInput, 'type' | 'vmid' | 'time'>,
     private readonly key: DataKey | undefined,
     readonly lastName: string | undefined,
   ) {}
@@ -57,11 +57,11 @@ export class NewServerBackup implements NewBackup {
     );
     const last = await this.last;
     const mode = this.key ? 'encrypt' : 'none';
-    const entry = last?.files.find((one) => one.filename === filename);
+    const entry = last?.files.find((candidate) => candidate.filename === filename);
     if (!last || entry?.['crypt-mode'] !== mode) return undefined;
     if (this.key && last.unprotected?.['key-fingerprint'] !== this.key.fingerprint) return undefined;
     // Once the previous index has been downloaded, the server allows its chunks to be referenced.
-    const file = demandIndex(last.files, filename, await this.download(filename));
+    const file = requireValidIndex(last.files, filename, await this.download(filename));
     for (const digest of digestsIn(file)) this.known.add(digest.toString('hex'));
     // Backups created by other tools have no UUID, so no dirty bitmap of the guest will match them.
     return { file, uuid: String(last.unprotected?.[uuidField] ?? '') };
@@ -116,8 +116,8 @@ export class NewServerBackup implements NewBackup {
    * content.
    */
   private sendOnce(digest: string, send: () => Promise<number>): Promise<number> {
-    const underWay = this.sending.get(digest);
-    if (underWay) return underWay.then(() => 0);
+    const inFlight = this.sending.get(digest);
+    if (inFlight) return inFlight.then(() => 0);
     const sent = send().finally(() => this.sending.delete(digest));
     this.sending.set(digest, sent);
     return sent;
@@ -147,7 +147,7 @@ export class NewServerBackup implements NewBackup {
     for (const { digest, offset } of index.places()) {
       digests.push(digest.toString('hex'));
       offsets.push(offset);
-      if (digests.length === digestsAtOnce) await send();
+      if (digests.length === maxDigestsPerRequest) await send();
     }
     await send();
     const query = { wid, 'chunk-count': count, size: index.size, csum: index.checksum() };

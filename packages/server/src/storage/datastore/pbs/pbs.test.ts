@@ -35,14 +35,14 @@ beforeEach(async () => {
 });
 afterAll(() => server?.close());
 
-interface Wish {
+interface DatastoreOptions {
   readonly login?: BackupServerLogin;
   readonly fingerprint?: string | undefined;
   readonly key?: DataKey;
 }
 
-function datastore({ login, key, ...wish }: Wish = {}): ServerDatastore {
-  const fingerprint = 'fingerprint' in wish ? wish.fingerprint : server.fingerprint;
+function datastore({ login, key, ...overrides }: DatastoreOptions = {}): ServerDatastore {
+  const fingerprint = 'fingerprint' in overrides ? overrides.fingerprint : server.fingerprint;
   const api = new BackupServerApi(
     { server: '127.0.0.1', port: server.port, fingerprint },
     login ?? { username: server.token, password: server.secret },
@@ -117,14 +117,14 @@ test('discards an unfinished backup on disconnect and allows a new backup to sta
   lost.close();
   await expect.poll(() => server.snapshots.length).toBe(0);
   await fill(await store.begin({ type: 'vm', vmid: 100, time: 1_700_000_000 }), disk('a'));
-  const [made] = await store.list();
-  await store.setNotes(made?.name ?? '', '日本語');
-  await store.protect(made?.name ?? '', true);
-  await store.writeLog(made?.name ?? '', 'all went well');
+  const [created] = await store.list();
+  await store.setNotes(created?.name ?? '', '日本語');
+  await store.protect(created?.name ?? '', true);
+  await store.writeLog(created?.name ?? '', 'all went well');
   expect(await store.list()).toMatchObject([{ notes: '日本語', protected: true }]);
-  await expect(store.remove(made?.name ?? '')).rejects.toThrow(/protected/);
-  await store.protect(made?.name ?? '', false);
-  await store.remove(made?.name ?? '');
+  await expect(store.remove(created?.name ?? '')).rejects.toThrow(/protected/);
+  await store.protect(created?.name ?? '', false);
+  await store.remove(created?.name ?? '');
   expect(await store.list()).toEqual([]);
 });
 
@@ -136,13 +136,13 @@ test('copies a backup to an encrypted datastore and back with identical content'
     const key = DataKey.create();
     const options = { signal: new AbortController().signal, onProgress: () => {} };
     const name = 'vm/100/2023-11-14T22:13:20Z';
-    const sealed = new FolderDatastore(folder, { key });
-    const copy = await sealed.begin({ type: 'vm', vmid: 100, time: 1_700_000_000 });
+    const encrypted = new FolderDatastore(folder, { key });
+    const copy = await encrypted.begin({ type: 'vm', vmid: 100, time: 1_700_000_000 });
     expect(await copyBackup(await store.open(name), copy, options)).toBeGreaterThan(0);
     // Copy it back to the server, which already has all the chunks.
     const again = await store.begin({ type: 'vm', vmid: 100, time: 1_700_000_005 });
     const uploads = server.uploads;
-    expect(await copyBackup(await sealed.open(name), again, options)).toBe(0);
+    expect(await copyBackup(await encrypted.open(name), again, options)).toBe(0);
     expect(server.uploads).toBe(uploads);
     const backup = await store.open(again.name);
     const index = FixedIndex.decode(await backup.index('drive-scsi0.img.fidx'));

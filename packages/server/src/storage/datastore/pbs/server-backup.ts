@@ -3,8 +3,8 @@ import { decodeBlob } from '../blob.ts';
 import { openChunk } from '../chunk-store.ts';
 import type { DataKey } from '../data-key.ts';
 import type { StoredBackup } from '../datastore.ts';
-import { zeroNames } from '../folder-datastore.ts';
-import { decodeManifest, demandIndex, type ManifestEntry, manifestFile } from '../manifest.ts';
+import { zeroChunkDigests } from '../folder-datastore.ts';
+import { decodeManifest, type ManifestEntry, manifestFile, requireValidIndex } from '../manifest.ts';
 import type { ServerSession } from './session.ts';
 
 export class ServerBackup implements StoredBackup {
@@ -40,15 +40,15 @@ export class ServerBackup implements StoredBackup {
 
   async blob(name: string): Promise<Buffer | undefined> {
     const filename = `${name}.blob`;
-    if (!this.files.some((one) => one.filename === filename)) return undefined;
+    if (!this.files.some((entry) => entry.filename === filename)) return undefined;
     return decodeBlob(await this.get('download', { 'file-name': filename }), this.key);
   }
 
   async index(filename: string): Promise<Buffer> {
-    const isThere = this.files.some((one) => one.filename === filename);
-    const file = isThere ? await this.get('download', { 'file-name': filename }) : undefined;
+    const exists = this.files.some((entry) => entry.filename === filename);
+    const file = exists ? await this.get('download', { 'file-name': filename }) : undefined;
     this.indexes.add(filename);
-    return demandIndex(this.files, filename, file);
+    return requireValidIndex(this.files, filename, file);
   }
 
   async chunk(digest: string, memory?: Buffer): Promise<Buffer> {
@@ -56,7 +56,7 @@ export class ServerBackup implements StoredBackup {
   }
 
   zeros(length: number): readonly string[] {
-    return zeroNames(length, this.key);
+    return zeroChunkDigests(length, this.key);
   }
 
   close(): void {

@@ -6,11 +6,11 @@ import {
   addChunk,
   type Datastore,
   type NewBackup,
-  type NewBackupWish,
+  type NewBackupRequest,
   type StoredBackup,
 } from '../datastore.ts';
 import { FixedIndex } from '../index-file.ts';
-import { partsOfName, type SnapshotInfo, snapshotTime } from '../snapshots.ts';
+import { parseSnapshotName, type SnapshotInfo, snapshotTime } from '../snapshots.ts';
 import type { BackupServerApi } from './api.ts';
 import { NewServerBackup } from './new-backup.ts';
 import { ServerBackup } from './server-backup.ts';
@@ -28,7 +28,7 @@ interface ListedSnapshot {
 }
 
 /** Number of node config backups to keep. */
-const keptCopies = 5;
+const maxConfigBackups = 5;
 
 export interface DatastoreStatus {
   readonly total: number;
@@ -56,16 +56,16 @@ export class ServerDatastore implements Datastore {
     return `${this.api.target.server}:${store}${namespace === undefined ? '' : `/${namespace}`}`;
   }
 
-  async begin(wish: NewBackupWish): Promise<NewBackup> {
+  async begin(request: NewBackupRequest): Promise<NewBackup> {
     // The server rejects a backup whose timestamp is not newer than the previous one.
-    const last = (await this.list(wish.vmid)).filter(({ type }) => type === wish.type).at(-1);
-    const own = { ...wish, time: Math.max(wish.time, (last?.time ?? 0) + 1) };
+    const last = (await this.list(request.vmid)).filter(({ type }) => type === request.type).at(-1);
+    const adjusted = { ...request, time: Math.max(request.time, (last?.time ?? 0) + 1) };
     const session = await ServerSession.open(this.api, 'backup', {
       store: this.options.store,
       ns: this.options.namespace,
-      ...snapshotQuery(own),
+      ...snapshotQuery(adjusted),
     });
-    return new NewServerBackup(session, own, this.options.key, last?.name);
+    return new NewServerBackup(session, adjusted, this.options.key, last?.name);
   }
 
   open(name: string): Promise<StoredBackup> {
@@ -93,8 +93,8 @@ export class ServerDatastore implements Datastore {
       ...group,
       'backup-time': time,
     });
-    const wish = { type: 'host', vmid: group['backup-id'], time } as const;
-    const backup = new NewServerBackup(session, wish, key, undefined);
+    const request = { type: 'host', vmid: group['backup-id'], time } as const;
+    const backup = new NewServerBackup(session, request, key, undefined);
     try {
       const index = new FixedIndex(data.length);
       const file = await backup.beginIndex('file.img', data.length);
@@ -110,8 +110,8 @@ export class ServerDatastore implements Datastore {
     }
     const query = { ns, ...group };
     const all = await this.api.call<ListedSnapshot[]>(`${this.path}/snapshots`, { query });
-    const times = all.map((one) => one['backup-time']).sort((a, b) => b - a);
-    for (const old of times.slice(keptCopies))
+    const times = all.map((snapshot) => snapshot['backup-time']).sort((a, b) => b - a);
+    for (const old of times.slice(maxConfigBackups))
       await this.api.call(`${this.path}/snapshots`, {
         method: 'DELETE',
         query: { ...query, 'backup-time': old },
@@ -132,7 +132,7 @@ export class ServerDatastore implements Datastore {
       });
     return found
       .flatMap(infoOf)
-      .filter((one) => vmid === undefined || one.vmid === vmid)
+      .filter((snapshot) => vmid === undefined || snapshot.vmid === vmid)
       .sort((a, b) => a.time - b.time);
   }
 
@@ -153,12 +153,16 @@ export class ServerDatastore implements Datastore {
     await this.change('protected', name, { protected: isProtected ? '1' : '0' });
   }
 
-  private async change(what: string, name: string, form: Readonly<Record<string, string>>): Promise<void> {
+  private async change(
+    endpoint: string,
+    name: string,
+    form: Readonly<Record<string, string>>,
+  ): Promise<void> {
     const query = { ns: this.options.namespace, ...this.queryOf(name) };
     const place = Object.entries(query).flatMap(([key, value]) =>
       value === undefined ? [] : [[key, String(value)] as const],
     );
-    await this.api.call(`${this.path}/${what}`, {
+    await this.api.call(`${this.path}/${endpoint}`, {
       method: 'PUT',
       form: { ...Object.fromEntries(place), ...form },
     });
@@ -169,12 +173,12 @@ export class ServerDatastore implements Datastore {
   }
 
   private queryOf(name: string): Readonly<Record<string, string | number>> {
-    const parts = partsOfName(name);
+    const parts = parseSnapshotName(name);
     return parts ? snapshotQuery(parts) : {};
   }
 }
 
-const snapshotQuery = ({ type, vmid, time }: NewBackupWish) => ({
+const snapshotQuery = ({ type, vmid, time }: NewBackupRequest) => ({
   'backup-type': type,
   'backup-id': vmid,
   'backup-time': time,
@@ -183,10 +187,10 @@ const snapshotQuery = ({ type, vmid, time }: NewBackupWish) => ({
 /**
  * Converts a listed snapshot. Returns an empty array for host backups and for IDs that are not valid VMIDs.
  */
-function infoOf(one: ListedSnapshot): SnapshotInfo[] {
-  const { 'backup-type': type, 'backup-id': id, 'backup-time': time, size, comment, fingerprint } = one;
+function infoOf(snapshot: ListedSnapshot): SnapshotInfo[] {
+  const { 'backup-type': type, 'backup-id': id, 'backup-time': time, size, comment, fingerprint } = snapshot;
   const name = `${type}/${id}/${snapshotTime(time)}`;
-  const parts = partsOfName(name);
+  const parts = parseSnapshotName(name);
   // A snapshot without a size is unfinished.
   if (!parts || size === undefined) return [];
   return [
@@ -194,9 +198,9 @@ function infoOf(one: ListedSnapshot): SnapshotInfo[] {
       ...parts,
       name,
       size,
-      protected: one.protected === true,
+      protected: snapshot.protected === true,
       ...(comment ? { notes: comment } : {}),
-      ...(one.verification?.state ? { verified: one.verification.state } : {}),
+      ...(snapshot.verification?.state ? { verified: snapshot.verification.state } : {}),
       ...(fingerprint ? { encrypted: fingerprint } : {}),
     },
   ];

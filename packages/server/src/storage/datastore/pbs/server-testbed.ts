@@ -30,10 +30,10 @@ interface Writer {
   /** Chunks by start offset. */
   readonly entries: Map<number, { digest: string; length: number }>;
   readonly lengths: Map<string, number>;
-  shortOnes: number;
+  shortChunkCount: number;
 }
 
-class Refusal extends Error {
+class HttpError extends Error {
   constructor(
     readonly status: number,
     text: string,
@@ -42,8 +42,12 @@ class Refusal extends Error {
   }
 }
 
-const demand: (fact: unknown, text: string, status?: number) => asserts fact = (fact, text, status = 400) => {
-  if (!fact) throw new Refusal(status, text);
+const assertRequest: (condition: unknown, text: string, status?: number) => asserts condition = (
+  condition,
+  text,
+  status = 400,
+) => {
+  if (!condition) throw new HttpError(status, text);
 };
 const sha256 = (...parts: readonly Buffer[]): Buffer => {
   const hash = createHash('sha256');
@@ -76,16 +80,16 @@ export class TestBackupServer {
   /** Serves the datastore `store` on the loopback interface. */
   static async start({ cert, key }: TestCredentials): Promise<TestBackupServer> {
     const server = createServer({ cert, key });
-    const own = new TestBackupServer(server, new X509Certificate(cert).fingerprint256.toLowerCase());
+    const instance = new TestBackupServer(server, new X509Certificate(cert).fingerprint256.toLowerCase());
     server.on('connection', (socket: Socket) => {
-      own.sockets.add(socket.on('close', () => own.sockets.delete(socket)));
+      instance.sockets.add(socket.on('close', () => instance.sockets.delete(socket)));
     });
-    server.on('request', (request, response) => void own.answer(request, response));
-    server.on('upgrade', (request, socket, head) => own.upgrade(request, socket, head));
+    server.on('request', (request, response) => void instance.handleRequest(request, response));
+    server.on('upgrade', (request, socket, head) => instance.upgrade(request, socket, head));
     await new Promise<void>((resolve) => {
       server.listen(0, '127.0.0.1', resolve);
     });
-    return own;
+    return instance;
   }
 
   get port(): number {
@@ -101,16 +105,16 @@ export class TestBackupServer {
     for (const socket of this.sockets) socket.destroy();
   }
 
-  private demandLogin({ headers }: IncomingMessage, changes: boolean): void {
+  private assertAuthenticated({ headers }: IncomingMessage, changes: boolean): void {
     const { authorization = '', cookie = '' } = headers;
     const token = `${this.token}:${encodeURIComponent(this.secret)}`;
     if ([`PBSAPIToken=${token}`, `PBSAPIToken ${token}`].includes(authorization)) return;
     const ticket = /PBSAuthCookie=([^;]+)/.exec(cookie)?.[1];
-    demand(ticket && this.tickets.has(decodeURIComponent(ticket)), 'authentication failed', 401);
-    demand(!changes || headers.csrfpreventiontoken === 'csrf', 'missing CSRF token', 401);
+    assertRequest(ticket && this.tickets.has(decodeURIComponent(ticket)), 'authentication failed', 401);
+    assertRequest(!changes || headers.csrfpreventiontoken === 'csrf', 'missing CSRF token', 401);
   }
 
-  private async answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
+  private async handleRequest(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const { pathname, searchParams } = new URL(request.url ?? '', 'https://server');
     const parts: Buffer[] = [];
     for await (const part of request) parts.push(part as Buffer);
@@ -120,16 +124,16 @@ export class TestBackupServer {
     try {
       const path = pathname.replace('/api2/json', '');
       if (path === '/access/ticket') return reply(response, this.logIn(values));
-      this.demandLogin(request, request.method !== 'GET');
+      this.assertAuthenticated(request, request.method !== 'GET');
       reply(response, this.manage(`${request.method} ${path}`, values, body));
     } catch (error) {
-      refuse(response, error);
+      replyWithError(response, error);
     }
   }
 
   private logIn(values: URLSearchParams): object {
-    const isRight = values.get('username') === this.user && values.get('password') === this.password;
-    demand(isRight, 'authentication failed', 401);
+    const isValid = values.get('username') === this.user && values.get('password') === this.password;
+    assertRequest(isValid, 'authentication failed', 401);
     const ticket = `PBS:${this.user}:${randomBytes(8).toString('hex')}::a+b=`;
     this.tickets.add(ticket);
     return { ticket, CSRFPreventionToken: 'csrf', username: this.user };
@@ -137,30 +141,32 @@ export class TestBackupServer {
 
   private manage(call: string, values: URLSearchParams, body: Buffer): unknown {
     if (call === 'GET /admin/datastore') return [{ store: 'store', comment: 'for tests' }];
-    const [, verb, store, what] = /^(\w+) \/admin\/datastore\/([^/]+)\/([\w-]+)$/.exec(call) ?? [];
-    demand(store === 'store', `no such datastore '${store}'`, 404);
-    if (what === 'status') return { total: 1e12, used: 1e9, avail: 9e11 };
-    if (what === 'snapshots' && verb === 'GET') {
+    const [, verb, store, endpoint] = /^(\w+) \/admin\/datastore\/([^/]+)\/([\w-]+)$/.exec(call) ?? [];
+    assertRequest(store === 'store', `no such datastore '${store}'`, 404);
+    if (endpoint === 'status') return { total: 1e12, used: 1e9, avail: 9e11 };
+    if (endpoint === 'snapshots' && verb === 'GET') {
       const id = values.get('backup-id');
-      return this.snapshots.filter((one) => id === null || one.id === id).map(listed);
+      return this.snapshots.filter((candidate) => id === null || candidate.id === id).map(toListEntry);
     }
     const snapshot = this.find(values);
-    demand(snapshot, 'snapshot does not exist', 404);
-    if (what === 'snapshots') {
-      demand(!snapshot.protected, 'snapshot is protected');
+    assertRequest(snapshot, 'snapshot does not exist', 404);
+    if (endpoint === 'snapshots') {
+      assertRequest(!snapshot.protected, 'snapshot is protected');
       this.snapshots.splice(this.snapshots.indexOf(snapshot), 1);
-    } else if (what === 'protected') snapshot.protected = values.get('protected') === '1';
-    else if (what === 'notes') changeManifest(snapshot, { notes: values.get('notes') });
-    else if (what === 'upload-backup-log') {
-      demand(!snapshot.files.has('client.log.blob'), 'backup already contains a log');
+    } else if (endpoint === 'protected') snapshot.protected = values.get('protected') === '1';
+    else if (endpoint === 'notes') changeManifest(snapshot, { notes: values.get('notes') });
+    else if (endpoint === 'upload-backup-log') {
+      assertRequest(!snapshot.files.has('client.log.blob'), 'backup already contains a log');
       snapshot.files.set('client.log.blob', checkedBlob(body));
-    } else throw new Refusal(404, `no such path '${call}'`);
+    } else throw new HttpError(404, `no such path '${call}'`);
     return null;
   }
 
   private find(values: URLSearchParams): Snapshot | undefined {
     const [type, id, time] = ['backup-type', 'backup-id', 'backup-time'].map((key) => values.get(key));
-    return this.snapshots.find((one) => one.type === type && one.id === id && one.time === Number(time));
+    return this.snapshots.find(
+      (snapshot) => snapshot.type === type && snapshot.id === id && snapshot.time === Number(time),
+    );
   }
 
   private upgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void {
@@ -168,27 +174,27 @@ export class TestBackupServer {
     const refuseWith = (status: number, text: string) =>
       socket.end(`HTTP/1.1 ${status} no\r\nContent-Length: ${Buffer.byteLength(text)}\r\n\r\n${text}`);
     try {
-      this.demandLogin(request, false);
-      demand(searchParams.get('store') === 'store', 'no such datastore', 404);
+      this.assertAuthenticated(request, false);
+      assertRequest(searchParams.get('store') === 'store', 'no such datastore', 404);
       const kind = pathname === '/api2/json/backup' ? 'backup' : 'reader';
       const protocol = `proxmox-backup-${kind === 'backup' ? '' : 'reader-'}protocol-v1`;
-      demand(request.headers.upgrade === protocol, 'wrong protocol');
+      assertRequest(request.headers.upgrade === protocol, 'wrong protocol');
       const session = kind === 'backup' ? this.beginBackup(searchParams) : this.beginReading(searchParams);
       const answer = `HTTP/1.1 101 Switching Protocols\r\nConnection: upgrade\r\nUpgrade: ${protocol}\r\n\r\n`;
       if (head.length > 0) socket.unshift(head);
       socket.write(answer, () => setImmediate(() => serve(socket, session)));
     } catch (error) {
-      refuseWith(error instanceof Refusal ? error.status : 500, (error as Error).message);
+      refuseWith(error instanceof HttpError ? error.status : 500, (error as Error).message);
     }
   }
 
   private beginBackup(query: URLSearchParams): Session {
     const [type = '', id = ''] = [query.get('backup-type') ?? '', query.get('backup-id') ?? ''];
     const time = Number(query.get('backup-time'));
-    const group = this.snapshots.filter((one) => one.type === type && one.id === id);
-    demand(!group.some((one) => !one.finished), 'backup group is locked by another backup');
+    const group = this.snapshots.filter((existing) => existing.type === type && existing.id === id);
+    assertRequest(!group.some((existing) => !existing.finished), 'backup group is locked by another backup');
     const last = group.at(-1);
-    demand(time > (last?.time ?? 0), 'backup is not newer than the last one');
+    assertRequest(time > (last?.time ?? 0), 'backup is not newer than the last one');
     const snapshot = { type, id, time, files: new Map(), finished: false, protected: false };
     this.snapshots.push(snapshot);
     return new BackupSession(this, snapshot, last);
@@ -196,22 +202,22 @@ export class TestBackupServer {
 
   private beginReading(query: URLSearchParams): Session {
     const snapshot = this.find(query);
-    demand(snapshot?.finished, 'snapshot does not exist', 404);
+    assertRequest(snapshot?.finished, 'snapshot does not exist', 404);
     const allowed = new Set<string>();
     return {
       end: () => {},
       call: async (name, values) => {
         if (name === 'GET download') {
           const file = snapshot.files.get(values.get('file-name') ?? '');
-          demand(file, 'no such file', 404);
+          assertRequest(file, 'no such file', 404);
           for (const digest of digestsOf(file, values.get('file-name') ?? '')) allowed.add(digest);
           return file;
         }
         const digest = values.get('digest') ?? '';
-        demand(name === 'GET chunk', `no such path '${name}'`, 404);
-        demand(allowed.has(digest), 'chunk is not in an index that was downloaded', 401);
+        assertRequest(name === 'GET chunk', `no such path '${name}'`, 404);
+        assertRequest(allowed.has(digest), 'chunk is not in an index that was downloaded', 401);
         const chunk = this.chunks.get(digest);
-        demand(chunk, 'no such chunk', 404);
+        assertRequest(chunk, 'no such chunk', 404);
         return chunk;
       },
     };
@@ -241,7 +247,7 @@ function serve(socket: Duplex, session: Session): void {
           stream.end(Buffer.isBuffer(answer) ? answer : JSON.stringify({ data: answer ?? null }));
         })
         .catch((error: unknown) => {
-          stream.respond({ ':status': error instanceof Refusal ? error.status : 500 });
+          stream.respond({ ':status': error instanceof HttpError ? error.status : 500 });
           stream.end(String((error as Error).message));
         });
     });
@@ -278,30 +284,30 @@ class BackupSession implements Session {
     const archive = values.get('archive-name') ?? '';
     if (name === 'GET previous') {
       const file = this.last?.files.get(archive);
-      demand(file, 'no valid previous backup');
+      assertRequest(file, 'no valid previous backup');
       for (const digest of digestsOf(file, archive)) this.known.add(digest);
       return file;
     }
     if (name === 'POST blob') {
       const blob = checkedBlob(body as Buffer);
-      demand(blob.length === Number(values.get('encoded-size')), 'wrong size of a blob');
+      assertRequest(blob.length === Number(values.get('encoded-size')), 'wrong size of a blob');
       files.set(values.get('file-name') ?? '', blob);
       return null;
     }
     const index = /^(POST|PUT) (fixed|dynamic)_(index|chunk|close)$/.exec(name);
     if (index) return this.index(index[1] as string, index[2] === 'fixed', index[3] as string, values, body);
-    demand(name === 'POST finish', `no such path '${name}'`, 404);
-    demand(!this.writers.some(Boolean), 'an index is still open');
+    assertRequest(name === 'POST finish', `no such path '${name}'`, 404);
+    assertRequest(!this.writers.some(Boolean), 'an index is still open');
     const manifest = JSON.parse((await contentOf(files.get('index.json.blob'))).toString()) as {
       files: { filename: string; size: number; csum: string }[];
       unprotected?: { 'key-fingerprint'?: string };
     };
     for (const { filename, csum, size } of manifest.files) {
       const file = files.get(filename);
-      demand(file, `the manifest names '${filename}', which is missing`);
+      assertRequest(file, `the manifest names '${filename}', which is missing`);
       const found = filename.endsWith('.blob') ? sha256(file) : file.subarray(32, 64);
-      demand(found.toString('hex') === csum, `wrong checksum of '${filename}'`);
-      demand(!filename.endsWith('.blob') || size === file.length, `wrong size of '${filename}'`);
+      assertRequest(found.toString('hex') === csum, `wrong checksum of '${filename}'`);
+      assertRequest(!filename.endsWith('.blob') || size === file.length, `wrong size of '${filename}'`);
     }
     keys.set(this.snapshot, manifest.unprotected?.['key-fingerprint']);
     this.snapshot.finished = true;
@@ -311,26 +317,26 @@ class BackupSession implements Session {
   private async index(
     verb: string,
     isFixed: boolean,
-    what: string,
+    endpoint: string,
     values: URLSearchParams,
     body: Buffer | Record<string, unknown>,
   ): Promise<unknown> {
-    if (verb === 'POST' && what === 'index') {
+    if (verb === 'POST' && endpoint === 'index') {
       const size = values.get('size');
-      demand(!isFixed || size !== null, 'size is missing');
+      assertRequest(!isFixed || size !== null, 'size is missing');
       const name = values.get('archive-name') ?? '';
-      demand(name.endsWith(isFixed ? '.fidx' : '.didx'), 'wrong ending');
-      const writer = { name, entries: new Map(), lengths: new Map(), shortOnes: 0 };
+      assertRequest(name.endsWith(isFixed ? '.fidx' : '.didx'), 'wrong ending');
+      const writer = { name, entries: new Map(), lengths: new Map(), shortChunkCount: 0 };
       return this.writers.push({ ...writer, size: size === null ? undefined : Number(size) });
     }
     const json = Buffer.isBuffer(body) ? undefined : body;
     const wid = Number(json?.wid ?? values.get('wid'));
     const writer = this.writers[wid - 1];
-    demand(writer, 'no such writer');
-    if (what === 'chunk') return this.chunk(writer, isFixed, values, body as Buffer);
-    if (what === 'index') {
+    assertRequest(writer, 'no such writer');
+    if (endpoint === 'chunk') return this.chunk(writer, isFixed, values, body as Buffer);
+    if (endpoint === 'index') {
       const [digests, offsets] = [json?.['digest-list'] as string[], json?.['offset-list'] as number[]];
-      demand(digests.length === offsets.length, 'lists of different length');
+      assertRequest(digests.length === offsets.length, 'lists of different length');
       for (const [place, digest] of digests.entries())
         this.append(writer, isFixed, digest, offsets[place] ?? -1);
       return null;
@@ -348,13 +354,13 @@ class BackupSession implements Session {
     body: Buffer,
   ): Promise<string> {
     const [digest = '', size] = [values.get('digest') ?? '', Number(values.get('size'))];
-    demand(body.length === Number(values.get('encoded-size')), 'wrong size of a chunk');
-    demand(size > 0 && size <= (isFixed ? chunkSize : 16 * mib), 'impossible size of a chunk');
-    if (isFixed && size < chunkSize) demand(++writer.shortOnes === 1, 'a second short chunk');
+    assertRequest(body.length === Number(values.get('encoded-size')), 'wrong size of a chunk');
+    assertRequest(size > 0 && size <= (isFixed ? chunkSize : 16 * mib), 'impossible size of a chunk');
+    if (isFixed && size < chunkSize) assertRequest(++writer.shortChunkCount === 1, 'a second short chunk');
     checkedBlob(body);
-    if (!isSealed(body)) {
+    if (!isEncrypted(body)) {
       const content = await contentOf(body);
-      demand(
+      assertRequest(
         content.length === size && sha256(content).toString('hex') === digest,
         'wrong digest of a chunk',
       );
@@ -367,13 +373,13 @@ class BackupSession implements Session {
   }
 
   private append(writer: Writer, isFixed: boolean, digest: string, offset: number): void {
-    demand(this.known.has(digest), `chunk '${digest}' is not known in this session`);
+    assertRequest(this.known.has(digest), `chunk '${digest}' is not known in this session`);
     if (isFixed) {
-      demand(offset % chunkSize === 0 && offset < (writer.size ?? 0), 'impossible offset');
-      demand(!writer.entries.has(offset), 'a place is taken twice');
+      assertRequest(offset % chunkSize === 0 && offset < (writer.size ?? 0), 'impossible offset');
+      assertRequest(!writer.entries.has(offset), 'a place is taken twice');
     } else {
       const end = [...writer.entries].reduce((sum, [, { length }]) => sum + length, 0);
-      demand(offset === end, 'chunks do not follow each other');
+      assertRequest(offset === end, 'chunks do not follow each other');
     }
     // If the chunk was not uploaded for this index, look up its length in the previous backup.
     const length = writer.lengths.get(digest) ?? this.lengthOf(digest);
@@ -398,8 +404,9 @@ function indexFile({ size, entries }: Writer, time: number, values: URLSearchPar
   const isFixed = size !== undefined;
   const total = Number(values.get('size'));
   const sorted = [...entries].sort(([a], [b]) => a - b);
-  demand(sorted.length === Number(values.get('chunk-count')), 'wrong number of chunks');
-  if (isFixed) demand(sorted.length === Math.ceil(size / chunkSize) && total === size, 'incomplete index');
+  assertRequest(sorted.length === Number(values.get('chunk-count')), 'wrong number of chunks');
+  if (isFixed)
+    assertRequest(sorted.length === Math.ceil(size / chunkSize) && total === size, 'incomplete index');
   let end = 0;
   const parts = sorted.map(([, { digest, length }]) => {
     end += length;
@@ -407,9 +414,9 @@ function indexFile({ size, entries }: Writer, time: number, values: URLSearchPar
     place.writeBigUInt64LE(BigInt(end));
     return Buffer.concat([isFixed ? Buffer.alloc(0) : place, Buffer.from(digest, 'hex')]);
   });
-  demand(isFixed || end === total, 'wrong size of a stream');
+  assertRequest(isFixed || end === total, 'wrong size of a stream');
   const checksum = sha256(...parts);
-  demand(checksum.toString('hex') === values.get('csum'), 'wrong checksum of an index');
+  assertRequest(checksum.toString('hex') === values.get('csum'), 'wrong checksum of an index');
   const header = Buffer.alloc(4096);
   header.write(isFixed ? '2f7f41ed91fd0fcd' : '1c914ea519bab3cd', 'hex');
   randomBytes(16).copy(header, 8);
@@ -429,20 +436,23 @@ function* digestsOf(file: Buffer, name: string): Generator<string> {
       yield file.toString('hex', place - 32, place);
 }
 
-const isSealed = (blob: Buffer): boolean =>
+const isEncrypted = (blob: Buffer): boolean =>
   ['7b6785be222d4cf0', 'e6591bbf0bbfd80b'].includes(blob.toString('hex', 0, 8));
 
 function checkedBlob(blob: Buffer): Buffer {
-  const begin = isSealed(blob) ? 44 : 12;
-  demand(blob.length >= begin && crc32(blob.subarray(begin)) === blob.readUInt32LE(8), 'wrong CRC of a blob');
-  demand(blob.length <= 16 * mib + 44, 'a blob is too large');
+  const begin = isEncrypted(blob) ? 44 : 12;
+  assertRequest(
+    blob.length >= begin && crc32(blob.subarray(begin)) === blob.readUInt32LE(8),
+    'wrong CRC of a blob',
+  );
+  assertRequest(blob.length <= 16 * mib + 44, 'a blob is too large');
   return blob;
 }
 
 async function contentOf(blob: Buffer | undefined): Promise<Buffer> {
-  demand(blob, 'a file is missing');
-  const isPacked = blob.toString('hex', 0, 8) === '31b958426fb6a37f';
-  return isPacked ? decompress(blob.subarray(12)) : blob.subarray(12);
+  assertRequest(blob, 'a file is missing');
+  const isCompressed = blob.toString('hex', 0, 8) === '31b958426fb6a37f';
+  return isCompressed ? decompress(blob.subarray(12)) : blob.subarray(12);
 }
 
 const jsonOf = (body: Buffer) => JSON.parse(body.toString()) as Record<string, unknown>;
@@ -450,18 +460,20 @@ const jsonOf = (body: Buffer) => JSON.parse(body.toString()) as Record<string, u
 /** Mutable snapshot metadata, which a real server stores in the manifest. */
 const notes = new WeakMap<Snapshot, unknown>();
 const keys = new WeakMap<Snapshot, string | undefined>();
-const changeManifest = (snapshot: Snapshot, facts: { notes: unknown }) =>
-  void notes.set(snapshot, facts.notes);
+const changeManifest = (snapshot: Snapshot, updates: { notes: unknown }) =>
+  void notes.set(snapshot, updates.notes);
 
-const listed = (one: Snapshot) => ({
-  'backup-type': one.type,
-  'backup-id': one.id,
-  'backup-time': one.time,
-  protected: one.protected,
-  ...(one.finished ? { size: [...one.files.values()].reduce((sum, file) => sum + file.length, 0) } : {}),
-  ...(notes.has(one) ? { comment: notes.get(one) } : {}),
-  ...(keys.get(one) === undefined ? {} : { fingerprint: keys.get(one) }),
-  files: [...one.files.keys()].map((filename) => ({ filename })),
+const toListEntry = (snapshot: Snapshot) => ({
+  'backup-type': snapshot.type,
+  'backup-id': snapshot.id,
+  'backup-time': snapshot.time,
+  protected: snapshot.protected,
+  ...(snapshot.finished
+    ? { size: [...snapshot.files.values()].reduce((sum, file) => sum + file.length, 0) }
+    : {}),
+  ...(notes.has(snapshot) ? { comment: notes.get(snapshot) } : {}),
+  ...(keys.get(snapshot) === undefined ? {} : { fingerprint: keys.get(snapshot) }),
+  files: [...snapshot.files.keys()].map((filename) => ({ filename })),
 });
 
 function reply(response: ServerResponse, data: unknown): void {
@@ -469,7 +481,7 @@ function reply(response: ServerResponse, data: unknown): void {
   response.end(JSON.stringify({ data }));
 }
 
-function refuse(response: ServerResponse, error: unknown): void {
-  response.statusCode = error instanceof Refusal ? error.status : 500;
+function replyWithError(response: ServerResponse, error: unknown): void {
+  response.statusCode = error instanceof HttpError ? error.status : 500;
   response.end((error as Error).message);
 }

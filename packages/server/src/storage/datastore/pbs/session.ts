@@ -3,7 +3,7 @@
  * HTTP/1.1 connection. See https://pbs.proxmox.com/docs/backup-protocol.html
  */
 import { type ClientHttp2Session, connect, constants } from 'node:http2';
-import { type BackupServerApi, dataOf, queryOf, ServerRefusal, serverError } from './api.ts';
+import { type BackupServerApi, BackupServerHttpError, dataOf, queryOf, serverError } from './api.ts';
 
 const protocols = {
   backup: 'proxmox-backup-protocol-v1',
@@ -13,8 +13,8 @@ const protocols = {
 /** HTTP/2 receive window in bytes, large enough to keep several chunks in flight. */
 const windowSize = 64 * 1024 ** 2;
 /** Idle timeout for a request in ms. */
-const answerWithin = 120_000;
-const longestAnswer = 1024 ** 3;
+const idleTimeoutMs = 120_000;
+const maxResponseBytes = 1024 ** 3;
 
 export type SessionQuery = Readonly<Record<string, string | number | undefined>>;
 
@@ -90,25 +90,25 @@ export class ServerSession {
       let status = 0;
       let length = 0;
       const parts: Buffer[] = [];
-      stream.setTimeout(answerWithin, () => stream.close(constants.NGHTTP2_CANCEL));
+      stream.setTimeout(idleTimeoutMs, () => stream.close(constants.NGHTTP2_CANCEL));
       stream.on('response', (headers) => {
         status = Number(headers[':status']);
       });
       stream.on('data', (part: Buffer) => {
         length += part.length;
-        if (length > longestAnswer) return stream.destroy(new Error('its answer is too long'));
+        if (length > maxResponseBytes) return stream.destroy(new Error('its answer is too long'));
         parts.push(part);
       });
       stream.on('error', reject);
-      let isWhole = false;
+      let isComplete = false;
       stream.on('end', () => {
-        isWhole = true;
+        isComplete = true;
       });
       stream.on('close', () => {
-        const answer = Buffer.concat(parts);
-        if (status === 200 && isWhole) resolve(answer);
+        const responseBody = Buffer.concat(parts);
+        if (status === 200 && isComplete) resolve(responseBody);
         else if (status === 0) reject(new Error('the connection ended before an answer'));
-        else reject(new ServerRefusal(status, answer.toString('utf8', 0, 1000)));
+        else reject(new BackupServerHttpError(status, responseBody.toString('utf8', 0, 1000)));
       });
       if (content) stream.end(content);
     }).catch((cause: unknown) => Promise.reject(serverError(this.api.target, cause)));

@@ -30,7 +30,7 @@ beforeEach(async () => {
       return response.writeHead(fault.status).end(fault.body);
     const url = new URL(request.url ?? '', 'http://server');
     const key = decodeURIComponent(url.pathname.slice('/bucket/'.length));
-    if (url.searchParams.get('list-type') === '2') return response.end(listOf(url.searchParams));
+    if (url.searchParams.get('list-type') === '2') return response.end(listResponse(url.searchParams));
     if (request.method === 'PUT') objects.set(key, Buffer.concat(parts));
     if (request.method === 'DELETE') objects.delete(key);
     const found = objects.get(key);
@@ -47,7 +47,7 @@ afterEach(() => {
 });
 
 /** Returns two keys per page to force the client to paginate. */
-function listOf(query: URLSearchParams): string {
+function listResponse(query: URLSearchParams): string {
   const from = query.get('continuation-token') ?? '';
   const keys = [...objects.keys()]
     .sort()
@@ -78,7 +78,8 @@ async function backUp(store: BucketDatastore, contents: readonly string[], time 
   await backup.previous('root.pxar.didx');
   const files = await backup.beginIndex('root.pxar');
   const index = new DynamicIndex();
-  for (const one of contents) index.add((await addChunk(files, Buffer.from(one))).digest, one.length);
+  for (const content of contents)
+    index.add((await addChunk(files, Buffer.from(content))).digest, content.length);
   await files.finish(index);
   return backup;
 }

@@ -10,11 +10,23 @@ import { decodeBlob, encodeBlob } from '../blob.ts';
 import { openChunk } from '../chunk-store.ts';
 import { missingChunk, unlessDamaged } from '../damage.ts';
 import type { DataKey } from '../data-key.ts';
-import type { Collected, Datastore, NewBackup, NewBackupWish, StoredBackup } from '../datastore.ts';
-import { zeroNames } from '../folder-datastore.ts';
+import type {
+  Datastore,
+  GarbageCollectionResult,
+  NewBackup,
+  NewBackupRequest,
+  StoredBackup,
+} from '../datastore.ts';
+import { zeroChunkDigests } from '../folder-datastore.ts';
 import { digestsIn } from '../index-file.ts';
-import { decodeManifest, demandIndex, encodeManifest, type Manifest, manifestFile } from '../manifest.ts';
-import { infoFrom, partsOfName, type SnapshotInfo } from '../snapshots.ts';
+import {
+  decodeManifest,
+  encodeManifest,
+  type Manifest,
+  manifestFile,
+  requireValidIndex,
+} from '../manifest.ts';
+import { infoFrom, parseSnapshotName, type SnapshotInfo } from '../snapshots.ts';
 import type { ObjectStore } from './client.ts';
 import { chunkKey, NewBucketBackup } from './new-backup.ts';
 
@@ -28,10 +40,10 @@ export interface BucketOptions {
 }
 
 /** Marks a backup as started, which protects its chunks from garbage collection. */
-const begunFile = '.begun';
+const startedMarkerFile = '.begun';
 const protectedFile = '.protected';
 /** Marker file indicating that backups were removed since the last garbage collection. */
-const collectFile = '.collect';
+const gcNeededMarkerFile = '.collect';
 
 export class BucketDatastore implements Datastore {
   readonly isTarget = true;
@@ -42,16 +54,19 @@ export class BucketDatastore implements Datastore {
     private readonly options: BucketOptions,
   ) {}
 
-  async begin(wish: NewBackupWish, onName?: (name: string) => void): Promise<NewBackup> {
-    return this.patiently(async () => {
-      const names = await this.names(`${wish.type}/${wish.vmid}/`);
+  async begin(request: NewBackupRequest, onName?: (name: string) => void): Promise<NewBackup> {
+    return this.withLockRetry(async () => {
+      const names = await this.listBackupFiles(`${request.type}/${request.vmid}/`);
       for (const [name, files] of names)
         if (!files.has(manifestFile)) await this.removeAll(name, files.keys());
       const last = [...names].filter(([, files]) => files.has(manifestFile)).at(-1)?.[0];
-      const own = { ...wish, time: Math.max(wish.time, (last ? (partsOfName(last)?.time ?? 0) : 0) + 1) };
+      const own = {
+        ...request,
+        time: Math.max(request.time, (last ? (parseSnapshotName(last)?.time ?? 0) : 0) + 1),
+      };
       const backup = new NewBucketBackup(this, own, last, this.options);
       onName?.(backup.name);
-      await this.put(`${backup.name}/${begunFile}`, Buffer.alloc(0));
+      await this.put(`${backup.name}/${startedMarkerFile}`, Buffer.alloc(0));
       return backup;
     });
   }
@@ -60,7 +75,7 @@ export class BucketDatastore implements Datastore {
    * Retries on lock timeouts, because garbage collection of a large bucket can hold the lock for longer than
    * the timeout.
    */
-  private async patiently<T>(work: () => Promise<T>): Promise<T> {
+  private async withLockRetry<T>(work: () => Promise<T>): Promise<T> {
     for (let attempt = 1; ; attempt++) {
       try {
         return await this.options.exclusive(work);
@@ -82,13 +97,13 @@ export class BucketDatastore implements Datastore {
         const blob = await this.get(path(`${file}.blob`));
         return blob && decodeBlob(blob, key);
       },
-      index: async (file) => demandIndex(files, file, await this.get(path(file))),
+      index: async (file) => requireValidIndex(files, file, await this.get(path(file))),
       chunk: async (digest, memory) => {
         const blob = await this.get(chunkKey(digest));
         if (blob) return openChunk(blob, digest, key, memory);
         throw missingChunk(digest);
       },
-      zeros: (length) => zeroNames(length, key),
+      zeros: (length) => zeroChunkDigests(length, key),
       quarantine: async (digest) => {
         const blob = await this.get(chunkKey(digest));
         if (!blob) return;
@@ -96,13 +111,13 @@ export class BucketDatastore implements Datastore {
         await this.put(`.damaged/${digest}`, blob);
         await this.client.remove(this.options.prefix + chunkKey(digest));
       },
-      noteVerification: (state, upid) => this.change(name, { verify_state: { state, upid } }),
+      noteVerification: (state, upid) => this.updateManifest(name, { verify_state: { state, upid } }),
       close: () => {},
     };
   }
 
   async dropUnfinished(name: string): Promise<void> {
-    const files = (await this.names(`${name}/`)).get(name);
+    const files = (await this.listBackupFiles(`${name}/`)).get(name);
     if (files && !files.has(manifestFile)) await this.removeAll(name, files.keys());
   }
 
@@ -114,11 +129,11 @@ export class BucketDatastore implements Datastore {
     return this.put(name, data);
   }
 
-  collect(signal?: AbortSignal): Promise<Collected> {
+  collect(signal?: AbortSignal): Promise<GarbageCollectionResult> {
     return this.options.exclusive(async () => {
       const nothing = { chunks: 0, bytes: 0, waitsFor: [] };
-      if (!(await this.get(collectFile))) return nothing;
-      const names = await this.names('');
+      if (!(await this.get(gcNeededMarkerFile))) return nothing;
+      const names = await this.listBackupFiles('');
       const waitsFor = [...names].filter(([, files]) => !files.has(manifestFile)).map(([name]) => name);
       if (waitsFor.length > 0) return { ...nothing, waitsFor };
       const used = new Set<string>();
@@ -143,7 +158,7 @@ export class BucketDatastore implements Datastore {
         chunks++;
         bytes += size;
       }
-      await this.client.remove(this.options.prefix + collectFile);
+      await this.client.remove(this.options.prefix + gcNeededMarkerFile);
       return { chunks, bytes, waitsFor };
     });
   }
@@ -153,8 +168,8 @@ export class BucketDatastore implements Datastore {
     const found: SnapshotInfo[] = [];
     const places = vmid === undefined ? ['vm/', 'ct/'] : [`vm/${vmid}/`, `ct/${vmid}/`];
     for (const place of places)
-      for (const [name, files] of await this.names(place)) {
-        const parts = partsOfName(name);
+      for (const [name, files] of await this.listBackupFiles(place)) {
+        const parts = parseSnapshotName(name);
         if (!parts || !files.has(manifestFile)) continue;
         const blob = await this.get(`${name}/${manifestFile}`);
         const manifest = blob && (await decodeManifest(blob, this.options.key).catch(unlessDamaged));
@@ -168,8 +183,8 @@ export class BucketDatastore implements Datastore {
     // Remove the manifest first, so that the remaining files do not count as a backup if the removal is
     // interrupted.
     await this.client.remove(`${this.options.prefix}${name}/${manifestFile}`);
-    await this.put(collectFile, Buffer.from('1'));
-    await this.removeAll(name, (await this.names(`${name}/`)).get(name)?.keys() ?? []);
+    await this.put(gcNeededMarkerFile, Buffer.from('1'));
+    await this.removeAll(name, (await this.listBackupFiles(`${name}/`)).get(name)?.keys() ?? []);
   }
 
   /**
@@ -177,12 +192,12 @@ export class BucketDatastore implements Datastore {
    * objects.
    */
   async status(): Promise<{ readonly total: number; readonly used: number; readonly avail: number }> {
-    await this.client.list(this.options.prefix + collectFile);
+    await this.client.list(this.options.prefix + gcNeededMarkerFile);
     return { total: 0, used: 0, avail: 0 };
   }
 
   async setNotes(name: string, notes: string): Promise<void> {
-    await this.change(name, { notes });
+    await this.updateManifest(name, { notes });
   }
 
   async protect(name: string, isProtected: boolean): Promise<void> {
@@ -190,7 +205,7 @@ export class BucketDatastore implements Datastore {
     else await this.client.remove(`${this.options.prefix}${name}/${protectedFile}`);
   }
 
-  private async change(name: string, changes: Readonly<Record<string, unknown>>): Promise<void> {
+  private async updateManifest(name: string, changes: Readonly<Record<string, unknown>>): Promise<void> {
     const manifest = await this.manifest(name);
     const unprotected = { ...manifest.unprotected, ...changes };
     await this.put(`${name}/${manifestFile}`, await encodeManifest({ ...manifest, unprotected }));
@@ -216,21 +231,23 @@ export class BucketDatastore implements Datastore {
 
   private async removeAll(name: string, files: Iterable<string>): Promise<void> {
     // Remove the marker that protects the backup's chunks last.
-    const order = [...files].sort((a, b) => Number(a === begunFile) - Number(b === begunFile));
+    const order = [...files].sort(
+      (a, b) => Number(a === startedMarkerFile) - Number(b === startedMarkerFile),
+    );
     for (const file of order) await this.client.remove(`${this.options.prefix}${name}/${file}`);
   }
 
   /** Lists the backups under `place`. Maps each backup name to its files and their sizes. */
-  private async names(place: string): Promise<Map<string, Map<string, number>>> {
+  private async listBackupFiles(place: string): Promise<Map<string, Map<string, number>>> {
     const { prefix } = this.options;
     const places = place === '' ? ['vm/', 'ct/'] : [place];
     const found = new Map<string, Map<string, number>>();
-    for (const one of places)
-      for (const { key, size } of await this.client.list(prefix + one)) {
+    for (const directory of places)
+      for (const { key, size } of await this.client.list(prefix + directory)) {
         const path = key.slice(prefix.length);
         const name = path.slice(0, path.lastIndexOf('/'));
         const files = found.get(name) ?? new Map<string, number>();
-        if (partsOfName(name)) found.set(name, files.set(path.slice(name.length + 1), size));
+        if (parseSnapshotName(name)) found.set(name, files.set(path.slice(name.length + 1), size));
       }
     return found;
   }

@@ -35,14 +35,14 @@ export interface ObjectStore {
   list(prefix: string): Promise<StoredObject[]>;
 }
 
-interface Answer {
+interface S3Response {
   readonly status: number;
   readonly body: Buffer;
 }
 
-const answerWithin = 60_000;
-const tries = 4;
-const requestsAtOnce = 16;
+const responseTimeoutMs = 60_000;
+const maxAttempts = 4;
+const maxConcurrentRequests = 16;
 
 const sha256 = (data: Buffer | string): string => createHash('sha256').update(data).digest('hex');
 const hmac = (key: Buffer | string, text: string): Buffer => createHmac('sha256', key).update(text).digest();
@@ -50,7 +50,7 @@ const hmac = (key: Buffer | string, text: string): Buffer => createHmac('sha256'
  * Percent-encodes everything except letters, digits and `-._~`. Keys are encoded segment by segment to keep
  * their slashes.
  */
-const encoded = (text: string): string =>
+const uriEncode = (text: string): string =>
   encodeURIComponent(text).replace(/[!'()*]/g, (char) => `%${char.charCodeAt(0).toString(16).toUpperCase()}`);
 
 export class S3Client implements ObjectStore {
@@ -59,16 +59,16 @@ export class S3Client implements ObjectStore {
 
   constructor(private readonly target: Bucket) {
     this.url = new URL(target.endpoint);
-    const options = { keepAlive: true, maxSockets: requestsAtOnce };
+    const options = { keepAlive: true, maxSockets: maxConcurrentRequests };
     this.agent = this.url.protocol === 'https:' ? new HttpsAgent(options) : new HttpAgent(options);
   }
 
   /** Returns undefined if the object does not exist. */
   async get(key: string): Promise<Buffer | undefined> {
-    const answer = await this.send('GET', key, {}, undefined, [200, 404]);
-    if (answer.status === 200) return answer.body;
+    const result = await this.send('GET', key, {}, undefined, [200, 404]);
+    if (result.status === 200) return result.body;
     // A missing bucket says nothing about the object.
-    if (answer.body.includes('<Code>NoSuchBucket<')) throw this.failure(reasonOf(answer));
+    if (result.body.includes('<Code>NoSuchBucket<')) throw this.failure(reasonOf(result));
     return undefined;
   }
 
@@ -92,11 +92,13 @@ export class S3Client implements ObjectStore {
       const query = { 'list-type': '2', 'encoding-type': 'url', prefix, ...next };
       const text = (await this.send('GET', '', query, undefined, [200])).body.toString('utf8');
       for (const [, part = ''] of text.matchAll(/<Contents>(.*?)<\/Contents>/gs)) {
-        const key = decodeURIComponent(elementIn(part, 'Key').replaceAll('+', ' '));
-        found.push({ key, size: Number(elementIn(part, 'Size')) });
+        const key = decodeURIComponent(xmlElementText(part, 'Key').replaceAll('+', ' '));
+        found.push({ key, size: Number(xmlElementText(part, 'Size')) });
       }
       token =
-        elementIn(text, 'IsTruncated') === 'false' ? undefined : elementIn(text, 'NextContinuationToken');
+        xmlElementText(text, 'IsTruncated') === 'false'
+          ? undefined
+          : xmlElementText(text, 'NextContinuationToken');
       // Garbage collection would take the objects that a partial list omits for deleted.
       if (token === '' || !/<\/(\w+:)?ListBucketResult>\s*$/.test(text))
         throw this.failure(msg('storage.bucketListIncomplete')`the list of objects is incomplete`);
@@ -113,15 +115,15 @@ export class S3Client implements ObjectStore {
     query: Readonly<Record<string, string>>,
     body: Buffer | undefined,
     expected: readonly number[],
-  ): Promise<Answer> {
+  ): Promise<S3Response> {
     for (let attempt = 1; ; attempt++) {
-      const answer = await this.once(method, key, query, body).catch((error: unknown) => {
-        if (attempt < tries) return undefined;
+      const result = await this.sendOnce(method, key, query, body).catch((error: unknown) => {
+        if (attempt < maxAttempts) return undefined;
         throw this.failure(messageOf(error), error);
       });
-      if (answer && expected.includes(answer.status)) return answer;
-      if (answer && answer.status < 500 && answer.status !== 429) throw this.failure(reasonOf(answer));
-      if (answer && attempt >= tries) throw this.failure(reasonOf(answer));
+      if (result && expected.includes(result.status)) return result;
+      if (result && result.status < 500 && result.status !== 429) throw this.failure(reasonOf(result));
+      if (result && attempt >= maxAttempts) throw this.failure(reasonOf(result));
       await sleep(200 * 4 ** attempt);
     }
   }
@@ -137,15 +139,15 @@ export class S3Client implements ObjectStore {
     );
   }
 
-  private once(
+  private sendOnce(
     method: string,
     key: string,
     query: Readonly<Record<string, string>>,
     body: Buffer = Buffer.alloc(0),
-  ): Promise<Answer> {
-    const path = `/${encoded(this.target.bucket)}/${key.split('/').map(encoded).join('/')}`;
+  ): Promise<S3Response> {
+    const path = `/${uriEncode(this.target.bucket)}/${key.split('/').map(uriEncode).join('/')}`;
     const search = Object.entries(query)
-      .map(([name, value]) => `${encoded(name)}=${encoded(value)}`)
+      .map(([name, value]) => `${uriEncode(name)}=${uriEncode(value)}`)
       .sort()
       .join('&');
     const { hostname: host, port } = this.url;
@@ -157,10 +159,10 @@ export class S3Client implements ObjectStore {
         method,
         agent: this.agent,
         path: search === '' ? path : `${path}?${search}`,
-        headers: { ...this.signed(method, path, search, body), 'Content-Length': String(body.length) },
-        timeout: answerWithin,
+        headers: { ...this.signedHeaders(method, path, search, body), 'Content-Length': String(body.length) },
+        timeout: responseTimeoutMs,
       });
-      sent.on('timeout', () => sent.destroy(new Error(`no answer within ${answerWithin / 1000} s`)));
+      sent.on('timeout', () => sent.destroy(new Error(`no answer within ${responseTimeoutMs / 1000} s`)));
       sent.on('response', (response) => {
         const parts: Buffer[] = [];
         response.on('data', (part: Buffer) => parts.push(part));
@@ -171,7 +173,7 @@ export class S3Client implements ObjectStore {
     });
   }
 
-  private signed(method: string, path: string, search: string, body: Buffer): Record<string, string> {
+  private signedHeaders(method: string, path: string, search: string, body: Buffer): Record<string, string> {
     const { region, accessKey, secretKey } = this.target;
     const time = new Date().toISOString().replace(/[-:]|\.\d+/g, '');
     const scope = `${time.slice(0, 8)}/${region}/s3/aws4_request`;
@@ -188,14 +190,14 @@ export class S3Client implements ObjectStore {
   }
 }
 
-const elementIn = (text: string, name: string): string =>
+const xmlElementText = (text: string, name: string): string =>
   (new RegExp(`<${name}>(.*?)</${name}>`, 's').exec(text)?.[1] ?? '')
     .replaceAll('&quot;', '"')
     .replaceAll('&lt;', '<')
     .replaceAll('&gt;', '>')
     .replaceAll('&amp;', '&');
 
-function reasonOf({ status, body }: Answer): string {
+function reasonOf({ status, body }: S3Response): string {
   const text = body.toString('utf8', 0, 4000);
-  return `${status} ${elementIn(text, 'Code')} ${elementIn(text, 'Message')}`.trim();
+  return `${status} ${xmlElementText(text, 'Code')} ${xmlElementText(text, 'Message')}`.trim();
 }

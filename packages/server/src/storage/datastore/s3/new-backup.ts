@@ -1,17 +1,17 @@
 /** Writes a new backup to a bucket. */
 import { randomBytes } from 'node:crypto';
 import { encodeBlob } from '../blob.ts';
-import type { NewBackup, NewBackupWish, NewIndex } from '../datastore.ts';
+import type { NewBackup, NewBackupRequest, NewIndex } from '../datastore.ts';
 import { type DynamicIndex, digestsIn, type FixedIndex, sha256, uuidOf } from '../index-file.ts';
 import {
   addMasterBlob,
-  demandIndex,
   encodeManifest,
   entryOf,
   keyFor,
   type ManifestEntry,
   manifestFile,
   newManifest,
+  requireValidIndex,
 } from '../manifest.ts';
 import { immutableFor, infoFrom, snapshotTime } from '../snapshots.ts';
 import type { BucketDatastore, BucketOptions } from './bucket-datastore.ts';
@@ -26,17 +26,17 @@ export class NewBucketBackup implements NewBackup {
 
   constructor(
     private readonly store: BucketDatastore,
-    private readonly wish: NewBackupWish,
+    private readonly request: NewBackupRequest,
     readonly lastName: string | undefined,
     private readonly options: BucketOptions,
   ) {}
 
   get name(): string {
-    return `${this.wish.type}/${this.wish.vmid}/${snapshotTime(this.wish.time)}`;
+    return `${this.request.type}/${this.request.vmid}/${snapshotTime(this.request.time)}`;
   }
 
   get vmid(): number {
-    return this.wish.vmid;
+    return this.request.vmid;
   }
 
   get uuid(): string {
@@ -50,7 +50,7 @@ export class NewBucketBackup implements NewBackup {
     if (verified === 'failed' || encrypted !== this.options.key?.fingerprint) return undefined;
     const file = await this.store.get(`${this.lastName}/${filename}`);
     if (!file) return undefined;
-    demandIndex(manifest.files, filename, file);
+    requireValidIndex(manifest.files, filename, file);
     for (const digest of digestsIn(file)) this.known.add(digest.toString('hex'));
     return { file, uuid: uuidOf(file) };
   }
@@ -83,7 +83,7 @@ export class NewBucketBackup implements NewBackup {
     const { immutableDays, key } = this.options;
     await addMasterBlob(this, key);
     const unprotected = immutableDays ? immutableFor(immutableDays) : {};
-    const manifest = newManifest({ ...this.wish, files: this.files, key, unprotected });
+    const manifest = newManifest({ ...this.request, files: this.files, key, unprotected });
     await this.store.put(`${this.name}/${manifestFile}`, await encodeManifest(manifest));
   }
 
@@ -91,7 +91,7 @@ export class NewBucketBackup implements NewBackup {
 
   private async addIndex(name: string, index: FixedIndex | DynamicIndex): Promise<void> {
     const filename = `${name}.${'digests' in index ? 'fidx' : 'didx'}`;
-    await this.write(filename, index.encode(this.wish.time, this.id), index.size, index.checksum());
+    await this.write(filename, index.encode(this.request.time, this.id), index.size, index.checksum());
   }
 
   private async write(filename: string, data: Buffer, size: number, csum: string): Promise<void> {

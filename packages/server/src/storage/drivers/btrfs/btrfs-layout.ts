@@ -8,7 +8,7 @@
  */
 import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
-import { formatImageName, type ImagePlace, parseVolumeName } from '@ryokan/api/schema/volume-id.ts';
+import { formatImageName, type ImageLocation, parseVolumeName } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { DirLayout } from '../dir/dir-layout.ts';
 
@@ -17,7 +17,7 @@ export const subvolumeFormats = ['raw', 'subvol'] as const;
 export type SubvolumeFormat = (typeof subvolumeFormats)[number];
 
 /** An image stored as a subvolume. */
-export interface SubvolumeImage extends ImagePlace {
+export interface SubvolumeImage extends ImageLocation {
   readonly format: SubvolumeFormat;
   readonly isBase: boolean;
   /** Volume name. */
@@ -33,7 +33,7 @@ export interface SubvolumeImage extends ImagePlace {
 export function locateSubvolume(layout: DirLayout, name: string): SubvolumeImage | undefined {
   const volume = parseVolumeName(name);
   if (volume.kind !== 'image') return undefined;
-  const format = subvolumeFormats.find((one) => one === volume.format);
+  const format = subvolumeFormats.find((candidate) => candidate === volume.format);
   if (format === undefined) return undefined;
   if (!volume.folder || volume.base || volume.file.includes('@')) {
     throw new RyokanError(
@@ -45,7 +45,7 @@ export function locateSubvolume(layout: DirLayout, name: string): SubvolumeImage
 }
 
 /** Returns the path of an image's subvolume. */
-export function subvolumePath(layout: DirLayout, image: Pick<ImagePlace, 'vmid' | 'file'>): string {
+export function subvolumePath(layout: DirLayout, image: Pick<ImageLocation, 'vmid' | 'file'>): string {
   return join(layout.imageFolder(image.vmid), image.file.replace(/\.raw$/, ''));
 }
 

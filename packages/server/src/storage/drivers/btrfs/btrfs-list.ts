@@ -3,7 +3,7 @@ import type { Stats } from 'node:fs';
 import { lstat, readdir } from 'node:fs/promises';
 import { errorCode } from '../../../host/files.ts';
 import type { VolumeInfo } from '../../driver.ts';
-import { isSubvolume, type SubvolumeUsage, usageOf, usagesBelow } from '../../tools/btrfs.ts';
+import { isSubvolume, listSubvolumeUsage, type SubvolumeUsage, usageOf } from '../../tools/btrfs.ts';
 import { notFound, statInside } from '../dir/dir-files.ts';
 import type { DirLayout } from '../dir/dir-layout.ts';
 import { contentPath, locateSubvolume, type SubvolumeImage } from './btrfs-layout.ts';
@@ -19,7 +19,7 @@ export async function listSubvolumes(layout: DirLayout, vmid?: number): Promise<
     }
   }
   const limited = images.some(({ image }) => image.format === 'subvol');
-  const usages = limited ? await usagesBelow(layout.folder('images')) : undefined;
+  const usages = limited ? await listSubvolumeUsage(layout.folder('images')) : undefined;
   return images.map(({ image, stats }) => volumeInfo(image, stats, usages?.get(image.subvolume)));
 }
 

@@ -12,15 +12,15 @@ import {
   deleteSubvolume,
   isSubvolume,
   limitSubvolume,
-  renameNew,
+  renameNoReplace,
   replaceSubvolume,
-  sealSubvolume,
+  setSubvolumeReadOnly,
   snapshotSubvolume,
   subvolumeId,
   usageOf,
 } from '../../tools/btrfs.ts';
-import { removeStale, stagingPath } from '../../uploads/staging.ts';
-import { exists, makeFolder, notFound, seal, takeImageName } from '../dir/dir-files.ts';
+import { removeStaleStagingFiles, stagingPath } from '../../uploads/staging.ts';
+import { exists, finalizeFile, makeFolder, notFound, takeImageName } from '../dir/dir-files.ts';
 import { type DirLayout, folderMode } from '../dir/dir-layout.ts';
 import { noSnapshot, snapshotExists } from '../dir/dir-snapshots.ts';
 import {
@@ -74,7 +74,7 @@ export class BtrfsVolumes {
       if (this.options.nocow) await run('chattr', ['+C', path]);
       const file = contentPath(path, 'raw');
       await createImage(file, { format: 'raw', size, preallocation: this.options.preallocation });
-      await seal(file, 0o600, this.options.owner);
+      await finalizeFile(file, 0o600, this.options.owner);
     });
   }
 
@@ -148,8 +148,8 @@ export class BtrfsVolumes {
   async makeBase(image: SubvolumeImage): Promise<string> {
     const file = image.file.replace(/^(vm|subvol)-/, (prefix) => (prefix === 'vm-' ? 'base-' : 'basevol-'));
     const path = subvolumePath(this.layout, { vmid: image.vmid, file });
-    if (!(await renameNew(image.subvolume, path))) throw exists(`${image.vmid}/${file}`);
-    await sealSubvolume(path);
+    if (!(await renameNoReplace(image.subvolume, path))) throw exists(`${image.vmid}/${file}`);
+    await setSubvolumeReadOnly(path);
     return `${image.vmid}/${file}`;
   }
 
@@ -175,13 +175,13 @@ export class BtrfsVolumes {
 
   private async claim(
     from: string,
-    wish: { vmid: number; format: SubvolumeFormat; wanted: string | undefined },
+    nameRequest: { vmid: number; format: SubvolumeFormat; wanted: string | undefined },
     onPlaced?: (name: string) => void,
   ): Promise<string> {
-    return takeImageName(this.layout, wish, async (file) => {
-      const path = subvolumePath(this.layout, { vmid: wish.vmid, file });
-      if (!(await renameNew(from, path))) return false;
-      onPlaced?.(`${wish.vmid}/${file}`);
+    return takeImageName(this.layout, nameRequest, async (file) => {
+      const path = subvolumePath(this.layout, { vmid: nameRequest.vmid, file });
+      if (!(await renameNoReplace(from, path))) return false;
+      onPlaced?.(`${nameRequest.vmid}/${file}`);
       await syncFolder(dirname(path));
       return true;
     });
@@ -193,7 +193,7 @@ export class BtrfsVolumes {
    */
   private async stage<T>(vmid: number, work: (staged: string) => Promise<T>): Promise<T> {
     const folder = this.layout.imageFolder(vmid);
-    await removeStale(folder);
+    await removeStaleStagingFiles(folder);
     const staged = stagingPath(folder);
     await mkdir(staged, { mode: 0o700 });
     try {

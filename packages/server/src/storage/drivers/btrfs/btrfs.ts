@@ -32,9 +32,9 @@ import { isOn } from '../../storage-config.ts';
 import { isBtrfs } from '../../tools/btrfs.ts';
 import { withVolumeRules } from '../../volumes.ts';
 import { createPlainDirDriver, type DirOptions } from '../dir/dir.ts';
-import { giveToGuests } from '../dir/dir-files.ts';
+import { chownToGuestUser } from '../dir/dir-files.ts';
 import { DirLayout } from '../dir/dir-layout.ts';
-import { demandMounted } from '../mount-point.ts';
+import { assertStorageMounted } from '../mount-point.ts';
 import { contentPath, locateSubvolume, type SubvolumeImage, subvolumeFormats } from './btrfs-layout.ts';
 import { infoOfSubvolume, listSubvolumes } from './btrfs-list.ts';
 import { BtrfsVolumes } from './btrfs-volumes.ts';
@@ -85,10 +85,10 @@ class BtrfsDriver implements StorageDriver {
 
   async activate(): Promise<void> {
     const { root } = this.layout;
-    await demandMounted(this.storage, root, this.mount);
+    await assertStorageMounted(this.storage, root, this.mount);
     // Check the file system before creating any directories. If the root does not exist yet, check its
     // nearest existing parent.
-    if (!(await isBtrfs(await presentFolder(root)))) {
+    if (!(await isBtrfs(await nearestExistingPath(root)))) {
       throw new RyokanError(
         'state',
         msg(
@@ -119,7 +119,7 @@ class BtrfsDriver implements StorageDriver {
   }
 
   async allocate(request: AllocateRequest): Promise<string> {
-    const format = subvolumeFormats.find((one) => one === request.format);
+    const format = subvolumeFormats.find((candidate) => candidate === request.format);
     if (format === undefined) return this.files.allocate(request);
     return this.volumes.create({ ...request, format }, request.size);
   }
@@ -133,7 +133,7 @@ class BtrfsDriver implements StorageDriver {
   async prepare(name: string): Promise<void> {
     const image = this.locate(name);
     if (!image) await this.files.prepare?.(name);
-    else if (image.format !== 'subvol' && this.owner) await giveToGuests(this.path(name), this.owner);
+    else if (image.format !== 'subvol' && this.owner) await chownToGuestUser(this.path(name), this.owner);
   }
 
   path(name: string): string {
@@ -153,23 +153,23 @@ class BtrfsDriver implements StorageDriver {
   }
 
   async snapshotCreate(name: string, snapshot: string): Promise<void> {
-    await this.volumes.snapshotCreate(await this.volumes.find(this.snapshotted(name)), snapshot);
+    await this.volumes.snapshotCreate(await this.volumes.find(this.requireSubvolume(name)), snapshot);
   }
 
   async snapshotDelete(name: string, snapshot: string): Promise<void> {
-    await this.volumes.snapshotDelete(this.snapshotted(name), snapshot);
+    await this.volumes.snapshotDelete(this.requireSubvolume(name), snapshot);
   }
 
   async snapshotRollback(name: string, snapshot: string): Promise<void> {
-    await this.volumes.snapshotRollback(this.snapshotted(name), snapshot);
+    await this.volumes.snapshotRollback(this.requireSubvolume(name), snapshot);
   }
 
   async snapshotList(name: string): Promise<string[]> {
-    return this.volumes.snapshots(await this.volumes.find(this.snapshotted(name)));
+    return this.volumes.snapshots(await this.volumes.find(this.requireSubvolume(name)));
   }
 
   async snapshotSource(name: string, snapshot: string): Promise<ImageSource> {
-    const image = this.snapshotted(name);
+    const image = this.requireSubvolume(name);
     const filename = contentPath(await this.volumes.findSnapshot(image, snapshot), image.format);
     return { source: { driver: 'file', filename }, format: image.format };
   }
@@ -177,7 +177,7 @@ class BtrfsDriver implements StorageDriver {
   async makeBase(name: string): Promise<string> {
     const image = this.locate(name);
     if (!image) return this.files.makeBase(name);
-    await this.demandNoSnapshots(image);
+    await this.assertNoSnapshots(image);
     return this.volumes.makeBase(image);
   }
 
@@ -193,7 +193,7 @@ class BtrfsDriver implements StorageDriver {
     const image = this.locate(name);
     if (!image) return this.files.rename(name, vmid, options);
     const { format } = image;
-    await this.demandNoSnapshots(image);
+    await this.assertNoSnapshots(image);
     return this.volumes.rename(image, { ...options, vmid, format });
   }
 
@@ -217,7 +217,7 @@ class BtrfsDriver implements StorageDriver {
    * Returns the subvolume image for a snapshot operation. Throws 'unsupported' if the volume is not a
    * subvolume.
    */
-  private snapshotted(name: string): SubvolumeImage {
+  private requireSubvolume(name: string): SubvolumeImage {
     const image = this.locate(name);
     if (image) return image;
     throw new RyokanError(
@@ -228,7 +228,7 @@ class BtrfsDriver implements StorageDriver {
     );
   }
 
-  private async demandNoSnapshots(image: SubvolumeImage): Promise<void> {
+  private async assertNoSnapshots(image: SubvolumeImage): Promise<void> {
     if ((await this.volumes.snapshots(image)).length === 0) return;
     throw new RyokanError(
       'state',
@@ -238,9 +238,11 @@ class BtrfsDriver implements StorageDriver {
 }
 
 /** Returns the path itself if it exists, and otherwise its nearest existing ancestor. */
-async function presentFolder(path: string): Promise<string> {
-  return (await lstat(path).catch(() => undefined)) || path === '/' ? path : presentFolder(dirname(path));
+async function nearestExistingPath(path: string): Promise<string> {
+  return (await lstat(path).catch(() => undefined)) || path === '/'
+    ? path
+    : nearestExistingPath(dirname(path));
 }
 
 const isSubvolumeFormat = ({ format }: Pick<VolumeInfo, 'format'>): boolean =>
-  subvolumeFormats.some((one) => one === format);
+  subvolumeFormats.some((candidate) => candidate === format);

@@ -7,9 +7,9 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { type FileContent, isSafeFileName, tryParseFileName } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
-import { stagingPath, takeFile } from '../../uploads/staging.ts';
+import { moveIntoStaging, stagingPath } from '../../uploads/staging.ts';
 import { stagedFileUndo } from '../../uploads/undos.ts';
-import { claim, exists, makeFolder, seal } from './dir-files.ts';
+import { claim, exists, finalizeFile, makeFolder } from './dir-files.ts';
 import { type DirLayout, folderMode } from './dir-layout.ts';
 
 /**
@@ -51,12 +51,12 @@ export async function adoptFile(
   if (await lstat(path).catch(() => undefined)) throw exists(name);
   const staged = stagingPath(folder);
   task?.undo(stagedFileUndo, { path: staged });
-  const moved = await takeFile(sourcePath, staged, {
+  const moved = await moveIntoStaging(sourcePath, staged, {
     ...(task ? { signal: task.signal } : {}),
     onProgress: (fraction) => task?.progress(fraction, msg('task.copying')`copying`),
   });
   try {
-    await seal(staged, modes[content], process.getuid?.() === 0 ? { uid: 0, gid: 0 } : undefined);
+    await finalizeFile(staged, modes[content], process.getuid?.() === 0 ? { uid: 0, gid: 0 } : undefined);
     if (!(await claim(staged, path))) throw exists(name);
   } catch (error) {
     if (moved) await rename(staged, sourcePath);

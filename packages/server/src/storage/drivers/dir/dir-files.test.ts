@@ -25,7 +25,7 @@ import type { TaskContext } from '../../../tasks/task.ts';
 import type { UndoArgs } from '../../../tasks/undo.ts';
 import type { StorageDriver } from '../../driver.ts';
 import { readImageHeader } from '../../images/image-header.ts';
-import { demandSelfContained } from '../../images/untrusted-image.ts';
+import { assertSelfContainedImage } from '../../images/untrusted-image.ts';
 import { isMountPoint } from '../mount-point.ts';
 import { createDirDriver } from './dir.ts';
 
@@ -49,8 +49,8 @@ afterEach(() => rm(path, { recursive: true }));
 describe('files of a dir storage', () => {
   it('assigns images to the guest user and denies access to other users', async () => {
     const image = await driver.allocate({ vmid: 100, format: 'qcow2', size: MiB });
-    const facts = await stat(driver.path(image));
-    expect([facts.uid, facts.gid, facts.mode & 0o777]).toEqual([4711, 4712, 0o600]);
+    const stats = await stat(driver.path(image));
+    expect([stats.uid, stats.gid, stats.mode & 0o777]).toEqual([4711, 4712, 0o600]);
     const base = await stat(driver.path(await driver.makeBase(image)));
     expect([base.uid, base.mode & 0o777]).toEqual([4711, 0o440]);
     const mode = async (name: string) => (await stat(join(path, name))).mode & 0o777;
@@ -303,10 +303,10 @@ describe('image headers', () => {
 });
 
 describe('imported images', () => {
-  const image = (ending = 'qcow2') => join(path, `image.${ending}`);
+  const image = (extension = 'qcow2') => join(path, `image.${extension}`);
   const create = (...args: string[]) => run('qemu-img', ['create', '-q', ...args]);
-  const problem = (ending: string) =>
-    demandSelfContained(image(ending), ending).then(
+  const problem = (extension: string) =>
+    assertSelfContainedImage(image(extension), extension).then(
       () => 'fine',
       (error: Error) => error.message,
     );

@@ -18,8 +18,9 @@ import type { DirLayout } from './dir-layout.ts';
  */
 export async function statInside(root: string, path: string, volume: string): Promise<Stats> {
   try {
-    const [home, real] = await Promise.all([realpath(root), realpath(path)]);
-    if (!real.startsWith(home.endsWith(sep) ? home : home + sep)) throw outside(volume);
+    const [realRoot, real] = await Promise.all([realpath(root), realpath(path)]);
+    if (!real.startsWith(realRoot.endsWith(sep) ? realRoot : realRoot + sep))
+      throw symlinkEscapeError(volume);
     const stats = await lstat(real);
     if (!stats.isFile())
       throw new RyokanError(
@@ -33,7 +34,7 @@ export async function statInside(root: string, path: string, volume: string): Pr
   }
 }
 
-const outside = (volume: string) =>
+const symlinkEscapeError = (volume: string) =>
   new RyokanError(
     'forbidden',
     msg('storage.volumeLink')`volume '${volume}' points outside its storage through a symbolic link`,
@@ -52,18 +53,19 @@ export function exists(volume: string): RyokanError {
  * applied regardless of the umask.
  */
 export async function makeFolder(root: string, path: string, mode: number): Promise<void> {
-  const made = await mkdir(path, { recursive: true, mode });
-  const [home, real] = await Promise.all([realpath(root), realpath(path)]);
-  if (real !== home && !real.startsWith(home.endsWith(sep) ? home : home + sep)) {
+  const firstCreated = await mkdir(path, { recursive: true, mode });
+  const [realRoot, real] = await Promise.all([realpath(root), realpath(path)]);
+  if (real !== realRoot && !real.startsWith(realRoot.endsWith(sep) ? realRoot : realRoot + sep)) {
     throw new RyokanError(
       'forbidden',
       msg('storage.folderLink')`${path} points outside its storage through a symbolic link`,
     );
   }
-  if (made === undefined) return;
+  if (firstCreated === undefined) return;
   // `firstCreated` is the topmost new directory. Set the mode on every new level, such as both template/ and
   // template/iso.
-  for (let one = path; one.length >= made.length; one = dirname(one)) await chmod(one, mode);
+  for (let directory = path; directory.length >= firstCreated.length; directory = dirname(directory))
+    await chmod(directory, mode);
 }
 
 /**
@@ -89,8 +91,8 @@ export async function claim(staged: string, path: string, onPlaced?: () => void)
   return true;
 }
 
-async function isSameFile(one: string, other: string): Promise<boolean> {
-  const [a, b] = await Promise.all([lstat(one), lstat(other).catch(() => undefined)]);
+async function isSameFile(path: string, other: string): Promise<boolean> {
+  const [a, b] = await Promise.all([lstat(path), lstat(other).catch(() => undefined)]);
   return b !== undefined && a.ino === b.ino && a.dev === b.dev;
 }
 
@@ -133,7 +135,7 @@ export async function takeImageName(
  * more than one hard link, because they may belong to something else. Errors are ignored, since QEMU reports
  * an inaccessible image.
  */
-export async function giveToGuests(path: string, owner: Owner): Promise<boolean> {
+export async function chownToGuestUser(path: string, owner: Owner): Promise<boolean> {
   const flags = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK;
   const file = await open(path, flags).catch(() => undefined);
   try {
@@ -152,7 +154,7 @@ export async function giveToGuests(path: string, owner: Owner): Promise<boolean>
  * Sets the mode and owner of a file without following symlinks, then syncs its content and attributes to
  * disk.
  */
-export async function seal(path: string, mode: number, owner: Owner | undefined): Promise<void> {
+export async function finalizeFile(path: string, mode: number, owner: Owner | undefined): Promise<void> {
   const file = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW);
   try {
     if (owner) await file.chown(owner.uid, owner.gid);

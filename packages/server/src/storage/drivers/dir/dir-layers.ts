@@ -11,8 +11,8 @@ import type { QemuBlockSource } from '../../driver.ts';
 import { readImageHeader } from '../../images/image-header.ts';
 import { createImage } from '../../images/qemu-img.ts';
 import { stagingPrefix } from '../../uploads/staging.ts';
-import { damaged, type Layer, type LayerStore, type Moved } from '../layer-snapshots.ts';
-import { seal } from './dir-files.ts';
+import { corruptImageError, type Layer, type LayerStore, type Moved } from '../layer-snapshots.ts';
+import { finalizeFile } from './dir-files.ts';
 import type { SnapshotImage } from './dir-snapshots.ts';
 
 export class FileLayers implements LayerStore {
@@ -20,19 +20,19 @@ export class FileLayers implements LayerStore {
 
   async layers(image: SnapshotImage): Promise<Layer[]> {
     const folder = dirname(image.path);
-    const ending = `-${basename(image.path)}`;
+    const suffix = `-${basename(image.path)}`;
     const layers: Layer[] = [];
     for (const file of await readdir(folder)) {
       const isSnapshot = isLayerOf(file, image);
       if (!isSnapshot && file !== basename(image.path)) continue;
       const path = join(folder, file);
       const [stats, header] = await Promise.all([lstat(path), readImageHeader(path, 'qcow2')]);
-      if (!header) throw damaged(path);
+      if (!header) throw corruptImageError(path);
       layers.push({
         path,
         size: header.virtualSize,
         born: stats.birthtimeMs,
-        ...(isSnapshot ? { snapshot: file.slice('snap-'.length, -ending.length) } : {}),
+        ...(isSnapshot ? { snapshot: file.slice('snap-'.length, -suffix.length) } : {}),
         ...(header.backingFile === undefined ? {} : { backing: header.backingFile }),
       });
     }
@@ -51,19 +51,19 @@ export class FileLayers implements LayerStore {
     const path = this.layerPath(image, snapshot);
     // Create a hard link first, so that the image's name always exists and QEMU knows the new path before the
     // old one refers to a different file.
-    await secondName(current.path, path);
+    await linkOrRename(current.path, path);
     await moved(path);
     await this.layOn(image, { ...current, path });
   }
 
   async uncover(image: SnapshotImage, snapshot: string, moved: Moved): Promise<void> {
-    await rm(unfinishedLayer(image), { force: true });
+    await rm(stagedLayerPath(image), { force: true });
     const path = this.layerPath(image, snapshot);
-    const aside = await lstat(path).catch(() => undefined);
-    if (!aside) return;
+    const snapshotStats = await lstat(path).catch(() => undefined);
+    if (!snapshotStats) return;
     const current = await lstat(image.path).catch(() => undefined);
     // Both names are hard links to the same file, in which case a rename does nothing.
-    if (current?.ino === aside.ino) {
+    if (current?.ino === snapshotStats.ino) {
       await moved(image.path);
       await unlink(path);
     } else {
@@ -74,13 +74,13 @@ export class FileLayers implements LayerStore {
   }
 
   async layOn(image: SnapshotImage, layer: Layer): Promise<void> {
-    const staged = unfinishedLayer(image);
+    const staged = stagedLayerPath(image);
     try {
       const backing = { file: basename(layer.path), format: 'qcow2' as const };
       // Disable subclusters, because QEMU before 8.2 aborts when it merges such layers of a running guest.
       const empty = { format: 'qcow2', size: layer.size, backing, subclusters: false } as const;
       await createImage(staged, empty);
-      await seal(staged, 0o600, this.owner);
+      await finalizeFile(staged, 0o600, this.owner);
       await rename(staged, image.path);
     } catch (error) {
       await unlink(staged).catch(() => {});
@@ -90,7 +90,7 @@ export class FileLayers implements LayerStore {
   }
 
   /** Does nothing, because files grow on demand. */
-  async makeRoom(): Promise<void> {}
+  async ensureCapacity(): Promise<void> {}
 
   async replace(lower: Layer, upper: Layer): Promise<void> {
     await rename(lower.path, upper.path);
@@ -114,7 +114,7 @@ export class FileLayers implements LayerStore {
  * Returns the staging path for an image's new overlay. The name is fixed, so interrupted attempts leave at
  * most one stale file.
  */
-export const unfinishedLayer = (image: Pick<SnapshotImage, 'path'>): string =>
+export const stagedLayerPath = (image: Pick<SnapshotImage, 'path'>): string =>
   join(dirname(image.path), stagingPrefix + basename(image.path));
 
 const isLayerOf = (file: string, image: SnapshotImage): boolean =>
@@ -124,7 +124,7 @@ const isLayerOf = (file: string, image: SnapshotImage): boolean =>
  * Creates a hard link. Falls back to a rename on file systems without hard links, so the original name is
  * briefly missing there.
  */
-async function secondName(path: string, other: string): Promise<void> {
+async function linkOrRename(path: string, other: string): Promise<void> {
   try {
     await link(path, other);
   } catch (error) {

@@ -5,8 +5,8 @@ import { parseContentDirs } from '@ryokan/api/schema/storage-options.ts';
 import {
   type FileContent,
   type FileName,
+  type ImageLocation,
   type ImageName,
-  type ImagePlace,
   parseVolumeName,
 } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -55,7 +55,7 @@ export class DirLayout {
   }
 
   /** Returns the absolute path of an image. */
-  imagePath(image: ImagePlace): string {
+  imagePath(image: ImageLocation): string {
     return `${this.folders.images}/${image.vmid}/${image.file}`;
   }
 
@@ -88,7 +88,7 @@ export class DirLayout {
    * Resolves the backing file of a linked clone, such as `../100/base-100-disk-0.raw`, to its base image.
    * Returns undefined unless it is a base image in a sibling image directory.
    */
-  baseOfBackingFile(backing: string): ImagePlace | undefined {
+  baseOfBackingFile(backing: string): ImageLocation | undefined {
     const match = /^\.\.\/([1-9]\d{2,8}\/[^/]+)$/.exec(backing);
     if (!match) return undefined;
     try {
@@ -102,7 +102,7 @@ export class DirLayout {
   /**
    * Returns the backing file name for a clone of `base`. It is relative, so that the storage can be moved.
    */
-  backingFileOf(base: ImagePlace): string {
+  backingFileOf(base: ImageLocation): string {
     return `../${base.vmid}/${base.file}`;
   }
 }

@@ -11,21 +11,21 @@ import {
   type FileName,
   fileContents,
   formatImageName,
+  type ImageLocation,
   type ImageName,
-  type ImagePlace,
   tryParseFileName,
 } from '@ryokan/api/schema/volume-id.ts';
 import { errorCode } from '../../../host/files.ts';
-import { unlessMissing } from '../../datastore/damage.ts';
+import { ignoreMissing } from '../../datastore/damage.ts';
 import type { ContentType, VolumeInfo } from '../../driver.ts';
 import { type ImageHeader, readImageHeader } from '../../images/image-header.ts';
 import { diskSizeIn } from '../../images/luks.ts';
 import { imageDetails } from '../../images/qemu-img.ts';
 import { statInside } from './dir-files.ts';
 import type { DirLayout } from './dir-layout.ts';
-import { type FileFacts, type FoundFile, findFiles } from './found-files.ts';
+import { type FileStats, type FoundFile, findFiles } from './found-files.ts';
 
-interface Remembered {
+interface CachedHeader {
   readonly ino: number;
   readonly size: number;
   readonly mtimeMs: number;
@@ -38,20 +38,20 @@ interface FoundImage extends Pick<FoundFile, 'isFile' | 'facts'> {
 }
 
 /** Suffixes of the sidecar files that hold a backup's notes and protection flag. */
-export const notesEnding = '.notes';
-export const protectedEnding = '.protected';
+export const notesSuffix = '.notes';
+export const protectedSuffix = '.protected';
 
 /** Limit on the length of a backing chain, to guard against cycles. Real chains are far shorter. */
-const longestChain = 1000;
+const maxChainLength = 1000;
 
 /**
  * Number of files to inspect concurrently. This keeps libuv's four threads busy, since waking a thread costs
  * more than inspecting a file.
  */
-const atOnce = 16;
+const scanConcurrency = 16;
 
 export class DirList {
-  private readonly headers = new Map<string, Remembered>();
+  private readonly headers = new Map<string, CachedHeader>();
 
   constructor(private readonly layout: DirLayout) {}
 
@@ -59,9 +59,9 @@ export class DirList {
     const { content, vmid } = filter;
     const lists: VolumeInfo[][] = [];
     if (content === undefined || content === 'images') lists.push(await this.images(vmid));
-    for (const one of fileContents) {
-      if (content !== undefined && content !== one) continue;
-      const files = await this.files(one);
+    for (const contentType of fileContents) {
+      if (content !== undefined && content !== contentType) continue;
+      const files = await this.files(contentType);
       lists.push(vmid === undefined ? files : files.filter((file) => file.vmid === vmid));
     }
     return lists.flat();
@@ -77,19 +77,19 @@ export class DirList {
       const located = this.locateImage(vmid === undefined ? name : `${vmid}/${name}`);
       if (!located) continue;
       const { volume, path } = located;
-      const header = isPlain(volume) ? undefined : this.remembered(path, file.facts)?.header;
+      const header = isPlain(volume) ? undefined : this.cachedHeader(path, file.facts)?.header;
       const isKnown = isPlain(volume) || (header && !header.backingFile);
       if (file.isFile && isKnown) infos.push(imageInfo(volume, file.facts, header));
       else others.push({ ...file, ...located });
     }
-    const read = await mapAtOnce(others, (image) => this.foundImage(image));
+    const read = await mapWithConcurrency(others, (image) => this.foundImage(image));
     infos.push(...read.filter((info) => info !== undefined));
-    if (vmid === undefined) this.forget(infos);
+    if (vmid === undefined) this.evictMissing(infos);
     return infos.sort(byGuest);
   }
 
   /** Returns the info of one image, given the stats of its file. */
-  async image(image: ImagePlace, path: string, stats: FileFacts): Promise<VolumeInfo> {
+  async image(image: ImageLocation, path: string, stats: FileStats): Promise<VolumeInfo> {
     const header = isPlain(image) ? undefined : await this.header(image, path, stats);
     const base = header?.backingFile ? await this.baseBelow(path, header.backingFile) : undefined;
     return imageInfo(image, stats, header, base);
@@ -99,7 +99,12 @@ export class DirList {
    * Returns the info of a volume that is not an image. `siblings` holds the names in its directory, if they
    * are already known.
    */
-  async file(name: FileName, path: string, stats: Stats, beside?: ReadonlySet<string>): Promise<VolumeInfo> {
+  async file(
+    name: FileName,
+    path: string,
+    stats: Stats,
+    siblings?: ReadonlySet<string>,
+  ): Promise<VolumeInfo> {
     const info: VolumeInfo = {
       name: `${name.content}/${name.file}`,
       content: name.content,
@@ -110,22 +115,22 @@ export class DirList {
       ...(name.vmid === undefined ? {} : { vmid: name.vmid }),
     };
     if (name.content !== 'backup') return info;
-    const isThere = async (ending: string) =>
-      beside
-        ? beside.has(name.file + ending)
-        : (await lstat(path + ending).catch(unlessMissing)) !== undefined;
-    const notes = (await isThere(notesEnding)) ? await readNotes(path + notesEnding) : undefined;
+    const hasSidecar = async (suffix: string) =>
+      siblings
+        ? siblings.has(name.file + suffix)
+        : (await lstat(path + suffix).catch(ignoreMissing)) !== undefined;
+    const notes = (await hasSidecar(notesSuffix)) ? await readNotes(path + notesSuffix) : undefined;
     return {
       ...info,
       ...(notes === undefined ? {} : { notes }),
-      ...((await isThere(protectedEnding)) ? { protected: true } : {}),
+      ...((await hasSidecar(protectedSuffix)) ? { protected: true } : {}),
     };
   }
 
   /** Returns the base of a linked clone, following the backing chain through any snapshot layers. */
-  private async baseBelow(path: string, backing: string): Promise<ImagePlace | undefined> {
+  private async baseBelow(path: string, backing: string): Promise<ImageLocation | undefined> {
     let next: string | undefined = backing;
-    for (let depth = 0; next?.startsWith('snap-') && depth < longestChain; depth++) {
+    for (let depth = 0; next?.startsWith('snap-') && depth < maxChainLength; depth++) {
       if (next.includes('/')) return undefined;
       const layer = join(dirname(path), next);
       next = (await readImageHeader(layer, 'qcow2').catch(() => undefined))?.backingFile;
@@ -138,8 +143,8 @@ export class DirList {
    * removed.
    */
   private async foundImage({ volume, path, isFile, facts }: FoundImage): Promise<VolumeInfo | undefined> {
-    const look = () => statInside(this.layout.root, path, formatImageName(volume));
-    const stats = isFile ? facts : await look().catch(() => undefined);
+    const statTarget = () => statInside(this.layout.root, path, formatImageName(volume));
+    const stats = isFile ? facts : await statTarget().catch(() => undefined);
     return stats && unlessGone(this.image(volume, path, stats));
   }
 
@@ -156,7 +161,7 @@ export class DirList {
     const folder = this.layout.folder(content);
     const entries = await entriesOf(folder);
     const names = new Set(entries.map((entry) => entry.name));
-    const found = await mapAtOnce(entries, async (entry) => {
+    const found = await mapWithConcurrency(entries, async (entry) => {
       const name = tryParseFileName(content, entry.name);
       if (!name) return undefined;
       const path = join(folder, entry.name);
@@ -179,21 +184,25 @@ export class DirList {
     }
   }
 
-  private async header(image: ImagePlace, path: string, stats: FileFacts): Promise<ImageHeader | undefined> {
-    const known = this.remembered(path, stats);
-    if (known) return known.header;
-    const header = (await readImageHeader(path, image.format)) ?? (await askQemuImg(image, path));
+  private async header(
+    image: ImageLocation,
+    path: string,
+    stats: FileStats,
+  ): Promise<ImageHeader | undefined> {
+    const cached = this.cachedHeader(path, stats);
+    if (cached) return cached.header;
+    const header = (await readImageHeader(path, image.format)) ?? (await headerFromQemuImg(image, path));
     this.headers.set(path, { ino: stats.ino, size: stats.size, mtimeMs: stats.mtimeMs, header });
     return header;
   }
 
-  private remembered(path: string, { ino, size, mtimeMs }: FileFacts): Remembered | undefined {
-    const known = this.headers.get(path);
-    return known?.ino === ino && known.size === size && known.mtimeMs === mtimeMs ? known : undefined;
+  private cachedHeader(path: string, { ino, size, mtimeMs }: FileStats): CachedHeader | undefined {
+    const cached = this.headers.get(path);
+    return cached?.ino === ino && cached.size === size && cached.mtimeMs === mtimeMs ? cached : undefined;
   }
 
   /** Evicts the cached headers of images that no longer exist. */
-  private forget(present: readonly VolumeInfo[]): void {
+  private evictMissing(present: readonly VolumeInfo[]): void {
     if (this.headers.size <= present.length) return;
     const paths = new Set(
       present.map((info) => this.locateImage(info.name)?.path).filter((path) => path !== undefined),
@@ -203,16 +212,16 @@ export class DirList {
 }
 
 /** Returns true if the image's size follows from its file size, without reading a header. */
-const isPlain = ({ format }: ImagePlace): boolean => format === 'raw' || format === 'luks';
+const isPlain = ({ format }: ImageLocation): boolean => format === 'raw' || format === 'luks';
 
 const byGuest = (a: VolumeInfo, b: VolumeInfo): number =>
   (a.vmid ?? 0) - (b.vmid ?? 0) || (a.name < b.name ? -1 : 1);
 
 function imageInfo(
-  image: ImagePlace,
-  stats: FileFacts,
+  image: ImageLocation,
+  stats: FileStats,
   header: ImageHeader | undefined,
-  base?: ImagePlace,
+  base?: ImageLocation,
 ): VolumeInfo {
   const info = {
     name: formatImageName(image, base),
@@ -230,7 +239,7 @@ function imageInfo(
  * Falls back to qemu-img for rare formats that `readImageHeader` cannot parse, such as a vmdk with a text
  * descriptor.
  */
-async function askQemuImg(image: ImagePlace, path: string): Promise<ImageHeader | undefined> {
+async function headerFromQemuImg(image: ImageLocation, path: string): Promise<ImageHeader | undefined> {
   try {
     return { virtualSize: (await imageDetails(path, image.format)).virtualSize };
   } catch {
@@ -260,21 +269,21 @@ async function entriesOf(folder: string): Promise<Dirent[]> {
 }
 
 /** Notes are meant for humans to read, so they are truncated to this length. */
-const longestNotes = 64 * 1024;
+const maxNotesLength = 64 * 1024;
 
 async function readNotes(path: string): Promise<string | undefined> {
   const text = await readFile(path, 'utf8').catch(() => undefined);
-  return text?.slice(0, longestNotes).replace(/\n$/, '');
+  return text?.slice(0, maxNotesLength).replace(/\n$/, '');
 }
 
-async function mapAtOnce<T, R>(items: readonly T[], work: (item: T) => Promise<R>): Promise<R[]> {
+async function mapWithConcurrency<T, R>(items: readonly T[], work: (item: T) => Promise<R>): Promise<R[]> {
   const results: R[] = [];
   let next = 0;
-  const lane = async () => {
+  const worker = async () => {
     for (let index = next++; index < items.length; index = next++) {
       results[index] = await work(items[index] as T);
     }
   };
-  await Promise.all(Array.from({ length: Math.min(atOnce, items.length) }, lane));
+  await Promise.all(Array.from({ length: Math.min(scanConcurrency, items.length) }, worker));
   return results;
 }

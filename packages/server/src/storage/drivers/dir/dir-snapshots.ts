@@ -47,17 +47,17 @@ export class InternalSnapshots implements DirSnapshots {
   }
 
   async delete(image: SnapshotImage, snapshot: string): Promise<void> {
-    await this.demand(image, snapshot);
+    await this.assertSnapshotExists(image, snapshot);
     await imageSnapshot('delete', image.path, snapshot);
   }
 
   async rollback(image: SnapshotImage, snapshot: string): Promise<void> {
-    await this.demand(image, snapshot);
+    await this.assertSnapshotExists(image, snapshot);
     await imageSnapshot('apply', image.path, snapshot);
   }
 
   async source(image: SnapshotImage, snapshot: string): Promise<ImageSource> {
-    await this.demand(image, snapshot);
+    await this.assertSnapshotExists(image, snapshot);
     return { source: { driver: 'file', filename: image.path }, format: 'qcow2', snapshot };
   }
 
@@ -65,7 +65,7 @@ export class InternalSnapshots implements DirSnapshots {
     return [];
   }
 
-  private async demand(image: SnapshotImage, snapshot: string): Promise<void> {
+  private async assertSnapshotExists(image: SnapshotImage, snapshot: string): Promise<void> {
     if (!(await this.list(image)).includes(snapshot)) throw noSnapshot(snapshot);
   }
 }

@@ -40,16 +40,24 @@ import { readImageHeader } from '../../images/image-header.ts';
 import { volumeSizeFor } from '../../images/luks.ts';
 import { createImage, type Preallocation, resizeImage } from '../../images/qemu-img.ts';
 import { isOn } from '../../storage-config.ts';
-import { removeStale, stagingPath } from '../../uploads/staging.ts';
+import { removeStaleStagingFiles, stagingPath } from '../../uploads/staging.ts';
 import { withVolumeRules } from '../../volumes.ts';
 import { LayerSnapshots } from '../layer-snapshots.ts';
-import { demandMounted } from '../mount-point.ts';
+import { assertStorageMounted } from '../mount-point.ts';
 import { adoptFile } from './dir-adopt.ts';
 import { DirDatastore } from './dir-datastore.ts';
-import { claim, exists, giveToGuests, makeFolder, seal, statInside, takeImageName } from './dir-files.ts';
-import { FileLayers, unfinishedLayer } from './dir-layers.ts';
+import {
+  chownToGuestUser,
+  claim,
+  exists,
+  finalizeFile,
+  makeFolder,
+  statInside,
+  takeImageName,
+} from './dir-files.ts';
+import { FileLayers, stagedLayerPath } from './dir-layers.ts';
 import { DirLayout, folderMode } from './dir-layout.ts';
-import { DirList, notesEnding, protectedEnding } from './dir-list.ts';
+import { DirList, notesSuffix, protectedSuffix } from './dir-list.ts';
 import { type DirSnapshots, InternalSnapshots, type SnapshotImage } from './dir-snapshots.ts';
 
 const allFormats = ['raw', 'qcow2', 'vmdk', 'luks'] as const satisfies readonly ImageFormat[];
@@ -124,11 +132,11 @@ class DirDriver implements StorageDriver {
   }
 
   async activate(): Promise<void> {
-    await this.demandMounted();
+    await this.assertRootMounted();
     const { root } = this.layout;
-    if (this.mayMake('create-base-path')) await makeFolder(root, root, 0o755);
+    if (this.mayCreate('create-base-path')) await makeFolder(root, root, 0o755);
     else await statfs(root);
-    if (!this.mayMake('create-subdirs')) return;
+    if (!this.mayCreate('create-subdirs')) return;
     for (const content of ['images', ...fileContents] as const) {
       await makeFolder(root, this.layout.folder(content), folderMode(content));
     }
@@ -137,7 +145,7 @@ class DirDriver implements StorageDriver {
   async deactivate(): Promise<void> {}
 
   async status(): Promise<StorageStatus> {
-    await this.demandMounted();
+    await this.assertRootMounted();
     const { bsize, blocks, bfree, bavail } = await statfs(this.layout.root);
     return { total: blocks * bsize, used: (blocks - bfree) * bsize, available: bavail * bsize, active: true };
   }
@@ -175,7 +183,7 @@ class DirDriver implements StorageDriver {
       const layers = volume.format === 'qcow2' ? await this.snapshots.companions({ name, path }) : [];
       // Remove the staged overlay first, so that the volume still exists and removal can be retried if this
       // fails.
-      await rm(unfinishedLayer({ path }), { force: true });
+      await rm(stagedLayerPath({ path }), { force: true });
       await unlink(path);
       for (const layer of layers) await unlink(layer);
       // This fails, as intended, if the directory still holds other images.
@@ -184,7 +192,7 @@ class DirDriver implements StorageDriver {
     }
     await unlink(path);
     if (volume.content !== 'backup') return;
-    await rm(path + notesEnding, { force: true });
+    await rm(path + notesSuffix, { force: true });
     await rm(backupLogOf(path), { force: true });
   }
 
@@ -209,7 +217,7 @@ class DirDriver implements StorageDriver {
         () => false,
       );
     let next = path;
-    while ((await isInside(next)) && (await giveToGuests(next, this.owner))) {
+    while ((await isInside(next)) && (await chownToGuestUser(next, this.owner))) {
       const header = await readImageHeader(next, 'qcow2').catch(() => undefined);
       next = header?.backingFile === undefined ? '' : resolve(dirname(next), header.backingFile);
     }
@@ -251,13 +259,13 @@ class DirDriver implements StorageDriver {
 
   async makeBase(name: string): Promise<string> {
     const { volume, path, stats } = await this.findImage(name);
-    await this.demandNoLayers(name, path);
+    await this.assertNoLayers(name, path);
     const file = volume.file.replace(/^vm-/, 'base-');
     const { parent } = await this.contents.image(volume, path, stats);
     const base: ImageName = { ...volume, file, isBase: true };
     const baseName = formatImageName(base);
     if (!(await claim(path, this.layout.imagePath(base)))) throw exists(baseName);
-    await seal(this.layout.imagePath(base), 0o440, this.owner);
+    await finalizeFile(this.layout.imagePath(base), 0o440, this.owner);
     return parent === undefined ? baseName : `${parent}/${baseName}`;
   }
 
@@ -268,7 +276,7 @@ class DirDriver implements StorageDriver {
       options.onStaged?.(path);
       return createImage(path, { format: 'qcow2', backing });
     };
-    const onPlaced = (own: string) => options.onPlaced?.(`${formatImageName(volume)}/${own}`);
+    const onPlaced = (volumeName: string) => options.onPlaced?.(`${formatImageName(volume)}/${volumeName}`);
     const name = await this.place(vmid, 'qcow2', undefined, make, onPlaced);
     // Check the base again. A concurrent removal may have deleted it before this clone became visible.
     await this.findImage(base).catch(async (error: unknown) => {
@@ -280,10 +288,10 @@ class DirDriver implements StorageDriver {
 
   async rename(name: string, vmid: number, options: RenameOptions = {}): Promise<string> {
     const { volume, path, stats } = await this.findImage(name);
-    await this.demandNoLayers(name, path);
+    await this.assertNoLayers(name, path);
     const { parent } = await this.contents.image(volume, path, stats);
-    const named = (own: string) => (parent === undefined ? own : `${parent}/${own}`);
-    const onPlaced = (own: string) => options.onPlaced?.(named(own));
+    const named = (volumeName: string) => (parent === undefined ? volumeName : `${parent}/${volumeName}`);
+    const onPlaced = (volumeName: string) => options.onPlaced?.(named(volumeName));
     await makeFolder(this.layout.root, this.layout.imageFolder(vmid), folderMode('images'));
     const file = await this.claimName(vmid, volume.format, options.name, path, onPlaced);
     await rmdir(this.layout.imageFolder(volume.vmid)).catch(() => {});
@@ -303,16 +311,16 @@ class DirDriver implements StorageDriver {
     if (this.datastore.has(name)) return this.datastore.setAttributes(name, attributes);
     const { path } = await this.find(name);
     const { notes } = attributes;
-    if (notes === '') await rm(path + notesEnding, { force: true });
-    else if (notes !== undefined) await writeFileAtomic(path + notesEnding, notes, { mode: 0o600 });
-    if (attributes.protected === true) await writeFileAtomic(path + protectedEnding, '', { mode: 0o600 });
-    if (attributes.protected === false) await rm(path + protectedEnding, { force: true });
+    if (notes === '') await rm(path + notesSuffix, { force: true });
+    else if (notes !== undefined) await writeFileAtomic(path + notesSuffix, notes, { mode: 0o600 });
+    if (attributes.protected === true) await writeFileAtomic(path + protectedSuffix, '', { mode: 0o600 });
+    if (attributes.protected === false) await rm(path + protectedSuffix, { force: true });
   }
 
   async stagingFolder(content: FileContent): Promise<string> {
     const folder = this.layout.folder(content);
     await makeFolder(this.layout.root, folder, folderMode(content));
-    await removeStale(folder);
+    await removeStaleStagingFiles(folder);
     return folder;
   }
 
@@ -327,15 +335,15 @@ class DirDriver implements StorageDriver {
     const folder = this.layout.imageFolder(vmid);
     for (let attempt = 1; ; attempt++) {
       await makeFolder(this.layout.root, folder, folderMode('images'));
-      await removeStale(folder);
+      await removeStaleStagingFiles(folder);
       const staged = stagingPath(folder, `.${format}`);
       try {
         await make(staged);
-        await seal(staged, 0o600, this.owner);
+        await finalizeFile(staged, 0o600, this.owner);
         return `${vmid}/${await this.claimName(vmid, format, wanted, staged, onPlaced)}`;
       } catch (error) {
         // Retry if the directory is gone. A concurrent removal of the guest's last image may have deleted it.
-        if (attempt >= 3 || (await isThere(folder))) throw error;
+        if (attempt >= 3 || (await pathExists(folder))) throw error;
       } finally {
         await rm(staged, { force: true });
         await rmdir(folder).catch(() => {});
@@ -393,22 +401,22 @@ class DirDriver implements StorageDriver {
    * Throws if the image has snapshot layers. Layers refer to each other by file name, so such an image cannot
    * be renamed.
    */
-  private async demandNoLayers(name: string, path: string): Promise<void> {
+  private async assertNoLayers(name: string, path: string): Promise<void> {
     if ((await this.snapshots.companions({ name, path })).length === 0) return;
     throw new RyokanError('state', msg('storage.hasSnapshots')`'${name}' has snapshots. Remove them first.`);
   }
 
-  private demandMounted(): Promise<void> {
-    return demandMounted(this.storage, this.layout.root, this.properties.is_mountpoint);
+  private assertRootMounted(): Promise<void> {
+    return assertStorageMounted(this.storage, this.layout.root, this.properties.is_mountpoint);
   }
 
-  private mayMake(property: 'create-base-path' | 'create-subdirs'): boolean {
+  private mayCreate(property: 'create-base-path' | 'create-subdirs'): boolean {
     const value = this.properties[property] ?? this.properties.mkdir;
     return value === undefined || isOn(value);
   }
 }
 
-async function isThere(path: string): Promise<boolean> {
+async function pathExists(path: string): Promise<boolean> {
   try {
     await lstat(path);
     return true;

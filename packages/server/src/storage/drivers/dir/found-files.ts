@@ -9,14 +9,14 @@ import { StringDecoder } from 'node:string_decoder';
 import { run } from '../../../host/process/exec.ts';
 
 /** File stats needed for a volume listing. */
-export type FileFacts = Pick<Stats, 'ino' | 'size' | 'blocks' | 'ctimeMs' | 'mtimeMs'>;
+export type FileStats = Pick<Stats, 'ino' | 'size' | 'blocks' | 'ctimeMs' | 'mtimeMs'>;
 
 export interface FoundFile {
   /** Path relative to the searched directory. */
   readonly name: string;
   /** True for a regular file, false for a symlink. */
   readonly isFile: boolean;
-  readonly facts: FileFacts;
+  readonly facts: FileStats;
 }
 
 /**
@@ -31,7 +31,7 @@ export async function findFiles(folder: string, depth: number): Promise<FoundFil
   const onData = async (bytes: Buffer) => {
     const lines = (rest + decoder.write(bytes)).split('\0');
     rest = lines.pop() ?? '';
-    for (const line of lines) found.push(fileIn(line));
+    for (const line of lines) found.push(parseFindLine(line));
   };
   const wanted = ['-mindepth', level, '-maxdepth', level, '(', '-type', 'f', '-o', '-type', 'l', ')'];
   const shown = ['-printf', '%y %i %s %b %C@ %T@ %P\\0'];
@@ -47,7 +47,7 @@ export async function findFiles(folder: string, depth: number): Promise<FoundFil
 /** Matches one line of `find` output. Timestamps can be negative on file systems whose clock was wrong. */
 const line = /^(\w) (\d+) (\d+) (\d+) (-?\d+)\.(\d{9})\d* (-?\d+)\.(\d{9})\d* (.+)$/s;
 
-function fileIn(text: string): FoundFile {
+function parseFindLine(text: string): FoundFile {
   const [, type, ino, size, blocks, changed, changedNs, written, writtenNs, name] = line.exec(text) ?? [];
   if (name === undefined) throw new Error(`find gave '${text}'`);
   const facts = {

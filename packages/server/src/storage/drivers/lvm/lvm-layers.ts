@@ -14,7 +14,13 @@ import { readImageHeader } from '../../images/image-header.ts';
 import { createImage } from '../../images/qemu-img.ts';
 import type { FlatSnapshots } from '../block-base.ts';
 import type { SnapshotImage } from '../dir/dir-snapshots.ts';
-import { damaged, type Layer, type LayerSnapshots, type LayerStore, type Moved } from '../layer-snapshots.ts';
+import {
+  corruptImageError,
+  type Layer,
+  type LayerSnapshots,
+  type LayerStore,
+  type Moved,
+} from '../layer-snapshots.ts';
 
 /** Volume group operations needed by the layers. All names are logical volume names. */
 export interface LayerVolumes {
@@ -27,15 +33,15 @@ export interface LayerVolumes {
    */
   make(name: string, size: number): Promise<void>;
   /** Extends a volume if it is too small for a qcow2 image of `size` bytes. */
-  makeRoom(name: string, size: number): Promise<void>;
-  call(name: string, to: string): Promise<void>;
+  ensureCapacity(name: string, size: number): Promise<void>;
+  renameVolume(name: string, to: string): Promise<void>;
   removeVolumes(...names: readonly string[]): Promise<void>;
   prepare(name: string): Promise<void>;
 }
 
-const fresh = 'new_';
-const gone = 'old_';
-const step = /^(?:new|old)_/;
+const newPrefix = 'new_';
+const oldPrefix = 'old_';
+const swapPrefix = /^(?:new|old)_/;
 
 const stem = (file: string): string => file.replace(/\.qcow2$/, '');
 
@@ -56,11 +62,11 @@ export class VolumeLayers implements LayerStore {
       const snapshot = snapshotIn(name, image);
       if (snapshot === undefined && name !== image) continue;
       await this.group.prepare(name);
-      const own = join(dirname(path), name);
-      const header = await readImageHeader(own, 'qcow2');
-      if (!header) throw damaged(own);
+      const volumePath = join(dirname(path), name);
+      const header = await readImageHeader(volumePath, 'qcow2');
+      if (!header) throw corruptImageError(volumePath);
       layers.push({
-        path: own,
+        path: volumePath,
         size: header.virtualSize,
         born: Number(born),
         ...(snapshot === undefined ? {} : { snapshot }),
@@ -80,24 +86,24 @@ export class VolumeLayers implements LayerStore {
 
   cover(image: SnapshotImage, current: Layer, snapshot: string, moved: Moved): Promise<void> {
     const file = basename(image.path);
-    const aside = this.layerPath(image, snapshot);
+    const snapshotVolume = this.layerPath(image, snapshot);
     return this.group.exclusive(async () => {
-      await this.makeLayer(image, { ...current, path: aside });
-      await this.group.call(file, basename(aside));
-      await moved(aside);
-      await this.group.call(fresh + file, file);
+      await this.makeLayer(image, { ...current, path: snapshotVolume });
+      await this.group.renameVolume(file, basename(snapshotVolume));
+      await moved(snapshotVolume);
+      await this.group.renameVolume(newPrefix + file, file);
     });
   }
 
   uncover(image: SnapshotImage, snapshot: string, moved: Moved): Promise<void> {
     const file = basename(image.path);
-    const aside = basename(this.layerPath(image, snapshot));
+    const snapshotVolume = basename(this.layerPath(image, snapshot));
     return this.group.exclusive(async () => {
       const names = await this.names();
-      if (names.has(fresh + file)) await this.group.removeVolumes(fresh + file);
-      if (!names.has(aside)) return;
+      if (names.has(newPrefix + file)) await this.group.removeVolumes(newPrefix + file);
+      if (!names.has(snapshotVolume)) return;
       if (names.has(file)) await this.group.removeVolumes(file);
-      await this.group.call(aside, file);
+      await this.group.renameVolume(snapshotVolume, file);
       await moved(image.path);
     });
   }
@@ -106,23 +112,23 @@ export class VolumeLayers implements LayerStore {
     const file = basename(image.path);
     return this.group.exclusive(async () => {
       await this.makeLayer(image, layer);
-      await this.group.call(file, gone + file);
-      await this.group.call(fresh + file, file);
-      await this.group.removeVolumes(gone + file);
+      await this.group.renameVolume(file, oldPrefix + file);
+      await this.group.renameVolume(newPrefix + file, file);
+      await this.group.removeVolumes(oldPrefix + file);
     });
   }
 
-  makeRoom(lower: Layer, upper: Layer): Promise<void> {
-    return this.group.exclusive(() => this.group.makeRoom(basename(lower.path), upper.size));
+  ensureCapacity(lower: Layer, upper: Layer): Promise<void> {
+    return this.group.exclusive(() => this.group.ensureCapacity(basename(lower.path), upper.size));
   }
 
   replace(lower: Layer, upper: Layer): Promise<void> {
     const file = basename(upper.path);
     return this.group.exclusive(async () => {
-      await this.group.call(file, gone + file);
-      await this.group.call(basename(lower.path), file);
+      await this.group.renameVolume(file, oldPrefix + file);
+      await this.group.renameVolume(basename(lower.path), file);
       // A running guest may still have the volume open briefly. In that case, the next `settle` removes it.
-      await this.group.removeVolumes(gone + file).catch(() => {});
+      await this.group.removeVolumes(oldPrefix + file).catch(() => {});
     });
   }
 
@@ -133,7 +139,7 @@ export class VolumeLayers implements LayerStore {
   async companions({ path }: SnapshotImage): Promise<string[]> {
     const image = basename(path);
     const isOwn = (name: string) =>
-      snapshotIn(name.replace(step, ''), image) !== undefined || name.replace(step, '') === image;
+      snapshotIn(name.replace(swapPrefix, ''), image) !== undefined || name.replace(swapPrefix, '') === image;
     return [...(await this.names())]
       .filter((name) => name !== image && isOwn(name))
       .map((name) => join(dirname(path), name));
@@ -144,27 +150,27 @@ export class VolumeLayers implements LayerStore {
    * volume that will replace it is listed under the image's name.
    */
   shownAs(name: string, names: ReadonlySet<string>): string {
-    const file = name.replace(step, '');
-    const isNext = name.startsWith(fresh) || !names.has(fresh + file);
+    const file = name.replace(swapPrefix, '');
+    const isNext = name.startsWith(newPrefix) || !names.has(newPrefix + file);
     return file !== name && !names.has(file) && isNext ? file : name;
   }
 
   /** Finishes any interrupted volume swap of this image or its snapshots. */
   async settle(image: string): Promise<void> {
-    const isLeft = ({ lv_name: name, lv_attr: attributes }: { lv_name: string; lv_attr: string }) => {
-      const file = name.replace(step, '');
+    const isLeftover = ({ lv_name: name, lv_attr: attributes }: { lv_name: string; lv_attr: string }) => {
+      const file = name.replace(swapPrefix, '');
       const isOpen = attributes[5] === 'o';
       return file !== name && !isOpen && (file === image || snapshotIn(file, image) !== undefined);
     };
-    if (!(await this.group.volumes()).some(isLeft)) return;
+    if (!(await this.group.volumes()).some(isLeftover)) return;
     await this.group.exclusive(async () => {
       const names = await this.names();
       // Sorting handles `new_` volumes first, after which the `old_` volumes they replace can be removed.
-      const left = (await this.group.volumes()).filter(isLeft).map((row) => row.lv_name);
-      for (const name of left.sort()) {
-        const file = name.replace(step, '');
+      const leftovers = (await this.group.volumes()).filter(isLeftover).map((row) => row.lv_name);
+      for (const name of leftovers.sort()) {
+        const file = name.replace(swapPrefix, '');
         if (names.has(file)) await this.group.removeVolumes(name);
-        else await this.group.call(name, file);
+        else await this.group.renameVolume(name, file);
         names.add(file);
       }
     });
@@ -172,7 +178,7 @@ export class VolumeLayers implements LayerStore {
 
   /** Creates the empty overlay that will replace the current image. */
   private async makeLayer(image: SnapshotImage, layer: Layer): Promise<void> {
-    const name = fresh + basename(image.path);
+    const name = newPrefix + basename(image.path);
     if ((await this.names()).has(name)) await this.group.removeVolumes(name);
     await this.group.make(name, layer.size);
     const backing = { file: basename(layer.path), format: 'qcow2' as const };

@@ -13,7 +13,7 @@ import type {
 } from '../../driver.ts';
 import { lvm } from '../../tools/lvm.ts';
 import { createFlatDriver, type FlatBackend, type FlatSnapshots, type FlatVolume } from '../block-base.ts';
-import { facts, type LogicalVolume, VolumeGroup } from './lvm.ts';
+import { type LogicalVolume, logicalVolumeInfo, VolumeGroup } from './lvm.ts';
 
 export const createLvmThinDriver = (config: StorageConfig, host: DriverHost): StorageDriver =>
   createFlatDriver(config, new ThinPool(config, host));
@@ -22,7 +22,7 @@ export const createLvmThinDriver = (config: StorageConfig, host: DriverHost): St
  * Prefix of the volume that a rollback creates next to the image. If the rollback is interrupted after the
  * image was removed, this volume takes its place.
  */
-const restored = 'restored_';
+const restoredPrefix = 'restored_';
 
 class ThinPool extends VolumeGroup {
   override readonly capabilities: FlatBackend['capabilities'];
@@ -60,7 +60,7 @@ class ThinPool extends VolumeGroup {
       );
     }
     const total = Number(pool.lv_size);
-    const used = written(pool);
+    const used = usedBytes(pool);
     const disks = rows.filter((row) => row.pool_lv === this.pool && !row.lv_name.startsWith('snap_'));
     const provisioned = disks.reduce((sum, row) => sum + Number(row.lv_size), 0);
     const metadata = Number(pool.metadata_percent || 0) / 100;
@@ -75,11 +75,11 @@ class ThinPool extends VolumeGroup {
   override async list(): Promise<FlatVolume[]> {
     const rows = await this.volumes();
     const names = new Set(rows.map((row) => row.lv_name));
-    const left = rows.find(
-      ({ lv_name: name }) => name.startsWith(restored) && !names.has(name.slice(restored.length)),
+    const leftover = rows.find(
+      ({ lv_name: name }) => name.startsWith(restoredPrefix) && !names.has(name.slice(restoredPrefix.length)),
     );
-    if (!left) return rows.map((row) => ({ ...facts(row), used: written(row) }));
-    await this.takePlace(left.lv_name.slice(restored.length));
+    if (!leftover) return rows.map((row) => ({ ...logicalVolumeInfo(row), used: usedBytes(row) }));
+    await this.completeRollback(leftover.lv_name.slice(restoredPrefix.length));
     return this.list();
   }
 
@@ -100,8 +100,8 @@ class ThinPool extends VolumeGroup {
    * Completes a rollback by renaming the restored volume. Tolerates another process completing the same
    * rollback first.
    */
-  async takePlace(file: string): Promise<void> {
-    await lvm('lvrename', [this.group, restored + file, file]).catch(async (error: unknown) => {
+  async completeRollback(file: string): Promise<void> {
+    await lvm('lvrename', [this.group, restoredPrefix + file, file]).catch(async (error: unknown) => {
       if (!(await this.volumes()).some((row) => row.lv_name === file)) throw error;
     });
   }
@@ -128,9 +128,9 @@ class ThinSnapshots implements FlatSnapshots {
   }
 
   async rollback(file: string, snapshot: string): Promise<void> {
-    await this.copy(snapshotOf(file, snapshot), restored + file, 'rw');
+    await this.copy(snapshotOf(file, snapshot), restoredPrefix + file, 'rw');
     await this.pool.removeVolumes(file);
-    await this.pool.takePlace(file);
+    await this.pool.completeRollback(file);
   }
 
   async source(file: string, snapshot: string): Promise<QemuBlockSource> {
@@ -151,5 +151,5 @@ class ThinSnapshots implements FlatSnapshots {
 const snapshotOf = (file: string, snapshot: string): string => `snap_${file}_${snapshot}`;
 
 /** Returns the bytes allocated by a thin volume or pool. */
-const written = (row: LogicalVolume): number =>
+const usedBytes = (row: LogicalVolume): number =>
   Math.round((Number(row.lv_size) * Number(row.data_percent || 0)) / 100);

@@ -5,7 +5,7 @@
  */
 import { basename } from 'node:path';
 import { run } from '../../../host/process/exec.ts';
-import { forgetLooks } from '../../../util/operation-cache.ts';
+import { clearOperationCache } from '../../../util/operation-cache.ts';
 import type {
   DriverHost,
   LayeredSnapshots,
@@ -25,7 +25,7 @@ import {
   type FlatVolume,
   unlessTaken,
 } from '../block-base.ts';
-import { isThere, openToGuests } from '../device.ts';
+import { deviceExists, grantDeviceToGuestUser } from '../device.ts';
 import { LayerSnapshots } from '../layer-snapshots.ts';
 import { chainSnapshots, VolumeLayers } from './lvm-layers.ts';
 
@@ -43,10 +43,10 @@ const mib = 1024 ** 2;
  * Returns the maximum size of a qcow2 image of `size` bytes, including its tables. The result is rounded up
  * to whole MiB, because LVM rejects partial sectors.
  */
-export const roomFor = (size: number): number => Math.ceil((size + size / 4096) / mib + 4) * mib;
+export const qcow2VolumeSize = (size: number): number => Math.ceil((size + size / 4096) / mib + 4) * mib;
 const isQcow2 = (file: string): boolean => file.endsWith('.qcow2');
 /** Returns the temporary name of a volume whose image has not been created yet. */
-const unfinished = (file: string): string => `tmp_${file}`;
+const stagingName = (file: string): string => `tmp_${file}`;
 
 const tagOf = (file: string): string => `pve-vm-${/-(\d+)-/.exec(file)?.[1] ?? '0'}`;
 
@@ -108,7 +108,7 @@ export class VolumeGroup implements FlatBackend {
     return Promise.all(
       rows.map(async (row) => {
         const file = this.chains.shownAs(row.lv_name, names);
-        const own = { ...facts(row), file, used: Number(row.lv_size) };
+        const own = { ...logicalVolumeInfo(row), file, used: Number(row.lv_size) };
         return isQcow2(file) ? { ...own, size: (await this.diskSize(row.lv_name)) ?? own.size } : own;
       }),
     );
@@ -116,14 +116,14 @@ export class VolumeGroup implements FlatBackend {
 
   create(file: string, size: number, format: string): Promise<boolean> {
     return this.exclusive(async () => {
-      if (format !== 'qcow2') return this.makeFull(file, size);
+      if (format !== 'qcow2') return this.createThickVolume(file, size);
       const names = (await this.volumes()).map((row) => row.lv_name);
       if (names.includes(file)) return false;
-      const staged = unfinished(file);
+      const staged = stagingName(file);
       if (names.includes(staged)) await this.removeVolumes(staged);
       await this.make(staged, size);
       await createImage(this.path(staged), { format, size });
-      await this.call(staged, file);
+      await this.renameVolume(staged, file);
       return true;
     });
   }
@@ -146,14 +146,14 @@ export class VolumeGroup implements FlatBackend {
   resize(file: string, size: number, isOpen: boolean): Promise<void> {
     return this.exclusive(async () => {
       if (!isQcow2(file)) return void (await lvm('lvextend', ['--size', `${size}b`, this.nameOf(file)]));
-      await this.makeRoom(file, size);
+      await this.ensureCapacity(file, size);
       if (!isOpen) await resizeImage(this.path(file), 'qcow2', size);
     });
   }
 
   rename(file: string, to: string): Promise<boolean> {
     return this.exclusive(async () => {
-      if (!(await unlessTaken(this.call(file, to)))) return false;
+      if (!(await unlessTaken(this.renameVolume(file, to)))) return false;
       if (tagOf(file) !== tagOf(to))
         await lvm('lvchange', ['--deltag', tagOf(file), '--addtag', tagOf(to), this.nameOf(to)]);
       return true;
@@ -161,11 +161,11 @@ export class VolumeGroup implements FlatBackend {
   }
 
   async prepare(file: string): Promise<void> {
-    if (!(await isThere(this.path(file)))) {
+    if (!(await deviceExists(this.path(file)))) {
       if (isQcow2(file)) await this.chains.settle(file);
-      await this.switchOn(file);
+      await this.activateVolume(file);
     }
-    await openToGuests(this.path(file));
+    await grantDeviceToGuestUser(this.path(file));
   }
 
   path(file: string): string {
@@ -193,24 +193,24 @@ export class VolumeGroup implements FlatBackend {
     if (!isGuarded) return work();
     return this.host.exclusive(`lvm-${this.group}`, () => {
       // Drop cached data, because another node may have changed the volume group during the wait.
-      forgetLooks();
+      clearOperationCache();
       return work();
     });
   }
 
   /** Creates a volume for a qcow2 image of `size` bytes. */
   async make(file: string, size: number): Promise<void> {
-    await this.makeFull(file, roomFor(size));
-    await openToGuests(this.path(file));
+    await this.createThickVolume(file, qcow2VolumeSize(size));
+    await grantDeviceToGuestUser(this.path(file));
   }
 
-  async makeRoom(file: string, size: number): Promise<void> {
+  async ensureCapacity(file: string, size: number): Promise<void> {
     const present = (await this.volumes()).find((row) => row.lv_name === file);
-    if (Number(present?.lv_size ?? 0) >= roomFor(size)) return;
-    await lvm('lvextend', ['--size', `${roomFor(size)}b`, this.nameOf(file)]);
+    if (Number(present?.lv_size ?? 0) >= qcow2VolumeSize(size)) return;
+    await lvm('lvextend', ['--size', `${qcow2VolumeSize(size)}b`, this.nameOf(file)]);
   }
 
-  async call(file: string, to: string): Promise<void> {
+  async renameVolume(file: string, to: string): Promise<void> {
     await lvm('lvrename', [this.group, file, to]);
   }
 
@@ -222,7 +222,7 @@ export class VolumeGroup implements FlatBackend {
     return unlessTaken(lvm('lvcreate', ['--yes', '--addtag', tagOf(file), '--name', file, ...args]));
   }
 
-  private makeFull(file: string, size: number): Promise<boolean> {
+  private createThickVolume(file: string, size: number): Promise<boolean> {
     // Disable autoactivation, so that the volume is activated on use and not at boot by every node that sees
     // the group.
     const options = ['--setautoactivation', 'n', '--wipesignatures', 'y', '--size', `${size}b`];
@@ -235,11 +235,11 @@ export class VolumeGroup implements FlatBackend {
     return header?.virtualSize;
   }
 
-  private async switchOn(file: string): Promise<void> {
+  private async activateVolume(file: string): Promise<void> {
     await lvm('lvchange', ['--activate', 'y', '--ignoreactivationskip', this.nameOf(file)]);
   }
 }
 
-export function facts(row: LogicalVolume): Omit<FlatVolume, 'used'> {
+export function logicalVolumeInfo(row: LogicalVolume): Omit<FlatVolume, 'used'> {
   return { file: row.lv_name, size: Number(row.lv_size), ctime: Number(row.lv_time) };
 }

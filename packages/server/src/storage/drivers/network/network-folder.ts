@@ -23,7 +23,7 @@ import { FolderProcess, type RemoteMethod } from './network-process.ts';
 import { createNfsImagesDriver, kernelHasNfs } from './nfs-images.ts';
 
 export function createNfsDriver(config: StorageConfig, host: DriverHost): StorageDriver {
-  const onlyDisks = splitList(config.properties.content ?? 'images').every((one) => one === 'images');
+  const onlyDisks = splitList(config.properties.content ?? 'images').every((content) => content === 'images');
   // QEMU has its own NFS client, so VM disks work without kernel NFS support.
   return onlyDisks && !kernelHasNfs()
     ? createNfsImagesDriver(config)
@@ -103,11 +103,11 @@ class NetworkFolder implements StorageDriver {
   readonly setAttributes = this.remote('setAttributes');
 
   adopt: StorageDriver['adopt'] = async (content, fileName, sourcePath, task) => {
-    const told: Omit<AdoptingTask, 'signal'> | undefined = task && {
+    const taskCallbacks: Omit<AdoptingTask, 'signal'> | undefined = task && {
       progress: (...step) => task.progress(...step),
       undo: (...change) => task.undo(...change),
     };
-    const work = this.process.call('adopt', [content, fileName, sourcePath, told], task?.signal);
+    const work = this.process.call('adopt', [content, fileName, sourcePath, taskCallbacks], task?.signal);
     return (await work) as string;
   };
 
@@ -116,13 +116,13 @@ class NetworkFolder implements StorageDriver {
       try {
         return await this.process.call(name, args);
       } catch (error) {
-        throw this.explained(error);
+        throw this.translateError(error);
       }
     };
     return call as StorageDriver[Name];
   }
 
-  private explained(error: unknown): unknown {
+  private translateError(error: unknown): unknown {
     const { code } = error as NodeJS.ErrnoException;
     if (error instanceof RyokanError || (code !== 'EPERM' && code !== 'EACCES')) return error;
     return new RyokanError(

@@ -13,15 +13,15 @@ import { readMounts } from '../../../host/mount-table.ts';
 import { ExecError, run } from '../../../host/process/exec.ts';
 import { runTool } from '../../../host/process/tools.ts';
 import { findUser, guestUser } from '../../../host/process/users.ts';
-import { patience } from '../../../util/timeout-factor.ts';
+import { storageTimeoutFactor } from '../../../util/timeout-factor.ts';
 import type { DriverHost, StorageConfig } from '../../driver.ts';
 import { mountPointOf } from '../../storage-config.ts';
 
 /** Timeouts for connecting to the server and for mounting, in ms. */
-const connectLimit = patience * 3000;
-const mountLimit = patience * 30_000;
+const connectTimeoutMs = storageTimeoutFactor * 3000;
+const mountTimeoutMs = storageTimeoutFactor * 30_000;
 
-interface Description {
+interface MountDescription {
   readonly storage: string;
   readonly server: string;
   readonly port: number;
@@ -33,29 +33,29 @@ interface Description {
   readonly options: () => Promise<readonly string[]>;
 }
 
-const withoutEnd = (path: string): string => path.replace(/(?<!\/)\/+$/, '');
+const trimTrailingSlashes = (path: string): string => path.replace(/(?<!\/)\/+$/, '');
 
-const portIn = (options: readonly string[], usual: number): number =>
-  Number(options.find((one) => one.startsWith('port='))?.slice(5) ?? usual);
+const portIn = (options: readonly string[], defaultPort: number): number =>
+  Number(options.find((option) => option.startsWith('port='))?.slice(5) ?? defaultPort);
 
 const holdsDisks = ({ properties }: StorageConfig): boolean =>
-  splitList(properties.content ?? 'images').some((one) => one === 'images' || one === 'rootdir');
+  splitList(properties.content ?? 'images').some((content) => content === 'images' || content === 'rootdir');
 
 export function nfsMount(config: StorageConfig): NetworkMount {
   const { server = '', export: folder = '', options = '' } = config.properties;
-  const wanted = options.split(',').filter(Boolean);
+  const userOptions = options.split(',').filter(Boolean);
   // Use a hard mount for disks, because a guest treats an I/O error as a disk failure. For content such as
   // ISO images, an error is better than blocking forever.
-  const patience = holdsDisks(config) ? ['hard'] : ['soft', 'timeo=100'];
+  const retryOptions = holdsDisks(config) ? ['hard'] : ['soft', 'timeo=100'];
   const host = server.includes(':') ? `[${server}]` : server;
   return new NetworkMount({
     storage: config.storage,
     server,
-    port: portIn(wanted, 2049),
-    source: `${host}:${withoutEnd(folder) || '/'}`,
+    port: portIn(userOptions, 2049),
+    source: `${host}:${trimTrailingSlashes(folder) || '/'}`,
     point: mountPointOf(config),
     program: 'mount.nfs',
-    options: async () => [...patience, 'retry=0', 'nosuid', 'nodev', ...wanted],
+    options: async () => [...retryOptions, 'retry=0', 'nosuid', 'nodev', ...userOptions],
   });
 }
 
@@ -69,18 +69,18 @@ export function cifsMount(config: StorageConfig, host: DriverHost): NetworkMount
     smbversion,
     options = '',
   } = config.properties;
-  const wanted = options.split(',').filter(Boolean);
-  demandNoLogin(wanted);
+  const userOptions = options.split(',').filter(Boolean);
+  assertNoCredentialOptions(userOptions);
   return new NetworkMount({
     storage: config.storage,
     server,
-    port: portIn(wanted, 445),
-    source: `//${server}/${share}${withoutEnd(subdir)}`,
+    port: portIn(userOptions, 445),
+    source: `//${server}/${share}${trimTrailingSlashes(subdir)}`,
     point: mountPointOf(config),
     program: 'mount.cifs',
     async options() {
       const owner = findUser(guestUser) ?? { uid: 0, gid: 0 };
-      const rights = [`uid=${owner.uid}`, `gid=${owner.gid}`, 'file_mode=0600', 'dir_mode=0711'];
+      const ownership = [`uid=${owner.uid}`, `gid=${owner.gid}`, 'file_mode=0600', 'dir_mode=0711'];
       const version =
         smbversion === undefined || smbversion === 'default' ? [] : [`vers=${versionOf(smbversion)}`];
       const login =
@@ -90,7 +90,16 @@ export function cifsMount(config: StorageConfig, host: DriverHost): NetworkMount
       // The kernel detects a dead server after two echo intervals, and the default interval is one minute.
       // `nobrl` is needed because QEMU writes to byte ranges that it has locked, which an SMB server rejects.
       // This is safe, since a guest never runs on two nodes.
-      return [...rights, 'echo_interval=10', 'nobrl', 'nosuid', 'nodev', ...version, ...wanted, ...login];
+      return [
+        ...ownership,
+        'echo_interval=10',
+        'nobrl',
+        'nosuid',
+        'nodev',
+        ...version,
+        ...userOptions,
+        ...login,
+      ];
     },
   });
 }
@@ -99,8 +108,8 @@ export function cifsMount(config: StorageConfig, host: DriverHost): NetworkMount
  * Rejects credential options. A credentials file named in them would be read as root and its content sent to
  * the server.
  */
-function demandNoLogin(options: readonly string[]): void {
-  const login = options.find((one) => /^(cred|pass|user|dom)/i.test(one));
+function assertNoCredentialOptions(options: readonly string[]): void {
+  const login = options.find((option) => /^(cred|pass|user|dom)/i.test(option));
   if (login === undefined) return;
   throw new RyokanError(
     'parameter',
@@ -126,7 +135,7 @@ async function writeCredentials(host: DriverHost, username: string, domain?: str
 }
 
 export class NetworkMount {
-  constructor(private readonly description: Description) {}
+  constructor(private readonly description: MountDescription) {}
 
   get point(): string {
     return this.description.point;
@@ -138,7 +147,7 @@ export class NetworkMount {
    */
   async mount(): Promise<void> {
     const { source, point, program, storage } = this.description;
-    const present = await this.present();
+    const present = await this.mountedSource();
     if (present !== undefined) {
       if (present === source) return;
       throw new RyokanError(
@@ -148,15 +157,15 @@ export class NetworkMount {
         )`storage '${storage}' is offline: '${present}' is mounted at ${point}, not '${source}'`,
       );
     }
-    await this.demandServer();
+    await this.assertServerReachable();
     await mkdir(point, { recursive: true });
-    await protect(point, true);
+    await setImmutable(point, true);
     const options = (await this.description.options()).join(',');
     try {
-      await runTool(program, [source, point, '-o', options], { timeout: mountLimit });
+      await runTool(program, [source, point, '-o', options], { timeout: mountTimeoutMs });
     } catch (error) {
       // Another process mounted the share concurrently.
-      if ((await this.present()) === source) return;
+      if ((await this.mountedSource()) === source) return;
       throw error instanceof ExecError ? this.failed(error) : error;
     }
   }
@@ -164,8 +173,8 @@ export class NetworkMount {
   async unmount(): Promise<void> {
     const { point } = this.description;
     // Pass the path as is. Resolving it would block if the server is down.
-    if ((await this.present()) !== undefined) await run('umount', [point], { timeout: mountLimit });
-    await protect(point, false);
+    if ((await this.mountedSource()) !== undefined) await run('umount', [point], { timeout: mountTimeoutMs });
+    await setImmutable(point, false);
     await rmdir(point).catch(() => {});
   }
 
@@ -173,11 +182,11 @@ export class NetworkMount {
    * Returns the source mounted at the mount point. Reads the kernel's mount table and does not contact the
    * server.
    */
-  private async present(): Promise<string | undefined> {
+  private async mountedSource(): Promise<string | undefined> {
     return (await readMounts()).findLast(({ point }) => point === this.description.point)?.source;
   }
 
-  private async demandServer(): Promise<void> {
+  private async assertServerReachable(): Promise<void> {
     const { storage, server, port } = this.description;
     try {
       await canConnect(server, port);
@@ -206,7 +215,7 @@ export class NetworkMount {
 /** Rejects if the server does not accept a connection in time. */
 function canConnect(host: string, port: number): Promise<void> {
   return new Promise((resolve, reject) => {
-    const socket = connect({ host, port, timeout: connectLimit }, () => {
+    const socket = connect({ host, port, timeout: connectTimeoutMs }, () => {
       socket.destroy();
       resolve();
     });
@@ -220,6 +229,6 @@ function canConnect(host: string, port: number): Promise<void> {
  * nothing is mounted, so that backups cannot fill the node's local disk. Errors are ignored because not every
  * file system supports the attribute.
  */
-async function protect(point: string, on: boolean): Promise<void> {
+async function setImmutable(point: string, on: boolean): Promise<void> {
   await run('chattr', [on ? '+i' : '-i', point]).catch(() => {});
 }

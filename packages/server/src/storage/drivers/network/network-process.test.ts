@@ -57,13 +57,13 @@ it.skipIf(!isMounted)('runs file operations in a separate process', async () => 
 });
 
 it.skipIf(!isMounted)('adopts a file and forwards progress and undo steps to the task', async () => {
-  const own = `ryokan-test-${process.pid}`;
+  const testDir = `ryokan-test-${process.pid}`;
   const host = {
     runFolder: folder,
     secret: () => undefined,
     exclusive: (_: string, work: () => unknown) => work(),
   };
-  const properties = { path: point, server: '192.0.2.1', share: 'vm', 'content-dirs': `iso=${own}` };
+  const properties = { path: point, server: '192.0.2.1', share: 'vm', 'content-dirs': `iso=${testDir}` };
   const driver = createCifsDriver({ storage: 'nas', type: 'cifs', properties }, host as DriverHost);
   const source = join(folder, 'received');
   await writeFile(source, 'content');
@@ -77,12 +77,12 @@ it.skipIf(!isMounted)('adopts a file and forwards progress and undo steps to the
     expect(await driver.adopt('iso', 'debian.iso', source, task as unknown as TaskContext)).toBe(
       'iso/debian.iso',
     );
-    expect(await readFile(join(point, own, 'debian.iso'), 'utf8')).toBe('content');
+    expect(await readFile(join(point, testDir, 'debian.iso'), 'utf8')).toBe('content');
     expect(steps).toEqual([1]);
-    expect(undos).toEqual([expect.stringContaining(`/${own}/.staging-`)]);
+    expect(undos).toEqual([expect.stringContaining(`/${testDir}/.staging-`)]);
   } finally {
     for (const id of await workers()) process.kill(id, 'SIGKILL');
-    await rm(join(point, own), { recursive: true });
+    await rm(join(point, testDir), { recursive: true });
   }
 });
 

@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { RemoteCalls } from '../../../host/ipc/remote-calls.ts';
-import { patience } from '../../../util/timeout-factor.ts';
+import { storageTimeoutFactor } from '../../../util/timeout-factor.ts';
 import type { LayeredSnapshots, StorageConfig, StorageDriver } from '../../driver.ts';
 
 /** `dir` driver methods that access files and therefore run in the helper process. */
@@ -29,7 +29,7 @@ export const remoteLayerMethods = [
 type RemoteCall = RemoteMethod | `layers.${keyof LayeredSnapshots}`;
 
 /** Timeout for each method, in ms. All other methods write data and use `defaultTimeoutMs`. */
-const limits: Readonly<Partial<Record<RemoteCall, number>>> = {
+const methodTimeoutsMs: Readonly<Partial<Record<RemoteCall, number>>> = {
   activate: 5000,
   status: 5000,
   info: 10_000,
@@ -37,21 +37,21 @@ const limits: Readonly<Partial<Record<RemoteCall, number>>> = {
   list: 30_000,
   snapshotList: 10_000,
 };
-const changeLimit = 600_000;
+const defaultTimeoutMs = 600_000;
 /**
  * Extra time for the first call, in ms. Starting the process can be slow on a busy node even if the server is
  * healthy.
  */
-const startLimit = 15_000;
+const startupGraceMs = 15_000;
 
 /**
  * The helper process is stopped after this idle time, in ms, since the storage definition may have changed by
  * then.
  */
-const idleLimit = 60_000;
+const idleTimeoutMs = 60_000;
 
 /** After a timeout, calls fail immediately for this long, in ms. */
-const silence = 10_000;
+const offlineBackoffMs = 10_000;
 
 /**
  * Returns the path of the helper bundle, which is next to the daemon's bundle. Tests that run from source
@@ -69,7 +69,7 @@ interface Running {
 
 export class FolderProcess {
   private running: Running | undefined;
-  private silentUntil = 0;
+  private offlineUntil = 0;
   /** Number of calls in flight. */
   private waiting = 0;
   private idle: NodeJS.Timeout | undefined;
@@ -78,16 +78,18 @@ export class FolderProcess {
   constructor(private readonly folder: StorageConfig) {}
 
   async call(name: RemoteCall, args: readonly unknown[], signal?: AbortSignal): Promise<unknown> {
-    if (Date.now() < this.silentUntil) throw this.offline();
+    if (Date.now() < this.offlineUntil) throw this.offline();
     const running = this.start();
-    const late = () => {
-      this.silentUntil = Date.now() + silence;
+    const onTimeout = () => {
+      this.offlineUntil = Date.now() + offlineBackoffMs;
       this.end(this.offline());
     };
     // `adopt` has no timeout, because copying a file can take arbitrarily long. Its task can be aborted
     // instead.
-    const limit = patience * ((limits[name] ?? changeLimit) + (running.isUp ? 0 : startLimit));
-    const timer = name === 'adopt' ? undefined : setTimeout(late, limit);
+    const limit =
+      storageTimeoutFactor *
+      ((methodTimeoutsMs[name] ?? defaultTimeoutMs) + (running.isUp ? 0 : startupGraceMs));
+    const timer = name === 'adopt' ? undefined : setTimeout(onTimeout, limit);
     const stop = () => this.end(signal?.reason as Error);
     signal?.addEventListener('abort', stop);
     clearTimeout(this.idle);
@@ -105,7 +107,7 @@ export class FolderProcess {
       if (--this.waiting === 0) {
         running.child.unref();
         running.child.channel?.unref();
-        this.idle = setTimeout(() => this.end(), idleLimit).unref();
+        this.idle = setTimeout(() => this.end(), idleTimeoutMs).unref();
       }
     }
   }
@@ -132,12 +134,12 @@ export class FolderProcess {
       },
     );
     const running = { child, calls: new RemoteCalls(child), isUp: false };
-    const gone = () => {
+    const onExit = () => {
       running.calls.close(new Error(`the process of storage '${this.folder.storage}' has ended`));
       if (this.running === running) this.running = undefined;
     };
-    child.on('exit', gone);
-    child.on('error', gone);
+    child.on('exit', onExit);
+    child.on('error', onExit);
     this.running = running;
     return running;
   }

@@ -16,7 +16,7 @@ import {
 } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { findUser, guestUser } from '../../../host/process/users.ts';
-import { patience } from '../../../util/timeout-factor.ts';
+import { storageTimeoutFactor } from '../../../util/timeout-factor.ts';
 import type {
   AllocateRequest,
   ContentType,
@@ -48,7 +48,7 @@ export function kernelHasNfs(): boolean {
 export const createNfsImagesDriver = (config: StorageConfig): StorageDriver =>
   withVolumeRules(config.storage, new NfsImages(config));
 
-const answerLimit = 5000;
+const responseTimeoutMs = 5000;
 
 class NfsImages implements StorageDriver {
   readonly capabilities: StorageCapabilities = {
@@ -79,11 +79,11 @@ class NfsImages implements StorageDriver {
     this.server = properties.server ?? '';
     const folder = posix.resolve('/', properties.export ?? '');
     this.folder = folder === '/' ? '' : folder;
-    this.client = new NfsClient(this.server, folder, answerLimit * patience);
+    this.client = new NfsClient(this.server, folder, responseTimeoutMs * storageTimeoutFactor);
   }
 
   async activate(): Promise<void> {
-    await this.asked(this.client.makeFolder('images', 0o711));
+    await this.translateErrors(this.client.makeFolder('images', 0o711));
   }
 
   async deactivate(): Promise<void> {
@@ -91,7 +91,7 @@ class NfsImages implements StorageDriver {
   }
 
   async status(): Promise<StorageStatus> {
-    const { total, free, available } = await this.asked(this.client.space());
+    const { total, free, available } = await this.translateErrors(this.client.space());
     return { total, used: total - free, available, active: true };
   }
 
@@ -99,7 +99,7 @@ class NfsImages implements StorageDriver {
     if (content !== undefined && content !== 'images') return [];
     const folders =
       vmid === undefined ? await this.entries('images') : [{ name: String(vmid), isFolder: true }];
-    const owners = folders.filter((one) => one.isFolder && /^[1-9]\d{2,8}$/.test(one.name));
+    const owners = folders.filter((entry) => entry.isFolder && /^[1-9]\d{2,8}$/.test(entry.name));
     const found: VolumeInfo[] = [];
     for (const { name: owner } of owners) {
       for (const entry of await this.entries(`images/${owner}`)) {
@@ -112,7 +112,7 @@ class NfsImages implements StorageDriver {
 
   async info(name: string): Promise<VolumeInfo> {
     const { vmid, file } = parse(name);
-    const entry = (await this.entries(`images/${vmid}`)).find((one) => one.name === file);
+    const entry = (await this.entries(`images/${vmid}`)).find((candidate) => candidate.name === file);
     const info = entry && (await this.describe(name, entry));
     if (info) return info;
     throw new RyokanError('not-found', msg('storage.volumeMissing')`volume '${name}' does not exist`);
@@ -121,14 +121,14 @@ class NfsImages implements StorageDriver {
   async allocate({ vmid, name, size, onPlaced, ...request }: AllocateRequest): Promise<string> {
     const format = request.format as ImageFormat;
     const folder = `images/${vmid}`;
-    await this.asked(this.client.makeFolder(folder, 0o711));
+    await this.translateErrors(this.client.makeFolder(folder, 0o711));
     // Create the image under a staging name so that it appears only when complete, as on a mounted storage.
     const staged = `${folder}/${stagingPrefix}${randomBytes(8).toString('hex')}.${format}`;
     try {
       const plain = format === 'luks' ? 'raw' : format;
       await createImage(this.url(staged), { format: plain, size: volumeSizeFor(format, size) });
       const owner = findUser(guestUser) ?? { uid: 0, gid: 0 };
-      await this.asked(this.client.setOwner(staged, owner, 0o600));
+      await this.translateErrors(this.client.setOwner(staged, owner, 0o600));
       return await this.claim(staged, vmid, format, name, onPlaced);
     } finally {
       await this.client.remove(staged).catch(() => {});
@@ -138,7 +138,7 @@ class NfsImages implements StorageDriver {
 
   async remove(name: string): Promise<void> {
     const { vmid } = parse(name);
-    await this.asked(this.client.remove(`images/${name}`));
+    await this.translateErrors(this.client.remove(`images/${name}`));
     await this.client.removeFolder(`images/${vmid}`).catch(() => {});
   }
 
@@ -187,9 +187,9 @@ class NfsImages implements StorageDriver {
 
   async rename(name: string, vmid: number, options: RenameOptions = {}): Promise<string> {
     const { format, vmid: owner } = parse(name);
-    await this.asked(this.client.makeFolder(`images/${vmid}`, 0o711));
+    await this.translateErrors(this.client.makeFolder(`images/${vmid}`, 0o711));
     const renamed = await this.claim(`images/${name}`, vmid, format, options.name, options.onPlaced);
-    await this.asked(this.client.remove(`images/${name}`));
+    await this.translateErrors(this.client.remove(`images/${name}`));
     await this.client.removeFolder(`images/${owner}`).catch(() => {});
     return renamed;
   }
@@ -217,7 +217,7 @@ class NfsImages implements StorageDriver {
       const file = wanted ?? `vm-${vmid}-disk-${freeDiskNumber(vmid, taken)}.${format}`;
       const name = `${vmid}/${file}`;
       try {
-        await this.asked(this.client.link(path, `images/${name}`));
+        await this.translateErrors(this.client.link(path, `images/${name}`));
         onPlaced?.(name);
         return name;
       } catch (error) {
@@ -252,7 +252,7 @@ class NfsImages implements StorageDriver {
 
   private async entries(path: string): Promise<NfsEntry[]> {
     try {
-      return await this.asked(this.client.list(path));
+      return await this.translateErrors(this.client.list(path));
     } catch (error) {
       if (codeOf(error) === 'ENOENT') return [];
       throw error;
@@ -288,7 +288,7 @@ class NfsImages implements StorageDriver {
    * Translates errors from the NFS client. Connection failures report the storage as offline, and a full disk
    * becomes 'no-space'. Other NFS errors keep their code.
    */
-  private async asked<T>(work: Promise<T>): Promise<T> {
+  private async translateErrors<T>(work: Promise<T>): Promise<T> {
     try {
       return await work;
     } catch (error) {

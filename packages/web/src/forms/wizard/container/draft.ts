@@ -202,12 +202,12 @@ export const hasLogin = ({ password, sshKeys }: ContainerDraft): boolean =>
  * Returns whether the template is an OCI image, which is stored as a plain tar archive. Such images often
  * contain no system to log in to.
  */
-export const isApplication = (template: string): boolean => template.endsWith('.tar');
+export const isOciTemplate = (template: string): boolean => template.endsWith('.tar');
 
 /** Returns the parameters of `POST /nodes/{node}/lxc`, ordered for readability. */
 export function createParams(draft: ContainerDraft): Record<string, string> {
   // Quotas require a privileged container.
-  const own = <V extends VolumeDraft>(volume: V): V => ({
+  const withAllowedQuota = <V extends VolumeDraft>(volume: V): V => ({
     ...volume,
     quota: volume.quota && !draft.unprivileged,
   });
@@ -221,8 +221,8 @@ export function createParams(draft: ContainerDraft): Record<string, string> {
     ['features', draft.nesting ? 'nesting=1' : ''],
     ['password', draft.password],
     ['ssh-public-keys', keyLines(draft.sshKeys).join('\n')],
-    ['rootfs', rootText(own(draft.rootfs))],
-    ...draft.mounts.map((mount, index): Option => [`mp${index}`, mountText(own(mount))]),
+    ['rootfs', rootText(withAllowedQuota(draft.rootfs))],
+    ...draft.mounts.map((mount, index): Option => [`mp${index}`, mountText(withAllowedQuota(mount))]),
     ['cores', draft.cores.trim()],
     ['cpulimit', draft.cpulimit.trim()],
     ['cpuunits', draft.cpuunits.trim()],

@@ -11,7 +11,7 @@ import {
   type ContainerDraft,
   createParams,
   hasLogin,
-  isApplication,
+  isOciTemplate,
   keyLines,
   mountText,
   type NetDeviceDraft,
@@ -32,9 +32,9 @@ export function problemsOf(draft: ContainerDraft, node: NodeSize = {}): Problems
     ...diskProblems(draft),
     ...netDeviceProblems(draft.nics),
   };
-  const told = new Set(Object.keys(fields).map((key) => key.split('.')[0]));
+  const reportedKeys = new Set(Object.keys(fields).map((key) => key.split('.')[0]));
   const { errors = {} } = validate(lxcCreate.params, createParams(draft));
-  const others = Object.entries(errors).filter(([key]) => !told.has(key));
+  const others = Object.entries(errors).filter(([key]) => !reportedKeys.has(key));
   return { ...Object.fromEntries(others), ...fields };
 }
 
@@ -43,7 +43,7 @@ function loginProblems(draft: ContainerDraft): Problems {
   const bad = keyLines(sshKeys).find((line) => !isSshKey(line));
   return {
     // A system container boots to a login prompt and needs credentials. An application container does not.
-    ...(hasLogin(draft) || isApplication(template) ? {} : { password: formProblems.noLogin }),
+    ...(hasLogin(draft) || isOciTemplate(template) ? {} : { password: formProblems.noLogin }),
     ...(password === passwordAgain ? {} : { passwordAgain: formProblems.passwordsDiffer }),
     ...(bad === undefined ? {} : { 'ssh-public-keys': formProblems.notSshKey }),
   };
@@ -64,9 +64,12 @@ function diskProblems({ rootfs, mounts }: ContainerDraft): Problems {
     if (mount.source === 'volume') addVolume(key, mount);
     else add(`${key}.directory`, pathProblem(mount.directory.trim()));
     const path = mount.path.trim();
-    const same = mounts.findIndex((one) => one.path.trim() === path) < index;
-    const wrong = readPropertyString(mountPointFields, mountText(mount)).errors?.mp;
-    add(`${key}.path`, pathProblem(path) ?? (same || path === '/' ? formProblems.pathTaken : wrong));
+    const isDuplicate = mounts.findIndex((other) => other.path.trim() === path) < index;
+    const schemaError = readPropertyString(mountPointFields, mountText(mount)).errors?.mp;
+    add(
+      `${key}.path`,
+      pathProblem(path) ?? (isDuplicate || path === '/' ? formProblems.pathTaken : schemaError),
+    );
   });
   return problems;
 }
@@ -85,7 +88,7 @@ function netDeviceProblems(nics: readonly NetDeviceDraft[]): Problems {
     if (nic.bridge === '') problems[`${key}.bridge`] = missing;
     if (nic.ipMode === 'static' && nic.ip.trim() === '') problems[`${key}.ip`] = missing;
     if (nic.ip6Mode === 'static' && nic.ip6.trim() === '') problems[`${key}.ip6`] = missing;
-    if (nics.findIndex((one) => one.name.trim() === nic.name.trim()) < index)
+    if (nics.findIndex((other) => other.name.trim() === nic.name.trim()) < index)
       problems[`${key}.name`] = formProblems.nameTaken;
   });
   return problems;

@@ -2,14 +2,14 @@ import { Facts } from '../../../components/facts.tsx';
 import { Alert } from '../../../components/feedback/alert.tsx';
 import { type Translate, useT } from '../../../i18n/index.ts';
 import { useFormat } from '../../../util/use-format.ts';
-import { Obstacles, SameElsewhere, StartField } from '../confirm-parts.tsx';
+import { DryRunCheck, EquivalentCommands, StartField } from '../confirm-parts.tsx';
 import { containerModel, useContainer } from './container-model.ts';
 import {
   type ContainerDraft,
   commandOf,
   createParams,
   hasLogin,
-  isApplication,
+  isOciTemplate,
   keyLines,
   type MountDraft,
   type NetDeviceDraft,
@@ -23,14 +23,18 @@ export function ConfirmStep() {
   return (
     <>
       <ContainerFacts />
-      {isApplication(draft.template) && hasLogin(draft) ? (
+      {isOciTemplate(draft.template) && hasLogin(draft) ? (
         <Alert isInline variant="info" title={t('newct.loginMaybe')}>
           {t('newct.loginMaybeHelp')}
         </Alert>
       ) : null}
       <StartField wizard={wizard} />
-      <Obstacles model={containerModel} />
-      <SameElsewhere method={containerModel.method} params={createParams(draft)} command={commandOf(draft)} />
+      <DryRunCheck model={containerModel} />
+      <EquivalentCommands
+        method={containerModel.method}
+        params={createParams(draft)}
+        command={commandOf(draft)}
+      />
     </>
   );
 }
@@ -58,13 +62,13 @@ export function ContainerFacts() {
         [t('newct.isolation'), isolationText(draft, t)],
         [t('newct.login'), loginText(draft, t)],
         [t('container.rootfs'), t('wizard.newDisk', { size: `${rootfs.size} GiB`, storage: rootfs.storage })],
-        ...draft.mounts.map((mount, index) => [`mp${index}`, mountWords(mount, t)] as const),
+        ...draft.mounts.map((mount, index) => [`mp${index}`, describeMount(mount, t)] as const),
         [
           t('column.cpu'),
           draft.cores ? t('cpu.coreCount', { count: Number(draft.cores) }) : t('container.allCores'),
         ],
         [t('column.memory'), t('newct.memoryText', { memory: mib(draft.memory), swap: mib(draft.swap) })],
-        ...draft.nics.map((nic, index) => [`net${index}`, netDeviceWords(nic, t)] as const),
+        ...draft.nics.map((nic, index) => [`net${index}`, describeNetDevice(nic, t)] as const),
         ['DNS', [draft.nameserver, draft.searchdomain].filter(Boolean).join(', ') || t('container.ofNode')],
       ]}
     />
@@ -79,14 +83,14 @@ function isolationText({ unprivileged, nesting }: ContainerDraft, t: Translate):
 /** Describes the login methods configured for root, without revealing the password. */
 function loginText({ password, sshKeys }: ContainerDraft, t: Translate): string {
   const keys = keyLines(sshKeys).length;
-  const ways = [
+  const methods = [
     ...(password ? [t('newct.hasPassword')] : []),
     ...(keys > 0 ? [t('newct.hasKeys', { count: keys })] : []),
   ];
-  return ways.join(', ') || t('newct.hasNoLogin');
+  return methods.join(', ') || t('newct.hasNoLogin');
 }
 
-function mountWords(mount: MountDraft, t: Translate): string {
+function describeMount(mount: MountDraft, t: Translate): string {
   const from =
     mount.source === 'directory'
       ? mount.directory
@@ -94,7 +98,7 @@ function mountWords(mount: MountDraft, t: Translate): string {
   return `${mount.path}: ${from}`;
 }
 
-function netDeviceWords(nic: NetDeviceDraft, t: Translate): string {
+function describeNetDevice(nic: NetDeviceDraft, t: Translate): string {
   const ip4 = { none: '', dhcp: 'DHCP', static: nic.ip }[nic.ipMode];
   const ip6 = { none: '', auto: t('container.slaac'), dhcp: 'DHCPv6', static: nic.ip6 }[nic.ip6Mode];
   return [nic.name, nic.bridge, ip4, ip6].filter(Boolean).join(', ');

@@ -15,7 +15,7 @@ export function DisksStep() {
   const t = useT();
   const { draft, change } = useContainer();
   const setMount = (index: number, mount: MountDraft) =>
-    change({ mounts: draft.mounts.map((one, at) => (at === index ? mount : one)) });
+    change({ mounts: draft.mounts.map((existing, at) => (at === index ? mount : existing)) });
   return (
     <>
       <fieldset className="ry-card">
@@ -66,7 +66,7 @@ function MountFields(props: {
   const isRoot = useSession()?.username === 'root@pam';
   const { name, mount } = props;
   const set = (part: Partial<MountDraft>) => props.onChange({ ...mount, ...part });
-  const own = mount.source === 'volume';
+  const isVolume = mount.source === 'volume';
   return (
     <fieldset className="ry-card">
       <legend className="ry-id">{name}</legend>
@@ -95,7 +95,7 @@ function MountFields(props: {
           />
         ) : null}
       </div>
-      {own ? (
+      {isVolume ? (
         <VolumeFields name={name} volume={mount} onChange={set} />
       ) : (
         <TextField
@@ -111,7 +111,7 @@ function MountFields(props: {
         />
       )}
       <div className="ry-form-checks">
-        {own ? (
+        {isVolume ? (
           <CheckField
             id={`${name}-backup`}
             label={t('hardware.inBackups')}
@@ -126,7 +126,7 @@ function MountFields(props: {
           onChange={(ro) => set({ ro })}
         />
       </div>
-      {own ? <VolumeOptions name={name} volume={mount} onChange={set} /> : null}
+      {isVolume ? <VolumeOptions name={name} volume={mount} onChange={set} /> : null}
       <div>
         <Button variant="link" isDanger isInline size="sm" onClick={props.onRemove}>
           {t('wizard.removeDisk', { name })}
@@ -148,7 +148,7 @@ function VolumeFields({ name, volume, onChange }: VolumeProps) {
   const format = useFormat();
   const { draft, problems } = useContainer();
   const { storages } = useStorages(draft.node, 'rootdir');
-  const free = storages.find((one) => one.storage === volume.storage)?.avail;
+  const free = storages.find((candidate) => candidate.storage === volume.storage)?.avail;
   const tooLarge = free !== undefined && Number(volume.size) * GiB > free;
   return (
     <div className="ry-form-grid">
@@ -216,8 +216,8 @@ function VolumeOptions({ name, volume, onChange }: VolumeProps) {
                 value={volume.mountoptions.includes(option)}
                 onChange={(checked) =>
                   onChange({
-                    mountoptions: mountOptions.filter((one) =>
-                      one === option ? checked : volume.mountoptions.includes(one),
+                    mountoptions: mountOptions.filter((candidate) =>
+                      candidate === option ? checked : volume.mountoptions.includes(candidate),
                     ),
                   })
                 }

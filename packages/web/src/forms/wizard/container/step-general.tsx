@@ -1,4 +1,4 @@
-import { may, useSession } from '../../../api/session.ts';
+import { hasAreaPrivilege, useSession } from '../../../api/session.ts';
 import { Alert } from '../../../components/feedback/alert.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { CheckField, TextField } from '../../fields.tsx';
@@ -32,7 +32,7 @@ function Isolation() {
   const t = useT();
   const { draft, change } = useContainer();
   const isRoot = useSession()?.username === 'root@pam';
-  const mayPrivileged = may('dc', 'Sys.Modify');
+  const canCreatePrivileged = hasAreaPrivilege('dc', 'Sys.Modify');
   // Only root@pam may set features on a privileged container.
   const mayNest = draft.unprivileged || isRoot;
   return (
@@ -40,9 +40,9 @@ function Isolation() {
       <CheckField
         id="unprivileged"
         label={t('container.unprivileged')}
-        help={t(mayPrivileged ? 'newct.unprivilegedHelp' : 'newct.unprivilegedOnly')}
+        help={t(canCreatePrivileged ? 'newct.unprivilegedHelp' : 'newct.unprivilegedOnly')}
         value={draft.unprivileged}
-        disabled={!mayPrivileged}
+        disabled={!canCreatePrivileged}
         onChange={(unprivileged) =>
           change({ unprivileged, nesting: unprivileged || isRoot ? draft.nesting : false })
         }

@@ -12,7 +12,7 @@ export function NetworkStep() {
   const { draft, change } = useContainer();
   const set = (index: number, part: Partial<NetDeviceDraft>) =>
     change({
-      nics: draft.nics.map((one, at) => (at === index ? { ...one, ...part } : one)),
+      nics: draft.nics.map((existing, at) => (at === index ? { ...existing, ...part } : existing)),
       bridgeChosen: draft.bridgeChosen || 'bridge' in part,
     });
   return (

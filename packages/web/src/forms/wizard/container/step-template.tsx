@@ -1,6 +1,6 @@
 import { Button } from '@patternfly/react-core';
 import { lazy, Suspense, useEffect, useState } from 'react';
-import { may } from '../../../api/session.ts';
+import { hasAreaPrivilege } from '../../../api/session.ts';
 import { useStorages, useVolumes, volumeName } from '../../../api/volumes.ts';
 import { useT } from '../../../i18n/index.ts';
 import { useFormat } from '../../../util/use-format.ts';
@@ -29,10 +29,10 @@ export function TemplateStep() {
   const { storages } = useStorages(draft.node, 'vztmpl');
   const [adding, setAdding] = useState(false);
   const sorted = [...volumes].sort((a, b) => (a.volid < b.volid ? -1 : 1));
-  const known = sorted.some((one) => one.volid === draft.template);
+  const known = sorted.some((volume) => volume.volid === draft.template);
   const problem = problemText(problems, 'ostemplate');
-  const none = loaded && sorted.length === 0 ? t('newct.noTemplate') : undefined;
-  const gone = loaded && draft.template !== '' && !known;
+  const noTemplatesHint = loaded && sorted.length === 0 ? t('newct.noTemplate') : undefined;
+  const isTemplateMissing = loaded && draft.template !== '' && !known;
   return (
     <>
       <SelectField
@@ -41,21 +41,21 @@ export function TemplateStep() {
         required
         value={known ? draft.template : ''}
         onChange={(template) => change({ template })}
-        help={none ?? t('newct.templateHelp')}
+        help={noTemplatesHint ?? t('newct.templateHelp')}
         problem={
-          gone
+          isTemplateMissing
             ? t('newct.templateGone', { template: volumeName(draft.template) })
-            : problem && (none ?? problem)
+            : problem && (noTemplatesHint ?? problem)
         }
         choices={[
           { value: '', label: t(loaded ? 'newct.chooseTemplate' : 'page.loading'), disabled: true },
-          ...sorted.map((one) => ({
-            value: one.volid,
-            label: `${volumeName(one.volid)} (${one.volid.split(':')[0]}, ${format.bytes(one.size ?? 0)})`,
+          ...sorted.map((volume) => ({
+            value: volume.volid,
+            label: `${volumeName(volume.volid)} (${volume.volid.split(':')[0]}, ${format.bytes(volume.size ?? 0)})`,
           })),
         ]}
       />
-      {storages.length > 0 && may('storage', 'Datastore.AllocateTemplate') ? (
+      {storages.length > 0 && hasAreaPrivilege('storage', 'Datastore.AllocateTemplate') ? (
         <div>
           <Button variant="secondary" onClick={() => setAdding(true)}>
             {t('templates.add')}
@@ -67,7 +67,7 @@ export function TemplateStep() {
         {adding ? (
           <TemplateDialog
             node={draft.node}
-            storages={storages.map((one) => one.storage)}
+            storages={storages.map((entry) => entry.storage)}
             onClose={() => setAdding(false)}
             onDone={(template) => {
               refetch();

@@ -2,7 +2,7 @@ import { Facts } from '../../../components/facts.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { processorText } from '../../../pages/guest/config/device-text.tsx';
 import { useFormat } from '../../../util/use-format.ts';
-import { Obstacles, SameElsewhere, StartField } from '../confirm-parts.tsx';
+import { DryRunCheck, EquivalentCommands, StartField } from '../confirm-parts.tsx';
 import { commandOf, createParams, diskKeys } from './draft.ts';
 import { useWizard, vmModel } from './vm-model.ts';
 
@@ -14,8 +14,8 @@ export function ConfirmStep() {
     <>
       <VmFacts />
       <StartField wizard={wizard} />
-      <Obstacles model={vmModel} />
-      <SameElsewhere method={vmModel.method} params={createParams(draft)} command={commandOf(draft)} />
+      <DryRunCheck model={vmModel} />
+      <EquivalentCommands method={vmModel.method} params={createParams(draft)} command={commandOf(draft)} />
     </>
   );
 }

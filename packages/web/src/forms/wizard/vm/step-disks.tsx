@@ -17,7 +17,7 @@ export function DisksStep() {
   const { draft, change } = useWizard();
   const keys = diskKeys(draft.disks, draft.media === 'iso' && draft.iso !== '');
   const set = (index: number, disk: DiskDraft) =>
-    change({ disks: draft.disks.map((one, at) => (at === index ? disk : one)) });
+    change({ disks: draft.disks.map((existing, at) => (at === index ? disk : existing)) });
   return (
     <>
       {draft.disks.length === 0 ? <Empty title={t('wizard.noDisks')}>{t('wizard.noDisksBody')}</Empty> : null}
@@ -54,10 +54,10 @@ function DiskFields(props: {
   const { storages } = useStorages(draft.node, 'images');
   const { name, disk } = props;
   const set = (part: Partial<DiskDraft>) => props.onChange({ ...disk, ...part });
-  const storage = storages.find((one) => one.storage === disk.storage);
+  const storage = storages.find((candidate) => candidate.storage === disk.storage);
   const tooLarge = storage?.avail !== undefined && Number(disk.size) * GiB > storage.avail;
   const problem = problems[name];
-  const ofSize = problem !== undefined && disk.storage !== '';
+  const isSizeProblem = problem !== undefined && disk.storage !== '';
   return (
     <fieldset className="ry-card">
       <legend className="ry-id">{name}</legend>
@@ -80,7 +80,7 @@ function DiskFields(props: {
           node={draft.node}
           value={disk.storage}
           onChange={(next) => set({ storage: next })}
-          problem={problem !== undefined && !ofSize ? localized(problem) : undefined}
+          problem={problem !== undefined && !isSizeProblem ? localized(problem) : undefined}
         />
         <NumberField
           id={`${name}-size`}
@@ -90,7 +90,7 @@ function DiskFields(props: {
           value={disk.size}
           onChange={(size) => set({ size })}
           problem={
-            ofSize
+            isSizeProblem
               ? localized(problem)
               : tooLarge
                 ? t('wizard.tooLarge', { free: format.bytes(storage?.avail ?? 0) })

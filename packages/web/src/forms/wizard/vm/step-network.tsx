@@ -22,7 +22,7 @@ export function NetworkStep() {
           nic={nic}
           onChange={(next, chosen) =>
             change({
-              nics: draft.nics.map((one, at) => (at === index ? next : one)),
+              nics: draft.nics.map((existing, at) => (at === index ? next : existing)),
               bridgeChosen: draft.bridgeChosen || chosen,
             })
           }

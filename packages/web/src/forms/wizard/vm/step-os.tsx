@@ -19,10 +19,10 @@ export function useNewestIso(): void {
   const { draft, change } = useWizard();
   const { volumes, loaded } = useVolumes(draft.node, 'iso');
   const newest = loaded ? newestOf(volumes) : undefined;
-  const wanted = draft.media === 'iso' && draft.iso === '';
+  const needsDefault = draft.media === 'iso' && draft.iso === '';
   useEffect(() => {
-    if (wanted && newest !== undefined) change((now) => withIso(now, newest));
-  }, [wanted, newest, change]);
+    if (needsDefault && newest !== undefined) change((now) => withIso(now, newest));
+  }, [needsDefault, newest, change]);
 }
 
 function newestOf(volumes: readonly Volume[]): string | undefined {
@@ -37,7 +37,7 @@ export function OsStep() {
   const { storages } = useStorages(draft.node, 'iso');
   const [uploading, setUploading] = useState(false);
   const sorted = [...volumes].sort((a, b) => (a.volid < b.volid ? -1 : 1));
-  const known = sorted.some((one) => one.volid === draft.iso);
+  const known = sorted.some((volume) => volume.volid === draft.iso);
   return (
     <>
       <Radio
@@ -58,9 +58,9 @@ export function OsStep() {
                 problem={problemText(problems, 'ide2')}
                 choices={[
                   { value: '', label: loaded ? t('wizard.chooseIso') : t('page.loading'), disabled: true },
-                  ...sorted.map((one) => ({
-                    value: one.volid,
-                    label: `${volumeName(one.volid)} (${one.volid.split(':')[0]}, ${format.bytes(one.size ?? 0)})`,
+                  ...sorted.map((volume) => ({
+                    value: volume.volid,
+                    label: `${volumeName(volume.volid)} (${volume.volid.split(':')[0]}, ${format.bytes(volume.size ?? 0)})`,
                   })),
                 ]}
               >
@@ -100,7 +100,7 @@ export function OsStep() {
         <Suspense fallback={null}>
           <UploadDialog
             node={draft.node}
-            storages={storages.map((one) => one.storage)}
+            storages={storages.map((entry) => entry.storage)}
             content="iso"
             onClose={() => setUploading(false)}
             onDone={(iso) => {

@@ -11,7 +11,7 @@ import { invalidate, useCall } from '../../../api/query.ts';
 import { api, useSession } from '../../../api/session.ts';
 import { SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
-import { isPassword, noPassword, PasswordFields } from '../../../forms/password-fields.tsx';
+import { isValidNewPassword, noPassword, PasswordFields } from '../../../forms/password-fields.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { useComment } from '../../../util/use-comment.ts';
 
@@ -29,7 +29,7 @@ export function AddUserDialog({ onClose }: { onClose: () => void }) {
     <FormDialog
       title={t('access.addUser')}
       submit={t('access.add')}
-      ready={name.trim() !== '' && (!isPve || isPassword(password))}
+      ready={name.trim() !== '' && (!isPve || isValidNewPassword(password))}
       onClose={onClose}
       onSubmit={async () => {
         await api.call(userCreate, {
@@ -48,9 +48,9 @@ export function AddUserDialog({ onClose }: { onClose: () => void }) {
         help={isPve ? undefined : realm === 'pam' ? t('access.pamHelp') : t('access.realmHelp')}
         value={realm}
         onChange={setRealm}
-        choices={realms.map((one) => ({
-          value: one.realm,
-          label: one.comment ? `${one.realm} (${commentText(one.comment)})` : one.realm,
+        choices={realms.map((entry) => ({
+          value: entry.realm,
+          label: entry.comment ? `${entry.realm} (${commentText(entry.comment)})` : entry.realm,
         }))}
       />
       {isPve ? <PasswordFields value={password} onChange={setPassword} /> : null}
@@ -64,29 +64,29 @@ export function PasswordDialog({ userid, onClose }: { userid: string; onClose: (
   const t = useT();
   const session = useSession();
   const [next, setNext] = useState(noPassword);
-  const [own, setOwn] = useState('');
-  const needsOwn = session?.username !== 'root@pam';
+  const [ownPassword, setOwnPassword] = useState('');
+  const needsOwnPassword = session?.username !== 'root@pam';
   return (
     <FormDialog
       title={t('access.passwordOf', { user: userid })}
       submit={t('action.save')}
-      ready={isPassword(next) && (!needsOwn || own !== '')}
+      ready={isValidNewPassword(next) && (!needsOwnPassword || ownPassword !== '')}
       onClose={onClose}
       onSubmit={() =>
         api.call(accessPassword, {
           userid,
           password: next.password,
-          ...(needsOwn ? { 'confirmation-password': own } : {}),
+          ...(needsOwnPassword ? { 'confirmation-password': ownPassword } : {}),
         })
       }
     >
-      {needsOwn ? (
+      {needsOwnPassword ? (
         <TextField
           id="own-password"
           type="password"
           label={t('access.ownPassword')}
-          value={own}
-          onChange={setOwn}
+          value={ownPassword}
+          onChange={setOwnPassword}
         />
       ) : null}
       <PasswordFields value={next} onChange={setNext} />

@@ -28,7 +28,7 @@ const resultKeys = {
   failed: 'audit.result.failed',
 } as const;
 const methods = ['POST', 'PUT', 'DELETE', 'GET'] as const;
-const shown = 500;
+const maxRecords = 500;
 const tones = { ok: 'good', refused: 'warn', failed: 'bad' } as const;
 
 export default function Audit() {
@@ -44,10 +44,10 @@ export default function Audit() {
     ...(isOneOf(results, result) ? { result } : {}),
     ...(isOneOf(methods, method) ? { method } : {}),
   };
-  const answer = useCall(auditList, { ...filter, limit: shown }, { everyMs: 15_000 });
+  const auditQuery = useCall(auditList, { ...filter, limit: maxRecords }, { everyMs: 15_000 });
   const query = new URLSearchParams(filter).toString();
   return (
-    <Loaded answer={answer}>
+    <Loaded answer={auditQuery}>
       {(records) => (
         <DataTable<Row>
           label={t('tab.audit')}
@@ -85,7 +85,7 @@ export default function Audit() {
               key: 'result',
               title: t('audit.result'),
               width: 'min(8rem, 23vw)',
-              render: ({ result: one }) => <Badge tone={tones[one]}>{t(resultKeys[one])}</Badge>,
+              render: ({ result: outcome }) => <Badge tone={tones[outcome]}>{t(resultKeys[outcome])}</Badge>,
             },
             {
               key: 'reason',
@@ -119,8 +119,8 @@ export default function Audit() {
                 onChange={(_, value) => setResult(value)}
               >
                 <FormSelectOption value="" label={t('audit.allResults')} />
-                {results.map((one) => (
-                  <FormSelectOption key={one} value={one} label={t(resultKeys[one])} />
+                {results.map((option) => (
+                  <FormSelectOption key={option} value={option} label={t(resultKeys[option])} />
                 ))}
               </FormSelect>
               <FormSelect
@@ -129,8 +129,8 @@ export default function Audit() {
                 onChange={(_, value) => setMethod(value)}
               >
                 <FormSelectOption value="" label={t('audit.allMethods')} />
-                {methods.map((one) => (
-                  <FormSelectOption key={one} value={one} label={one} />
+                {methods.map((option) => (
+                  <FormSelectOption key={option} value={option} label={option} />
                 ))}
               </FormSelect>
               <Button

@@ -21,8 +21,8 @@ type Group = ResultOf<typeof groupList>[number];
 function dayOf(seconds: number | undefined): string {
   if (!seconds) return '';
   const date = new Date(seconds * 1000);
-  const two = (value: number) => String(value).padStart(2, '0');
-  return `${date.getFullYear()}-${two(date.getMonth() + 1)}-${two(date.getDate())}`;
+  const pad2 = (value: number) => String(value).padStart(2, '0');
+  return `${date.getFullYear()}-${pad2(date.getMonth() + 1)}-${pad2(date.getDate())}`;
 }
 
 /**
@@ -64,12 +64,12 @@ export function EditUserDialog({ user, onClose }: { user: User; onClose: () => v
       ready={expire !== undefined}
       onClose={onClose}
       onSubmit={async () => {
-        const kept = day === dayOf(user.expire);
+        const isExpiryUnchanged = day === dayOf(user.expire);
         await api.call(userUpdate, {
           userid: user.userid,
           ...values,
           ...(isRoot ? {} : { enable }),
-          ...(kept || expire === undefined ? {} : { expire }),
+          ...(isExpiryUnchanged || expire === undefined ? {} : { expire }),
         });
         await invalidate(userList, groupList);
       }}
@@ -122,17 +122,17 @@ const kindKeys: ReadonlyMap<string, PlainKey> = new Map([
 /** Lets an administrator remove a second factor of a user who has lost the device. */
 export function UserFactorsDialog({ userid, onClose }: { userid: string; onClose: () => void }) {
   const t = useT();
-  const answer = useCall(tfaUser, { userid });
+  const query = useCall(tfaUser, { userid });
   const [chosen, setChosen] = useState('');
   const [password, setPassword] = useState('');
-  const factors = answer.data ?? [];
+  const factors = query.data ?? [];
   const id = chosen || (factors[0]?.id ?? '');
   const kind = (type: string) => {
     const key = kindKeys.get(type);
     return key === undefined ? type : t(key);
   };
   const title = t('access.factorsOf', { user: userid });
-  if (answer.data?.length === 0)
+  if (query.data?.length === 0)
     return (
       <Dialog title={title} onClose={onClose}>
         <p>{t('access.noFactors')}</p>
@@ -149,7 +149,7 @@ export function UserFactorsDialog({ userid, onClose }: { userid: string; onClose
         await invalidate(tfaUser);
       }}
     >
-      <Loaded answer={answer}>
+      <Loaded answer={query}>
         {(list) => (
           <>
             <p>{t('access.factorsBody')}</p>
@@ -158,9 +158,9 @@ export function UserFactorsDialog({ userid, onClose }: { userid: string; onClose
               label={t('access.factor')}
               value={id}
               onChange={setChosen}
-              choices={list.map((one) => ({
-                value: one.id,
-                label: [kind(one.type), one.description].filter(Boolean).join(' · '),
+              choices={list.map((factor) => ({
+                value: factor.id,
+                label: [kind(factor.type), factor.description].filter(Boolean).join(' · '),
               }))}
             />
             <TextField

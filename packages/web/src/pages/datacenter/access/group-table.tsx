@@ -17,7 +17,7 @@ type Group = ResultOf<typeof groupList>[number];
 
 export function GroupTable() {
   const t = useT();
-  const answer = useCall(groupList, {});
+  const query = useCall(groupList, {});
   const [removal, setRemoval] = useState<Removal>();
   const [adding, setAdding] = useState(false);
   const [editing, setEditing] = useState<Group>();
@@ -29,7 +29,7 @@ export function GroupTable() {
     });
   return (
     <>
-      <Loaded answer={answer}>
+      <Loaded answer={query}>
         {(groups) => (
           <DataTable<Group>
             label={t('access.groups')}

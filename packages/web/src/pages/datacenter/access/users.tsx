@@ -47,7 +47,7 @@ function UserTable() {
   const [open, setOpen] = useState<OpenUser>();
   const entries = (user: User): MenuEntry[] => {
     const { userid } = user;
-    const isKept = userid === 'root@pam' || userid === session?.username;
+    const isProtected = userid === 'root@pam' || userid === session?.username;
     const remove = () => api.call(userDelete, { userid });
     const removal = { name: userid, body: t('access.removeUserBody'), call: remove };
     return [
@@ -62,7 +62,7 @@ function UserTable() {
           ]
         : []),
       { key: 'tfa', label: t('access.factorsEntry'), onClick: () => setOpen({ what: 'factors', user }) },
-      ...(isKept
+      ...(isProtected
         ? []
         : [{ key: 'remove', label: t('action.remove'), danger: true, onClick: () => setRemoval(removal) }]),
     ];
@@ -154,7 +154,7 @@ function TokenTable() {
   const [removal, setRemoval] = useState<Removal>();
   const [adding, setAdding] = useState(false);
   const [renewing, setRenewing] = useState<Token>();
-  const [made, setMade] = useState<{ readonly id: string; readonly secret: string }>();
+  const [newSecret, setNewSecret] = useState<{ readonly id: string; readonly secret: string }>();
   const tokensOf = (users: readonly User[]): Token[] =>
     users.flatMap((user) => (user.tokens ?? []).map((token) => ({ ...token, userid: user.userid })));
   const nameOf = (token: Token) => `${token.userid}!${token.tokenid}`;
@@ -227,13 +227,13 @@ function TokenTable() {
           run={async () => {
             const { userid, tokenid } = renewing;
             const answer = await api.call(tokenUpdate, { userid, tokenid, regenerate: true });
-            setMade({ id: `${userid}!${tokenid}`, secret: answer.value ?? '' });
+            setNewSecret({ id: `${userid}!${tokenid}`, secret: answer.value ?? '' });
           }}
         >
           <p>{t('rights.newSecretBody')}</p>
         </ConfirmDialog>
       ) : null}
-      {made ? <SecretDialog {...made} onClose={() => setMade(undefined)} /> : null}
+      {newSecret ? <SecretDialog {...newSecret} onClose={() => setNewSecret(undefined)} /> : null}
       {adding ? (
         <AddTokenDialog
           users={(answer.data ?? []).map((user) => user.userid)}

@@ -18,7 +18,7 @@ import { isSchedule, ScheduleField } from '../../../forms/schedule-field.tsx';
 import { type Key, useT } from '../../../i18n/index.ts';
 import { type BackupMode, backupModes, modeHelp, modeNames } from '../../guest/backups/modes.ts';
 import { deduplicates, type StorageDefinition } from '../storage/storage-definition.ts';
-import { isWhole, selectionOf, selectionParams } from './guest-selection.ts';
+import { isSelectionComplete, selectionOf, selectionParams } from './guest-selection.ts';
 import { GuestSelectionFields } from './guest-selection-fields.tsx';
 
 const rules = {
@@ -72,7 +72,7 @@ export function BackupJobDialog(props: { job?: ResultOf<typeof backupJobs>[numbe
     <FormDialog
       title={t(job ? 'backupJob.editTitle' : 'backupJob.add')}
       submit={t(job ? 'action.save' : 'backupJob.submit')}
-      ready={storage !== '' && isSchedule(schedule) && isWhole(guests)}
+      ready={storage !== '' && isSchedule(schedule) && isSelectionComplete(guests)}
       onClose={onClose}
       onSubmit={async () => {
         const run = {
@@ -84,9 +84,9 @@ export function BackupJobDialog(props: { job?: ResultOf<typeof backupJobs>[numbe
           mode,
         };
         const { params, gone: formerGuests } = selectionParams(guests);
-        const remark = comment.trim() ? { comment: comment.trim() } : {};
+        const commentParams = comment.trim() ? { comment: comment.trim() } : {};
         const copies = copyTo ? { 'copy-to': copyTo } : {};
-        const values = { storage, ...run, ...params, ...copies, ...remark };
+        const values = { storage, ...run, ...params, ...copies, ...commentParams };
         const rule = retention ? { 'prune-backups': retention } : {};
         if (job) {
           const gone = [
@@ -106,7 +106,7 @@ export function BackupJobDialog(props: { job?: ResultOf<typeof backupJobs>[numbe
         label={t('column.storage')}
         value={storage}
         onChange={setStorage}
-        choices={storages.map((one) => ({ value: one.storage, label: one.storage }))}
+        choices={storages.map((entry) => ({ value: entry.storage, label: entry.storage }))}
       />
       <ScheduleField id="schedule" value={schedule} onChange={setSchedule} suggestions={schedules} />
       <GuestSelectionFields value={guests} onChange={setGuests} />
@@ -116,7 +116,7 @@ export function BackupJobDialog(props: { job?: ResultOf<typeof backupJobs>[numbe
         help={t(modeHelp[mode])}
         value={mode}
         onChange={(value) => setMode(value as BackupMode)}
-        choices={backupModes.map((one) => ({ value: one, label: t(modeNames[one]) }))}
+        choices={backupModes.map((option) => ({ value: option, label: t(modeNames[option]) }))}
       />
       <div className="ry-form-grid ry-form-pairs">
         {(Object.keys(rules) as Rule[]).map((rule) => (
@@ -148,7 +148,7 @@ export function BackupJobDialog(props: { job?: ResultOf<typeof backupJobs>[numbe
         help={t('backupJob.testHelp')}
         value={test}
         onChange={(value) => setTest(value as Test)}
-        choices={(Object.keys(tests) as Test[]).map((one) => ({ value: one, label: t(tests[one]) }))}
+        choices={(Object.keys(tests) as Test[]).map((option) => ({ value: option, label: t(tests[option]) }))}
       />
       {test === 'off' ? null : (
         <CheckField
@@ -177,16 +177,23 @@ export function BackupJobDialog(props: { job?: ResultOf<typeof backupJobs>[numbe
  * those available only on other nodes. There are none if the job's own storage holds plain archives. The
  * currently selected target is always included so that the user can deselect it.
  */
-function useCopyTargets(own: string, chosen: string): { readonly value: string; readonly label: string }[] {
+function useCopyTargets(
+  jobStorage: string,
+  chosen: string,
+): { readonly value: string; readonly label: string }[] {
   const { data = [] } = useCall(storageList, {});
   const definitions: readonly StorageDefinition[] = data;
   const possible = definitions.filter(({ type, deduplicate, disable, content = '' }) => {
     const isOn = !Number(disable ?? 0) && content.split(',').includes('backup');
     return isOn && deduplicates(type, deduplicate);
   });
-  const canCopy = possible.some(({ storage }) => storage === own);
+  const canCopy = possible.some(({ storage }) => storage === jobStorage);
   return definitions
-    .filter((one) => one.storage === chosen || (canCopy && one.storage !== own && possible.includes(one)))
+    .filter(
+      (definition) =>
+        definition.storage === chosen ||
+        (canCopy && definition.storage !== jobStorage && possible.includes(definition)),
+    )
     .map(({ storage, nodes }) => ({
       value: storage,
       label: nodes === undefined ? storage : `${storage} (${String(nodes)})`,
@@ -196,8 +203,8 @@ function useCopyTargets(own: string, chosen: string): { readonly value: string; 
 /** Shows how many existing backups the retention rules would remove. */
 function Preview({ node, storage, retention }: { node: string; storage: string; retention: string }) {
   const t = useT();
-  const asked = { node, storage, 'prune-backups': retention || 'keep-all=1' };
-  const { data } = useCall(prunePreview, asked, { enabled: node !== '' && storage !== '' });
+  const previewParams = { node, storage, 'prune-backups': retention || 'keep-all=1' };
+  const { data } = useCall(prunePreview, previewParams, { enabled: node !== '' && storage !== '' });
   if (!retention) return <p className="ry-subtle">{t('backupJob.keepsStorage')}</p>;
   if (!data) return null;
   const removed = data.filter(({ mark }) => mark === 'remove').length;

@@ -7,8 +7,8 @@ import { useState } from 'react';
 import { Link } from 'react-router';
 import { useResources } from '../../../api/hooks.ts';
 import { invalidate, useCall } from '../../../api/query.ts';
-import { follow, run } from '../../../api/run.ts';
-import { api, may } from '../../../api/session.ts';
+import { run, trackTask } from '../../../api/run.ts';
+import { api, hasAreaPrivilege } from '../../../api/session.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Empty } from '../../../components/feedback/empty.tsx';
 import { ErrorNotice } from '../../../components/feedback/error-notice.tsx';
@@ -21,9 +21,11 @@ import { BackupJobDialog } from './backup-job-dialog.tsx';
 
 export type BackupJob = ResultOf<typeof backupJobs>[number];
 
-type Open = { readonly dialog: 'add' } | { readonly dialog: 'edit' | 'remove'; readonly job: BackupJob };
+type OpenDialog =
+  | { readonly dialog: 'add' }
+  | { readonly dialog: 'edit' | 'remove'; readonly job: BackupJob };
 
-const ofTheJob = new Set([
+const jobOnlyKeys = new Set([
   'id',
   'type',
   'schedule',
@@ -39,10 +41,10 @@ const ofTheJob = new Set([
  * serialized to property strings.
  */
 function optionsOf(job: BackupJob): object {
-  const text = (value: object) => Object.entries(value).map(([key, one]) => `${key}=${one}`);
+  const text = (value: object) => Object.entries(value).map(([key, fieldValue]) => `${key}=${fieldValue}`);
   return Object.fromEntries(
     Object.entries(job)
-      .filter(([key, value]) => !ofTheJob.has(key) && value !== undefined)
+      .filter(([key, value]) => !jobOnlyKeys.has(key) && value !== undefined)
       .map(([key, value]) => [
         key,
         typeof value === 'object' && !Array.isArray(value) ? text(value as object).join(',') : value,
@@ -54,8 +56,8 @@ function optionsOf(job: BackupJob): object {
 export default function BackupJobs() {
   const t = useT();
   const { data, error, refetch } = useCall(backupJobs, {});
-  const [open, setOpen] = useState<Open>();
-  const changes = may('dc', 'Sys.Modify');
+  const [open, setOpen] = useState<OpenDialog>();
+  const canModify = hasAreaPrivilege('dc', 'Sys.Modify');
   const { rows } = useResources();
   const nodes = rows.flatMap((row) =>
     row.type === 'node' && row.status === 'online' ? [row.node ?? ''] : [],
@@ -63,7 +65,7 @@ export default function BackupJobs() {
   const start = (job: BackupJob) =>
     run(t('backupJob.runFailed'), async () => {
       for (const node of job.node ? [job.node] : nodes)
-        follow(await api.call(backupRun, { node, ...optionsOf(job) }));
+        trackTask(await api.call(backupRun, { node, ...optionsOf(job) }));
     });
   if (error && !data)
     return (
@@ -117,11 +119,11 @@ export default function BackupJobs() {
         filterBy={(job) => [job.id, job.comment, job.schedule]}
         initialSort={{ key: 'next' }}
         columns={columns}
-        {...(changes ? { menu: { nameOf: ({ id }: BackupJob) => id, entries } } : {})}
+        {...(canModify ? { menu: { nameOf: ({ id }: BackupJob) => id, entries } } : {})}
         actions={
           <>
-            <LeftOut />
-            {changes ? (
+            <UncoveredGuestsLink />
+            {canModify ? (
               <Button icon={<PlusIcon />} onClick={() => setOpen({ dialog: 'add' })}>
                 {t('backupJob.add')}
               </Button>
@@ -158,7 +160,7 @@ function Guests({ job }: { job: BackupJob }) {
 }
 
 /** Shows how many guests are not covered by a backup job, with a link to the list. */
-function LeftOut() {
+function UncoveredGuestsLink() {
   const t = useT();
   const { data = [] } = useCall(guestsNotBackedUp, {});
   const count = data.filter(({ reason }) => reason !== 'disks-excluded').length;

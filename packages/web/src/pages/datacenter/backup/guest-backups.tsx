@@ -12,7 +12,7 @@ import { Time } from '../../../components/time.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { lazyPage } from '../../../i18n/lazy-page.ts';
 import { useFormat } from '../../../util/use-format.ts';
-import { type BackupState, Findings, weightOf } from '../../guest/backups/findings.tsx';
+import { type BackupState, Findings, findingsSeverity } from '../../guest/backups/findings.tsx';
 
 const RecoveryKeyDialog = lazyPage('storages', () => import('./recovery-key-dialog.tsx'));
 
@@ -54,7 +54,7 @@ export function GuestBackups() {
     {
       key: 'findings',
       title: t('coverage.findings'),
-      sort: weightOf,
+      sort: findingsSeverity,
       render: (row) => <Findings state={row} />,
     },
   ];

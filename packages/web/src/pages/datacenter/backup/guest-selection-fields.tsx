@@ -1,19 +1,19 @@
 import { poolList } from '@ryokan/api/methods/access/pools.ts';
-import { nameOf } from '../../../api/guest-kinds.ts';
+import { guestDisplayName } from '../../../api/guest-kinds.ts';
 import { useResources } from '../../../api/hooks.ts';
 import { useCall } from '../../../api/query.ts';
 import { isGuest, tagsOf } from '../../../api/rows.ts';
 import { SelectField, TextField } from '../../../forms/fields.tsx';
 import { type Key, useT } from '../../../i18n/index.ts';
-import { type GuestSelection, idsIn, type SelectionWay, tagsIn } from './guest-selection.ts';
+import { type GuestSelection, type GuestSelectionMode, idsIn, tagsIn } from './guest-selection.ts';
 
-const ways = {
+const modeLabels = {
   all: 'backupJob.all',
   some: 'backupJob.some',
   others: 'backupJob.others',
   pool: 'backupJob.poolGuests',
   tags: 'backupJob.tagGuests',
-} as const satisfies Record<SelectionWay, Key>;
+} as const satisfies Record<GuestSelectionMode, Key>;
 
 /** Fields for selecting a job's guests. The names of the matching guests are shown below the input. */
 export function GuestSelectionFields(props: {
@@ -27,10 +27,10 @@ export function GuestSelectionFields(props: {
   const ids = idsIn(value);
   const named = ids.map((id) => rows.find((row) => isGuest(row) && String(row.vmid) === id));
   const unknown = ids.filter((_, index) => named[index] === undefined);
-  const names = named.flatMap((row) => (row && isGuest(row) ? [nameOf(row)] : []));
+  const names = named.flatMap((row) => (row && isGuest(row) ? [guestDisplayName(row)] : []));
   const tags = tagsIn(value);
   const tagged = rows.flatMap((row) =>
-    isGuest(row) && tagsOf(row).some((tag) => tags.includes(tag)) ? [nameOf(row)] : [],
+    isGuest(row) && tagsOf(row).some((tag) => tags.includes(tag)) ? [guestDisplayName(row)] : [],
   );
   return (
     <>
@@ -39,11 +39,11 @@ export function GuestSelectionFields(props: {
         label={t('backupJob.guests')}
         value={value.way}
         onChange={(way) =>
-          onChange({ ...value, way: way as SelectionWay, pool: value.pool || (pools[0]?.poolid ?? '') })
+          onChange({ ...value, way: way as GuestSelectionMode, pool: value.pool || (pools[0]?.poolid ?? '') })
         }
-        choices={(Object.keys(ways) as SelectionWay[])
+        choices={(Object.keys(modeLabels) as GuestSelectionMode[])
           .filter((way) => way !== 'pool' || value.pool !== '' || pools.length > 0)
-          .map((way) => ({ value: way, label: t(ways[way]) }))}
+          .map((way) => ({ value: way, label: t(modeLabels[way]) }))}
       />
       {value.way === 'some' || value.way === 'others' ? (
         <TextField

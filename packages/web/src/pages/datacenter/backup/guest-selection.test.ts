@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import type { BackupJob } from './backup-jobs.tsx';
-import { isWhole, selectionOf, selectionParams } from './guest-selection.ts';
+import { isSelectionComplete, selectionOf, selectionParams } from './guest-selection.ts';
 
 const job = (selection: object) => ({ id: 'x', type: 'vzdump', enabled: 1, ...selection }) as BackupJob;
 
@@ -18,5 +18,9 @@ it('converts each selection mode from a job to API parameters', () => {
 
 it('requires numeric VMIDs when guests are listed explicitly', () => {
   const some = { way: 'some', pool: '', tags: '' } as const;
-  expect(['100 101;102', '', 'abc'].map((ids) => isWhole({ ...some, ids }))).toEqual([true, false, false]);
+  expect(['100 101;102', '', 'abc'].map((ids) => isSelectionComplete({ ...some, ids }))).toEqual([
+    true,
+    false,
+    false,
+  ]);
 });

@@ -1,10 +1,10 @@
 /** How a backup job selects its guests: all, listed VMIDs, all except listed VMIDs, by pool, or by tag. */
 import type { BackupJob } from './backup-jobs.tsx';
 
-export type SelectionWay = 'all' | 'some' | 'others' | 'pool' | 'tags';
+export type GuestSelectionMode = 'all' | 'some' | 'others' | 'pool' | 'tags';
 
 export interface GuestSelection {
-  readonly way: SelectionWay;
+  readonly way: GuestSelectionMode;
   /** VMID list as typed by the user. */
   readonly ids: string;
   readonly pool: string;
@@ -24,7 +24,7 @@ export const idsIn = ({ ids }: GuestSelection): string[] => wordsIn(ids);
 
 export const tagsIn = ({ tags }: GuestSelection): string[] => wordsIn(tags);
 
-export function isWhole(selection: GuestSelection): boolean {
+export function isSelectionComplete(selection: GuestSelection): boolean {
   const { way, pool } = selection;
   if (way === 'tags') return tagsIn(selection).length > 0;
   const ids = idsIn(selection);
@@ -33,14 +33,14 @@ export function isWhole(selection: GuestSelection): boolean {
   );
 }
 
-interface Selected {
+interface SelectionUpdate {
   readonly params: { all?: true; vmid?: string; exclude?: string; pool?: string; tags?: string };
   /** Options to delete from an existing job. */
   readonly gone: readonly 'exclude'[];
 }
 
 /** Converts the selection to API parameters. */
-export function selectionParams(selection: GuestSelection): Selected {
+export function selectionParams(selection: GuestSelection): SelectionUpdate {
   const ids = idsIn(selection).join(',');
   switch (selection.way) {
     case 'some':

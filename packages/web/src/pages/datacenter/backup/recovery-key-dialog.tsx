@@ -22,8 +22,8 @@ export default function RecoveryKeyDialog({ renews, onClose }: { renews: boolean
       ready
       onClose={onClose}
       onSubmit={async () => {
-        const made = await api.call(recoveryKeyCreate, {});
-        setKey(made.key);
+        const created = await api.call(recoveryKeyCreate, {});
+        setKey(created.key);
         await invalidate(recoveryKeyInfo);
         return stayOpen;
       }}

@@ -16,7 +16,7 @@ const rules = {
 type Rule = keyof typeof rules;
 
 /** Backup intervals in hours, mapped to their labels. */
-const rhythms = {
+const intervals = {
   '1': 'retention.hourly',
   '6': 'retention.sixHours',
   '24': 'retention.daily',
@@ -55,7 +55,7 @@ export function RetentionSimulator() {
           label={t('retention.rhythm')}
           value={hours}
           onChange={setHours}
-          choices={Object.entries(rhythms).map(([value, words]) => ({ value, label: t(words) }))}
+          choices={Object.entries(intervals).map(([value, words]) => ({ value, label: t(words) }))}
         />
         {(Object.keys(rules) as Rule[]).map((rule) => (
           <NumberField

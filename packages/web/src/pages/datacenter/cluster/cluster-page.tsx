@@ -1,5 +1,5 @@
 import { Button } from '@patternfly/react-core';
-import { clusterStanding } from '@ryokan/api/methods/cluster/cluster-config.ts';
+import { clusterMembershipState } from '@ryokan/api/methods/cluster/cluster-config.ts';
 import { useState } from 'react';
 import { useCall } from '../../../api/query.ts';
 import { Empty } from '../../../components/feedback/empty.tsx';
@@ -15,7 +15,7 @@ import { everyMs, useCluster, useIsRoot } from './use-cluster.ts';
 
 /** Shows this node's cluster, or offers to create or join one. */
 export default function ClusterPage() {
-  const standing = useCall(clusterStanding, {}, { everyMs });
+  const standing = useCall(clusterMembershipState, {}, { everyMs });
   return (
     <Loaded answer={useCluster()}>
       {({ cluster, nodes }) =>

@@ -3,7 +3,7 @@ import { clusterStatus } from '@ryokan/api/methods/cluster/cluster.ts';
 import { clusterCreate } from '@ryokan/api/methods/cluster/cluster-config.ts';
 import { useState } from 'react';
 import { invalidate } from '../../../api/query.ts';
-import { taskDone } from '../../../api/run.ts';
+import { waitForTaskSuccess } from '../../../api/run.ts';
 import { api } from '../../../api/session.ts';
 import { TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
@@ -23,7 +23,7 @@ export function CreateClusterDialog({ onClose }: { onClose: () => void }) {
       ready={name !== '' && problem === undefined}
       onClose={onClose}
       onSubmit={async () => {
-        await taskDone(await api.call(clusterCreate, { clustername: name }));
+        await waitForTaskSuccess(await api.call(clusterCreate, { clustername: name }));
         await invalidate(clusterStatus);
       }}
     >

@@ -16,7 +16,7 @@ type Member = Health['members'][number];
  * An etcd fsync latency above this threshold is flagged as slow. The node's own warning uses the same
  * threshold.
  */
-const slowWrite = 100;
+const slowFsyncMs = 100;
 
 /**
  * Shows the health of the etcd members that store the cluster config: role, latency, database size and
@@ -24,10 +24,10 @@ const slowWrite = 100;
  */
 export function ClusterHealth() {
   const t = useT();
-  const answer = useCall(clusterHealth, {}, { everyMs });
+  const query = useCall(clusterHealth, {}, { everyMs });
   return (
     <Panel title={t('cluster.health')} className="ry-span">
-      <Loaded answer={answer}>{(health) => <HealthTable {...health} />}</Loaded>
+      <Loaded answer={query}>{(health) => <HealthTable {...health} />}</Loaded>
       <p className="ry-subtle">{t('cluster.healthAbout')}</p>
     </Panel>
   );
@@ -73,7 +73,7 @@ function HealthTable({ leader, members }: Health) {
       width: 'min(9rem, 28vw)',
       sort: ({ fsync }) => fsync,
       render: ({ fsync = 0 }) =>
-        fsync > slowWrite ? <Badge tone="warn">{time(fsync)}</Badge> : time(fsync || undefined),
+        fsync > slowFsyncMs ? <Badge tone="warn">{time(fsync)}</Badge> : time(fsync || undefined),
     },
     {
       key: 'size',

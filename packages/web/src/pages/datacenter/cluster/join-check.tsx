@@ -30,8 +30,8 @@ function List(props: {
   return (
     <Alert isInline variant={props.variant} title={props.title}>
       <ul className="ry-join-changes">
-        {props.messages.map((one) => (
-          <li key={one.text}>{textOfCheck(one)}</li>
+        {props.messages.map((message) => (
+          <li key={message.text}>{textOfCheck(message)}</li>
         ))}
       </ul>
     </Alert>

@@ -2,7 +2,7 @@ import type { ResultOf } from '@ryokan/api/method.ts';
 import { clusterJoin, clusterJoinCheck } from '@ryokan/api/methods/cluster/cluster-config.ts';
 import { useState } from 'react';
 import { queryClient } from '../../../api/query.ts';
-import { taskDone } from '../../../api/run.ts';
+import { waitForTaskSuccess } from '../../../api/run.ts';
 import { api } from '../../../api/session.ts';
 import { Facts } from '../../../components/facts.tsx';
 import { AreaField, SelectField, TextField } from '../../../forms/fields.tsx';
@@ -11,12 +11,12 @@ import { useT } from '../../../i18n/index.ts';
 import { JoinCheck } from './join-check.tsx';
 import { decodeJoinInfo, joinHost } from './join-info.ts';
 
-const fingerprintForm = /^([A-Fa-f0-9]{2}:){31}[A-Fa-f0-9]{2}$/;
+const fingerprintPattern = /^([A-Fa-f0-9]{2}:){31}[A-Fa-f0-9]{2}$/;
 
 /** Joins this node to a cluster, using either the join information or the root@pam password of a member. */
 export function JoinClusterDialog({ onClose }: { onClose: () => void }) {
   const t = useT();
-  const [way, setWay] = useState<string>('info');
+  const [joinMethod, setJoinMethod] = useState<string>('info');
   const [text, setText] = useState('');
   const [address, setAddress] = useState('');
   const [fingerprint, setFingerprint] = useState('');
@@ -29,8 +29,8 @@ export function JoinClusterDialog({ onClose }: { onClose: () => void }) {
     readonly result: ResultOf<typeof clusterJoinCheck>;
   }>();
   const info = decodeJoinInfo(text);
-  const byInfo = way === 'info';
-  const badFingerprint = fingerprint.trim() !== '' && !fingerprintForm.test(fingerprint.trim());
+  const byInfo = joinMethod === 'info';
+  const badFingerprint = fingerprint.trim() !== '' && !fingerprintPattern.test(fingerprint.trim());
   const login = byInfo
     ? info && { hostname: joinHost(info), fingerprint: info.fingerprint, 'join-token': info.token }
     : address.trim() !== '' &&
@@ -43,10 +43,10 @@ export function JoinClusterDialog({ onClose }: { onClose: () => void }) {
         ...(otp === '' ? {} : { otp }),
       };
   const target = login && { ...login, ...(link1.trim() === '' ? {} : { link1: link1.trim() }) };
-  const typed = JSON.stringify(target);
+  const targetKey = JSON.stringify(target);
   // Use the check result only if it belongs to the current input. An incomplete form has no target and no
   // result.
-  const result = checked && checked.target === typed ? checked.result : undefined;
+  const result = checked && checked.target === targetKey ? checked.result : undefined;
   const isBlocked =
     result !== undefined &&
     (result.blockers.length > 0 || result.checks.some(({ state }) => state === 'error'));
@@ -62,7 +62,7 @@ export function JoinClusterDialog({ onClose }: { onClose: () => void }) {
       onSubmit={async () => {
         if (!target) return stayOpen;
         if (!result) {
-          setChecked({ target: typed, result: await api.call(clusterJoinCheck, target) });
+          setChecked({ target: targetKey, result: await api.call(clusterJoinCheck, target) });
           return stayOpen;
         }
         // Reuse the token from the check instead of the credentials, because a one-time code cannot be used
@@ -71,7 +71,7 @@ export function JoinClusterDialog({ onClose }: { onClose: () => void }) {
         const params = { ...rest, 'join-token': result.token, resolve: true };
         const upid = await api.call(clusterJoin, params);
         setTask(upid);
-        await taskDone(upid);
+        await waitForTaskSuccess(upid);
         // Joining replaces the storages, users and permissions.
         return queryClient.invalidateQueries();
       }}
@@ -80,8 +80,8 @@ export function JoinClusterDialog({ onClose }: { onClose: () => void }) {
       <SelectField
         id="join-way"
         label={t('cluster.joinWith')}
-        value={way}
-        onChange={setWay}
+        value={joinMethod}
+        onChange={setJoinMethod}
         choices={[
           { value: 'info', label: t('cluster.info') },
           { value: 'password', label: t('cluster.withPassword') },

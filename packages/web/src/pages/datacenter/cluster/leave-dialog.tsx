@@ -1,6 +1,6 @@
 import { clusterLeave } from '@ryokan/api/methods/cluster/cluster-config.ts';
 import { queryClient } from '../../../api/query.ts';
-import { taskDone } from '../../../api/run.ts';
+import { waitForTaskSuccess } from '../../../api/run.ts';
 import { api } from '../../../api/session.ts';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
@@ -22,7 +22,7 @@ export function LeaveDialog(props: {
       ready
       onClose={onClose}
       onSubmit={async () => {
-        await taskDone(await api.call(clusterLeave, {}));
+        await waitForTaskSuccess(await api.call(clusterLeave, {}));
         await queryClient.invalidateQueries();
       }}
     >

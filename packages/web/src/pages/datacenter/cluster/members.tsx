@@ -1,10 +1,10 @@
 import { Button } from '@patternfly/react-core';
 import type { ResultOf } from '@ryokan/api/method.ts';
-import { clusterNodes, type clusterStanding } from '@ryokan/api/methods/cluster/cluster-config.ts';
+import { type clusterMembershipState, clusterNodes } from '@ryokan/api/methods/cluster/cluster-config.ts';
 import { type ReactNode, useState } from 'react';
 import { Link } from 'react-router';
 import { useCall } from '../../../api/query.ts';
-import { may } from '../../../api/session.ts';
+import { hasAreaPrivilege } from '../../../api/session.ts';
 import { Badge } from '../../../components/badge.tsx';
 import { Facts, Panel } from '../../../components/facts.tsx';
 import { type Column, DataTable } from '../../../components/tables/data-table.tsx';
@@ -24,7 +24,7 @@ export function Members({
   cluster,
   nodes,
   standing,
-}: ClusterState & { cluster: Node; standing: ResultOf<typeof clusterStanding> | undefined }) {
+}: ClusterState & { cluster: Node; standing: ResultOf<typeof clusterMembershipState> | undefined }) {
   const t = useT();
   const isRoot = useIsRoot();
   const votes = useCall(clusterNodes, {}, { everyMs }).data;
@@ -32,12 +32,12 @@ export function Members({
     { readonly what: 'info' | 'leave' } | { readonly remove: string } | { readonly recover: string }
   >();
   const close = () => setOpen(undefined);
-  const hasVote = ({ name }: Node) => votes?.find((one) => one.name === name)?.quorum_votes === '1';
+  const hasVote = ({ name }: Node) => votes?.find((entry) => entry.name === name)?.quorum_votes === '1';
   // At most five nodes vote. Without a witness, the second or fourth node gets its vote only when the next
   // node joins.
   const witness = standing?.witness;
   const behind = standing?.behind.filter((name) => nodes.some((node) => node.name === name)) ?? [];
-  const waits = !witness && (nodes.length === 2 || nodes.length === 4);
+  const hasEvenNodeCount = !witness && (nodes.length === 2 || nodes.length === 4);
   const columns: Column<Node>[] = [
     {
       key: 'name',
@@ -114,7 +114,7 @@ export function Members({
           menu={{
             nameOf: ({ name }) => name,
             entries: ({ name, online }) => [
-              ...(may('dc', 'Sys.Modify')
+              ...(hasAreaPrivilege('dc', 'Sys.Modify')
                 ? [
                     {
                       key: 'recover',
@@ -139,7 +139,7 @@ export function Members({
           }}
           empty={null}
         />
-        {waits ? <p className="ry-subtle">{t('cluster.evenNodes')}</p> : null}
+        {hasEvenNodeCount ? <p className="ry-subtle">{t('cluster.evenNodes')}</p> : null}
       </Panel>
       <ClusterHealth />
       {isRoot ? null : (
@@ -169,7 +169,7 @@ export function Members({
   );
 }
 
-type Witness = NonNullable<ResultOf<typeof clusterStanding>['witness']>;
+type Witness = NonNullable<ResultOf<typeof clusterMembershipState>['witness']>;
 
 function witnessFact(
   { name, address, votes, online }: Witness,

@@ -1,4 +1,4 @@
-import { clusterStanding } from '@ryokan/api/methods/cluster/cluster-config.ts';
+import { clusterMembershipState } from '@ryokan/api/methods/cluster/cluster-config.ts';
 import { useCall } from '../../../api/query.ts';
 import { Alert } from '../../../components/feedback/alert.tsx';
 import { useT } from '../../../i18n/index.ts';
@@ -7,7 +7,7 @@ import './cluster.css';
 /** Explains what still works without quorum and how to restore it. */
 export default function QuorumNotice({ missing }: { missing: readonly string[] }) {
   const t = useT();
-  const standing = useCall(clusterStanding, {}).data;
+  const standing = useCall(clusterMembershipState, {}).data;
   if (standing?.state === 'removed')
     return (
       <div className="ry-quorum" role="status">

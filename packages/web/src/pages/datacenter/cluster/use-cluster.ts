@@ -2,7 +2,7 @@ import type { ResultOf } from '@ryokan/api/method.ts';
 import { clusterStatus } from '@ryokan/api/methods/cluster/cluster.ts';
 import { useResources } from '../../../api/hooks.ts';
 import { useCall } from '../../../api/query.ts';
-import { may, useSession } from '../../../api/session.ts';
+import { hasAreaPrivilege, useSession } from '../../../api/session.ts';
 
 type StatusRow = ResultOf<typeof clusterStatus>[number];
 
@@ -21,17 +21,17 @@ export const everyMs = 10_000;
 /** Returns the cluster's members and quorum status, if the user has permission to see them. */
 export function useCluster() {
   const { rows } = useResources();
-  const several = rows.filter((row) => row.type === 'node').length > 1;
-  const answer = useCall(
+  const hasMultipleNodes = rows.filter((row) => row.type === 'node').length > 1;
+  const query = useCall(
     clusterStatus,
     {},
-    { enabled: may('dc', 'Sys.Audit'), everyMs: several ? everyMs : 0 },
+    { enabled: hasAreaPrivilege('dc', 'Sys.Audit'), everyMs: hasMultipleNodes ? everyMs : 0 },
   );
-  const data: ClusterState | undefined = answer.data && {
-    cluster: answer.data.find(({ type }) => type === 'cluster'),
-    nodes: answer.data.filter(({ type }) => type === 'node'),
+  const data: ClusterState | undefined = query.data && {
+    cluster: query.data.find(({ type }) => type === 'cluster'),
+    nodes: query.data.filter(({ type }) => type === 'node'),
   };
-  return { data, error: answer.error, refetch: answer.refetch };
+  return { data, error: query.error, refetch: query.refetch };
 }
 
 /** Only root@pam may create, join or leave a cluster, regardless of privileges. */

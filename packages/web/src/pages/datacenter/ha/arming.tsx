@@ -2,7 +2,7 @@ import { Button } from '@patternfly/react-core';
 import { haArm, haDisarm, haStatus } from '@ryokan/api/methods/ha/ha-status.ts';
 import { useState } from 'react';
 import { invalidate, useCall } from '../../../api/query.ts';
-import { api, may } from '../../../api/session.ts';
+import { api, hasAreaPrivilege } from '../../../api/session.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { toastError } from '../../../components/feedback/toasts.tsx';
 import { useT } from '../../../i18n/index.ts';
@@ -10,7 +10,7 @@ import { useT } from '../../../i18n/index.ts';
 /** Arms or disarms HA for the whole cluster, for use during network maintenance. */
 export function Arming() {
   const t = useT();
-  const [asks, setAsks] = useState(false);
+  const [confirming, setConfirming] = useState(false);
   const { data = [] } = useCall(haStatus, {});
   const state = data.find(({ type }) => type === 'fencing')?.['armed-state'];
   if (state === undefined) return null;
@@ -23,16 +23,16 @@ export function Arming() {
   return (
     <>
       {isArmed ? null : <p className="ry-pending-note">{t('haRules.isDisarmed')}</p>}
-      {may('nodes', 'Sys.Console') ? (
-        <Button variant="secondary" onClick={() => (isArmed ? setAsks(true) : arm())}>
+      {hasAreaPrivilege('nodes', 'Sys.Console') ? (
+        <Button variant="secondary" onClick={() => (isArmed ? setConfirming(true) : arm())}>
           {t(isArmed ? 'haRules.disarm' : 'haRules.arm')}
         </Button>
       ) : null}
-      {asks ? (
+      {confirming ? (
         <ConfirmDialog
           title={t('haRules.disarm')}
           confirm={t('haRules.disarm')}
-          onClose={() => setAsks(false)}
+          onClose={() => setConfirming(false)}
           run={async () => {
             await api.call(haDisarm, { 'resource-mode': 'freeze' });
             await invalidate(haStatus);

@@ -3,11 +3,11 @@ import type { ResultOf } from '@ryokan/api/method.ts';
 import { haBalance, haRebalance } from '@ryokan/api/methods/ha/ha-status.ts';
 import { useEffect, useState } from 'react';
 import { Link } from 'react-router';
-import { nameOf } from '../../../api/guest-kinds.ts';
+import { guestDisplayName } from '../../../api/guest-kinds.ts';
 import { useNodeNames, useTasks } from '../../../api/hooks.ts';
 import { onTaskEnd } from '../../../api/live.ts';
 import { useCall } from '../../../api/query.ts';
-import { api, may } from '../../../api/session.ts';
+import { api, hasAreaPrivilege } from '../../../api/session.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Panel } from '../../../components/facts.tsx';
 import { ErrorNotice } from '../../../components/feedback/error-notice.tsx';
@@ -19,7 +19,7 @@ import { useFormat } from '../../../util/use-format.ts';
 type Move = ResultOf<typeof haBalance>['moves'][number];
 
 /** Task types that change the load on the nodes. */
-const moving = new Set([
+const loadChangingTasks = new Set([
   ...['rebalance', 'qmigrate', 'vzmigrate', 'hamigrate', 'migrateall', 'bulkmigrate'],
   ...['qmstart', 'qmstop', 'qmshutdown', 'vzstart', 'vzstop', 'vzshutdown'],
 ]);
@@ -30,10 +30,10 @@ export function BalancePlan() {
   const format = useFormat();
   const hasOthers = useNodeNames().length > 1;
   const running = useTasks().filter(({ type, endtime }) => type === 'rebalance' && endtime === undefined);
-  const [asked, setAsked] = useState<readonly Move[]>();
+  const [movesToConfirm, setMovesToConfirm] = useState<readonly Move[]>();
   const { data, error, refetch } = useCall(haBalance, {}, { enabled: hasOthers });
   useEffect(
-    () => onTaskEnd(({ type }) => void (hasOthers && moving.has(type) && refetch())),
+    () => onTaskEnd(({ type }) => void (hasOthers && loadChangingTasks.has(type) && refetch())),
     [hasOthers, refetch],
   );
   if (!hasOthers || !(data || error)) return null;
@@ -43,8 +43,8 @@ export function BalancePlan() {
       title={t('haRules.balance')}
       className="ry-span"
       actions={
-        moves.length > 0 && running.length === 0 && may('vms', 'VM.Migrate') ? (
-          <Button variant="secondary" onClick={() => setAsked(moves)}>
+        moves.length > 0 && running.length === 0 && hasAreaPrivilege('vms', 'VM.Migrate') ? (
+          <Button variant="secondary" onClick={() => setMovesToConfirm(moves)}>
             {t('haRules.balanceNow')}
           </Button>
         ) : null
@@ -64,25 +64,27 @@ export function BalancePlan() {
         </div>
       ) : null}
       {moves.length > 0 ? <Moves moves={moves} /> : null}
-      {asked ? (
+      {movesToConfirm ? (
         <ConfirmDialog
-          title={t('haRules.balanceTitle', { count: asked.length })}
+          title={t('haRules.balanceTitle', { count: movesToConfirm.length })}
           confirm={t('guest.migrate')}
           danger={false}
-          onClose={() => setAsked(undefined)}
+          onClose={() => setMovesToConfirm(undefined)}
           // Submit the plan that the user reviewed, even if the load has changed since then.
-          run={() => api.call(haRebalance, { moves: asked.map(({ vmid, target }) => `${vmid}:${target}`) })}
+          run={() =>
+            api.call(haRebalance, { moves: movesToConfirm.map(({ vmid, target }) => `${vmid}:${target}`) })
+          }
         >
           <ul className="ry-id-list">
-            {asked.map((move) => (
+            {movesToConfirm.map((move) => (
               <li key={move.vmid}>
-                {nameOf(move)}: {move.node} → {move.target}
+                {guestDisplayName(move)}: {move.node} → {move.target}
               </li>
             ))}
           </ul>
           <p>
             {t('haRules.balanceBody')}{' '}
-            {asked.some(({ type }) => type === 'lxc') ? t('haRules.balanceContainers') : null}
+            {movesToConfirm.some(({ type }) => type === 'lxc') ? t('haRules.balanceContainers') : null}
           </p>
         </ConfirmDialog>
       ) : null}
@@ -97,7 +99,7 @@ function Moves({ moves }: { moves: readonly Move[] }) {
     {
       key: 'guest',
       title: t('haRules.guest'),
-      render: (move) => <Link to={`/${move.type}/${move.vmid}/summary`}>{nameOf(move)}</Link>,
+      render: (move) => <Link to={`/${move.type}/${move.vmid}/summary`}>{guestDisplayName(move)}</Link>,
     },
     { key: 'from', title: t('column.node'), width: '16rem', wide: true, render: ({ node }) => node },
     {

@@ -5,11 +5,11 @@ import { haResourceDelete } from '@ryokan/api/methods/ha/ha.ts';
 import { haMaintenance, haStatus } from '@ryokan/api/methods/ha/ha-status.ts';
 import { useState } from 'react';
 import { Link } from 'react-router';
-import { nameOf } from '../../../api/guest-kinds.ts';
+import { guestDisplayName } from '../../../api/guest-kinds.ts';
 import { useResources } from '../../../api/hooks.ts';
 import { invalidate, useCall } from '../../../api/query.ts';
 import { type Guest, isGuest, pathOf } from '../../../api/rows.ts';
-import { api, may } from '../../../api/session.ts';
+import { api, hasAreaPrivilege } from '../../../api/session.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Panel } from '../../../components/facts.tsx';
 import { Empty } from '../../../components/feedback/empty.tsx';
@@ -29,7 +29,7 @@ type Row = ResultOf<typeof haStatus>[number];
 /** Poll frequently, so that users can follow a failover as it happens. */
 const everyMs = 2000;
 
-type Open =
+type OpenDialog =
   | { readonly what: 'add' }
   | { readonly what: 'edit' | 'remove'; readonly row: Row }
   | { readonly what: 'fails' | 'maintenance'; readonly node: string };
@@ -37,13 +37,13 @@ type Open =
 /** The HA page. Lists the guests that fail over to another node and the nodes that manage them. */
 export default function HighAvailabilityPage() {
   const t = useT();
-  const answer = useCall(haStatus, {}, { everyMs });
+  const query = useCall(haStatus, {}, { everyMs });
   const { rows } = useResources();
-  const [open, setOpen] = useState<Open>();
-  const guests = new Map(rows.filter(isGuest).map((one) => [sidOf(one), one]));
+  const [open, setOpen] = useState<OpenDialog>();
+  const guests = new Map(rows.filter(isGuest).map((guest) => [sidOf(guest), guest]));
   const close = () => setOpen(undefined);
   return (
-    <Loaded answer={answer}>
+    <Loaded answer={query}>
       {(all) => (
         <div className="ry-summary">
           <Panel
@@ -96,7 +96,7 @@ export default function HighAvailabilityPage() {
   );
 }
 
-const mayChange = () => may('nodes', 'Sys.Console');
+const mayChange = () => hasAreaPrivilege('nodes', 'Sys.Console');
 
 async function setMaintenance(node: string, mode: 'enable' | 'disable'): Promise<void> {
   await api.call(haMaintenance, { node, mode });
@@ -105,13 +105,13 @@ async function setMaintenance(node: string, mode: 'enable' | 'disable'): Promise
 
 function labelOf({ sid = '' }: Row, guests: ReadonlyMap<string, Guest>): string {
   const guest = guests.get(sid);
-  return guest ? nameOf(guest) : sid;
+  return guest ? guestDisplayName(guest) : sid;
 }
 
 function Resources(props: {
   rows: readonly Row[];
   guests: ReadonlyMap<string, Guest>;
-  onOpen: (open: Open) => void;
+  onOpen: (open: OpenDialog) => void;
 }) {
   const t = useT();
   const textOf = useHaStateText();
@@ -130,7 +130,7 @@ function Resources(props: {
           sort: (row) => labelOf(row, guests),
           render: (row) => {
             const guest = guests.get(row.sid ?? '');
-            return guest ? <Link to={pathOf(guest)}>{nameOf(guest)}</Link> : row.sid;
+            return guest ? <Link to={pathOf(guest)}>{guestDisplayName(guest)}</Link> : row.sid;
           },
         },
         {
@@ -176,7 +176,7 @@ function Resources(props: {
   );
 }
 
-function Nodes({ rows, onOpen }: { rows: readonly Row[]; onOpen: (open: Open) => void }) {
+function Nodes({ rows, onOpen }: { rows: readonly Row[]; onOpen: (open: OpenDialog) => void }) {
   const t = useT();
   const agents = rows.filter(({ type }) => type === 'lrm');
   const manager = rows.find(({ type }) => type === 'master')?.node;

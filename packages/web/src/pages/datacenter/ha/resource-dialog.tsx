@@ -3,7 +3,7 @@ import { haAdvice, haResourceCreate, haResourceUpdate } from '@ryokan/api/method
 import { haStatus } from '@ryokan/api/methods/ha/ha-status.ts';
 import { textIn } from '@ryokan/api/text.ts';
 import { useState } from 'react';
-import { nameOf } from '../../../api/guest-kinds.ts';
+import { guestDisplayName } from '../../../api/guest-kinds.ts';
 import { useResources } from '../../../api/hooks.ts';
 import { invalidate, useCall } from '../../../api/query.ts';
 import { isGuest } from '../../../api/rows.ts';
@@ -32,15 +32,15 @@ export function ResourceDialog(props: { taken: readonly Row[]; row?: Row; onClos
   const textOf = useHaStateText();
   const { rows } = useResources();
   const known = new Set(taken.map(({ sid }) => sid));
-  const guests = rows.filter(isGuest).filter((one) => !one.template && !known.has(sidOf(one)));
+  const guests = rows.filter(isGuest).filter((guest) => !guest.template && !known.has(sidOf(guest)));
   const [chosen, setChosen] = useState<string>();
   const [state, setState] = useState<(typeof states)[number]>(
-    states.find((one) => one === row?.request_state) ?? 'started',
+    states.find((candidate) => candidate === row?.request_state) ?? 'started',
   );
   const sid = row?.sid ?? chosen ?? (guests[0] ? sidOf(guests[0]) : '');
   const { data: advice = [] } = useCall(haAdvice, { sid }, { enabled: sid !== '' && !row });
   // The dialog shows the single-link warning, so submitting it counts as accepting the risk.
-  const acceptsSingleLink = advice.some((one) => one.texts?.advice?.id === 'ha.adviceOneLink');
+  const acceptsSingleLink = advice.some((entry) => entry.texts?.advice?.id === 'ha.adviceOneLink');
   return (
     <FormDialog
       title={row ? t('ha.edit', { name: sid }) : t('ha.add')}
@@ -65,11 +65,11 @@ export function ResourceDialog(props: { taken: readonly Row[]; row?: Row; onClos
           help={t('ha.guestHelp')}
           value={sid}
           onChange={setChosen}
-          choices={guests.map((one) => ({ value: sidOf(one), label: nameOf(one) }))}
+          choices={guests.map((guest) => ({ value: sidOf(guest), label: guestDisplayName(guest) }))}
         />
       )}
-      {advice.map((one) => (
-        <Alert key={one.advice} isInline variant="info" title={localized(textIn(one, 'advice') ?? '')} />
+      {advice.map((entry) => (
+        <Alert key={entry.advice} isInline variant="info" title={localized(textIn(entry, 'advice') ?? '')} />
       ))}
       <SelectField
         id="ha-state"

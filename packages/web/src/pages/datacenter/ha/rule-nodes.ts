@@ -6,8 +6,8 @@
 /** Formats a node list for display in descending priority, such as `pve1 > pve2, pve3`. */
 export function nodesText(nodes: string): string {
   const byPriority = new Map<number, string[]>();
-  for (const one of nodes.split(',')) {
-    const [node = '', priority = '0'] = one.split(':');
+  for (const entry of nodes.split(',')) {
+    const [node = '', priority = '0'] = entry.split(':');
     byPriority.set(Number(priority), [...(byPriority.get(Number(priority)) ?? []), node]);
   }
   return [...byPriority]
@@ -26,11 +26,13 @@ export const nodeList = (nodes: readonly string[], preferred: string): string =>
  */
 export function chosenNodes(list: string): { readonly nodes: readonly string[]; readonly preferred: string } {
   const all = list.split(',').filter(Boolean);
-  const priorityOf = (one: string) => Number(one.split(':')[1] ?? 0);
-  const most = Math.max(...all.map(priorityOf));
-  const first = all.filter((one) => priorityOf(one) === most).map((one) => one.split(':')[0] ?? '');
+  const priorityOf = (entry: string) => Number(entry.split(':')[1] ?? 0);
+  const maxPriority = Math.max(...all.map(priorityOf));
+  const first = all
+    .filter((entry) => priorityOf(entry) === maxPriority)
+    .map((entry) => entry.split(':')[0] ?? '');
   return {
-    nodes: all.map((one) => one.split(':')[0] ?? ''),
+    nodes: all.map((entry) => entry.split(':')[0] ?? ''),
     preferred: first.length === 1 && all.length > 1 ? (first[0] ?? '') : '',
   };
 }

@@ -2,11 +2,11 @@ import { Button } from '@patternfly/react-core';
 import { haRuleDelete, haRules } from '@ryokan/api/methods/ha/ha.ts';
 import { textIn } from '@ryokan/api/text.ts';
 import { useState } from 'react';
-import { nameOf } from '../../../api/guest-kinds.ts';
+import { guestDisplayName } from '../../../api/guest-kinds.ts';
 import { useResources } from '../../../api/hooks.ts';
 import { invalidate, useCall } from '../../../api/query.ts';
 import { isGuest } from '../../../api/rows.ts';
-import { api, may } from '../../../api/session.ts';
+import { api, hasAreaPrivilege } from '../../../api/session.ts';
 import { Badge } from '../../../components/badge.tsx';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Panel } from '../../../components/facts.tsx';
@@ -25,11 +25,11 @@ export function Rules() {
   const t = useT();
   const { data: rules = [] } = useCall(haRules, {});
   const { rows } = useResources();
-  const names = new Map(rows.filter(isGuest).map((one) => [sidOf(one), nameOf(one)]));
+  const names = new Map(rows.filter(isGuest).map((guest) => [sidOf(guest), guestDisplayName(guest)]));
   const [open, setOpen] = useState<Open>();
   const close = () => setOpen(undefined);
-  const changes = may('nodes', 'Sys.Console');
-  const meaning = ({ type, affinity, nodes = '', strict }: Rule) => {
+  const canEdit = hasAreaPrivilege('nodes', 'Sys.Console');
+  const describeRule = ({ type, affinity, nodes = '', strict }: Rule) => {
     const list = nodesText(nodes);
     if (type === 'resource-affinity')
       return t(affinity === 'negative' ? 'haRules.apart' : 'haRules.together');
@@ -62,13 +62,13 @@ export function Rules() {
       width: 'min(30rem, 44vw)',
       render: (rule) => {
         const problem = textIn(rule, 'problem');
-        const why = rule.disable ? t('haRules.disabled') : problem && localized(problem);
-        return why ? (
-          <span title={why}>
-            {meaning(rule)} <span className="ry-pending-note">({why})</span>
+        const reason = rule.disable ? t('haRules.disabled') : problem && localized(problem);
+        return reason ? (
+          <span title={reason}>
+            {describeRule(rule)} <span className="ry-pending-note">({reason})</span>
           </span>
         ) : (
-          meaning(rule)
+          describeRule(rule)
         );
       },
     },
@@ -92,7 +92,7 @@ export function Rules() {
       title={t('haRules.rules')}
       className="ry-span"
       actions={
-        changes ? (
+        canEdit ? (
           <Button variant="secondary" onClick={() => setOpen({ dialog: 'add' })}>
             {t('haRules.addRule')}
           </Button>
@@ -107,7 +107,7 @@ export function Rules() {
         columns={columns}
         initialSort={{ key: 'rule' }}
         empty={<Empty title={t('haRules.noRules')}>{t('haRules.noRulesBody')}</Empty>}
-        {...(changes
+        {...(canEdit
           ? {
               menu: {
                 nameOf: ({ rule }: Rule) => rule,

@@ -1,7 +1,7 @@
 import type { ResultOf } from '@ryokan/api/method.ts';
 import { haWhatIf } from '@ryokan/api/methods/ha/ha-status.ts';
 import { textIn } from '@ryokan/api/text.ts';
-import { nameOf } from '../../../api/guest-kinds.ts';
+import { guestDisplayName } from '../../../api/guest-kinds.ts';
 import { useCall } from '../../../api/query.ts';
 import { Badge, type Tone } from '../../../components/badge.tsx';
 import { Dialog } from '../../../components/dialog.tsx';
@@ -13,8 +13,8 @@ import { useT } from '../../../i18n/index.ts';
 import { localized } from '../../../i18n/messages.ts';
 import { useFormat } from '../../../util/use-format.ts';
 
-type Fate = ResultOf<typeof haWhatIf>['guests'][number];
-const tones: Readonly<Record<Fate['outcome'], Tone>> = {
+type GuestOutcome = ResultOf<typeof haWhatIf>['guests'][number];
+const tones: Readonly<Record<GuestOutcome['outcome'], Tone>> = {
   recovered: 'good',
   moved: 'info',
   waiting: 'warn',
@@ -32,10 +32,10 @@ const outcomeTexts = {
 export function WhatIfDialog({ node, onClose }: { node: string; onClose: () => void }) {
   const t = useT();
   const format = useFormat();
-  const answer = useCall(haWhatIf, { node }, { staleTime: 0 });
+  const query = useCall(haWhatIf, { node }, { staleTime: 0 });
   return (
     <Dialog size="large" title={t('ha.whatIfTitle', { node })} onClose={onClose}>
-      <Loaded answer={answer}>
+      <Loaded answer={query}>
         {({ quorate, guests, nodes }) => (
           <>
             {quorate ? null : <Alert isInline variant="danger" title={t('ha.noQuorumWithout', { node })} />}
@@ -49,7 +49,7 @@ export function WhatIfDialog({ node, onClose }: { node: string; onClose: () => v
                   title={t('ha.fullAfter', { node: full.node, percent: format.percent(full.memory) })}
                 />
               ))}
-            <DataTable<Fate>
+            <DataTable<GuestOutcome>
               inline
               label={t('ha.whatIfTitle', { node })}
               rows={guests}
@@ -60,17 +60,19 @@ export function WhatIfDialog({ node, onClose }: { node: string; onClose: () => v
                   key: 'vmid',
                   title: t('ha.guest'),
                   sort: ({ vmid }) => vmid,
-                  render: ({ type, vmid, name }) => nameOf({ type, vmid, name }),
+                  render: ({ type, vmid, name }) => guestDisplayName({ type, vmid, name }),
                 },
                 {
                   key: 'outcome',
                   title: t('ha.outcome'),
                   width: 'min(26rem, 34vw)',
-                  render: (fate) => {
-                    const reason = localized(textIn(fate, 'reason') ?? '');
+                  render: (guestOutcome) => {
+                    const reason = localized(textIn(guestOutcome, 'reason') ?? '');
                     return (
                       <span title={reason}>
-                        <Badge tone={tones[fate.outcome]}>{t(outcomeTexts[fate.outcome])}</Badge>{' '}
+                        <Badge tone={tones[guestOutcome.outcome]}>
+                          {t(outcomeTexts[guestOutcome.outcome])}
+                        </Badge>{' '}
                         <span className="ry-subtle">{reason}</span>
                       </span>
                     );

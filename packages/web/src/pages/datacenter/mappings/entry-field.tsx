@@ -21,14 +21,14 @@ export function EntryField({ kind, ...props }: Props & { kind: MappingKind }) {
   return kind === 'usb' ? <UsbField {...props} /> : <DirectoryField {...props} />;
 }
 
-const words = (...parts: (string | undefined)[]) => parts.filter(Boolean).join(' ');
+const joinWords = (...parts: (string | undefined)[]) => parts.filter(Boolean).join(' ');
 
 function PciField({ node, taken, onChange }: Props) {
   const t = useT();
   const [chosen, setChosen] = useState('');
   const answer = useCall(hardwarePci, { node });
-  const free = answer.data?.filter((one) => !taken.includes(pciEntry(node, one)));
-  const device = answer.data?.find((one) => one.id === chosen);
+  const free = answer.data?.filter((candidate) => !taken.includes(pciEntry(node, candidate)));
+  const device = answer.data?.find((candidate) => candidate.id === chosen);
   return (
     <>
       <HostChoice
@@ -36,12 +36,15 @@ function PciField({ node, taken, onChange }: Props) {
         label={t('hardware.pci')}
         none={t('pci.none')}
         answer={{ ...answer, data: free }}
-        choice={(one) => ({ value: one.id, label: words(one.id, one.vendor_name, one.device_name) })}
+        choice={(pciDevice) => ({
+          value: pciDevice.id,
+          label: joinWords(pciDevice.id, pciDevice.vendor_name, pciDevice.device_name),
+        })}
         value={chosen}
         onChange={(next) => {
           setChosen(next);
-          const one = free?.find(({ id }) => id === next);
-          onChange(one ? pciEntry(node, one) : '');
+          const selected = free?.find(({ id }) => id === next);
+          onChange(selected ? pciEntry(node, selected) : '');
         }}
       />
       {device?.iommugroup === -1 ? <p className="ry-pending-note">{t('pci.noIommu')}</p> : null}
@@ -54,12 +57,12 @@ function UsbField({ node, taken, onChange }: Props) {
   const [chosen, setChosen] = useState('');
   const [port, setPort] = useState(false);
   const answer = useCall(hardwareUsb, { node });
-  const real = answer.data?.filter((one) => one.class !== hubClass);
-  const pick = (place: string, onlyThere: boolean) => {
-    setChosen(place);
-    setPort(onlyThere);
-    const one = real?.find((device) => usbPort(device) === place);
-    const entry = one ? usbEntry(node, one, onlyThere) : '';
+  const nonHubDevices = answer.data?.filter((device) => device.class !== hubClass);
+  const pick = (portId: string, matchPort: boolean) => {
+    setChosen(portId);
+    setPort(matchPort);
+    const selected = nonHubDevices?.find((device) => usbPort(device) === portId);
+    const entry = selected ? usbEntry(node, selected, matchPort) : '';
     onChange(taken.includes(entry) ? '' : entry);
   };
   return (
@@ -68,10 +71,10 @@ function UsbField({ node, taken, onChange }: Props) {
         id="mapping-usb"
         label={t('hardware.usb')}
         none={t('usb.none')}
-        answer={{ ...answer, data: real }}
-        choice={(one) => ({
-          value: usbPort(one),
-          label: words(`${one.vendid}:${one.prodid}`, one.manufacturer, one.product),
+        answer={{ ...answer, data: nonHubDevices }}
+        choice={(device) => ({
+          value: usbPort(device),
+          label: joinWords(`${device.vendid}:${device.prodid}`, device.manufacturer, device.product),
         })}
         value={chosen}
         onChange={(next) => pick(next, port)}
@@ -91,13 +94,13 @@ function DirectoryField({ node, taken, onChange }: Props) {
   const t = useT();
   const [path, setPath] = useState('');
   const text = path.trim();
-  const wrong = text !== '' && !text.startsWith('/');
+  const isInvalid = text !== '' && !text.startsWith('/');
   return (
     <TextField
       id="mapping-path"
       label={t('mappings.path', { node })}
       placeholder="/srv/data"
-      problem={wrong ? t('problem.pathNotAbsolute') : undefined}
+      problem={isInvalid ? t('problem.pathNotAbsolute') : undefined}
       mono
       value={path}
       onChange={(next) => {

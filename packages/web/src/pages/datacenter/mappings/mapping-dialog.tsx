@@ -24,16 +24,16 @@ export function MappingDialog({ row, onClose }: { row: MappingRow | undefined; o
   // to add another entry.
   const [draft, setDraft] = useState('');
   const node = chosenNode || (nodes[0] ?? '');
-  const whole = draft === '' ? map : [...map, draft];
+  const allEntries = draft === '' ? map : [...map, draft];
   const save = async () => {
-    await send(row, { kind, id: id.trim(), description: description.trim(), mdev, map: whole });
+    await saveMapping(row, { kind, id: id.trim(), description: description.trim(), mdev, map: allEntries });
     await invalidate(...mappingLists);
   };
   return (
     <FormDialog
       title={row ? t('mappings.edit', { name: row.id }) : t('mappings.add')}
       submit={row ? t('action.save') : t('access.add')}
-      ready={id.trim() !== '' && whole.length > 0}
+      ready={id.trim() !== '' && allEntries.length > 0}
       onClose={onClose}
       onSubmit={save}
     >
@@ -75,7 +75,7 @@ export function MappingDialog({ row, onClose }: { row: MappingRow | undefined; o
               <RowButton
                 text={t('action.remove')}
                 label={t('action.removeOf', { device: entryText(kind, text) })}
-                onClick={() => setMap(map.filter((one) => one !== text))}
+                onClick={() => setMap(map.filter((entry) => entry !== text))}
               />
             </li>
           ))}
@@ -90,7 +90,7 @@ export function MappingDialog({ row, onClose }: { row: MappingRow | undefined; o
             setNode(next);
             setDraft('');
           }}
-          choices={nodes.map((one) => ({ value: one, label: one }))}
+          choices={nodes.map((name) => ({ value: name, label: name }))}
         />
       ) : null}
       {node === '' ? null : (
@@ -109,7 +109,7 @@ export function MappingDialog({ row, onClose }: { row: MappingRow | undefined; o
           isInline
           isDisabled={draft === ''}
           onClick={() => {
-            setMap(whole);
+            setMap(allEntries);
             setDraft('');
           }}
         >
@@ -129,7 +129,7 @@ export function MappingDialog({ row, onClose }: { row: MappingRow | undefined; o
   );
 }
 
-async function send(
+async function saveMapping(
   row: MappingRow | undefined,
   { kind, id, description, mdev, map }: Pick<MappingRow, 'kind' | 'id' | 'description' | 'mdev' | 'map'>,
 ): Promise<void> {

@@ -35,14 +35,24 @@ export interface MappingRow {
   readonly problems: readonly string[];
 }
 
-type Listed = ResultOf<typeof pciMappings.list>[number] & {
+type ListedMapping = ResultOf<typeof pciMappings.list>[number] & {
   readonly error?: ResultOf<typeof usbMappings.list>[number]['error'];
 };
 
-export function mappingRow(kind: MappingKind, one: Listed): MappingRow {
-  const { id, map, digest } = one;
-  const problems = (one.checks ?? one.error ?? []).map((check) => localized(textIn(check, 'message') ?? ''));
-  return { kind, id, description: one.description ?? '', map, mdev: one.mdev === 1, digest, problems };
+export function mappingRow(kind: MappingKind, mapping: ListedMapping): MappingRow {
+  const { id, map, digest } = mapping;
+  const problems = (mapping.checks ?? mapping.error ?? []).map((check) =>
+    localized(textIn(check, 'message') ?? ''),
+  );
+  return {
+    kind,
+    id,
+    description: mapping.description ?? '',
+    map,
+    mdev: mapping.mdev === 1,
+    digest,
+    problems,
+  };
 }
 
 /**
@@ -59,7 +69,7 @@ export function entryText(kind: MappingKind, text: string): string {
 }
 
 /** Strips the `0x` prefix from a sysfs ID, so that `0x8086` becomes `8086`. */
-const digits = (id: string | undefined) => (id ?? '').replace(/^0x/, '');
+const stripHexPrefix = (id: string | undefined) => (id ?? '').replace(/^0x/, '');
 
 type PciDevice = ResultOf<typeof hardwarePci>[number];
 
@@ -67,14 +77,14 @@ type PciDevice = ResultOf<typeof hardwarePci>[number];
  * Builds the entry for a PCI device. It includes the device IDs and the IOMMU group, so that the wrong device
  * is not passed through if PCI addresses change.
  */
-export function pciEntry(node: string, one: PciDevice): string {
-  const subsystem = `${digits(one.subsystem_vendor)}:${digits(one.subsystem_device)}`;
+export function pciEntry(node: string, device: PciDevice): string {
+  const subsystem = `${stripHexPrefix(device.subsystem_vendor)}:${stripHexPrefix(device.subsystem_device)}`;
   return formatPropertyString(pciMapFields, {
     node,
-    path: one.id,
-    id: `${digits(one.vendor)}:${digits(one.device)}`,
+    path: device.id,
+    id: `${stripHexPrefix(device.vendor)}:${stripHexPrefix(device.device)}`,
     ...(/^\w{4}:\w{4}$/.test(subsystem) ? { 'subsystem-id': subsystem } : {}),
-    ...(one.iommugroup !== undefined && one.iommugroup >= 0 ? { iommugroup: one.iommugroup } : {}),
+    ...(device.iommugroup !== undefined && device.iommugroup >= 0 ? { iommugroup: device.iommugroup } : {}),
   });
 }
 
@@ -84,15 +94,15 @@ type UsbDevice = ResultOf<typeof hardwareUsb>[number];
  * Builds the entry for a USB device. If `port` is true, the entry only matches on the port that the device is
  * currently plugged into.
  */
-export function usbEntry(node: string, one: UsbDevice, port: boolean): string {
+export function usbEntry(node: string, device: UsbDevice, port: boolean): string {
   return formatPropertyString(usbMapFields, {
     node,
-    id: `${one.vendid}:${one.prodid}`,
-    ...(port ? { path: usbPort(one) } : {}),
+    id: `${device.vendid}:${device.prodid}`,
+    ...(port ? { path: usbPort(device) } : {}),
   });
 }
 
-export const usbPort = (one: UsbDevice): string => `${one.busnum}-${one.usbpath ?? one.port}`;
+export const usbPort = (device: UsbDevice): string => `${device.busnum}-${device.usbpath ?? device.port}`;
 
 export function dirEntry(node: string, path: string): string {
   return formatPropertyString(dirMapFields, { node, path });

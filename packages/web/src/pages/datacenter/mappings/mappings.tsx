@@ -6,7 +6,7 @@ import { invalidate, useCall } from '../../../api/query.ts';
 import { api } from '../../../api/session.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Empty } from '../../../components/feedback/empty.tsx';
-import { type Answer, Loaded } from '../../../components/feedback/loaded.tsx';
+import { Loaded, type QueryState } from '../../../components/feedback/loaded.tsx';
 import { DataTable } from '../../../components/tables/data-table.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { MappingDialog } from './mapping-dialog.tsx';
@@ -88,7 +88,7 @@ export default function Mappings() {
 }
 
 /** Fetches the mappings of all kinds and checks them for problems on the first node. */
-function useMappings(): Answer<readonly MappingRow[]> {
+function useMappings(): QueryState<readonly MappingRow[]> {
   const [node] = useNodeNames();
   const params = node === undefined ? {} : { 'check-node': node };
   const pci = useCall(mappingKinds.pci.methods.list, params);
@@ -98,9 +98,9 @@ function useMappings(): Answer<readonly MappingRow[]> {
     () =>
       pci.data && usb.data && dir.data
         ? [
-            ...pci.data.map((one) => mappingRow('pci', one)),
-            ...usb.data.map((one) => mappingRow('usb', one)),
-            ...dir.data.map((one) => mappingRow('dir', one)),
+            ...pci.data.map((mapping) => mappingRow('pci', mapping)),
+            ...usb.data.map((mapping) => mappingRow('usb', mapping)),
+            ...dir.data.map((mapping) => mappingRow('dir', mapping)),
           ]
         : undefined,
     [pci.data, usb.data, dir.data],

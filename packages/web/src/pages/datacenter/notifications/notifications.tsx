@@ -11,7 +11,7 @@ import {
 import { useState } from 'react';
 import { invalidate, useCall } from '../../../api/query.ts';
 import { run } from '../../../api/run.ts';
-import { api, may } from '../../../api/session.ts';
+import { api, hasAreaPrivilege } from '../../../api/session.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Empty } from '../../../components/feedback/empty.tsx';
 import { ErrorNotice } from '../../../components/feedback/error-notice.tsx';
@@ -41,7 +41,7 @@ export default function Notifications() {
   const { data, error, refetch } = useCall(notificationTargets, {});
   const { data: rules = [] } = useCall(matchers.list, {});
   const [open, setOpen] = useState<Open>();
-  const changes = may('mapping', 'Mapping.Modify');
+  const canEdit = hasAreaPrivilege('mapping', 'Mapping.Modify');
   if (error && !data)
     return (
       <div className="ry-summary">
@@ -65,7 +65,7 @@ export default function Notifications() {
     });
   const entries = (target: Target): MenuEntry[] => [
     { key: 'test', label: t('notification.test'), onClick: () => void test(target) },
-    ...(changes
+    ...(canEdit
       ? [
           {
             key: 'edit',
@@ -82,30 +82,35 @@ export default function Notifications() {
       : []),
   ];
   const columns: Column<Target>[] = [
-    { key: 'name', title: t('column.name'), sort: (one) => one.name, render: (one) => one.name },
+    { key: 'name', title: t('column.name'), sort: (target) => target.name, render: (target) => target.name },
     {
       key: 'type',
       title: t('notification.type'),
       width: '10rem',
-      sort: (one) => one.type,
-      render: (one) => t(one.type === 'smtp' ? 'notification.smtp' : 'notification.sendmail'),
+      sort: (target) => target.type,
+      render: (target) => t(target.type === 'smtp' ? 'notification.smtp' : 'notification.sendmail'),
     },
     { key: 'state', title: t('notification.receives'), sort: state, render: state },
-    { key: 'comment', title: t('access.comment'), wide: true, render: (one) => commentText(one.comment) },
+    {
+      key: 'comment',
+      title: t('access.comment'),
+      wide: true,
+      render: (target) => commentText(target.comment),
+    },
   ];
   return (
     <>
       <DataTable<Target>
         label={t('tab.notifications')}
         rows={data}
-        rowKey={(one) => one.name}
-        filterBy={(one) => [one.name, one.comment]}
+        rowKey={(target) => target.name}
+        filterBy={(target) => [target.name, target.comment]}
         initialSort={{ key: 'name' }}
         columns={columns}
         menu={{ nameOf: (target) => target.name, entries }}
         empty={<Empty title={t('notification.none')}>{t('notification.noneBody')}</Empty>}
         actions={
-          changes ? (
+          canEdit ? (
             <Button icon={<PlusIcon />} onClick={() => setOpen({ dialog: 'add' })}>
               {t('notification.add')}
             </Button>

@@ -21,7 +21,7 @@ const modes = {
 type Mode = keyof typeof modes;
 
 /** Name of the default matcher, which routes all notifications until other matchers are added. */
-const everything = 'default-matcher';
+const defaultMatcherName = 'default-matcher';
 
 interface Props {
   readonly target?: Target;
@@ -36,7 +36,7 @@ export function TargetDialog({ target, onClose }: Props) {
   const { data: rules } = useCall(matchers.list, {});
   if ((target && !data) || !rules) return <Loading />;
   const present = (data ?? {}) as Readonly<Record<string, unknown>>;
-  const rule = rules.find((one) => one.name === everything);
+  const rule = rules.find((matcher) => matcher.name === defaultMatcherName);
   return (
     <Form
       present={present}
@@ -55,7 +55,7 @@ function Form(
   },
 ) {
   const t = useT();
-  const { target, present, listening, onClose } = props;
+  const { target, present, listening: subscribedTargets, onClose } = props;
   const text = (key: string) => String(present[key] ?? '');
   const [name, setName] = useState(target?.name ?? '');
   const [server, setServer] = useState(text('server'));
@@ -65,7 +65,7 @@ function Form(
   const [password, setPassword] = useState('');
   const [from, setFrom] = useState(text('from-address'));
   const [mailto, setMailto] = useState(((present.mailto as string[] | undefined) ?? []).join(', '));
-  const [listens, setListens] = useState(target ? listening.includes(target.name) : true);
+  const [subscribed, setSubscribed] = useState(target ? subscribedTargets.includes(target.name) : true);
   const isSmtp = target?.type !== 'sendmail';
   const addresses = mailto.split(/[,;\s]+/).filter(Boolean);
   const save = async () => {
@@ -82,11 +82,11 @@ function Form(
       const smtp = { ...values, server, mode, 'from-address': from, ...(port ? { port: Number(port) } : {}) };
       await api.call(target ? smtpTargets.update : smtpTargets.create, { ...smtp, ...login });
     } else await api.call(sendmailTargets.update, { ...values, ...(from ? { 'from-address': from } : {}) });
-    if (listens !== listening.includes(name)) {
-      const others = listening.filter((one) => one !== name);
-      const next = listens ? [...others, name] : others;
+    if (subscribed !== subscribedTargets.includes(name)) {
+      const others = subscribedTargets.filter((other) => other !== name);
+      const next = subscribed ? [...others, name] : others;
       const change = next.length > 0 ? { target: next } : { delete: ['target'] };
-      await api.call(matchers.update, { name: everything, ...change });
+      await api.call(matchers.update, { name: defaultMatcherName, ...change });
     }
     await invalidate(notificationTargets, matchers.list);
   };
@@ -127,7 +127,10 @@ function Form(
               label={t('notification.encryption')}
               value={mode}
               onChange={(value) => setMode(value as Mode)}
-              choices={(Object.keys(modes) as Mode[]).map((one) => ({ value: one, label: t(modes[one]) }))}
+              choices={(Object.keys(modes) as Mode[]).map((option) => ({
+                value: option,
+                label: t(modes[option]),
+              }))}
             />
             <NumberField
               id="port"
@@ -159,8 +162,8 @@ function Form(
         id="listens"
         label={t('notification.everything')}
         help={t('notification.everythingHelp')}
-        value={listens}
-        onChange={setListens}
+        value={subscribed}
+        onChange={setSubscribed}
       />
     </FormDialog>
   );

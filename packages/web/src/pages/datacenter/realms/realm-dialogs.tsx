@@ -85,7 +85,7 @@ export function AddRealmDialog({ onClose }: { onClose: () => void }) {
 function Settings({ draft, onChange }: { draft: RealmDraft; onChange: (draft: RealmDraft) => void }) {
   const t = useT();
   const change = (type: string) => {
-    const fresh = newDraft(addableTypes.find((one) => one === type) ?? ('ldap' as AddableType));
+    const fresh = newDraft(addableTypes.find((candidate) => candidate === type) ?? ('ldap' as AddableType));
     onChange({ ...fresh, realm: draft.realm, values: { ...draft.values, ...fresh.values } });
   };
   return (
@@ -95,7 +95,7 @@ function Settings({ draft, onChange }: { draft: RealmDraft; onChange: (draft: Re
         label={t('realms.type')}
         value={draft.type}
         onChange={change}
-        choices={addableTypes.map((one) => ({ value: one, label: typeNames[one] }))}
+        choices={addableTypes.map((type) => ({ value: type, label: typeNames[type] }))}
       />
       <TextField
         id="realm-name"
@@ -123,7 +123,7 @@ function EditForm(props: { before: RealmDraft; digest: string; onClose: () => vo
   const [{ before, digest }] = useState(props);
   const [draft, setDraft] = useState(before);
   const [check, setCheck] = useState(true);
-  const tested = isDirectory(before.type);
+  const canTestConnection = isDirectory(before.type);
   return (
     <FormDialog
       wide
@@ -133,12 +133,15 @@ function EditForm(props: { before: RealmDraft; digest: string; onClose: () => vo
       onClose={props.onClose}
       onSubmit={async () => {
         const params = updateParams(before, draft, digest);
-        await api.call(accessRealmUpdate, { ...params, ...(tested ? { 'check-connection': check } : {}) });
+        await api.call(accessRealmUpdate, {
+          ...params,
+          ...(canTestConnection ? { 'check-connection': check } : {}),
+        });
         await invalidate(accessRealms, accessRealm);
       }}
     >
       <RealmFields draft={draft} onChange={setDraft} existing />
-      {tested ? (
+      {canTestConnection ? (
         <CheckField id="realm-check" label={t('realms.check')} value={check} onChange={setCheck} />
       ) : null}
     </FormDialog>

@@ -10,7 +10,7 @@ import {
   fixedRealmFields,
   type RealmField,
   realmFields,
-  realmShapes,
+  realmFieldsByType,
 } from '@ryokan/api/schema/realm-options.ts';
 
 export type AddableType = 'ldap' | 'ad' | 'openid';
@@ -66,7 +66,9 @@ export interface FieldGroup {
 /** Returns the form sections for a realm type, limited to the fields that the type supports. */
 export function fieldGroups(type: string): FieldGroup[] {
   const groups = type === 'openid' ? openid : isDirectory(type) ? directory : builtin;
-  const allowed = new Set<string>(Object.hasOwn(realmShapes, type) ? realmShapes[type as 'ldap'].fields : []);
+  const allowed = new Set<string>(
+    Object.hasOwn(realmFieldsByType, type) ? realmFieldsByType[type as 'ldap'].fields : [],
+  );
   return groups.map(([name, fields]) => ({ name, fields: fields.filter((field) => allowed.has(field)) }));
 }
 
@@ -100,7 +102,7 @@ export const isNumber = (field: RealmField): boolean => schemaOf(field).type ===
 export const isSecret = (field: RealmField): boolean => field === 'password' || field === 'client-key';
 export const isFixed = (field: RealmField): boolean => Object.hasOwn(fixedRealmFields, field);
 export const isRequired = (type: string, field: RealmField): boolean =>
-  Object.hasOwn(realmShapes, type) && realmShapes[type as 'ldap'].required.includes(field);
+  Object.hasOwn(realmFieldsByType, type) && realmFieldsByType[type as 'ldap'].required.includes(field);
 const defaultOf = (field: RealmField): boolean => schemaOf(field).default === true;
 
 /** Returns true if the realm name is valid and all required fields are filled in. */
@@ -143,11 +145,11 @@ export function updateParams(
   after: RealmDraft,
   digest: string,
 ): ParamsOf<typeof accessRealmUpdate> {
-  const [old, fresh] = [settings(before), settings(after)];
-  const changed = Object.entries(fresh).filter(
+  const [old, updated] = [settings(before), settings(after)];
+  const changed = Object.entries(updated).filter(
     ([key, value]) => old[key] !== value && !isFixed(key as RealmField),
   );
-  const removed = Object.keys(old).filter((key) => !Object.hasOwn(fresh, key));
+  const removed = Object.keys(old).filter((key) => !Object.hasOwn(updated, key));
   return {
     ...Object.fromEntries(changed),
     ...(removed.length === 0 ? {} : { delete: removed.join(',') }),

@@ -11,7 +11,12 @@ import {
   isSecret,
   type RealmDraft,
 } from './realm-draft.ts';
-import { choiceWords, fieldWords, helpWords, partWords } from './realm-words.ts';
+import {
+  realmChoiceLabels,
+  realmFieldHelpKeys,
+  realmFieldLabels,
+  realmSectionLabels,
+} from './realm-words.ts';
 
 /** Options for the fields that are rendered as a dropdown. */
 const choices: Readonly<Partial<Record<RealmField, readonly string[]>>> = {
@@ -44,24 +49,24 @@ interface FieldsProps {
 export function RealmFields(props: FieldsProps) {
   const t = useT();
   return fieldGroups(props.draft.type).map(({ name, fields }) => {
-    const content = fields.map((field) => <OneField key={field} field={field} {...props} />);
+    const content = fields.map((field) => <RealmFieldInput key={field} field={field} {...props} />);
     if (name === 'main') return content;
     return (
-      <ExpandableSection key={name} toggleText={t(partWords[name])}>
+      <ExpandableSection key={name} toggleText={t(realmSectionLabels[name])}>
         <div className="ry-form-group">{content}</div>
       </ExpandableSection>
     );
   });
 }
 
-function OneField({ field, draft, onChange, existing }: FieldsProps & { field: RealmField }) {
+function RealmFieldInput({ field, draft, onChange, existing }: FieldsProps & { field: RealmField }) {
   const t = useT();
   const value = draft.values[field];
   const set = (next: string | boolean) => onChange({ ...draft, values: { ...draft.values, [field]: next } });
-  const word = fieldWords[field];
-  const label = word ? t(word) : field;
-  const helpWord = helpOf(field, draft, existing);
-  const help = helpWord && t(helpWord);
+  const labelKey = realmFieldLabels[field];
+  const label = labelKey ? t(labelKey) : field;
+  const helpKey = helpOf(field, draft, existing);
+  const help = helpKey && t(helpKey);
   const id = `realm-${field}`;
   const options = choices[field];
   if (isFlag(field)) {
@@ -81,9 +86,9 @@ function OneField({ field, draft, onChange, existing }: FieldsProps & { field: R
     ...(placeholders[field] ? { placeholder: placeholders[field] } : {}),
   };
   if (options) {
-    const named = options.map((one) => {
-      const word = choiceWords[field]?.[one];
-      return { value: one, label: word ? t(word) : one };
+    const named = options.map((option) => {
+      const labelKey = realmChoiceLabels[field]?.[option];
+      return { value: option, label: labelKey ? t(labelKey) : option };
     });
     return <SelectField {...common} choices={named} />;
   }
@@ -97,5 +102,5 @@ function helpOf(field: RealmField, { values }: RealmDraft, existing: boolean): P
   if (existing && isSecret(field)) return 'realms.secretHelp';
   if (field === 'mode' && values.mode !== 'ldap') return undefined;
   if (field === 'verify' && values.verify === true) return undefined;
-  return helpWords[field];
+  return realmFieldHelpKeys[field];
 }

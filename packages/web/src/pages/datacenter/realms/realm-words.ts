@@ -2,9 +2,9 @@
 import type { RealmField } from '@ryokan/api/schema/realm-options.ts';
 import type { PlainKey } from '../../../i18n/index.ts';
 
-type Words<K extends string> = Readonly<Record<K, PlainKey>>;
+type LabelKeys<K extends string> = Readonly<Record<K, PlainKey>>;
 
-export const fieldWords: Partial<Words<RealmField>> = {
+export const realmFieldLabels: Partial<LabelKeys<RealmField>> = {
   'acr-values': 'realms.field.acr-values',
   audiences: 'realms.field.audiences',
   autocreate: 'realms.field.autocreate',
@@ -47,7 +47,7 @@ export const fieldWords: Partial<Words<RealmField>> = {
   verify: 'realms.field.verify',
 };
 
-export const helpWords: Partial<Words<RealmField>> = {
+export const realmFieldHelpKeys: Partial<LabelKeys<RealmField>> = {
   autocreate: 'realms.help.autocreate',
   base_dn: 'realms.help.base_dn',
   bind_dn: 'realms.help.bind_dn',
@@ -59,7 +59,7 @@ export const helpWords: Partial<Words<RealmField>> = {
 };
 
 /** Labels for options that are not displayed as their raw API value. */
-export const choiceWords: Readonly<Partial<Record<RealmField, Partial<Words<string>>>>> = {
+export const realmChoiceLabels: Readonly<Partial<Record<RealmField, Partial<LabelKeys<string>>>>> = {
   mode: {
     ldap: 'realms.choice.mode.ldap',
     ldaps: 'realms.choice.mode.ldaps',
@@ -76,27 +76,27 @@ export const choiceWords: Readonly<Partial<Record<RealmField, Partial<Words<stri
   },
 };
 
-export const partWords: Words<'users' | 'groups' | 'connection' | 'login'> = {
+export const realmSectionLabels: LabelKeys<'users' | 'groups' | 'connection' | 'login'> = {
   connection: 'realms.part.connection',
   groups: 'realms.part.groups',
   login: 'realms.part.login',
   users: 'realms.part.users',
 };
 
-export const scopeWords: Words<'both' | 'users' | 'groups'> = {
+export const syncScopeLabels: LabelKeys<'both' | 'users' | 'groups'> = {
   both: 'realms.scope.both',
   groups: 'realms.scope.groups',
   users: 'realms.scope.users',
 };
 
-export const vanishedWords: Words<'entry' | 'acl' | 'properties'> = {
+export const removeVanishedLabels: LabelKeys<'entry' | 'acl' | 'properties'> = {
   acl: 'realms.vanished.acl',
   entry: 'realms.vanished.entry',
   properties: 'realms.vanished.properties',
 };
 
 type Action = 'create' | 'update' | 'remove' | 'remove-acl';
-export const changeWords: Readonly<Record<'user' | 'group', Words<Action>>> = {
+export const syncChangeLabels: Readonly<Record<'user' | 'group', LabelKeys<Action>>> = {
   user: {
     create: 'realms.user.create',
     remove: 'realms.user.remove',

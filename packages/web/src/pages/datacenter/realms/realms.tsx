@@ -4,7 +4,7 @@ import type { ResultOf } from '@ryokan/api/method.ts';
 import { accessRealmDelete, accessRealms } from '@ryokan/api/methods/access/access-realms.ts';
 import { useState } from 'react';
 import { invalidate, useCall } from '../../../api/query.ts';
-import { api, may } from '../../../api/session.ts';
+import { api, hasAreaPrivilege } from '../../../api/session.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Empty } from '../../../components/feedback/empty.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
@@ -30,14 +30,14 @@ interface Open {
 function typeName(type: string, t: Translate): string {
   if (type === 'pam') return t('realms.type.pam');
   if (type === 'pve') return t('realms.type.pve');
-  const known = addableTypes.find((one) => one === type);
+  const known = addableTypes.find((candidate) => candidate === type);
   return known ? typeNames[known] : type;
 }
 
 /** Page for authentication realms and their scheduled directory sync jobs. */
 export default function Realms() {
   const t = useT();
-  if (!may('dc', 'Sys.Audit')) return <RealmTable />;
+  if (!hasAreaPrivilege('dc', 'Sys.Audit')) return <RealmTable />;
   return (
     <Sections
       label={t('tab.realms')}

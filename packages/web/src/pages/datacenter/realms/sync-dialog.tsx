@@ -1,10 +1,10 @@
 import { accessRealmPreview, accessRealmSync } from '@ryokan/api/methods/access/access-realms.ts';
 import { useState } from 'react';
-import { follow } from '../../../api/run.ts';
+import { trackTask } from '../../../api/run.ts';
 import { api } from '../../../api/session.ts';
 import { FormDialog, stayOpen } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
-import { SyncOptions, syncParams, usualSync } from './sync-options.tsx';
+import { defaultSyncChoice, SyncOptions, syncParams } from './sync-options.tsx';
 import { type Preview, SyncPreview } from './sync-preview.tsx';
 
 /**
@@ -13,7 +13,7 @@ import { type Preview, SyncPreview } from './sync-preview.tsx';
  */
 export function SyncDialog({ realm, onClose }: { realm: string; onClose: () => void }) {
   const t = useT();
-  const [choice, setChoice] = useState(usualSync);
+  const [choice, setChoice] = useState(defaultSyncChoice);
   const [preview, setPreview] = useState<Preview>();
   const params = { realm, ...syncParams(choice) };
   return (
@@ -23,7 +23,7 @@ export function SyncDialog({ realm, onClose }: { realm: string; onClose: () => v
       submit={t('realms.sync')}
       ready
       onClose={onClose}
-      onSubmit={async () => follow(await api.call(accessRealmSync, params))}
+      onSubmit={async () => trackTask(await api.call(accessRealmSync, params))}
       others={[
         {
           text: t('realms.preview'),

@@ -13,11 +13,11 @@ import { isSchedule, ScheduleField } from '../../../forms/schedule-field.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { isDirectory } from './realm-draft.ts';
 import type { SyncJob } from './sync-jobs.tsx';
-import { type SyncChoice, SyncOptions, syncParams, usualSync } from './sync-options.tsx';
+import { defaultSyncChoice, type SyncChoice, SyncOptions, syncParams } from './sync-options.tsx';
 
 const schedules = ['hourly', 'daily', '2:30', 'mon..fri 22:00', '8..18:0/30', 'sat *-1..7 3:00'];
 /** Options that a job can override. The realm's settings apply when they are unset. */
-const ownKeys = ['scope', 'enable-new', 'remove-vanished'] as const;
+const overrideKeys = ['scope', 'enable-new', 'remove-vanished'] as const;
 
 interface Draft {
   readonly realm: string;
@@ -25,21 +25,21 @@ interface Draft {
   readonly enabled: boolean;
   readonly comment: string;
   /** The job's sync options, or undefined to use the realm's settings. */
-  readonly own: SyncChoice | undefined;
+  readonly overrides: SyncChoice | undefined;
 }
 
 function draftOf(job: SyncJob | undefined): Draft {
-  if (!job) return { realm: '', schedule: 'daily', enabled: true, comment: '', own: undefined };
+  if (!job) return { realm: '', schedule: 'daily', enabled: true, comment: '', overrides: undefined };
   const { realm, schedule, enabled, comment = '', scope = 'both', 'remove-vanished': removed = 'none' } = job;
   const remove = new Set(removed.split(';'));
-  const own = ownKeys.some((key) => job[key] !== undefined)
+  const own = overrideKeys.some((key) => job[key] !== undefined)
     ? { scope, enableNew: job['enable-new'] !== 0, remove }
     : undefined;
-  return { realm, schedule, enabled: enabled === 1, comment, own };
+  return { realm, schedule, enabled: enabled === 1, comment, overrides: own };
 }
 
 /** Returns an unused job ID, such as `sync-corp` or `sync-corp-2`. */
-function freeId(realm: string, jobs: readonly SyncJob[]): string {
+function unusedJobId(realm: string, jobs: readonly SyncJob[]): string {
   const base = `sync-${realm}`.slice(0, 58);
   const taken = new Set(jobs.map(({ id }) => id));
   for (let number = 1; ; number++) {
@@ -49,13 +49,13 @@ function freeId(realm: string, jobs: readonly SyncJob[]): string {
 }
 
 async function save(job: SyncJob | undefined, draft: Draft, jobs: readonly SyncJob[]): Promise<void> {
-  const { realm, schedule, enabled, comment, own } = draft;
+  const { realm, schedule, enabled, comment, overrides: own } = draft;
   const settings = { schedule: schedule.trim(), enabled, ...(own ? syncParams(own) : {}) };
   if (!job) {
     const about = comment === '' ? {} : { comment };
-    await api.call(realmSyncJobCreate, { id: freeId(realm, jobs), realm, ...settings, ...about });
+    await api.call(realmSyncJobCreate, { id: unusedJobId(realm, jobs), realm, ...settings, ...about });
   } else {
-    const unset = [...(own ? [] : ownKeys.filter((key) => job[key] !== undefined))];
+    const unset = [...(own ? [] : overrideKeys.filter((key) => job[key] !== undefined))];
     const removed = [...unset, ...(comment === '' && job.comment !== undefined ? ['comment'] : [])];
     await api.call(realmSyncJobUpdate, {
       id: job.id,
@@ -92,7 +92,7 @@ export function SyncJobDialog(props: { job?: SyncJob; jobs: readonly SyncJob[]; 
         disabled={job !== undefined}
         help={directories.length === 0 ? t('realms.job.noDirectory') : null}
         onChange={(value) => set({ realm: value })}
-        choices={(job ? [job.realm] : directories).map((one) => ({ value: one, label: one }))}
+        choices={(job ? [job.realm] : directories).map((name) => ({ value: name, label: name }))}
       />
       <ScheduleField
         id="job-schedule"
@@ -116,10 +116,12 @@ export function SyncJobDialog(props: { job?: SyncJob; jobs: readonly SyncJob[]; 
         id="job-own"
         label={t('realms.job.own')}
         help={t('realms.job.ownHelp')}
-        value={draft.own !== undefined}
-        onChange={(on) => set({ own: on ? usualSync : undefined })}
+        value={draft.overrides !== undefined}
+        onChange={(on) => set({ overrides: on ? defaultSyncChoice : undefined })}
       />
-      {draft.own ? <SyncOptions value={draft.own} onChange={(own) => set({ own })} /> : null}
+      {draft.overrides ? (
+        <SyncOptions value={draft.overrides} onChange={(own) => set({ overrides: own })} />
+      ) : null}
     </FormDialog>
   );
 }

@@ -1,6 +1,6 @@
 import { CheckField, SelectField } from '../../../forms/fields.tsx';
 import { useT } from '../../../i18n/index.ts';
-import { scopeWords, vanishedWords } from './realm-words.ts';
+import { removeVanishedLabels, syncScopeLabels } from './realm-words.ts';
 
 const scopes = ['both', 'users', 'groups'] as const;
 const vanished = ['entry', 'acl', 'properties'] as const;
@@ -12,11 +12,11 @@ export interface SyncChoice {
   readonly remove: ReadonlySet<string>;
 }
 
-export const usualSync: SyncChoice = { scope: 'both', enableNew: true, remove: new Set() };
+export const defaultSyncChoice: SyncChoice = { scope: 'both', enableNew: true, remove: new Set() };
 
 /** Converts the sync options to API parameters. */
 export function syncParams({ scope, enableNew, remove }: SyncChoice) {
-  const parts = vanished.filter((one) => remove.has(one));
+  const parts = vanished.filter((part) => remove.has(part));
   return {
     scope,
     'enable-new': enableNew,
@@ -44,8 +44,10 @@ export function SyncOptions({
         id="sync-scope"
         label={t('realms.scope')}
         value={value.scope}
-        onChange={(scope) => onChange({ ...value, scope: scopes.find((one) => one === scope) ?? 'both' })}
-        choices={scopes.map((one) => ({ value: one, label: t(scopeWords[one]) }))}
+        onChange={(scope) =>
+          onChange({ ...value, scope: scopes.find((candidate) => candidate === scope) ?? 'both' })
+        }
+        choices={scopes.map((scope) => ({ value: scope, label: t(syncScopeLabels[scope]) }))}
       />
       <CheckField
         id="sync-enable"
@@ -55,13 +57,13 @@ export function SyncOptions({
       />
       <fieldset className="ry-form-group">
         <legend>{t('realms.removeVanished')}</legend>
-        {vanished.map((one) => (
+        {vanished.map((kind) => (
           <CheckField
-            key={one}
-            id={`sync-${one}`}
-            label={t(vanishedWords[one])}
-            value={value.remove.has(one)}
-            onChange={(on) => toggle(one, on)}
+            key={kind}
+            id={`sync-${kind}`}
+            label={t(removeVanishedLabels[kind])}
+            value={value.remove.has(kind)}
+            onChange={(on) => toggle(kind, on)}
           />
         ))}
       </fieldset>

@@ -4,7 +4,7 @@ import { textsIn } from '@ryokan/api/text.ts';
 import { Alert } from '../../../components/feedback/alert.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { localized } from '../../../i18n/messages.ts';
-import { changeWords } from './realm-words.ts';
+import { syncChangeLabels } from './realm-words.ts';
 
 export type Preview = ResultOf<typeof accessRealmPreview>;
 
@@ -56,7 +56,7 @@ export function SyncPreview({ preview }: { preview: Preview }) {
             <tbody>
               {changes.slice(0, 200).map(({ kind, action, id, detail }) => (
                 <tr key={`${kind} ${action} ${id}`}>
-                  <td>{t(changeWords[kind][action])}</td>
+                  <td>{t(syncChangeLabels[kind][action])}</td>
                   <td className="ry-id">{id}</td>
                   <td>{detail ?? ''}</td>
                 </tr>

@@ -4,7 +4,7 @@ import {
   replicationUpdate,
 } from '@ryokan/api/methods/migration/replication.ts';
 import { useState } from 'react';
-import { nameOf } from '../../../api/guest-kinds.ts';
+import { guestDisplayName } from '../../../api/guest-kinds.ts';
 import { useResources } from '../../../api/hooks.ts';
 import { invalidate } from '../../../api/query.ts';
 import { isGuest } from '../../../api/rows.ts';
@@ -15,7 +15,7 @@ import { isSchedule, ScheduleField } from '../../../forms/schedule-field.tsx';
 import { useT } from '../../../i18n/index.ts';
 import type { ReplicationJob } from './replication.tsx';
 
-const usualSchedule = '*/15';
+const defaultSchedule = '*/15';
 
 /** Dialog for adding or editing a replication job. */
 export function ReplicationDialog(props: {
@@ -26,15 +26,15 @@ export function ReplicationDialog(props: {
   const { jobs, job, onClose } = props;
   const t = useT();
   const { rows } = useResources();
-  const guests = rows.filter(isGuest).filter((one) => !one.template);
+  const guests = rows.filter(isGuest).filter((candidate) => !candidate.template);
   const [chosen, setChosen] = useState<string>();
   const [node, setNode] = useState<string>();
-  const [schedule, setSchedule] = useState(job?.schedule ?? usualSchedule);
+  const [schedule, setSchedule] = useState(job?.schedule ?? defaultSchedule);
   const [rate, setRate] = useState(job?.rate === undefined ? '' : String(job.rate));
   const [enabled, setEnabled] = useState(!job?.disable);
-  const guest = guests.find((one) => String(one.vmid) === chosen) ?? guests[0];
-  const nodes = rows.flatMap((one) =>
-    one.type === 'node' && one.node && one.node !== guest?.node ? [one.node] : [],
+  const guest = guests.find((candidate) => String(candidate.vmid) === chosen) ?? guests[0];
+  const nodes = rows.flatMap((row) =>
+    row.type === 'node' && row.node && row.node !== guest?.node ? [row.node] : [],
   );
   const target = job?.target ?? node ?? nodes[0] ?? '';
   const save = async () => {
@@ -44,7 +44,9 @@ export function ReplicationDialog(props: {
       const removed = rate.trim() === '' && job.rate !== undefined ? { delete: 'rate' } : {};
       await api.call(replicationUpdate, { id: job.id, ...common, ...limit, ...removed });
     } else if (guest) {
-      const numbers = jobs.filter((one) => one.guest === guest.vmid).map((one) => one.jobnum);
+      const numbers = jobs
+        .filter((existing) => existing.guest === guest.vmid)
+        .map((existing) => existing.jobnum);
       const id = `${guest.vmid}-${Math.max(-1, ...numbers) + 1}`;
       await api.call(replicationCreate, { id, target, ...common, ...limit });
     }
@@ -65,7 +67,10 @@ export function ReplicationDialog(props: {
             label={t('replication.guest')}
             value={guest ? String(guest.vmid) : ''}
             onChange={setChosen}
-            choices={guests.map((one) => ({ value: String(one.vmid), label: nameOf(one) }))}
+            choices={guests.map((candidate) => ({
+              value: String(candidate.vmid),
+              label: guestDisplayName(candidate),
+            }))}
           />
           <SelectField
             id="replication-target"
@@ -73,7 +78,7 @@ export function ReplicationDialog(props: {
             help={t('replication.targetHelp')}
             value={target}
             onChange={setNode}
-            choices={nodes.map((one) => ({ value: one, label: one }))}
+            choices={nodes.map((name) => ({ value: name, label: name }))}
           />
         </>
       )}
@@ -81,7 +86,7 @@ export function ReplicationDialog(props: {
         id="replication-schedule"
         value={schedule}
         onChange={setSchedule}
-        suggestions={['*/5', usualSchedule, 'hourly', '2:30']}
+        suggestions={['*/5', defaultSchedule, 'hourly', '2:30']}
       />
       <NumberField
         id="replication-rate"

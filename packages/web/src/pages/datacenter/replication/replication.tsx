@@ -9,12 +9,12 @@ import {
 import { textIn } from '@ryokan/api/text.ts';
 import { useState } from 'react';
 import { Link } from 'react-router';
-import { nameOf } from '../../../api/guest-kinds.ts';
+import { guestDisplayName } from '../../../api/guest-kinds.ts';
 import { useResources } from '../../../api/hooks.ts';
 import { invalidate, useCall } from '../../../api/query.ts';
 import { isGuest, pathOf } from '../../../api/rows.ts';
-import { follow, run } from '../../../api/run.ts';
-import { api, may } from '../../../api/session.ts';
+import { run, trackTask } from '../../../api/run.ts';
+import { api, hasAreaPrivilege } from '../../../api/session.ts';
 import { Badge } from '../../../components/badge.tsx';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Empty } from '../../../components/feedback/empty.tsx';
@@ -40,7 +40,7 @@ export default function Replication() {
   const { rows } = useResources();
   const [open, setOpen] = useState<Open>();
   const close = () => setOpen(undefined);
-  const guests = new Map(rows.filter(isGuest).map((one) => [one.vmid, one]));
+  const guests = new Map(rows.filter(isGuest).map((guest) => [guest.vmid, guest]));
   const columns: Column<ReplicationJob>[] = [
     {
       key: 'guest',
@@ -48,7 +48,7 @@ export default function Replication() {
       sort: (job) => job.guest,
       render: (job) => {
         const guest = guests.get(job.guest);
-        return guest ? <Link to={`${pathOf(guest)}/summary`}>{nameOf(guest)}</Link> : job.guest;
+        return guest ? <Link to={`${pathOf(guest)}/summary`}>{guestDisplayName(guest)}</Link> : job.guest;
       },
     },
     {
@@ -82,7 +82,7 @@ export default function Replication() {
   const start = (job: ReplicationJob) =>
     run(t('replication.runFailed'), async () => {
       const node = guests.get(job.guest)?.node;
-      if (node) follow(await api.call(nodeReplicationRun, { node, id: job.id }));
+      if (node) trackTask(await api.call(nodeReplicationRun, { node, id: job.id }));
     });
   const entries = (job: ReplicationJob): MenuEntry[] => [
     { key: 'run', label: t('replication.runNow'), onClick: () => void start(job) },
@@ -105,11 +105,11 @@ export default function Replication() {
             filterBy={(job) => [job.id, job.target, job.comment]}
             initialSort={{ key: 'guest' }}
             columns={columns}
-            {...(may('vms', 'VM.Replicate')
+            {...(hasAreaPrivilege('vms', 'VM.Replicate')
               ? { menu: { nameOf: ({ id }: ReplicationJob) => id, entries } }
               : {})}
             actions={
-              may('vms', 'VM.Replicate') ? (
+              hasAreaPrivilege('vms', 'VM.Replicate') ? (
                 <Button icon={<PlusIcon />} onClick={() => setOpen({ dialog: 'add' })}>
                   {t('replication.add')}
                 </Button>
@@ -145,10 +145,10 @@ function State({ job }: { job: ReplicationJob }) {
   if (job.pid !== undefined) return <Badge tone="good">{t('replication.running')}</Badge>;
   const error = textIn(job, 'error');
   if (error === undefined) return <Badge tone="good">{t('replication.ok')}</Badge>;
-  const why = localized(error);
+  const reason = localized(error);
   return (
-    <span title={why}>
-      <Badge tone="bad">{t('replication.failed', { count: job.fail_count ?? 1 })}</Badge> {why}
+    <span title={reason}>
+      <Badge tone="bad">{t('replication.failed', { count: job.fail_count ?? 1 })}</Badge> {reason}
     </span>
   );
 }

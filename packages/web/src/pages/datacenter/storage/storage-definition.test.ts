@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { changesOf, draftOf, formOptions, newDraft, placeOf } from './storage-definition.ts';
+import { changesOf, draftOf, formatStorageLocation, formOptions, newDraft } from './storage-definition.ts';
 
 const nfs = { storage: 'nas', type: 'nfs', content: 'images,iso', server: 'nas.example', disable: 1 };
 
@@ -20,7 +20,7 @@ it('formats the location of each storage type as a single line', () => {
     { type: 'lvmthin', vgname: 'pve', thinpool: 'data' },
     { type: 'zfspool', pool: 'tank/vms' },
     { type: 'dir', path: '/mnt/data' },
-  ].map((one) => placeOf({ storage: 'x', content: 'images', ...one }));
+  ].map((definition) => formatStorageLocation({ storage: 'x', content: 'images', ...definition }));
   expect(places).toEqual([
     ...['nas:/srv', '192.0.2.1 iqn.2026-01.example:disks', 'https://s3.example.com/backups'],
     ...['pve/data', 'tank/vms', '/mnt/data'],

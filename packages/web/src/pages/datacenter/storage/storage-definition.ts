@@ -8,7 +8,7 @@ import {
   isFixedOption,
   type StorageOption,
   storageOptionSchema,
-  storageTypeFacts,
+  storageTypeInfo,
 } from '@ryokan/api/schema/storage-types.ts';
 import type { FieldValue, FieldValues } from '../../../forms/schema-field.tsx';
 
@@ -28,7 +28,7 @@ export const deduplicates = (type: string, option: unknown): boolean =>
  * Returns the location of the storage as a single line, such as `nas.example.com:/export`, `pve/data` or
  * `/mnt/disk`.
  */
-export function placeOf(definition: StorageDefinition): string {
+export function formatStorageLocation(definition: StorageDefinition): string {
   const first = (...options: readonly StorageOption[]) =>
     options.map((option) => definition[option]).find((value) => value !== undefined && value !== '');
   const join = (separator: string, ...parts: readonly unknown[]) =>
@@ -44,15 +44,15 @@ export function placeOf(definition: StorageDefinition): string {
  * for a new storage.
  */
 export function formOptions(type: string, isNew: boolean): StorageOption[] {
-  const facts = storageTypeFacts(type);
-  const keepsBackups = facts?.content.some((one) => one === 'backup');
+  const facts = storageTypeInfo(type);
+  const keepsBackups = facts?.content.some((content) => content === 'backup');
   const common = [...(keepsBackups ? ['prune-backups' as const] : []), 'nodes' as const];
   const all = facts ? [...facts.required, ...facts.options, ...common] : [];
   return all.filter((option) => isNew || !isFixedOption(option));
 }
 
 export const newDraft = (type: string): StorageDraft => ({
-  content: storageTypeFacts(type)?.defaultContent ?? [],
+  content: storageTypeInfo(type)?.defaultContent ?? [],
   enabled: true,
   values: {},
 });
@@ -72,7 +72,7 @@ export function draftOf(definition: StorageDefinition): StorageDraft {
   const options = formOptions(definition.type, false);
   const values = options.map((option) => [option, fieldValue(option, definition[option])] as const);
   return {
-    content: (definition.content ?? '').split(',').filter((one) => one !== '' && one !== 'none'),
+    content: (definition.content ?? '').split(',').filter((content) => content !== '' && content !== 'none'),
     enabled: !Number(definition.disable ?? 0),
     values: Object.fromEntries(values.filter(([, value]) => value !== undefined)),
   };
@@ -83,10 +83,10 @@ export function draftOf(definition: StorageDefinition): StorageDraft {
  * order.
  */
 export function contentText(type: string, chosen: readonly string[]): string {
-  const usual: readonly string[] = storageTypeFacts(type)?.content ?? [];
+  const standardOrder: readonly string[] = storageTypeInfo(type)?.content ?? [];
   return [
-    ...usual.filter((one) => chosen.includes(one)),
-    ...chosen.filter((one) => !usual.includes(one)),
+    ...standardOrder.filter((content) => chosen.includes(content)),
+    ...chosen.filter((content) => !standardOrder.includes(content)),
   ].join(',');
 }
 
@@ -101,15 +101,15 @@ export function changesOf(
 ): Readonly<Record<string, unknown>> {
   const names = new Set([...Object.keys(before.values), ...Object.keys(after.values)]);
   const differing = [...names].filter((name) => before.values[name] !== after.values[name]);
-  const gone = differing.filter((name) => after.values[name] === undefined);
-  if (after.enabled && !before.enabled) gone.push('disable');
+  const cleared = differing.filter((name) => after.values[name] === undefined);
+  if (after.enabled && !before.enabled) cleared.push('disable');
   const content = contentText(type, after.content);
   return {
     ...(content === contentText(type, before.content) ? {} : { content }),
     ...(before.enabled && !after.enabled ? { disable: true } : {}),
     ...Object.fromEntries(
-      differing.filter((name) => !gone.includes(name)).map((name) => [name, after.values[name]]),
+      differing.filter((name) => !cleared.includes(name)).map((name) => [name, after.values[name]]),
     ),
-    ...(gone.length > 0 ? { delete: gone.join(',') } : {}),
+    ...(cleared.length > 0 ? { delete: cleared.join(',') } : {}),
   };
 }

@@ -15,7 +15,7 @@ import {
 import {
   type StorageOption,
   storageOptionSchema,
-  storageTypeFacts,
+  storageTypeInfo,
 } from '@ryokan/api/schema/storage-types.ts';
 import { useState } from 'react';
 import { useNodeNames } from '../../../api/hooks.ts';
@@ -29,7 +29,7 @@ import { EncryptionField } from './storage-key.tsx';
 
 const mono = true;
 /** Label and help text of each option. The type is exhaustive, so a missing option is a compile error. */
-const words: Readonly<Record<Exclude<StorageOption, Unasked>, FieldTexts>> = {
+const optionTexts: Readonly<Record<Exclude<StorageOption, OptionWithoutField>, FieldTexts>> = {
   path: { label: 'storage.folder', help: 'storage.folderHelp', placeholder: '/mnt/data', mono },
   server: { label: 'storageOption.server', placeholder: 'nas.example.com', mono },
   export: { label: 'storageOption.export', placeholder: '/srv/ryokan', mono },
@@ -88,7 +88,7 @@ const words: Readonly<Record<Exclude<StorageOption, Unasked>, FieldTexts>> = {
  * Options without a generic form field. They have a dedicated field, or are set in other dialogs or on the
  * command line.
  */
-type Unasked =
+type OptionWithoutField =
   | ('encryption-key' | 'master-pubkey' | 'content' | 'disable' | 'max-protected-backups')
   | ('bwlimit' | 'create-base-path' | 'create-subdirs' | 'mkdir' | 'content-dirs');
 
@@ -148,53 +148,53 @@ export function StorageFields(props: {
   const t = useT();
   const { type, options, values, isNew, onChange } = props;
   const [found, setFound] = useState<Readonly<Partial<Record<StorageOption, readonly string[]>>>>({});
-  const required: readonly string[] = storageTypeFacts(type)?.required ?? [];
+  const required: readonly string[] = storageTypeInfo(type)?.required ?? [];
   const scannable = isNew ? scansOf(type, options) : [];
   const key = options.find((option) => option === 'encryption-key');
-  const asked = options.flatMap((option) => {
-    const its = (words as Readonly<Partial<Record<StorageOption, FieldTexts>>>)[option];
-    return its ? [{ option, its }] : [];
+  const visibleOptions = options.flatMap((option) => {
+    const texts = (optionTexts as Readonly<Partial<Record<StorageOption, FieldTexts>>>)[option];
+    return texts ? [{ option, its: texts }] : [];
   });
-  const field = ({ option, its }: (typeof asked)[number]) => {
+  const field = ({ option, its: texts }: (typeof visibleOptions)[number]) => {
     const schema = storageOptionSchema(option);
     const set = (value: FieldValues[string]) => onChange({ ...values, [option]: value });
-    if (schema.type !== 'string' || schema.enum || its.on)
+    if (schema.type !== 'string' || schema.enum || texts.on)
       return (
         <SchemaField
           key={option}
           name={`storage-${option}`}
           schema={schema}
-          words={its}
+          words={texts}
           value={values[option]}
           onChange={set}
         />
       );
-    const kept = secret.has(option) && !isNew ? t('storageOption.passwordKept') : undefined;
-    const help = kept ?? (its.help ? t(its.help) : undefined);
+    const secretHelp = secret.has(option) && !isNew ? t('storageOption.passwordKept') : undefined;
+    const help = secretHelp ?? (texts.help ? t(texts.help) : undefined);
     return (
       <div key={option} className="ry-form-rows">
         <TextField
           id={`storage-${option}`}
-          label={t(its.label)}
+          label={t(texts.label)}
           {...(help ? { help } : {})}
-          {...(its.placeholder ? { placeholder: its.placeholder } : {})}
+          {...(texts.placeholder ? { placeholder: texts.placeholder } : {})}
           required={isNew && required.includes(option)}
-          mono={its.mono ?? false}
+          mono={texts.mono ?? false}
           type={secret.has(option) ? 'password' : 'text'}
           value={text(values[option])}
           onChange={(value) => set(value === '' ? undefined : value)}
         />
         {found[option]?.length ? (
           <fieldset className="ry-found" aria-label={t('storageScan.results')}>
-            {found[option].map((one) => (
+            {found[option].map((name) => (
               <Button
-                key={one}
+                key={name}
                 variant="secondary"
                 size="sm"
-                aria-pressed={values[option] === one}
-                onClick={() => set(one)}
+                aria-pressed={values[option] === name}
+                onClick={() => set(name)}
               >
-                {one}
+                {name}
               </Button>
             ))}
           </fieldset>
@@ -202,8 +202,8 @@ export function StorageFields(props: {
       </div>
     );
   };
-  const optional = asked.filter(({ option }) => !required.includes(option));
-  const rare = optional.filter(({ option }) => advanced.has(option));
+  const optional = visibleOptions.filter(({ option }) => !required.includes(option));
+  const advancedOptions = optional.filter(({ option }) => advanced.has(option));
   const scan =
     scannable.length > 0 ? (
       <ScanButton
@@ -218,13 +218,13 @@ export function StorageFields(props: {
   const needsLogin = type === 'pbs';
   return (
     <>
-      {asked.filter(({ option }) => required.includes(option)).map(field)}
+      {visibleOptions.filter(({ option }) => required.includes(option)).map(field)}
       {needsLogin ? null : scan}
       {optional.filter(({ option }) => !advanced.has(option)).map(field)}
       {needsLogin ? scan : null}
-      {rare.length > 0 ? (
+      {advancedOptions.length > 0 ? (
         <ExpandableSection toggleText={t('storageOption.advanced')}>
-          <div className="ry-form-rows">{rare.map(field)}</div>
+          <div className="ry-form-rows">{advancedOptions.map(field)}</div>
         </ExpandableSection>
       ) : null}
       {key && deduplicates(type, values.deduplicate) ? (
@@ -253,15 +253,15 @@ function ScanButton(props: {
   const [chosen, setChosen] = useState<string>();
   const [state, setState] = useState<{ busy?: true; count?: number; error?: unknown }>({});
   const node = chosen ?? nodes[0] ?? '';
-  const lacks = props.needs.some((option) => props.values[option] === undefined);
+  const isIncomplete = props.needs.some((option) => props.values[option] === undefined);
   const scan = async () => {
     setState({ busy: true });
     try {
       const found: Partial<Record<StorageOption, readonly string[]>> = {};
       let { values } = props;
-      for (const [option, ask] of props.scans) {
+      for (const [option, runScan] of props.scans) {
         if (option === 'thinpool' && !values.vgname) continue;
-        const names = await ask(node, values);
+        const names = await runScan(node, values);
         found[option] = names;
         // If there is only one volume group, scan its thin pools right away.
         if (option === 'vgname' && !values.vgname && names.length === 1)
@@ -277,7 +277,7 @@ function ScanButton(props: {
     <Button
       variant="secondary"
       isLoading={state.busy ?? false}
-      isDisabled={(state.busy ?? false) || lacks}
+      isDisabled={(state.busy ?? false) || isIncomplete}
       onClick={scan}
     >
       {t('storageScan.start')}
@@ -292,7 +292,7 @@ function ScanButton(props: {
           help={t('storageScan.help')}
           value={node}
           onChange={setChosen}
-          choices={nodes.map((one) => ({ value: one, label: one }))}
+          choices={nodes.map((name) => ({ value: name, label: name }))}
         >
           {button}
         </SelectField>

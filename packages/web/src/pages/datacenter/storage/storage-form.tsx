@@ -4,7 +4,7 @@ import {
   storageList,
   storageUpdate,
 } from '@ryokan/api/methods/storage/storage.ts';
-import { type StorageTypeName, storageTypeFacts, storageTypes } from '@ryokan/api/schema/storage-types.ts';
+import { type StorageTypeName, storageTypeInfo, storageTypes } from '@ryokan/api/schema/storage-types.ts';
 import { useState } from 'react';
 import { invalidate } from '../../../api/query.ts';
 import { api } from '../../../api/session.ts';
@@ -20,9 +20,9 @@ import {
   changesOf,
   contentText,
   draftOf,
+  formatStorageLocation,
   formOptions,
   newDraft,
-  placeOf,
   type StorageDefinition,
   type StorageDraft,
 } from './storage-definition.ts';
@@ -30,15 +30,18 @@ import { StorageFields } from './storage-fields.tsx';
 
 const typeNames = Object.keys(storageTypes) as StorageTypeName[];
 
-const isShared = (type: StorageTypeName) => storageTypeFacts(type)?.shared ?? false;
-const keepsDisks = (type: StorageTypeName) =>
-  storageTypeFacts(type)?.content.some((one) => one === 'images') ?? false;
+const isShared = (type: StorageTypeName) => storageTypeInfo(type)?.shared ?? false;
+const supportsDiskImages = (type: StorageTypeName) =>
+  storageTypeInfo(type)?.content.some((content) => content === 'images') ?? false;
 
 /** Storage types grouped by use case, because that is what users choose by first. */
 const typeGroups = [
   { title: 'storageHelp.ofNode', types: typeNames.filter((type) => !isShared(type)) },
-  { title: 'storageHelp.ofAll', types: typeNames.filter((type) => isShared(type) && keepsDisks(type)) },
-  { title: 'storageHelp.ofBackups', types: typeNames.filter((type) => !keepsDisks(type)) },
+  {
+    title: 'storageHelp.ofAll',
+    types: typeNames.filter((type) => isShared(type) && supportsDiskImages(type)),
+  },
+  { title: 'storageHelp.ofBackups', types: typeNames.filter((type) => !supportsDiskImages(type)) },
 ] as const satisfies readonly { title: PlainKey; types: readonly StorageTypeName[] }[];
 
 /** Help text that describes the typical use of each storage type. */
@@ -83,9 +86,9 @@ export default function StorageForm(props: {
         onClose={props.onClose}
       />
     );
-  const facts = storageTypeFacts(type);
-  const known = typeNames.find((one) => one === type);
-  const isWhole =
+  const facts = storageTypeInfo(type);
+  const known = typeNames.find((candidate) => candidate === type);
+  const isComplete =
     isStorageName(name) && (facts?.required ?? []).every((option) => draft.values[option] !== undefined);
   const save = () => {
     if (!definition) {
@@ -109,7 +112,7 @@ export default function StorageForm(props: {
       title={definition ? t('storage.editTitle', { storage: name }) : t('storage.add')}
       submit={t(definition ? 'action.save' : 'access.add')}
       ready={
-        (definition !== undefined || isWhole) && (draft.content.length > 0 || facts?.content.length === 0)
+        (definition !== undefined || isComplete) && (draft.content.length > 0 || facts?.content.length === 0)
       }
       onClose={props.onClose}
       onSubmit={async () => {
@@ -124,7 +127,7 @@ export default function StorageForm(props: {
         <Facts
           rows={[
             [t('storage.type'), storageTypeName(type, t)],
-            [t('storage.place'), placeOf(definition) || undefined],
+            [t('storage.place'), formatStorageLocation(definition) || undefined],
           ]}
         />
       ) : (
@@ -137,7 +140,11 @@ export default function StorageForm(props: {
             value={type}
             onChange={choose}
             choices={typeGroups.flatMap(({ title, types }) =>
-              types.map((one) => ({ value: one, label: storageTypeName(one, t), group: t(title) })),
+              types.map((typeName) => ({
+                value: typeName,
+                label: storageTypeName(typeName, t),
+                group: t(title),
+              })),
             )}
           />
           <TextField
@@ -162,7 +169,10 @@ export default function StorageForm(props: {
       <ChecksField
         id="storage-content"
         title={t('storage.content')}
-        choices={(facts?.content ?? []).map((one) => ({ value: one, label: t(`content.${one}`) }))}
+        choices={(facts?.content ?? []).map((contentType) => ({
+          value: contentType,
+          label: t(`content.${contentType}`),
+        }))}
         chosen={draft.content}
         onChange={(content) => set({ content })}
       />

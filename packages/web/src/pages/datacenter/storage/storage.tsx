@@ -6,8 +6,8 @@ import { Link } from 'react-router';
 import { useResources } from '../../../api/hooks.ts';
 import { useCall } from '../../../api/query.ts';
 import type { Resource } from '../../../api/rows.ts';
-import { may } from '../../../api/session.ts';
-import { UseCell } from '../../../components/charts/meter.tsx';
+import { hasAreaPrivilege } from '../../../api/session.ts';
+import { UsageCell } from '../../../components/charts/meter.tsx';
 import { Empty } from '../../../components/feedback/empty.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
 import { DataTable } from '../../../components/tables/data-table.tsx';
@@ -15,7 +15,7 @@ import { type Translate, useT } from '../../../i18n/index.ts';
 import { storageTypeName } from '../../../util/storage-type.ts';
 import { contentTypes } from '../../storage/tabs.ts';
 import { type OpenDefinition, StorageDefinitionDialog, storageEntries } from './storage-actions.tsx';
-import { placeOf } from './storage-definition.ts';
+import { formatStorageLocation } from './storage-definition.ts';
 import { type StorageDefinition, StorageDialog } from './storage-dialog.tsx';
 
 /** Page that lists the storage definitions of the datacenter and the nodes that each one is available on. */
@@ -25,7 +25,7 @@ export default function DatacenterStorage() {
   const { rows } = useResources();
   const [adding, setAdding] = useState(false);
   const [open, setOpen] = useState<OpenDefinition>();
-  const mayDefine = may('storage', 'Datastore.Allocate');
+  const mayDefine = hasAreaPrivilege('storage', 'Datastore.Allocate');
   const nodesOf = (storage: string) =>
     rows.filter((row) => row.type === 'storage' && row.storage === storage);
   return (
@@ -35,8 +35,8 @@ export default function DatacenterStorage() {
           <DataTable<StorageDefinition>
             label={t('tab.storage')}
             rows={storages}
-            rowKey={(one) => one.storage}
-            filterBy={(one) => [one.storage, one.type, one.content]}
+            rowKey={(definition) => definition.storage}
+            filterBy={(definition) => [definition.storage, definition.type, definition.content]}
             initialSort={{ key: 'storage' }}
             empty={<Empty title={t('storage.none')} />}
             actions={
@@ -50,11 +50,11 @@ export default function DatacenterStorage() {
               {
                 key: 'storage',
                 title: t('column.name'),
-                sort: (one) => one.storage,
-                render: (one) => (
+                sort: (definition) => definition.storage,
+                render: (definition) => (
                   <>
-                    <StorageLink name={one.storage} on={nodesOf(one.storage)[0]} />
-                    {Number(one.disable ?? 0) ? (
+                    <StorageLink name={definition.storage} on={nodesOf(definition.storage)[0]} />
+                    {Number(definition.disable ?? 0) ? (
                       <span className="ry-subtle"> {t('storage.disabled')}</span>
                     ) : null}
                   </>
@@ -64,24 +64,26 @@ export default function DatacenterStorage() {
                 key: 'type',
                 title: t('storage.type'),
                 width: 'min(8rem, 24vw)',
-                sort: (one) => storageTypeName(one.type, t),
-                render: (one) => storageTypeName(one.type, t),
+                sort: (definition) => storageTypeName(definition.type, t),
+                render: (definition) => storageTypeName(definition.type, t),
               },
               {
                 key: 'content',
                 title: t('storage.content'),
                 wide: true,
-                render: (one) => (
-                  <span title={contentNames(one.content, t)}>{contentNames(one.content, t)}</span>
+                render: (definition) => (
+                  <span title={contentNames(definition.content, t)}>
+                    {contentNames(definition.content, t)}
+                  </span>
                 ),
               },
               {
                 key: 'path',
                 title: t('storage.place'),
                 wide: true,
-                render: (one) => (
-                  <span className="ry-id" title={placeOf(one)}>
-                    {placeOf(one)}
+                render: (definition) => (
+                  <span className="ry-id" title={formatStorageLocation(definition)}>
+                    {formatStorageLocation(definition)}
                   </span>
                 ),
               },
@@ -89,18 +91,22 @@ export default function DatacenterStorage() {
                 key: 'used',
                 title: t('storage.space'),
                 width: 'min(9rem, 30vw)',
-                sort: (one) => usedShare(nodesOf(one.storage)),
-                render: (one) => (
-                  <UseCell share={usedShare(nodesOf(one.storage))} label={t('storage.space')} warnAt={0.8} />
+                sort: (definition) => usedShare(nodesOf(definition.storage)),
+                render: (definition) => (
+                  <UsageCell
+                    share={usedShare(nodesOf(definition.storage))}
+                    label={t('storage.space')}
+                    warnAt={0.8}
+                  />
                 ),
               },
               {
                 key: 'nodes',
                 title: t('summary.nodes'),
                 wide: true,
-                render: (one) => (
+                render: (definition) => (
                   <span className="ry-inline-list">
-                    {nodesOf(one.storage).map((row) => (
+                    {nodesOf(definition.storage).map((row) => (
                       <Link key={row.id} to={`/storage/${row.node}/${row.storage}`}>
                         {row.node}
                       </Link>
@@ -113,7 +119,7 @@ export default function DatacenterStorage() {
                 title: t('storage.shared'),
                 width: '6rem',
                 wide: true,
-                render: (one) => (one.shared ? t('word.yes') : t('word.no')),
+                render: (definition) => (definition.shared ? t('word.yes') : t('word.no')),
               },
             ]}
             menu={{

@@ -7,28 +7,28 @@ import { confirmText, runAction } from './guest-run.ts';
 /** Actions that have their own form. */
 export type FormAction = 'clone' | 'migrate' | 'template' | 'hibernate' | 'remove';
 
-export type Question =
+export type GuestDialogRequest =
   | { readonly action: PowerAction | FormAction; readonly guest: Guest }
   /** Bulk action on several guests. */
   | { readonly action: PowerAction; readonly guests: readonly Guest[] };
 
-let current: Question | undefined;
+let current: GuestDialogRequest | undefined;
 /** Path of the page on which the dialog was opened. */
-let askedOn = '';
+let openedOnPath = '';
 const listeners = new Set<() => void>();
 
-export function ask(question: Question | undefined): void {
-  current = question;
-  askedOn = location.pathname;
+export function setGuestDialog(request: GuestDialogRequest | undefined): void {
+  current = request;
+  openedOnPath = location.pathname;
   for (const listener of listeners) listener();
 }
 
 /** Closes the dialog if the user has navigated to a different page. */
-export function dropQuestionOfOtherPage(path: string): void {
-  if (current && askedOn !== path) ask(undefined);
+export function closeGuestDialogOnNavigation(path: string): void {
+  if (current && openedOnPath !== path) setGuestDialog(undefined);
 }
 
-export function useQuestion(): Question | undefined {
+export function useGuestDialogRequest(): GuestDialogRequest | undefined {
   return useSyncExternalStore(
     (listener) => {
       listeners.add(listener);
@@ -40,6 +40,6 @@ export function useQuestion(): Question | undefined {
 
 /** Runs a non-disruptive action immediately. Asks for confirmation before any other action. */
 export function requestAction(guest: Guest, action: PowerAction): void {
-  if (confirmText(guest, action)) ask({ guest, action });
+  if (confirmText(guest, action)) setGuestDialog({ guest, action });
   else void runAction(guest, action);
 }

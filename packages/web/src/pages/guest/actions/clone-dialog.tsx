@@ -1,18 +1,18 @@
 import { Radio } from '@patternfly/react-core';
 import { clusterNextid } from '@ryokan/api/methods/cluster/cluster.ts';
 import { useState } from 'react';
-import { type GuestRef, kindOf, nameOf } from '../../../api/guest-kinds.ts';
+import { type GuestRef, guestDisplayName, kindOf } from '../../../api/guest-kinds.ts';
 import { useNodeNames, useResources } from '../../../api/hooks.ts';
 import { useCall } from '../../../api/query.ts';
 import type { Guest } from '../../../api/rows.ts';
-import { follow, taskDone } from '../../../api/run.ts';
+import { trackTask, waitForTaskSuccess } from '../../../api/run.ts';
 import { Alert } from '../../../components/feedback/alert.tsx';
 import { CopyTargetFields } from '../../../forms/copy-target.tsx';
 import type { DiskFormat } from '../../../forms/disk-formats.ts';
 import { CheckField, NumberField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
-import { startClone, useHindrance } from './copy-calls.ts';
+import { startClone, useFeatureBlockingReason } from './copy-calls.ts';
 import { runAction } from './guest-run.ts';
 
 /** An empty storage ID keeps each disk on its current storage. */
@@ -33,9 +33,9 @@ export default function CloneDialog(props: {
   const nodes = useNodeNames();
   const [typedId, setTypedId] = useState<string>();
   const [name, setName] = useState('');
-  const copyHindrance = useHindrance(guest, 'copy', snapshot);
-  const linkHindrance = useHindrance(guest, 'clone', snapshot);
-  const linkable = template && linkHindrance === undefined;
+  const copyBlockingReason = useFeatureBlockingReason(guest, 'copy', snapshot);
+  const linkBlockingReason = useFeatureBlockingReason(guest, 'clone', snapshot);
+  const linkable = template && linkBlockingReason === undefined;
   const [wantsFull, setFull] = useState(!template);
   const full = wantsFull || !linkable;
   const [storage, setStorage] = useState(sameStorage);
@@ -44,11 +44,13 @@ export default function CloneDialog(props: {
   const [start, setStart] = useState(false);
   const newid = typedId ?? (nextid === undefined ? '' : String(nextid));
   const taken = rows.some((row) => String(row.vmid) === newid);
-  const ready = Number(newid) >= 100 && !taken && !(full && copyHindrance);
+  const ready = Number(newid) >= 100 && !taken && !(full && copyBlockingReason);
   return (
     <FormDialog
       title={
-        snapshot ? t('clone.titleSnapshot', { name: snapshot }) : t('clone.title', { name: nameOf(guest) })
+        snapshot
+          ? t('clone.titleSnapshot', { name: snapshot })
+          : t('clone.title', { name: guestDisplayName(guest) })
       }
       submit={t('clone.submit')}
       ready={ready}
@@ -63,7 +65,7 @@ export default function CloneDialog(props: {
           ...(full && format ? { format: format as DiskFormat } : {}),
           ...(target === node ? {} : { target }),
         });
-        follow(upid, `/${guest.type}/${newid}/summary`);
+        trackTask(upid, `/${guest.type}/${newid}/summary`);
         if (start) void startAfter(upid, { type: guest.type, node: target, vmid: Number(newid) });
       }}
     >
@@ -91,7 +93,7 @@ export default function CloneDialog(props: {
             label={t('clone.target')}
             value={target}
             onChange={setTarget}
-            choices={nodes.map((one) => ({ value: one, label: one }))}
+            choices={nodes.map((nodeName) => ({ value: nodeName, label: nodeName }))}
           />
         ) : null}
       </div>
@@ -100,7 +102,9 @@ export default function CloneDialog(props: {
           id="clone-linked"
           name="clone-kind"
           label={t('clone.linked')}
-          description={template ? (linkHindrance ?? t('clone.linkedHelp')) : t('clone.linkedNeedsTemplate')}
+          description={
+            template ? (linkBlockingReason ?? t('clone.linkedHelp')) : t('clone.linkedNeedsTemplate')
+          }
           isDisabled={!linkable}
           isChecked={!full}
           onChange={() => setFull(false)}
@@ -114,9 +118,9 @@ export default function CloneDialog(props: {
           onChange={() => setFull(true)}
         />
       </fieldset>
-      {full && copyHindrance ? (
+      {full && copyBlockingReason ? (
         <Alert isInline variant="warning" title={t('clone.impossible')}>
-          {copyHindrance}
+          {copyBlockingReason}
         </Alert>
       ) : null}
       {full ? (
@@ -146,7 +150,7 @@ export default function CloneDialog(props: {
 
 /** Starts the clone once the clone task succeeds. A failed task is reported separately. */
 async function startAfter(upid: string, clone: GuestRef): Promise<void> {
-  const done = await taskDone(upid).then(
+  const done = await waitForTaskSuccess(upid).then(
     () => true,
     () => false,
   );

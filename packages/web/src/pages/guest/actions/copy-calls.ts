@@ -12,11 +12,11 @@ import {
 } from '@ryokan/api/methods/lxc/lxc-snapshots.ts';
 import { qemuClone, qemuMoveDisk, qemuTemplate } from '@ryokan/api/methods/qemu/qemu-copy.ts';
 import {
-  qemuSnapshotDescribe,
+  qemuSnapshotCreate,
   qemuSnapshotRemove,
   qemuSnapshotRollback,
   qemuSnapshots,
-  qemuSnapshotTake,
+  qemuSnapshotUpdateConfig,
 } from '@ryokan/api/methods/qemu/qemu-snapshots.ts';
 import { textIn } from '@ryokan/api/text.ts';
 import type { GuestRef } from '../../../api/guest-kinds.ts';
@@ -28,8 +28,8 @@ import type { DialogTarget } from '../config/apply-change.ts';
 const calls = {
   qemu: {
     snapshots: qemuSnapshots,
-    take: qemuSnapshotTake,
-    describe: qemuSnapshotDescribe,
+    take: qemuSnapshotCreate,
+    describe: qemuSnapshotUpdateConfig,
     rollback: qemuSnapshotRollback,
     remove: qemuSnapshotRemove,
     template: qemuTemplate,
@@ -101,14 +101,14 @@ export function startMove(target: DialogTarget, key: string, request: MoveReques
   const { to, format, ...rest } = request;
   const common = { node, vmid, ...rest, ...(digest ? { digest } : {}) };
   if (target.type === 'lxc') {
-    const there = to === undefined ? {} : { 'target-volume': to as MoveLxc['volume'] };
-    return api.call(lxcMoveVolume, { ...common, volume: key as MoveLxc['volume'], ...there });
+    const targetKeyParam = to === undefined ? {} : { 'target-volume': to as MoveLxc['volume'] };
+    return api.call(lxcMoveVolume, { ...common, volume: key as MoveLxc['volume'], ...targetKeyParam });
   }
-  const there = to === undefined ? {} : { 'target-disk': to as MoveQemu['disk'] };
+  const targetKeyParam = to === undefined ? {} : { 'target-disk': to as MoveQemu['disk'] };
   return api.call(qemuMoveDisk, {
     ...common,
     disk: key as MoveQemu['disk'],
-    ...there,
+    ...targetKeyParam,
     ...(format ? { format } : {}),
   });
 }
@@ -117,7 +117,7 @@ export function startMove(target: DialogTarget, key: string, request: MoveReques
  * Returns the node's explanation of why a container's volumes do not support a feature, including the
  * affected volume and a remedy. Returns undefined if the feature is supported, while loading, and for VMs.
  */
-export function useHindrance(
+export function useFeatureBlockingReason(
   guest: GuestRef,
   feature: ParamsOf<typeof lxcFeature>['feature'],
   snapname?: string,

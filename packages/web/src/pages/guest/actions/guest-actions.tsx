@@ -21,14 +21,14 @@ export function GuestActions(props: { guest: Guest; state: GuestState; spice: bo
   const options = { can, t, state, nodes };
   const manage = manageEntries(guest, options);
   const power = powerEntries(guest, options);
-  const find = (key: string) => power.find((one) => one.key === key);
-  const clone = manage.find((one) => one.key === 'clone');
+  const find = (key: string) => power.find((entry) => entry.key === key);
+  const clone = manage.find((entry) => entry.key === 'clone');
   const resume = find('resume');
   const canResume = resume && resume.reason === undefined && state.status !== 'stopped';
   const viewer: MenuEntry = {
     key: 'spice',
     label: t('spice.open'),
-    reason: manage.find((one) => one.key === 'console')?.reason,
+    reason: manage.find((entry) => entry.key === 'console')?.reason,
     onClick: () => void openSpice(guest),
   };
   return (
@@ -40,7 +40,7 @@ export function GuestActions(props: { guest: Guest; state: GuestState; spice: bo
           <ActionButton entry={canResume ? resume : find('start')} icon={<PlayIcon />} />
           <PowerButton
             main={find('shutdown')}
-            entries={power.filter((one) => !['start', 'shutdown'].includes(one.key))}
+            entries={power.filter((entry) => !['start', 'shutdown'].includes(entry.key))}
           />
         </>
       )}

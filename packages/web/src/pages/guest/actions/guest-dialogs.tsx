@@ -1,22 +1,22 @@
-import { nameOf, type PowerAction } from '../../../api/guest-kinds.ts';
+import { guestDisplayName, type PowerAction } from '../../../api/guest-kinds.ts';
 import { useTasks } from '../../../api/hooks.ts';
 import { type Guest, guestState } from '../../../api/rows.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Alert } from '../../../components/feedback/alert.tsx';
 import { useT } from '../../../i18n/index.ts';
-import { ask, type Question } from './ask.ts';
+import { type GuestDialogRequest, setGuestDialog } from './ask.ts';
 import CloneDialog from './clone-dialog.tsx';
-import { actionLabels, confirmText, runForAll, shutdownTasks, startAction } from './guest-run.ts';
+import { actionLabels, confirmText, runBulkAction, shutdownTasks, startAction } from './guest-run.ts';
 import HibernateDialog from './hibernate-dialog.tsx';
 import MigrateDialog from './migrate-dialog.tsx';
 import RemoveGuestDialog from './remove-dialog.tsx';
 import TemplateDialog from './template-dialog.tsx';
 
 /** Renders the dialog for the requested action on one or more guests. */
-export default function GuestDialogs({ question }: { question: Question }) {
-  const onClose = () => ask(undefined);
-  if ('guests' in question) return <BulkDialog {...question} onClose={onClose} />;
-  const { guest, action } = question;
+export default function GuestDialogs({ question: request }: { question: GuestDialogRequest }) {
+  const onClose = () => setGuestDialog(undefined);
+  if ('guests' in request) return <BulkDialog {...request} onClose={onClose} />;
+  const { guest, action } = request;
   const props = { guest, onClose };
   switch (action) {
     case 'clone':
@@ -44,7 +44,7 @@ function PowerDialog(props: { guest: Guest; action: PowerAction; onClose: () => 
   const overrules = action === 'stop' && shutdownTasks(tasks, guest.vmid).length > 0;
   return (
     <ConfirmDialog
-      title={t('guest.confirmTitle', { action: t(actionLabels[action]), name: nameOf(guest) })}
+      title={t('guest.confirmTitle', { action: t(actionLabels[action]), name: guestDisplayName(guest) })}
       confirm={t(actionLabels[action])}
       danger={isRisky(action)}
       onClose={onClose}
@@ -56,7 +56,7 @@ function PowerDialog(props: { guest: Guest; action: PowerAction; onClose: () => 
   );
 }
 
-const mostNames = 12;
+const maxListedGuests = 12;
 
 function BulkDialog(props: { guests: readonly Guest[]; action: PowerAction; onClose: () => void }) {
   const t = useT();
@@ -71,16 +71,16 @@ function BulkDialog(props: { guests: readonly Guest[]; action: PowerAction; onCl
       onClose={onClose}
       run={async () => {
         // Do not wait, because this can take a while with many guests. A toast reports the result.
-        void runForAll(guests, action);
+        void runBulkAction(guests, action);
       }}
     >
       {text ? <p>{t(text)}</p> : null}
       <ul className="ry-id-list">
-        {guests.slice(0, mostNames).map((guest) => (
-          <li key={guest.id}>{nameOf(guest)}</li>
+        {guests.slice(0, maxListedGuests).map((guest) => (
+          <li key={guest.id}>{guestDisplayName(guest)}</li>
         ))}
-        {guests.length > mostNames ? (
-          <li className="ry-subtle">{t('bulk.more', { count: guests.length - mostNames })}</li>
+        {guests.length > maxListedGuests ? (
+          <li className="ry-subtle">{t('bulk.more', { count: guests.length - maxListedGuests })}</li>
         ) : null}
       </ul>
     </ConfirmDialog>

@@ -10,8 +10,8 @@ import { type Can, canOnGuest } from '../../../api/privileges.ts';
 import { type Guest, guestState } from '../../../api/rows.ts';
 import type { MenuEntry } from '../../../components/tables/row-menu.tsx';
 import type { Translate } from '../../../i18n/index.ts';
-import { ask, type FormAction, requestAction } from './ask.ts';
-import { actionLabels, hasPower, openConsoleWindow, reasonText } from './guest-run.ts';
+import { type FormAction, requestAction, setGuestDialog } from './ask.ts';
+import { actionLabels, openConsoleWindow, reasonText, supportsPowerAction } from './guest-run.ts';
 
 const privileges: Readonly<Partial<Record<GuestAction, string>>> = {
   remove: 'VM.Allocate',
@@ -26,16 +26,17 @@ const privileges: Readonly<Partial<Record<GuestAction, string>>> = {
  * Returns the reason why the user cannot run an action on a guest right now, or undefined if the action is
  * available.
  */
-export function reasonAgainst(
-  one: ActionState | undefined,
+export function actionBlockingReason(
+  actionState: ActionState | undefined,
   guest: Guest,
   state: GuestState,
   can: Can,
   t: Translate,
 ): string | undefined {
-  if (!one) return undefined;
-  if (!canOnGuest(can, guest, privileges[one.action] ?? 'VM.PowerMgmt')) return t('reason.noPermission');
-  return one.reason ? reasonText(one.reason.key, state.lock, t) : undefined;
+  if (!actionState) return undefined;
+  if (!canOnGuest(can, guest, privileges[actionState.action] ?? 'VM.PowerMgmt'))
+    return t('reason.noPermission');
+  return actionState.reason ? reasonText(actionState.reason.key, state.lock, t) : undefined;
 }
 
 export interface GuestMenuOptions {
@@ -52,11 +53,11 @@ const isRisky = (action: GuestAction) => action === 'stop' || action === 'reset'
 /** Returns the entries for the power actions, in menu order. */
 export function powerEntries(guest: Guest, options: Omit<GuestMenuOptions, 'nodes'>): MenuEntry[] {
   const { can, t, state = guestState(guest) } = options;
-  const actions = new Map(guestActions(state).map((one) => [one.action, one]));
+  const actions = new Map(guestActions(state).map((actionState) => [actionState.action, actionState]));
   const entry = (action: PowerAction): MenuEntry => ({
     key: action,
     label: t(actionLabels[action]),
-    reason: reasonAgainst(actions.get(action), guest, state, can, t),
+    reason: actionBlockingReason(actions.get(action), guest, state, can, t),
     danger: isRisky(action),
     onClick: () => requestAction(guest, action),
   });
@@ -64,11 +65,11 @@ export function powerEntries(guest: Guest, options: Omit<GuestMenuOptions, 'node
     ...entry('suspend'),
     key: 'hibernate',
     label: t('guest.hibernate'),
-    onClick: () => ask({ guest, action: 'hibernate' }),
+    onClick: () => setGuestDialog({ guest, action: 'hibernate' }),
   };
   const order = ['start', 'shutdown', 'reboot', 'suspend', 'resume', 'stop', 'reset'] as const;
   return order
-    .filter((action) => hasPower(guest, action))
+    .filter((action) => supportsPowerAction(guest, action))
     .flatMap((action) =>
       action === 'suspend' && guest.type === 'qemu' ? [entry(action), hibernate] : [entry(action)],
     );
@@ -77,18 +78,18 @@ export function powerEntries(guest: Guest, options: Omit<GuestMenuOptions, 'node
 /** Returns the entries for console, clone, migrate, convert to template and remove. */
 export function manageEntries(guest: Guest, options: GuestMenuOptions): MenuEntry[] {
   const { can, t, state = guestState(guest) } = options;
-  const actions = new Map(guestActions(state).map((one) => [one.action, one]));
+  const actions = new Map(guestActions(state).map((actionState) => [actionState.action, actionState]));
   const form = (action: Exclude<FormAction, 'hibernate'>, more: Partial<MenuEntry> = {}): MenuEntry => ({
     key: action,
     label: t(actionLabels[action]),
-    reason: reasonAgainst(actions.get(action), guest, state, can, t),
-    onClick: () => ask({ guest, action }),
+    reason: actionBlockingReason(actions.get(action), guest, state, can, t),
+    onClick: () => setGuestDialog({ guest, action }),
     ...more,
   });
   const console: MenuEntry = {
     key: 'console',
     label: t('console.popup'),
-    reason: reasonAgainst(actions.get('console'), guest, state, can, t),
+    reason: actionBlockingReason(actions.get('console'), guest, state, can, t),
     divided: true,
     onClick: () => openConsoleWindow(guest),
   };

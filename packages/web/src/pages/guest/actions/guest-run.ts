@@ -2,7 +2,12 @@
 import { ApiError } from '@ryokan/api/client.ts';
 import type { GuestAction } from '@ryokan/api/guest-actions.ts';
 import { clusterTasks } from '@ryokan/api/methods/cluster/cluster.ts';
-import { type GuestRef, nameOf, type PowerAction, powerOf } from '../../../api/guest-kinds.ts';
+import {
+  type GuestRef,
+  guestDisplayName,
+  type PowerAction,
+  powerActionsOf,
+} from '../../../api/guest-kinds.ts';
 import { callKey, queryClient } from '../../../api/query.ts';
 import type { Guest, Task } from '../../../api/rows.ts';
 import { run } from '../../../api/run.ts';
@@ -12,8 +17,8 @@ import { toast, toastError } from '../../../components/feedback/toasts.tsx';
 import { type PlainKey, type Translate, translate } from '../../../i18n/index.ts';
 
 /** Returns true if the string names a power action that this guest type supports. */
-export function hasPower(guest: Pick<GuestRef, 'type'>, word: string): word is PowerAction {
-  return Object.hasOwn(powerOf(guest).power, word);
+export function supportsPowerAction(guest: Pick<GuestRef, 'type'>, word: string): word is PowerAction {
+  return Object.hasOwn(powerActionsOf(guest).power, word);
 }
 
 /** Labels of the power actions. `actionLabels` covers all actions. */
@@ -52,7 +57,7 @@ export function openConsoleWindow(guest: Pick<GuestRef, 'type' | 'vmid'>, port?:
  * Returns the confirmation text for a disruptive action, or undefined if the action needs no confirmation.
  */
 export function confirmText(guest: Pick<GuestRef, 'type'>, action: PowerAction): PlainKey | undefined {
-  return powerOf(guest).confirm[action];
+  return powerActionsOf(guest).confirm[action];
 }
 
 export function reasonText(key: string, lock: string | undefined, t: Translate): string {
@@ -99,7 +104,7 @@ export function startAction(
   more: Readonly<Record<string, boolean>> = {},
 ): Promise<unknown> {
   const { node, vmid } = guest;
-  const method = powerOf(guest).power[action];
+  const method = powerActionsOf(guest).power[action];
   if (!method) return Promise.resolve();
   // A shutdown holds the guest lock until it finishes or times out, and a stop must not wait for it.
   const overrule =
@@ -114,7 +119,7 @@ export async function runAction(
 ): Promise<void> {
   const title = translate('guest.actionFailed', {
     action: translate(actionLabels[action]),
-    name: nameOf(guest),
+    name: guestDisplayName(guest),
   });
   await run(title, () =>
     startAction(guest, action).catch((error: unknown) => {
@@ -141,12 +146,12 @@ const concurrency = 4;
  * Starts a power action for several guests. The tasks appear in the task bar, and a single toast lists the
  * guests whose request failed.
  */
-export async function runForAll(guests: readonly Guest[], action: PowerAction): Promise<void> {
-  const left = [...guests];
+export async function runBulkAction(guests: readonly Guest[], action: PowerAction): Promise<void> {
+  const remaining = [...guests];
   const refused: string[] = [];
   const next = async (): Promise<void> => {
-    for (let guest = left.shift(); guest; guest = left.shift()) {
-      const name = nameOf(guest);
+    for (let guest = remaining.shift(); guest; guest = remaining.shift()) {
+      const name = guestDisplayName(guest);
       await startAction(guest, action).catch((error: unknown) => {
         refused.push(`${name}: ${describeError(error, translate).text}`);
       });

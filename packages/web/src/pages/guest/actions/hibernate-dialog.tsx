@@ -1,8 +1,8 @@
 import { qemuSuspend } from '@ryokan/api/methods/qemu/qemu.ts';
 import { useState } from 'react';
-import { nameOf } from '../../../api/guest-kinds.ts';
+import { guestDisplayName } from '../../../api/guest-kinds.ts';
 import type { Guest } from '../../../api/rows.ts';
-import { follow } from '../../../api/run.ts';
+import { trackTask } from '../../../api/run.ts';
 import { api } from '../../../api/session.ts';
 import { useStorages } from '../../../api/volumes.ts';
 import { SelectField } from '../../../forms/fields.tsx';
@@ -22,13 +22,13 @@ export default function HibernateDialog({ guest, onClose }: { guest: Guest; onCl
   const [storage, setStorage] = useState('');
   return (
     <FormDialog
-      title={t('hibernate.title', { name: nameOf(guest) })}
+      title={t('hibernate.title', { name: guestDisplayName(guest) })}
       submit={t('guest.hibernate')}
       ready
       onClose={onClose}
       onSubmit={async () => {
         const where = storage ? { statestorage: storage } : {};
-        follow(await api.call(qemuSuspend, { node, vmid, todisk: true, ...where }));
+        trackTask(await api.call(qemuSuspend, { node, vmid, todisk: true, ...where }));
       }}
     >
       <p>{t('hibernate.body', { size: format.bytes(guest.maxmem ?? 0) })}</p>
@@ -39,9 +39,9 @@ export default function HibernateDialog({ guest, onClose }: { guest: Guest; onCl
         onChange={setStorage}
         choices={[
           { value: '', label: t('form.automatic') },
-          ...storages.map((one) => ({
-            value: one.storage,
-            label: t('wizard.storageFree', { storage: one.storage, free: format.bytes(one.avail ?? 0) }),
+          ...storages.map((entry) => ({
+            value: entry.storage,
+            label: t('wizard.storageFree', { storage: entry.storage, free: format.bytes(entry.avail ?? 0) }),
           })),
         ]}
       />

@@ -1,10 +1,10 @@
 import { lxcMigrate, lxcMigratePrecondition } from '@ryokan/api/methods/migration/lxc-migration.ts';
 import { qemuMigrate, qemuMigratePrecondition } from '@ryokan/api/methods/migration/qemu-migration.ts';
 import { useState } from 'react';
-import { nameOf } from '../../../api/guest-kinds.ts';
+import { guestDisplayName } from '../../../api/guest-kinds.ts';
 import { useCall } from '../../../api/query.ts';
 import type { Guest } from '../../../api/rows.ts';
-import { follow } from '../../../api/run.ts';
+import { trackTask } from '../../../api/run.ts';
 import { api } from '../../../api/session.ts';
 import { useStorages } from '../../../api/volumes.ts';
 import { Alert } from '../../../components/feedback/alert.tsx';
@@ -43,9 +43,9 @@ function MigrateVm({ guest, onClose }: Props) {
         data && {
           nodes: data.allowed_nodes,
           excluded: data.not_allowed_nodes,
-          companions: data['dependent-ha-resources'] ?? [],
+          dependentHaResources: data['dependent-ha-resources'] ?? [],
           disks,
-          bound: data.running
+          localResources: data.running
             ? data.local_resources.filter((key) => !data['mapped-resource-info'][key]?.['live-migration'])
             : [],
           help: t(data.running ? 'migrate.online' : 'migrate.offline'),
@@ -78,9 +78,9 @@ function MigrateContainer({ guest, onClose }: Props) {
         data && {
           nodes: data['allowed-nodes'],
           excluded: data['not-allowed-nodes'],
-          companions: data['dependent-ha-resources'] ?? [],
+          dependentHaResources: data['dependent-ha-resources'] ?? [],
           disks: data.local_disks,
-          bound: data.local_resources,
+          localResources: data.local_resources,
           help: t(data.running ? 'migrate.restart' : 'migrate.offlineContainer'),
         }
       }
@@ -97,18 +97,18 @@ function MigrateContainer({ guest, onClose }: Props) {
   );
 }
 
-interface Found {
+interface MigrationPreconditions {
   readonly nodes: readonly string[];
-  readonly excluded: Readonly<Record<string, Obstacles>>;
+  readonly excluded: Readonly<Record<string, BlockingReasons>>;
   /** HA resources that migrate together with this guest. */
-  readonly companions: readonly string[];
+  readonly dependentHaResources: readonly string[];
   readonly disks: readonly { readonly volid: string; readonly size?: number | undefined }[];
   /** Host devices or directories that block the migration. */
-  readonly bound: readonly string[];
+  readonly localResources: readonly string[];
   readonly help: string;
 }
 
-interface Obstacles {
+interface BlockingReasons {
   readonly unavailable_storages?: readonly string[];
   readonly unavailable_bridges?: readonly string[];
   readonly missing_cpu_flags?: readonly string[];
@@ -119,7 +119,7 @@ interface Obstacles {
 function MigrateForm(
   props: Props & {
     readonly content: 'images' | 'rootdir';
-    readonly found: Found | undefined;
+    readonly found: MigrationPreconditions | undefined;
     readonly move: (target: string, storage: string) => Promise<string>;
   },
 ) {
@@ -128,16 +128,22 @@ function MigrateForm(
   const format = useFormat();
   const [chosen, setChosen] = useState<string>();
   const [storage, setStorage] = useState(sameStorage);
-  const { nodes = [], bound = [], disks = [], companions = [], excluded = {} } = found ?? {};
+  const {
+    nodes = [],
+    localResources: bound = [],
+    disks = [],
+    dependentHaResources: companions = [],
+    excluded = {},
+  } = found ?? {};
   const target = chosen ?? nodes[0] ?? '';
   const { storages } = useStorages(target || guest.node, content);
   return (
     <FormDialog
-      title={t('migrate.title', { name: nameOf(guest) })}
+      title={t('migrate.title', { name: guestDisplayName(guest) })}
       submit={t('migrate.submit')}
       ready={target !== '' && bound.length === 0}
       onClose={onClose}
-      onSubmit={async () => follow(await move(target, storage))}
+      onSubmit={async () => trackTask(await move(target, storage))}
     >
       {found && nodes.length === 0 ? <Alert isInline variant="warning" title={t('migrate.noNode')} /> : null}
       {bound.length > 0 ? (
@@ -148,11 +154,11 @@ function MigrateForm(
         label={t('clone.target')}
         value={target}
         onChange={setChosen}
-        choices={nodes.map((one) => ({ value: one, label: one }))}
+        choices={nodes.map((node) => ({ value: node, label: node }))}
         help={found?.help}
       />
-      {Object.entries(excluded).map(([node, obstacles]) => (
-        <ExcludedNode key={node} node={node} obstacles={obstacles} />
+      {Object.entries(excluded).map(([node, blockingReasons]) => (
+        <ExcludedNode key={node} node={node} obstacles={blockingReasons} />
       ))}
       {companions.length > 0 ? (
         <Alert isInline variant="info" title={t('migrate.companions', { guests: companions.join(', ') })} />
@@ -173,7 +179,7 @@ function MigrateForm(
             onChange={setStorage}
             choices={[
               { value: sameStorage, label: t('migrate.keepStorage') },
-              ...storages.map((one) => ({ value: one.storage, label: one.storage })),
+              ...storages.map((entry) => ({ value: entry.storage, label: entry.storage })),
             ]}
           />
         </>
@@ -182,15 +188,15 @@ function MigrateForm(
   );
 }
 
-function ExcludedNode({ node, obstacles }: { node: string; obstacles: Obstacles }) {
+function ExcludedNode({ node, obstacles: blockingReasons }: { node: string; obstacles: BlockingReasons }) {
   const t = useT();
   const {
     unavailable_storages: storages,
     unavailable_bridges: bridges,
     missing_cpu_flags: flags,
     'unavailable-resources': devices,
-  } = obstacles;
-  const blocking = obstacles['blocking-ha-resources'] ?? [];
+  } = blockingReasons;
+  const blocking = blockingReasons['blocking-ha-resources'] ?? [];
   const reason = () => {
     if (storages) return t('migrate.missingStorages', { node, storages: storages.join(', ') });
     if (bridges) return t('migrate.missingBridges', { node, bridges: bridges.join(', ') });

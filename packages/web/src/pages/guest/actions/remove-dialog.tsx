@@ -1,8 +1,8 @@
 import { useState } from 'react';
 import { useNavigate } from 'react-router';
-import { kindOf, nameOf } from '../../../api/guest-kinds.ts';
+import { guestDisplayName, kindOf } from '../../../api/guest-kinds.ts';
 import { useGuestConfig } from '../../../api/hooks.ts';
-import { leaveGuest } from '../../../api/live.ts';
+import { markGuestBeingRemoved } from '../../../api/live.ts';
 import type { Guest } from '../../../api/rows.ts';
 import { api } from '../../../api/session.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
@@ -28,21 +28,21 @@ export default function RemoveGuestDialog({ guest, onClose }: { guest: Guest; on
     typed.trim() === String(vmid) || (guest.name !== undefined && typed.trim() === guest.name);
 
   const remove = async () => {
-    const stay = leaveGuest(vmid);
+    const cancelLeave = markGuestBeingRemoved(vmid);
     try {
-      const also = { purge, 'destroy-unreferenced-disks': unreferenced };
-      const task = await api.call(kindOf(guest).destroy, { node, vmid, ...also });
+      const removeOptions = { purge, 'destroy-unreferenced-disks': unreferenced };
+      const task = await api.call(kindOf(guest).destroy, { node, vmid, ...removeOptions });
       navigate(`/node/${node}`);
       return task;
     } catch (error) {
-      stay();
+      cancelLeave();
       throw error;
     }
   };
   return (
     <ConfirmDialog
       disabled={!confirmed}
-      title={t('remove.title', { name: nameOf(guest) })}
+      title={t('remove.title', { name: guestDisplayName(guest) })}
       confirm={t('guest.remove')}
       onClose={onClose}
       run={remove}

@@ -1,7 +1,7 @@
 import { lxcDocument, qemuDocument } from '@ryokan/api/methods/guests/guest-repair.ts';
 import { textIn } from '@ryokan/api/text.ts';
 import { useState } from 'react';
-import { nameOf } from '../../../api/guest-kinds.ts';
+import { guestDisplayName } from '../../../api/guest-kinds.ts';
 import { invalidate, useCall } from '../../../api/query.ts';
 import type { Guest } from '../../../api/rows.ts';
 import { api } from '../../../api/session.ts';
@@ -25,7 +25,7 @@ export default function RepairDialog({ guest, onClose }: { guest: Guest; onClose
   const before = answer.data?.text;
   return (
     <FormDialog
-      title={t('repair.title', { name: nameOf(guest) })}
+      title={t('repair.title', { name: guestDisplayName(guest) })}
       submit={t('action.save')}
       ready={typed !== undefined && typed !== before}
       wide
@@ -42,9 +42,12 @@ export default function RepairDialog({ guest, onClose }: { guest: Guest; onClose
             {problems.length > 0 ? (
               <Alert isInline variant="warning" title={t('repair.problems')}>
                 <ul className="ry-id-list">
-                  {problems.map((one) => (
-                    <li key={one.line}>
-                      {t('repair.line', { line: one.line, problem: localized(textIn(one, 'problem') ?? '') })}
+                  {problems.map((invalidLine) => (
+                    <li key={invalidLine.line}>
+                      {t('repair.line', {
+                        line: invalidLine.line,
+                        problem: localized(textIn(invalidLine, 'problem') ?? ''),
+                      })}
                     </li>
                   ))}
                 </ul>

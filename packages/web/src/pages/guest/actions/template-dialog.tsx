@@ -1,4 +1,4 @@
-import { nameOf } from '../../../api/guest-kinds.ts';
+import { guestDisplayName } from '../../../api/guest-kinds.ts';
 import { useGuestConfig } from '../../../api/hooks.ts';
 import { useCall } from '../../../api/query.ts';
 import type { Guest } from '../../../api/rows.ts';
@@ -20,11 +20,11 @@ export default function TemplateDialog({ guest, onClose }: { guest: Guest; onClo
   const config = useGuestConfig(guest);
   const { data } = useCall(copyCalls(guest).snapshots, { node, vmid });
   const list: readonly Snapshot[] = data ?? [];
-  const snapshots = list.filter((one) => one.name !== currentName);
+  const snapshots = list.filter((snapshot) => snapshot.name !== currentName);
   const volumes = config.data ? volumesOf(config.data) : [];
   return (
     <ConfirmDialog
-      title={t('template.title', { name: nameOf(guest) })}
+      title={t('template.title', { name: guestDisplayName(guest) })}
       confirm={t('template.submit')}
       disabled={snapshots.length > 0}
       onClose={onClose}
@@ -32,7 +32,7 @@ export default function TemplateDialog({ guest, onClose }: { guest: Guest; onClo
     >
       {snapshots.length > 0 ? (
         <Alert isInline variant="danger" title={t('template.snapshots')}>
-          {snapshots.map((one) => one.name).join(', ')}
+          {snapshots.map((snapshot) => snapshot.name).join(', ')}
         </Alert>
       ) : null}
       <p>{t('template.body')}</p>

@@ -1,9 +1,9 @@
 import { type GuestState, powerState } from '@ryokan/api/guest-actions.ts';
 import { backupRun } from '@ryokan/api/methods/backup/backup.ts';
 import { useState } from 'react';
-import { nameOf } from '../../../api/guest-kinds.ts';
+import { guestDisplayName } from '../../../api/guest-kinds.ts';
 import type { Guest } from '../../../api/rows.ts';
-import { follow } from '../../../api/run.ts';
+import { trackTask } from '../../../api/run.ts';
 import { api } from '../../../api/session.ts';
 import { useStorages } from '../../../api/volumes.ts';
 import { CheckField, SelectField, TextField } from '../../../forms/fields.tsx';
@@ -24,17 +24,17 @@ export default function BackupDialog(props: { guest: Guest; state: GuestState; o
   const [notes, setNotes] = useState('{{guestname}}');
   const [keep, setKeep] = useState(false);
   const storage = chosen ?? storages[0]?.storage ?? '';
-  const runs = powerState(state) === 'running' || powerState(state) === 'paused';
+  const isRunning = powerState(state) === 'running' || powerState(state) === 'paused';
   return (
     <FormDialog
-      title={t('backup.title', { name: nameOf(guest) })}
+      title={t('backup.title', { name: guestDisplayName(guest) })}
       submit={t('backup.submit')}
       ready={storage !== ''}
       onClose={onClose}
       onSubmit={async () => {
         const text = notes.trim();
         const options = { mode, protected: keep, ...(text ? { 'notes-template': text } : {}) };
-        follow(await api.call(backupRun, { node, vmid: String(vmid), storage, ...options }));
+        trackTask(await api.call(backupRun, { node, vmid: String(vmid), storage, ...options }));
       }}
     >
       <SelectField
@@ -42,19 +42,22 @@ export default function BackupDialog(props: { guest: Guest; state: GuestState; o
         label={t('column.storage')}
         value={storage}
         onChange={setStorage}
-        choices={storages.map((one) => ({
-          value: one.storage,
-          label: t('backup.storageFree', { name: one.storage, size: format.bytes(one.avail ?? 0) }),
+        choices={storages.map((candidate) => ({
+          value: candidate.storage,
+          label: t('backup.storageFree', {
+            name: candidate.storage,
+            size: format.bytes(candidate.avail ?? 0),
+          }),
         }))}
       />
-      {runs ? (
+      {isRunning ? (
         <SelectField
           id="mode"
           label={t('backup.mode')}
           help={t(guest.type === 'lxc' && mode === 'suspend' ? 'backup.modeHelp.suspendCt' : modeHelp[mode])}
           value={mode}
           onChange={(value) => setMode(value as BackupMode)}
-          choices={backupModes.map((one) => ({ value: one, label: t(modeNames[one]) }))}
+          choices={backupModes.map((option) => ({ value: option, label: t(modeNames[option]) }))}
         />
       ) : null}
       <TextField

@@ -53,14 +53,14 @@ export default function Backups({ guest, state }: GuestTabProps) {
   const can = useCan();
   const { node, vmid } = guest;
   const [open, setOpen] = useState<Open>();
-  const { storages, loaded: known } = useStorages(node, 'backup');
+  const { storages, loaded: storagesLoaded } = useStorages(node, 'backup');
   const { volumes, loaded, refetch } = useVolumes(node, 'backup');
   const running = useTasksOf(vmid, taskTypes);
   useEffect(() => onTaskEnd((task) => void (task.node === node && refetch())), [node, refetch]);
-  const own = volumes.filter((volume) => volume.vmid === vmid);
+  const guestBackups = volumes.filter((volume) => volume.vmid === vmid);
   const reason = !canOnGuest(can, guest, 'VM.Backup')
     ? t('reason.noPermission')
-    : known && storages.length === 0
+    : storagesLoaded && storages.length === 0
       ? t('backup.noStorage')
       : undefined;
   const columns = useColumns();
@@ -133,7 +133,7 @@ export default function Backups({ guest, state }: GuestTabProps) {
     <>
       <DataTable<Volume>
         label={t('tab.backups')}
-        rows={own}
+        rows={guestBackups}
         rowKey={(volume) => volume.volid}
         filterBy={(volume) => [volume.volid, volume.notes]}
         initialSort={{ key: 'ctime', descending: true }}

@@ -1,7 +1,7 @@
 import { backupBootTest } from '@ryokan/api/methods/backup/backup-proof.ts';
 import { useState } from 'react';
 import type { Guest } from '../../../api/rows.ts';
-import { follow } from '../../../api/run.ts';
+import { trackTask } from '../../../api/run.ts';
 import { api } from '../../../api/session.ts';
 import type { Volume } from '../../../api/volumes.ts';
 import { NumberField, TextField } from '../../../forms/fields.tsx';
@@ -25,12 +25,19 @@ export default function BootTestDialog(props: { guest: Guest; volume: Volume; on
       ready={Number(minutes) > 0}
       onClose={onClose}
       onSubmit={async () => {
-        const sign = {
+        const markerParams = {
           ...(marker.trim() ? { marker: marker.trim() } : {}),
           ...(screenMarker.trim() ? { 'screen-marker': screenMarker.trim() } : {}),
         };
         const timeout = Math.round(Number(minutes) * 60);
-        follow(await api.call(backupBootTest, { node: guest.node, volume: volume.volid, timeout, ...sign }));
+        trackTask(
+          await api.call(backupBootTest, {
+            node: guest.node,
+            volume: volume.volid,
+            timeout,
+            ...markerParams,
+          }),
+        );
       }}
     >
       <p>{t('backup.testBody')}</p>

@@ -6,7 +6,7 @@ import { fileRestoreList } from '@ryokan/api/methods/backup/file-restore.ts';
 import { useState } from 'react';
 import { useCall } from '../../../api/query.ts';
 import type { Guest } from '../../../api/rows.ts';
-import { run, taskDone } from '../../../api/run.ts';
+import { run, waitForTaskSuccess } from '../../../api/run.ts';
 import { api } from '../../../api/session.ts';
 import type { Volume } from '../../../api/volumes.ts';
 import { Dialog } from '../../../components/dialog.tsx';
@@ -27,14 +27,14 @@ export default function FilesDialog(props: { guest: Guest; volume: Volume; onClo
   const format = useFormat();
   const { guest, volume, onClose } = props;
   const [path, setPath] = useState<readonly Pick<Entry, 'filepath' | 'text'>[]>([]);
-  const place = { node: guest.node, storage: storageOf(volume.volid), volume: volume.volid };
+  const volumeParams = { node: guest.node, storage: storageOf(volume.volid), volume: volume.volid };
   const { data, error, refetch } = useCall(fileRestoreList, {
-    ...place,
+    ...volumeParams,
     filepath: path.at(-1)?.filepath ?? '/',
   });
   const link = ({ filepath }: Entry) => {
     const query = new URLSearchParams({ volume: volume.volid, filepath });
-    return `/api2/json/nodes/${place.node}/storage/${place.storage}/file-restore/download?${query}`;
+    return `/api2/json/nodes/${volumeParams.node}/storage/${volumeParams.storage}/file-restore/download?${query}`;
   };
   const columns: Column<Entry>[] = [
     {
@@ -81,16 +81,16 @@ export default function FilesDialog(props: { guest: Guest; volume: Volume; onClo
   return (
     <Dialog title={t('backup.files')} about={t('backup.filesAbout')} size="large" onClose={onClose}>
       <Breadcrumb aria-label={t('backup.files')}>
-        {[{ text: t('backup.filesTop') }, ...path].map((one, index) => (
+        {[{ text: t('backup.filesTop') }, ...path].map((crumb, index) => (
           <BreadcrumbItem
             key={index === 0 ? '/' : path[index - 1]?.filepath}
             isActive={index === path.length}
           >
             {index === path.length ? (
-              one.text
+              crumb.text
             ) : (
               <Button variant="link" isInline onClick={() => setPath(path.slice(0, index))}>
-                {one.text}
+                {crumb.text}
               </Button>
             )}
           </BreadcrumbItem>
@@ -126,7 +126,7 @@ function PackedDisk(props: { node: string; volume: string; disk: string; onUnpac
   const unpack = async () => {
     setBusy(true);
     await run(t('backup.unpackFailed'), async () => {
-      await taskDone(await api.call(backupUnpackDisk, { node, volume, disk }));
+      await waitForTaskSuccess(await api.call(backupUnpackDisk, { node, volume, disk }));
       onUnpacked();
     });
     setBusy(false);

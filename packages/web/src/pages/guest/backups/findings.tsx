@@ -3,7 +3,7 @@ import type { ResultOf } from '@ryokan/api/method.ts';
 import { guestBackupStates } from '@ryokan/api/methods/backup/backup-proof.ts';
 import { textIn } from '@ryokan/api/text.ts';
 import { useCall } from '../../../api/query.ts';
-import { may } from '../../../api/session.ts';
+import { hasAreaPrivilege } from '../../../api/session.ts';
 import { Badge, type Tone } from '../../../components/badge.tsx';
 import { type Key, useT } from '../../../i18n/index.ts';
 import { localized } from '../../../i18n/messages.ts';
@@ -28,18 +28,22 @@ const findings = {
  */
 const weights = { bad: 100, warn: 10, info: 1 } as const;
 
-export const weightOf = (state: BackupState): number =>
-  state.findings.reduce((sum, one) => sum + weights[findings[one].tone], 0);
+export const findingsSeverity = (state: BackupState): number =>
+  state.findings.reduce((sum, finding) => sum + weights[findings[finding].tone], 0);
 
 export function Findings({ state }: { state: BackupState }) {
   const t = useT();
   if (state.findings.length === 0) return <Badge tone="good">{t('coverage.proven')}</Badge>;
-  return state.findings.map((one) => {
-    const { words, tone } = findings[one];
-    const fact = one === 'test-failed' ? state['last-test'] : state['last-backup'];
+  return state.findings.map((finding) => {
+    const { words, tone } = findings[finding];
+    const fact = finding === 'test-failed' ? state['last-test'] : state['last-backup'];
     const reason = fact && textIn(fact, 'problem');
     return (
-      <Badge key={one} tone={tone} title={one.endsWith('failed') && reason ? localized(reason) : undefined}>
+      <Badge
+        key={finding}
+        tone={tone}
+        title={finding.endsWith('failed') && reason ? localized(reason) : undefined}
+      >
         {t(words)}
       </Badge>
     );
@@ -48,8 +52,8 @@ export function Findings({ state }: { state: BackupState }) {
 
 /** Fetches and shows the backup findings of a single guest, for use on the guest's page. */
 export function GuestFindings({ vmid }: { vmid: number }) {
-  const { data } = useCall(guestBackupStates, {}, { enabled: may('dc', 'Sys.Audit') });
-  const state = data?.find((one) => one.vmid === vmid);
+  const { data } = useCall(guestBackupStates, {}, { enabled: hasAreaPrivilege('dc', 'Sys.Audit') });
+  const state = data?.find((entry) => entry.vmid === vmid);
   return state ? (
     <span>
       <Findings state={state} />

@@ -7,10 +7,10 @@ import { lxcCreate } from '@ryokan/api/methods/lxc/lxc.ts';
 import { qemuCreate } from '@ryokan/api/methods/qemu/qemu.ts';
 import { isDeduplicated } from '@ryokan/api/schema/volume-id.ts';
 import { useState } from 'react';
-import { type GuestRef, nameOf } from '../../../api/guest-kinds.ts';
+import { type GuestRef, guestDisplayName } from '../../../api/guest-kinds.ts';
 import { useResources } from '../../../api/hooks.ts';
 import { useCall } from '../../../api/query.ts';
-import { follow } from '../../../api/run.ts';
+import { trackTask } from '../../../api/run.ts';
 import { api } from '../../../api/session.ts';
 import { useStorages, type Volume } from '../../../api/volumes.ts';
 import { Alert } from '../../../components/feedback/alert.tsx';
@@ -23,10 +23,10 @@ import { useFormat } from '../../../util/use-format.ts';
  * Restore mode: create a new guest, overwrite the existing guest, restore a single disk, or restore only the
  * config.
  */
-type Way = 'new' | 'over' | 'disk' | 'config';
+type RestoreMode = 'new' | 'over' | 'disk' | 'config';
 
 /** Returns the keys of the disks in a VM backup, parsed from the `#qmdump#map` comments in its config. */
-function useDisksIn(node: string, volume: string, enabled: boolean): string[] {
+function useBackupDiskKeys(node: string, volume: string, enabled: boolean): string[] {
   const { data = '' } = useCall(backupConfig, { node, volume }, { enabled });
   return [...data.matchAll(/^#qmdump#map:([^:]+):/gm)].map(([, key = '']) => key);
 }
@@ -52,8 +52,8 @@ export default function RestoreDialog(props: {
   const { data: nextid } = useCall(clusterNextid, {}, { staleTime: 0 });
   const { rows } = useResources();
   const { storages } = useStorages(node, guest.type === 'lxc' ? 'rootdir' : 'images');
-  const [way, setWay] = useState<Way>('new');
-  const replaces = way === 'over';
+  const [mode, setMode] = useState<RestoreMode>('new');
+  const replaces = mode === 'over';
   const [keepDays, setKeepDays] = useState('3');
   const [disk, setDisk] = useState<string>();
   const [typedId, setTypedId] = useState<string>();
@@ -61,58 +61,63 @@ export default function RestoreDialog(props: {
   const [storage, setStorage] = useState('');
   const [start, setStart] = useState(false);
   const [live, setLive] = useState(false);
-  const isGone = !rows.some((row) => row.vmid === vmid);
-  const proposed = isGone ? vmid : nextid;
+  const isRemoved = !rows.some((row) => row.vmid === vmid);
+  const proposed = isRemoved ? vmid : nextid;
   const newid = typedId ?? (proposed === undefined ? '' : String(proposed));
   const taken = rows.some((row) => String(row.vmid) === newid);
-  const runs = state !== undefined && powerState(state) !== 'stopped';
+  const isRunning = state !== undefined && powerState(state) !== 'stopped';
   const confirmed =
     typed.trim() === String(vmid) || (guest.name !== undefined && typed.trim() === guest.name);
-  const disks = useDisksIn(node, volume.volid, way === 'disk');
+  const disks = useBackupDiskKeys(node, volume.volid, mode === 'disk');
   const ready = {
     new: Number(newid) >= 100 && !taken,
-    over: confirmed && !runs,
-    config: confirmed && !runs,
+    over: confirmed && !isRunning,
+    config: confirmed && !isRunning,
     disk: disks.length > 0,
-  }[way];
-  const canStartAtOnce = guest.type === 'qemu' && way === 'new' && isDeduplicated(volume.volid);
+  }[mode];
+  const supportsLiveRestore = guest.type === 'qemu' && mode === 'new' && isDeduplicated(volume.volid);
   const when = volume.ctime ? format.dateTime(volume.ctime) : volume.volid;
   return (
     <FormDialog
-      title={t('backup.restoreTitle', { name: nameOf(guest), when })}
+      title={t('backup.restoreTitle', { name: guestDisplayName(guest), when })}
       submit={t('backup.restore')}
       ready={ready}
       onClose={onClose}
       onSubmit={async () => {
         const part = { node, vmid, volume: volume.volid };
-        if (way === 'disk') {
+        if (mode === 'disk') {
           const target = storage ? { 'target-storage': storage } : {};
           const upid = await api.call(backupRestoreDisk, {
             ...part,
             disk: disk ?? disks[0] ?? '',
             ...target,
           });
-          return follow(upid, `/${guest.type}/${vmid}/hardware`);
+          return trackTask(upid, `/${guest.type}/${vmid}/hardware`);
         }
-        if (way === 'config')
-          return follow(await api.call(backupRestoreConfig, part), `/${guest.type}/${vmid}/summary`);
+        if (mode === 'config')
+          return trackTask(await api.call(backupRestoreConfig, part), `/${guest.type}/${vmid}/summary`);
         const id = replaces ? vmid : Number(newid);
         const options = { node, vmid: id, start, ...(storage ? { storage } : {}) };
-        const how = replaces
+        const modeParams = replaces
           ? { force: true, 'keep-replaced': Number(keepDays) || 0 }
-          : isGone
+          : isRemoved
             ? {}
             : { unique: true };
         const upid =
           guest.type === 'lxc'
-            ? await api.call(lxcCreate, { ...options, ...how, ostemplate: volume.volid, restore: true })
+            ? await api.call(lxcCreate, {
+                ...options,
+                ...modeParams,
+                ostemplate: volume.volid,
+                restore: true,
+              })
             : await api.call(qemuCreate, {
                 ...options,
-                ...how,
+                ...modeParams,
                 archive: volume.volid,
-                ...(canStartAtOnce && live ? { 'live-restore': true } : {}),
+                ...(supportsLiveRestore && live ? { 'live-restore': true } : {}),
               });
-        return follow(upid, `/${guest.type}/${id}/summary`);
+        return trackTask(upid, `/${guest.type}/${id}/summary`);
       }}
     >
       {state === undefined ? null : (
@@ -122,17 +127,17 @@ export default function RestoreDialog(props: {
             name="restore-as"
             label={t('backup.restoreNew')}
             description={t('backup.restoreNewHelp')}
-            isChecked={way === 'new'}
-            onChange={() => setWay('new')}
+            isChecked={mode === 'new'}
+            onChange={() => setMode('new')}
           />
           <Radio
             id="restore-over"
             name="restore-as"
-            label={t('backup.restoreOver', { name: nameOf(guest) })}
-            description={runs ? t('backup.restoreOverRuns') : t('backup.restoreOverHelp')}
-            isDisabled={runs}
+            label={t('backup.restoreOver', { name: guestDisplayName(guest) })}
+            description={isRunning ? t('backup.restoreOverRuns') : t('backup.restoreOverHelp')}
+            isDisabled={isRunning}
             isChecked={replaces}
-            onChange={() => setWay('over')}
+            onChange={() => setMode('over')}
           />
           {guest.type === 'qemu' ? (
             <Radio
@@ -140,18 +145,18 @@ export default function RestoreDialog(props: {
               name="restore-as"
               label={t('backup.restoreDisk')}
               description={t('backup.restoreDiskHelp')}
-              isChecked={way === 'disk'}
-              onChange={() => setWay('disk')}
+              isChecked={mode === 'disk'}
+              onChange={() => setMode('disk')}
             />
           ) : null}
           <Radio
             id="restore-config"
             name="restore-as"
             label={t('backup.restoreConfig')}
-            description={runs ? t('backup.restoreOverRuns') : t('backup.restoreConfigHelp')}
-            isDisabled={runs}
-            isChecked={way === 'config'}
-            onChange={() => setWay('config')}
+            description={isRunning ? t('backup.restoreOverRuns') : t('backup.restoreConfigHelp')}
+            isDisabled={isRunning}
+            isChecked={mode === 'config'}
+            onChange={() => setMode('config')}
           />
         </fieldset>
       )}
@@ -169,16 +174,16 @@ export default function RestoreDialog(props: {
           />
         </>
       ) : null}
-      {way === 'disk' ? (
+      {mode === 'disk' ? (
         <SelectField
           id="disk"
           label={t('backup.disk')}
           value={disk ?? disks[0] ?? ''}
           onChange={setDisk}
-          choices={disks.map((one) => ({ value: one, label: one }))}
+          choices={disks.map((key) => ({ value: key, label: key }))}
         />
       ) : null}
-      {way === 'new' ? (
+      {mode === 'new' ? (
         <NumberField
           id="newid"
           label={t('wizard.vmid')}
@@ -190,7 +195,7 @@ export default function RestoreDialog(props: {
           problem={taken ? t('problem.vmidUsed', { vmid: newid }) : undefined}
         />
       ) : null}
-      {way === 'config' ? null : (
+      {mode === 'config' ? null : (
         <SelectField
           id="storage"
           label={t('clone.storage')}
@@ -198,11 +203,11 @@ export default function RestoreDialog(props: {
           onChange={setStorage}
           choices={[
             { value: '', label: t('backup.sameStorage') },
-            ...storages.map((one) => ({ value: one.storage, label: one.storage })),
+            ...storages.map((candidate) => ({ value: candidate.storage, label: candidate.storage })),
           ]}
         />
       )}
-      {canStartAtOnce ? (
+      {supportsLiveRestore ? (
         <CheckField
           id="live"
           label={t('backup.live')}
@@ -211,10 +216,10 @@ export default function RestoreDialog(props: {
           onChange={setLive}
         />
       ) : null}
-      {(canStartAtOnce && live) || way === 'disk' || way === 'config' ? null : (
+      {(supportsLiveRestore && live) || mode === 'disk' || mode === 'config' ? null : (
         <CheckField id="start" label={t('backup.startAfter')} value={start} onChange={setStart} />
       )}
-      {replaces || way === 'config' ? (
+      {replaces || mode === 'config' ? (
         <TextField id="confirm" label={t('remove.type', { vmid })} value={typed} onChange={setTyped} />
       ) : null}
     </FormDialog>

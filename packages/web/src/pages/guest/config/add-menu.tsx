@@ -10,7 +10,7 @@ import type { Entries } from './use-entries.ts';
 export interface Addable {
   readonly group: DeviceGroup;
   /** Config key of the device, if a guest can have at most one device of this kind. */
-  readonly only?: string;
+  readonly singletonKey?: string;
 }
 
 /** Menu for adding a device to a guest. */
@@ -22,7 +22,7 @@ export function AddMenu(props: {
 }) {
   const t = useT();
   const [open, setOpen] = useState(false);
-  const isTaken = ({ only }: Addable) => only !== undefined && props.entries.has(only);
+  const isTaken = ({ singletonKey: only }: Addable) => only !== undefined && props.entries.has(only);
   const [first, second] = props.addable;
   // With only one kind of device, show a plain button instead of a menu.
   if (first && !second)
@@ -55,17 +55,17 @@ export function AddMenu(props: {
       )}
     >
       <DropdownList>
-        {props.addable.map((one) => (
+        {props.addable.map((kind) => (
           <DropdownItem
-            key={one.group}
-            isAriaDisabled={isTaken(one)}
-            description={isTaken(one) ? t('hardware.onlyOne') : undefined}
+            key={kind.group}
+            isAriaDisabled={isTaken(kind)}
+            description={isTaken(kind) ? t('hardware.onlyOne') : undefined}
             onClick={() => {
               setOpen(false);
-              props.onChoose(one.group);
+              props.onChoose(kind.group);
             }}
           >
-            {deviceName({ id: one.group, group: one.group }, t)}
+            {deviceName({ id: kind.group, group: kind.group }, t)}
           </DropdownItem>
         ))}
       </DropdownList>

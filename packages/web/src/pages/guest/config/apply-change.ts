@@ -5,7 +5,7 @@ import type { TObject } from '@ryokan/api/schema/types.ts';
 import { validate } from '@ryokan/api/validate.ts';
 import { type GuestRef, kindOf } from '../../../api/guest-kinds.ts';
 import { invalidate } from '../../../api/query.ts';
-import { follow, taskDone } from '../../../api/run.ts';
+import { trackTask, waitForTaskSuccess } from '../../../api/run.ts';
 import { api } from '../../../api/session.ts';
 import { toast } from '../../../components/feedback/toasts.tsx';
 import { translate } from '../../../i18n/index.ts';
@@ -31,7 +31,7 @@ export interface DialogTarget extends GuestRef {
  * Returns true if only the hotplug failed. The change is still stored as pending, so there is nothing to
  * correct in the form.
  */
-export const isStoredAllTheSame = (error: unknown): boolean =>
+export const isHotplugError = (error: unknown): boolean =>
   error instanceof ApiError &&
   Object.values(error.errors).some((text) => text.startsWith('hotplug problem - '));
 
@@ -59,11 +59,11 @@ export async function applyChange(
       vmid: target.vmid,
       ...checked.value,
     });
-    follow(upid);
+    trackTask(upid);
     // Ignore a failure here, because it is reported like that of any other task.
     if (upid && target.running)
-      void taskDone(upid).then(
-        () => tellWhen(target, change),
+      void waitForTaskSuccess(upid).then(
+        () => notifyAppliedOrPending(target, change),
         () => undefined,
       );
   } else {
@@ -72,7 +72,7 @@ export async function applyChange(
     await api
       .call(method, { node: target.node, vmid: target.vmid, ...checked.value })
       .finally(() => invalidate(...configReads));
-    if (target.running) void tellWhen(target, change);
+    if (target.running) void notifyAppliedOrPending(target, change);
   }
   await invalidate(...configReads);
 }
@@ -81,17 +81,17 @@ export async function applyChange(
  * Shows a toast that says whether a change to a running guest was hotplugged or is pending until the next
  * start.
  */
-async function tellWhen(target: DialogTarget, change: ConfigChange): Promise<void> {
+async function notifyAppliedOrPending(target: DialogTarget, change: ConfigChange): Promise<void> {
   const { delete: removed = '', ...set } = change;
   const keys = new Set([...Object.keys(set), ...removed.split(',')]);
   const { node, vmid } = target;
   const rows = await api.call(kindOf(target).pending, { node, vmid }).catch(() => []);
-  const waiting = rows.filter((row) => keys.has(row.key) && (row.pending !== undefined || row.delete));
-  if (waiting.length === 0) toast({ variant: 'success', title: translate('config.applied') });
+  const pendingRows = rows.filter((row) => keys.has(row.key) && (row.pending !== undefined || row.delete));
+  if (pendingRows.length === 0) toast({ variant: 'success', title: translate('config.applied') });
   else
     toast({
       variant: 'info',
-      title: translate('config.waits', { keys: waiting.map((row) => row.key).join(', ') }),
-      body: waiting.flatMap(({ reason }) => reason ?? []).join('\n'),
+      title: translate('config.waits', { keys: pendingRows.map((row) => row.key).join(', ') }),
+      body: pendingRows.flatMap(({ reason }) => reason ?? []).join('\n'),
     });
 }

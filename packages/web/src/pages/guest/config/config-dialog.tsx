@@ -1,7 +1,7 @@
 import { type ReactNode, useState } from 'react';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
-import { applyChange, type ConfigChange, type DialogTarget, isStoredAllTheSame } from './apply-change.ts';
+import { applyChange, type ConfigChange, type DialogTarget, isHotplugError } from './apply-change.ts';
 
 export interface ConfigDialogProps {
   readonly title: string;
@@ -26,7 +26,7 @@ export function ConfigDialog(props: ConfigDialogProps) {
       title={title}
       submit={props.submit ?? t('action.save')}
       ready={change !== undefined}
-      endedBy={(error) => (isStoredAllTheSame(error) ? t('config.waitsWithProblem') : undefined)}
+      endedBy={(error) => (isHotplugError(error) ? t('config.waitsWithProblem') : undefined)}
       onClose={onClose}
       onSubmit={async () => {
         if (change) await applyChange(target, change, props.asTask ?? false);

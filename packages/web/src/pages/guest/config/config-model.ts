@@ -50,7 +50,7 @@ export function entriesOf(rows: readonly PendingRow[]): Map<string, ConfigEntry>
 }
 
 /** Returns the value that a key will have after the next start, or undefined if the key will be unset. */
-export function future(entry: ConfigEntry | undefined): string | undefined {
+export function valueAfterRestart(entry: ConfigEntry | undefined): string | undefined {
   if (!entry || entry.removing) return undefined;
   return entry.pending ?? entry.value;
 }
@@ -213,7 +213,7 @@ export function bootOrder(boot: string | undefined): string[] | undefined {
 }
 
 /** Returns the keys of bootable devices (disks, CD-ROMs and network devices), sorted by bus and index. */
-export function bootable(keys: Iterable<string>): string[] {
+export function bootableKeys(keys: Iterable<string>): string[] {
   const order = ['scsi', 'virtio', 'sata', 'ide', 'net'];
   const parts = (key: string) => /^([a-z]+)(\d+)$/.exec(key);
   return [...keys]

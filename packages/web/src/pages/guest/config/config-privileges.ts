@@ -50,7 +50,7 @@ const keysOfGroups: Readonly<Partial<Record<DeviceGroup, string>>> = {
 };
 
 /** VM options that also affect the node, and therefore require `Sys.Modify` as well. */
-const ofNode: ReadonlySet<string> = new Set(['startup', 'affinity']);
+const hostAffectingKeys: ReadonlySet<string> = new Set(['startup', 'affinity']);
 
 export interface MayEdit {
   readonly key: (key: string) => boolean;
@@ -65,7 +65,8 @@ export function useMayEdit(guest: Guest): MayEdit {
     isRoot || (privilege !== undefined && canOnGuest(can, guest, privilege));
   return {
     key: (key) =>
-      has(privilegeOfKey(key)) && (guest.type !== 'qemu' || !ofNode.has(key) || can('/', 'Sys.Modify')),
+      has(privilegeOfKey(key)) &&
+      (guest.type !== 'qemu' || !hostAffectingKeys.has(key) || can('/', 'Sys.Modify')),
     group: (group) =>
       group === 'cdrom' ? has('VM.Config.CDROM') : has(privilegeOfKey(keysOfGroups[group] ?? group)),
   };

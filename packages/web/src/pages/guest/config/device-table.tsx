@@ -127,15 +127,15 @@ export function DeviceTable(
  * Device groups with nothing to edit: volumes with fixed contents and the cloud-init image, which the node
  * generates.
  */
-const notEdited = new Set(['efidisk', 'tpm', 'cloudinit']);
+const nonEditableGroups = new Set(['efidisk', 'tpm', 'cloudinit']);
 
 const mayEditRow = (row: HardwareRow, may: MayEdit) =>
   row.group === 'cdrom' ? may.group('cdrom') : may.key(row.keys[0] ?? row.id);
 
 /** Returns true if the device will be removed at the next start. */
-const isGoing = (row: HardwareRow) => Object.keys(row.next).length === 0 && isRemovable(row);
+const isPendingRemoval = (row: HardwareRow) => Object.keys(row.next).length === 0 && isRemovable(row);
 
-const isEditable = (row: HardwareRow) => !isGoing(row) && !notEdited.has(row.group);
+const isEditable = (row: HardwareRow) => !isPendingRemoval(row) && !nonEditableGroups.has(row.group);
 
 function DeviceActions(props: {
   row: HardwareRow;
@@ -156,7 +156,9 @@ function DeviceActions(props: {
           onClick={() => onOpen({ mode: 'edit', row })}
         />
       ) : null}
-      {isGoing(row) || !allowed ? null : <DeviceMenu row={row} target={props.target} onOpen={onOpen} />}
+      {isPendingRemoval(row) || !allowed ? null : (
+        <DeviceMenu row={row} target={props.target} onOpen={onOpen} />
+      )}
     </>
   );
 }
@@ -165,13 +167,13 @@ function DeviceActions(props: {
  * Returns the label of the remove action. A VM disk can be deleted along with its data, whereas a container
  * volume must be detached first.
  */
-function removalWords(row: HardwareRow): PlainKey {
+function removalLabel(row: HardwareRow): PlainKey {
   if (row.group === 'disk') return 'disk.detachMenu';
   return row.group === 'mountpoint' && hasVolume(row) ? 'container.detachMenu' : 'hardware.removeMenu';
 }
 
 /** Device groups whose volumes can be reassigned to another guest. */
-const givable: ReadonlySet<DeviceGroup> = new Set(['disk', 'unused', 'mountpoint']);
+const reassignableGroups: ReadonlySet<DeviceGroup> = new Set(['disk', 'unused', 'mountpoint']);
 
 /** Menu with the actions of a device other than Edit. */
 function DeviceMenu(props: { row: HardwareRow; target: DialogTarget; onOpen: (open: OpenDialog) => void }) {
@@ -180,7 +182,7 @@ function DeviceMenu(props: { row: HardwareRow; target: DialogTarget; onOpen: (op
   // The volumes of a running container cannot be moved, because copying files while they change would give an
   // inconsistent result.
   const moveReason = target.type === 'lxc' && target.running ? t('reason.stillRunning') : undefined;
-  const opening = (mode: 'resize' | 'move' | 'reassign' | 'remove', label: string): MenuEntry => ({
+  const dialogEntry = (mode: 'resize' | 'move' | 'reassign' | 'remove', label: string): MenuEntry => ({
     key: mode,
     label,
     danger: mode === 'remove',
@@ -196,13 +198,15 @@ function DeviceMenu(props: { row: HardwareRow; target: DialogTarget; onOpen: (op
       void run(t('config.failed'), () => applyChange(target, change, false));
     },
   };
-  const removal = t(removalWords(row));
+  const removal = t(removalLabel(row));
   const entries = [
     ...(hasMedium(row) ? [eject] : []),
-    ...(canGrow(row) ? [opening('resize', t('disk.growMenu'))] : []),
-    ...(hasVolume(row) ? [opening('move', t('disk.moveMenu'))] : []),
-    ...(givable.has(row.group) && hasVolume(row) ? [opening('reassign', t('disk.reassignMenu'))] : []),
-    ...(isRemovable(row) ? [opening('remove', removal)] : []),
+    ...(canGrow(row) ? [dialogEntry('resize', t('disk.growMenu'))] : []),
+    ...(hasVolume(row) ? [dialogEntry('move', t('disk.moveMenu'))] : []),
+    ...(reassignableGroups.has(row.group) && hasVolume(row)
+      ? [dialogEntry('reassign', t('disk.reassignMenu'))]
+      : []),
+    ...(isRemovable(row) ? [dialogEntry('remove', removal)] : []),
   ];
   return <RowMenu label={t('table.actionsOf', { name: deviceName(row, t) })} entries={entries} />;
 }

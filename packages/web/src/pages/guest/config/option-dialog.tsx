@@ -7,11 +7,11 @@ import { type FieldValues, SchemaFields } from '../../../forms/schema-field.tsx'
 import { useT } from '../../../i18n/index.ts';
 import FeaturesForm from '../container/features-form.tsx';
 import VariablesForm from '../container/variables-form.tsx';
-import { agentWords } from '../vm/dialogs/field-words.ts';
+import { agentFieldTexts } from '../vm/dialogs/field-words.ts';
 import { bootList } from '../vm/hardware-model.ts';
 import type { ConfigChange, DialogTarget } from './apply-change.ts';
 import { ConfigDialog } from './config-dialog.tsx';
-import { bootOrder, type ConfigEntry, future } from './config-model.ts';
+import { bootOrder, type ConfigEntry, valueAfterRestart } from './config-model.ts';
 import { changeOf } from './device-change.ts';
 import {
   hotplugFeatures,
@@ -33,10 +33,10 @@ interface Props {
 /** Dialog for editing one option. The form depends on the kind of option. */
 export default function OptionDialog(props: Props) {
   const { row, entries } = props;
-  const value = future(entries.get(row.key));
+  const value = valueAfterRestart(entries.get(row.key));
   switch (row.option.kind) {
     case 'flag': {
-      const ostype = future(entries.get('ostype'));
+      const ostype = valueAfterRestart(entries.get('ostype'));
       const preset = row.key === 'localtime' ? localtimePreset(ostype) : row.option.preset;
       return <FlagForm {...props} value={value} preset={preset} />;
     }
@@ -196,8 +196,8 @@ function HotplugForm(props: FormProps) {
   const t = useT();
   const before = readHotplug(props.value);
   const [chosen, setChosen] = useState<readonly string[]>(before);
-  const text = hotplugFeatures.filter((one) => chosen.includes(one)).join(',') || '0';
-  const same = hotplugFeatures.every((one) => chosen.includes(one) === before.includes(one));
+  const text = hotplugFeatures.filter((feature) => chosen.includes(feature)).join(',') || '0';
+  const same = hotplugFeatures.every((feature) => chosen.includes(feature) === before.includes(feature));
   return (
     <Dialog {...props} change={same ? undefined : { hotplug: text }}>
       <p className="ry-subtle">{t('options.hotplugHelp')}</p>
@@ -207,7 +207,9 @@ function HotplugForm(props: FormProps) {
           id={`hotplug-${feature}`}
           label={feature}
           isChecked={chosen.includes(feature)}
-          onChange={(_, on) => setChosen(on ? [...chosen, feature] : chosen.filter((one) => one !== feature))}
+          onChange={(_, on) =>
+            setChosen(on ? [...chosen, feature] : chosen.filter((other) => other !== feature))
+          }
         />
       ))}
     </Dialog>
@@ -224,7 +226,7 @@ function AgentForm(props: FormProps) {
     <Dialog {...props} change={changeOf({ agent: before || '0' }, { agent })}>
       <SchemaFields
         fields={agentFields}
-        words={agentWords}
+        words={agentFieldTexts}
         names={values.enabled ? ['enabled', 'freeze-fs', 'fstrim_cloned_disks', 'type'] : ['enabled']}
         values={values}
         onChange={setValues}
@@ -238,7 +240,7 @@ function BootForm(props: FormProps) {
   const t = useT();
   const [list, setList] = useState(() => bootList(bootOrder(props.value), props.entries.keys()));
   const [dragged, setDragged] = useState<number>();
-  const order = list.filter((one) => one.on).map((one) => one.key);
+  const order = list.filter((device) => device.on).map((device) => device.key);
   const before = bootOrder(props.value);
   const move = (from: number, to: number) => {
     if (to < 0 || to >= list.length || from === to) return;
@@ -271,7 +273,9 @@ function BootForm(props: FormProps) {
               id={`boot-${item.key}`}
               label={item.key}
               isChecked={item.on}
-              onChange={(_, on) => setList(list.map((one, at) => (at === index ? { ...one, on } : one)))}
+              onChange={(_, on) =>
+                setList(list.map((device, at) => (at === index ? { ...device, on } : device)))
+              }
             />
             <span className="ry-boot-buttons">
               <Button

@@ -2,6 +2,7 @@ import { qemuConfigFields } from '@ryokan/api/schema/qemu-config.ts';
 import type { TSchema } from '@ryokan/api/schema/types.ts';
 import { describe, expect, it } from 'vitest';
 import {
+  findInvalidVariableLine,
   optionRows,
   osTypes,
   readHotplug,
@@ -9,7 +10,6 @@ import {
   variableLines,
   variablesOf,
   writeStartup,
-  wrongVariable,
 } from './option-list.ts';
 
 const fields = qemuConfigFields as Record<string, TSchema>;
@@ -25,7 +25,7 @@ describe('option list', () => {
     }
   });
   it('offers every OS type', () => {
-    expect(osTypes.map((one) => one.value).sort()).toEqual(
+    expect(osTypes.map((osType) => osType.value).sort()).toEqual(
       [...((fields.ostype?.enum ?? []) as string[])].sort(),
     );
   });
@@ -53,7 +53,7 @@ describe('environment variables', () => {
     expect(variableLines('A=1\0B=x y')).toBe('A=1\nB=x y');
     expect(variableLines(undefined)).toBe('');
     expect(variablesOf('A=1\n\nB=x y\n')).toBe('A=1\0B=x y');
-    expect(wrongVariable('A=1\n\nB=\n')).toBeUndefined();
-    expect(wrongVariable('A=1\nB x')).toBe('B x');
+    expect(findInvalidVariableLine('A=1\n\nB=\n')).toBeUndefined();
+    expect(findInvalidVariableLine('A=1\nB x')).toBe('B x');
   });
 });

@@ -41,7 +41,7 @@ export const variablesOf = (lines: string): string =>
     .join('\0');
 
 /** Returns the first line that is not a valid `NAME=value` assignment. */
-export const wrongVariable = (lines: string): string | undefined =>
+export const findInvalidVariableLine = (lines: string): string | undefined =>
   // biome-ignore lint/suspicious/noControlCharactersInRegex: a value may contain tabs but no other control characters
   lines.split('\n').find((line) => line.trim() !== '' && !/^\w+=[^\x00-\x08\x0a-\x1f\x7f]*$/.test(line));
 
@@ -59,9 +59,9 @@ export interface OptionRow {
 export type OptionGroup = 'general' | 'start' | 'console' | 'guest' | 'system';
 
 /** Returns the rows for the space-separated `keys`, in that order, assigned to `group`. */
-export function grouped(rows: readonly OptionRow[], group: OptionGroup, keys: string): OptionRow[] {
+export function optionRowsInGroup(rows: readonly OptionRow[], group: OptionGroup, keys: string): OptionRow[] {
   return keys.split(' ').flatMap((key) => {
-    const row = rows.find((one) => one.key === key);
+    const row = rows.find((candidate) => candidate.key === key);
     return row ? [{ ...row, group }] : [];
   });
 }
@@ -162,10 +162,14 @@ const allRows: readonly OptionRow[] = [
 ];
 
 export const optionRows: readonly OptionRow[] = [
-  ...grouped(allRows, 'general', 'name tags ostype protection'),
-  ...grouped(allRows, 'start', 'onboot startup boot reboot freeze'),
-  ...grouped(allRows, 'guest', 'agent hotplug tablet localtime startdate keyboard spice_enhancements'),
-  ...grouped(allRows, 'system', 'acpi kvm smbios1 vmgenid vmstatestorage hookscript args'),
+  ...optionRowsInGroup(allRows, 'general', 'name tags ostype protection'),
+  ...optionRowsInGroup(allRows, 'start', 'onboot startup boot reboot freeze'),
+  ...optionRowsInGroup(
+    allRows,
+    'guest',
+    'agent hotplug tablet localtime startdate keyboard spice_enhancements',
+  ),
+  ...optionRowsInGroup(allRows, 'system', 'acpi kvm smbios1 vmgenid vmstatestorage hookscript args'),
 ];
 
 /**

@@ -14,7 +14,7 @@ import { type PlainKey, type Translate, useT } from '../../../i18n/index.ts';
 import { reasonText } from '../actions/guest-run.ts';
 import { featureNames } from '../container/container-model.ts';
 import type { GuestTabProps } from '../guest-page.tsx';
-import { bootOrder, type ConfigEntry, future, hasPending } from './config-model.ts';
+import { bootOrder, type ConfigEntry, hasPending, valueAfterRestart } from './config-model.ts';
 import { useMayEdit } from './config-privileges.ts';
 import {
   localtimePreset,
@@ -71,7 +71,7 @@ function Table({ guest, state, entries, label, rows, note }: OptionTableProps & 
       <ValueTable label={label} name={t('options.option')} value={t('hardware.value')}>
         {rows.map((row, index) => {
           const entry = entries.get(row.key);
-          const isOpen = !row.fixed && may.key(row.key);
+          const isEditable = !row.fixed && may.key(row.key);
           const heading = row.group !== undefined && row.group !== rows[index - 1]?.group;
           const pending = entry !== undefined && hasPending(entry);
           const device = t(row.label);
@@ -82,11 +82,11 @@ function Table({ guest, state, entries, label, rows, note }: OptionTableProps & 
                 name={device}
                 pending={pending}
                 revert={
-                  pending && isOpen ? { device, onClick: () => void revert(guest, [row.key]) } : undefined
+                  pending && isEditable ? { device, onClick: () => void revert(guest, [row.key]) } : undefined
                 }
-                onOpen={isOpen && edit.allowed ? () => setOpen(row) : undefined}
+                onOpen={isEditable && edit.allowed ? () => setOpen(row) : undefined}
                 actions={
-                  isOpen ? (
+                  isEditable ? (
                     <RowButton
                       text={t('action.edit')}
                       label={t('hardware.editOf', { device })}
@@ -96,7 +96,7 @@ function Table({ guest, state, entries, label, rows, note }: OptionTableProps & 
                   ) : null
                 }
               >
-                <OptionValue row={row} entry={entry} ostype={future(entries.get('ostype'))} />
+                <OptionValue row={row} entry={entry} ostype={valueAfterRestart(entries.get('ostype'))} />
                 {row.fixed && row.help ? <p className="ry-subtle">{t(row.help)}</p> : null}
               </ValueRow>
             </Fragment>
@@ -120,7 +120,7 @@ function OptionValue(props: { row: OptionRow; entry: ConfigEntry | undefined; os
   return (
     <Change
       before={now}
-      after={optionText(row, future(entry), ostype, t)}
+      after={optionText(row, valueAfterRestart(entry), ostype, t)}
       beforeLabel={t('hardware.now')}
       afterLabel={t('hardware.next')}
       reasons={entry.reason === undefined ? [] : [entry.reason]}
@@ -143,7 +143,7 @@ function optionText(
       return value === undefined ? t('form.default', { value: yesNo(preset) }) : yesNo(value === '1');
     }
     case 'choice': {
-      const found = option.choices.find((one) => one.value === (value ?? option.preset));
+      const found = option.choices.find((choice) => choice.value === (value ?? option.preset));
       const label = found?.words ? t(found.words) : (found?.label ?? value ?? '–');
       return value === undefined && option.preset !== undefined ? t('form.default', { value: label }) : label;
     }

@@ -8,7 +8,7 @@ import { type GuestRef, kindOf } from '../../../api/guest-kinds.ts';
 import { invalidate, useCall } from '../../../api/query.ts';
 import { run } from '../../../api/run.ts';
 import { api } from '../../../api/session.ts';
-import type { Answer } from '../../../components/feedback/loaded.tsx';
+import type { QueryState } from '../../../components/feedback/loaded.tsx';
 import { translate, useT } from '../../../i18n/index.ts';
 import type { DialogTarget } from './apply-change.ts';
 import { type ConfigEntry, entriesOf } from './config-model.ts';
@@ -16,7 +16,7 @@ import { type ConfigEntry, entriesOf } from './config-model.ts';
 export type Entries = ReadonlyMap<string, ConfigEntry>;
 
 /** Fetches all config keys with their current and pending values. */
-export function useEntries(guest: GuestRef): Answer<Entries> {
+export function useEntries(guest: GuestRef): QueryState<Entries> {
   const { node, vmid } = guest;
   const { data, error, refetch } = useCall(kindOf(guest).pending, { node, vmid });
   const t = useT();

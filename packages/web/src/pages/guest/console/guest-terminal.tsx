@@ -1,7 +1,7 @@
 import { lxcTermproxy, lxcVncwebsocket } from '@ryokan/api/methods/lxc/lxc-consoles.ts';
 import { qemuTermproxy, qemuVncwebsocket } from '@ryokan/api/methods/qemu/qemu.ts';
 import type { ReactNode } from 'react';
-import { type GuestRef, nameOf } from '../../../api/guest-kinds.ts';
+import { type GuestRef, guestDisplayName } from '../../../api/guest-kinds.ts';
 import { api } from '../../../api/session.ts';
 import { Terminal } from '../../../components/console/lazy-terminal.tsx';
 import type { TerminalAccess } from '../../../components/console/terminal.tsx';
@@ -26,12 +26,12 @@ export function GuestTerminal(props: {
 }) {
   const t = useT();
   const { guest, once } = props;
-  const port = serialPorts.find((one) => one === props.port) ?? 'serial0';
+  const port = serialPorts.find((candidate) => candidate === props.port) ?? 'serial0';
   const device = guest.type === 'lxc' ? t('tab.console') : port;
   return (
     <Terminal
       id={`${guest.node}/${guest.vmid}/${device}`}
-      label={t('console.terminalLabel', { device, name: nameOf(guest) })}
+      label={t('console.terminalLabel', { device, name: guestDisplayName(guest) })}
       available={props.available}
       off={props.off}
       actions={props.actions}

@@ -33,8 +33,8 @@ export default function SerialTab({ guest, state }: GuestTabProps) {
               value={port}
               onChange={(_, value) => setSearch({ port: value })}
             >
-              {ports.map((one) => (
-                <FormSelectOption key={one} value={one} label={one} />
+              {ports.map((name) => (
+                <FormSelectOption key={name} value={name} label={name} />
               ))}
             </FormSelect>
           ) : null}

@@ -1,7 +1,7 @@
 /** Pure functions that prepare container API responses for display. */
 import type { ResultOf } from '@ryokan/api/method.ts';
 import type { lxcInterfaces } from '@ryokan/api/methods/lxc/lxc.ts';
-import { reachable } from '../vm/agent/agent-model.ts';
+import { reachableAddresses } from '../vm/agent/agent-model.ts';
 
 /** Display names of distributions by `ostype`. Other values are displayed unchanged. */
 export const distributions: Readonly<Record<string, string>> = {
@@ -19,9 +19,9 @@ export const distributions: Readonly<Record<string, string>> = {
 
 /** Returns the addresses at which other hosts can reach the container, each with its interface name. */
 export function addressesOf(interfaces: ResultOf<typeof lxcInterfaces>): { name: string; address: string }[] {
-  return reachable(
+  return reachableAddresses(
     interfaces.flatMap((iface) =>
-      iface['ip-addresses'].map((one) => ({ name: iface.name, address: one['ip-address'] })),
+      iface['ip-addresses'].map((entry) => ({ name: iface.name, address: entry['ip-address'] })),
     ),
   );
 }
@@ -38,7 +38,7 @@ export const isAbsolute = (path: string): boolean => /^\/./.test(path);
 /** Adds an option to a list such as `noatime;nosuid`, or removes the option if it is already present. */
 export function toggleOption(text: string, option: string): string {
   const options = text.split(';').filter(Boolean);
-  return (options.includes(option) ? options.filter((one) => one !== option) : [...options, option]).join(
+  return (options.includes(option) ? options.filter((other) => other !== option) : [...options, option]).join(
     ';',
   );
 }

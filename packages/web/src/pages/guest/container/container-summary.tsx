@@ -8,7 +8,7 @@ import { StateBadge } from '../../../components/object-icon.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { useFormat } from '../../../util/use-format.ts';
 import type { GuestTabProps } from '../guest-page.tsx';
-import { AddressList, GuestSummary, UseFigure } from '../summary.tsx';
+import { AddressList, ByteUsageFigure, GuestSummary } from '../summary.tsx';
 import { addressesOf, distributions, featureNames } from './container-model.ts';
 
 export default function ContainerSummary({ guest, state }: GuestTabProps) {
@@ -41,12 +41,12 @@ export default function ContainerSummary({ guest, state }: GuestTabProps) {
       ]}
       figures={
         <>
-          <UseFigure
+          <ByteUsageFigure
             label={t('container.swap')}
             used={running ? measured.swap : 0}
             total={current?.maxswap}
           />
-          <UseFigure
+          <ByteUsageFigure
             label={t('container.rootfs')}
             used={running ? current?.disk : 0}
             total={measured.maxdisk}

@@ -13,7 +13,7 @@ const optionTexts = (values: Readonly<Record<string, unknown>>): string[] =>
 export function ContainerCpu({ values }: { values: Readonly<Record<string, string>> }) {
   const t = useT();
   const { cores, ...limits } = values;
-  const details = optionTexts(limits).filter((one) => one !== 'cpulimit=0');
+  const details = optionTexts(limits).filter((detail) => detail !== 'cpulimit=0');
   return (
     <>
       {cores === undefined ? t('container.allCores') : t('cpu.coreCount', { count: Number(cores) })}

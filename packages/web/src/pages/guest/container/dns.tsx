@@ -1,7 +1,7 @@
 import { useT } from '../../../i18n/index.ts';
 import { OptionTable } from '../config/options.tsx';
 import type { GuestTabProps } from '../guest-page.tsx';
-import { nameOptions } from './option-rows.ts';
+import { containerDnsOptions } from './option-rows.ts';
 
 /** Tab for the host name and DNS settings of a container. */
 export default function Dns(props: GuestTabProps) {
@@ -10,7 +10,7 @@ export default function Dns(props: GuestTabProps) {
     <OptionTable
       {...props}
       label={t('tab.dns')}
-      rows={nameOptions}
+      rows={containerDnsOptions}
       note={<p className="ry-toolbar ry-subtle">{t('container.dnsNote')}</p>}
     />
   );

@@ -5,10 +5,10 @@ import { Alert } from '../../../components/feedback/alert.tsx';
 import { type FieldValues, SchemaFields } from '../../../forms/schema-field.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { ConfigDialog } from '../config/config-dialog.tsx';
-import { future } from '../config/config-model.ts';
+import { valueAfterRestart } from '../config/config-model.ts';
 import { changeOf } from '../config/device-change.ts';
 import type { FormProps } from '../config/option-dialog.tsx';
-import { featureWords } from './words.ts';
+import { featureFieldTexts } from './words.ts';
 
 /** Form for the optional features of a container. Explains the security impact of each feature. */
 export default function FeaturesForm({ row, entries, target, value, onClose }: FormProps) {
@@ -17,10 +17,10 @@ export default function FeaturesForm({ row, entries, target, value, onClose }: F
   const [values, setValues] = useState<FieldValues>(
     () => (readPropertyString(featureFields, before).value ?? {}) as FieldValues,
   );
-  const unprivileged = future(entries.get('unprivileged')) === '1';
+  const unprivileged = valueAfterRestart(entries.get('unprivileged')) === '1';
   const features = formatPropertyString(featureFields, values);
-  const fields = { fields: featureFields, words: featureWords, values, onChange: setValues };
-  const set = Object.values(values).some((one) => one !== undefined && one !== false);
+  const fields = { fields: featureFields, words: featureFieldTexts, values, onChange: setValues };
+  const set = Object.values(values).some((feature) => feature !== undefined && feature !== false);
   return (
     <ConfigDialog
       title={t(row.label)}

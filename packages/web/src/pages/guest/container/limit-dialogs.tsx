@@ -10,14 +10,14 @@ import { ConfigDialog } from '../config/config-dialog.tsx';
 import { changeOf } from '../config/device-change.ts';
 import type { DeviceDialogProps } from '../vm/device-dialogs.tsx';
 
-const preset = '512';
+const defaultMemoryMib = '512';
 
 /** Edits `memory` or `swap`, depending on the selected row. */
 export function MemoryDialog({ group, row, target, onClose }: DeviceDialogProps) {
   const t = useT();
   const format = useFormat();
   const key = group === 'swap' ? 'swap' : 'memory';
-  const before = row?.next[key] ?? preset;
+  const before = row?.next[key] ?? defaultMemoryMib;
   const [value, setValue] = useState(before);
   const label = t(key === 'swap' ? 'container.swap' : 'column.memory');
   return (

@@ -11,13 +11,13 @@ import { useT } from '../../../i18n/index.ts';
 import { ConfigDialog } from '../config/config-dialog.tsx';
 import { freeKey } from '../config/config-model.ts';
 import type { DeviceDialogProps } from '../vm/device-dialogs.tsx';
-import { Ways } from '../vm/dialogs/host-choice.tsx';
+import { RadioOptions } from '../vm/dialogs/host-choice.tsx';
 import { TextDialog } from '../vm/dialogs/text-dialog.tsx';
 import { type HardwareRow, volumeOf } from '../vm/hardware-model.ts';
 import { isAbsolute, toggleOption } from './container-model.ts';
-import { mountWords } from './words.ts';
+import { mountFieldTexts } from './words.ts';
 
-type Way = 'volume' | 'directory';
+type MountSource = 'volume' | 'directory';
 
 /**
  * Adds a mount point backed by a new volume or a host directory. If `row` is given, reattaches that unused
@@ -26,7 +26,7 @@ type Way = 'volume' | 'directory';
 export function AddMountDialog({ target, entries, row, onClose }: DeviceDialogProps) {
   const t = useT();
   const unused = row && volumeOf(row)?.volid;
-  const [way, setWay] = useState<Way>('volume');
+  const [source, setSource] = useState<MountSource>('volume');
   const [storage, setStorage] = useState('');
   const [size, setSize] = useState('8');
   const [directory, setDirectory] = useState('');
@@ -34,7 +34,7 @@ export function AddMountDialog({ target, entries, row, onClose }: DeviceDialogPr
   const [options, setOptions] = useState<FieldValues>({ backup: true });
   const isRoot = useSession()?.username === 'root@pam';
   const key = freeKey('mp', new Set(entries.keys()), lxcConfigFields);
-  const bind = !unused && way === 'directory';
+  const bind = !unused && source === 'directory';
   const volume = unused ?? (bind ? bindSource(directory) : newVolume(storage, size));
   const mp = path.trim();
   const values = { ...(bind ? withoutVolumeOptions(options) : options), volume: volume ?? '', mp };
@@ -49,10 +49,10 @@ export function AddMountDialog({ target, entries, row, onClose }: DeviceDialogPr
     >
       <PathField value={path} onChange={setPath} />
       {unused ? null : (
-        <Ways<Way>
+        <RadioOptions<MountSource>
           name="mount-way"
-          value={way}
-          onChange={setWay}
+          value={source}
+          onChange={setSource}
           ways={[
             {
               key: 'volume',
@@ -179,7 +179,7 @@ function MountOptions(props: {
   const t = useT();
   const { values, onChange, bind, root } = props;
   const chosen = String(values.mountoptions ?? '');
-  const common = { fields: mountPointFields, words: mountWords, values, onChange };
+  const common = { fields: mountPointFields, words: mountFieldTexts, values, onChange };
   return (
     <>
       <SchemaFields {...common} names={bind || root ? ['ro'] : ['ro', 'backup']} />

@@ -7,18 +7,18 @@ import { SelectField, TextField } from '../../../forms/fields.tsx';
 import { type FieldValues, SchemaFields } from '../../../forms/schema-field.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { ConfigDialog } from '../config/config-dialog.tsx';
-import { freeKey, future } from '../config/config-model.ts';
+import { freeKey, valueAfterRestart } from '../config/config-model.ts';
 import type { Entries } from '../config/use-entries.ts';
 import type { DeviceDialogProps } from '../vm/device-dialogs.tsx';
 import { TextDialog } from '../vm/dialogs/text-dialog.tsx';
 import { type AddressMode, addressMode, freeInterfaceName } from './container-model.ts';
-import { netDeviceWords } from './words.ts';
+import { containerNetFieldTexts } from './words.ts';
 
-const write = (net: LxcNet) => formatPropertyString(lxcNetFields, net);
+const serializeNet = (net: LxcNet) => formatPropertyString(lxcNetFields, net);
 
 /** Returns the interface names that the container will have once its pending changes are applied. */
 function interfaceNames(entries: Entries): Set<string> {
-  const texts = [...entries.values()].filter(({ key }) => /^net\d+$/.test(key)).map(future);
+  const texts = [...entries.values()].filter(({ key }) => /^net\d+$/.test(key)).map(valueAfterRestart);
   return new Set(texts.flatMap((text) => readPropertyString(lxcNetFields, text ?? '').value?.name ?? []));
 }
 
@@ -46,12 +46,12 @@ export function NetDeviceDialog(props: DeviceDialogProps) {
     setNet({ ...net, ...part });
   };
   const key = row?.id ?? freeKey('net', new Set(entries.keys()), lxcConfigFields);
-  const next = write({ ...net, name: net.name.trim() });
-  const changed = !before || next !== write(before);
+  const next = serializeNet({ ...net, name: net.name.trim() });
+  const changed = !before || next !== serializeNet(before);
   const complete = net.name.trim() !== '' && net.ip !== '' && net.ip6 !== '';
   const fields = {
     fields: lxcNetFields,
-    words: netDeviceWords,
+    words: containerNetFieldTexts,
     values: net as FieldValues,
     onChange: (values: FieldValues) => set(values as Partial<LxcNet>),
   };
@@ -128,7 +128,7 @@ function AddressFields(props: {
 }) {
   const t = useT();
   const { id, label, gateway, onChange } = props;
-  const way = addressMode(props.address);
+  const mode = addressMode(props.address);
   const labels: Readonly<Record<AddressMode, string>> = {
     none: t('container.noAddress'),
     dhcp: id === 'ip6' ? 'DHCPv6' : 'DHCP',
@@ -142,11 +142,11 @@ function AddressFields(props: {
       <SelectField
         id={`${id}-way`}
         label={label}
-        value={way}
+        value={mode}
         onChange={(next) => choose(next as AddressMode)}
-        choices={props.ways.map((one) => ({ value: one, label: labels[one] }))}
+        choices={props.ways.map((option) => ({ value: option, label: labels[option] }))}
       />
-      {way === 'static' ? (
+      {mode === 'static' ? (
         <>
           <TextField
             id={id}

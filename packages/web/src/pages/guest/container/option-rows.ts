@@ -1,5 +1,5 @@
 /** Row definitions for the Options and DNS tabs of a container. */
-import { grouped, type OptionRow } from '../config/option-list.ts';
+import { type OptionRow, optionRowsInGroup } from '../config/option-list.ts';
 import { distributions } from './container-model.ts';
 
 const allRows: readonly OptionRow[] = [
@@ -105,13 +105,13 @@ const allRows: readonly OptionRow[] = [
 ];
 
 export const containerOptions: readonly OptionRow[] = [
-  ...grouped(allRows, 'general', 'tags ostype arch timezone protection'),
-  ...grouped(allRows, 'start', 'onboot startup entrypoint env'),
-  ...grouped(allRows, 'console', 'cmode console tty'),
-  ...grouped(allRows, 'system', 'unprivileged features hookscript debug'),
+  ...optionRowsInGroup(allRows, 'general', 'tags ostype arch timezone protection'),
+  ...optionRowsInGroup(allRows, 'start', 'onboot startup entrypoint env'),
+  ...optionRowsInGroup(allRows, 'console', 'cmode console tty'),
+  ...optionRowsInGroup(allRows, 'system', 'unprivileged features hookscript debug'),
 ];
 
-export const nameOptions: readonly OptionRow[] = [
+export const containerDnsOptions: readonly OptionRow[] = [
   {
     key: 'hostname',
     label: 'container.hostname',

@@ -3,17 +3,17 @@ import { AreaField } from '../../../forms/fields.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { changeOf } from '../config/device-change.ts';
 import { Dialog, type FormProps } from '../config/option-dialog.tsx';
-import { variableLines, variablesOf, wrongVariable } from '../config/option-list.ts';
+import { findInvalidVariableLine, variableLines, variablesOf } from '../config/option-list.ts';
 
 /** Form for the environment of a container's init process, with one variable per line. */
 export default function VariablesForm(props: FormProps) {
   const t = useT();
   const { row, value } = props;
   const [lines, setLines] = useState(variableLines(value));
-  const wrong = wrongVariable(lines);
+  const invalidLine = findInvalidVariableLine(lines);
   const change = changeOf({ [row.key]: value }, { [row.key]: variablesOf(lines) });
   return (
-    <Dialog {...props} change={wrong === undefined ? change : undefined}>
+    <Dialog {...props} change={invalidLine === undefined ? change : undefined}>
       <AreaField
         id="variables"
         label={t(row.label)}
@@ -22,7 +22,7 @@ export default function VariablesForm(props: FormProps) {
         rows={8}
         value={lines}
         onChange={setLines}
-        problem={wrong === undefined ? undefined : t('container.envProblem', { line: wrong })}
+        problem={invalidLine === undefined ? undefined : t('container.envProblem', { line: invalidLine })}
       />
     </Dialog>
   );

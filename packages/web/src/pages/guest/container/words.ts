@@ -1,9 +1,9 @@
 /** Labels and help texts for the fields of container property strings. */
 import type { FieldTexts } from '../../../forms/schema-field.tsx';
 
-type Words = Readonly<Record<string, FieldTexts>>;
+type FieldTextsByName = Readonly<Record<string, FieldTexts>>;
 
-export const deviceWords: Words = {
+export const containerDeviceFieldTexts: FieldTextsByName = {
   path: { label: 'container.devicePath', placeholder: '/dev/ttyUSB0', mono: true },
   mode: { label: 'container.deviceMode', placeholder: '0660', mono: true },
   uid: { label: 'container.deviceUid', placeholder: '0' },
@@ -11,7 +11,7 @@ export const deviceWords: Words = {
   'deny-write': { label: 'hardware.readOnly' },
 };
 
-export const mountWords: Words = {
+export const mountFieldTexts: FieldTextsByName = {
   ro: { label: 'hardware.readOnly' },
   backup: { label: 'hardware.inBackups' },
   quota: { label: 'container.quota', help: 'container.quotaHelp' },
@@ -21,7 +21,7 @@ export const mountWords: Words = {
   idmap: { label: 'container.idmap', help: 'container.idmapHelp', placeholder: 'passthrough', mono: true },
 };
 
-export const netDeviceWords: Words = {
+export const containerNetFieldTexts: FieldTextsByName = {
   tag: { label: 'hardware.vlan', empty: 'hardware.vlanNone' },
   trunks: { label: 'net.trunks', help: 'net.trunksHelp', placeholder: '2;5', mono: true },
   rate: { label: 'hardware.rate', unit: 'MB/s', empty: 'hardware.noLimit' },
@@ -31,7 +31,7 @@ export const netDeviceWords: Words = {
   'host-managed': { label: 'container.hostManaged', help: 'container.hostManagedHelp' },
 };
 
-export const featureWords: Words = {
+export const featureFieldTexts: FieldTextsByName = {
   nesting: { label: 'container.nesting', help: 'container.nestingHelp' },
   keyctl: { label: 'container.keyctl', help: 'container.keyctlHelp' },
   fuse: { label: 'container.fuse', help: 'container.fuseHelp' },

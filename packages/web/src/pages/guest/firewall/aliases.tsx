@@ -9,11 +9,11 @@ import { RowButton, ValueRow, ValueTable } from '../../../components/tables/valu
 import { TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
-import { type Alias, changed, type Target } from './firewall-calls.ts';
+import { type Alias, commitFirewallChange, type FirewallTarget } from './firewall-calls.ts';
 
 type Open = { readonly kind: 'add' } | { readonly kind: 'edit' | 'remove'; readonly alias: Alias };
 
-export function Aliases({ target }: { target: Target }) {
+export function Aliases({ target }: { target: FirewallTarget }) {
   const t = useT();
   const answer = useCall(target.calls.aliases.list, target.path);
   const [open, setOpen] = useState<Open>();
@@ -70,7 +70,10 @@ export function Aliases({ target }: { target: Target }) {
           confirm={t('action.remove')}
           onClose={close}
           run={() =>
-            changed(target, api.call(target.calls.aliases.remove, { ...target.path, name: open.alias.name }))
+            commitFirewallChange(
+              target,
+              api.call(target.calls.aliases.remove, { ...target.path, name: open.alias.name }),
+            )
           }
         >
           <p>{t('firewall.removeAliasBody')}</p>
@@ -86,17 +89,26 @@ export function Aliases({ target }: { target: Target }) {
   );
 }
 
-function AliasDialog({ target, alias, onClose }: { target: Target; alias?: Alias; onClose: () => void }) {
+function AliasDialog({
+  target,
+  alias,
+  onClose,
+}: {
+  target: FirewallTarget;
+  alias?: Alias;
+  onClose: () => void;
+}) {
   const t = useT();
   const [name, setName] = useState(alias?.name ?? '');
   const [cidr, setCidr] = useState(alias?.cidr ?? '');
   const [comment, setComment] = useState(alias?.comment ?? '');
   const save = () => {
     const fields = { ...target.path, cidr, ...(comment.trim() ? { comment: comment.trim() } : {}) };
-    if (!alias) return changed(target, api.call(target.calls.aliases.create, { ...fields, name }));
+    if (!alias)
+      return commitFirewallChange(target, api.call(target.calls.aliases.create, { ...fields, name }));
     const { digest } = alias;
     const rename = name === alias.name ? {} : { rename: name };
-    return changed(
+    return commitFirewallChange(
       target,
       api.call(target.calls.aliases.update, { ...fields, name: alias.name, digest, ...rename }),
     );

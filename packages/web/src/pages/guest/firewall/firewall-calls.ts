@@ -11,7 +11,7 @@ import {
   nodeFirewall,
 } from '@ryokan/api/methods/firewall/firewall.ts';
 import type { GuestRef } from '../../../api/guest-kinds.ts';
-import { overNewConnection } from '../../../api/new-connection.ts';
+import { retryOnNewConnection } from '../../../api/new-connection.ts';
 import { invalidate } from '../../../api/query.ts';
 import { run } from '../../../api/run.ts';
 import { api } from '../../../api/session.ts';
@@ -24,7 +24,7 @@ export type SetMember = ResultOf<typeof guestFirewall.ipset.members>[number];
 export type Options = ResultOf<typeof guestFirewall.options.get>;
 
 /** The object whose firewall is displayed or edited. */
-export interface Target {
+export interface FirewallTarget {
   readonly level: 'guest' | 'node' | 'datacenter' | 'group';
   /** Set only for a guest firewall. */
   readonly guest?: GuestRef;
@@ -38,10 +38,10 @@ export interface Target {
    * The node whose own traffic this firewall filters. That node reverts a change unless the client confirms
    * it.
    */
-  readonly onTrial?: string;
+  readonly confirmOnNode?: string;
 }
 
-export function firewallOf(guest: GuestRef, mayChange: boolean): Target {
+export function firewallOf(guest: GuestRef, mayChange: boolean): FirewallTarget {
   const { type, node, vmid } = guest;
   const calls = type === 'lxc' ? containerFirewall : guestFirewall;
   return { level: 'guest', guest, calls, path: { node, vmid }, mayChange };
@@ -52,27 +52,27 @@ export function firewallOf(guest: GuestRef, mayChange: boolean): Target {
  * pages never use those methods.
  */
 const target = (
-  level: Target['level'],
+  level: FirewallTarget['level'],
   calls: unknown,
   path: { readonly node?: string; readonly group?: string },
   mayChange: boolean,
-): Target => ({
+): FirewallTarget => ({
   level,
-  calls: calls as Target['calls'],
-  path: path as Target['path'],
+  calls: calls as FirewallTarget['calls'],
+  path: path as FirewallTarget['path'],
   mayChange,
   // Datacenter rules are confirmed on the node that serves this page.
-  onTrial: path.node ?? 'localhost',
+  confirmOnNode: path.node ?? 'localhost',
 });
 
-export const datacenterFirewall = (mayChange: boolean): Target =>
+export const datacenterFirewall = (mayChange: boolean): FirewallTarget =>
   target('datacenter', clusterFirewall, {}, mayChange);
-export const firewallOfNode = (node: string, mayChange: boolean): Target =>
+export const firewallOfNode = (node: string, mayChange: boolean): FirewallTarget =>
   target('node', nodeFirewall, { node }, mayChange);
-export const firewallOfGroup = (group: string, mayChange: boolean): Target =>
+export const firewallOfGroup = (group: string, mayChange: boolean): FirewallTarget =>
   target('group', { rules: clusterFirewall.groups.rules }, { group }, mayChange);
 
-const shown = [
+const firewallQueries = [
   ...[guestFirewall, containerFirewall, clusterFirewall].flatMap((calls) => [
     calls.rules.list,
     calls.aliases.list,
@@ -88,33 +88,38 @@ const shown = [
  * Delay in ms before refetching the status. The node batches changes briefly before loading them, so the
  * status lags behind.
  */
-const settleTime = 400;
+const statusDelayMs = 400;
 
 /** Refetches all firewall queries. */
-export async function refresh(): Promise<void> {
-  await invalidate(...shown);
-  setTimeout(() => void invalidate(guestFirewall.status, containerFirewall.status), settleTime);
+export async function refreshFirewall(): Promise<void> {
+  await invalidate(...firewallQueries);
+  setTimeout(() => void invalidate(guestFirewall.status, containerFirewall.status), statusDelayMs);
 }
 
 /** Runs a change that has no dialog. A failure is shown as a toast. */
-export function change(target: Target, call: () => Promise<unknown>): void {
-  void run(translate('firewall.changeFailed'), () => changed(target, call())).then(refresh);
+export function runFirewallChange(target: FirewallTarget, call: () => Promise<unknown>): void {
+  void run(translate('firewall.changeFailed'), () => commitFirewallChange(target, call())).then(
+    refreshFirewall,
+  );
 }
 
 /**
  * Waits for a change and, if it affects a node's own traffic, confirms it over a new connection. Throws on
  * failure so that the calling dialog can show the error.
  */
-export async function changed({ onTrial }: Pick<Target, 'onTrial'>, call: Promise<unknown>): Promise<void> {
+export async function commitFirewallChange(
+  { confirmOnNode: onTrial }: Pick<FirewallTarget, 'confirmOnNode'>,
+  call: Promise<unknown>,
+): Promise<void> {
   await call;
   try {
     if (onTrial !== undefined)
-      await overNewConnection((signal) => api.call(nodeFirewall.keep, { node: onTrial }, { signal }));
+      await retryOnNewConnection((signal) => api.call(nodeFirewall.keep, { node: onTrial }, { signal }));
   } catch (error) {
     // Do not await the refresh, so that the dialog shows the error immediately. After the rules are reverted,
     // the browser may need another 30 seconds to reconnect.
-    void refresh();
+    void refreshFirewall();
     throw error;
   }
-  await refresh();
+  await refreshFirewall();
 }

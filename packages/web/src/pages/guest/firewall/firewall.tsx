@@ -14,7 +14,7 @@ import { useVisible } from '../../../util/use-visible.ts';
 import type { GuestTabProps } from '../guest-page.tsx';
 import { Aliases } from './aliases.tsx';
 import { DatacenterOff } from './datacenter-off.tsx';
-import { firewallOf, type Target } from './firewall-calls.ts';
+import { type FirewallTarget, firewallOf } from './firewall-calls.ts';
 import { FirewallOptions } from './options.tsx';
 import { Rules } from './rules.tsx';
 import { IpSets } from './sets.tsx';
@@ -73,9 +73,9 @@ function Warnings({ status }: { status: ResultOf<typeof guestFirewall.status> })
 
 const hour = 3600;
 /** Maximum number of log lines to show. The most recent lines are kept. */
-const shownLines = 200;
+const maxLogLines = 200;
 
-export function PacketLog({ target }: { target: Target }) {
+export function PacketLog({ target }: { target: FirewallTarget }) {
   const t = useT();
   const visible = useVisible();
   const [since] = useState(() => Math.floor(Date.now() / 1000) - hour);
@@ -84,7 +84,7 @@ export function PacketLog({ target }: { target: Target }) {
     { ...target.path, since, limit: 0 },
     { everyMs: visible ? 5_000 : 0 },
   );
-  const lines = (data ?? []).slice(-shownLines).map(({ t: text }) => text);
+  const lines = (data ?? []).slice(-maxLogLines).map(({ t: text }) => text);
   return (
     <Panel title={t('firewall.logLast')}>
       {lines.length > 0 ? (

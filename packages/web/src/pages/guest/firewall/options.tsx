@@ -8,7 +8,7 @@ import { RowButton, ValueRow, ValueTable } from '../../../components/tables/valu
 import { NumberField, SelectField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { type PlainKey, type Translate, useT } from '../../../i18n/index.ts';
-import { changed, type Options, type Target } from './firewall-calls.ts';
+import { commitFirewallChange, type FirewallTarget, type Options } from './firewall-calls.ts';
 
 type Key = Exclude<keyof Options | NodeKey, 'digest'>;
 type NodeKey =
@@ -43,7 +43,7 @@ const guestRows: readonly OptionRow[] = [
 const common = guestRows.filter(({ key }) => /^(policy_in|policy_out|log_level_in|log_level_out)$/.test(key));
 
 /** Option rows for each level. Nodes have no policy options, because they use the datacenter's policies. */
-const rowsOf: Readonly<Record<Target['level'], readonly OptionRow[]>> = {
+const rowsOf: Readonly<Record<FirewallTarget['level'], readonly OptionRow[]>> = {
   guest: guestRows,
   group: [],
   datacenter: [
@@ -87,7 +87,7 @@ const defaultText = (t: Translate, { kind, preset }: OptionRow): string =>
     ? t('firewall.defaultOfKernel')
     : t('firewall.default', { value: valueText(t, kind, preset) });
 
-export function FirewallOptions({ target }: { target: Target }) {
+export function FirewallOptions({ target }: { target: FirewallTarget }) {
   const t = useT();
   const answer = useCall(target.calls.options.get, target.path);
   const [open, setOpen] = useState<OptionRow>();
@@ -129,7 +129,12 @@ export function FirewallOptions({ target }: { target: Target }) {
   );
 }
 
-function OptionDialog(props: { target: Target; row: OptionRow; options: Options; onClose: () => void }) {
+function OptionDialog(props: {
+  target: FirewallTarget;
+  row: OptionRow;
+  options: Options;
+  onClose: () => void;
+}) {
   const t = useT();
   const { target, row, options, onClose } = props;
   const stored = optionValue(options, row);
@@ -137,9 +142,9 @@ function OptionDialog(props: { target: Target; row: OptionRow; options: Options;
   const save = () => {
     // The datacenter's `enable` option is a number rather than a boolean.
     const on = target.level === 'datacenter' ? Number(value) : value === '1';
-    const given = row.kind === 'switch' ? on : row.kind === 'number' ? Number(value) : value;
-    const change = value === '' ? { delete: row.key } : { [row.key]: given };
-    return changed(
+    const apiValue = row.kind === 'switch' ? on : row.kind === 'number' ? Number(value) : value;
+    const change = value === '' ? { delete: row.key } : { [row.key]: apiValue };
+    return commitFirewallChange(
       target,
       api.call(target.calls.options.set, { ...target.path, digest: options.digest, ...change }),
     );
@@ -163,7 +168,7 @@ function OptionDialog(props: { target: Target; row: OptionRow; options: Options;
           onChange={setValue}
           choices={[
             { value: '', label: defaultText(t, row) },
-            ...values[row.kind].map((one) => ({ value: one, label: valueText(t, row.kind, one) })),
+            ...values[row.kind].map((choice) => ({ value: choice, label: valueText(t, row.kind, choice) })),
           ]}
         />
       )}

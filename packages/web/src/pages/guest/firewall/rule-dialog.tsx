@@ -9,10 +9,10 @@ import { api } from '../../../api/session.ts';
 import { CheckField, type Choice, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
-import { changed, type Rule, type Target } from './firewall-calls.ts';
+import { commitFirewallChange, type FirewallTarget, type Rule } from './firewall-calls.ts';
 
 interface Props {
-  readonly target: Target;
+  readonly target: FirewallTarget;
   /** True if the rule inserts a security group. */
   readonly group: boolean;
   /** The rule being edited, or undefined when adding a rule. */
@@ -84,7 +84,7 @@ export default function RuleDialog(props: Props) {
           required
           value={draft.action}
           onChange={(action) => set({ action })}
-          choices={[{ value: '', label: '' }, ...plain(groups.map((one) => one.group))]}
+          choices={[{ value: '', label: '' }, ...plain(groups.map((entry) => entry.group))]}
           help={groups.length === 0 ? t('firewall.groupNone') : undefined}
         />
       ) : (
@@ -113,7 +113,7 @@ export default function RuleDialog(props: Props) {
       ) : target.level === 'group' ? null : (
         <TextField label={t('firewall.iface')} mono {...text('iface')} />
       )}
-      {group ? null : <Packets draft={draft} text={text} />}
+      {group ? null : <PacketMatchFields draft={draft} text={text} />}
       <TextField label={t('firewall.comment')} {...text('comment')} />
     </FormDialog>
   );
@@ -140,7 +140,7 @@ function NetDeviceField(field: {
 }
 
 /** Fields that define which packets the rule matches. */
-function Packets(props: {
+function PacketMatchFields(props: {
   draft: Draft;
   text: (key: TextKey) => { id: string; value: string; onChange: (value: string) => void };
 }) {
@@ -186,7 +186,7 @@ function Packets(props: {
  * Returns the non-empty fields, except those that the form currently hides, such as the ports when a macro or
  * ICMP is selected.
  */
-function given(draft: Draft): Partial<Record<TextKey, string>> {
+function submittedFields(draft: Draft): Partial<Record<TextKey, string>> {
   const isIcmp = /^(icmp|icmpv6|ipv6-icmp)$/i.test(draft.proto);
   const hidden: readonly TextKey[] =
     draft.macro !== ''
@@ -204,24 +204,24 @@ function given(draft: Draft): Partial<Record<TextKey, string>> {
 
 type RuleType = 'in' | 'out' | 'forward' | 'group';
 
-async function save(target: Target, draft: Draft, rule: Rule | undefined): Promise<void> {
-  const fields = given(draft);
+async function save(target: FirewallTarget, draft: Draft, rule: Rule | undefined): Promise<void> {
+  const fields = submittedFields(draft);
   const all = {
     ...target.path,
     ...fields,
     type: draft.type as RuleType,
     action: draft.action,
     enable: draft.enable ? 1 : 0,
-  } as ParamsOf<Target['calls']['rules']['create']>;
-  if (!rule) return changed(target, api.call(target.calls.rules.create, all));
-  const gone = texts.filter((key) => rule[key] !== undefined && fields[key] === undefined);
-  await changed(
+  } as ParamsOf<FirewallTarget['calls']['rules']['create']>;
+  if (!rule) return commitFirewallChange(target, api.call(target.calls.rules.create, all));
+  const cleared = texts.filter((key) => rule[key] !== undefined && fields[key] === undefined);
+  await commitFirewallChange(
     target,
     api.call(target.calls.rules.update, {
       ...all,
       pos: rule.pos,
       ...(rule.digest ? { digest: rule.digest } : {}),
-      ...(gone.length > 0 ? { delete: gone.join(',') } : {}),
+      ...(cleared.length > 0 ? { delete: cleared.join(',') } : {}),
     }),
   );
 }

@@ -11,7 +11,7 @@ import { Loaded } from '../../../components/feedback/loaded.tsx';
 import { type Column, DataTable, type RowActions } from '../../../components/tables/data-table.tsx';
 import { type Translate, useT } from '../../../i18n/index.ts';
 import { localized } from '../../../i18n/messages.ts';
-import { change, changed, type Rule, type Target } from './firewall-calls.ts';
+import { commitFirewallChange, type FirewallTarget, type Rule, runFirewallChange } from './firewall-calls.ts';
 
 const RuleDialog = lazy(() => import('./rule-dialog.tsx'));
 
@@ -19,7 +19,7 @@ type Open =
   | { readonly kind: 'add'; readonly group: boolean }
   | { readonly kind: 'edit' | 'remove'; readonly rule: Rule };
 
-export function Rules({ target, title }: { target: Target; title?: string }) {
+export function Rules({ target, title }: { target: FirewallTarget; title?: string }) {
   const t = useT();
   const answer = useCall(target.calls.rules.list, target.path);
   const [open, setOpen] = useState<Open>();
@@ -69,7 +69,7 @@ export function Rules({ target, title }: { target: Target; title?: string }) {
   );
 }
 
-function RemoveRule({ target, rule, onClose }: { target: Target; rule: Rule; onClose: () => void }) {
+function RemoveRule({ target, rule, onClose }: { target: FirewallTarget; rule: Rule; onClose: () => void }) {
   const t = useT();
   const { pos, digest } = rule;
   return (
@@ -78,7 +78,7 @@ function RemoveRule({ target, rule, onClose }: { target: Target; rule: Rule; onC
       confirm={t('action.remove')}
       onClose={onClose}
       run={() =>
-        changed(
+        commitFirewallChange(
           target,
           api.call(target.calls.rules.remove, { ...target.path, pos, ...(digest ? { digest } : {}) }),
         )
@@ -89,8 +89,8 @@ function RemoveRule({ target, rule, onClose }: { target: Target; rule: Rule; onC
   );
 }
 
-const update = (target: Target, rule: Rule, fields: { enable?: number; moveto?: number }) =>
-  change(target, () =>
+const update = (target: FirewallTarget, rule: Rule, fields: { enable?: number; moveto?: number }) =>
+  runFirewallChange(target, () =>
     api.call(target.calls.rules.update, {
       ...target.path,
       pos: rule.pos,
@@ -99,7 +99,7 @@ const update = (target: Target, rule: Rule, fields: { enable?: number; moveto?: 
     }),
   );
 
-function columns(t: Translate, target: Target): Column<Rule>[] {
+function columns(t: Translate, target: FirewallTarget): Column<Rule>[] {
   const directions: Readonly<Record<string, string>> = {
     in: t('firewall.in'),
     out: t('firewall.out'),
@@ -179,7 +179,7 @@ function columns(t: Translate, target: Target): Column<Rule>[] {
 /** Returns the actions menu for the rules. `count` is the total number of rules. */
 function ruleMenu(
   t: Translate,
-  target: Target,
+  target: FirewallTarget,
   count: number,
   onOpen: (open: Open) => void,
 ): RowActions<Rule> {

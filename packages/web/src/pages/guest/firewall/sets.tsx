@@ -9,14 +9,14 @@ import { RowButton, ValueRow, ValueTable } from '../../../components/tables/valu
 import { CheckField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
-import { changed, type IpSet, type SetMember, type Target } from './firewall-calls.ts';
+import { commitFirewallChange, type FirewallTarget, type IpSet, type SetMember } from './firewall-calls.ts';
 
 type Open =
   | { readonly kind: 'add' }
   | { readonly kind: 'member' | 'remove'; readonly set: string }
   | { readonly kind: 'take'; readonly set: string; readonly cidr: string };
 
-export function IpSets({ target }: { target: Target }) {
+export function IpSets({ target }: { target: FirewallTarget }) {
   const t = useT();
   const answer = useCall(target.calls.ipset.list, target.path);
   const [open, setOpen] = useState<Open>();
@@ -37,7 +37,7 @@ export function IpSets({ target }: { target: Target }) {
           sets.length === 0 ? (
             <p className="ry-subtle">{t('firewall.setsNone')}</p>
           ) : (
-            sets.map((set) => <OneSet key={set.name} target={target} set={set} onOpen={setOpen} />)
+            sets.map((set) => <IpSetSection key={set.name} target={target} set={set} onOpen={setOpen} />)
           )
         }
       </Loaded>
@@ -46,7 +46,7 @@ export function IpSets({ target }: { target: Target }) {
   );
 }
 
-function OneSet(props: { target: Target; set: IpSet; onOpen: (open: Open) => void }) {
+function IpSetSection(props: { target: FirewallTarget; set: IpSet; onOpen: (open: Open) => void }) {
   const t = useT();
   const { target, set, onOpen } = props;
   const { name } = set;
@@ -89,7 +89,7 @@ function OneSet(props: { target: Target; set: IpSet; onOpen: (open: Open) => voi
   );
 }
 
-function MemberRow(props: { member: SetMember; target: Target; onRemove: () => void }) {
+function MemberRow(props: { member: SetMember; target: FirewallTarget; onRemove: () => void }) {
   const t = useT();
   const { member, target, onRemove } = props;
   return (
@@ -109,7 +109,7 @@ function MemberRow(props: { member: SetMember; target: Target; onRemove: () => v
   );
 }
 
-function Dialog({ target, open, onClose }: { target: Target; open: Open; onClose: () => void }) {
+function Dialog({ target, open, onClose }: { target: FirewallTarget; open: Open; onClose: () => void }) {
   const t = useT();
   if (open.kind === 'add') return <SetDialog target={target} onClose={onClose} />;
   if (open.kind === 'member') return <MemberDialog target={target} set={open.set} onClose={onClose} />;
@@ -130,14 +130,14 @@ function Dialog({ target, open, onClose }: { target: Target; open: Open; onClose
       title={title}
       confirm={t('action.remove')}
       onClose={onClose}
-      run={() => changed(target, run())}
+      run={() => commitFirewallChange(target, run())}
     >
       <p>{body}</p>
     </ConfirmDialog>
   );
 }
 
-function SetDialog({ target, onClose }: { target: Target; onClose: () => void }) {
+function SetDialog({ target, onClose }: { target: FirewallTarget; onClose: () => void }) {
   const t = useT();
   const [name, setName] = useState('');
   const [comment, setComment] = useState('');
@@ -148,7 +148,7 @@ function SetDialog({ target, onClose }: { target: Target; onClose: () => void })
       ready={name !== ''}
       onClose={onClose}
       onSubmit={() =>
-        changed(
+        commitFirewallChange(
           target,
           api.call(target.calls.ipset.create, {
             ...target.path,
@@ -171,7 +171,15 @@ function SetDialog({ target, onClose }: { target: Target; onClose: () => void })
   );
 }
 
-function MemberDialog({ target, set, onClose }: { target: Target; set: string; onClose: () => void }) {
+function MemberDialog({
+  target,
+  set,
+  onClose,
+}: {
+  target: FirewallTarget;
+  set: string;
+  onClose: () => void;
+}) {
   const t = useT();
   const [cidr, setCidr] = useState('');
   const [nomatch, setNomatch] = useState(false);
@@ -183,7 +191,7 @@ function MemberDialog({ target, set, onClose }: { target: Target; set: string; o
       ready={cidr !== ''}
       onClose={onClose}
       onSubmit={() =>
-        changed(
+        commitFirewallChange(
           target,
           api.call(target.calls.ipset.add, {
             ...target.path,

@@ -9,7 +9,7 @@ import { useState } from 'react';
 import { kindOf } from '../../../api/guest-kinds.ts';
 import { invalidate, useCall } from '../../../api/query.ts';
 import type { Guest } from '../../../api/rows.ts';
-import { follow } from '../../../api/run.ts';
+import { trackTask } from '../../../api/run.ts';
 import { api } from '../../../api/session.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Alert } from '../../../components/feedback/alert.tsx';
@@ -44,7 +44,7 @@ export default function SnapshotDialogs(props: Props) {
   }
 }
 
-type OneProps = Props & { readonly snapshot: Snapshot };
+type SnapshotProps = Props & { readonly snapshot: Snapshot };
 
 function TakeDialog({ guest, state, list, onClose }: Props) {
   const t = useT();
@@ -53,9 +53,9 @@ function TakeDialog({ guest, state, list, onClose }: Props) {
   const [name, setName] = useState(() => proposedName(new Date()));
   const [description, setDescription] = useState('');
   const power = powerState(state);
-  const on = power === 'running' || power === 'paused';
+  const isRunning = power === 'running' || power === 'paused';
   // The memory of a container cannot be saved.
-  const withRam = on && guest.type === 'qemu';
+  const withRam = isRunning && guest.type === 'qemu';
   const [ram, setRam] = useState(withRam);
   const problem = nameProblem(name, list);
   return (
@@ -66,7 +66,7 @@ function TakeDialog({ guest, state, list, onClose }: Props) {
       onClose={onClose}
       onSubmit={async () => {
         const text = description.trim();
-        follow(
+        trackTask(
           await api.call(copyCalls(guest).take, {
             node,
             vmid,
@@ -92,7 +92,7 @@ function TakeDialog({ guest, state, list, onClose }: Props) {
         value={description}
         onChange={setDescription}
       />
-      {on && !withRam ? <p className="ry-subtle">{t('snapshot.heldHelp')}</p> : null}
+      {isRunning && !withRam ? <p className="ry-subtle">{t('snapshot.heldHelp')}</p> : null}
       {withRam ? (
         <CheckField
           id="vmstate"
@@ -123,7 +123,7 @@ function problemText(problem: ReturnType<typeof nameProblem>, t: Translate): str
   }
 }
 
-function EditDialog({ guest, snapshot, onClose }: OneProps) {
+function EditDialog({ guest, snapshot, onClose }: SnapshotProps) {
   const t = useT();
   const { node, vmid } = guest;
   const [description, setDescription] = useState(snapshot.description ?? '');
@@ -149,14 +149,14 @@ function EditDialog({ guest, snapshot, onClose }: OneProps) {
 }
 
 /** Confirms a rollback. Explains what will be lost and which state the guest will be in afterward. */
-function RollbackDialog({ guest, state, snapshot, onClose }: OneProps) {
+function RollbackDialog({ guest, state, snapshot, onClose }: SnapshotProps) {
   const t = useT();
   const format = useFormat();
   const { node, vmid } = guest;
-  const on = powerState(state) === 'running' || powerState(state) === 'paused';
-  const [start, setStart] = useState(on);
-  const then = useCall(kindOf(guest).config, { node, vmid, snapshot: snapshot.name });
-  const volumes = then.data ? volumesOf(then.data as Config) : [];
+  const isRunning = powerState(state) === 'running' || powerState(state) === 'paused';
+  const [start, setStart] = useState(isRunning);
+  const snapshotConfig = useCall(kindOf(guest).config, { node, vmid, snapshot: snapshot.name });
+  const volumes = snapshotConfig.data ? volumesOf(snapshotConfig.data as Config) : [];
   const when = snapshot.snaptime ? format.dateTime(snapshot.snaptime) : snapshot.name;
   return (
     <ConfirmDialog
@@ -188,7 +188,7 @@ function RollbackDialog({ guest, state, snapshot, onClose }: OneProps) {
         <p>{t('snapshot.rollbackRam')}</p>
       ) : (
         <>
-          {on ? <p>{t('snapshot.rollbackStops')}</p> : null}
+          {isRunning ? <p>{t('snapshot.rollbackStops')}</p> : null}
           <CheckField id="start" label={t('snapshot.rollbackStart')} value={start} onChange={setStart} />
         </>
       )}
@@ -196,11 +196,11 @@ function RollbackDialog({ guest, state, snapshot, onClose }: OneProps) {
   );
 }
 
-function DeleteDialog({ guest, snapshot, list, onClose }: OneProps) {
+function DeleteDialog({ guest, snapshot, list, onClose }: SnapshotProps) {
   const t = useT();
   const { node, vmid } = guest;
   const [force, setForce] = useState(false);
-  const later = list.filter((one) => one.parent === snapshot.name && one.name !== 'current');
+  const children = list.filter((other) => other.parent === snapshot.name && other.name !== 'current');
   return (
     <ConfirmDialog
       title={t('snapshot.deleteTitle', { name: snapshot.name })}
@@ -216,8 +216,8 @@ function DeleteDialog({ guest, snapshot, list, onClose }: OneProps) {
       }
     >
       <p>{snapshot.vmstate ? t('snapshot.deleteBodyRam') : t('snapshot.deleteBody')}</p>
-      {later.length > 0 ? (
-        <p>{t('snapshot.deleteKeeps', { names: later.map((one) => one.name).join(', ') })}</p>
+      {children.length > 0 ? (
+        <p>{t('snapshot.deleteKeeps', { names: children.map((child) => child.name).join(', ') })}</p>
       ) : null}
       <CheckField
         id="force"

@@ -8,18 +8,18 @@ const snapshot = (name: string, parent?: string, snaptime = 0): Snapshot => ({
   ...(parent ? { parent } : {}),
 });
 const current = (parent?: string) => snapshot('current', parent);
-const drawn = (list: readonly Snapshot[]) =>
+const formatRows = (list: readonly Snapshot[]) =>
   snapshotRows(list).map((row) => `${row.lane}${row.link[0]} ${row.snapshot.name}`);
 
 describe('snapshotRows', () => {
   it('puts a linear chain in one lane, with the current state last', () => {
     const list = [current('c'), snapshot('c', 'b', 3), snapshot('a', undefined, 1), snapshot('b', 'a', 2)];
-    expect(drawn(list)).toEqual(['0n a', '0s b', '0s c', '0s current']);
+    expect(formatRows(list)).toEqual(['0n a', '0s b', '0s c', '0s current']);
     expect(snapshotRows(list).map((row) => row.hasChildren)).toEqual([true, true, true, false]);
   });
   it('keeps the path to the current state in lane 0, even if another branch is newer', () => {
     expect(
-      drawn([
+      formatRows([
         snapshot('a', undefined, 1),
         snapshot('old', 'a', 2),
         snapshot('new', 'a', 9),

@@ -32,28 +32,29 @@ export interface SnapshotRow {
  * create, are treated as roots.
  */
 export function snapshotRows(list: readonly Snapshot[]): SnapshotRow[] {
-  const byName = new Map(list.map((one) => [one.name, one]));
+  const byName = new Map(list.map((snapshot) => [snapshot.name, snapshot]));
   const children = childrenOf(list, byName);
-  const onWay = wayToCurrent(byName);
+  const currentPath = pathToCurrent(byName);
   const rows: SnapshotRow[] = [];
   const seen = new Set<string>();
   const visit = (snapshot: Snapshot, lane: number, link: SnapshotRow['link']): void => {
     if (seen.has(snapshot.name)) return;
     seen.add(snapshot.name);
-    const below = (children.get(snapshot.name) ?? []).filter((one) => !seen.has(one.name));
+    const unvisitedChildren = (children.get(snapshot.name) ?? []).filter((child) => !seen.has(child.name));
     rows.push({
       snapshot,
       isCurrent: snapshot.name === currentName,
       lane,
       link,
-      hasChildren: below.length > 0,
+      hasChildren: unvisitedChildren.length > 0,
     });
-    const main = below.find((one) => onWay.has(one.name)) ?? below.at(-1);
-    for (const one of below) if (one !== main) visit(one, lane + 1, 'branch');
+    const main = unvisitedChildren.find((child) => currentPath.has(child.name)) ?? unvisitedChildren.at(-1);
+    for (const child of unvisitedChildren) if (child !== main) visit(child, lane + 1, 'branch');
     if (main) visit(main, lane, 'straight');
   };
-  for (const root of list.filter((one) => !byName.has(one.parent ?? '')).sort(byTime)) visit(root, 0, 'none');
-  for (const one of list) visit(one, 0, 'none');
+  for (const root of list.filter((candidate) => !byName.has(candidate.parent ?? '')).sort(byTime))
+    visit(root, 0, 'none');
+  for (const remaining of list) visit(remaining, 0, 'none');
   return rows;
 }
 
@@ -62,26 +63,27 @@ function childrenOf(
   byName: ReadonlyMap<string, Snapshot>,
 ): Map<string, Snapshot[]> {
   const children = new Map<string, Snapshot[]>();
-  for (const one of [...list].sort(byTime)) {
-    if (one.parent === undefined || !byName.has(one.parent)) continue;
-    children.set(one.parent, [...(children.get(one.parent) ?? []), one]);
+  for (const snapshot of [...list].sort(byTime)) {
+    if (snapshot.parent === undefined || !byName.has(snapshot.parent)) continue;
+    children.set(snapshot.parent, [...(children.get(snapshot.parent) ?? []), snapshot]);
   }
   return children;
 }
 
 /** Returns the names of the current state and all its ancestors. */
-function wayToCurrent(byName: ReadonlyMap<string, Snapshot>): Set<string> {
-  const way = new Set<string>();
+function pathToCurrent(byName: ReadonlyMap<string, Snapshot>): Set<string> {
+  const path = new Set<string>();
   let at: string | undefined = currentName;
-  while (at !== undefined && byName.has(at) && !way.has(at)) {
-    way.add(at);
+  while (at !== undefined && byName.has(at) && !path.has(at)) {
+    path.add(at);
     at = byName.get(at)?.parent;
   }
-  return way;
+  return path;
 }
 
 function byTime(a: Snapshot, b: Snapshot): number {
-  const time = (one: Snapshot) => (one.name === currentName ? Number.POSITIVE_INFINITY : (one.snaptime ?? 0));
+  const time = (snapshot: Snapshot) =>
+    snapshot.name === currentName ? Number.POSITIVE_INFINITY : (snapshot.snaptime ?? 0);
   return time(a) === time(b) ? a.name.localeCompare(b.name) : time(a) - time(b);
 }
 
@@ -94,12 +96,12 @@ export type NameProblem = 'missing' | 'form' | 'taken';
 export function nameProblem(name: string, list: readonly Snapshot[]): NameProblem | undefined {
   if (name === '') return 'missing';
   if (!/^[A-Za-z][A-Za-z0-9_-]{1,39}$/.test(name)) return 'form';
-  return name === currentName || list.some((one) => one.name === name) ? 'taken' : undefined;
+  return name === currentName || list.some((existing) => existing.name === name) ? 'taken' : undefined;
 }
 
 /** Returns a default snapshot name for the given time, such as `s-20261121-1240`. */
 export function proposedName(now: Date): string {
-  const two = (value: number) => String(value).padStart(2, '0');
-  const day = `${now.getFullYear()}${two(now.getMonth() + 1)}${two(now.getDate())}`;
-  return `s-${day}-${two(now.getHours())}${two(now.getMinutes())}`;
+  const padTwoDigits = (value: number) => String(value).padStart(2, '0');
+  const day = `${now.getFullYear()}${padTwoDigits(now.getMonth() + 1)}${padTwoDigits(now.getDate())}`;
+  return `s-${day}-${padTwoDigits(now.getHours())}${padTwoDigits(now.getMinutes())}`;
 }

@@ -5,14 +5,14 @@ import { lazy, Suspense, useMemo, useState } from 'react';
 import { canOnGuest, useCan } from '../../../api/privileges.ts';
 import { useCall } from '../../../api/query.ts';
 import { Empty } from '../../../components/feedback/empty.tsx';
-import { type Answer, Loaded } from '../../../components/feedback/loaded.tsx';
+import { Loaded, type QueryState } from '../../../components/feedback/loaded.tsx';
 import { RunningTasks, useTasksOf } from '../../../components/feedback/running-tasks.tsx';
 import { StateBadge } from '../../../components/object-icon.tsx';
 import { type MenuEntry, RowMenu } from '../../../components/tables/row-menu.tsx';
 import { RowButton, ValueRow, ValueTable } from '../../../components/tables/value-table.tsx';
 import { Time } from '../../../components/time.tsx';
 import { useT } from '../../../i18n/index.ts';
-import { copyCalls, useHindrance } from '../actions/copy-calls.ts';
+import { copyCalls, useFeatureBlockingReason } from '../actions/copy-calls.ts';
 import { reasonText } from '../actions/guest-run.ts';
 import type { GuestTabProps } from '../guest-page.tsx';
 import { type Snapshot, type SnapshotRow, snapshotRows } from './snapshot-tree.ts';
@@ -32,7 +32,7 @@ const taskTypes = new Set([
 /** Tab that shows the snapshots of a guest and its current state as a chronological graph. */
 export default function Snapshots(props: GuestTabProps) {
   const { node, vmid } = props.guest;
-  const answer: Answer<readonly Snapshot[]> = useCall(copyCalls(props.guest).snapshots, { node, vmid });
+  const answer: QueryState<readonly Snapshot[]> = useCall(copyCalls(props.guest).snapshots, { node, vmid });
   return <Loaded answer={answer}>{(list) => <SnapshotTable {...props} list={list} />}</Loaded>;
 }
 
@@ -44,16 +44,16 @@ function SnapshotTable({ guest, state, list }: GuestTabProps & { list: readonly 
   const running = useTasksOf(guest.vmid, taskTypes);
   const reason = (action: 'snapshot' | 'rollback' | 'clone'): string | undefined => {
     const privilege = action === 'clone' ? 'VM.Clone' : 'VM.Snapshot';
-    const has = (one: string) => canOnGuest(can, guest, one);
+    const has = (name: string) => canOnGuest(can, guest, name);
     if (!has(privilege) && !(action === 'rollback' && has('VM.Snapshot.Rollback')))
       return t('reason.noPermission');
-    const why = guestAction(action, state).reason;
-    return why ? reasonText(why.key, state.lock, t) : undefined;
+    const stateReason = guestAction(action, state).reason;
+    return stateReason ? reasonText(stateReason.key, state.lock, t) : undefined;
   };
-  const none = rows.every((row) => row.isCurrent);
+  const hasNoSnapshots = rows.every((row) => row.isCurrent);
   // If a storage does not support snapshots, hide the button and explain which volume is the cause.
-  const hindrance = useHindrance(guest, 'snapshot');
-  const take = hindrance ? null : (
+  const blockingReason = useFeatureBlockingReason(guest, 'snapshot');
+  const take = blockingReason ? null : (
     <Button
       size="sm"
       icon={<CameraIcon />}
@@ -66,19 +66,19 @@ function SnapshotTable({ guest, state, list }: GuestTabProps & { list: readonly 
   return (
     <div className="ry-hardware">
       <div className="ry-toolbar">
-        {none && running.length === 0 ? null : take}
-        {hindrance && !none ? <span className="ry-subtle">{hindrance}</span> : null}
-        {reason('snapshot') && !hindrance && running.length === 0 ? (
+        {hasNoSnapshots && running.length === 0 ? null : take}
+        {blockingReason && !hasNoSnapshots ? <span className="ry-subtle">{blockingReason}</span> : null}
+        {reason('snapshot') && !blockingReason && running.length === 0 ? (
           <span className="ry-subtle">{reason('snapshot')}</span>
         ) : null}
         <RunningTasks tasks={running} />
       </div>
-      {none ? (
+      {hasNoSnapshots ? (
         <Empty
-          title={hindrance ? t('snapshot.impossible') : t('snapshot.none')}
+          title={blockingReason ? t('snapshot.impossible') : t('snapshot.none')}
           action={running.length === 0 ? take : null}
         >
-          {hindrance ?? t('snapshot.noneBody')}
+          {blockingReason ?? t('snapshot.noneBody')}
         </Empty>
       ) : (
         <ValueTable

@@ -39,7 +39,7 @@ describe('deviceRows', () => {
     ]);
   });
   it('reports the current and pending values of each device', () => {
-    const row = (id: string) => rows.find((one) => one.id === id);
+    const row = (id: string) => rows.find((candidate) => candidate.id === id);
     expect([row('memory')?.now, row('memory')?.next, row('memory')?.pending]).toEqual([
       { memory: '2048' },
       { memory: '4096' },
@@ -80,7 +80,7 @@ describe('volumes and config keys', () => {
       sata0: 'none,media=cdrom',
       digest: 'x',
     };
-    expect(volumesOf(config).map((one) => one.volid)).toEqual([
+    expect(volumesOf(config).map((volume) => volume.volid)).toEqual([
       'local:100/b.qcow2',
       'local:100/a.qcow2',
       'local:100/c.qcow2',

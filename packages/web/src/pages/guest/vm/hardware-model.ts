@@ -3,15 +3,15 @@
  * which actions each device supports.
  */
 import {
-  bootable,
+  bootableKeys,
   type ConfigEntry,
   type DeviceGroup,
   deviceGroup,
-  future,
   hasPending,
   readDrive,
   readNet,
   readVolume,
+  valueAfterRestart,
 } from '../config/config-model.ts';
 
 export interface HardwareRow {
@@ -92,10 +92,11 @@ export function deviceRows(
     const group = groupOf(entry.key, entry.value ?? entry.pending ?? '');
     if (group && !(group in combined)) rows.push(rowOf(entry.key, group, [entry.key], entries));
   }
-  const place = (row: HardwareRow) => order.indexOf(row.group);
+  const groupIndex = (row: HardwareRow) => order.indexOf(row.group);
   const number = (row: HardwareRow) => Number(/\d+$/.exec(row.id)?.[0] ?? 0);
   return rows.sort(
-    (a, b) => place(a) - place(b) || busOf(a.id).localeCompare(busOf(b.id)) || number(a) - number(b),
+    (a, b) =>
+      groupIndex(a) - groupIndex(b) || busOf(a.id).localeCompare(busOf(b.id)) || number(a) - number(b),
   );
 }
 
@@ -115,7 +116,7 @@ function rowOf(
     const entry = entries.get(key);
     if (!entry) continue;
     if (entry.value !== undefined) now[key] = entry.value;
-    const after = future(entry);
+    const after = valueAfterRestart(entry);
     if (after !== undefined) next[key] = after;
     pending ||= hasPending(entry);
     if (entry.reason !== undefined && !reasons.includes(entry.reason)) reasons.push(entry.reason);
@@ -204,7 +205,7 @@ export function bootList(
   order: readonly string[] | undefined,
   keys: Iterable<string>,
 ): { key: string; on: boolean }[] {
-  const possible = bootable(keys);
+  const possible = bootableKeys(keys);
   const chosen = (order ?? []).filter((key) => possible.includes(key));
   return [
     ...chosen.map((key) => ({ key, on: true })),

@@ -1,5 +1,5 @@
 import { qemuStatusCurrent } from '@ryokan/api/methods/qemu/qemu.ts';
-import { agentQuestions } from '@ryokan/api/methods/qemu/qemu-agent.ts';
+import { agentQueries } from '@ryokan/api/methods/qemu/qemu-agent.ts';
 import { useGuestConfig } from '../../../api/hooks.ts';
 import { useCall } from '../../../api/query.ts';
 import { Measure } from '../../../components/charts/measure.tsx';
@@ -38,7 +38,7 @@ export default function MachineSummary({ guest, state }: GuestTabProps) {
         ],
         [t('summary.machine'), current?.['running-machine']],
         [t('summary.qemu'), current?.['running-qemu']],
-        [t('summary.ostype'), osTypes.find((one) => one.value === config?.ostype)?.label],
+        [t('summary.ostype'), osTypes.find((osType) => osType.value === config?.ostype)?.label],
         [
           t('summary.addresses'),
           <Addresses key="a" guest={guest} asked={running && Boolean(current?.agent)} />,
@@ -54,8 +54,8 @@ export default function MachineSummary({ guest, state }: GuestTabProps) {
 function Addresses({ guest, asked }: { guest: GuestTabProps['guest']; asked: boolean }) {
   const t = useT();
   const { node, vmid } = guest;
-  const question = agentQuestions['guest-network-get-interfaces'];
-  const { data, error } = useCall(question, { node, vmid }, { enabled: asked, everyMs: asked ? 15_000 : 0 });
+  const method = agentQueries['guest-network-get-interfaces'];
+  const { data, error } = useCall(method, { node, vmid }, { enabled: asked, everyMs: asked ? 15_000 : 0 });
   if (!asked) return <span className="ry-subtle">{t('summary.noAgent')}</span>;
   const addresses = data ? addressesOf(data.result) : [];
   if (error && addresses.length === 0) return <span className="ry-subtle">{t('summary.agentSilent')}</span>;

@@ -23,15 +23,15 @@ import {
   levelsFor,
   type RaidLevel,
   type StorageKind,
-  spareDisks,
   storageKinds,
+  toleratedDiskFailures,
   usableSpace,
 } from './disk-layout.ts';
 import type { Disk } from './disks.tsx';
 
 const nameOf = ({ devpath, model, serial }: Disk): string =>
   [devpath, model, serial].filter(Boolean).join(', ');
-const proofOf = ({ devpath, serial }: Disk): string => serial ?? devpath;
+const confirmationTextOf = ({ devpath, serial }: Disk): string => serial ?? devpath;
 
 interface Props {
   readonly node: string;
@@ -48,7 +48,7 @@ export function ClearDisk({ node, disk, what, onClose }: Props & { readonly what
     <ConfirmDialog
       title={t(wipes ? 'disks.wipeTitle' : 'disks.initTitle', { disk: disk.devpath })}
       confirm={t(wipes ? 'disks.wipe' : 'disks.initialize')}
-      disabled={typed.trim() !== proofOf(disk)}
+      disabled={typed.trim() !== confirmationTextOf(disk)}
       onClose={onClose}
       run={() => api.call(wipes ? disksWipe : disksInitGpt, { node, disk: disk.devpath })}
     >
@@ -57,7 +57,7 @@ export function ClearDisk({ node, disk, what, onClose }: Props & { readonly what
       </Alert>
       <TextField
         id="disk-confirm"
-        label={t('disks.confirm', { name: proofOf(disk) })}
+        label={t('disks.confirm', { name: confirmationTextOf(disk) })}
         mono
         value={typed}
         onChange={setTyped}
@@ -71,11 +71,13 @@ export function CreateOnDisk({ node, disk, disks, onClose }: Props & { readonly 
   const format = useFormat();
   const [kind, setKind] = useState<StorageKind>('lvmthin');
   const [name, setName] = useState('');
-  const [more, setMore] = useState<readonly string[]>([]);
+  const [extraDisks, setExtraDisks] = useState<readonly string[]>([]);
   const [level, setLevel] = useState<RaidLevel>('single');
   const [typed, setTyped] = useState('');
-  const free = disks.filter((one) => one.used === undefined && one.devpath !== disk.devpath);
-  const chosen = [disk, ...free.filter((one) => more.includes(one.devpath))];
+  const free = disks.filter(
+    (candidate) => candidate.used === undefined && candidate.devpath !== disk.devpath,
+  );
+  const chosen = [disk, ...free.filter((candidate) => extraDisks.includes(candidate.devpath))];
   const levels = levelsFor(chosen.length);
   const raidlevel = levels.includes(level) ? level : (levels[0] ?? 'single');
   const labels: Readonly<Record<StorageKind, string>> = {
@@ -84,12 +86,12 @@ export function CreateOnDisk({ node, disk, disks, onClose }: Props & { readonly 
     directory: t('disks.directory'),
     lvm: 'LVM',
   };
-  const levelText = (one: RaidLevel, disks: number) =>
+  const levelText = (raidLevel: RaidLevel, disks: number) =>
     disks === 0
       ? t('disks.raidNone')
       : disks === 1
-        ? t('disks.raidOne', { level: one })
-        : t('disks.raidMany', { level: one, disks });
+        ? t('disks.raidOne', { level: raidLevel })
+        : t('disks.raidMany', { level: raidLevel, disks });
   const usable = usableSpace(
     kind,
     raidlevel,
@@ -101,16 +103,16 @@ export function CreateOnDisk({ node, disk, disks, onClose }: Props & { readonly 
     if (kind === 'lvmthin') return api.call(disksThinCreate, { ...common, device });
     if (kind === 'lvm') return api.call(disksLvmCreate, { ...common, device });
     if (kind === 'directory') return api.call(disksDirectoryCreate, { ...common, device });
-    const devices = chosen.map((one) => one.devpath).join(',');
+    const devices = chosen.map((member) => member.devpath).join(',');
     return api.call(disksZfsCreate, { ...common, devices, raidlevel });
   };
   const toggle = (path: string, on: boolean) =>
-    setMore(on ? [...more, path] : more.filter((one) => one !== path));
+    setExtraDisks(on ? [...extraDisks, path] : extraDisks.filter((other) => other !== path));
   return (
     <ConfirmDialog
       title={t('disks.createTitle', { disk: disk.devpath })}
       confirm={t('disks.create')}
-      disabled={typed.trim() !== proofOf(disk) || !isStorageName(name)}
+      disabled={typed.trim() !== confirmationTextOf(disk) || !isStorageName(name)}
       onClose={onClose}
       run={create}
     >
@@ -119,8 +121,8 @@ export function CreateOnDisk({ node, disk, disks, onClose }: Props & { readonly 
         label={t('disks.kind')}
         help={t('disks.kindHelp')}
         value={kind}
-        onChange={(value) => setKind(storageKinds.find((one) => one === value) ?? 'lvmthin')}
-        choices={storageKinds.map((one) => ({ value: one, label: labels[one] }))}
+        onChange={(value) => setKind(storageKinds.find((candidate) => candidate === value) ?? 'lvmthin')}
+        choices={storageKinds.map((option) => ({ value: option, label: labels[option] }))}
       />
       <TextField
         id="disk-storage"
@@ -134,13 +136,13 @@ export function CreateOnDisk({ node, disk, disks, onClose }: Props & { readonly 
       {kind === 'zfs' && free.length > 0 ? (
         <fieldset className="ry-form-rows">
           <legend className="ry-small-heading">{t('disks.more')}</legend>
-          {free.map((one) => (
+          {free.map((freeDisk) => (
             <CheckField
-              key={one.devpath}
-              id={`disk-${one.devpath}`}
-              label={`${nameOf(one)} (${format.bytes(one.size)})`}
-              value={more.includes(one.devpath)}
-              onChange={(on) => toggle(one.devpath, on)}
+              key={freeDisk.devpath}
+              id={`disk-${freeDisk.devpath}`}
+              label={`${nameOf(freeDisk)} (${format.bytes(freeDisk.size)})`}
+              value={extraDisks.includes(freeDisk.devpath)}
+              onChange={(on) => toggle(freeDisk.devpath, on)}
             />
           ))}
         </fieldset>
@@ -150,22 +152,22 @@ export function CreateOnDisk({ node, disk, disks, onClose }: Props & { readonly 
           id="disk-raid"
           label={t('disks.raid')}
           value={raidlevel}
-          onChange={(value) => setLevel(levels.find((one) => one === value) ?? 'single')}
-          choices={levels.map((one) => ({
-            value: one,
-            label: levelText(one, spareDisks(one, chosen.length)),
+          onChange={(value) => setLevel(levels.find((candidate) => candidate === value) ?? 'single')}
+          choices={levels.map((option) => ({
+            value: option,
+            label: levelText(option, toleratedDiskFailures(option, chosen.length)),
           }))}
         />
       ) : null}
       <p>{t('disks.usable', { size: format.bytes(usable) })}</p>
       <Alert isInline variant="warning" title={t('disks.lost')}>
-        {(kind === 'zfs' ? chosen : [disk]).map((one) => (
-          <div key={one.devpath}>{nameOf(one)}</div>
+        {(kind === 'zfs' ? chosen : [disk]).map((member) => (
+          <div key={member.devpath}>{nameOf(member)}</div>
         ))}
       </Alert>
       <TextField
         id="disk-confirm"
-        label={t('disks.confirm', { name: proofOf(disk) })}
+        label={t('disks.confirm', { name: confirmationTextOf(disk) })}
         mono
         value={typed}
         onChange={setTyped}

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { levelsFor, spareDisks, usableSize, usableSpace } from './disk-layout.ts';
+import { levelsFor, toleratedDiskFailures, usableSize, usableSpace } from './disk-layout.ts';
 
 it('offers only the RAID levels that the number of disks allows', () => {
   expect([1, 2, 3, 4, 5].map((disks) => levelsFor(disks).join())).toEqual([
@@ -27,5 +27,7 @@ it('subtracts the overhead of each storage kind', () => {
 });
 
 it('returns the number of disk failures that each RAID level tolerates', () => {
-  expect((['mirror', 'raid10', 'raidz2'] as const).map((level) => spareDisks(level, 4))).toEqual([3, 1, 2]);
+  expect((['mirror', 'raid10', 'raidz2'] as const).map((level) => toleratedDiskFailures(level, 4))).toEqual([
+    3, 1, 2,
+  ]);
 });

@@ -12,7 +12,7 @@ export function levelsFor(disks: number): RaidLevel[] {
 }
 
 /** Returns the number of disk failures that the level is guaranteed to survive without data loss. */
-export function spareDisks(level: RaidLevel, disks: number): number {
+export function toleratedDiskFailures(level: RaidLevel, disks: number): number {
   return { single: 0, mirror: disks - 1, raid10: 1, raidz: 1, raidz2: 2, raidz3: 3 }[level];
 }
 

@@ -4,7 +4,7 @@ import { disksList } from '@ryokan/api/methods/storage/disks.ts';
 import { useEffect, useState } from 'react';
 import { onTaskEnd } from '../../../api/live.ts';
 import { useCall } from '../../../api/query.ts';
-import { may } from '../../../api/session.ts';
+import { hasAreaPrivilege } from '../../../api/session.ts';
 import { Badge } from '../../../components/badge.tsx';
 import { Empty } from '../../../components/feedback/empty.tsx';
 import { ErrorNotice } from '../../../components/feedback/error-notice.tsx';
@@ -20,7 +20,7 @@ import { SmartDialog } from './smart-dialog.tsx';
 export type Disk = ResultOf<typeof disksList>[number];
 
 /** Types of tasks that modify disks. The list is refetched when such a task ends. */
-const changing = /^(disk|wipe|dir(create|remove)|lvm|zfs)/;
+const diskTaskPattern = /^(disk|wipe|dir(create|remove)|lvm|zfs)/;
 
 interface Open {
   readonly what: 'wipe' | 'gpt' | 'create' | 'smart';
@@ -34,7 +34,7 @@ export default function NodeDisks({ node }: NodeTabProps) {
   const [open, setOpen] = useState<Open>();
   const { data, error, refetch } = useCall(disksList, { node, 'include-partitions': partitions });
   useEffect(
-    () => onTaskEnd((task) => void (task.node === node && changing.test(task.type) && refetch())),
+    () => onTaskEnd((task) => void (task.node === node && diskTaskPattern.test(task.type) && refetch())),
     [node, refetch],
   );
   if (error && !data)
@@ -48,68 +48,68 @@ export default function NodeDisks({ node }: NodeTabProps) {
     {
       key: 'devpath',
       title: t('disks.device'),
-      sort: (one) => one.devpath,
-      render: (one) => <span className="ry-id">{one.devpath}</span>,
+      sort: (disk) => disk.devpath,
+      render: (disk) => <span className="ry-id">{disk.devpath}</span>,
     },
     {
       key: 'type',
       title: t('disks.kind'),
       width: '6rem',
       wide: true,
-      sort: (one) => one.type,
-      render: (one) => one.type,
+      sort: (disk) => disk.type,
+      render: (disk) => disk.type,
     },
     {
       key: 'usage',
       title: t('disks.usage'),
-      sort: (one) => one.used,
-      render: (one) => (one.used ? usageText(t, one) : <Badge tone="good">{t('disks.unused')}</Badge>),
+      sort: (disk) => disk.used,
+      render: (disk) => (disk.used ? usageText(t, disk) : <Badge tone="good">{t('disks.unused')}</Badge>),
     },
     {
       key: 'size',
       title: t('disks.size'),
       width: 'min(7rem, 20vw)',
       numeric: true,
-      sort: (one) => one.size,
-      render: (one) => format.bytes(one.size),
+      sort: (disk) => disk.size,
+      render: (disk) => format.bytes(disk.size),
     },
     {
       key: 'model',
       title: t('disks.model'),
       wide: true,
-      sort: (one) => one.model,
-      render: (one) => one.model ?? '',
+      sort: (disk) => disk.model,
+      render: (disk) => disk.model ?? '',
     },
     {
       key: 'serial',
       title: t('disks.serial'),
       wide: true,
-      render: (one) => <span className="ry-id">{one.serial ?? ''}</span>,
+      render: (disk) => <span className="ry-id">{disk.serial ?? ''}</span>,
     },
     {
       key: 'health',
       title: t('disks.health'),
       width: '8rem',
       wide: true,
-      sort: (one) => one.health,
-      render: (one) => <Health disk={one} />,
+      sort: (disk) => disk.health,
+      render: (disk) => <Health disk={disk} />,
     },
     {
       key: 'wearout',
       title: t('disks.wear'),
       numeric: true,
       wide: true,
-      sort: (one) => (typeof one.wearout === 'number' ? one.wearout : undefined),
-      render: (one) => (typeof one.wearout === 'number' ? format.percent(one.wearout / 100) : ''),
+      sort: (disk) => (typeof disk.wearout === 'number' ? disk.wearout : undefined),
+      render: (disk) => (typeof disk.wearout === 'number' ? format.percent(disk.wearout / 100) : ''),
     },
   ];
-  const mayChange = may('nodes', 'Sys.Modify');
+  const mayChange = hasAreaPrivilege('nodes', 'Sys.Modify');
   return (
     <>
       <DataTable<Disk>
         label={t('tab.disks')}
         rows={data}
-        rowKey={(one) => one.devpath}
+        rowKey={(disk) => disk.devpath}
         initialSort={{ key: 'devpath' }}
         empty={<Empty title={t('disks.none')} />}
         columns={columns}
@@ -124,15 +124,15 @@ export default function NodeDisks({ node }: NodeTabProps) {
           </Button>
         }
         menu={{
-          nameOf: (one) => one.devpath,
-          entries: (one) => [
+          nameOf: (disk) => disk.devpath,
+          entries: (disk) => [
             {
               key: 'smart',
               label: t('disks.smart'),
-              reason: one.health === undefined ? t('disks.noSmart') : undefined,
-              onClick: () => setOpen({ what: 'smart', disk: one }),
+              reason: disk.health === undefined ? t('disks.noSmart') : undefined,
+              onClick: () => setOpen({ what: 'smart', disk }),
             },
-            ...(mayChange ? entriesOf(t, one, setOpen) : []),
+            ...(mayChange ? entriesOf(t, disk, setOpen) : []),
           ],
         }}
       />

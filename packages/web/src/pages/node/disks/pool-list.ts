@@ -26,7 +26,7 @@ export interface DiskPool {
   readonly used?: number;
   readonly health?: string;
   /** The underlying disks, or the mount point of a directory. */
-  readonly place: string;
+  readonly location: string;
   /** Number of volumes in a volume group. The group can only be removed when it is empty. */
   readonly volumes?: number;
 }
@@ -43,7 +43,7 @@ export const poolKey = ({ kind, group, name }: DiskPool): string => [kind, group
 type Groups = ResultOf<typeof disksLvmList>['children'];
 
 const disksOf = (groups: Groups, name: string): string =>
-  (groups.find((one) => one.name === name)?.children ?? []).map((disk) => disk.name).join(', ');
+  (groups.find((group) => group.name === name)?.children ?? []).map((disk) => disk.name).join(', ');
 
 export function poolsOf(lists: {
   readonly zfs?: ResultOf<typeof disksZfsList> | undefined;
@@ -59,7 +59,7 @@ export function poolsOf(lists: {
       size,
       used: alloc,
       health,
-      place: '',
+      location: '',
     })),
     ...thin.map(({ lv, vg, lv_size: size, used }) => ({
       kind: 'lvmthin' as const,
@@ -67,7 +67,7 @@ export function poolsOf(lists: {
       group: vg,
       size,
       used,
-      place: disksOf(groups, vg),
+      location: disksOf(groups, vg),
     })),
     ...groups.map(({ name, size, free, lvcount = 0 }) => ({
       kind: 'lvm' as const,
@@ -75,12 +75,12 @@ export function poolsOf(lists: {
       size,
       used: size - free,
       volumes: lvcount,
-      place: disksOf(groups, name),
+      location: disksOf(groups, name),
     })),
     ...directories.map(({ path, device }) => ({
       kind: 'directory' as const,
       name: path.slice(path.lastIndexOf('/') + 1),
-      place: `${path} (${device})`,
+      location: `${path} (${device})`,
     })),
   ];
 }
@@ -104,7 +104,7 @@ export function usePools(node: string) {
     loaded: all.every(({ isPending }) => !isPending),
     error: failed?.error,
     refetch: () => {
-      for (const one of all) void one.refetch();
+      for (const query of all) void query.refetch();
     },
   };
 }

@@ -23,9 +23,9 @@ interface Row extends Device {
   readonly depth: number;
 }
 
-const rowsOf = (devices: readonly Device[], above = '', depth = 0): Row[] =>
+const rowsOf = (devices: readonly Device[], parentKey = '', depth = 0): Row[] =>
   devices.flatMap((device) => {
-    const key = `${above}/${device.name}`;
+    const key = `${parentKey}/${device.name}`;
     return [{ ...device, key, depth }, ...rowsOf(device.children ?? [], key, depth + 1)];
   });
 
@@ -63,9 +63,9 @@ export function PoolStatusDialog(props: { node: string; name: string; onClose: (
                 {
                   key: 'name',
                   title: t('disks.device'),
-                  render: (one) => (
-                    <div className="ry-id" style={{ paddingInlineStart: `${one.depth * 10}px` }}>
-                      {one.name.replace(/^\/dev\//, '')}
+                  render: (row) => (
+                    <div className="ry-id" style={{ paddingInlineStart: `${row.depth * 10}px` }}>
+                      {row.name.replace(/^\/dev\//, '')}
                     </div>
                   ),
                 },
@@ -73,8 +73,12 @@ export function PoolStatusDialog(props: { node: string; name: string; onClose: (
                   key: 'state',
                   title: t('disks.health'),
                   width: 'min(9rem, 30vw)',
-                  render: ({ state: its }) =>
-                    its === undefined ? '' : <Badge tone={healthTone(its)}>{its}</Badge>,
+                  render: ({ state: deviceState }) =>
+                    deviceState === undefined ? (
+                      ''
+                    ) : (
+                      <Badge tone={healthTone(deviceState)}>{deviceState}</Badge>
+                    ),
                 },
                 {
                   key: 'errors',

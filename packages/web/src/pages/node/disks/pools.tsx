@@ -1,8 +1,8 @@
 import { useEffect, useState } from 'react';
 import { onTaskEnd } from '../../../api/live.ts';
-import { may } from '../../../api/session.ts';
+import { hasAreaPrivilege } from '../../../api/session.ts';
 import { Badge } from '../../../components/badge.tsx';
-import { UseCell } from '../../../components/charts/meter.tsx';
+import { UsageCell } from '../../../components/charts/meter.tsx';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Empty } from '../../../components/feedback/empty.tsx';
 import { ErrorNotice } from '../../../components/feedback/error-notice.tsx';
@@ -17,7 +17,7 @@ import type { StorageKind } from './disk-layout.ts';
 import { type DiskPool, healthTone, poolKey, removePool, usePools } from './pool-list.ts';
 import { PoolStatusDialog } from './pool-status-dialog.tsx';
 
-const changing = /^(dir(create|remove)|lvm|zfs)/;
+const poolTaskPattern = /^(dir(create|remove)|lvm|zfs)/;
 
 interface Open {
   readonly what: 'status' | 'remove';
@@ -31,7 +31,7 @@ export function Pools({ node }: NodeTabProps) {
   const { pools, loaded, error, refetch } = usePools(node);
   const [open, setOpen] = useState<Open>();
   useEffect(
-    () => onTaskEnd((task) => void (task.node === node && changing.test(task.type) && refetch())),
+    () => onTaskEnd((task) => void (task.node === node && poolTaskPattern.test(task.type) && refetch())),
     [node, refetch],
   );
   if (!loaded) return <Loading />;
@@ -64,7 +64,7 @@ export function Pools({ node }: NodeTabProps) {
       title: t('disks.allocated'),
       width: 'min(10rem, 30vw)',
       render: ({ size, used }) =>
-        size && used !== undefined ? <UseCell share={used / size} label={t('disks.allocated')} /> : '',
+        size && used !== undefined ? <UsageCell share={used / size} label={t('disks.allocated')} /> : '',
     },
     {
       key: 'health',
@@ -78,7 +78,7 @@ export function Pools({ node }: NodeTabProps) {
       key: 'place',
       title: t('disks.device'),
       wide: true,
-      render: ({ place }) => (
+      render: ({ location: place }) => (
         <span className="ry-id" title={place}>
           {place}
         </span>
@@ -89,7 +89,7 @@ export function Pools({ node }: NodeTabProps) {
     ...(pool.kind === 'zfs'
       ? [{ key: 'status', label: t('disks.status'), onClick: () => setOpen({ what: 'status', pool }) }]
       : []),
-    ...(may('nodes', 'Sys.Modify')
+    ...(hasAreaPrivilege('nodes', 'Sys.Modify')
       ? [
           {
             key: 'remove',
@@ -108,7 +108,7 @@ export function Pools({ node }: NodeTabProps) {
         label={t('disks.pools')}
         rows={pools}
         rowKey={poolKey}
-        filterBy={({ name, kind, place }) => [name, kinds[kind], place]}
+        filterBy={({ name, kind, location: place }) => [name, kinds[kind], place]}
         initialSort={{ key: 'name' }}
         columns={columns}
         menu={{ nameOf: ({ name }) => name, entries }}

@@ -25,19 +25,19 @@ export function SmartDialog({ node, disk, onClose }: { node: string; disk: Disk;
             <DataTable
               label={t('disks.smart')}
               rows={attributes}
-              rowKey={(one) => one.id}
+              rowKey={(attribute) => attribute.id}
               initialSort={{ key: 'name' }}
               empty={<Empty title={t('disks.noSmart')} />}
               columns={[
                 {
                   key: 'name',
                   title: t('column.name'),
-                  sort: (one) => one.name,
-                  render: (one) => (
+                  sort: (attribute) => attribute.name,
+                  render: (attribute) => (
                     <>
-                      {one.name.replaceAll('_', ' ')}{' '}
-                      {/[a-z]/i.test(one.fail) ? (
-                        <Badge tone="bad">{one.fail.replaceAll('_', ' ')}</Badge>
+                      {attribute.name.replaceAll('_', ' ')}{' '}
+                      {/[a-z]/i.test(attribute.fail) ? (
+                        <Badge tone="bad">{attribute.fail.replaceAll('_', ' ')}</Badge>
                       ) : null}
                     </>
                   ),
@@ -47,7 +47,7 @@ export function SmartDialog({ node, disk, onClose }: { node: string; disk: Disk;
                   title: t('disks.smartValue'),
                   width: '4rem',
                   numeric: true,
-                  render: (one) => one.value,
+                  render: (attribute) => attribute.value,
                 },
                 {
                   key: 'worst',
@@ -55,7 +55,7 @@ export function SmartDialog({ node, disk, onClose }: { node: string; disk: Disk;
                   width: '6rem',
                   numeric: true,
                   wide: true,
-                  render: (one) => one.worst,
+                  render: (attribute) => attribute.worst,
                 },
                 {
                   key: 'threshold',
@@ -63,13 +63,13 @@ export function SmartDialog({ node, disk, onClose }: { node: string; disk: Disk;
                   width: '6rem',
                   numeric: true,
                   wide: true,
-                  render: (one) => one.threshold,
+                  render: (attribute) => attribute.threshold,
                 },
                 {
                   key: 'raw',
                   title: t('disks.smartRaw'),
                   width: 'min(14rem, 26vw)',
-                  render: (one) => <span className="ry-id">{one.raw}</span>,
+                  render: (attribute) => <span className="ry-id">{attribute.raw}</span>,
                 },
               ]}
             />

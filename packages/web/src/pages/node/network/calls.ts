@@ -11,25 +11,25 @@ export type Interface = ResultOf<typeof nodeNetwork>[number];
 export type PendingChange = ResultOf<typeof nodeNetworkChange>;
 export type Trial = NonNullable<PendingChange['trial']>;
 
-export const refresh = (): Promise<void> => invalidate(nodeNetwork, nodeNetworkChange);
+export const refreshNetwork = (): Promise<void> => invalidate(nodeNetwork, nodeNetworkChange);
 
-export async function changed<T>(call: Promise<T>): Promise<T> {
+export async function commitNetworkChange<T>(call: Promise<T>): Promise<T> {
   const result = await call;
-  await refresh();
+  await refreshNetwork();
   return result;
 }
 
 /** Splits the value of an option that lists interface names. */
-export const namesIn = (list: string | undefined): string[] =>
+export const splitInterfaceNames = (list: string | undefined): string[] =>
   (list ?? '').split(/[\s,;]+/).filter((name) => name !== '' && name !== 'none');
 
 /** Returns the names of an interface's lower devices: its bridge ports, bond members or VLAN parent. */
-export const lowerOf = (one: Interface): string[] => [
-  ...namesIn(one.bridge_ports),
-  ...namesIn(one.slaves),
-  ...namesIn(one.ovs_ports),
-  ...namesIn(one.ovs_bonds),
-  ...namesIn(one['vlan-raw-device']),
+export const lowerDevicesOf = (iface: Interface): string[] => [
+  ...splitInterfaceNames(iface.bridge_ports),
+  ...splitInterfaceNames(iface.slaves),
+  ...splitInterfaceNames(iface.ovs_ports),
+  ...splitInterfaceNames(iface.ovs_bonds),
+  ...splitInterfaceNames(iface['vlan-raw-device']),
 ];
 
 /** Formats a link speed given in Mbit/s, as in `100 Mbit/s` or `2.5 Gbit/s`. */

@@ -5,7 +5,7 @@ import { api } from '../../../api/session.ts';
 import { CheckField, NumberField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
-import { changed, type Interface } from './calls.ts';
+import { commitNetworkChange, type Interface } from './calls.ts';
 import { useInterfaceType } from './interface-type.ts';
 
 export type InterfaceKind = 'bridge' | 'bond' | 'vlan' | 'eth' | 'OVSBridge';
@@ -81,10 +81,10 @@ export function InterfaceDialog(props: {
   const isAutomatic = (key: TextKey) =>
     (dhcp && /^(cidr|gateway)$/.test(key)) || (auto6 && /^(cidr|gateway)6$/.test(key));
   const save = () => {
-    const given = texts.filter((key) => values[key].trim() !== '' && !isAutomatic(key));
+    const filledKeys = texts.filter((key) => values[key].trim() !== '' && !isAutomatic(key));
     const removed = texts.filter((key) => one?.[key] !== undefined && values[key].trim() === '');
     const fields = {
-      ...Object.fromEntries(given.map((key) => [key, values[key].trim()])),
+      ...Object.fromEntries(filledKeys.map((key) => [key, values[key].trim()])),
       ...(dhcp ? { method: 'dhcp' } : one?.method === 'dhcp' && !values.cidr ? { method: 'manual' } : {}),
       ...(auto6
         ? { method6: 'auto' }
@@ -96,7 +96,7 @@ export function InterfaceDialog(props: {
     };
     const params = { node, iface, type, ...fields } as unknown as ParamsOf<typeof nodeNetworkCreate>;
     const more = removed.length > 0 ? { delete: removed.join(',') } : {};
-    return changed(
+    return commitNetworkChange(
       one ? api.call(nodeNetworkSet, { ...params, ...more }) : api.call(nodeNetworkCreate, params),
     );
   };

@@ -2,7 +2,7 @@ import { Button } from '@patternfly/react-core';
 import type { ResultOf } from '@ryokan/api/method.ts';
 import { type nodeNatBridgeLeases, nodeNatBridgeRemove } from '@ryokan/api/methods/node/nodes.ts';
 import { useState } from 'react';
-import { api, may } from '../../../api/session.ts';
+import { api, hasAreaPrivilege } from '../../../api/session.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Facts, Panel } from '../../../components/facts.tsx';
 import { Empty } from '../../../components/feedback/empty.tsx';
@@ -17,7 +17,7 @@ type Nat = ResultOf<typeof nodeNatBridgeLeases>;
 export function NatPanel({ node, nat }: { node: string; nat: Nat }) {
   const t = useT();
   const [open, setOpen] = useState<'create' | 'remove'>();
-  const mayChange = may('nodes', 'Sys.Modify');
+  const mayChange = hasAreaPrivilege('nodes', 'Sys.Modify');
   return (
     <Panel
       title={t('natBridge.title')}

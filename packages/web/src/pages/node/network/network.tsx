@@ -7,12 +7,12 @@ import {
   nodeNetworkReturn,
 } from '@ryokan/api/methods/network/node-network-trial.ts';
 import { nodeNatBridgeLeases } from '@ryokan/api/methods/node/nodes.ts';
-import { textOfWire } from '@ryokan/api/text.ts';
+import { textFromWire } from '@ryokan/api/text.ts';
 import { useEffect, useState } from 'react';
 import { onTaskEnd } from '../../../api/live.ts';
 import { useCall } from '../../../api/query.ts';
 import { run } from '../../../api/run.ts';
-import { api, may } from '../../../api/session.ts';
+import { api, hasAreaPrivilege } from '../../../api/session.ts';
 import { Badge } from '../../../components/badge.tsx';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Panel } from '../../../components/facts.tsx';
@@ -25,13 +25,13 @@ import { MenuEntries } from '../../../components/tables/row-menu.tsx';
 import { type Translate, useT } from '../../../i18n/index.ts';
 import { localized } from '../../../i18n/messages.ts';
 import type { NodeTabProps } from '../node-page.tsx';
-import { changed, type Interface, lowerOf, refresh } from './calls.ts';
+import { commitNetworkChange, type Interface, lowerDevicesOf, refreshNetwork } from './calls.ts';
 import { InterfaceDialog, type InterfaceKind } from './interface-dialog.tsx';
 import { useInterfaceType } from './interface-type.ts';
 import { NatPanel } from './nat-panel.tsx';
 import { PendingPanel } from './pending-panel.tsx';
-import { Picture } from './picture.tsx';
-import { StartDialog } from './start-dialog.tsx';
+import { NetworkDiagram } from './picture.tsx';
+import { NetworkSetupDialog } from './start-dialog.tsx';
 
 type Open =
   | { readonly kind: 'add'; readonly type: InterfaceKind }
@@ -46,7 +46,7 @@ export default function NodeNetwork({ node }: NodeTabProps) {
   const { data: change, isLoading } = useCall(
     nodeNetworkChange,
     { node },
-    { enabled: may('nodes', 'Sys.Audit') },
+    { enabled: hasAreaPrivilege('nodes', 'Sys.Audit') },
   );
   const nat = useCall(nodeNatBridgeLeases, { node });
   const { refetch: refetchNat } = nat;
@@ -56,7 +56,7 @@ export default function NodeNetwork({ node }: NodeTabProps) {
     () =>
       onTaskEnd((task) => {
         if (task.node !== node || !/^(natbridge|srvreload)/.test(task.type)) return;
-        void refresh();
+        void refreshNetwork();
         void refetchNat();
       }),
     [node, refetchNat],
@@ -69,10 +69,10 @@ export default function NodeNetwork({ node }: NodeTabProps) {
     );
   // Wait for the pending changes, because their panel is at the top and would shift the content down.
   if (!data || isLoading) return <Loading />;
-  const reason = textOfWire(change?.reason);
-  const mayChange = may('nodes', 'Sys.Modify') && change !== undefined && reason === undefined;
+  const reason = textFromWire(change?.reason);
+  const mayChange = hasAreaPrivilege('nodes', 'Sys.Modify') && change !== undefined && reason === undefined;
   const draft = (method: typeof nodeNetworkMigrate | typeof nodeNetworkReturn) =>
-    void run(t('hostNetwork.migrateFailed'), () => changed(api.call(method, { node })));
+    void run(t('hostNetwork.migrateFailed'), () => commitNetworkChange(api.call(method, { node })));
   return (
     <div className="ry-summary">
       {reason ? (
@@ -82,7 +82,7 @@ export default function NodeNetwork({ node }: NodeTabProps) {
           title={t('hostNetwork.readOnly')}
           className="ry-span"
           actionLinks={
-            change?.manager && may('nodes', 'Sys.Modify') ? (
+            change?.manager && hasAreaPrivilege('nodes', 'Sys.Modify') ? (
               <AlertActionLink onClick={() => draft(nodeNetworkMigrate)}>
                 {t('hostNetwork.migrate')}
               </AlertActionLink>
@@ -96,7 +96,7 @@ export default function NodeNetwork({ node }: NodeTabProps) {
         <PendingPanel node={node} change={change} mayChange={mayChange} interfaces={data} />
       ) : null}
       <Panel title={t('hostNetwork.picture')} className="ry-span">
-        <Picture interfaces={data} />
+        <NetworkDiagram interfaces={data} />
       </Panel>
       <Panel
         title={t('network.interfaces')}
@@ -107,14 +107,14 @@ export default function NodeNetwork({ node }: NodeTabProps) {
           inline
           label={t('network.interfaces')}
           rows={data}
-          rowKey={(one) => one.iface}
+          rowKey={(row) => row.iface}
           columns={columns(t, typeText)}
           empty={<Empty title={t('network.none')} />}
           {...(mayChange
             ? {
                 menu: {
-                  nameOf: (one: Interface) => one.iface,
-                  entries: (one: Interface) => menu(t, one, setOpen),
+                  nameOf: (row: Interface) => row.iface,
+                  entries: (row: Interface) => menu(t, row, setOpen),
                 },
               }
             : {})}
@@ -140,13 +140,13 @@ export default function NodeNetwork({ node }: NodeTabProps) {
           onClose={close}
         />
       ) : open?.kind === 'start' ? (
-        <StartDialog node={node} interfaces={data} onClose={close} />
+        <NetworkSetupDialog node={node} interfaces={data} onClose={close} />
       ) : open?.kind === 'remove' ? (
         <ConfirmDialog
           title={t('hostNetwork.removeTitle', { iface: open.one.iface })}
           confirm={t('action.remove')}
           onClose={close}
-          run={() => changed(api.call(nodeNetworkDelete, { node, iface: open.one.iface }))}
+          run={() => commitNetworkChange(api.call(nodeNetworkDelete, { node, iface: open.one.iface }))}
         >
           <p>{t('hostNetwork.removeBody')}</p>
         </ConfirmDialog>
@@ -194,16 +194,16 @@ function AddButtons({ onOpen }: { onOpen: (open: Open) => void }) {
   );
 }
 
-function menu(t: Translate, one: Interface, onOpen: (open: Open) => void) {
-  const reason = one.file === undefined ? undefined : t('hostNetwork.otherFile', { file: one.file });
+function menu(t: Translate, row: Interface, onOpen: (open: Open) => void) {
+  const reason = row.file === undefined ? undefined : t('hostNetwork.otherFile', { file: row.file });
   return [
-    { key: 'edit', label: t('action.edit'), reason, onClick: () => onOpen({ kind: 'edit', one }) },
+    { key: 'edit', label: t('action.edit'), reason, onClick: () => onOpen({ kind: 'edit', one: row }) },
     {
       key: 'remove',
       label: t('action.remove'),
       danger: true,
-      reason: reason ?? (one.families ? undefined : t('hostNetwork.notDefined')),
-      onClick: () => onOpen({ kind: 'remove', one }),
+      reason: reason ?? (row.families ? undefined : t('hostNetwork.notDefined')),
+      onClick: () => onOpen({ kind: 'remove', one: row }),
     },
   ];
 }
@@ -212,32 +212,32 @@ const columns = (t: Translate, typeText: (type: string) => string): Column<Inter
   {
     key: 'iface',
     title: t('column.name'),
-    sort: (one) => one.iface,
-    render: (one) => <span className="ry-id">{one.iface}</span>,
+    sort: (row) => row.iface,
+    render: (row) => <span className="ry-id">{row.iface}</span>,
   },
   {
     key: 'type',
     title: t('network.type'),
     wide: true,
-    sort: (one) => typeText(one.type),
-    render: (one) => typeText(one.type),
+    sort: (row) => typeText(row.type),
+    render: (row) => typeText(row.type),
   },
   {
     key: 'active',
     title: t('column.status'),
     wide: true,
-    sort: (one) => one.active ?? 0,
-    render: (one) => (
-      <Badge tone={one.active ? 'good' : 'quiet'}>{one.active ? t('network.up') : t('network.down')}</Badge>
+    sort: (row) => row.active ?? 0,
+    render: (row) => (
+      <Badge tone={row.active ? 'good' : 'quiet'}>{row.active ? t('network.up') : t('network.down')}</Badge>
     ),
   },
   {
     key: 'address',
     title: t('network.address'),
-    sort: (one) => one.cidr ?? one.cidr6,
-    render: (one) => (
+    sort: (row) => row.cidr ?? row.cidr6,
+    render: (row) => (
       <span className="ry-id">
-        {[one.method === 'dhcp' ? 'DHCP' : one.cidr, one.cidr6].filter(Boolean).join(', ') || '–'}
+        {[row.method === 'dhcp' ? 'DHCP' : row.cidr, row.cidr6].filter(Boolean).join(', ') || '–'}
       </span>
     ),
   },
@@ -245,20 +245,20 @@ const columns = (t: Translate, typeText: (type: string) => string): Column<Inter
     key: 'gateway',
     title: t('network.gateway'),
     wide: true,
-    render: (one) => (
-      <span className="ry-id">{[one.gateway, one.gateway6].filter(Boolean).join(', ') || '–'}</span>
+    render: (row) => (
+      <span className="ry-id">{[row.gateway, row.gateway6].filter(Boolean).join(', ') || '–'}</span>
     ),
   },
   {
     key: 'ports',
     title: t('network.ports'),
     wide: true,
-    render: (one) => <span className="ry-id">{lowerOf(one).join(' ') || '–'}</span>,
+    render: (row) => <span className="ry-id">{lowerDevicesOf(row).join(' ') || '–'}</span>,
   },
   {
     key: 'comment',
     title: t('hostNetwork.comment'),
     large: true,
-    render: (one) => one.comments?.trim() ?? '',
+    render: (row) => row.comments?.trim() ?? '',
   },
 ];

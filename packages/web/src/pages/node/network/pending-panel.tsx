@@ -7,16 +7,22 @@ import {
   nodeNetworkRevert,
 } from '@ryokan/api/methods/network/node-network-trial.ts';
 import { taskStatus } from '@ryokan/api/methods/node/tasks.ts';
-import { textOfWire, textsIn } from '@ryokan/api/text.ts';
+import { textFromWire, textsIn } from '@ryokan/api/text.ts';
 import { useCallback, useEffect, useState } from 'react';
-import { overNewConnection } from '../../../api/new-connection.ts';
+import { retryOnNewConnection } from '../../../api/new-connection.ts';
 import { run } from '../../../api/run.ts';
 import { api } from '../../../api/session.ts';
 import { Panel } from '../../../components/facts.tsx';
 import { Alert } from '../../../components/feedback/alert.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { localized } from '../../../i18n/messages.ts';
-import { changed, type Interface, type PendingChange, refresh, type Trial } from './calls.ts';
+import {
+  commitNetworkChange,
+  type Interface,
+  type PendingChange,
+  refreshNetwork,
+  type Trial,
+} from './calls.ts';
 
 interface Props {
   readonly node: string;
@@ -25,7 +31,7 @@ interface Props {
   readonly mayChange: boolean;
 }
 
-const running = (trial: Trial | undefined): boolean =>
+const isTrialRunning = (trial: Trial | undefined): boolean =>
   trial !== undefined && !['kept', 'reverted', 'failed'].includes(trial.phase);
 
 /** A change that was applied from this page. */
@@ -40,10 +46,10 @@ export function PendingPanel({ node, change, interfaces, mayChange }: Props) {
   const t = useT();
   const [applied, setApplied] = useState<Applied>();
   const end = useCallback(() => {
-    void refresh().then(() => setApplied(undefined));
+    void refreshNetwork().then(() => setApplied(undefined));
   }, []);
   const { diff, problems, trial } = change;
-  if (running(trial) || applied)
+  if (isTrialRunning(trial) || applied)
     return (
       <TrialPanel
         node={node}
@@ -67,7 +73,7 @@ export function PendingPanel({ node, change, interfaces, mayChange }: Props) {
     );
     if (upid !== undefined) setApplied({ upid, code });
   };
-  const isWrong = problems.some(({ severity }) => severity === 'error');
+  const hasErrors = problems.some(({ severity }) => severity === 'error');
   return (
     <Panel
       title={t('hostNetwork.pending')}
@@ -75,7 +81,7 @@ export function PendingPanel({ node, change, interfaces, mayChange }: Props) {
       actions={
         mayChange ? (
           <>
-            <Button size="sm" isDisabled={isWrong} onClick={() => void apply()}>
+            <Button size="sm" isDisabled={hasErrors} onClick={() => void apply()}>
               {t('hostNetwork.apply')}
             </Button>
             <Button
@@ -83,7 +89,7 @@ export function PendingPanel({ node, change, interfaces, mayChange }: Props) {
               variant="secondary"
               onClick={() =>
                 void run(t('hostNetwork.discardFailed'), () =>
-                  changed(api.call(nodeNetworkDiscard, { node })),
+                  commitNetworkChange(api.call(nodeNetworkDiscard, { node })),
                 )
               }
             >
@@ -116,13 +122,13 @@ function Problems({ problems }: Pick<PendingChange, 'problems'>) {
       key={text}
       isInline
       variant={severity === 'error' ? 'danger' : 'warning'}
-      title={localized(textOfWire(message) ?? text)}
+      title={localized(textFromWire(message) ?? text)}
     />
   ));
 }
 
 /** Timeout for one poll in ms, so that a request on a dropped connection does not delay the next poll. */
-const patience = 2500;
+const pollTimeoutMs = 2500;
 
 /**
  * Shows the countdown until the change is reverted, and polls the node to check that it is reachable with the
@@ -142,8 +148,8 @@ function TrialPanel(props: {
   const [busy, setBusy] = useState(false);
   useEffect(() => {
     let stopped = false;
-    const ask = async () => {
-      const signal = AbortSignal.timeout(patience);
+    const poll = async () => {
+      const signal = AbortSignal.timeout(pollTimeoutMs);
       try {
         // Check the task too, because only the task shows reliably that this trial is over. The page may be
         // disconnected for the whole trial, and until the trial starts the node still reports the previous
@@ -153,18 +159,18 @@ function TrialPanel(props: {
         if (stopped) return;
         setReached(true);
         setTrial(trial);
-        if (task?.status !== 'running' && !running(trial)) return onEnd();
+        if (task?.status !== 'running' && !isTrialRunning(trial)) return onEnd();
       } catch {
         if (!stopped) setReached(false);
       }
-      if (!stopped) setTimeout(() => void ask(), 1000);
+      if (!stopped) setTimeout(() => void poll(), 1000);
     };
-    void ask();
+    void poll();
     return () => {
       stopped = true;
     };
   }, [node, upid, onEnd]);
-  const answer = async (call: () => Promise<unknown>) => {
+  const submitDecision = async (call: () => Promise<unknown>) => {
     setBusy(true);
     await run(t('hostNetwork.answerFailed'), call);
     setBusy(false);
@@ -180,8 +186,8 @@ function TrialPanel(props: {
             size="sm"
             isDisabled={busy || !isReached || trial?.phase !== 'waiting'}
             onClick={() =>
-              void answer(() =>
-                overNewConnection((signal) => api.call(nodeNetworkKeep, { node }, { signal })),
+              void submitDecision(() =>
+                retryOnNewConnection((signal) => api.call(nodeNetworkKeep, { node }, { signal })),
               )
             }
           >
@@ -191,7 +197,7 @@ function TrialPanel(props: {
             size="sm"
             variant="secondary"
             isDisabled={busy || !isReached}
-            onClick={() => void answer(() => api.call(nodeNetworkRevert, { node }))}
+            onClick={() => void submitDecision(() => api.call(nodeNetworkRevert, { node }))}
           >
             {t('hostNetwork.revert')}
           </Button>

@@ -3,7 +3,7 @@ import { Link } from 'react-router';
 import { useResources } from '../../../api/hooks.ts';
 import { isGuest, labelOf, pathOf, type Resource } from '../../../api/rows.ts';
 import { useT } from '../../../i18n/index.ts';
-import { type Interface, lowerOf, speedText } from './calls.ts';
+import { type Interface, lowerDevicesOf, speedText } from './calls.ts';
 import { useInterfaceType } from './interface-type.ts';
 import './network.css';
 
@@ -11,7 +11,7 @@ import './network.css';
  * Diagram of the interfaces, with physical ports on the left and lines to the interfaces built on them. On
  * narrow screens, the boxes are stacked and list their lower devices by name instead.
  */
-export function Picture({ interfaces }: { interfaces: readonly Interface[] }) {
+export function NetworkDiagram({ interfaces }: { interfaces: readonly Interface[] }) {
   const { rows } = useResources();
   const frame = useRef<HTMLDivElement>(null);
   const [lines, setLines] = useState('');
@@ -19,7 +19,7 @@ export function Picture({ interfaces }: { interfaces: readonly Interface[] }) {
     const element = frame.current;
     if (!element) return;
     const observer = new ResizeObserver(() => setLines(linesIn(element, interfaces)));
-    for (const one of [element, ...element.querySelectorAll('li')]) observer.observe(one);
+    for (const observed of [element, ...element.querySelectorAll('li')]) observer.observe(observed);
     return () => observer.disconnect();
   }, [interfaces]);
   return (
@@ -32,8 +32,8 @@ export function Picture({ interfaces }: { interfaces: readonly Interface[] }) {
           {levelsOf(interfaces).map((level, at) => (
             <li key={level[0]?.iface ?? at}>
               <ul>
-                {level.map((one) => (
-                  <Box key={one.iface} one={one} rows={rows} />
+                {level.map((networkInterface) => (
+                  <Box key={networkInterface.iface} one={networkInterface} rows={rows} />
                 ))}
               </ul>
             </li>
@@ -47,7 +47,7 @@ export function Picture({ interfaces }: { interfaces: readonly Interface[] }) {
 function Box({ one, rows }: { one: Interface; rows: readonly Resource[] }) {
   const t = useT();
   const typeText = useInterfaceType();
-  const below = lowerOf(one);
+  const below = lowerDevicesOf(one);
   const isPort = one.type === 'eth' || one.type === 'bond';
   const details = [
     one.bond_mode === '802.3ad' ? 'LACP' : one.bond_mode,
@@ -80,12 +80,12 @@ function Box({ one, rows }: { one: Interface; rows: readonly Resource[] }) {
 }
 
 /** Maximum number of guests to list by name on a bridge. */
-const namedGuests = 5;
+const maxListedGuests = 5;
 
 function Guests({ vmids, rows }: { vmids: readonly number[]; rows: readonly Resource[] }) {
   const t = useT();
-  const guests = vmids.slice(0, namedGuests).map((vmid) => {
-    const row = rows.find((one) => isGuest(one) && one.vmid === vmid);
+  const guests = vmids.slice(0, maxListedGuests).map((vmid) => {
+    const row = rows.find((resource) => isGuest(resource) && resource.vmid === vmid);
     return (
       <li key={vmid}>
         {row ? <Link to={pathOf(row)}>{labelOf(row)}</Link> : <span className="ry-id">{vmid}</span>}
@@ -97,7 +97,9 @@ function Guests({ vmids, rows }: { vmids: readonly number[]; rows: readonly Reso
       <div>{t('hostNetwork.guests', { count: vmids.length })}</div>
       <ul className="ry-network-guests">
         {guests}
-        {vmids.length > namedGuests ? <li className="ry-subtle">+{vmids.length - namedGuests}</li> : null}
+        {vmids.length > maxListedGuests ? (
+          <li className="ry-subtle">+{vmids.length - maxListedGuests}</li>
+        ) : null}
       </ul>
     </>
   );
@@ -112,7 +114,9 @@ function linesIn(frame: HTMLElement, interfaces: readonly Interface[]): string {
     [...frame.querySelectorAll<HTMLElement>('[data-iface]')].map((box) => [box.dataset.iface, box]),
   );
   return interfaces
-    .flatMap((one) => lowerOf(one).map((part) => [boxes.get(part), boxes.get(one.iface)] as const))
+    .flatMap((upper) =>
+      lowerDevicesOf(upper).map((part) => [boxes.get(part), boxes.get(upper.iface)] as const),
+    )
     .map(([from, to]) => {
       if (!from || !to) return '';
       const [x, y] = [from.offsetLeft + from.offsetWidth, from.offsetTop + from.offsetHeight / 2];
@@ -128,28 +132,28 @@ function linesIn(frame: HTMLElement, interfaces: readonly Interface[]): string {
  * a level, interfaces are sorted by the position of their lower devices.
  */
 function levelsOf(interfaces: readonly Interface[]): Interface[][] {
-  const byName = new Map(interfaces.map((one) => [one.iface, one]));
-  const heightOf = (one: Interface, path: readonly string[] = []): number => {
-    if (path.includes(one.iface)) return 0;
-    const below = lowerOf(one).flatMap((name) => byName.get(name) ?? []);
+  const byName = new Map(interfaces.map((entry) => [entry.iface, entry]));
+  const heightOf = (entry: Interface, path: readonly string[] = []): number => {
+    if (path.includes(entry.iface)) return 0;
+    const below = lowerDevicesOf(entry).flatMap((name) => byName.get(name) ?? []);
     return below.length === 0
       ? 0
-      : 1 + Math.max(...below.map((part) => heightOf(part, [...path, one.iface])));
+      : 1 + Math.max(...below.map((part) => heightOf(part, [...path, entry.iface])));
   };
   const levels: Interface[][] = [];
-  for (const one of interfaces) {
+  for (const entry of interfaces) {
     const height =
-      one.type === 'bridge' || one.type === 'OVSBridge' ? Math.max(1, heightOf(one)) : heightOf(one);
+      entry.type === 'bridge' || entry.type === 'OVSBridge' ? Math.max(1, heightOf(entry)) : heightOf(entry);
     levels[height] ??= [];
-    levels[height].push(one);
+    levels[height].push(entry);
   }
   const places = new Map<string, number>();
-  const placeOf = (one: Interface) =>
-    Math.min(Number.MAX_SAFE_INTEGER, ...lowerOf(one).map((part) => places.get(part) ?? Infinity));
+  const placeOf = (entry: Interface) =>
+    Math.min(Number.MAX_SAFE_INTEGER, ...lowerDevicesOf(entry).map((part) => places.get(part) ?? Infinity));
   return levels
     .filter((level) => level !== undefined)
     .map((level) => {
-      const sorted = [...level].sort((one, other) => placeOf(one) - placeOf(other));
+      const sorted = [...level].sort((entry, other) => placeOf(entry) - placeOf(other));
       for (const { iface } of sorted) places.set(iface, places.size);
       return sorted;
     });

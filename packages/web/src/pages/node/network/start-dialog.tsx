@@ -4,22 +4,26 @@ import { api } from '../../../api/session.ts';
 import { NumberField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
-import { type Interface, namesIn, refresh } from './calls.ts';
+import { type Interface, refreshNetwork, splitInterfaceNames } from './calls.ts';
 import { type InterfaceSetting, type Layout, settingsOf } from './start-plan.ts';
 
 /**
  * Dialog for setting up a common network layout: either one port with a bridge, or separate VLANs for
  * management, guests and storage.
  */
-export function StartDialog(props: { node: string; interfaces: readonly Interface[]; onClose: () => void }) {
+export function NetworkSetupDialog(props: {
+  node: string;
+  interfaces: readonly Interface[];
+  onClose: () => void;
+}) {
   const t = useT();
   const { node, interfaces } = props;
   const ports = interfaces.filter(({ type }) => type === 'eth' || type === 'bond');
   const bridge = interfaces.find(({ iface }) => iface === 'vmbr0');
-  const addressed = [bridge, ...ports].find((one) => one?.cidr);
+  const addressed = [bridge, ...ports].find((candidate) => candidate?.cidr);
   const [pattern, setPattern] = useState<Layout['pattern']>('single');
   const [port, setPort] = useState(
-    () => namesIn(bridge?.bridge_ports)[0] ?? addressed?.iface ?? ports[0]?.iface ?? '',
+    () => splitInterfaceNames(bridge?.bridge_ports)[0] ?? addressed?.iface ?? ports[0]?.iface ?? '',
   );
   const [cidr, setCidr] = useState(addressed?.cidr ?? '');
   const [gateway, setGateway] = useState(addressed?.gateway ?? '');
@@ -30,29 +34,29 @@ export function StartDialog(props: { node: string; interfaces: readonly Interfac
    * Creates the interface, or updates it if the name exists. An existing address or gateway is removed unless
    * the setting includes one.
    */
-  const put = async ({ iface, type, fields }: InterfaceSetting) => {
-    const present = interfaces.find((one) => one.iface === iface);
+  const upsertInterface = async ({ iface, type, fields }: InterfaceSetting) => {
+    const present = interfaces.find((candidate) => candidate.iface === iface);
     if (!present) return api.call(nodeNetworkCreate, { node, iface, type, ...fields });
     const removed = (['cidr', 'gateway'] as const).filter((key) => present[key] && !fields[key]);
-    const gone = removed.length > 0 ? { delete: removed.join(',') } : {};
-    return api.call(nodeNetworkSet, { node, iface, type, ...fields, ...gone });
+    const deleteParam = removed.length > 0 ? { delete: removed.join(',') } : {};
+    return api.call(nodeNetworkSet, { node, iface, type, ...fields, ...deleteParam });
   };
   const save = async () => {
     const layout = { pattern, port, cidr, gateway, management, storage, storageCidr };
-    for (const setting of settingsOf(layout, interfaces)) await put(setting);
-    await refresh();
+    for (const setting of settingsOf(layout, interfaces)) await upsertInterface(setting);
+    await refreshNetwork();
   };
   /** True if `vmbr0` exists but is not defined in the network config, as with the NAT bridge. */
-  const isForeign = bridge !== undefined && bridge.families === undefined;
+  const isUnmanaged = bridge !== undefined && bridge.families === undefined;
   return (
     <FormDialog
       title={t('hostNetwork.start')}
       submit={t('hostNetwork.prepare')}
-      ready={port !== '' && cidr !== '' && !isForeign}
+      ready={port !== '' && cidr !== '' && !isUnmanaged}
       onClose={props.onClose}
       onSubmit={save}
     >
-      <p>{t(isForeign ? 'hostNetwork.startForeign' : 'hostNetwork.startHelp')}</p>
+      <p>{t(isUnmanaged ? 'hostNetwork.startForeign' : 'hostNetwork.startHelp')}</p>
       <SelectField
         id="pattern"
         label={t('hostNetwork.pattern')}

@@ -31,7 +31,7 @@ export function settingsOf(layout: Layout, interfaces: readonly Interface[]): In
   const { pattern, port, cidr, gateway, management, storage, storageCidr } = layout;
   const separate = pattern === 'vlans';
   const uplink = interfaces.find(({ iface }) => iface === port);
-  const own = { cidr, ...(gateway ? { gateway } : {}), autostart: true };
+  const nodeAddress = { cidr, ...(gateway ? { gateway } : {}), autostart: true };
   const bridge = { bridge_ports: port, bridge_vlan_aware: separate, autostart: true };
   return [
     // The address moves from the port to the bridge or to the management VLAN.
@@ -44,8 +44,8 @@ export function settingsOf(layout: Layout, interfaces: readonly Interface[]): In
           },
         ]
       : []),
-    { iface: 'vmbr0', type: 'bridge', fields: separate ? bridge : { ...bridge, ...own } },
-    ...(separate ? [{ iface: `vmbr0.${management}`, type: 'vlan' as const, fields: own }] : []),
+    { iface: 'vmbr0', type: 'bridge', fields: separate ? bridge : { ...bridge, ...nodeAddress } },
+    ...(separate ? [{ iface: `vmbr0.${management}`, type: 'vlan' as const, fields: nodeAddress }] : []),
     ...(separate && storageCidr
       ? [
           {

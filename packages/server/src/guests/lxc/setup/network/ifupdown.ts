@@ -39,10 +39,10 @@ const withoutMarkedRoutes = (text: string): string =>
 export function interfacesText(present: string, nets: readonly ContainerNet[], kernelOnly = false): string {
   const text = withoutMarkedRoutes(present);
   const names = new Set(nets.map(({ name }) => name));
-  const extras = new Extras();
+  const extras = new UserOptions();
   for (const stanza of stanzas(section(text) ?? '')) extras.take(stanza);
   let loopback = false;
-  const theirs = aroundSection(text, (part) =>
+  const userText = aroundSection(text, (part) =>
     stanzas(part)
       .flatMap((stanza) => {
         const [kind, netDevice = ''] = words(stanza.head);
@@ -59,7 +59,7 @@ export function interfacesText(present: string, nets: readonly ContainerNet[], k
     ...(loopback ? [] : ['auto lo\niface lo inet loopback\n']),
     ...nets.map((net) => netDeviceText(net, extras, kernelOnly)),
   ].join('\n');
-  return withSection(theirs, content, 'bottom');
+  return withSection(userText, content, 'bottom');
 }
 
 /**
@@ -95,7 +95,7 @@ function withoutNetDevices(head: string, names: ReadonlySet<string>): string {
 }
 
 /** Matches the options that are generated from the container config. */
-const ourOptions = /^\s*(address|netmask|broadcast|network|gateway)\s/;
+const managedOptions = /^\s*(address|netmask|broadcast|network|gateway)\s/;
 
 /**
  * Removes the four lines that `gatewayRoutes` generates for an off-subnet gateway. They are removed only if
@@ -108,8 +108,9 @@ function withoutGatewayRoutes(lines: readonly string[]): string[] {
   for (const line of present) {
     const [, route, gateway = '', device = ''] =
       /^post-up (ip(?: -6)? route) add default via (\S+) dev (\S+)$/.exec(line) ?? [];
-    const four = route === undefined ? [] : gatewayRoutes(route, gateway, device);
-    if (four.every((one) => present.has(one))) for (const one of four) ours.add(one);
+    const routeLines = route === undefined ? [] : gatewayRoutes(route, gateway, device);
+    if (routeLines.every((routeLine) => present.has(routeLine)))
+      for (const routeLine of routeLines) ours.add(routeLine);
   }
   return lines.filter((line) => !ours.has(normal(line)));
 }
@@ -124,7 +125,7 @@ function gatewayRoutes(route: string, gateway: string, device: string): string[]
 }
 
 /** Collects user-added stanza options, keyed by device and family, such as `eth0 inet`. */
-class Extras {
+class UserOptions {
   private readonly lines = new Map<string, string[]>();
 
   take({ head, body }: Stanza): void {
@@ -133,7 +134,7 @@ class Extras {
     const key = `${netDevice} ${family}`;
     const seen = this.lines.get(key) ?? [];
     const more = withoutGatewayRoutes(body).filter(
-      (line) => line.trim() !== '' && !/^\s*#/.test(line) && !ourOptions.test(line),
+      (line) => line.trim() !== '' && !/^\s*#/.test(line) && !managedOptions.test(line),
     );
     this.lines.set(key, [...seen, ...more.filter((line) => !seen.includes(line))]);
   }
@@ -143,7 +144,7 @@ class Extras {
   }
 }
 
-function netDeviceText(net: ContainerNet, extras: Extras, kernelOnly: boolean): string {
+function netDeviceText(net: ContainerNet, extras: UserOptions, kernelOnly: boolean): string {
   const text = addressPlans(net).map((plan) => {
     const method = kernelOnly && plan.family === 'inet6' && plan.method !== 'static' ? 'manual' : plan.method;
     const options = [...optionsOf(net.name, plan), ...extras.of(net.name, plan.family)];

@@ -14,7 +14,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { type NodeNames, throttleGroupOf } from '../../qmp/block-graph.ts';
 import type { JsonObject } from '../../qmp/client.ts';
 import type { DeviceSink } from '../arguments.ts';
-import { cannot, type Guest, notProvided, notSupported } from '../context.ts';
+import { type CommandLineContext, invalidConfigError, notProvided, notSupported } from '../context.ts';
 import type { ConfiguredDrive } from '../drive-options.ts';
 import type { ResolvedVolume } from '../host-input.ts';
 
@@ -45,14 +45,17 @@ export interface DriveNodes {
  * Returns true if the guest's SCSI commands are passed through to the disk (`scsiblock`). This works only for
  * a SCSI disk of the host. The option has no effect on other volumes.
  */
-export const passesCommands = (volume: ResolvedVolume | undefined, { scsiblock, file }: QemuDrive): boolean =>
+export const usesScsiPassthrough = (
+  volume: ResolvedVolume | undefined,
+  { scsiblock, file }: QemuDrive,
+): boolean =>
   scsiblock === true &&
   file.startsWith('/') &&
   volume?.source.driver === 'host_device' &&
   volume.scsiDisk !== false;
 
 /** Adds the block nodes of a drive, rooted at `drive-<key>`. Adds nothing for an empty CD-ROM drive. */
-export function addDriveNodes(guest: Guest, drive: ConfiguredDrive, args: DeviceSink): void {
+export function addDriveNodes(guest: CommandLineContext, drive: ConfiguredDrive, args: DeviceSink): void {
   if (drive.empty) return;
   const volume = guest.host.volumes[drive.key];
   if (!volume) throw notProvided(drive.key, `its volume '${drive.options.file}'`);
@@ -75,14 +78,14 @@ export function driveNodes(
   drive: ConfiguredDrive,
   volume: ResolvedVolume,
   ioUring: boolean,
-  names: NodeNames = firstNames(drive.key),
+  names: NodeNames = initialNodeNames(drive.key),
 ): DriveNodes {
   const { key, options } = drive;
   if (options.snapshot)
     throw notSupported(key, msg('qemu.snapshotOption')`snapshot=1 (discarding all writes) is not supported`);
   const { root: format, file } = names;
   // The throttle filter does not pass SCSI commands through.
-  if (drive.cdrom || passesCommands(volume, options))
+  if (drive.cdrom || usesScsiPassthrough(volume, options))
     return { root: imageNodes(drive, volume, { format, file }, ioUring) };
   const id = throttleGroupOf(names.root);
   return {
@@ -97,7 +100,7 @@ export function driveNodes(
   };
 }
 
-const firstNames = (key: string): NodeNames => ({
+const initialNodeNames = (key: string): NodeNames => ({
   root: `drive-${key}`,
   format: `format-${key}`,
   file: `file-${key}`,
@@ -165,7 +168,7 @@ function asyncIo(drive: ConfiguredDrive, common: NodeOptions, ioUring: boolean):
   const direct = (common.cache as { readonly direct: boolean }).direct;
   const { aio } = drive.options;
   if (aio === 'native' && !direct) {
-    throw cannot(
+    throw invalidConfigError(
       drive.key,
       msg('qemu.nativeIo')`aio=native requires cache=none or cache=directsync, and a storage with direct I/O`,
     );
@@ -197,14 +200,14 @@ const directions = [
 export function throttleLimits(key: string, options: QemuDrive): { readonly [limit: string]: number } {
   const limits: Record<string, number> = {};
   for (const kind of ['bps', 'iops'] as const) {
-    for (const [direction, ending] of directions) {
-      const rate = kind === 'iops' ? options[`iops${ending}`] : bytesPerSecond(options, ending);
-      const burst = kind === 'iops' ? options[`iops${ending}_max`] : bytes(options[`mbps${ending}_max`]);
-      const seconds = options[`${kind}${ending}_max_length`];
+    for (const [direction, suffix] of directions) {
+      const rate = kind === 'iops' ? options[`iops${suffix}`] : bytesPerSecond(options, suffix);
+      const burst = kind === 'iops' ? options[`iops${suffix}_max`] : bytes(options[`mbps${suffix}_max`]);
+      const seconds = options[`${kind}${suffix}_max_length`];
       if (burst && (!rate || burst < rate)) {
-        throw cannot(
+        throw invalidConfigError(
           key,
-          msg('qemu.burstBelowLimit')`the burst limit of ${kind}${ending} must not be below its normal limit`,
+          msg('qemu.burstBelowLimit')`the burst limit of ${kind}${suffix} must not be below its normal limit`,
         );
       }
       if (rate) limits[`${kind}-${direction}`] = rate;
@@ -213,7 +216,7 @@ export function throttleLimits(key: string, options: QemuDrive): { readonly [lim
     }
     if (limits[`${kind}-total`] && (limits[`${kind}-read`] || limits[`${kind}-write`])) {
       const names = kind === 'iops' ? 'iops' : 'mbps';
-      throw cannot(
+      throw invalidConfigError(
         key,
         msg(
           'qemu.totalAndSingleLimit',
@@ -226,6 +229,6 @@ export function throttleLimits(key: string, options: QemuDrive): { readonly [lim
 
 const bytes = (mbps: number | undefined) => (mbps === undefined ? undefined : Math.floor(mbps * mib));
 
-function bytesPerSecond(options: QemuDrive, ending: '' | '_rd' | '_wr'): number | undefined {
-  return bytes(options[`mbps${ending}`]) ?? options[`bps${ending}`];
+function bytesPerSecond(options: QemuDrive, suffix: '' | '_rd' | '_wr'): number | undefined {
+  return bytes(options[`mbps${suffix}`]) ?? options[`bps${suffix}`];
 }

@@ -6,22 +6,22 @@ import { qemuHostpciKeys } from '@ryokan/api/schema/qemu-config.ts';
 import { hostpciFields } from '@ryokan/api/schema/qemu-options.ts';
 import { optionOf } from '../../config.ts';
 import type { Arguments, OptionValue } from '../arguments.ts';
-import type { Guest } from '../context.ts';
+import type { CommandLineContext } from '../context.ts';
 import { configuredDrives } from '../drive-options.ts';
 import { isAtLeast } from '../machine-version.ts';
 import { controllerOf, hasSingleControllers } from './drives.ts';
-import { hex, type PciPlace, pciPlace } from './pci-addresses.ts';
+import { hex, type PciDeviceAddress, pciAddressOf } from './pci-addresses.ts';
 
-export function addBuses(guest: Guest, args: Arguments): void {
+export function addBuses(guest: CommandLineContext, args: Arguments): void {
   if (guest.chipset === 'q35') addQ35Board(guest, args);
   for (const number of bridgesOf(guest)) {
     const id = `pci.${number}`;
-    args.device('pci-bridge', { id, chassis_nr: number, ...pciPlace(guest, id) });
+    args.device('pci-bridge', { id, chassis_nr: number, ...pciAddressOf(guest, id) });
   }
 }
 
 /** Returns the numbers of the bridges to add below pci.0, excluding those that the board already provides. */
-function bridgesOf(guest: Guest): number[] {
+function bridgesOf(guest: CommandLineContext): number[] {
   const board = guest.chipset === 'q35' && guest.hardware === 2;
   return [
     ...(board ? [] : [1, 2]),
@@ -30,7 +30,7 @@ function bridgesOf(guest: Guest): number[] {
   ];
 }
 
-function needsBus4(guest: Guest): boolean {
+function needsBus4(guest: CommandLineContext): boolean {
   if (guest.hardware === 1) return qemuHostpciKeys.slice(4).some((key) => guest.config[key] !== undefined);
   return configuredDrives(guest.config).some((drive) =>
     /^scsihw[2-4]$/.test(controllerOf(guest, drive) ?? ''),
@@ -42,7 +42,7 @@ function needsBus4(guest: Guest): boolean {
  * other devices go on conventional PCI buses behind a DMI bridge, so that both chipsets can share one PCI
  * address table.
  */
-function addQ35Board(guest: Guest, args: Arguments): void {
+function addQ35Board(guest: CommandLineContext, args: Arguments): void {
   addUsb2(args, { id: 1, bus: 'pcie.0', slot: 0x1d });
   if (guest.hardware === 2) {
     addUsb2(args, { id: 2, bus: 'pcie.0', slot: 0x1a });
@@ -84,7 +84,7 @@ export function addUsb2(
 }
 
 /** Adds the root port `ich9-pcie-port-<number>` to the root bus. Each port takes one passthrough device. */
-function addRootPort(guest: Guest, number: number, addr: string, args: Arguments): void {
+function addRootPort(guest: CommandLineContext, number: number, addr: string, args: Arguments): void {
   const speed: Record<string, OptionValue> = { 'x-speed': 16, 'x-width': 32 };
   // Machine versions before 4.0 use the ioh3420 root port.
   const older = guest.hardware === 2 && !isAtLeast(guest.version, 4, 0) && number <= boardPorts;
@@ -111,44 +111,48 @@ const windows7Slots = [16, 17, 18, 19, 9, 10, 11, 12, 13, 14, 15, 21, 22, 23, 24
  * Returns the PCI address of the PCI Express passthrough device `hostpci<index>`. Adds a root port if the
  * board has none for the device.
  */
-export function expressPlace(guest: Guest, index: number, args: Arguments): Required<PciPlace> {
+export function allocatePcieAddress(
+  guest: CommandLineContext,
+  index: number,
+  args: Arguments,
+): Required<PciDeviceAddress> {
   const number = index + 1;
   const place = { bus: `ich9-pcie-port-${number}`, addr: '0x0' };
   if (guest.hardware === 1) {
-    if (number > boardPorts) addFirstRootPort(number, args);
+    if (number > boardPorts) addV1RootPort(number, args);
     return place;
   }
   if (guest.windowsVersion === 7) return { bus: 'pcie.0', addr: hex(windows7Slots[index] ?? 0) };
   if (number > boardPorts) {
-    const first = number - ((number - boardPorts - 1) % functionsOfSlot);
+    const first = number - ((number - boardPorts - 1) % functionsPerSlot);
     // Guests scan the other functions of a slot only if function 0 is present.
-    if (first !== number && !hasExpressDevice(guest, first - 1, index)) addFurtherPort(guest, first, args);
-    addFurtherPort(guest, number, args);
+    if (first !== number && !hasExpressDevice(guest, first - 1, index)) addExtraRootPort(guest, first, args);
+    addExtraRootPort(guest, number, args);
   }
   return place;
 }
 
-const functionsOfSlot = 8;
+const functionsPerSlot = 8;
 
 /**
  * Adds a root port beyond the four on the board. Ports 5 to 12 are the functions of one slot, and higher
  * ports use the next slot.
  */
-function addFurtherPort(guest: Guest, number: number, args: Arguments): void {
+function addExtraRootPort(guest: CommandLineContext, number: number, args: Arguments): void {
   const position = number - boardPorts - 1;
-  const slot = hex(0x10 + Math.floor(position / functionsOfSlot));
-  addRootPort(guest, number, `${slot}.0x${position % functionsOfSlot}`, args);
+  const slot = hex(0x10 + Math.floor(position / functionsPerSlot));
+  addRootPort(guest, number, `${slot}.0x${position % functionsPerSlot}`, args);
 }
 
 /**
  * Returns true if a device from `hostpci<first>` up to but excluding `hostpci<end>` uses PCI Express, and so
  * has already added its port.
  */
-const hasExpressDevice = ({ config }: Guest, first: number, end: number): boolean =>
+const hasExpressDevice = ({ config }: CommandLineContext, first: number, end: number): boolean =>
   qemuHostpciKeys.slice(first, end).some((key) => optionOf(config, key, hostpciFields)?.pcie);
 
 /** Adds an extra root port for hardware version 1, where each port has its own slot. */
-function addFirstRootPort(number: number, args: Arguments): void {
+function addV1RootPort(number: number, args: Arguments): void {
   args.device('pcie-root-port', {
     id: `ich9-pcie-port-${number}`,
     bus: 'pcie.0',

@@ -7,9 +7,9 @@ import { vendorOf } from '../../capabilities.ts';
 import { optionOf } from '../../config.ts';
 import { hotplugFeatures } from '../../hotplug-features.ts';
 import { type Arguments, type DeviceSink, type OptionValue, optionText } from '../arguments.ts';
-import { cannot, type Guest, notProvided, notSupported } from '../context.ts';
+import { type CommandLineContext, invalidConfigError, notProvided, notSupported } from '../context.ts';
 import { isNewer } from '../machine-pin.ts';
-import { hasGraphicsCard } from './extras.ts';
+import { hasPassthroughGpu } from './extras.ts';
 
 /**
  * Flags of the x86-64 microarchitecture levels (psABI section 3.1.1), for which QEMU has no named models.
@@ -55,8 +55,8 @@ const {
   ...hypervOfVista
 } = hyperv;
 
-export function addCpu(guest: Guest, args: Arguments): void {
-  const cpu = wantedCpu(guest);
+export function addCpu(guest: CommandLineContext, args: Arguments): void {
+  const cpu = effectiveCpuOptions(guest);
   const { model, features } = baseModel(guest, cpu.cputype);
   if (guest.host.savedCpu !== undefined) {
     args.add('-cpu', guest.host.savedCpu);
@@ -76,7 +76,7 @@ export function addCpu(guest: Guest, args: Arguments): void {
 }
 
 /** Returns the VM's CPU options, using the options of its custom model as defaults. */
-function wantedCpu(guest: Guest): QemuCpu {
+function effectiveCpuOptions(guest: CommandLineContext): QemuCpu {
   const cpu = optionOf(guest.config, 'cpu', cpuFields) ?? {};
   if (!cpu.cputype?.startsWith('custom-')) return cpu;
   const custom = guest.host.customCpu;
@@ -101,7 +101,7 @@ interface Model {
   readonly features: Readonly<Record<string, OptionValue>>;
 }
 
-function baseModel(guest: Guest, name: string | undefined): Model {
+function baseModel(guest: CommandLineContext, name: string | undefined): Model {
   const tcg = guest.accelerator === 'tcg';
   const type = name === undefined ? undefined : (renamed[name] ?? name);
   // Without KVM, default to every feature that QEMU can emulate. Current operating systems need more than
@@ -147,9 +147,9 @@ const paravirtual: Readonly<Record<string, OptionValue>> = { 'kvm-pv-eoi': true,
  */
 export const defaultKvmCpu = optionText('kvm64', { ...kvm64Extras, enforce: true, ...paravirtual });
 
-function kvmFeatures(guest: Guest, cpu: QemuCpu, model: string): Record<string, OptionValue> {
+function kvmFeatures(guest: CommandLineContext, cpu: QemuCpu, model: string): Record<string, OptionValue> {
   // Some GPU drivers refuse to work when they detect a hypervisor.
-  const graphics = guest.hardware === 2 && hasGraphicsCard(guest);
+  const graphics = guest.hardware === 2 && hasPassthroughGpu(guest);
   const hidden = cpu.hidden ?? graphics;
   return {
     ...(guest.hardware === 2 && guest.config.ostype === 'solaris' ? { x2apic: false } : {}),
@@ -162,14 +162,19 @@ function kvmFeatures(guest: Guest, cpu: QemuCpu, model: string): Record<string, 
   };
 }
 
-function hypervFeatures({ config, hardware, windows, windowsVersion }: Guest): Record<string, OptionValue> {
+function hypervFeatures({
+  config,
+  hardware,
+  windows,
+  windowsVersion,
+}: CommandLineContext): Record<string, OptionValue> {
   if (hardware === 1) return windows && config.ostype !== 'wxp' && config.ostype !== 'w2k' ? hyperv : {};
   if (windowsVersion < 6 || (config.bios === 'ovmf' && windowsVersion < 8)) return {};
   return windowsVersion === 6 ? hypervOfVista : hyperv;
 }
 
 /** Converts flags such as `+aes;-pcid` to QEMU properties such as `aes=on,pcid=off`. */
-function flagFeatures(guest: Guest, cpu: QemuCpu): Record<string, OptionValue> {
+function flagFeatures(guest: CommandLineContext, cpu: QemuCpu): Record<string, OptionValue> {
   const features: Record<string, OptionValue> = {};
   for (const flag of cpu.flags?.split(';') ?? []) {
     const on = flag.startsWith('+');
@@ -182,7 +187,7 @@ function flagFeatures(guest: Guest, cpu: QemuCpu): Record<string, OptionValue> {
   return features;
 }
 
-function addressBits(guest: Guest, cpu: QemuCpu): Record<string, OptionValue> {
+function addressBits(guest: CommandLineContext, cpu: QemuCpu): Record<string, OptionValue> {
   const bits = cpu['phys-bits'];
   const known = !isNewer([9, 1], guest.host.qemuVersion);
   if (cpu['guest-phys-bits'] !== undefined && !known) {
@@ -203,16 +208,19 @@ export interface CpuTopology {
   readonly present: number;
 }
 
-export function cpuTopology(guest: Guest): CpuTopology {
+export function cpuTopology(guest: CommandLineContext): CpuTopology {
   const { config, host } = guest;
   const sockets = config.sockets ?? config.smp ?? 1;
   const cores = config.cores ?? 1;
   const total = sockets * cores;
   const present = config.vcpus ?? total;
   if (present > total)
-    throw cannot('vcpus', msg('qemu.tooManyVcpus')`${present} exceeds sockets × cores = ${total}`);
+    throw invalidConfigError(
+      'vcpus',
+      msg('qemu.tooManyVcpus')`${present} exceeds sockets × cores = ${total}`,
+    );
   if (total > host.cpuCount) {
-    throw cannot(
+    throw invalidConfigError(
       'cores',
       msg('qemu.tooManyCpus')`${total} exceeds the number of CPUs of this node (${host.cpuCount})`,
     );
@@ -220,7 +228,7 @@ export function cpuTopology(guest: Guest): CpuTopology {
   return { sockets, cores, total, present };
 }
 
-function addSmp(guest: Guest, model: string, args: Arguments): void {
+function addSmp(guest: CommandLineContext, model: string, args: Arguments): void {
   const { sockets, cores, total, present } = cpuTopology(guest);
   const pluggable = hotplugFeatures(guest.config.hotplug).has('cpu');
   const cpus = pluggable ? 1 : present;
@@ -235,10 +243,10 @@ function addSmp(guest: Guest, model: string, args: Arguments): void {
  * the CPU model.
  */
 export function addPluggedCpu(type: string, number: number, cores: number, args: DeviceSink): void {
-  args.device(type, { id: `cpu${number}`, ...cpuPlace(number, cores), 'thread-id': 0 });
+  args.device(type, { id: `cpu${number}`, ...cpuPosition(number, cores), 'thread-id': 0 });
 }
 
 /** Returns the socket and core of CPU `number` (1-based). */
-export function cpuPlace(number: number, cores: number): { 'socket-id': number; 'core-id': number } {
+export function cpuPosition(number: number, cores: number): { 'socket-id': number; 'core-id': number } {
   return { 'socket-id': Math.floor((number - 1) / cores), 'core-id': (number - 1) % cores };
 }

@@ -4,36 +4,40 @@ import { type QemuVga, vgaFields } from '@ryokan/api/schema/qemu-options.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { optionOf } from '../../config.ts';
 import { type Arguments, type OptionValue, optionText } from '../arguments.ts';
-import { cannot, type Guest } from '../context.ts';
-import { hasGraphicsCard } from './extras.ts';
-import { pciPlace } from './pci-addresses.ts';
+import { type CommandLineContext, invalidConfigError } from '../context.ts';
+import { hasPassthroughGpu } from './extras.ts';
+import { pciAddressOf } from './pci-addresses.ts';
 import { addSpice } from './spice.ts';
 
 /** Default video memory in MiB, which is enough for 2560x1600. */
-const defaultMemory = 16;
+const defaultVideoMemoryMib = 16;
 
-const vgaOf = (guest: Guest): QemuVga => optionOf(guest.config, 'vga', vgaFields) ?? {};
+const vgaOf = (guest: CommandLineContext): QemuVga => optionOf(guest.config, 'vga', vgaFields) ?? {};
 
 /** Returns the display type from the `vga` key, or the default for this VM. */
-function screenType(guest: Guest): NonNullable<QemuVga['type']> {
+function screenType(guest: CommandLineContext): NonNullable<QemuVga['type']> {
   const { type } = vgaOf(guest);
   if (type !== undefined || guest.hardware === 1) return type ?? 'std';
   // With a passthrough GPU, the VM gets no emulated graphics card by default.
-  if (guest.config.vga === undefined && hasGraphicsCard(guest)) return 'none';
+  if (guest.config.vga === undefined && hasPassthroughGpu(guest)) return 'none';
   return guest.windowsVersion === 5 ? 'cirrus' : 'std';
 }
 
 /** Returns true if the VM has an emulated display. Without one, the firmware uses the serial port. */
-export const hasScreen = (guest: Guest): boolean => !/^(?:serial\d|none)$/.test(screenType(guest));
+export const hasScreen = (guest: CommandLineContext): boolean =>
+  !/^(?:serial\d|none)$/.test(screenType(guest));
 
-export function addDisplay(guest: Guest, args: Arguments): void {
+export function addDisplay(guest: CommandLineContext, args: Arguments): void {
   const { config, paths } = guest;
   const vga = vgaOf(guest);
   const type = screenType(guest);
   if (/^serial\d$/.test(type)) {
     const port = type as 'serial0' | 'serial1' | 'serial2' | 'serial3';
     if (config[port] === undefined)
-      throw cannot('vga', msg('qemu.noSerialPort')`'${type}' needs that port: set '${type}: socket'`);
+      throw invalidConfigError(
+        'vga',
+        msg('qemu.noSerialPort')`'${type}' needs that port: set '${type}: socket'`,
+      );
   }
   if (!hasScreen(guest)) {
     args.add('-display', 'none');
@@ -42,7 +46,7 @@ export function addDisplay(guest: Guest, args: Arguments): void {
   args.add('-display', type === 'virtio-gl' ? 'egl-headless,gl=core' : 'none');
   for (const [number, { driver, ...properties }] of cards(guest, type, vga.memory).entries()) {
     const id = number === 0 ? 'vga' : `vga${number}`;
-    args.device(driver, { id, ...properties, ...pciPlace(guest, id) });
+    args.device(driver, { id, ...properties, ...pciAddressOf(guest, id) });
   }
   // The password is set over QMP for each console session. VNC rejects all connections until then.
   args.add('-vnc', optionText(`unix:${paths.vnc.replaceAll(',', ',,')}`, { password: true }));
@@ -60,12 +64,12 @@ interface Card {
  * Returns the graphics cards. For qxl2 to qxl4, Windows needs a separate card for each additional monitor,
  * while other systems drive all monitors from the primary card.
  */
-function cards(guest: Guest, type: string, memory: number | undefined): Card[] {
+function cards(guest: CommandLineContext, type: string, memory: number | undefined): Card[] {
   const screens = Number(/^qxl(\d)$/.exec(type)?.[1] ?? 1);
   if (guest.hardware === 2 && type.startsWith('qxl')) return qxlCards(guest, screens, memory);
-  if (screens === 1) return [{ ...card(type, memory), ...monitorData(guest, type) }];
+  if (screens === 1) return [{ ...card(type, memory), ...edidOptions(guest, type) }];
   if (!guest.windows) {
-    const all = memory ?? defaultMemory * screens;
+    const all = memory ?? defaultVideoMemoryMib * screens;
     return [{ ...card('qxl', all), vram_size_mb: 2 * all, max_outputs: screens }];
   }
   const first = card('qxl', memory);
@@ -76,7 +80,7 @@ function cards(guest: Guest, type: string, memory: number | undefined): Card[] {
  * Returns the QXL cards for SPICE, configured as in Proxmox VE. `memory` is the framebuffer size per monitor
  * in MiB.
  */
-function qxlCards(guest: Guest, screens: number, memory: number | undefined): Card[] {
+function qxlCards(guest: CommandLineContext, screens: number, memory: number | undefined): Card[] {
   const sizes =
     memory === undefined ? {} : { vgamem_mb: memory, ram_size_mb: 4 * memory, vram_size_mb: 2 * memory };
   const bytes = (ram: number) =>
@@ -95,7 +99,7 @@ const mib = 1024 * 1024;
  * Disables EDID for Windows with SeaBIOS, which does not offer other resolutions if the card provides EDID
  * data.
  */
-function monitorData(guest: Guest, type: string): { readonly edid?: false } {
+function edidOptions(guest: CommandLineContext, type: string): { readonly edid?: false } {
   const { config, hardware, windows } = guest;
   return hardware === 2 && windows && type === 'std' && config.bios !== 'ovmf' ? { edid: false } : {};
 }
@@ -114,15 +118,15 @@ function card(type: string, memory: number | undefined): Card {
       // for rendering.
       return {
         driver: 'qxl-vga',
-        vgamem_mb: memory ?? defaultMemory,
-        ram_size_mb: 4 * (memory ?? defaultMemory),
+        vgamem_mb: memory ?? defaultVideoMemoryMib,
+        ram_size_mb: 4 * (memory ?? defaultVideoMemoryMib),
       };
     case 'vmware':
-      return { driver: 'vmware-svga', vgamem_mb: memory ?? defaultMemory };
+      return { driver: 'vmware-svga', vgamem_mb: memory ?? defaultVideoMemoryMib };
     case 'cirrus':
       return { driver: 'cirrus-vga', vgamem_mb: memory };
     default:
-      return { driver: 'VGA', vgamem_mb: memory ?? defaultMemory };
+      return { driver: 'VGA', vgamem_mb: memory ?? defaultVideoMemoryMib };
   }
 }
 
@@ -130,7 +134,7 @@ function card(type: string, memory: number | undefined): Card {
  * Returns true if the VM gets a USB tablet for absolute pointer positioning. By default, a VM without a
  * display has none.
  */
-export function hasTablet(guest: Guest): boolean {
+export function hasTablet(guest: CommandLineContext): boolean {
   const { tablet } = guest.config;
   if (tablet !== undefined || guest.hardware === 1) return tablet ?? hasScreen(guest);
   // SPICE sends the pointer position to the guest itself, so QXL needs no tablet.

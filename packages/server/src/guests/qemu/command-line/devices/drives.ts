@@ -1,23 +1,23 @@
 /** Builds the controllers and devices for disks and CD-ROM drives. */
 import { msg } from '@ryokan/api/text.ts';
 import type { Arguments, DeviceSink, OptionValue } from '../arguments.ts';
-import { cannot, type Guest } from '../context.ts';
+import { type CommandLineContext, invalidConfigError } from '../context.ts';
 import { type ConfiguredDrive, configuredDrives } from '../drive-options.ts';
-import { keyAtStart, keyIdOf } from '../host-input.ts';
-import { addDriveNodes, passesCommands } from './block.ts';
-import { pciPlace } from './pci-addresses.ts';
+import { keyIdOf, startupDiskKeyPath } from '../host-input.ts';
+import { addDriveNodes, usesScsiPassthrough } from './block.ts';
+import { pciAddressOf } from './pci-addresses.ts';
 
 /** Number of disks per LSI controller. Disks use SCSI IDs 0 to 6, and the controller has ID 7. */
-const lsiDisks = 7;
+const disksPerLsiController = 7;
 
 /** Maximum serial number length that ATA and virtio-blk support. */
-const longestSerial = 20;
+const maxSerialBytes = 20;
 
-export function addDrives(guest: Guest, args: Arguments): void {
+export function addDrives(guest: CommandLineContext, args: Arguments): void {
   const drives = configuredDrives(guest.config);
   const controllers = new Set<string>();
   const id = keyIdOf(guest.host);
-  if (id !== undefined) args.object('secret', id, { file: keyAtStart });
+  if (id !== undefined) args.object('secret', id, { file: startupDiskKeyPath });
   for (const drive of drives) addDrive(guest, drive, controllers, args);
 }
 
@@ -26,13 +26,13 @@ export function addDrives(guest: Guest, args: Arguments): void {
  * unless `controllers` already contains it.
  */
 export function addDrive(
-  guest: Guest,
+  guest: CommandLineContext,
   drive: ConfiguredDrive,
   controllers: Set<string>,
   args: DeviceSink,
 ): void {
   if (drive.cdrom && drive.bus === 'virtio') {
-    throw cannot(
+    throw invalidConfigError(
       drive.key,
       msg('qemu.virtioCdrom')`a VirtIO block device cannot be a CD-ROM drive; use ide, sata or scsi`,
     );
@@ -43,14 +43,20 @@ export function addDrive(
 }
 
 /** Returns true if each SCSI disk has its own controller. These controllers are on bus pci.3. */
-export const hasSingleControllers = (guest: Guest): boolean => guest.config.scsihw === 'virtio-scsi-single';
+export const hasSingleControllers = (guest: CommandLineContext): boolean =>
+  guest.config.scsihw === 'virtio-scsi-single';
 
 /** Adds a drive's controller unless it already exists. i440fx and q35 have a built-in IDE controller. */
-function addController(guest: Guest, drive: ConfiguredDrive, made: Set<string>, args: DeviceSink): void {
+function addController(
+  guest: CommandLineContext,
+  drive: ConfiguredDrive,
+  existing: Set<string>,
+  args: DeviceSink,
+): void {
   const id = controllerOf(guest, drive);
-  if (id === undefined || made.has(id)) return;
-  made.add(id);
-  const place = pciPlace(guest, id);
+  if (id === undefined || existing.has(id)) return;
+  existing.add(id);
+  const place = pciAddressOf(guest, id);
   if (drive.bus === 'sata') args.device('ahci', { id, multifunction: true, ...place });
   else {
     const { driver, ...properties } = scsiController(guest, drive, args);
@@ -62,16 +68,16 @@ function addController(guest: Guest, drive: ConfiguredDrive, made: Set<string>, 
  * Returns the ID of a drive's controller, or undefined if the controller is built in or the drive is itself a
  * PCI device.
  */
-export function controllerOf(guest: Guest, drive: ConfiguredDrive): string | undefined {
+export function controllerOf(guest: CommandLineContext, drive: ConfiguredDrive): string | undefined {
   if (drive.bus === 'sata') return 'ahci0';
   if (drive.bus !== 'scsi') return undefined;
   if (hasSingleControllers(guest)) return `virtioscsi${drive.index}`;
-  return isLsi(guest) ? `scsihw${Math.floor(drive.index / lsiDisks)}` : 'scsihw0';
+  return isLsi(guest) ? `scsihw${Math.floor(drive.index / disksPerLsiController)}` : 'scsihw0';
 }
 
-const isLsi = (guest: Guest) => /^lsi/.test(guest.config.scsihw ?? 'lsi');
+const isLsi = (guest: CommandLineContext) => /^lsi/.test(guest.config.scsihw ?? 'lsi');
 
-function scsiController(guest: Guest, drive: ConfiguredDrive, args: DeviceSink) {
+function scsiController(guest: CommandLineContext, drive: ConfiguredDrive, args: DeviceSink) {
   const type = guest.config.scsihw ?? 'lsi';
   if (type === 'virtio-scsi-single') {
     return {
@@ -96,7 +102,7 @@ function addIothread(drive: ConfiguredDrive, args: DeviceSink): string | undefin
   return id;
 }
 
-function addDriveDevice(guest: Guest, drive: ConfiguredDrive, args: DeviceSink): void {
+function addDriveDevice(guest: CommandLineContext, drive: ConfiguredDrive, args: DeviceSink): void {
   const node = drive.empty ? undefined : `drive-${drive.key}`;
   const common = { drive: node, id: drive.key, bootindex: guest.boot.get(drive.key) };
   if (drive.bus === 'virtio') addVirtioDisk(guest, drive, common, args);
@@ -119,10 +125,10 @@ function diskProperties(drive: ConfiguredDrive): Properties {
 
 function serialOf(drive: ConfiguredDrive): string | undefined {
   const serial = decoded(drive, 'serial');
-  if (serial && Buffer.byteLength(serial) > longestSerial) {
-    throw cannot(
+  if (serial && Buffer.byteLength(serial) > maxSerialBytes) {
+    throw invalidConfigError(
       drive.key,
-      msg('qemu.longSerial')`the serial number '${serial}' is longer than ${longestSerial} characters`,
+      msg('qemu.longSerial')`the serial number '${serial}' is longer than ${maxSerialBytes} characters`,
     );
   }
   return serial;
@@ -134,17 +140,27 @@ function decoded(drive: ConfiguredDrive, field: 'serial' | 'model'): string | un
   try {
     return decodeURIComponent(text);
   } catch {
-    throw cannot(drive.key, msg('qemu.notUrlEncoded')`${field}='${text}' is not URL-encoded`);
+    throw invalidConfigError(drive.key, msg('qemu.notUrlEncoded')`${field}='${text}' is not URL-encoded`);
   }
 }
 
-function addVirtioDisk(guest: Guest, drive: ConfiguredDrive, common: Properties, args: DeviceSink): void {
+function addVirtioDisk(
+  guest: CommandLineContext,
+  drive: ConfiguredDrive,
+  common: Properties,
+  args: DeviceSink,
+): void {
   const iothread = addIothread(drive, args);
-  const place = pciPlace(guest, drive.key);
+  const place = pciAddressOf(guest, drive.key);
   args.device('virtio-blk-pci', { ...common, ...place, iothread, ...diskProperties(drive) });
 }
 
-function addScsiDrive(guest: Guest, drive: ConfiguredDrive, common: Properties, args: DeviceSink): void {
+function addScsiDrive(
+  guest: CommandLineContext,
+  drive: ConfiguredDrive,
+  common: Properties,
+  args: DeviceSink,
+): void {
   const { options } = drive;
   if (options.iothread && !hasSingleControllers(guest)) {
     guest.note(
@@ -158,7 +174,7 @@ function addScsiDrive(guest: Guest, drive: ConfiguredDrive, common: Properties, 
     args.device('scsi-cd', { ...properties, device_id: common.drive });
     return;
   }
-  if (passesCommands(guest.host.volumes[drive.key], options)) {
+  if (usesScsiPassthrough(guest.host.volumes[drive.key], options)) {
     // The physical disk reports its own cache mode and identifiers.
     const rotation = guest.hardware === 2 && options.ssd ? 1 : undefined;
     const { werror, rerror } = options;
@@ -182,13 +198,18 @@ function addScsiDrive(guest: Guest, drive: ConfiguredDrive, common: Properties, 
 }
 
 /** Returns the target ID on a parallel SCSI bus, where each disk is a separate target. */
-function scsiId(guest: Guest, drive: ConfiguredDrive): number {
-  return isLsi(guest) ? drive.index % lsiDisks : drive.index;
+function scsiId(guest: CommandLineContext, drive: ConfiguredDrive): number {
+  return isLsi(guest) ? drive.index % disksPerLsiController : drive.index;
 }
 
 const lun = (drive: ConfiguredDrive) => ({ channel: 0, 'scsi-id': 0, lun: drive.index });
 
-function addAtaDrive(guest: Guest, drive: ConfiguredDrive, common: Properties, args: DeviceSink): void {
+function addAtaDrive(
+  guest: CommandLineContext,
+  drive: ConfiguredDrive,
+  common: Properties,
+  args: DeviceSink,
+): void {
   const { options } = drive;
   const properties: Properties = { ...ataPort(guest, drive), ...common };
   if (drive.cdrom) {
@@ -208,7 +229,7 @@ function addAtaDrive(guest: Guest, drive: ConfiguredDrive, common: Properties, a
  * Returns the bus and unit of an ATA drive. IDE has two drives per channel. SATA controllers, including the
  * built-in one of q35, have one drive per port.
  */
-function ataPort(guest: Guest, drive: ConfiguredDrive): Properties {
+function ataPort(guest: CommandLineContext, drive: ConfiguredDrive): Properties {
   if (drive.bus === 'sata') return { bus: `ahci0.${drive.index}` };
   if (guest.chipset === 'i440fx') return { bus: `ide.${Math.floor(drive.index / 2)}`, unit: drive.index % 2 };
   // ide0 and ide2 are the most commonly used keys. They get the first two ports, as guests imported from

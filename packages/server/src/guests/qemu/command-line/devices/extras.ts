@@ -15,12 +15,12 @@ import {
 import { msg } from '@ryokan/api/text.ts';
 import { optionOf } from '../../config.ts';
 import type { Arguments, OptionValue } from '../arguments.ts';
-import { cannot, type Guest, notProvided, notSupported } from '../context.ts';
-import { expressPlace } from './buses.ts';
-import { type PciPlace, pciPlace } from './pci-addresses.ts';
+import { type CommandLineContext, invalidConfigError, notProvided, notSupported } from '../context.ts';
+import { allocatePcieAddress } from './buses.ts';
+import { type PciDeviceAddress, pciAddressOf } from './pci-addresses.ts';
 import { hasSpice } from './spice.ts';
 
-export function addAudio(guest: Guest, args: Arguments): void {
+export function addAudio(guest: CommandLineContext, args: Arguments): void {
   const audio = optionOf(guest.config, 'audio0', audioFields);
   if (!audio) return;
   const toViewer = (audio.driver ?? 'spice') === 'spice';
@@ -31,7 +31,7 @@ export function addAudio(guest: Guest, args: Arguments): void {
     );
   }
   args.add('-audiodev', `${toViewer && spice ? 'spice' : 'none'},id=audio0`);
-  const place = pciPlace(guest, 'audio0');
+  const place = pciAddressOf(guest, 'audio0');
   if (audio.device === 'AC97') {
     args.device('AC97', { id: 'audio0', ...place, audiodev: 'audio0' });
     return;
@@ -42,7 +42,7 @@ export function addAudio(guest: Guest, args: Arguments): void {
   }
 }
 
-export function addRng(guest: Guest, args: Arguments): void {
+export function addRng(guest: CommandLineContext, args: Arguments): void {
   const rng = optionOf(guest.config, 'rng0', rngFields);
   if (!rng) return;
   args.object('rng-random', 'rng0', { filename: rng.source });
@@ -52,19 +52,19 @@ export function addRng(guest: Guest, args: Arguments): void {
     rng: 'rng0',
     'max-bytes': limit > 0 ? limit : undefined,
     period: limit > 0 ? (rng.period ?? 1000) : undefined,
-    ...pciPlace(guest, 'rng0'),
+    ...pciAddressOf(guest, 'rng0'),
   });
 }
 
-export function addWatchdog(guest: Guest, args: Arguments): void {
+export function addWatchdog(guest: CommandLineContext, args: Arguments): void {
   const watchdog = optionOf(guest.config, 'watchdog', watchdogFields);
   if (!watchdog) return;
   const model = watchdog.model ?? 'i6300esb';
-  args.device(model, { id: 'watchdog0', ...(model === 'ib700' ? {} : pciPlace(guest, 'watchdog0')) });
+  args.device(model, { id: 'watchdog0', ...(model === 'ib700' ? {} : pciAddressOf(guest, 'watchdog0')) });
   if (watchdog.action) args.add('-action', `watchdog=${watchdog.action}`);
 }
 
-export function addTpm(guest: Guest, args: Arguments): void {
+export function addTpm(guest: CommandLineContext, args: Arguments): void {
   if (guest.config.tpmstate0 === undefined) return;
   const path = guest.host.tpmSocket;
   if (!path) throw notProvided('tpmstate0', 'the socket of swtpm');
@@ -77,13 +77,13 @@ export function addTpm(guest: Guest, args: Arguments): void {
  * Adds the VM generation ID device. The value `1` means autogenerate and is normally replaced with a UUID
  * when the VM is created. If it remains in a hand-written config, the VM gets a new ID on every start.
  */
-export function addGenerationId(guest: Guest, args: Arguments): void {
+export function addGenerationId(guest: CommandLineContext, args: Arguments): void {
   const id = guest.config.vmgenid;
   if (id === undefined || id === '0') return;
   args.device('vmgenid', { id: 'vmgenid', guid: id === '1' ? 'auto' : id });
 }
 
-export function addVirtiofs(guest: Guest, args: Arguments): void {
+export function addVirtiofs(guest: CommandLineContext, args: Arguments): void {
   for (const key of qemuVirtiofsKeys) {
     const folder = optionOf(guest.config, key, virtiofsFields);
     if (!folder) continue;
@@ -95,24 +95,26 @@ export function addVirtiofs(guest: Guest, args: Arguments): void {
       'queue-size': 1024,
       chardev: key,
       tag: folder.dirid,
-      ...pciPlace(guest, key),
+      ...pciAddressOf(guest, key),
     });
   }
 }
 
-export function addHostpci(guest: Guest, args: Arguments): void {
+export function addHostpci(guest: CommandLineContext, args: Arguments): void {
   for (const [index, key] of qemuHostpciKeys.entries()) {
     const device = optionOf(guest.config, key, hostpciFields);
     if (!device) continue;
     if (device['legacy-igd'])
       throw notSupported(key, msg('qemu.legacyIgd')`legacy mode of Intel graphics is not supported`);
     if (device.pcie && guest.chipset !== 'q35')
-      throw cannot(key, msg('qemu.pcieChipset')`pcie=1 requires machine: q35`);
+      throw invalidConfigError(key, msg('qemu.pcieChipset')`pcie=1 requires machine: q35`);
     const resolved = guest.host.pciDevices?.[key];
     if (!resolved) throw notProvided(key, 'the PCI device');
-    const place: PciPlace = device.pcie ? expressPlace(guest, index, args) : pciPlace(guest, key);
+    const place: PciDeviceAddress = device.pcie
+      ? allocatePcieAddress(guest, index, args)
+      : pciAddressOf(guest, key);
     const common = {
-      ...shownIds(device),
+      ...pciIdOverrides(device),
       rombar: device.rombar === false ? 0 : undefined,
       romfile: romFile(key, device.romfile),
     };
@@ -120,20 +122,20 @@ export function addHostpci(guest: Guest, args: Arguments): void {
       args.device('vfio-pci', { sysfsdev: resolved.mdevPath, id: key, ...place, ...common });
       continue;
     }
-    const several = resolved.functions.length > 1;
+    const multifunctionDevice = resolved.functions.length > 1;
     for (const [number, host] of resolved.functions.entries()) {
       args.device('vfio-pci', {
         host,
-        id: several ? `${key}.${number}` : key,
+        id: multifunctionDevice ? `${key}.${number}` : key,
         bus: place.bus,
-        addr: several ? `${place.addr}.0x${number}` : place.addr,
-        multifunction: several && number === 0 ? true : undefined,
+        addr: multifunctionDevice ? `${place.addr}.0x${number}` : place.addr,
+        multifunction: multifunctionDevice && number === 0 ? true : undefined,
         // These options apply only to the first function, which is the GPU itself. The other functions are
         // companions such as its audio device.
         ...(number === 0
           ? {
               ...common,
-              'x-vga': device['x-vga'] && hasBiosGraphics(guest) ? true : undefined,
+              'x-vga': device['x-vga'] && needsLegacyVga(guest) ? true : undefined,
               bootindex: guest.boot.get(key),
             }
           : {}),
@@ -143,7 +145,7 @@ export function addHostpci(guest: Guest, args: Arguments): void {
 }
 
 /** Directory in which Proxmox VE looks for the ROM files named in a config. */
-const romFolder = '/usr/share/kvm';
+const romDirectory = '/usr/share/kvm';
 
 /**
  * Returns the path of a ROM file, which must be in `romDirectory`. QEMU can read the disks of all VMs and a
@@ -151,22 +153,26 @@ const romFolder = '/usr/share/kvm';
  */
 function romFile(key: string, name: string | undefined): string | undefined {
   if (name?.includes('/'))
-    throw cannot(key, msg('qemu.romPath')`romfile is the name of a file in ${romFolder}, without a path`);
-  return name && `${romFolder}/${name}`;
+    throw invalidConfigError(
+      key,
+      msg('qemu.romPath')`romfile is the name of a file in ${romDirectory}, without a path`,
+    );
+  return name && `${romDirectory}/${name}`;
 }
 
 /**
  * Returns true if a passthrough GPU needs legacy VGA support. UEFI detects the GPU without the legacy VGA
  * registers.
  */
-const hasBiosGraphics = ({ hardware, config }: Guest): boolean => hardware === 1 || config.bios !== 'ovmf';
+const needsLegacyVga = ({ hardware, config }: CommandLineContext): boolean =>
+  hardware === 1 || config.bios !== 'ovmf';
 
 /** Returns true if the VM has a passthrough GPU as its primary display. */
-export const hasGraphicsCard = ({ config }: Pick<Guest, 'config'>): boolean =>
+export const hasPassthroughGpu = ({ config }: Pick<CommandLineContext, 'config'>): boolean =>
   qemuHostpciKeys.some((key) => optionOf(config, key, hostpciFields)?.['x-vga']);
 
 /** Returns the PCI IDs that the guest sees instead of the real ones. */
-function shownIds(device: QemuHostpci): Record<string, OptionValue> {
+function pciIdOverrides(device: QemuHostpci): Record<string, OptionValue> {
   return {
     'x-pci-vendor-id': device['vendor-id'],
     'x-pci-device-id': device['device-id'],

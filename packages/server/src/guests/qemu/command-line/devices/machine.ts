@@ -7,7 +7,7 @@ import { smbiosFields } from '@ryokan/api/schema/qemu-options.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { optionOf } from '../../config.ts';
 import { type Arguments, optionText } from '../arguments.ts';
-import { cannot, type Guest, notProvided } from '../context.ts';
+import { type CommandLineContext, invalidConfigError, notProvided } from '../context.ts';
 import { creationVersion, isNewer } from '../machine-pin.ts';
 import { configuredMachine, isAtLeast, isUnversioned } from '../machine-version.ts';
 import { fileNode, layeredImage } from './block.ts';
@@ -21,7 +21,7 @@ export interface MachineNeeds {
   readonly memoryBackend?: string;
 }
 
-export function addMachine(guest: Guest, needs: MachineNeeds, args: Arguments): void {
+export function addMachine(guest: CommandLineContext, needs: MachineNeeds, args: Arguments): void {
   const { config, host, accelerator } = guest;
   const type = qemuType(guest.machine);
   checkMachineVersion(type, host.qemuVersion);
@@ -39,7 +39,7 @@ export function addMachine(guest: Guest, needs: MachineNeeds, args: Arguments): 
       // Interrupt remapping in the virtual IOMMU requires the I/O APIC to be emulated in QEMU.
       'kernel-irqchip': viommu === 'intel' && accelerator === 'kvm' ? 'split' : undefined,
       acpi: config.acpi === false ? false : undefined,
-      hpet: hasTimer(guest) ? undefined : false,
+      hpet: hasHpet(guest) ? undefined : false,
       // Makes the firmware use the serial port when there is no display.
       graphics: headless ? false : undefined,
       'mem-merge': config['allow-ksm'] === false ? false : undefined,
@@ -62,7 +62,11 @@ export function addMachine(guest: Guest, needs: MachineNeeds, args: Arguments): 
  * Returns the `smm` machine option. SeaBIOS hangs with SMM enabled when it uses the serial port as its
  * display.
  */
-function systemManagementMode(guest: Guest, uefi: boolean, headless: boolean): boolean | undefined {
+function systemManagementMode(
+  guest: CommandLineContext,
+  uefi: boolean,
+  headless: boolean,
+): boolean | undefined {
   if (uefi) return ovmfFiles(guest.config).secure || undefined;
   return headless && guest.hardware === 2 ? false : undefined;
 }
@@ -71,7 +75,7 @@ function systemManagementMode(guest: Guest, uefi: boolean, headless: boolean): b
  * Returns true if the VM gets an HPET. Windows and Linux use an HPET whenever one is present, which
  * constantly costs CPU time.
  */
-function hasTimer(guest: Guest): boolean {
+function hasHpet(guest: CommandLineContext): boolean {
   if (guest.hardware === 1) return !guest.windows;
   if (guest.windows) return guest.windowsVersion < 6;
   return guest.config.ostype !== 'l26' || !isAtLeast(guest.version, 10, 1);
@@ -81,13 +85,13 @@ function hasTimer(guest: Guest): boolean {
  * Disables the S3 (suspend to RAM) and S4 (hibernation) states unless the config enables them, because they
  * cause more problems than they solve in a VM. Machine versions before 9.2+pve1 keep them enabled by default.
  */
-function addSleepStates(guest: Guest, args: Arguments): void {
+function addSleepStates(guest: CommandLineContext, args: Arguments): void {
   if (guest.config.acpi === false) return;
   const machine = configuredMachine(guest.config);
-  const usual = guest.hardware === 2 && !isAtLeast(guest.version, 9, 2, 1);
+  const enabledByDefault = guest.hardware === 2 && !isAtLeast(guest.version, 9, 2, 1);
   const driver = guest.chipset === 'q35' ? 'ICH9-LPC' : 'PIIX4_PM';
-  if (!(machine['enable-s3'] ?? usual)) args.add('-global', `${driver}.disable_s3=1`);
-  if (!(machine['enable-s4'] ?? usual)) args.add('-global', `${driver}.disable_s4=1`);
+  if (!(machine['enable-s3'] ?? enabledByDefault)) args.add('-global', `${driver}.disable_s3=1`);
+  if (!(machine['enable-s4'] ?? enabledByDefault)) args.add('-global', `${driver}.disable_s4=1`);
 }
 
 /**
@@ -95,11 +99,11 @@ function addSleepStates(guest: Guest, args: Arguments): void {
  * describes them, and Linux derives interface names from them. Hiding them preserves the interface names of
  * older VMs whose unversioned machine type follows QEMU upgrades.
  */
-function hidesBridgesFromAcpi({ hardware, chipset, config, host }: Guest): boolean {
+function hidesBridgesFromAcpi({ hardware, chipset, config, host }: CommandLineContext): boolean {
   if (hardware === 1 || chipset !== 'q35' || config.ostype !== 'l26' || !isUnversioned(config)) return false;
-  const made = creationVersion(config);
+  const createdWith = creationVersion(config);
   const change = [6, 1] as const;
-  return !isNewer(change, host.qemuVersion) && (made === undefined || isNewer(change, made));
+  return !isNewer(change, host.qemuVersion) && (createdWith === undefined || isNewer(change, createdWith));
 }
 
 export interface OvmfFiles {
@@ -131,7 +135,7 @@ export function ovmfFiles(config: QemuConfig): OvmfFiles {
   };
 }
 
-function addOvmf(guest: Guest, args: Arguments): void {
+function addOvmf(guest: CommandLineContext, args: Arguments): void {
   const { config, host } = guest;
   const files = ovmfFiles(config);
   const code = { driver: 'file', filename: join(host.ovmfDir, files.code) };
@@ -157,7 +161,7 @@ function addOvmf(guest: Guest, args: Arguments): void {
   const volume = host.volumes.efidisk0;
   if (!volume) throw notProvided('efidisk0', 'its volume');
   if (volume.readOnly)
-    throw cannot(
+    throw invalidConfigError(
       'efidisk0',
       msg('qemu.readOnlyEfidisk')`the firmware has to write to it, but its volume is read-only`,
     );
@@ -175,19 +179,19 @@ function addOvmf(guest: Guest, args: Arguments): void {
 }
 
 /** Configures the RTC. It defaults to local time for Windows and to UTC for all other systems. */
-export function addClock(guest: Guest, args: Arguments): void {
+export function addClock(guest: CommandLineContext, args: Arguments): void {
   const { config } = guest;
   const local = config.localtime ?? guest.windows;
-  const start = config.startdate && config.startdate !== 'now' ? normalDate(config.startdate) : undefined;
+  const start = config.startdate && config.startdate !== 'now' ? padDate(config.startdate) : undefined;
   const driftfix = (config.tdf ?? (guest.windows && config.acpi !== false)) ? 'slew' : undefined;
   const base = start ?? (local ? 'localtime' : undefined);
   if (base || driftfix) args.add('-rtc', optionText('', { base, driftfix }));
-  if (!hasTimer(guest) && guest.windows && guest.accelerator === 'kvm')
+  if (!hasHpet(guest) && guest.windows && guest.accelerator === 'kvm')
     args.add('-global', 'kvm-pit.lost_tick_policy=discard');
 }
 
 /** Zero-pads a date such as `2026-1-5` or `2026-1-5T7:0:0` to the two-digit fields that QEMU expects. */
-function normalDate(text: string): string {
+function padDate(text: string): string {
   return text.replace(/(?<=[-T:])\d(?!\d)/g, '0$&');
 }
 
@@ -195,7 +199,7 @@ function normalDate(text: string): string {
  * Adds the SMBIOS UUID and system information. Without a configured UUID, the guest always sees an all-zero
  * UUID.
  */
-export function addSmbios(guest: Guest, args: Arguments): void {
+export function addSmbios(guest: CommandLineContext, args: Arguments): void {
   const { uuid, base64, ...texts } = optionOf(guest.config, 'smbios1', smbiosFields) ?? {};
   if (uuid !== undefined) args.add('-uuid', uuid);
   const decode = (text: string | undefined) =>
@@ -212,15 +216,15 @@ export function addSmbios(guest: Guest, args: Arguments): void {
 }
 
 /** Adds the Intel virtual IOMMU. It must precede the devices that it serves on the command line. */
-export function addIntelIommu(guest: Guest, args: Arguments): void {
+export function addIntelIommu(guest: CommandLineContext, args: Arguments): void {
   const { viommu, 'aw-bits': bits } = configuredMachine(guest.config);
   if (viommu !== 'intel') return;
   if (guest.chipset !== 'q35')
-    throw cannot('machine', msg('qemu.intelIommu')`viommu=intel requires machine: q35`);
+    throw invalidConfigError('machine', msg('qemu.intelIommu')`viommu=intel requires machine: q35`);
   // The emulated hardware supports only 39 and 48 bits, which correspond to three- and four-level page
   // tables.
   if (bits !== undefined && ![39, 48].includes(bits))
-    throw cannot('machine', msg('qemu.iommuBits')`aw-bits must be 39 or 48 with viommu=intel`);
+    throw invalidConfigError('machine', msg('qemu.iommuBits')`aw-bits must be 39 or 48 with viommu=intel`);
   args.device('intel-iommu', { intremap: true, 'caching-mode': true, 'aw-bits': bits });
 }
 
@@ -229,17 +233,17 @@ export function addIntelIommu(guest: Guest, args: Arguments): void {
  * must run after the other devices are added. The IOMMU must still precede the devices that it serves, so it
  * is inserted into the arguments at `position`.
  */
-export function addVirtioIommu(guest: Guest, args: Arguments, position: number): void {
+export function addVirtioIommu(guest: CommandLineContext, args: Arguments, position: number): void {
   const { viommu, 'aw-bits': bits } = configuredMachine(guest.config);
   if (viommu !== 'virtio') return;
-  const known = guest.host.qemuVersion[0] >= 9;
-  if (bits !== undefined && !known)
+  const supportsAwBits = guest.host.qemuVersion[0] >= 9;
+  if (bits !== undefined && !supportsAwBits)
     guest.note(
       msg('qemu.awBitsIgnored')`machine: ignoring aw-bits, which requires QEMU 9.0 with viommu=virtio`,
     );
   const bus = guest.chipset === 'q35' ? 'pcie.0' : 'pci.0';
   const first = guest.hardware === 1 && guest.chipset === 'q35' ? 3 : freeSlot(args.list, bus);
-  const device = { id: 'viommu', bus, addr: hex(first), 'aw-bits': known ? bits : undefined };
+  const device = { id: 'viommu', bus, addr: hex(first), 'aw-bits': supportsAwBits ? bits : undefined };
   args.list.splice(position, 0, '-device', optionText('virtio-iommu-pci', device));
 }
 

@@ -1,15 +1,17 @@
 import { describe, expect, it } from 'vitest';
 import { exampleHost } from '../../../../../../../test/fixtures/qemu-command-line/cases.ts';
 import { requireQemuConfig } from '../../config.ts';
-import { guestContext } from '../context.ts';
+import { commandLineContext } from '../context.ts';
 import { memoryLayout } from './memory.ts';
 
 /** Returns the base memory in MiB and the modules as `size@node`. */
 function layout(memory: number, options: Record<string, string> = {}): [number, string[]] {
   const pluggable = { numa: '1', hotplug: 'memory' };
   const config = requireQemuConfig({ ...pluggable, memory: String(memory), ...options }, 100);
-  const { soldered, modules } = memoryLayout(guestContext(config, exampleHost(config), () => {}));
-  return [soldered, modules.map(({ size, node }) => `${size}@${node}`)];
+  const { baseMemory: baseMib, modules } = memoryLayout(
+    commandLineContext(config, exampleHost(config), () => {}),
+  );
+  return [baseMib, modules.map(({ size, node }) => `${size}@${node}`)];
 }
 
 describe('memoryLayout', () => {
@@ -32,9 +34,9 @@ describe('memoryLayout', () => {
   it('keeps the existing modules unchanged as memory grows', () => {
     let before: string[] = [];
     for (let memory = 1024; memory <= 16384; memory += 512) {
-      const [soldered, modules] = layout(memory);
+      const [baseMib, modules] = layout(memory);
       expect(modules.slice(0, before.length)).toEqual(before);
-      expect(soldered + modules.reduce((sum, one) => sum + Number.parseInt(one, 10), 0)).toBe(memory);
+      expect(baseMib + modules.reduce((sum, size) => sum + Number.parseInt(size, 10), 0)).toBe(memory);
       before = modules;
     }
   });
@@ -45,11 +47,11 @@ describe('memoryLayout', () => {
   });
 
   it('stays within the vhost limit of 64 memory regions for very large VMs', () => {
-    const [soldered, modules] = layout(1024 * 1024, { sockets: '2', cores: '1' });
+    const [baseMib, modules] = layout(1024 * 1024, { sockets: '2', cores: '1' });
     expect(modules.length).toBeLessThanOrEqual(56);
     // From the 49th module on, each is twice the size of the previous one.
     expect(modules.slice(46, 51)).toEqual(['1024@0', '1024@1', '2048@0', '4096@1', '8192@0']);
-    expect(soldered).toBeGreaterThan(1024);
+    expect(baseMib).toBeGreaterThan(1024);
   });
 
   it('gives every NUMA node whole pages with 1 GiB huge pages', () => {

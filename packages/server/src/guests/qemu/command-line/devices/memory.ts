@@ -7,10 +7,10 @@ import { optionOf } from '../../config.ts';
 import { hotplugFeatures } from '../../hotplug-features.ts';
 import type { JsonObject } from '../../qmp/client.ts';
 import { type Arguments, type DeviceSink, optionText } from '../arguments.ts';
-import { cannot, type Guest, notSupported } from '../context.ts';
+import { type CommandLineContext, invalidConfigError, notSupported } from '../context.ts';
 import { cpuTopology } from './cpu.ts';
 import type { MachineNeeds } from './machine.ts';
-import { pciPlace } from './pci-addresses.ts';
+import { pciAddressOf } from './pci-addresses.ts';
 
 const mib = 1024 * 1024;
 
@@ -22,19 +22,19 @@ const memorySlots = 255;
  * kernel accepts at most 64. Besides the modules, regions are needed for base memory (one per socket plus two
  * for holes), firmware ROMs and video memory.
  */
-const kernelRegions = 64;
+const maxVhostRegions = 64;
 const otherRegions = 6;
 
 /** Minimum base memory and size of the first modules, the same as in Proxmox VE. */
-const solderedMemory = 1024;
-const firstModule = 512;
+const baseMemoryMib = 1024;
+const firstModuleMib = 512;
 /** The module size doubles after this many modules. */
-const modulesOfOneSize = 32;
+const modulesPerSize = 32;
 /**
  * Number of modules that have the same sizes as in Proxmox VE. Beyond that, each module doubles in size
  * because few memory regions remain.
  */
-const usualModules = 48;
+const pveCompatibleModules = 48;
 
 /** A hotpluggable memory module (DIMM). */
 export interface MemoryModule {
@@ -49,7 +49,7 @@ export interface MemoryModule {
 /** Division of a VM's memory into base memory and modules. Sizes are in MiB. */
 export interface MemoryLayout {
   /** Base memory, which is present at boot and cannot be unplugged. */
-  readonly soldered: number;
+  readonly baseMemory: number;
   /**
    * Hotpluggable modules, each of full size. The list for a smaller memory size is a prefix of the list for a
    * larger one.
@@ -58,29 +58,29 @@ export interface MemoryLayout {
 }
 
 /** Adds `-m` and the memory backends. Returns the settings that `-machine` needs for them. */
-export function addMemory(guest: Guest, args: Arguments): MachineNeeds {
+export function addMemory(guest: CommandLineContext, args: Arguments): MachineNeeds {
   const { config, host, memory } = guest;
   if (memory * mib > host.memoryTotal) {
     const total = Math.floor(host.memoryTotal / mib);
-    throw cannot(
+    throw invalidConfigError(
       'memory',
       msg('qemu.tooMuchMemory')`${memory} MiB exceeds the memory of this node (${total} MiB)`,
     );
   }
   const pluggable = hasPluggableMemory(guest);
-  const { soldered, modules } = memoryLayout(guest);
-  const largest = largestMemory(guest);
+  const { baseMemory: baseMib, modules } = memoryLayout(guest);
+  const largest = maxHotplugMemoryMib(guest);
   if (pluggable && memory > largest)
-    throw cannot(
+    throw invalidConfigError(
       'memory',
       msg(
         'qemu.addressableMemory',
       )`with memory hotplug, the guest's CPUs can address ${largest} MiB; cpu: host or a larger phys-bits allows more`,
     );
   const limit = pluggable ? { slots: memorySlots, maxmem: `${largest}M` } : {};
-  args.add('-m', optionText('', { size: `${soldered}M`, ...limit }));
+  args.add('-m', optionText('', { size: `${baseMib}M`, ...limit }));
   if (config.numa) {
-    addNuma(guest, soldered, args);
+    addNuma(guest, baseMib, args);
     for (const module of modules) addMemoryModule(guest, module, args);
     return {};
   }
@@ -91,30 +91,32 @@ export function addMemory(guest: Guest, args: Arguments): MachineNeeds {
 }
 
 /** Physical address width of CPU models that do not specify their own. */
-const usualAddressBits = 40;
+const defaultAddressBits = 40;
 /** Upper bound for hotpluggable memory (4 TiB). Larger sizes are untested. */
-const largestKnown = 4 * mib;
+const maxTestedMemoryMib = 4 * mib;
 
 /**
  * Returns the memory hotplug limit in MiB. This is the range that the VM's CPUs can address, minus address
  * space for devices.
  */
-function largestMemory(guest: Guest): number {
+function maxHotplugMemoryMib(guest: CommandLineContext): number {
   const { host, hardware } = guest;
   const addressable = 2 ** (2 * Math.floor(addressBits(guest) / 2) - 21);
-  const largest = Math.min(addressable, largestKnown);
+  const largest = Math.min(addressable, maxTestedMemoryMib);
   return hardware === 1 ? Math.min(largest, Math.floor(host.memoryTotal / mib)) : largest;
 }
 
-function addressBits({ config, host, accelerator }: Guest): number {
-  const own = accelerator === 'kvm' ? (host.addressBits ?? 36) : usualAddressBits;
+function addressBits({ config, host, accelerator }: CommandLineContext): number {
+  const hostBits = accelerator === 'kvm' ? (host.addressBits ?? 36) : defaultAddressBits;
   const { cputype, 'phys-bits': bits } = optionOf(config, 'cpu', cpuFields) ?? {};
   if (bits !== undefined && bits !== 'host') return Number(bits);
-  return bits === 'host' || /^(?:host|max)$/.test(cputype ?? '') ? own : Math.min(own, usualAddressBits);
+  return bits === 'host' || /^(?:host|max)$/.test(cputype ?? '')
+    ? hostBits
+    : Math.min(hostBits, defaultAddressBits);
 }
 
 /** Returns true if memory hotplug is enabled and Ryokan lays out the NUMA nodes itself. */
-export function hasPluggableMemory({ config }: Guest): boolean {
+export function hasPluggableMemory({ config }: CommandLineContext): boolean {
   const ownNodes = qemuNumaKeys.some((key) => config[key] !== undefined);
   return Boolean(config.numa) && !ownNodes && hotplugFeatures(config.hotplug).has('memory');
 }
@@ -123,32 +125,36 @@ export function hasPluggableMemory({ config }: Guest): boolean {
  * Divides the VM's memory into base memory and modules. The layout is the same whether the VM started with
  * this size or grew to it. Any remainder too small for a module is added to base memory.
  */
-export function memoryLayout(guest: Guest): MemoryLayout {
+export function memoryLayout(guest: CommandLineContext): MemoryLayout {
   const { memory } = guest;
   const { sockets } = cpuTopology(guest);
   // Every memory region, including each NUMA node's share, must be a whole number of pages.
   const largePages = guest.config.hugepages === '1024';
-  const base = largePages ? solderedMemory * sockets : solderedMemory;
-  if (!hasPluggableMemory(guest) || memory <= base) return { soldered: memory, modules: [] };
+  const base = largePages ? baseMemoryMib * sockets : baseMemoryMib;
+  if (!hasPluggableMemory(guest) || memory <= base) return { baseMemory: memory, modules: [] };
   const modules: MemoryModule[] = [];
-  let left = memory - base;
-  for (let number = 0; number < kernelRegions - otherRegions - sockets; number++) {
-    const size = (largePages ? 1024 : firstModule) * 2 ** sizeGroup(guest, number);
-    if (size > left) break;
-    modules.push({ id: `dimm${number}`, size, node: (number % modulesOfOneSize) % sockets });
-    left -= size;
+  let remaining = memory - base;
+  for (let number = 0; number < maxVhostRegions - otherRegions - sockets; number++) {
+    const size = (largePages ? 1024 : firstModuleMib) * 2 ** sizeGroup(guest, number);
+    if (size > remaining) break;
+    modules.push({ id: `dimm${number}`, size, node: (number % modulesPerSize) % sockets });
+    remaining -= size;
   }
-  return { soldered: base + left, modules };
+  return { baseMemory: base + remaining, modules };
 }
 
 /** Returns the base-2 logarithm of a module's size relative to the first modules. */
-function sizeGroup({ hardware }: Guest, number: number): number {
-  if (hardware === 1 || number < usualModules) return Math.floor(number / modulesOfOneSize);
-  return Math.floor(usualModules / modulesOfOneSize) + 1 + number - usualModules;
+function sizeGroup({ hardware }: CommandLineContext, number: number): number {
+  if (hardware === 1 || number < pveCompatibleModules) return Math.floor(number / modulesPerSize);
+  return Math.floor(pveCompatibleModules / modulesPerSize) + 1 + number - pveCompatibleModules;
 }
 
 /** Adds a module and its memory backend, either at start or by hotplug. */
-export function addMemoryModule(guest: Guest, { id, size, node }: MemoryModule, args: DeviceSink): void {
+export function addMemoryModule(
+  guest: CommandLineContext,
+  { id, size, node }: MemoryModule,
+  args: DeviceSink,
+): void {
   const backend = memoryBackend(guest, size);
   args.object(backend.type, `mem-${id}`, backend.properties);
   args.device('pc-dimm', { id, memdev: `mem-${id}`, node });
@@ -158,7 +164,7 @@ export function addMemoryModule(guest: Guest, { id, size, node }: MemoryModule, 
  * Returns the backend for the VM's memory, which is plain RAM, huge pages, or shared memory that virtiofsd
  * can map.
  */
-function memoryBackend(guest: Guest, size: number): { type: string; properties: JsonObject } {
+function memoryBackend(guest: CommandLineContext, size: number): { type: string; properties: JsonObject } {
   const { config, host } = guest;
   const shared = qemuVirtiofsKeys.some((key) => config[key] !== undefined);
   if (config.hugepages === undefined) {
@@ -167,18 +173,18 @@ function memoryBackend(guest: Guest, size: number): { type: string; properties: 
       : { type: 'memory-backend-ram', properties: { size: size * mib } };
   }
   const fits = (page: 2 | 1024) => size % page === 0 && host.hugepagePaths?.[page] !== undefined;
-  const wanted =
+  const pageSizeMib =
     config.hugepages === 'any' ? (fits(1024) ? 1024 : 2) : config.hugepages === '1024' ? 1024 : 2;
-  if (size % wanted !== 0)
-    throw cannot(
+  if (size % pageSizeMib !== 0)
+    throw invalidConfigError(
       'hugepages',
-      msg('qemu.unevenPages')`${size} MiB cannot be divided into pages of ${wanted} MiB`,
+      msg('qemu.unevenPages')`${size} MiB cannot be divided into pages of ${pageSizeMib} MiB`,
     );
-  const path = host.hugepagePaths?.[wanted];
+  const path = host.hugepagePaths?.[pageSizeMib];
   if (!path)
     throw notSupported(
       'hugepages',
-      msg('qemu.noHugepages')`huge pages of ${wanted} MiB are not available on this node`,
+      msg('qemu.noHugepages')`huge pages of ${pageSizeMib} MiB are not available on this node`,
     );
   return {
     type: 'memory-backend-file',
@@ -194,7 +200,7 @@ interface NumaNode {
   readonly placement: JsonObject;
 }
 
-function addNuma(guest: Guest, memory: number, args: Arguments): void {
+function addNuma(guest: CommandLineContext, memory: number, args: Arguments): void {
   for (const [id, node] of numaNodes(guest, memory).entries()) {
     const backend = memoryBackend(guest, node.memory);
     const memdev = `ram-node${id}`;
@@ -204,16 +210,16 @@ function addNuma(guest: Guest, memory: number, args: Arguments): void {
   }
 }
 
-function numaNodes(guest: Guest, memory: number): NumaNode[] {
+function numaNodes(guest: CommandLineContext, memory: number): NumaNode[] {
   const configured = qemuNumaKeys.flatMap((key) => {
     const node = optionOf(guest.config, key, numaFields);
     return node ? [{ key, node }] : [];
   });
   if (configured.length === 0) return evenNodes(guest, memory);
   const nodes = configured.map(({ key, node }): NumaNode => {
-    if (node.memory === undefined) throw cannot(key, msg('qemu.numaMemory')`memory is missing`);
+    if (node.memory === undefined) throw invalidConfigError(key, msg('qemu.numaMemory')`memory is missing`);
     if (node.policy !== undefined && node.hostnodes === undefined)
-      throw cannot(key, msg('qemu.numaPolicy')`policy requires hostnodes`);
+      throw invalidConfigError(key, msg('qemu.numaPolicy')`policy requires hostnodes`);
     const placement = node.hostnodes
       ? { 'host-nodes': expandRanges(node.hostnodes), policy: node.policy ?? 'preferred' }
       : {};
@@ -221,7 +227,7 @@ function numaNodes(guest: Guest, memory: number): NumaNode[] {
   });
   const sum = nodes.reduce((total, node) => total + node.memory, 0);
   if (sum !== memory) {
-    throw cannot(
+    throw invalidConfigError(
       'numa',
       msg('qemu.numaSum')`its nodes have ${sum} MiB in total, but memory is ${memory} MiB`,
     );
@@ -230,10 +236,10 @@ function numaNodes(guest: Guest, memory: number): NumaNode[] {
 }
 
 /** Returns one NUMA node per socket, each with an equal share of the memory. */
-function evenNodes(guest: Guest, memory: number): NumaNode[] {
+function evenNodes(guest: CommandLineContext, memory: number): NumaNode[] {
   const { sockets, cores } = cpuTopology(guest);
   if (memory % sockets !== 0) {
-    throw cannot(
+    throw invalidConfigError(
       'numa',
       msg('qemu.unevenSockets')`${memory} MiB cannot be divided evenly between ${sockets} sockets`,
     );
@@ -257,24 +263,24 @@ function expandRanges(text: string): number[] {
  * Adds the balloon device unless `balloon` is 0. It is present by default because it also reports the guest's
  * memory usage.
  */
-export function addBalloon(guest: Guest, args: Arguments): void {
+export function addBalloon(guest: CommandLineContext, args: Arguments): void {
   const { balloon } = guest.config;
   if (balloon === 0) return;
   if (balloon !== undefined && balloon > guest.memory) {
-    throw cannot(
+    throw invalidConfigError(
       'balloon',
       msg('qemu.balloonTooLarge')`${balloon} MiB exceeds the memory of the guest (${guest.memory} MiB)`,
     );
   }
-  const place = pciPlace(guest, 'balloon0');
+  const place = pciAddressOf(guest, 'balloon0');
   args.device('virtio-balloon-pci', { id: 'balloon0', ...place, 'free-page-reporting': true });
 }
 
-export function addSharedMemory(guest: Guest, args: Arguments): void {
+export function addSharedMemory(guest: CommandLineContext, args: Arguments): void {
   const shared = optionOf(guest.config, 'ivshmem', ivshmemFields);
   if (!shared) return;
   // Host programs and other VMs open the file by this name, which is the same as in Proxmox VE.
   const path = `/dev/shm/pve-shm-${shared.name ?? guest.host.vmid}`;
   args.object('memory-backend-file', 'ivshmem', { size: shared.size * mib, 'mem-path': path, share: true });
-  args.device('ivshmem-plain', { id: 'ivshmem', memdev: 'ivshmem', ...pciPlace(guest, 'ivshmem') });
+  args.device('ivshmem-plain', { id: 'ivshmem', memdev: 'ivshmem', ...pciAddressOf(guest, 'ivshmem') });
 }

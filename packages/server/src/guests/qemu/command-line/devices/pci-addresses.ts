@@ -3,10 +3,10 @@
  * Windows keeps a driver instance per address), so addresses never change within a hardware version. Version
  * 2 uses the same addresses as Proxmox VE.
  */
-import type { Guest } from '../context.ts';
+import type { CommandLineContext } from '../context.ts';
 import type { HardwareVersion } from '../hardware-version.ts';
 
-export interface PciPlace {
+export interface PciDeviceAddress {
   readonly bus?: string;
   readonly addr?: string;
 }
@@ -56,7 +56,10 @@ function series(name: string, from: number, count: number, bus: number, slot: nu
 }
 
 /** Returns the PCI address of a device, or an empty object if QEMU should choose one. */
-export function pciPlace({ chipset, hardware }: Pick<Guest, 'chipset' | 'hardware'>, id: string): PciPlace {
+export function pciAddressOf(
+  { chipset, hardware }: Pick<CommandLineContext, 'chipset' | 'hardware'>,
+  id: string,
+): PciDeviceAddress {
   // These devices come last on the command line, so QEMU gives them the first root bus slots that are still
   // free.
   if (hardware === 2 && id.startsWith('virtiofs')) return {};

@@ -5,8 +5,8 @@ import { agentFields } from '@ryokan/api/schema/qemu-options.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { optionOf } from '../../config.ts';
 import type { Arguments } from '../arguments.ts';
-import { cannot, type Guest } from '../context.ts';
-import { pciPlace } from './pci-addresses.ts';
+import { type CommandLineContext, invalidConfigError } from '../context.ts';
+import { pciAddressOf } from './pci-addresses.ts';
 
 /** The ISA bus has four serial ports. In hardware version 1, an ISA agent channel uses the last one. */
 const isaSerialPorts = 4;
@@ -16,7 +16,7 @@ const isaAgentPort = 3;
  * Adds serial and parallel ports. Except in hardware version 1, ports are numbered consecutively regardless
  * of their keys, so a guest with only serial1 sees it as its first port.
  */
-export function addPorts(guest: Guest, args: Arguments): void {
+export function addPorts(guest: CommandLineContext, args: Arguments): void {
   const numbered = guest.hardware === 1;
   for (const [index, key] of qemuSerialKeys.entries()) {
     const backend = guest.config[key];
@@ -34,7 +34,7 @@ export function addPorts(guest: Guest, args: Arguments): void {
   }
 }
 
-export function addAgent(guest: Guest, args: Arguments): void {
+export function addAgent(guest: CommandLineContext, args: Arguments): void {
   const agent = optionOf(guest.config, 'agent', agentFields);
   if (!agent?.enabled) return;
   args.socketChardev('qga0', guest.paths.qga);
@@ -42,20 +42,23 @@ export function addAgent(guest: Guest, args: Arguments): void {
     addIsaChannel(guest, args);
     return;
   }
-  args.device('virtio-serial-pci', { id: 'qga0', ...pciPlace(guest, 'qga0') });
+  args.device('virtio-serial-pci', { id: 'qga0', ...pciAddressOf(guest, 'qga0') });
   args.device('virtserialport', { bus: 'qga0.0', chardev: 'qga0', name: 'org.qemu.guest_agent.0' });
 }
 
-function addIsaChannel(guest: Guest, args: Arguments): void {
+function addIsaChannel(guest: CommandLineContext, args: Arguments): void {
   if (guest.hardware === 1) {
     if (guest.config.serial3 !== undefined)
-      throw cannot('agent', msg('qemu.isaAgentPort')`type=isa uses the port of serial3; remove serial3`);
+      throw invalidConfigError(
+        'agent',
+        msg('qemu.isaAgentPort')`type=isa uses the port of serial3; remove serial3`,
+      );
     args.device('isa-serial', { id: 'qga0', chardev: 'qga0', index: isaAgentPort });
     return;
   }
   const used = qemuSerialKeys.filter((key) => guest.config[key] !== undefined);
   if (used.length === isaSerialPorts)
-    throw cannot(
+    throw invalidConfigError(
       'agent',
       msg(
         'qemu.noFreeIsaPort',

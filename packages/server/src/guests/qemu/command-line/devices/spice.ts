@@ -8,8 +8,8 @@ import type { QemuConfig } from '@ryokan/api/schema/qemu-config.ts';
 import { spiceFields, vgaFields } from '@ryokan/api/schema/qemu-options.ts';
 import { optionOf } from '../../config.ts';
 import { type Arguments, optionText } from '../arguments.ts';
-import type { Guest } from '../context.ts';
-import { pciPlace } from './pci-addresses.ts';
+import type { CommandLineContext } from '../context.ts';
+import { pciAddressOf } from './pci-addresses.ts';
 
 /** Port names that the guest programs spice-vdagent and spice-webdavd use to find their channels. */
 const agentChannel = 'com.redhat.spice.0';
@@ -24,7 +24,7 @@ export function hasSpice(config: QemuConfig): boolean {
  * Adds the SPICE server and its channels. The password is set over QMP for each viewer session, and all
  * connections are rejected until then.
  */
-export function addSpice(guest: Guest, args: Arguments): void {
+export function addSpice(guest: CommandLineContext, args: Arguments): void {
   const { config, paths } = guest;
   const clipboard = optionOf(config, 'vga', vgaFields)?.clipboard;
   const spice = hasSpice(config);
@@ -37,7 +37,7 @@ export function addSpice(guest: Guest, args: Arguments): void {
       optionText('unix=on', { addr: paths.spice, 'seamless-migration': true, 'streaming-video': streaming }),
     );
   }
-  args.device('virtio-serial-pci', { id: 'spice', ...pciPlace(guest, 'spice') });
+  args.device('virtio-serial-pci', { id: 'spice', ...pciAddressOf(guest, 'spice') });
   // The vdagent channel can have only one host endpoint, either QEMU itself for the VNC clipboard or the
   // SPICE viewer.
   if (clipboard)

@@ -1,5 +1,5 @@
 import { Button, Label } from '@patternfly/react-core';
-import { agentActions, agentQuestions } from '@ryokan/api/methods/qemu/qemu-agent.ts';
+import { agentActions, agentQueries } from '@ryokan/api/methods/qemu/qemu-agent.ts';
 import { useState } from 'react';
 import { invalidate, useCall } from '../../../../api/query.ts';
 import { run } from '../../../../api/run.ts';
@@ -8,33 +8,35 @@ import { ConfirmDialog } from '../../../../components/confirm-dialog.tsx';
 import { toast } from '../../../../components/feedback/toasts.tsx';
 import { useT } from '../../../../i18n/index.ts';
 import { useFormat } from '../../../../util/use-format.ts';
-import { freezeStateOf, offers, trimOf } from './agent-model.ts';
+import { agentSupportsCommand, freezeStateOf, parseTrimResult } from './agent-model.ts';
 
-const freezeStatus = agentQuestions['guest-fsfreeze-status'];
+const freezeStatus = agentQueries['guest-fsfreeze-status'];
 
 /** Shows whether the guest's file systems are frozen, with buttons to freeze, thaw and trim them. */
 export function FileSystemActions(props: { node: string; vmid: number; info: unknown }) {
   const t = useT();
   const format = useFormat();
   const { info, ...target } = props;
-  const canFreeze = offers(info, 'guest-fsfreeze-freeze');
+  const canFreeze = agentSupportsCommand(info, 'guest-fsfreeze-freeze');
   const status = useCall(freezeStatus, target, { enabled: canFreeze, everyMs: 15_000 });
   const [busy, setBusy] = useState(false);
-  const [asking, setAsking] = useState(false);
+  const [confirming, setConfirming] = useState(false);
   const state = freezeStateOf(status.data?.result);
-  const doing = async (work: () => Promise<void>) => {
+  const runWhileBusy = async (work: () => Promise<void>) => {
     setBusy(true);
     await run(t('agent.failed'), work);
     await invalidate(freezeStatus);
     setBusy(false);
   };
   const setFrozen = (frozen: boolean) =>
-    doing(async () => {
+    runWhileBusy(async () => {
       await api.call(agentActions[frozen ? 'guest-fsfreeze-freeze' : 'guest-fsfreeze-thaw'], target);
     });
   const trim = () =>
-    doing(async () => {
-      const { freed, failed } = trimOf((await api.call(agentActions['guest-fstrim'], target)).result);
+    runWhileBusy(async () => {
+      const { freed, failed } = parseTrimResult(
+        (await api.call(agentActions['guest-fstrim'], target)).result,
+      );
       toast({
         variant: failed.length > 0 ? 'warning' : 'success',
         title: t('agent.trimmed', { size: format.bytes(freed) }),
@@ -53,22 +55,22 @@ export function FileSystemActions(props: { node: string; vmid: number; info: unk
           variant="link"
           size="sm"
           isDisabled={busy}
-          onClick={() => (state === 'frozen' ? void setFrozen(false) : setAsking(true))}
+          onClick={() => (state === 'frozen' ? void setFrozen(false) : setConfirming(true))}
         >
           {state === 'frozen' ? t('agent.thaw') : t('agent.freeze')}
         </Button>
       ) : null}
-      {offers(info, 'guest-fstrim') ? (
+      {agentSupportsCommand(info, 'guest-fstrim') ? (
         <Button variant="link" size="sm" isDisabled={busy} onClick={() => void trim()}>
           {t('agent.trim')}
         </Button>
       ) : null}
-      {asking ? (
+      {confirming ? (
         <ConfirmDialog
           danger={false}
           title={t('agent.freezeTitle')}
           confirm={t('agent.freeze')}
-          onClose={() => setAsking(false)}
+          onClose={() => setConfirming(false)}
           run={() => setFrozen(true)}
         >
           <p>{t('agent.freezeBody')}</p>

@@ -2,11 +2,11 @@ import { describe, expect, it } from 'vitest';
 import {
   addressesOf,
   agentEnabled,
+  agentSupportsCommand,
   fileSystemsOf,
   interfacesOf,
-  offers,
+  parseTrimResult,
   systemOf,
-  trimOf,
   usersOf,
 } from './agent-model.ts';
 
@@ -32,9 +32,9 @@ describe('guest agent response parsing', () => {
     const addresses = ['fe80::1', '2001:db8::5', '169.254.1.1', '192.0.2.10'];
     const iface = {
       name: 'ens18',
-      'ip-addresses': addresses.map((one) => ({ 'ip-address': one, prefix: 24 })),
+      'ip-addresses': addresses.map((address) => ({ 'ip-address': address, prefix: 24 })),
     };
-    expect(addressesOf([iface]).map((one) => one.address)).toEqual(['192.0.2.10', '2001:db8::5']);
+    expect(addressesOf([iface]).map((entry) => entry.address)).toEqual(['192.0.2.10', '2001:db8::5']);
   });
   it('returns empty results for malformed responses', () => {
     for (const nonsense of [undefined, null, 'x', 5, {}, [null, 'x', {}]]) {
@@ -42,7 +42,7 @@ describe('guest agent response parsing', () => {
       expect(fileSystemsOf(nonsense)).toEqual([]);
       expect(usersOf(nonsense)).toEqual([]);
       expect(systemOf(nonsense).name).toBeUndefined();
-      expect(trimOf(nonsense)).toEqual({ freed: 0, failed: [] });
+      expect(parseTrimResult(nonsense)).toEqual({ freed: 0, failed: [] });
     }
   });
   it('sorts file systems by mount point and includes sizes when reported', () => {
@@ -50,7 +50,7 @@ describe('guest agent response parsing', () => {
       fileSystemsOf([
         { mountpoint: '/var', name: 'sda2', type: 'xfs' },
         { mountpoint: '/', name: 'sda1', type: 'ext4', 'used-bytes': 5, 'total-bytes': 10 },
-      ]).map((one) => [one.mountpoint, one.used, one.total]),
+      ]).map((fileSystem) => [fileSystem.mountpoint, fileSystem.used, fileSystem.total]),
     ).toEqual([
       ['/', 5, 10],
       ['/var', undefined, undefined],
@@ -58,7 +58,7 @@ describe('guest agent response parsing', () => {
   });
   it('sums the trimmed bytes and lists the paths that failed', () => {
     expect(
-      trimOf({
+      parseTrimResult({
         paths: [
           { path: '/', trimmed: 10 },
           { path: '/boot', error: 'not supported' },
@@ -73,11 +73,9 @@ describe('guest agent response parsing', () => {
         { name: 'guest-exec', enabled: false },
       ],
     };
-    expect(['guest-fstrim', 'guest-exec', 'guest-ping'].map((one) => offers(info, one))).toEqual([
-      true,
-      false,
-      false,
-    ]);
+    expect(
+      ['guest-fstrim', 'guest-exec', 'guest-ping'].map((command) => agentSupportsCommand(info, command)),
+    ).toEqual([true, false, false]);
   });
 });
 

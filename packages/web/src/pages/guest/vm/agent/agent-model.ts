@@ -6,7 +6,9 @@
 type Row = Readonly<Record<string, unknown>>;
 
 const rowsOf = (result: unknown): Row[] =>
-  Array.isArray(result) ? result.filter((one): one is Row => typeof one === 'object' && one !== null) : [];
+  Array.isArray(result)
+    ? result.filter((item): item is Row => typeof item === 'object' && item !== null)
+    : [];
 const rowOf = (result: unknown): Row =>
   typeof result === 'object' && result !== null && !Array.isArray(result) ? (result as Row) : {};
 const text = (value: unknown): string | undefined =>
@@ -41,9 +43,9 @@ export function agentVersionOf(result: unknown): string | undefined {
 }
 
 /** Returns true if the result of `guest-info` lists the command as supported and enabled. */
-export function offers(result: unknown, command: string): boolean {
+export function agentSupportsCommand(result: unknown, command: string): boolean {
   return rowsOf(rowOf(result).supported_commands).some(
-    (one) => one.name === command && one.enabled !== false,
+    (entry) => entry.name === command && entry.enabled !== false,
   );
 }
 
@@ -106,9 +108,9 @@ export function interfacesOf(result: unknown): AgentInterface[] {
   return rowsOf(result).flatMap((row) => {
     const name = text(row.name);
     if (!name || name === 'lo' || /loopback/i.test(name)) return [];
-    const addresses = rowsOf(row['ip-addresses']).flatMap((one) => {
-      const address = text(one['ip-address']);
-      const prefix = number(one.prefix);
+    const addresses = rowsOf(row['ip-addresses']).flatMap((entry) => {
+      const address = text(entry['ip-address']);
+      const prefix = number(entry.prefix);
       return address ? [prefix === undefined ? address : `${address}/${prefix}`] : [];
     });
     return [{ name, mac: text(row['hardware-address']), addresses }];
@@ -122,17 +124,17 @@ export interface AgentAddress {
 
 /** Returns the addresses at which other hosts can reach the guest, IPv4 first. */
 export function addressesOf(result: unknown): AgentAddress[] {
-  return reachable(
+  return reachableAddresses(
     interfacesOf(result).flatMap((iface) =>
-      iface.addresses.map((one) => ({ name: iface.name, address: one.replace(/\/\d+$/, '') })),
+      iface.addresses.map((cidr) => ({ name: iface.name, address: cidr.replace(/\/\d+$/, '') })),
     ),
   );
 }
 
 /** Filters out loopback and link-local addresses, and sorts IPv4 first. */
-export function reachable(addresses: readonly AgentAddress[]): AgentAddress[] {
+export function reachableAddresses(addresses: readonly AgentAddress[]): AgentAddress[] {
   return addresses
-    .filter((one) => !/^(127\.|169\.254\.|fe80:|::1$)/i.test(one.address))
+    .filter((entry) => !/^(127\.|169\.254\.|fe80:|::1$)/i.test(entry.address))
     .sort((a, b) => Number(a.address.includes(':')) - Number(b.address.includes(':')));
 }
 
@@ -147,11 +149,13 @@ export function freezeStateOf(result: unknown): FreezeState {
  * Parses the result of `guest-fstrim` into the number of bytes freed and an error message for each file
  * system that could not be trimmed.
  */
-export function trimOf(result: unknown): { freed: number; failed: readonly string[] } {
+export function parseTrimResult(result: unknown): { freed: number; failed: readonly string[] } {
   const paths = rowsOf(rowOf(result).paths);
   return {
-    freed: paths.reduce((sum, one) => sum + (number(one.trimmed) ?? 0), 0),
-    failed: paths.flatMap((one) => (text(one.error) ? [`${text(one.path) ?? '?'}: ${one.error}`] : [])),
+    freed: paths.reduce((sum, entry) => sum + (number(entry.trimmed) ?? 0), 0),
+    failed: paths.flatMap((entry) =>
+      text(entry.error) ? [`${text(entry.path) ?? '?'}: ${entry.error}`] : [],
+    ),
   };
 }
 

@@ -1,7 +1,7 @@
 /** Guest agent tab. Shows the information that the agent reports and the actions it supports. */
 import { Button } from '@patternfly/react-core';
 import { powerState } from '@ryokan/api/guest-actions.ts';
-import { agentQuestions } from '@ryokan/api/methods/qemu/qemu-agent.ts';
+import { agentQueries } from '@ryokan/api/methods/qemu/qemu-agent.ts';
 import { lazy, type ReactNode, Suspense, useState } from 'react';
 import { Link } from 'react-router';
 import { useGuestConfig } from '../../../../api/hooks.ts';
@@ -22,11 +22,11 @@ import type { GuestTabProps } from '../../guest-page.tsx';
 import { FileSystemActions } from './agent-actions.tsx';
 import {
   agentEnabled,
+  agentSupportsCommand,
   agentVersionOf,
   fileSystemsOf,
   hostNameOf,
   interfacesOf,
-  offers,
   systemOf,
   usersOf,
 } from './agent-model.ts';
@@ -44,7 +44,7 @@ export default function Agent(props: GuestTabProps) {
   const enabled = agentEnabled(config.data?.agent);
   const running = powerState(props.state) === 'running';
   const info = useCall(
-    agentQuestions['guest-info'],
+    agentQueries['guest-info'],
     { node, vmid },
     { enabled: enabled && running, everyMs: visible ? everyMs : 0 },
   );
@@ -55,7 +55,8 @@ export default function Agent(props: GuestTabProps) {
       </Empty>
     );
   if (!running) return <StoppedGuest {...props} body={t('agent.needsRunning')} />;
-  if (info.error) return <Absent error={info.error} ostype={config.data?.ostype} onRetry={info.refetch} />;
+  if (info.error)
+    return <AgentNotResponding error={info.error} ostype={config.data?.ostype} onRetry={info.refetch} />;
   return <Loaded answer={info}>{({ result }) => <AgentPanels {...props} info={result} />}</Loaded>;
 }
 
@@ -63,7 +64,7 @@ export default function Agent(props: GuestTabProps) {
  * Shows how to install the agent in the guest. Used when the agent is enabled in the config but does not
  * respond.
  */
-function Absent(props: { error: unknown; ostype: unknown; onRetry: () => unknown }) {
+function AgentNotResponding(props: { error: unknown; ostype: unknown; onRetry: () => unknown }) {
   const t = useT();
   const windows = /^w/.test(String(props.ostype ?? ''));
   return (
@@ -89,8 +90,8 @@ function AgentPanels({ guest, info }: GuestTabProps & { info: unknown }) {
   const { node, vmid } = guest;
   const [password, setPassword] = useState(false);
   const can = useCan();
-  const mayAll = canOnGuest(can, guest, 'VM.GuestAgent.Unrestricted');
-  const mayFreeze = mayAll || canOnGuest(can, guest, 'VM.GuestAgent.FileSystemMgmt');
+  const hasUnrestrictedAccess = canOnGuest(can, guest, 'VM.GuestAgent.Unrestricted');
+  const mayFreeze = hasUnrestrictedAccess || canOnGuest(can, guest, 'VM.GuestAgent.FileSystemMgmt');
   return (
     <div className="ry-summary">
       <div className="ry-column">
@@ -107,7 +108,7 @@ function AgentPanels({ guest, info }: GuestTabProps & { info: unknown }) {
           node={node}
           vmid={vmid}
           actions={
-            mayAll && offers(info, 'guest-set-user-password') ? (
+            hasUnrestrictedAccess && agentSupportsCommand(info, 'guest-set-user-password') ? (
               <Button variant="link" size="sm" onClick={() => setPassword(true)}>
                 {t('agent.setPassword')}
               </Button>
@@ -131,8 +132,8 @@ interface PartProps {
 
 function SystemPanel({ node, vmid, info }: PartProps & { info: unknown }) {
   const t = useT();
-  const system = useCall(agentQuestions['guest-get-osinfo'], { node, vmid });
-  const host = useCall(agentQuestions['guest-get-host-name'], { node, vmid });
+  const system = useCall(agentQueries['guest-get-osinfo'], { node, vmid });
+  const host = useCall(agentQueries['guest-get-host-name'], { node, vmid });
   const { name, kernel, machine } = systemOf(system.data?.result);
   return (
     <Panel title={t('agent.system')}>
@@ -151,11 +152,7 @@ function SystemPanel({ node, vmid, info }: PartProps & { info: unknown }) {
 
 function NetworkPanel({ node, vmid }: PartProps) {
   const t = useT();
-  const { data, error } = useCall(
-    agentQuestions['guest-network-get-interfaces'],
-    { node, vmid },
-    { everyMs },
-  );
+  const { data, error } = useCall(agentQueries['guest-network-get-interfaces'], { node, vmid }, { everyMs });
   const interfaces = interfacesOf(data?.result);
   return (
     <Panel title={t('summary.addresses')}>
@@ -181,24 +178,27 @@ function NetworkPanel({ node, vmid }: PartProps) {
 function FileSystemPanel({ node, vmid, actions }: PartProps & { actions: ReactNode }) {
   const t = useT();
   const format = useFormat();
-  const { data, error } = useCall(agentQuestions['guest-get-fsinfo'], { node, vmid }, { everyMs });
+  const { data, error } = useCall(agentQueries['guest-get-fsinfo'], { node, vmid }, { everyMs });
   const systems = fileSystemsOf(data?.result);
   return (
     <Panel title={t('agent.fileSystems')} actions={actions}>
       <Failure error={data ? undefined : error} />
       {data && systems.length === 0 ? <p className="ry-subtle">{t('agent.noFileSystems')}</p> : null}
-      {systems.map((one) => (
+      {systems.map((fileSystem) => (
         <Meter
-          key={one.mountpoint}
-          label={one.mountpoint}
-          share={one.total ? (one.used ?? 0) / one.total : undefined}
+          key={fileSystem.mountpoint}
+          label={fileSystem.mountpoint}
+          share={fileSystem.total ? (fileSystem.used ?? 0) / fileSystem.total : undefined}
           warnAt={0.9}
           detail={[
-            one.type,
-            one.device,
-            one.total === undefined
+            fileSystem.type,
+            fileSystem.device,
+            fileSystem.total === undefined
               ? ''
-              : t('summary.of', { used: format.bytes(one.used ?? 0), total: format.bytes(one.total) }),
+              : t('summary.of', {
+                  used: format.bytes(fileSystem.used ?? 0),
+                  total: format.bytes(fileSystem.total),
+                }),
           ]
             .filter(Boolean)
             .join(' · ')}
@@ -210,16 +210,16 @@ function FileSystemPanel({ node, vmid, actions }: PartProps & { actions: ReactNo
 
 function UsersPanel({ node, vmid, actions }: PartProps & { actions: ReactNode }) {
   const t = useT();
-  const { data, error } = useCall(agentQuestions['guest-get-users'], { node, vmid }, { everyMs });
+  const { data, error } = useCall(agentQueries['guest-get-users'], { node, vmid }, { everyMs });
   const users = usersOf(data?.result);
   return (
     <Panel title={t('agent.users')} actions={actions}>
       <Failure error={data ? undefined : error} />
       {data && users.length === 0 ? <p className="ry-subtle">{t('agent.nobody')}</p> : null}
       <Facts
-        rows={users.map((one, index) => [
-          `${one.domain ? `${one.domain}\\` : ''}${one.user}${index > 0 ? ` #${index + 1}` : ''}`,
-          one.since === undefined ? '' : <Time key="t" at={one.since} />,
+        rows={users.map((login, index) => [
+          `${login.domain ? `${login.domain}\\` : ''}${login.user}${index > 0 ? ` #${index + 1}` : ''}`,
+          login.since === undefined ? '' : <Time key="t" at={login.since} />,
         ])}
       />
     </Panel>

@@ -7,7 +7,7 @@ import { FormDialog } from '../../../../forms/form-dialog.tsx';
 import { useT } from '../../../../i18n/index.ts';
 
 /** Minimum password length that the API accepts. */
-const shortest = agentSetUserPassword.params.properties.password.minLength ?? 5;
+const minPasswordLength = agentSetUserPassword.params.properties.password.minLength ?? 5;
 
 /** Dialog for resetting the password of a user inside the guest, for example after a lockout. */
 export default function PasswordDialog(props: { node: string; vmid: number; onClose: () => void }) {
@@ -15,12 +15,12 @@ export default function PasswordDialog(props: { node: string; vmid: number; onCl
   const { node, vmid } = props;
   const [username, setUsername] = useState('');
   const [password, setPassword] = useState('');
-  const tooShort = password !== '' && password.length < shortest;
+  const tooShort = password !== '' && password.length < minPasswordLength;
   return (
     <FormDialog
       title={t('agent.setPassword')}
       submit={t('agent.setPassword')}
-      ready={username.trim() !== '' && password.length >= shortest}
+      ready={username.trim() !== '' && password.length >= minPasswordLength}
       onClose={props.onClose}
       onSubmit={async () => {
         await api.call(agentSetUserPassword, { node, vmid, username: username.trim(), password });
@@ -38,7 +38,7 @@ export default function PasswordDialog(props: { node: string; vmid: number; onCl
         id="guest-password"
         type="password"
         label={t('agent.newPassword')}
-        problem={tooShort ? t('agent.passwordShort', { count: shortest }) : undefined}
+        problem={tooShort ? t('agent.passwordShort', { count: minPasswordLength }) : undefined}
         value={password}
         onChange={setPassword}
       />

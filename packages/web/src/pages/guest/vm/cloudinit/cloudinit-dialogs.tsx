@@ -54,14 +54,14 @@ function Dialog(props: CloudInitFormProps & { change: ConfigChange | undefined; 
 }
 
 /** Returns the change that sets the row's key to `text`. An empty string deletes the key. */
-const one = (props: CloudInitFormProps, text: string) =>
+const changeForRow = (props: CloudInitFormProps, text: string) =>
   changeOf({ [props.row.key]: props.value }, { [props.row.key]: text });
 
 function TextForm(props: CloudInitFormProps) {
   const t = useT();
   const [text, setText] = useState(props.value ?? '');
   return (
-    <Dialog {...props} change={one(props, text)}>
+    <Dialog {...props} change={changeForRow(props, text)}>
       <TextField
         id="text"
         label={props.title}
@@ -111,7 +111,9 @@ function KeysForm(props: CloudInitFormProps) {
     <Dialog
       {...props}
       change={
-        bad === undefined && text.trim() !== readKeys(props.value) ? one(props, writeKeys(text)) : undefined
+        bad === undefined && text.trim() !== readKeys(props.value)
+          ? changeForRow(props, writeKeys(text))
+          : undefined
       }
     >
       <AreaField
@@ -179,7 +181,10 @@ function AddressForm(props: CloudInitFormProps) {
   const [addresses, setAddresses] = useState(() => readAddresses(props.value));
   const set = (part: Partial<Addresses>) => setAddresses({ ...addresses, ...part });
   return (
-    <Dialog {...props} change={addressesReady(addresses) ? one(props, writeAddresses(addresses)) : undefined}>
+    <Dialog
+      {...props}
+      change={addressesReady(addresses) ? changeForRow(props, writeAddresses(addresses)) : undefined}
+    >
       {families.map(({ title, mode, modes: possible, fields }) => (
         <fieldset key={mode} className="ry-card">
           <legend>{title}</legend>
@@ -215,7 +220,7 @@ function TypeForm(props: CloudInitFormProps) {
   const t = useT();
   const [type, setType] = useState(props.value ?? '');
   return (
-    <Dialog {...props} change={one(props, type)}>
+    <Dialog {...props} change={changeForRow(props, type)}>
       <SelectField
         id="citype"
         label={t('cloudinit.type')}

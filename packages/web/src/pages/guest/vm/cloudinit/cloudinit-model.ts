@@ -82,17 +82,17 @@ export function readAddresses(text: string | undefined): Addresses {
   } catch {
     // Start with an empty form if the value cannot be parsed. The table still shows the raw text.
   }
-  const word = (key: string) => (typeof found[key] === 'string' ? (found[key] as string) : '');
+  const stringField = (key: string) => (typeof found[key] === 'string' ? (found[key] as string) : '');
   const mode = (value: string): Mode6 =>
     value === '' || value === 'manual' ? 'none' : value === 'dhcp' || value === 'auto' ? value : 'static';
-  const [mode4, mode6] = [mode(word('ip')), mode(word('ip6'))];
+  const [mode4, mode6] = [mode(stringField('ip')), mode(stringField('ip6'))];
   return {
     mode4: mode4 === 'auto' ? 'none' : mode4,
-    ip: mode4 === 'static' ? word('ip') : '',
-    gw: word('gw'),
+    ip: mode4 === 'static' ? stringField('ip') : '',
+    gw: stringField('gw'),
     mode6,
-    ip6: mode6 === 'static' ? word('ip6') : '',
-    gw6: word('gw6'),
+    ip6: mode6 === 'static' ? stringField('ip6') : '',
+    gw6: stringField('gw6'),
   };
 }
 

@@ -12,7 +12,7 @@ import { toast } from '../../../../components/feedback/toasts.tsx';
 import { Change, RowButton, ValueRow, ValueTable } from '../../../../components/tables/value-table.tsx';
 import { type Translate, useT } from '../../../../i18n/index.ts';
 import { reasonText } from '../../actions/guest-run.ts';
-import { entriesOf, future, hasPending } from '../../config/config-model.ts';
+import { entriesOf, hasPending, valueAfterRestart } from '../../config/config-model.ts';
 import { configReads, dialogTarget, type Entries, revert, useEntries } from '../../config/use-entries.ts';
 import type { GuestTabProps } from '../../guest-page.tsx';
 import {
@@ -115,7 +115,7 @@ function CloudInitTable({ guest, state, entries }: GuestTabProps & { entries: En
                 />
               }
             >
-              <Value row={row} change={change} value={future(entry)} />
+              <Value row={row} change={change} value={valueAfterRestart(entry)} />
             </ValueRow>
           );
         })}
@@ -125,7 +125,7 @@ function CloudInitTable({ guest, state, entries }: GuestTabProps & { entries: En
           <CloudInitDialog
             row={open.row}
             title={nameOfRow(open.row, t)}
-            value={future(entries.get(open.row.key))}
+            value={valueAfterRestart(entries.get(open.row.key))}
             target={target}
             onClose={() => setOpen(undefined)}
           />
@@ -154,9 +154,11 @@ interface ImageChange {
 /** Returns the values of a key in the current and the next image, or undefined if they are the same. */
 function changeOf(key: string, entries: Entries, inImage: Entries): ImageChange | undefined {
   const entry = entries.get(key);
-  if (entry && hasPending(entry)) return { before: entry.value, after: future(entry) };
-  const made = inImage.get(key);
-  return made && hasPending(made) ? { before: made.value, after: future(made) } : undefined;
+  if (entry && hasPending(entry)) return { before: entry.value, after: valueAfterRestart(entry) };
+  const imageEntry = inImage.get(key);
+  return imageEntry && hasPending(imageEntry)
+    ? { before: imageEntry.value, after: valueAfterRestart(imageEntry) }
+    : undefined;
 }
 
 function nameOfRow(row: CloudInitRow, t: Translate): string {

@@ -1,7 +1,7 @@
 /** Form for selecting, editing or creating the snippets that replace the generated cloud-init files. */
 import { Button } from '@patternfly/react-core';
 import { lazy, Suspense, useState } from 'react';
-import { may } from '../../../../api/session.ts';
+import { hasAreaPrivilege } from '../../../../api/session.ts';
 import { useStorages, useVolumes, volumeName } from '../../../../api/volumes.ts';
 import { SelectField } from '../../../../forms/fields.tsx';
 import { type PlainKey, useT } from '../../../../i18n/index.ts';
@@ -25,9 +25,9 @@ export function FilesForm(props: CloudInitFormProps) {
   const [files, setFiles] = useState(() => readFiles(props.value));
   const [editing, setEditing] = useState<FileKind>();
   const { volumes, loaded, refetch } = useVolumes(target.node, 'snippets');
-  const { storages, loaded: asked } = useStorages(target.node, 'snippets');
+  const { storages, loaded: storagesLoaded } = useStorages(target.node, 'snippets');
   const known = volumes.map((volume) => volume.volid);
-  const mayWrite = storages.length > 0 && may('storage', 'Datastore.AllocateTemplate');
+  const mayWrite = storages.length > 0 && hasAreaPrivilege('storage', 'Datastore.AllocateTemplate');
   const set = (kind: FileKind, file: string) => setFiles({ ...files, [kind]: file });
   // Only one dialog can be open at a time, so the snippet editor replaces this form until the editor closes.
   if (editing)
@@ -37,7 +37,7 @@ export function FilesForm(props: CloudInitFormProps) {
           target={target}
           kind={editing}
           volid={files[editing] || undefined}
-          storages={storages.map((one) => one.storage)}
+          storages={storages.map((entry) => entry.storage)}
           taken={known}
           onClose={() => setEditing(undefined)}
           onSaved={(volid) => {
@@ -55,7 +55,9 @@ export function FilesForm(props: CloudInitFormProps) {
       onClose={props.onClose}
     >
       <p>{t('cloudinit.filesHelp')}</p>
-      {asked && storages.length === 0 ? <p className="ry-subtle">{t('cloudinit.noSnippets')}</p> : null}
+      {storagesLoaded && storages.length === 0 ? (
+        <p className="ry-subtle">{t('cloudinit.noSnippets')}</p>
+      ) : null}
       {fileKinds.map((kind) => {
         const value = files[kind] ?? '';
         return (

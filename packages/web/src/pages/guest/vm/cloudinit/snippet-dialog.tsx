@@ -1,7 +1,7 @@
 import { Button } from '@patternfly/react-core';
 import {
   cloudInitDump,
-  longestSnippet,
+  maxSnippetBytes,
   snippetRead,
   snippetWrite,
 } from '@ryokan/api/methods/qemu/qemu-cloudinit.ts';
@@ -31,7 +31,7 @@ interface Props {
   readonly onSaved: (volid: string) => void;
 }
 
-const startOf: Readonly<Record<FileKind, string>> = {
+const initialContent: Readonly<Record<FileKind, string>> = {
   user: '#cloud-config\n',
   vendor: '#cloud-config\n',
   network: 'version: 1\nconfig: []\n',
@@ -45,7 +45,7 @@ export default function SnippetDialog(props: Props) {
   const { node, vmid } = target;
   const [storage, setStorage] = useState(volid?.split(':')[0] ?? storages[0] ?? '');
   const [name, setName] = useState(volid ? volumeName(volid) : `vm-${vmid}-${kind}.yaml`);
-  const [text, setText] = useState(volid ? undefined : startOf[kind]);
+  const [text, setText] = useState(volid ? undefined : initialContent[kind]);
   const before = useCall(
     snippetRead,
     { node, storage, name },
@@ -56,9 +56,9 @@ export default function SnippetDialog(props: Props) {
     if (read !== undefined) setText((typed) => typed ?? read);
   }, [read]);
   const isTaken = volid === undefined && props.taken.includes(`${storage}:snippets/${name}`);
-  const isNamed = /^[\w+=-][\w.+=-]*$/.test(name);
-  const tooLong = new TextEncoder().encode(text ?? '').length > longestSnippet;
-  const takeGenerated = () =>
+  const isValidName = /^[\w+=-][\w.+=-]*$/.test(name);
+  const tooLong = new TextEncoder().encode(text ?? '').length > maxSnippetBytes;
+  const loadGenerated = () =>
     kind === 'vendor'
       ? undefined
       : run(t('config.failed'), async () =>
@@ -68,7 +68,7 @@ export default function SnippetDialog(props: Props) {
     <FormDialog
       title={volid ? t('cloudinit.snippetTitle', { name }) : t('cloudinit.newSnippet')}
       submit={t('action.save')}
-      ready={text !== undefined && isNamed && !isTaken && !tooLong && text !== read}
+      ready={text !== undefined && isValidName && !isTaken && !tooLong && text !== read}
       wide
       onClose={props.onClose}
       onSubmit={async () => {
@@ -84,7 +84,9 @@ export default function SnippetDialog(props: Props) {
             id="snippet-name"
             label={t('cloudinit.snippetName')}
             mono
-            problem={isTaken ? t('cloudinit.snippetTaken') : isNamed ? undefined : t('cloudinit.snippetForm')}
+            problem={
+              isTaken ? t('cloudinit.snippetTaken') : isValidName ? undefined : t('cloudinit.snippetForm')
+            }
             value={name}
             onChange={(next) => setName(next.trim())}
           />
@@ -93,7 +95,7 @@ export default function SnippetDialog(props: Props) {
             label={t('column.storage')}
             value={storage}
             onChange={setStorage}
-            choices={storages.map((one) => ({ value: one, label: one }))}
+            choices={storages.map((storageId) => ({ value: storageId, label: storageId }))}
           />
         </div>
       )}
@@ -113,7 +115,7 @@ export default function SnippetDialog(props: Props) {
       />
       {kind === 'vendor' || volid ? null : (
         <div>
-          <Button variant="link" isInline onClick={() => void takeGenerated()}>
+          <Button variant="link" isInline onClick={() => void loadGenerated()}>
             {t('cloudinit.snippetFromGenerated')}
           </Button>
         </div>

@@ -8,7 +8,7 @@ import { freeKey, readDrive } from '../../config/config-model.ts';
 import { driveString } from '../../config/device-change.ts';
 import type { DeviceDialogProps } from '../device-dialogs.tsx';
 import { BusField, cdromBuses } from './bus-field.tsx';
-import { Ways } from './host-choice.tsx';
+import { RadioOptions } from './host-choice.tsx';
 
 type Medium = 'image' | 'none' | 'cdrom';
 
@@ -23,7 +23,7 @@ export function CdromDialog({ target, entries, row, onClose }: DeviceDialogProps
   const key = row?.id ?? freeKey(bus, new Set(entries.keys()));
   const file = medium === 'image' ? iso : medium;
   const sorted = [...volumes].sort((a, b) => (a.volid < b.volid ? -1 : 1));
-  const known = sorted.some((one) => one.volid === iso);
+  const known = sorted.some((volume) => volume.volid === iso);
   return (
     <ConfigDialog
       title={row ? t('cdrom.changeTitle', { key: row.id }) : t('cdrom.add')}
@@ -35,7 +35,7 @@ export function CdromDialog({ target, entries, row, onClose }: DeviceDialogProps
       onClose={onClose}
     >
       {row ? null : <BusField bus={bus} buses={cdromBuses} freeKey={key} onChange={setBus} />}
-      <Ways
+      <RadioOptions
         name="medium"
         value={medium}
         onChange={setMedium}
@@ -52,9 +52,9 @@ export function CdromDialog({ target, entries, row, onClose }: DeviceDialogProps
                 help={loaded && sorted.length === 0 ? t('wizard.noIso') : undefined}
                 choices={[
                   { value: '', label: loaded ? t('wizard.chooseIso') : t('page.loading'), disabled: true },
-                  ...sorted.map((one) => ({
-                    value: one.volid,
-                    label: `${volumeName(one.volid)} (${one.volid.split(':')[0]}, ${format.bytes(one.size ?? 0)})`,
+                  ...sorted.map((volume) => ({
+                    value: volume.volid,
+                    label: `${volumeName(volume.volid)} (${volume.volid.split(':')[0]}, ${format.bytes(volume.size ?? 0)})`,
                   })),
                 ]}
               />

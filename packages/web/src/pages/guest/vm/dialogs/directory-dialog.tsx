@@ -10,7 +10,7 @@ import { ConfigDialog } from '../../config/config-dialog.tsx';
 import { freeKey } from '../../config/config-model.ts';
 import { changeOf } from '../../config/device-change.ts';
 import type { DeviceDialogProps } from '../device-dialogs.tsx';
-import { directoryWords } from './field-words.ts';
+import { directoryFieldTexts } from './field-words.ts';
 import { HostChoice } from './host-choice.tsx';
 import { readFields } from './property-dialog.tsx';
 import { TextDialog } from './text-dialog.tsx';
@@ -19,7 +19,9 @@ import { TextDialog } from './text-dialog.tsx';
  * Returns the path of a directory mapping on a node, or undefined if the mapping has no entry for that node.
  */
 function pathOn(node: string, map: readonly string[]): string | undefined {
-  const entry = map.map((text) => readFields(dirMapFields, text)).find((one) => one?.node === node);
+  const entry = map
+    .map((text) => readFields(dirMapFields, text))
+    .find((candidate) => candidate?.node === node);
   return entry === undefined ? undefined : String(entry.path);
 }
 
@@ -35,7 +37,7 @@ export function DirectoryDialog(props: DeviceDialogProps) {
   const mappings = useCall(dirMappings.list, { 'check-node': node });
   if (row && !before) return <TextDialog {...props} row={row} />;
   const dirid = String(values.dirid ?? '');
-  const problems = mappings.data?.find((one) => one.id === dirid)?.checks ?? [];
+  const problems = mappings.data?.find((mapping) => mapping.id === dirid)?.checks ?? [];
   return (
     <ConfigDialog
       title={t('hardware.directory')}
@@ -54,23 +56,26 @@ export function DirectoryDialog(props: DeviceDialogProps) {
         label={t('host.mapping')}
         none={t('directory.noMapping')}
         answer={mappings}
-        choice={(one) => {
-          const path = pathOn(node, one.map) ?? t('directory.notHere', { node });
-          return { value: one.id, label: [one.id, path, one.description].filter(Boolean).join(' – ') };
+        choice={(mapping) => {
+          const path = pathOn(node, mapping.map) ?? t('directory.notHere', { node });
+          return {
+            value: mapping.id,
+            label: [mapping.id, path, mapping.description].filter(Boolean).join(' – '),
+          };
         }}
         value={dirid}
         onChange={(next) => setValues({ ...values, dirid: next })}
       />
-      {problems.map((one) => (
-        <p key={one.message} className="ry-pending-note">
-          {one.message}
+      {problems.map((problem) => (
+        <p key={problem.message} className="ry-pending-note">
+          {problem.message}
         </p>
       ))}
       <p className="ry-subtle">{t('directory.mountHelp', { tag: dirid || 'TAG' })}</p>
       <SchemaFields
         fields={virtiofsFields}
-        words={directoryWords}
-        names={Object.keys(directoryWords)}
+        words={directoryFieldTexts}
+        names={Object.keys(directoryFieldTexts)}
         values={values}
         onChange={setValues}
       />

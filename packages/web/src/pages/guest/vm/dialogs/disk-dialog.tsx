@@ -7,7 +7,7 @@ import type { FieldValues } from '../../../../forms/schema-field.tsx';
 import { StorageField } from '../../../../forms/wizard/storage-field.tsx';
 import { useT } from '../../../../i18n/index.ts';
 import { ConfigDialog } from '../../config/config-dialog.tsx';
-import { freeKey, future, readDrive } from '../../config/config-model.ts';
+import { freeKey, readDrive, valueAfterRestart } from '../../config/config-model.ts';
 import { changeDrive, driveString } from '../../config/device-change.ts';
 import type { DeviceDialogProps } from '../device-dialogs.tsx';
 import type { HardwareRow } from '../hardware-model.ts';
@@ -24,7 +24,7 @@ export function AddDiskDialog({ target, entries, row, onClose }: DeviceDialogPro
   const [format, setFormat] = useState('');
   const [options, setOptions] = useState<FieldValues>({ discard: 'on', ssd: true, iothread: true });
   const { storages } = useStorages(target.node, 'images');
-  const chosen = storages.find((one) => one.storage === storage);
+  const chosen = storages.find((candidate) => candidate.storage === storage);
   const key = freeKey(bus, new Set(entries.keys()));
   const file = volume ?? (storage && Number(size) > 0 ? `${storage}:${size.trim()}` : undefined);
   const drive = { ...options, ...(format && !volume ? { format } : {}) } as Partial<QemuDrive>;
@@ -74,7 +74,7 @@ export function AddDiskDialog({ target, entries, row, onClose }: DeviceDialogPro
 /** Edits the options of an existing disk. */
 export function EditDiskDialog({ target, entries, row, onClose }: DeviceDialogProps & { row: HardwareRow }) {
   const t = useT();
-  const text = future(entries.get(row.id)) ?? row.now[row.id] ?? '';
+  const text = valueAfterRestart(entries.get(row.id)) ?? row.now[row.id] ?? '';
   const drive = readDrive(row.id, text);
   const [options, setOptions] = useState<FieldValues>((drive ?? {}) as FieldValues);
   const next = changeDrive(row.id, text, options as Partial<QemuDrive>);

@@ -2,10 +2,10 @@ import { ExpandableSection } from '@patternfly/react-core';
 import { type FieldValues, SchemaFields } from '../../../../forms/schema-field.tsx';
 import { useT } from '../../../../i18n/index.ts';
 import { driveFields } from '../../config/device-change.ts';
-import { diskWords } from './field-words.ts';
+import { diskFieldTexts } from './field-words.ts';
 
-const shown = ['cache', 'discard', 'ssd', 'iothread', 'ro', 'backup', 'replicate'];
-const more = ['aio', 'queues', 'serial', 'wwn', 'werror', 'rerror', 'detect_zeroes', 'snapshot'];
+const basicOptions = ['cache', 'discard', 'ssd', 'iothread', 'ro', 'backup', 'replicate'];
+const advancedOptions = ['aio', 'queues', 'serial', 'wwn', 'werror', 'rerror', 'detect_zeroes', 'snapshot'];
 const limits = ['mbps_rd', 'mbps_wr', 'iops_rd', 'iops_wr'];
 const bursts = limits.map((name) => `${name}_max`);
 
@@ -19,16 +19,16 @@ export function DiskOptions(props: {
   const t = useT();
   const common = {
     fields: driveFields(props.driveKey),
-    words: diskWords,
+    words: diskFieldTexts,
     values: props.values,
     onChange: props.onChange,
   };
   return (
     <>
-      <SchemaFields {...common} names={shown} />
+      <SchemaFields {...common} names={basicOptions} />
       <ExpandableSection toggleText={t('hardware.advanced')}>
         <div className="ry-form-rows">
-          <SchemaFields {...common} names={more} />
+          <SchemaFields {...common} names={advancedOptions} />
         </div>
       </ExpandableSection>
       <ExpandableSection toggleText={t('hardware.limits')}>

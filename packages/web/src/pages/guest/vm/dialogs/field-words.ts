@@ -4,12 +4,12 @@
  */
 import type { FieldTexts } from '../../../../forms/schema-field.tsx';
 
-type Words = Readonly<Record<string, FieldTexts>>;
+type FieldTextsByName = Readonly<Record<string, FieldTexts>>;
 
 const megabytes = { unit: 'MB/s', empty: 'hardware.noLimit' } as const;
 const operations = { unit: 'IOPS', empty: 'hardware.noLimit' } as const;
 
-export const diskWords: Words = {
+export const diskFieldTexts: FieldTextsByName = {
   cache: {
     label: 'hardware.cache',
     help: 'disk.cacheHelp',
@@ -40,13 +40,13 @@ export const diskWords: Words = {
   iops_wr_max: { label: 'disk.writeBurst', ...operations },
 };
 
-export const memoryWords: Words = {
+export const memoryFieldTexts: FieldTextsByName = {
   shares: { label: 'hardware.shares', help: 'hardware.sharesHelp' },
   hugepages: { label: 'hardware.hugepages', help: 'hardware.hugepagesHelp', empty: 'hardware.hugepagesNone' },
   keephugepages: { label: 'hardware.keepHugepages' },
 };
 
-export const vgaWords: Words = {
+export const vgaFieldTexts: FieldTextsByName = {
   type: {
     label: 'hardware.display',
     choices: { std: 'wizard.vgaStd', serial0: 'wizard.vgaSerial', none: 'wizard.vgaNone' },
@@ -65,13 +65,13 @@ export const vgaWords: Words = {
   clipboard: { label: 'display.clipboard', help: 'display.clipboardHelp', empty: 'display.clipboardDefault' },
 };
 
-export const rngWords: Words = {
+export const rngFieldTexts: FieldTextsByName = {
   source: { label: 'hardware.source' },
   max_bytes: { label: 'rng.bytes', help: 'hardware.rngBytesHelp' },
   period: { label: 'rng.period', unit: 'ms' },
 };
 
-export const audioWords: Words = {
+export const audioFieldTexts: FieldTextsByName = {
   device: {
     label: 'hardware.model',
     names: { 'ich9-intel-hda': 'Intel HDA (ICH9)', 'intel-hda': 'Intel HDA (ICH6)', AC97: 'AC97' },
@@ -84,7 +84,7 @@ export const audioWords: Words = {
   },
 };
 
-export const watchdogWords: Words = {
+export const watchdogFieldTexts: FieldTextsByName = {
   model: {
     label: 'hardware.model',
     names: { i6300esb: 'Intel 6300ESB (PCI)', ib700: 'iBASE 700 (ISA)' },
@@ -103,7 +103,7 @@ export const watchdogWords: Words = {
   },
 };
 
-export const directoryWords: Words = {
+export const directoryFieldTexts: FieldTextsByName = {
   cache: {
     label: 'hardware.cache',
     help: 'directory.cacheHelp',
@@ -119,12 +119,12 @@ export const directoryWords: Words = {
   'expose-acl': { label: 'directory.acl', help: 'directory.aclHelp' },
 };
 
-export const sharedMemoryWords: Words = {
+export const sharedMemoryFieldTexts: FieldTextsByName = {
   size: { label: 'column.size', unit: 'MiB' },
   name: { label: 'column.name', help: 'sharedMemory.nameHelp', mono: true },
 };
 
-export const numaWords: Words = {
+export const numaFieldTexts: FieldTextsByName = {
   cpus: { label: 'numaNode.cpus', help: 'numaNode.cpusHelp', placeholder: '0-1', mono: true },
   memory: { label: 'column.memory', unit: 'MiB', help: 'numaNode.memoryHelp' },
   hostnodes: { label: 'numaNode.hostnodes', help: 'numaNode.hostnodesHelp', placeholder: '0', mono: true },
@@ -138,9 +138,9 @@ export const numaWords: Words = {
   },
 };
 
-export const usbWords: Words = { usb3: { label: 'usb.usb3' } };
+export const usbFieldTexts: FieldTextsByName = { usb3: { label: 'usb.usb3' } };
 
-export const pciWords: Words = {
+export const pciFieldTexts: FieldTextsByName = {
   pcie: { label: 'pci.pcie', help: 'pci.pcieHelp' },
   'x-vga': { label: 'pci.primary' },
   rombar: { label: 'pci.rombar' },
@@ -150,7 +150,7 @@ export const pciWords: Words = {
   'device-id': { label: 'pci.deviceId', placeholder: '0x27b8', mono: true },
 };
 
-export const netWords: Words = {
+export const netFieldTexts: FieldTextsByName = {
   tag: { label: 'hardware.vlan', empty: 'hardware.vlanNone' },
   trunks: { label: 'net.trunks', help: 'net.trunksHelp', placeholder: '2;5-10', mono: true },
   firewall: { label: 'hardware.firewall' },
@@ -160,7 +160,7 @@ export const netWords: Words = {
   queues: { label: 'hardware.queues' },
 };
 
-export const agentWords: Words = {
+export const agentFieldTexts: FieldTextsByName = {
   enabled: { label: 'options.agent', help: 'wizard.agentHelp' },
   'freeze-fs': { label: 'agent.freezeOption' },
   fstrim_cloned_disks: { label: 'agent.trimOption' },

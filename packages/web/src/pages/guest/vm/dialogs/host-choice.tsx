@@ -2,7 +2,7 @@
 import { Radio } from '@patternfly/react-core';
 import type { ReactNode } from 'react';
 import { ErrorNotice } from '../../../../components/feedback/error-notice.tsx';
-import type { Answer } from '../../../../components/feedback/loaded.tsx';
+import type { QueryState } from '../../../../components/feedback/loaded.tsx';
 import { type Choice, SelectField } from '../../../../forms/fields.tsx';
 import { useT } from '../../../../i18n/index.ts';
 
@@ -15,8 +15,8 @@ export function HostChoice<T>(props: {
   label: string;
   /** Message to show when the list is empty. */
   none: string;
-  answer: Answer<readonly T[]>;
-  choice: (one: T) => Choice;
+  answer: QueryState<readonly T[]>;
+  choice: (item: T) => Choice;
   value: string;
   onChange: (value: string) => void;
 }) {
@@ -24,7 +24,7 @@ export function HostChoice<T>(props: {
   const { answer, value } = props;
   if (answer.error && !answer.data) return <ErrorNotice error={answer.error} title={t('host.listFailed')} />;
   const choices = (answer.data ?? []).map(props.choice);
-  const listed = value === '' || choices.some((one) => one.value === value);
+  const listed = value === '' || choices.some((option) => option.value === value);
   return (
     <SelectField
       id={props.id}
@@ -44,7 +44,7 @@ export function HostChoice<T>(props: {
 /** Dropdown of the cluster's resource mappings. */
 export function MappingChoice(props: {
   id: string;
-  answer: Answer<readonly { readonly id: string; readonly description?: string | undefined }[]>;
+  answer: QueryState<readonly { readonly id: string; readonly description?: string | undefined }[]>;
   value: string;
   onChange: (value: string) => void;
 }) {
@@ -63,7 +63,7 @@ export function MappingChoice(props: {
 }
 
 /** Radio group that shows the fields of the selected option directly below that option. */
-export function Ways<K extends string>(props: {
+export function RadioOptions<K extends string>(props: {
   name: string;
   ways: readonly {
     readonly key: K;
@@ -74,19 +74,19 @@ export function Ways<K extends string>(props: {
     readonly body?: ReactNode;
   }[];
   value: K;
-  onChange: (way: K) => void;
+  onChange: (radio: K) => void;
 }) {
-  return props.ways.map((way) => (
+  return props.ways.map((radio) => (
     <Radio
-      key={way.key}
-      id={`${props.name}-${way.key}`}
+      key={radio.key}
+      id={`${props.name}-${radio.key}`}
       name={props.name}
-      label={way.label}
-      description={way.help}
-      isDisabled={way.disabled ?? false}
-      isChecked={props.value === way.key}
-      onChange={() => props.onChange(way.key)}
-      body={props.value === way.key ? way.body : undefined}
+      label={radio.label}
+      description={radio.help}
+      isDisabled={radio.disabled ?? false}
+      isChecked={props.value === radio.key}
+      onChange={() => props.onChange(radio.key)}
+      body={props.value === radio.key ? radio.body : undefined}
     />
   ));
 }

@@ -9,7 +9,7 @@ import { useFormat } from '../../../../util/use-format.ts';
 import { ConfigDialog } from '../../config/config-dialog.tsx';
 import { changeOf } from '../../config/device-change.ts';
 import type { DeviceDialogProps } from '../device-dialogs.tsx';
-import { memoryWords } from './field-words.ts';
+import { memoryFieldTexts } from './field-words.ts';
 
 const { shares, hugepages, keephugepages } = qemuConfigFields;
 const memoryFields = Type.Object({ shares, hugepages, keephugepages });
@@ -21,7 +21,7 @@ export function MemoryDialog({ row, target, onClose }: DeviceDialogProps) {
   const [memory, setMemory] = useState(before.memory ?? '512');
   const [ballooning, setBallooning] = useState(before.balloon !== '0');
   const [balloon, setBalloon] = useState(before.balloon === '0' ? '' : (before.balloon ?? ''));
-  const [more, setMore] = useState<FieldValues>({
+  const [advanced, setAdvanced] = useState<FieldValues>({
     shares: before.shares === undefined ? undefined : Number(before.shares),
     hugepages: before.hugepages,
     keephugepages: before.keephugepages === '1' || undefined,
@@ -34,9 +34,9 @@ export function MemoryDialog({ row, target, onClose }: DeviceDialogProps) {
       change={changeOf(before, {
         memory,
         balloon: ballooning ? balloon : '0',
-        shares: text(more.shares),
-        hugepages: text(more.hugepages),
-        keephugepages: text(more.keephugepages),
+        shares: text(advanced.shares),
+        hugepages: text(advanced.hugepages),
+        keephugepages: text(advanced.keephugepages),
       })}
       onClose={onClose}
     >
@@ -71,10 +71,10 @@ export function MemoryDialog({ row, target, onClose }: DeviceDialogProps) {
       <ExpandableSection toggleText={t('hardware.advanced')}>
         <SchemaFields
           fields={memoryFields}
-          words={memoryWords}
+          words={memoryFieldTexts}
           names={ballooning ? ['shares', 'hugepages', 'keephugepages'] : ['hugepages', 'keephugepages']}
-          values={more}
-          onChange={setMore}
+          values={advanced}
+          onChange={setAdvanced}
         />
       </ExpandableSection>
     </ConfigDialog>

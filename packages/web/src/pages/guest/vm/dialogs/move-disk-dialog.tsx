@@ -1,6 +1,6 @@
 import { ExpandableSection } from '@patternfly/react-core';
 import { useState } from 'react';
-import { follow } from '../../../../api/run.ts';
+import { trackTask } from '../../../../api/run.ts';
 import { CopyTargetFields } from '../../../../forms/copy-target.tsx';
 import type { DiskFormat } from '../../../../forms/disk-formats.ts';
 import { CheckField, NumberField } from '../../../../forms/fields.tsx';
@@ -21,7 +21,7 @@ export function MoveDiskDialog({ row, target, onClose }: DiskDialogProps) {
   const [remove, setRemove] = useState(false);
   const [limit, setLimit] = useState('');
   const volume = volumeOf(row)?.volid ?? '';
-  const here = volume.split(':')[0] ?? '';
+  const currentStorage = volume.split(':')[0] ?? '';
   return (
     <FormDialog
       title={t('disk.moveTitle', { key: row.id })}
@@ -29,9 +29,9 @@ export function MoveDiskDialog({ row, target, onClose }: DiskDialogProps) {
       ready={storage !== '' || format !== ''}
       onClose={onClose}
       onSubmit={async () => {
-        follow(
+        trackTask(
           await startMove(target, row.id, {
-            storage: storage || here,
+            storage: storage || currentStorage,
             delete: remove,
             ...(format ? { format: format as DiskFormat } : {}),
             ...(Number(limit) > 0 ? { bwlimit: Number(limit) * 1024 } : {}),
@@ -45,7 +45,7 @@ export function MoveDiskDialog({ row, target, onClose }: DiskDialogProps) {
         node={target.node}
         storage={storage}
         format={format}
-        same={t('disk.sameStorage', { storage: here })}
+        same={t('disk.sameStorage', { storage: currentStorage })}
         onChange={(next) => {
           setStorage(next.storage);
           setFormat(next.format);

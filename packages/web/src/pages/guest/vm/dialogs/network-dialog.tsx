@@ -10,7 +10,7 @@ import { ConfigDialog } from '../../config/config-dialog.tsx';
 import { freeKey, readNet } from '../../config/config-model.ts';
 import { netString } from '../../config/device-change.ts';
 import type { DeviceDialogProps } from '../device-dialogs.tsx';
-import { netWords } from './field-words.ts';
+import { netFieldTexts } from './field-words.ts';
 
 export function NetworkDialog({ target, entries, row, onClose }: DeviceDialogProps) {
   const t = useT();
@@ -30,11 +30,11 @@ export function NetworkDialog({ target, entries, row, onClose }: DeviceDialogPro
   const next = netString(net);
   const fields = {
     fields: qemuNetFields,
-    words: netWords,
+    words: netFieldTexts,
     values: net as FieldValues,
     onChange: (values: FieldValues) => set(values as Partial<QemuNet>),
   };
-  const models = nicModels.some((one) => one.value === net.model)
+  const models = nicModels.some((option) => option.value === net.model)
     ? nicModels
     : [...nicModels, { value: net.model, label: net.model }];
   return (

@@ -9,26 +9,26 @@ import { CheckField } from '../../../../forms/fields.tsx';
 import { type FieldValues, SchemaFields } from '../../../../forms/schema-field.tsx';
 import { useT } from '../../../../i18n/index.ts';
 import { ConfigDialog } from '../../config/config-dialog.tsx';
-import { freeKey, future } from '../../config/config-model.ts';
+import { freeKey, valueAfterRestart } from '../../config/config-model.ts';
 import { changeOf } from '../../config/device-change.ts';
 import type { DeviceDialogProps } from '../device-dialogs.tsx';
-import { pciWords } from './field-words.ts';
-import { HostChoice, MappingChoice, Ways } from './host-choice.tsx';
+import { pciFieldTexts } from './field-words.ts';
+import { HostChoice, MappingChoice, RadioOptions } from './host-choice.tsx';
 import { readFields } from './property-dialog.tsx';
 import { TextDialog } from './text-dialog.tsx';
 
-type Way = 'device' | 'mapping';
+type DeviceSource = 'device' | 'mapping';
 
 /**
  * Normalizes a PCI address to the form used in the device list. `01:00`, `01:00.0` and `0000:01:00` all
  * become `0000:01:00.0`.
  */
-function listed(host: string): string {
+function normalizePciAddress(host: string): string {
   const address = /^[a-f0-9]{4,}:/.test(host) ? host : `0000:${host}`;
   return /\.\w$/.test(address) || host === '' ? (host === '' ? '' : address) : `${address}.0`;
 }
 
-const isWhole = (host: string) => host !== '' && !/\.\w$/.test(host);
+const usesAllFunctions = (host: string) => host !== '' && !/\.\w$/.test(host);
 
 export function PciDialog(props: DeviceDialogProps) {
   const t = useT();
@@ -37,37 +37,39 @@ export function PciDialog(props: DeviceDialogProps) {
   const key = row?.id ?? freeKey('hostpci', new Set(entries.keys()));
   const text = row ? (row.next[row.id] ?? '') : '';
   const before = row && readFields(hostpciFields, text);
-  const isQ35 = future(entries.get('machine'))?.includes('q35') ?? false;
+  const isQ35 = valueAfterRestart(entries.get('machine'))?.includes('q35') ?? false;
   const [values, setValues] = useState<FieldValues>(before ?? (isQ35 ? { pcie: true } : {}));
-  const [way, setWay] = useState<Way>(values.mapping === undefined ? 'device' : 'mapping');
+  const [source, setSource] = useState<DeviceSource>(values.mapping === undefined ? 'device' : 'mapping');
   const devices = useCall(hardwarePci, { node });
   const mappings = useCall(pciMappings.list, { 'check-node': node });
   if (row && !before) return <TextDialog {...props} row={row} />;
   const host = String(values.host ?? '');
   const mapping = String(values.mapping ?? '');
-  const device = devices.data?.find((one) => one.id === listed(host));
-  const divisible = device?.mdev === 1 || mappings.data?.some((one) => one.id === mapping && one.mdev === 1);
+  const device = devices.data?.find((candidate) => candidate.id === normalizePciAddress(host));
+  const supportsMdev =
+    device?.mdev === 1 ||
+    mappings.data?.some((candidate) => candidate.id === mapping && candidate.mdev === 1);
   const choose = (part: FieldValues) =>
     setValues({ ...values, host: undefined, mapping: undefined, mdev: undefined, ...part });
-  const set = host !== '' || mapping !== '';
+  const hasSelection = host !== '' || mapping !== '';
   return (
     <ConfigDialog
       title={t('hardware.pci')}
       submit={row ? t('action.save') : t('hardware.addSubmit')}
       target={target}
       change={
-        key && set
+        key && hasSelection
           ? changeOf({ [key]: text }, { [key]: formatPropertyString(hostpciFields, values) })
           : undefined
       }
       onClose={props.onClose}
     >
       {key ? null : <p>{t('hardware.busFull')}</p>}
-      <Ways
+      <RadioOptions
         name="pci-way"
-        value={way}
+        value={source}
         onChange={(next) => {
-          setWay(next);
+          setSource(next);
           choose({});
         }}
         ways={[
@@ -81,11 +83,13 @@ export function PciDialog(props: DeviceDialogProps) {
                 label={t('hardware.pci')}
                 none={t('pci.none')}
                 answer={devices}
-                choice={(one) => ({
-                  value: one.id,
-                  label: [one.id, one.vendor_name, one.device_name].filter(Boolean).join(' '),
+                choice={(pciDevice) => ({
+                  value: pciDevice.id,
+                  label: [pciDevice.id, pciDevice.vendor_name, pciDevice.device_name]
+                    .filter(Boolean)
+                    .join(' '),
                 })}
-                value={listed(host)}
+                value={normalizePciAddress(host)}
                 onChange={(next) => choose({ host: next })}
               />
             ),
@@ -106,8 +110,8 @@ export function PciDialog(props: DeviceDialogProps) {
         ]}
       />
       {device?.iommugroup === -1 ? <p className="ry-pending-note">{t('pci.noIommu')}</p> : null}
-      {divisible ? (
-        <Mediated
+      {supportsMdev ? (
+        <MdevTypeField
           node={node}
           device={host || mapping}
           value={String(values.mdev ?? '')}
@@ -119,15 +123,20 @@ export function PciDialog(props: DeviceDialogProps) {
           id="pci-whole"
           label={t('pci.whole')}
           help={t('pci.wholeHelp')}
-          value={isWhole(host)}
-          onChange={(whole) =>
-            setValues({ ...values, host: whole ? listed(host).replace(/\.\w$/, '') : listed(host) })
+          value={usesAllFunctions(host)}
+          onChange={(allFunctions) =>
+            setValues({
+              ...values,
+              host: allFunctions ? normalizePciAddress(host).replace(/\.\w$/, '') : normalizePciAddress(host),
+            })
           }
         />
       ) : null}
       <SchemaFields
         fields={hostpciFields}
-        words={isQ35 ? pciWords : { ...pciWords, pcie: { label: 'pci.pcie', help: 'pci.pcieNeedsQ35' } }}
+        words={
+          isQ35 ? pciFieldTexts : { ...pciFieldTexts, pcie: { label: 'pci.pcie', help: 'pci.pcieNeedsQ35' } }
+        }
         names={['pcie', 'x-vga', 'rombar']}
         values={values}
         onChange={setValues}
@@ -135,7 +144,7 @@ export function PciDialog(props: DeviceDialogProps) {
       <ExpandableSection toggleText={t('hardware.advanced')}>
         <SchemaFields
           fields={hostpciFields}
-          words={pciWords}
+          words={pciFieldTexts}
           names={['driver', 'romfile', 'vendor-id', 'device-id']}
           values={values}
           onChange={setValues}
@@ -146,7 +155,12 @@ export function PciDialog(props: DeviceDialogProps) {
 }
 
 /** Dropdown of the mediated device (mdev) types that a PCI device offers. */
-function Mediated(props: { node: string; device: string; value: string; onChange: (mdev: string) => void }) {
+function MdevTypeField(props: {
+  node: string;
+  device: string;
+  value: string;
+  onChange: (mdev: string) => void;
+}) {
   const t = useT();
   const answer = useCall(hardwareMdev, { node: props.node, 'pci-id-or-mapping': props.device });
   return (
@@ -155,10 +169,10 @@ function Mediated(props: { node: string; device: string; value: string; onChange
       label={t('pci.mdev')}
       none={t('pci.noMdev')}
       answer={answer}
-      choice={(one) => ({
-        value: one.type,
-        label: t('pci.mdevText', { name: one.name ?? one.type, count: one.available }),
-        disabled: one.available === 0,
+      choice={(mdevType) => ({
+        value: mdevType.type,
+        label: t('pci.mdevText', { name: mdevType.name ?? mdevType.type, count: mdevType.available }),
+        disabled: mdevType.available === 0,
       })}
       value={props.value}
       onChange={props.onChange}

@@ -14,12 +14,12 @@ import { type DeviceGroup, freeKey } from '../../config/config-model.ts';
 import { changeOf } from '../../config/device-change.ts';
 import type { DeviceDialogProps } from '../device-dialogs.tsx';
 import {
-  audioWords,
-  numaWords,
-  rngWords,
-  sharedMemoryWords,
-  vgaWords,
-  watchdogWords,
+  audioFieldTexts,
+  numaFieldTexts,
+  rngFieldTexts,
+  sharedMemoryFieldTexts,
+  vgaFieldTexts,
+  watchdogFieldTexts,
 } from './field-words.ts';
 import { TextDialog } from './text-dialog.tsx';
 
@@ -39,20 +39,26 @@ const fieldsOf = (key: string): TObject =>
   propertyStringFields((qemuConfigFields as Record<string, TSchema>)[key] as TSchema) as TObject;
 
 export const propertyDevices = {
-  display: { key: 'vga', fields: fieldsOf('vga'), title: 'hardware.display', words: vgaWords, preset: {} },
+  display: {
+    key: 'vga',
+    fields: fieldsOf('vga'),
+    title: 'hardware.display',
+    words: vgaFieldTexts,
+    preset: {},
+  },
   rng: {
     key: 'rng0',
     fields: fieldsOf('rng0'),
     title: 'hardware.rng',
     help: 'rng.help',
-    words: rngWords,
+    words: rngFieldTexts,
     preset: { source: '/dev/urandom', max_bytes: 1024, period: 1000 },
   },
   audio: {
     key: 'audio0',
     fields: fieldsOf('audio0'),
     title: 'hardware.audio',
-    words: audioWords,
+    words: audioFieldTexts,
     preset: { device: 'ich9-intel-hda' },
   },
   watchdog: {
@@ -60,7 +66,7 @@ export const propertyDevices = {
     fields: fieldsOf('watchdog'),
     title: 'hardware.watchdog',
     help: 'watchdog.help',
-    words: watchdogWords,
+    words: watchdogFieldTexts,
     preset: { model: 'i6300esb', action: 'reset' },
   },
   sharedmemory: {
@@ -68,7 +74,7 @@ export const propertyDevices = {
     fields: fieldsOf('ivshmem'),
     title: 'hardware.sharedMemory',
     help: 'sharedMemory.help',
-    words: sharedMemoryWords,
+    words: sharedMemoryFieldTexts,
     preset: { size: 32 },
   },
   numanode: {
@@ -77,7 +83,7 @@ export const propertyDevices = {
     fields: fieldsOf('numa0'),
     title: 'hardware.numaNode',
     help: 'numaNode.help',
-    words: numaWords,
+    words: numaFieldTexts,
     preset: {},
   },
 } as const satisfies Partial<Record<DeviceGroup, PropertyDevice>>;

@@ -4,7 +4,7 @@ import { kindOf } from '../../../../api/guest-kinds.ts';
 import { useResources } from '../../../../api/hooks.ts';
 import { useCall } from '../../../../api/query.ts';
 import { isGuest, labelOf } from '../../../../api/rows.ts';
-import { follow } from '../../../../api/run.ts';
+import { trackTask } from '../../../../api/run.ts';
 import { SelectField } from '../../../../forms/fields.tsx';
 import { FormDialog } from '../../../../forms/form-dialog.tsx';
 import { useT } from '../../../../i18n/index.ts';
@@ -20,10 +20,17 @@ export function ReassignDialog({ row, target, onClose }: DiskDialogProps) {
   const { type, node, vmid } = target;
   const { rows } = useResources();
   const guests = rows.filter(
-    (one) => isGuest(one) && one.type === type && one.node === node && one.vmid !== vmid && !one.template,
+    (resource) =>
+      isGuest(resource) &&
+      resource.type === type &&
+      resource.node === node &&
+      resource.vmid !== vmid &&
+      !resource.template,
   );
   const [chosen, setChosen] = useState('');
-  const [bus, setBus] = useState<DiskBus>(diskBuses.find((one) => row.id.startsWith(one)) ?? 'scsi');
+  const [bus, setBus] = useState<DiskBus>(
+    diskBuses.find((candidate) => row.id.startsWith(candidate)) ?? 'scsi',
+  );
   const other = useCall(kindOf(target).config, { node, vmid: Number(chosen) }, { enabled: chosen !== '' });
   const taken = new Set(Object.keys(other.data ?? {}));
   const family = row.id.replace(/\d+$/, '');
@@ -36,7 +43,7 @@ export function ReassignDialog({ row, target, onClose }: DiskDialogProps) {
       ready={key !== undefined}
       onClose={onClose}
       onSubmit={async () => {
-        follow(
+        trackTask(
           await startMove(target, row.id, {
             'target-vmid': Number(chosen),
             ...(key ? { to: key } : {}),
@@ -55,7 +62,7 @@ export function ReassignDialog({ row, target, onClose }: DiskDialogProps) {
           onChange={setChosen}
           choices={[
             { value: '', label: t('disk.chooseGuest'), disabled: true },
-            ...guests.map((one) => ({ value: String(one.vmid), label: labelOf(one) })),
+            ...guests.map((guest) => ({ value: String(guest.vmid), label: labelOf(guest) })),
           ]}
         />
         {other.data && type === 'qemu' ? <BusField bus={bus} freeKey={key} onChange={setBus} /> : null}

@@ -26,7 +26,7 @@ export function RemoveDeviceDialog({ target, row, onClose }: DiskDialogProps) {
     } else await applyChange(target, { delete: row.id }, false);
   };
   const confirm = destroy ? 'hardware.removeVolume' : hasVolume(row) ? 'hardware.detach' : 'action.remove';
-  const what = destroy
+  const explanation = destroy
     ? 'hardware.volumeGoes'
     : hasVolume(row)
       ? 'hardware.volumeStays'
@@ -41,7 +41,7 @@ export function RemoveDeviceDialog({ target, row, onClose }: DiskDialogProps) {
       run={remove}
     >
       {hasVolume(row) ? <p className="ry-id">{volumeOf(row)?.volid}</p> : null}
-      <p>{t(what)}</p>
+      <p>{t(explanation)}</p>
       {hasVolume(row) && !unused && target.type === 'qemu' ? (
         <CheckField id="destroy" label={t('hardware.alsoVolume')} value={destroy} onChange={setDestroy} />
       ) : null}

@@ -1,6 +1,6 @@
 import { useState } from 'react';
 import { kindOf } from '../../../../api/guest-kinds.ts';
-import { follow } from '../../../../api/run.ts';
+import { trackTask } from '../../../../api/run.ts';
 import { api } from '../../../../api/session.ts';
 import { NumberField } from '../../../../forms/fields.tsx';
 import { FormDialog } from '../../../../forms/form-dialog.tsx';
@@ -25,7 +25,7 @@ export function ResizeDialog({ row, target, onClose }: DiskDialogProps) {
       onSubmit={async () => {
         const { node, vmid } = target;
         const size = `+${grow.trim()}G`;
-        follow(await api.call(kindOf(target).resize, { node, vmid, disk: row.id, size }));
+        trackTask(await api.call(kindOf(target).resize, { node, vmid, disk: row.id, size }));
       }}
     >
       <NumberField

@@ -44,7 +44,7 @@ export function MachineDialog({ row, target, onClose }: DeviceDialogProps) {
   const before = readPropertyString(machineFields, text ?? '').value ?? {};
   const [type, setType] = useState(before.type ?? 'pc');
   const { data } = useCall(capabilitiesMachines, { node: target.node }, { staleTime: 600_000 });
-  const versions = (data ?? []).map((one) => one.id);
+  const versions = (data ?? []).map((entry) => entry.id);
   const listed = ['pc', 'q35', ...versions].includes(type);
   const machine = formatPropertyString(machineFields, { ...before, type });
   return (
@@ -63,7 +63,7 @@ export function MachineDialog({ row, target, onClose }: DeviceDialogProps) {
         choices={[
           { value: 'pc', label: t('hardware.newest', { machine: 'i440fx' }) },
           { value: 'q35', label: t('hardware.newest', { machine: 'q35' }) },
-          ...[...versions, ...(listed ? [] : [type])].map((one) => ({ value: one, label: one })),
+          ...[...versions, ...(listed ? [] : [type])].map((version) => ({ value: version, label: version })),
         ]}
       />
     </ConfigDialog>

@@ -10,12 +10,12 @@ import { ConfigDialog } from '../../config/config-dialog.tsx';
 import { freeKey } from '../../config/config-model.ts';
 import { changeOf } from '../../config/device-change.ts';
 import type { DeviceDialogProps } from '../device-dialogs.tsx';
-import { usbWords } from './field-words.ts';
-import { HostChoice, MappingChoice, Ways } from './host-choice.tsx';
+import { usbFieldTexts } from './field-words.ts';
+import { HostChoice, MappingChoice, RadioOptions } from './host-choice.tsx';
 import { readFields } from './property-dialog.tsx';
 import { TextDialog } from './text-dialog.tsx';
 
-type Way = 'device' | 'port' | 'mapping' | 'spice';
+type DeviceSource = 'device' | 'port' | 'mapping' | 'spice';
 
 /**
  * USB class code for hubs (see usb.org). Hubs are filtered out, because only the devices connected to them
@@ -23,7 +23,7 @@ type Way = 'device' | 'port' | 'mapping' | 'spice';
  */
 export const hubClass = 9;
 
-function wayOf(values: FieldValues): Way {
+function deviceSourceOf(values: FieldValues): DeviceSource {
   if (values.mapping !== undefined) return 'mapping';
   const host = String(values.host ?? '');
   if (/^spice$/i.test(host)) return 'spice';
@@ -37,17 +37,17 @@ export function UsbDialog(props: DeviceDialogProps) {
   const text = row ? (row.next[row.id] ?? '') : '';
   const before = readFields(usbFields, text);
   const [values, setValues] = useState<FieldValues>(before ?? {});
-  const [way, setWay] = useState<Way>(() => wayOf(values));
+  const [source, setSource] = useState<DeviceSource>(() => deviceSourceOf(values));
   const { node } = target;
   const devices = useCall(hardwareUsb, { node });
   const mappings = useCall(usbMappings.list, { 'check-node': node });
   if (row && !before) return <TextDialog {...props} row={row} />;
-  const real = { ...devices, data: devices.data?.filter((one) => one.class !== hubClass) };
-  const nameOf = (one: { manufacturer?: string; product?: string }) =>
-    [one.manufacturer, one.product].filter(Boolean).join(' ');
+  const nonHubDevices = { ...devices, data: devices.data?.filter((device) => device.class !== hubClass) };
+  const nameOf = (device: { manufacturer?: string; product?: string }) =>
+    [device.manufacturer, device.product].filter(Boolean).join(' ');
   const choose = (part: FieldValues) =>
     setValues({ ...values, host: undefined, mapping: undefined, ...part });
-  const set = values.host !== undefined || values.mapping !== undefined;
+  const hasSelection = values.host !== undefined || values.mapping !== undefined;
   const next = formatPropertyString(usbFields, values);
   const host = String(values.host ?? '');
   return (
@@ -55,15 +55,15 @@ export function UsbDialog(props: DeviceDialogProps) {
       title={t('hardware.usb')}
       submit={row ? t('action.save') : t('hardware.addSubmit')}
       target={target}
-      change={key && set ? changeOf({ [key]: text }, { [key]: next }) : undefined}
+      change={key && hasSelection ? changeOf({ [key]: text }, { [key]: next }) : undefined}
       onClose={props.onClose}
     >
       {key ? null : <p>{t('hardware.busFull')}</p>}
-      <Ways
+      <RadioOptions
         name="usb-way"
-        value={way}
+        value={source}
         onChange={(next) => {
-          setWay(next);
+          setSource(next);
           choose(next === 'spice' ? { host: 'spice' } : {});
         }}
         ways={[
@@ -76,10 +76,10 @@ export function UsbDialog(props: DeviceDialogProps) {
                 id="usb-device"
                 label={t('hardware.usb')}
                 none={t('usb.none')}
-                answer={real}
-                choice={(one) => {
-                  const id = `${one.vendid}:${one.prodid}`;
-                  return { value: id, label: `${id} ${nameOf(one)}` };
+                answer={nonHubDevices}
+                choice={(device) => {
+                  const id = `${device.vendid}:${device.prodid}`;
+                  return { value: id, label: `${id} ${nameOf(device)}` };
                 }}
                 value={host}
                 onChange={(next) => choose({ host: next })}
@@ -95,10 +95,10 @@ export function UsbDialog(props: DeviceDialogProps) {
                 id="usb-port"
                 label={t('usb.port')}
                 none={t('usb.none')}
-                answer={real}
-                choice={(one) => {
-                  const id = `${one.busnum}-${one.usbpath ?? one.port}`;
-                  return { value: id, label: `${id} ${nameOf(one)}` };
+                answer={nonHubDevices}
+                choice={(device) => {
+                  const id = `${device.busnum}-${device.usbpath ?? device.port}`;
+                  return { value: id, label: `${id} ${nameOf(device)}` };
                 }}
                 value={host}
                 onChange={(next) => choose({ host: next })}
@@ -123,7 +123,7 @@ export function UsbDialog(props: DeviceDialogProps) {
       />
       <SchemaFields
         fields={usbFields}
-        words={usbWords}
+        words={usbFieldTexts}
         names={['usb3']}
         values={values}
         onChange={setValues}
