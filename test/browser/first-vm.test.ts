@@ -1,6 +1,6 @@
 /**
- * The main job in the browser, as the README tells it: from the login page to an installer's screen. A whole Debian is
- * started so in test/lab/debian-browser.test.ts.
+ * End-to-end test of the README's main workflow in the browser, from the login page to an installer's screen.
+ * test/lab/debian-browser.test.ts boots a full Debian system the same way.
  */
 import type { Browser } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -32,7 +32,7 @@ afterAll(async () => {
   await node?.stop();
 });
 
-describe('a stranger', () => {
+describe('new user', () => {
   test('uploads an installer ISO in the wizard, creates a VM, and sees its menu in the console', async () => {
     const iso = await buildInstallerIso(testCacheDir());
     const { page, problems } = await openPage(browser);
@@ -40,15 +40,15 @@ describe('a stranger', () => {
     await screenshot(page, 'e2e/1-first-page');
     await page.getByRole('button', { name: 'Create VM', exact: true }).first().click();
 
-    /** Leaves a step of the wizard, which axe has looked at before. */
-    const leave = async (step: string): Promise<void> => {
+    /** Checks the current wizard step with axe, then advances to the next step. */
+    const completeStep = async (step: string): Promise<void> => {
       await page.getByRole('heading', { name: step, level: 2 }).waitFor();
       expect(await accessibilityFindings(page), `accessibility of the step ${step}`).toEqual([]);
       await page.getByRole('button', { name: 'Next', exact: true }).click();
     };
     await page.getByRole('heading', { name: 'General', level: 2 }).waitFor();
     await page.getByRole('textbox', { name: 'Name', exact: true }).fill('installer');
-    await leave('General');
+    await completeStep('General');
     await page.getByRole('button', { name: 'Upload', exact: true }).click();
     await uploadInDialog(page, iso.path, iso.sha256);
     const chosen = page.getByRole('combobox', { name: 'ISO image' });
@@ -57,14 +57,14 @@ describe('a stranger', () => {
       what: 'the uploaded image in the list',
     });
     await screenshot(page, 'e2e/2-wizard-os');
-    await leave('OS');
-    await leave('System');
+    await completeStep('OS');
+    await completeStep('System');
     await page.getByRole('spinbutton', { name: 'Size' }).fill('8');
-    await leave('Disks');
-    await leave('CPU');
+    await completeStep('Disks');
+    await completeStep('CPU');
     await page.getByRole('spinbutton', { name: 'Memory', exact: true }).fill('512');
-    await leave('Memory');
-    await leave('Network');
+    await completeStep('Memory');
+    await completeStep('Network');
     await page.getByRole('heading', { name: 'Confirm', level: 2 }).waitFor();
     await screenshot(page, 'e2e/3-wizard-confirm');
     expect(await accessibilityFindings(page)).toEqual([]);
@@ -86,7 +86,7 @@ describe('a stranger', () => {
     console.log(`console against QEMU's screendump: ${JSON.stringify(likenessOfMenu)}`);
     await screenshot(page, 'e2e/4-installer-menu');
 
-    // A key typed into the console reaches the guest: the menu's bar moves, and the console shows that too.
+    // Verify that a key press reaches the guest: the menu selection moves, and the console shows the change.
     const menu = await canvasPicture(canvas);
     await canvas.click();
     await page.keyboard.press('ArrowDown');

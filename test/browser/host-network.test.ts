@@ -1,4 +1,7 @@
-/** The network and the firewall of a node changed in a browser that stands in the network around it: what a person does and sees. */
+/**
+ * Tests changing a node's network and firewall in a browser that runs on the surrounding network, from the
+ * user's point of view.
+ */
 import { existsSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import type { Browser, Page } from 'playwright-core';
@@ -15,7 +18,7 @@ let page: Page;
 const url = (address: string) => `https://${address}:8006`;
 const home = url('198.51.100.10');
 
-/** As Debian's installer leaves it: no bridge yet. */
+/** Network config as Debian's installer writes it, without a bridge. */
 const installed = `auto lo
 iface lo inet loopback
 
@@ -30,7 +33,7 @@ beforeAll(async () => {
   machine = await NetworkMachine.create({
     interfaces: installed,
     ports: ['eno1', 'eno2'],
-    // The browser is in both networks, as one that reaches the node by a router.
+    // The browser has an address in both networks, which simulates reaching the node through a router.
     externalSetup: [
       'address add 198.51.100.1/24 dev out0',
       'address add 203.0.113.1/24 dev out0',
@@ -55,7 +58,7 @@ const configuration = () => readFile(machine.interfaces, 'utf8');
 const press = (name: string) => page.getByRole('button', { name, exact: true }).click();
 const diff = (text: string) => page.locator('pre', { hasText: text });
 
-test('the guided setup makes a bridge of the port, and the node keeps its address', async () => {
+test("the guided setup puts the port in a bridge and keeps the node's address", async () => {
   await page.goto(`${home}/node/machine/network`);
   await press('Guided setup');
   await page.getByLabel('Pattern').selectOption('vlans');
@@ -97,7 +100,7 @@ const fillRule = async (action: string, fields: Record<string, string>) => {
     await page.getByLabel(label, { exact: true }).fill(value);
 };
 
-test('a firewall rule is confirmed by the page itself', async () => {
+test('the page confirms a firewall rule automatically', async () => {
   await page.goto(`${home}/node/machine/firewall`);
   await fillRule('ACCEPT', { Protocol: 'tcp', 'Destination port': '7001' });
   await pressInDialog(page, 'Save');
@@ -105,7 +108,7 @@ test('a firewall rule is confirmed by the page itself', async () => {
   expect(existsSync(`${machine.dataDir}/firewall-trial/state.json`)).toBe(false);
 }, 60_000);
 
-test('a change that cuts the browser off comes back by itself, and the page says so', async () => {
+test('a change that disconnects the browser is reverted automatically, and the page reports it', async () => {
   const before = await configuration();
   await page.goto(`${home}/node/machine/network`);
   await press('Actions for vmbr0');
@@ -114,7 +117,7 @@ test('a change that cuts the browser off comes back by itself, and the page says
   await page.getByLabel('IPv4 gateway').fill('203.0.113.1');
   await pressInDialog(page, 'Save');
   expect(await diff('+	address 203.0.113.10/24').textContent()).toContain('-	address 198.51.100.10/24');
-  // Not the whole 45 seconds.
+  // Shorten the confirmation timeout from the default of 45 seconds.
   await page.route('**/nodes/machine/network', (route, request) =>
     request.method() === 'PUT'
       ? route.continue({ postData: `${request.postData()}&revert-after=6` })
@@ -128,37 +131,38 @@ test('a change that cuts the browser off comes back by itself, and the page says
   await page.unroute('**/nodes/machine/network');
 }, 120_000);
 
-test('a new address is confirmed there without a login', async () => {
+test('a change of address is confirmed at the new address without a login', async () => {
   await press('Apply');
   const link = page.getByRole('link', { name: url('203.0.113.10') });
   await page.getByText('does not respond at this address').waitFor({ timeout: 30_000 });
   await screenshot(page, 'host-network-trial');
-  const opens = () =>
+  const isPortOpen = () =>
     machine.outside.run('timeout', '1', 'bash', '-c', '</dev/tcp/203.0.113.10/8006').then(
       () => true,
       () => undefined,
     );
-  await waitFor(opens, { timeout: 20, what: 'the new address' });
+  await waitFor(isPortOpen, { timeout: 20, what: 'the new address' });
   const [other] = await Promise.all([page.waitForEvent('popup'), link.click()]);
   await other.getByText('new network configuration of node machine is kept').waitFor({ timeout: 30_000 });
   expect(await configuration()).toContain('\taddress 203.0.113.10/24');
   await other.close();
 }, 90_000);
 
-test('a firewall rule that locks the browser out is reverted, and the page says so', async () => {
-  const there = url('203.0.113.10');
-  await logInByForm(page, { url: there, adminPassword: () => machine.adminPassword() });
-  await page.goto(`${there}/node/machine/firewall`);
-  // As behind a provider whose address translation changes: the rule comes from one address and concerns another, which no check of the
-  // node can foresee. Then the browser has the other one, and its old connections are gone.
+test('a firewall rule that locks the browser out is reverted, and the page reports it', async () => {
+  const newUrl = url('203.0.113.10');
+  await logInByForm(page, { url: newUrl, adminPassword: () => machine.adminPassword() });
+  await page.goto(`${newUrl}/node/machine/firewall`);
+  // Simulate a provider NAT whose public address changes. The rule is submitted from one address and blocks
+  // another, so no check on the node can predict the lockout. The browser then moves to the blocked address
+  // and loses its old connections.
   await machine.outside.run('ip', 'address', 'add', '203.0.113.2/24', 'dev', 'out0');
   const move = async () => {
-    const way = ['203.0.113.0/24', 'dev', 'out0', 'src', '203.0.113.2'];
-    await machine.outside.run('ip', 'route', 'replace', ...way);
+    const routeArgs = ['203.0.113.0/24', 'dev', 'out0', 'src', '203.0.113.2'];
+    await machine.outside.run('ip', 'route', 'replace', ...routeArgs);
     const old = 'ip saddr 203.0.113.1 tcp dport 8006 reject with tcp reset';
     const chain = 'add chain ip old out { type filter hook output priority 0; }';
     await machine.outside.run('nft', `add table ip old; ${chain}; add rule ip old out ${old}`);
-    // As if the 30 seconds were over soon.
+    // Move the deadline forward instead of waiting the full 30 seconds.
     const file = `${machine.dataDir}/firewall-trial/state.json`;
     const state = JSON.parse(await readFile(file, 'utf8')) as object;
     await writeFile(file, JSON.stringify({ ...state, deadline: uptime() + 3 }));

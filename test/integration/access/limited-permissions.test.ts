@@ -1,4 +1,4 @@
-/** Callers who have some rights, and try what these do not cover. */
+/** Tests users with limited permissions who attempt operations that those permissions do not cover. */
 import { request as httpsRequest } from 'node:https';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { type ApiSession, logIn, tokenSession } from '../../support/node/api-session.ts';
@@ -55,7 +55,7 @@ const put = (session: ApiSession, vmid: number, values: Parameters) =>
 const taskPath = (upid: string) => `${node.path}/tasks/${encodeURIComponent(upid)}`;
 
 describe('tasks', () => {
-  test('ending the task of an own console ends the console and not the daemon', async () => {
+  test("stopping a user's own console task closes the console without killing the daemon", async () => {
     await user.run('POST', qemu(300, '/status/start'));
     const daemon = await node.daemonPid();
     const { upid } = await user.call<{ upid: string }>('POST', qemu(300, '/termproxy'));
@@ -67,7 +67,7 @@ describe('tasks', () => {
     await user.run('POST', qemu(300, '/status/stop'));
   });
 
-  test('a token sees its own tasks, not those of its user', async () => {
+  test('a privilege-separated token cannot see or stop the tasks of its user', async () => {
     const { value } = await admin.call<{ value: string }>('POST', '/access/users/user@pve/token/t1', {
       privsep: 1,
     });
@@ -82,45 +82,45 @@ describe('tasks', () => {
     await user.run('POST', qemu(300, '/status/stop'));
   });
 
-  test('of others do not push the own ones out of the list', async () => {
+  test("the task list contains only the caller's own tasks", async () => {
     const { upid } = await admin.run('POST', qemu(301, '/config'), { name: 'other' });
-    const seen = await user.get<{ upid: string; user: string }[]>('/cluster/tasks');
-    expect(seen.map((one) => one.upid)).not.toContain(upid);
-    expect(new Set(seen.map((one) => one.user))).toEqual(new Set(['user@pve']));
+    const visible = await user.get<{ upid: string; user: string }[]>('/cluster/tasks');
+    expect(visible.map((task) => task.upid)).not.toContain(upid);
+    expect(new Set(visible.map((task) => task.user))).toEqual(new Set(['user@pve']));
   });
 });
 
-test('locks are passed over by administrators only', async () => {
+test('only administrators can use skiplock', async () => {
   const refused = await operator.request('POST', qemu(301, '/status/start'), { skiplock: 1 });
   expect([refused.status, refused.reason]).toEqual([403, 'Permission check failed (/, Sys.Modify)']);
 });
 
-describe('what is seen', () => {
-  test('measurements of the node need Sys.Audit, also in the events', async () => {
+describe('visibility', () => {
+  test('node metrics require Sys.Audit, also in the event stream', async () => {
     const [row] = await user.get<Record<string, unknown>[]>('/cluster/resources', { type: 'node' });
     expect(row).toMatchObject({ type: 'node', status: 'online' });
     expect(Object.keys(row ?? {})).not.toContain('maxmem');
-    const [whole] = await admin.get<Record<string, unknown>[]>('/cluster/resources', { type: 'node' });
-    expect(whole?.maxmem).toBeTypeOf('number');
+    const [adminRow] = await admin.get<Record<string, unknown>[]>('/cluster/resources', { type: 'node' });
+    expect(adminRow?.maxmem).toBeTypeOf('number');
     const stream = events(user);
     await waitFor(() => /"type":"node"/.test(stream.text()), { timeout: 25, what: 'a row of the node' });
     expect(stream.text()).not.toContain('maxmem');
     stream.end();
   }, 40_000);
 
-  test('datacenter options beyond the interface need Sys.Audit', async () => {
+  test('datacenter options other than the UI settings require Sys.Audit', async () => {
     await admin.call('PUT', '/cluster/options', {
       http_proxy: 'http://me:secret@proxy.test:3128',
       language: 'ja',
     });
-    const seen = await user.get<Record<string, string>>('/cluster/options');
-    expect(seen.language).toBe('ja');
-    expect(JSON.stringify(seen)).not.toContain('secret');
+    const visible = await user.get<Record<string, string>>('/cluster/options');
+    expect(visible.language).toBe('ja');
+    expect(JSON.stringify(visible)).not.toContain('secret');
     expect((await admin.get<Record<string, string>>('/cluster/options')).http_proxy).toContain('secret');
     await admin.call('PUT', '/cluster/options', { delete: 'http_proxy,language' });
   });
 
-  test('the cloud-init password is kept as a hash and shown to nobody', async () => {
+  test('the cloud-init password is masked for every user', async () => {
     await admin.call('PUT', qemu(300, '/config'), { cipassword: 'opensesame' });
     expect((await config(300)).cipassword).toBe('**********');
     const pending = await admin.get<{ key: string; value?: string }[]>(qemu(300, '/pending'));
@@ -133,7 +133,7 @@ describe('what is seen', () => {
   });
 });
 
-/** The event stream of a session. */
+/** Opens the event stream for a session. */
 function events(session: ApiSession): { text(): string; ended(): boolean; end(): void } {
   let text = '';
   let ended = false;
@@ -155,9 +155,9 @@ function events(session: ApiSession): { text(): string; ended(): boolean; end():
 }
 
 describe('events', () => {
-  test('end for a user who is disabled, and say nothing of a guest whose rights are gone', async () => {
-    const gone = await makeUser('gone@pve', [['/vms/300', 'PVEVMUser']]);
-    const stream = events(gone);
+  test('omits guests whose permissions were revoked and closes the stream of a disabled user', async () => {
+    const revokedUser = await makeUser('gone@pve', [['/vms/300', 'PVEVMUser']]);
+    const stream = events(revokedUser);
     await waitFor(() => stream.text().includes('hello'), { timeout: 5, what: 'the stream' });
     await admin.call('PUT', qemu(300, '/config'), { name: 'seen' });
     await waitFor(() => stream.text().includes('"name":"seen"'), { timeout: 5, what: 'the event' });
@@ -178,7 +178,7 @@ describe('events', () => {
 });
 
 describe('configuration', () => {
-  test('the right to change CD-ROMs neither takes a disk away nor turns one into a CD-ROM', async () => {
+  test('the CD-ROM privilege does not allow adding, removing or replacing a disk', async () => {
     const { scsi0 = '' } = await config(300);
     expect((await put(user, 300, { ide2: 'none,media=cdrom' })).status).toBe(200);
     expect((await put(user, 300, { scsi0: 'none,media=cdrom' })).status).toBe(403);
@@ -188,7 +188,7 @@ describe('configuration', () => {
     expect((await config(300)).scsi0).toBe(scsi0);
   });
 
-  test('what root has attached of the host, only root replaces', async () => {
+  test('only root can replace a host device that root has attached', async () => {
     await node.cli('qm', 'set', '301', '--serial0', '/dev/ttyS9', '--usb0', '1234:5678');
     expect((await put(operator, 301, { serial0: 'socket' })).status).toBe(403);
     expect((await put(operator, 301, { usb0: 'spice' })).status).toBe(403);
@@ -214,7 +214,7 @@ describe('configuration', () => {
     ['ide3', '/etc/shadow,media=cdrom'],
     ['ide3', 'cdrom,media=cdrom'],
     ['scsi1', 'local:0,import-from=/etc/shadow'],
-  ])('%s=%s reaches the host: only root', async (key, value) => {
+  ])('only root can set %s=%s, which gives access to the host', async (key, value) => {
     const values = { [key]: value };
     expect((await put(operator, 301, values)).status).toBe(403);
     expect((await operator.request('POST', qemu(301, '/config'), values)).status).toBe(403);
@@ -243,7 +243,7 @@ describe('configuration', () => {
     expect((await put(operator, 301, { scsi1: 'none,import-from=local:iso/x.iso' })).status).toBe(400);
   });
 
-  test('an image to import from is copied, never attached: its users would write into it', async () => {
+  test('an import image can be copied but not attached, since guests would write to it', async () => {
     const upload = await admin.upload(
       `${node.path}/storage/local/upload`,
       'shared.raw',
@@ -257,13 +257,13 @@ describe('configuration', () => {
     );
   });
 
-  test('one volume is not two disks', async () => {
+  test('a volume cannot be attached twice', async () => {
     const volume = (await config(301)).scsi0?.split(',')[0] ?? '';
     expect((await put(operator, 301, { virtio0: volume })).status).toBe(400);
     expect((await put(operator, 301, { ide3: `${volume},media=cdrom` })).status).toBe(400);
   });
 
-  test('resizing needs space on the storage and is for disks', async () => {
+  test('resizing works only on disks and requires the storage permission and free space', async () => {
     const iso = await admin.upload(`${node.path}/storage/local/upload`, 'a.iso', Buffer.alloc(2048 * 20), {
       content: 'iso',
     });
@@ -271,13 +271,15 @@ describe('configuration', () => {
     await admin.call('PUT', qemu(300, '/config'), { ide2: 'local:iso/a.iso,media=cdrom' });
     const end = await operator.request('PUT', qemu(300, '/resize'), { disk: 'ide2', size: '1G' });
     expect(end.status).toBe(400);
-    const poor = await makeUser('poor@pve', [['/vms', 'PVEVMAdmin']]);
-    expect((await poor.request('PUT', qemu(300, '/resize'), { disk: 'scsi0', size: '2G' })).status).toBe(403);
+    const noStorageUser = await makeUser('poor@pve', [['/vms', 'PVEVMAdmin']]);
+    expect(
+      (await noStorageUser.request('PUT', qemu(300, '/resize'), { disk: 'scsi0', size: '2G' })).status,
+    ).toBe(403);
     const huge = await operator.request('PUT', qemu(300, '/resize'), { disk: 'scsi0', size: '900T' });
     expect([huge.status, huge.reason]).toEqual([500, expect.stringMatching(/does not fit/)]);
   });
 
-  test('line breaks do not add lines to the document', async () => {
+  test('line breaks in values cannot inject lines into the config', async () => {
     const attempts = {
       name: 'a\nargs: -x',
       tags: 'a\nargs: -x',
@@ -293,7 +295,7 @@ describe('configuration', () => {
   });
 });
 
-test("rights on a guest go with it: the next guest of that number is somebody else's", async () => {
+test('permissions on a deleted guest do not carry over to a new guest with the same VMID', async () => {
   await admin.run('POST', `${node.path}/qemu`, { vmid: 310, memory: 32 });
   const former = await makeUser('former@pve', [['/vms/310', 'PVEVMAdmin']]);
   expect((await former.request('GET', qemu(310, '/config'))).status).toBe(200);
@@ -304,7 +306,7 @@ test("rights on a guest go with it: the next guest of that number is somebody el
 
 const dataOf = (body: Buffer): string => (JSON.parse(body.toString()) as { data: string }).data;
 
-test('an upload does not take over a file in the spool that its sender names', async () => {
+test('an upload ignores a tmpfilename supplied by the client', async () => {
   const uploader = await makeUser('uploader@pve', [['/storage/local', 'PVEDatastoreAdmin']]);
   const { contentType, body } = multipartOf(
     { content: 'iso', tmpfilename: '/etc/passwd' },

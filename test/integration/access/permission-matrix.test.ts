@@ -1,8 +1,11 @@
 /**
- * The permission matrix: every method of the registry as nobody, as a user without rights, with exactly the rights of its
- * record (each way there is), and with a token that has one privilege less than its user. What follows from the record is
- * generated; what does not stands in permissions-expected.ts. Rights are given without propagation, so that a rule is met
- * on its own path and nowhere else; whoever may act does so by a dry run, whoever may not does it for real.
+ * The permission matrix. Calls every method in the registry anonymously, as a user without permissions, with
+ * exactly the permissions in its definition (for each alternative), and with a token that has one privilege
+ * fewer than its user. Expectations are generated from the method definitions, with exceptions listed in
+ * permissions-expected.ts.
+ *
+ * Permissions are granted without propagation, so a rule is only satisfied on its own path. Requests that
+ * should be allowed are sent as dry runs. Requests that should be denied are sent for real.
  */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { allMethods, type Method } from '../../../packages/api/src/method.ts';
@@ -22,25 +25,25 @@ import { jsonOf, type Parameters, type TestResponse } from '../../support/node/h
 import { startNode, type TestNode } from '../../support/node/node.ts';
 import { findForeignValueProblems } from './foreign-value-calls.ts';
 import {
-  alsoAsked,
-  otherRefusals,
-  ownSamples,
-  parameterRows,
-  withoutRights,
+  extraHandlerGrants,
+  methodSamples,
+  nonPermissionDenials,
+  parameterPermissionCases,
+  unprivilegedStatusExceptions,
 } from './permissions-expected.ts';
 
 let node: TestNode;
 let admin: ApiSession;
-let nobody: ApiSession;
-/** Has what `give` gave last. */
+let unprivileged: ApiSession;
+/** Session of a user who has exactly the privileges last passed to `setGrants`. */
 let exact: ApiSession;
-/** A token of the same user, with separated privileges. */
+/** Privilege-separated API token of the same user. */
 let token: ApiSession;
 const password = 'a-long-password';
-/** Stands in everything that a login without rights must not be shown. */
+/** Marker contained in all data that a user without permissions must not see. */
 const secret = 'top-secret';
 
-/** Names of things that exist, so that a call is not refused for its form or for what it is about. */
+/** Names of existing objects, so that a request is not rejected as malformed or for a missing object. */
 const samples: Record<string, string> = {
   vmid: '100',
   newid: '110',
@@ -81,15 +84,15 @@ beforeAll(async () => {
   samples.id = 'job1';
   for (const userid of ['nobody@pve', 'exact@pve'])
     await admin.call('POST', '/access/users', { userid, password });
-  nobody = await logIn(node.url, 'nobody@pve', password);
+  unprivileged = await logIn(node.url, 'nobody@pve', password);
   exact = await logIn(node.url, 'exact@pve', password);
-  const made = await admin.call<{ value: string }>('POST', '/access/users/exact@pve/token/less', {
+  const created = await admin.call<{ value: string }>('POST', '/access/users/exact@pve/token/less', {
     privsep: 1,
   });
-  token = tokenSession(node.url, `exact@pve!less=${made.value}`);
+  token = tokenSession(node.url, `exact@pve!less=${created.value}`);
 });
 afterAll(async () => {
-  for (const session of [nobody, exact, token]) session?.close();
+  for (const session of [unprivileged, exact, token]) session?.close();
   await node?.stop();
 });
 
@@ -104,22 +107,22 @@ async function roleFor(privs: readonly string[]): Promise<string> {
   return roleid;
 }
 
-type Given = {
+type AclEntry = {
   readonly path: string;
   readonly roles: string;
   readonly users?: string;
   readonly tokens?: string;
 };
-let given: Given[] = [];
+let aclEntries: AclEntry[] = [];
 
-/** The user holds `held` and nothing else, its token (of it) `heldByToken`. */
-async function give(held: readonly Grant[], heldByToken: readonly Grant[] = []): Promise<void> {
-  for (const rule of given) await admin.call('PUT', '/access/acl', { ...rule, delete: 1 });
-  given = [];
+/** Replaces the user's privileges with `held` and those of the user's token with `heldByToken`. */
+async function setGrants(held: readonly Grant[], heldByToken: readonly Grant[] = []): Promise<void> {
+  for (const rule of aclEntries) await admin.call('PUT', '/access/acl', { ...rule, delete: 1 });
+  aclEntries = [];
   const add = async ({ path, privs }: Grant, who: { users: string } | { tokens: string }) => {
     const rule = { path, roles: await roleFor(privs), ...who };
     await admin.call('PUT', '/access/acl', { ...rule, propagate: 0 });
-    given.push(rule);
+    aclEntries.push(rule);
   };
   for (const grant of held) await add(grant, { users: 'exact@pve' });
   for (const grant of heldByToken) await add(grant, { tokens: 'exact@pve!less' });
@@ -135,20 +138,25 @@ interface Target {
 }
 
 function targetOf(method: Method, other: Readonly<Record<string, string>> = {}): Target {
-  const { values, body } = sampleParameters(method, { ...samples, ...ownSamples[method.id], ...other });
+  const { values, body } = sampleParameters(method, { ...samples, ...methodSamples[method.id], ...other });
   return { method, path: pathOf(method, values), body };
 }
 
 const call = (session: ApiSession, { method, path, body }: Target) =>
   session.request(method.verb, path, body);
 
-/** Refused for want of rights? A changing call is tried out only. */
-async function isRefused(session: ApiSession, { method, path, body }: Target): Promise<string | undefined> {
-  if (method.verb === 'GET') return refusal(await session.request('GET', path, body));
-  return refusal(await session.request(method.verb, path, { ...body, 'dry-run': 1 }));
+/**
+ * Returns the reason if the request is denied for lack of permissions. Write requests are sent as dry runs.
+ */
+async function denialReason(
+  session: ApiSession,
+  { method, path, body }: Target,
+): Promise<string | undefined> {
+  if (method.verb === 'GET') return denialOf(await session.request('GET', path, body));
+  return denialOf(await session.request(method.verb, path, { ...body, 'dry-run': 1 }));
 }
 
-function refusal(answer: TestResponse): string | undefined {
+function denialOf(answer: TestResponse): string | undefined {
   if (answer.status === 401 || answer.status === 403) return `${answer.status} ${answer.reason}`;
   if (answer.status !== 200) return undefined;
   if (!/json/.test(answer.headers['content-type'] ?? '')) return undefined;
@@ -156,54 +164,54 @@ function refusal(answer: TestResponse): string | undefined {
   return data?.blocked?.find?.(({ code }) => code === 'forbidden' || code === 'unauthenticated')?.message;
 }
 
-/** `work` for all of them, some at a time; what it says is wrong. */
-async function problems<T>(
+/** Runs `work` for each item with bounded concurrency, and returns the reported problems in sorted order. */
+async function collectProblems<T>(
   all: readonly T[],
-  work: (one: T) => Promise<string | undefined>,
-  together = 8,
+  work: (item: T) => Promise<string | undefined>,
+  concurrency = 8,
 ): Promise<string[]> {
   const found: string[] = [];
   const queue = [...all];
   const worker = async () => {
-    for (let one = queue.shift(); one !== undefined; one = queue.shift()) {
-      const problem = await work(one);
+    for (let item = queue.shift(); item !== undefined; item = queue.shift()) {
+      const problem = await work(item);
       if (problem !== undefined) found.push(problem);
     }
   };
-  await Promise.all(Array.from({ length: together }, worker));
+  await Promise.all(Array.from({ length: concurrency }, worker));
   return found.sort();
 }
 
-test('nobody: 401 from everything but the methods for the world', async () => {
+test('returns 401 to anonymous callers for every method that is not public', async () => {
   expect(methods.length).toBeGreaterThan(300);
-  const wrong = await problems(
+  const failures = await collectProblems(
     methods,
     async (method) => {
-      const { status } = await nobody.client.send(`/api2/json${targetOf(method).path}`, {
+      const { status } = await unprivileged.client.send(`/api2/json${targetOf(method).path}`, {
         method: method.verb,
       });
       return isPublicMethod(method) === (status !== 401) ? undefined : `${method.id}: ${status}`;
     },
-    // The answer waits for seconds, so that nobody can try out tickets.
+    // Send all requests at once. Each response is delayed by seconds to prevent ticket guessing.
     methods.length,
   );
-  expect(wrong).toEqual([]);
+  expect(failures).toEqual([]);
 });
 
-test('a user without rights: 403, or an answer without what is not theirs to see', async () => {
-  const wrong = await problems(
+test('returns 403 or a filtered response to a user without permissions', async () => {
+  const failures = await collectProblems(
     methods.filter((method) => !isPublicMethod(method)),
     async (method) => {
-      const answer = await call(nobody, targetOf(method));
+      const answer = await call(unprivileged, targetOf(method));
       const text = `${method.id}: ${answer.status} ${answer.reason}`;
       if (answer.body.toString().includes(secret)) return `${text} shows what is secret`;
       const byRule = allowsAnyUser(method.permission) && method.verb === 'GET' ? 200 : 403;
-      const expected = withoutRights[method.id];
+      const expected = unprivilegedStatusExceptions[method.id];
       if (expected && expected.status === byRule) return `${method.id}: the exception is not needed`;
       return answer.status === (expected?.status ?? byRule) ? undefined : text;
     },
   );
-  expect(wrong).toEqual([]);
+  expect(failures).toEqual([]);
   expect(await admin.get(`${node.path}/qemu/100/status/current`)).toMatchObject({
     name: secret,
     status: 'stopped',
@@ -220,22 +228,32 @@ function casesOf(method: Method): Case[] {
     const values = sampleParameters(method, samples).values;
     return template.replace(/\{([^}]+)\}/g, (_all, name: string) => values[name] ?? 'x1');
   };
-  return permissionAlternatives(method.permission, fill, { group: 'team', realm: 'pve' }).map((way) => {
-    const more = (alsoAsked[method.id]?.grants ?? []).filter(
-      ({ path }) => !way.grants.some((grant) => grant.path === path),
-    );
-    const target = targetOf(method, way.self === undefined ? {} : { [way.self]: 'exact@pve' });
-    return { target, way: { ...way, grants: [...way.grants, ...more] } };
-  });
+  return permissionAlternatives(method.permission, fill, { group: 'team', realm: 'pve' }).map(
+    (alternative) => {
+      const extraGrants = (extraHandlerGrants[method.id]?.grants ?? []).filter(
+        ({ path }) => !alternative.grants.some((grant) => grant.path === path),
+      );
+      const target = targetOf(
+        method,
+        alternative.self === undefined ? {} : { [alternative.self]: 'exact@pve' },
+      );
+      return { target, way: { ...alternative, grants: [...alternative.grants, ...extraGrants] } };
+    },
+  );
 }
 
-test('no exception without its method', () => {
-  const named = [ownSamples, withoutRights, alsoAsked, otherRefusals].flatMap((list) => Object.keys(list));
-  expect(named.filter((id) => !methods.some((method) => method.id === id))).toEqual([]);
+test('has no exception for a method that does not exist', () => {
+  const listedIds = [
+    methodSamples,
+    unprivilegedStatusExceptions,
+    extraHandlerGrants,
+    nonPermissionDenials,
+  ].flatMap((list) => Object.keys(list));
+  expect(listedIds.filter((id) => !methods.some((method) => method.id === id))).toEqual([]);
 });
 
-/** What all those dry runs must leave as it is. */
-const things = () =>
+/** Returns the state that the dry runs must not change. */
+const snapshotState = () =>
   Promise.all(
     [
       ...['/pools', '/storage', '/access/domains', '/access/users', '/access/groups', '/access/tfa'],
@@ -243,57 +261,59 @@ const things = () =>
     ].map((path) => admin.get(path)),
   );
 
-test('exactly the rights of the record: no refusal; a token with one privilege less: 403', async () => {
-  const closed = methods.filter(
+test('allows exactly the declared permissions, and returns 403 to a token with one privilege fewer', async () => {
+  const restricted = methods.filter(
     ({ permission, transport }) => !allowsAnyUser(permission) && transport !== 'upload',
   );
   const groups = new Map<string, Case[]>();
-  for (const one of closed.flatMap(casesOf)) {
-    const key = JSON.stringify(one.way.grants);
-    groups.set(key, [...(groups.get(key) ?? []), one]);
+  for (const testCase of restricted.flatMap(casesOf)) {
+    const key = JSON.stringify(testCase.way.grants);
+    groups.set(key, [...(groups.get(key) ?? []), testCase]);
   }
-  const before = await things();
-  const wrong: string[] = [];
+  const before = await snapshotState();
+  const failures: string[] = [];
   for (const cases of groups.values()) {
     const { grants } = cases[0]?.way ?? { grants: [] };
-    await give(grants, withoutLastPrivilege(grants));
-    const found = await problems(cases, async ({ target, way }) => {
-      const name = `${target.method.id} with ${JSON.stringify(way)}`;
-      const refused = await isRefused(exact, target);
-      const other = otherRefusals[target.method.id];
-      const isRight = other ? refused === other.text : (refused !== undefined) === (way.root === true);
-      if (!isRight) return `${name}: ${refused ?? 'not refused'}`;
+    await setGrants(grants, withoutLastPrivilege(grants));
+    const found = await collectProblems(cases, async ({ target, way: alternative }) => {
+      const name = `${target.method.id} with ${JSON.stringify(alternative)}`;
+      const refused = await denialReason(exact, target);
+      const other = nonPermissionDenials[target.method.id];
+      const isExpected = other
+        ? refused === other.text
+        : (refused !== undefined) === (alternative.root === true);
+      if (!isExpected) return `${name}: ${refused ?? 'not refused'}`;
       const { status, reason } = await call(token, target);
       return status === 403 ? undefined : `${name}, a token of less: ${status} ${reason}`;
     });
-    wrong.push(...found);
+    failures.push(...found);
   }
-  expect(wrong).toEqual([]);
-  expect(await things()).toEqual(before);
+  expect(failures).toEqual([]);
+  expect(await snapshotState()).toEqual(before);
 });
 
-test('rules that look at parameters: all that they ask is enough, and one privilege less is not', async () => {
-  const wrong: string[] = [];
-  for (const { what, verb, path, params, needs } of parameterRows(node.path)) {
+test('allows parameter-dependent requests with all required privileges, and denies them if one is missing', async () => {
+  const failures: string[] = [];
+  for (const { what, verb, path, params, needs } of parameterPermissionCases(node.path)) {
     if (needs === 'root') {
       const { status, reason } = await admin.request(verb, path, params);
-      if (status !== 403) wrong.push(`${what}, as an administrator: ${status} ${reason}`);
+      if (status !== 403) failures.push(`${what}, as an administrator: ${status} ${reason}`);
       continue;
     }
-    await give(needs);
-    const refused = refusal(
+    await setGrants(needs);
+    const refused = denialOf(
       await exact.request(verb, path, { ...params, ...(verb === 'GET' ? {} : { 'dry-run': 1 }) }),
     );
-    if (refused !== undefined) wrong.push(`${what}: ${refused}`);
+    if (refused !== undefined) failures.push(`${what}: ${refused}`);
     for (const { lacks, grants } of withoutEachPrivilege(needs)) {
-      await give(grants);
+      await setGrants(grants);
       const { status, reason } = await exact.request(verb, path, params);
-      if (status !== 403) wrong.push(`${what}, without ${lacks}: ${status} ${reason}`);
+      if (status !== 403) failures.push(`${what}, without ${lacks}: ${status} ${reason}`);
     }
   }
-  expect(wrong).toEqual([]);
+  expect(failures).toEqual([]);
 });
 
-test('no option of a changing method takes what belongs to somebody else', async () => {
+test("does not let any parameter of a write method take over another user's resources", async () => {
   expect(await findForeignValueProblems(node, admin)).toEqual([]);
 });

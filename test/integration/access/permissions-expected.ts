@@ -1,6 +1,6 @@
 /**
- * What the permission matrix cannot read off the registry, with the reason of each. An entry that is no longer needed
- * fails the test, as does a new method that needs one.
+ * Expectations that the permission matrix cannot derive from the method registry, each with its reason. The
+ * test fails if an entry is obsolete, or if a new method needs one.
  */
 
 import type { Grant } from '../../support/access/permission-alternatives.ts';
@@ -15,8 +15,8 @@ interface Exception {
 const replication = { id: '100-0' };
 const backup = { volume: 'local:backup/vzdump-qemu-100-2026_01_31-23_59_59.vma.zst' };
 
-/** Parameters that a method needs to get as far as its rights. */
-export const ownSamples: Readonly<Record<string, Readonly<Record<string, string>>>> = {
+/** Parameters that a method needs in order to reach its permission check. */
+export const methodSamples: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   'access.sessionEnd': { id: '0123456789abcdef01234567' },
   'access.sessionRenew': { id: 'current' },
   'storage.volumePath': { volume: 'local:iso/x.iso' },
@@ -39,45 +39,49 @@ export const ownSamples: Readonly<Record<string, Readonly<Record<string, string>
   'qemu.unlink': { idlist: 'scsi0' },
 };
 
-const asksLater = 'whom it is about stands in the parameters: the handler asks for the rights';
+const checkedInHandler = 'whom it is about stands in the parameters: the handler asks for the rights';
 
 /**
- * Methods for any login: without rights a question answers 200 (filtered), a changing call 403. The others stand here.
+ * Methods open to any logged-in user normally return 200 with filtered results for a GET and 403 for a write
+ * if the user has no permissions. These are the exceptions.
  */
-export const withoutRights: Readonly<Record<string, Exception>> = {
-  'access.permissionWho': { status: 403, reason: asksLater },
+export const unprivilegedStatusExceptions: Readonly<Record<string, Exception>> = {
+  'access.permissionWho': { status: 403, reason: checkedInHandler },
   'access.sessionEnd': {
     status: 500,
     reason: 'a session that may not be seen is answered like one that is not there',
   },
   'access.sessionRenew': { status: 200, reason: 'whoever is logged in may stay so' },
-  'backup.extractConfig': { status: 403, reason: asksLater },
+  'backup.extractConfig': { status: 403, reason: checkedInHandler },
   'lxc.index': { status: 500, reason: 'the sample is no container; what exists is no secret, as with VMs' },
   'lxc.status.index': {
     status: 500,
     reason: 'the sample is no container; what exists is no secret, as with VMs',
   },
-  'nodes.storage.file-restore.list': { status: 403, reason: asksLater },
-  'nodes.storage.file-restore.download': { status: 403, reason: asksLater },
+  'nodes.storage.file-restore.list': { status: 403, reason: checkedInHandler },
+  'nodes.storage.file-restore.download': { status: 403, reason: checkedInHandler },
   'lxc.tunnelSocket': { status: 403, reason: 'the ticket of the tunnel says who may have it' },
   'qemu.tunnelSocket': { status: 403, reason: 'the ticket of the tunnel says who may have it' },
-  'replication.job': { status: 403, reason: asksLater },
-  'nodes.replication.status': { status: 403, reason: asksLater },
-  'nodes.replication.log': { status: 403, reason: asksLater },
-  'storage.content.info': { status: 403, reason: asksLater },
-  'storage.import-metadata': { status: 403, reason: asksLater },
-  'storage.volumePath': { status: 403, reason: asksLater },
-  'tasks.index': { status: 403, reason: asksLater },
-  'tasks.log': { status: 403, reason: asksLater },
-  'tasks.status': { status: 403, reason: asksLater },
+  'replication.job': { status: 403, reason: checkedInHandler },
+  'nodes.replication.status': { status: 403, reason: checkedInHandler },
+  'nodes.replication.log': { status: 403, reason: checkedInHandler },
+  'storage.content.info': { status: 403, reason: checkedInHandler },
+  'storage.import-metadata': { status: 403, reason: checkedInHandler },
+  'storage.volumePath': { status: 403, reason: checkedInHandler },
+  'tasks.index': { status: 403, reason: checkedInHandler },
+  'tasks.log': { status: 403, reason: checkedInHandler },
+  'tasks.status': { status: 403, reason: checkedInHandler },
 };
 
 const pool: Grant = { path: '/pool/p1', privs: ['VM.Allocate'] };
 const incoming: Grant = { path: '/', privs: ['Sys.Incoming'] };
 const space: Grant = { path: '/storage/local', privs: ['Datastore.AllocateSpace'] };
 
-/** What handlers ask beside the rule of the record, for the parameters that the matrix uses. */
-export const alsoAsked: Readonly<
+/**
+ * Privileges that a handler checks in addition to the rule in its method definition, for the parameters that
+ * the matrix uses.
+ */
+export const extraHandlerGrants: Readonly<
   Record<string, { readonly grants: readonly Grant[]; readonly reason: string }>
 > = {
   'backup.jobCreate': { grants: [space], reason: 'a job writes to its storage with all rights' },
@@ -99,27 +103,36 @@ const needsTicket = {
   reason: 'a console takes the ticket that the call before has given, beside the privilege',
 };
 
-/** Refusals that have nothing to do with privileges. */
-export const otherRefusals: Readonly<Record<string, { readonly text: string; readonly reason: string }>> = {
+/** Expected 403 responses that are unrelated to privileges. */
+export const nonPermissionDenials: Readonly<
+  Record<string, { readonly text: string; readonly reason: string }>
+> = {
   'lxc.vncwebsocket': needsTicket,
   'qemu.vncwebsocket': needsTicket,
   'nodes.vncwebsocket': needsTicket,
 };
 
-/** Rules that look at parameters: all of `needs` lets the call through, and one privilege less does not. */
-export interface Row {
+/**
+ * A test case for a permission rule that depends on parameters. The request must pass with all of `needs`,
+ * and must fail if any one privilege is missing.
+ */
+export interface ParameterPermissionCase {
   readonly what: string;
   readonly verb: Verb;
   readonly path: string;
   readonly params: Parameters;
-  /** `root`: no privilege is enough, not even Administrator on everything. */
+  /** Required privileges. `root` means that no privilege is sufficient, not even Administrator on `/`. */
   readonly needs: readonly Grant[] | 'root';
 }
 
 const on = (path: string, ...privs: string[]): Grant => ({ path, privs });
 
-export function parameterRows(node: string): Row[] {
-  const config = (what: string, params: Parameters, needs: Row['needs']): Row => ({
+export function parameterPermissionCases(node: string): ParameterPermissionCase[] {
+  const config = (
+    what: string,
+    params: Parameters,
+    needs: ParameterPermissionCase['needs'],
+  ): ParameterPermissionCase => ({
     what,
     verb: 'PUT',
     path: `${node}/qemu/100/config`,

@@ -1,11 +1,14 @@
-/** Pools on a running node: members, rights by pool, the lists that show them, and what a guest's end leaves. */
+/**
+ * Tests pools on a running node: members, pool-based permissions, the lists that show pools, and cleanup when
+ * a guest is deleted.
+ */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { type ApiSession, CallError, logIn } from '../../support/node/api-session.ts';
 import { startNode, type TestNode } from '../../support/node/node.ts';
 
 let node: TestNode;
 let admin: ApiSession;
-/** PVEVMAdmin and PVEPoolUser on /pool/team, PVEDatastoreUser on /storage/local; nothing else. */
+/** Has only PVEVMAdmin and PVEPoolUser on /pool/team, and PVEDatastoreUser on /storage/local. */
 let member: ApiSession;
 
 interface Row {
@@ -58,7 +61,7 @@ async function refusal(call: Promise<unknown>): Promise<CallError> {
 }
 
 describe('pools', () => {
-  test('are seen by those who may, in the list, by parameter and by path', async () => {
+  test('are visible only with permission, in the list, by parameter and by path', async () => {
     expect((await pools(admin)).map(({ poolid }) => poolid)).toEqual([
       'other',
       'team',
@@ -76,7 +79,7 @@ describe('pools', () => {
     expect((await refusal(admin.get('/pools/none'))).reason).toBe("pool 'none' does not exist");
   });
 
-  test('take guests and storages in and let them go, by parameter and by path', async () => {
+  test('add and remove guests and storages, by parameter and by path', async () => {
     await admin.call('PUT', '/pools', { poolid: 'team/blue', vms: '100', storage: 'local' });
     expect(await ids('team/blue')).toEqual(
       expect.arrayContaining(['qemu/100', `storage/${node.name}/local`]),
@@ -99,7 +102,7 @@ describe('pools', () => {
     );
   });
 
-  test('cannot be filled with guests that are not the own ones to give away', async () => {
+  test('reject a guest that the caller has no permission to assign', async () => {
     await admin.call('PUT', '/access/acl', {
       path: '/pool/other',
       roles: 'PVEPoolAdmin',
@@ -117,7 +120,7 @@ describe('pools', () => {
     });
   });
 
-  test('let their people make guests in them, see and remove these, and nothing outside', async () => {
+  test('let their users create, see and delete guests inside the pool, but not outside', async () => {
     expect((await refusal(member.call('POST', `${node.path}/qemu`, { vmid: 200, memory: 32 }))).status).toBe(
       403,
     );
@@ -156,7 +159,7 @@ describe('pools', () => {
     );
   });
 
-  test('show members to those who may see the pool, and how these are to those who may see them', async () => {
+  test('list members with Pool.Audit, but show member details only with permission on the member', async () => {
     await admin.call('PUT', '/pools/other', { vms: 100 });
     await admin.call('PUT', '/access/acl', {
       path: '/pool/other',
@@ -164,8 +167,8 @@ describe('pools', () => {
       users: 'member@pve',
       propagate: 0,
     });
-    const [whole] = (await pool('other', 'qemu'))?.members ?? [];
-    expect(whole?.maxmem).toBeTypeOf('number');
+    const [fullRow] = (await pool('other', 'qemu'))?.members ?? [];
+    expect(fullRow?.maxmem).toBeTypeOf('number');
     await admin.call('POST', '/access/roles', { roleid: 'PoolLooker', privs: 'Pool.Audit' });
     await admin.call('PUT', '/access/acl', {
       path: '/pool/other',
@@ -174,12 +177,12 @@ describe('pools', () => {
       delete: 1,
     });
     await admin.call('PUT', '/access/acl', { path: '/pool/other', roles: 'PoolLooker', users: 'member@pve' });
-    const [bare] = (await pool('other', 'qemu', member))?.members ?? [];
-    expect(bare).toEqual({ id: 'qemu/100', node: node.name, type: 'qemu', vmid: 100, name: 'outside' });
+    const [reducedRow] = (await pool('other', 'qemu', member))?.members ?? [];
+    expect(reducedRow).toEqual({ id: 'qemu/100', node: node.name, type: 'qemu', vmid: 100, name: 'outside' });
     await admin.call('PUT', '/pools/other', { vms: 100, delete: 1 });
   });
 
-  test('go when empty', async () => {
+  test('can be deleted only when empty', async () => {
     const call = admin.call('DELETE', '/pools', { poolid: 'team/blue' });
     expect((await refusal(call)).reason).toBe(
       "pool 'team/blue' is not empty (contains pool 'team/blue/lab')",
@@ -191,8 +194,8 @@ describe('pools', () => {
   });
 });
 
-describe('the cluster', () => {
-  test('keeps a log of logins and tasks; everybody sees the own lines', async () => {
+describe('cluster', () => {
+  test('logs logins and tasks, and shows unprivileged users only their own entries', async () => {
     interface Line {
       readonly id: string;
       readonly uid: number;
@@ -222,7 +225,7 @@ describe('the cluster', () => {
     expect(new Set(own.map(({ user }) => user))).toEqual(new Set(['member@pve']));
   });
 
-  test('names the guests without a backup job, its address and its datacenter options', async () => {
+  test("reports guests without a backup job, the node's address and the datacenter options", async () => {
     const guests = await admin.get<{ vmid: number; type: string; name: string }[]>(
       '/cluster/backup-info/not-backed-up',
     );

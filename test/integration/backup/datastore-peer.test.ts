@@ -1,6 +1,6 @@
 /**
- * Backups in the format of Proxmox Backup Server, written here and read by an implementation of others, and the other way round; see
- * test/fixtures/datastore-peer.
+ * Tests interoperability of the Proxmox Backup Server format with a third-party implementation, in both
+ * directions. See test/fixtures/datastore-peer.
  */
 import { createHash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
@@ -41,7 +41,7 @@ import { projectRoot } from '../../support/node/node.ts';
 let folder: string;
 let tree: string;
 let certificate: NodeCertificate;
-let unable: string | undefined;
+let skipReason: string | undefined;
 
 beforeAll(async () => {
   folder = await mkdtemp('/tmp/ryokan-peer-');
@@ -61,11 +61,11 @@ beforeAll(async () => {
     env,
     timeout: 240_000,
   }).catch((error: unknown) => {
-    unable = `the other implementation cannot be built: ${messageOf(error)}`;
+    skipReason = `the other implementation cannot be built: ${messageOf(error)}`;
   });
 }, 250_000);
 afterAll(() => rm(folder, { recursive: true }));
-beforeEach(({ skip }) => skip(unable !== undefined, unable));
+beforeEach(({ skip }) => skip(skipReason !== undefined, skipReason));
 
 interface Description {
   readonly files: Readonly<Record<string, string>>;
@@ -84,7 +84,7 @@ const disk = Buffer.concat([
   Buffer.from('the end'),
 ]);
 
-/** A disk and a container's files in one backup. Gives its name. */
+/** Creates a backup that contains both a disk image and container files. Returns its name. */
 async function backUp(store: Datastore): Promise<string> {
   const backup = await store.begin({ type: 'ct', vmid: 100, time: 1_700_000_000 });
   const image = await backup.beginIndex('drive-scsi0.img', disk.length);
@@ -111,7 +111,7 @@ async function backUp(store: Datastore): Promise<string> {
   return backup.name;
 }
 
-function expectWhole(text: string): void {
+function expectCompleteBackup(text: string): void {
   const found = JSON.parse(text) as Description;
   expect(found.files).toMatchObject({
     'drive-scsi0.img.fidx': digestOf(disk),
@@ -129,49 +129,58 @@ function expectWhole(text: string): void {
 test.each([
   ['plain', undefined],
   ['encrypted', DataKey.create()],
-])('others read a folder written here, and what they write is read here: %s', async (kind, key) => {
-  const root = join(folder, kind);
-  const store = new FolderDatastore(root, { key });
-  const keyFile = join(folder, 'key');
-  if (key) await writeFile(keyFile, formatKeyFile(key));
-  const keys = key ? [keyFile] : [];
-  expectWhole(await peer('folder', root, await backUp(store), ...keys));
-  const theirs = 'ct/101/2026-01-31T23:59:59Z';
-  await peer('write', root, theirs, tree, ...keys);
-  const backup = await store.open(theirs);
-  const index = DynamicIndex.decode(await backup.index('root.pxar.didx'));
-  const parts: Buffer[] = [];
-  for await (const part of pxarAsTar(new StoredStream(backup, index))) parts.push(Buffer.from(part));
-  backup.close();
-  const [tar, out] = [join(root, 'tar'), join(root, 'out')];
-  await mkdir(out);
-  await writeFile(tar, Buffer.concat(parts));
-  await run('tar', ['--same-owner', '-C', out, '-xpf', tar]);
-  const facts = async (place: string) =>
-    (await run('find', ['.', '-printf', '%P %y %m %U:%G %s %T@ %l\n'], { cwd: place })).stdout
-      .split('\n')
-      .sort();
-  expect(await facts(out)).toEqual(await facts(tree));
-  await run('diff', ['-r', tree, out]);
-});
+])(
+  'exchanges directory datastores with the third-party implementation in both directions: %s',
+  async (kind, key) => {
+    const root = join(folder, kind);
+    const store = new FolderDatastore(root, { key });
+    const keyFile = join(folder, 'key');
+    if (key) await writeFile(keyFile, formatKeyFile(key));
+    const keys = key ? [keyFile] : [];
+    expectCompleteBackup(await peer('folder', root, await backUp(store), ...keys));
+    const peerBackupName = 'ct/101/2026-01-31T23:59:59Z';
+    await peer('write', root, peerBackupName, tree, ...keys);
+    const backup = await store.open(peerBackupName);
+    const index = DynamicIndex.decode(await backup.index('root.pxar.didx'));
+    const parts: Buffer[] = [];
+    for await (const part of pxarAsTar(new StoredStream(backup, index))) parts.push(Buffer.from(part));
+    backup.close();
+    const [tar, out] = [join(root, 'tar'), join(root, 'out')];
+    await mkdir(out);
+    await writeFile(tar, Buffer.concat(parts));
+    await run('tar', ['--same-owner', '-C', out, '-xpf', tar]);
+    const listMetadata = async (location: string) =>
+      (await run('find', ['.', '-printf', '%P %y %m %U:%G %s %T@ %l\n'], { cwd: location })).stdout
+        .split('\n')
+        .sort();
+    expect(await listMetadata(out)).toEqual(await listMetadata(tree));
+    await run('diff', ['-r', tree, out]);
+  },
+);
 
-test('others read by the protocol what a backup server has from here', async () => {
+test('the third-party implementation downloads a backup that Ryokan uploaded to a backup server', async () => {
   const server = await TestBackupServer.start(certificate);
   const relay = await withConnectionHeader(server.port);
   try {
     const login = { username: server.token, password: server.secret };
-    const place = { server: '127.0.0.1', port: server.port, fingerprint: server.fingerprint };
-    const store = new ServerDatastore(new BackupServerApi(place, login), { store: 'store', key: undefined });
+    const location = { server: '127.0.0.1', port: server.port, fingerprint: server.fingerprint };
+    const store = new ServerDatastore(new BackupServerApi(location, login), {
+      store: 'store',
+      key: undefined,
+    });
     const url = `https://127.0.0.1:${(relay.address() as AddressInfo).port}/api2/json`;
     const token = `${server.token}:${encodeURIComponent(server.secret)}`;
-    expectWhole(await peer('download', url, token, await backUp(store)));
+    expectCompleteBackup(await peer('download', url, token, await backUp(store)));
   } finally {
     relay.close();
     await server.close();
   }
 });
 
-/** That library leaves out a header without which Node.js sees no change of protocol. */
+/**
+ * Starts a relay that adds the `Connection: upgrade` header. The third-party library omits it, and Node.js
+ * does not recognize an upgrade without it.
+ */
 async function withConnectionHeader(port: number): Promise<Server> {
   const relay = createServer(certificate, (client) => {
     const server = connect({ host: '127.0.0.1', port, rejectUnauthorized: false });
@@ -182,7 +191,7 @@ async function withConnectionHeader(port: number): Promise<Server> {
       );
       client.pipe(server).pipe(client);
     });
-    for (const one of [client, server]) one.on('error', () => {});
+    for (const socket of [client, server]) socket.on('error', () => {});
   });
   await new Promise<void>((resolve) => {
     relay.listen(0, '127.0.0.1', resolve);

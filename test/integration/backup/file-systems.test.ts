@@ -1,4 +1,4 @@
-/** Files on file systems that 7-Zip does not know, as a backup of a VM has them. */
+/** Tests reading files from file systems in VM backups that 7-Zip does not support. */
 import { mkdir, mkdtemp, open, readFile, rm, stat, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -21,11 +21,11 @@ beforeAll(async () => {
     await truncate(image, 320 * 1024 ** 2);
   }
   await run('mkfs.btrfs', ['-q', '--rootdir', tree, btrfs]);
-  // Its list of files takes no blanks in names.
-  const word = join(folder, 'word');
-  await writeFile(word, content);
+  // The protofile format of mkfs.xfs does not allow spaces in names.
+  const contentFile = join(folder, 'word');
+  await writeFile(contentFile, content);
   const empty = join(tree, 'etc/empty');
-  const list = `/dev/null\n0 0\nd--755 0 0\netc d--755 0 0\nssh d--755 0 0\n日本 ---644 0 0 ${word}\n$\nempty ---644 0 0 ${empty}\n$\n$\n`;
+  const list = `/dev/null\n0 0\nd--755 0 0\netc d--755 0 0\nssh d--755 0 0\n日本 ---644 0 0 ${contentFile}\n$\nempty ---644 0 0 ${empty}\n$\n$\n`;
   await writeFile(join(folder, 'list'), list);
   await run('mkfs.xfs', ['-q', '-p', join(folder, 'list'), xfs]);
 });
@@ -34,13 +34,15 @@ afterAll(() => rm(folder, { recursive: true }));
 test.each([
   ['xfs', '日本'],
   ['btrfs', '日本 語'],
-])('%s', async (kind, name) => {
+])('lists and extracts files from %s', async (kind, name) => {
   const image = join(folder, kind);
-  const found = async (path: string) =>
-    (await listFolder(image, path, signal)).map((one) => `${one.type} ${one.name} ${one.size}`).sort();
-  expect(await found('')).toEqual(['folder etc 0']);
-  expect(await found('etc')).toEqual(['file empty 0', 'folder ssh 0']);
-  expect(await found('etc/ssh')).toEqual([`file ${name} ${content.length}`]);
+  const listEntries = async (path: string) =>
+    (await listFolder(image, path, signal))
+      .map((entry) => `${entry.type} ${entry.name} ${entry.size}`)
+      .sort();
+  expect(await listEntries('')).toEqual(['folder etc 0']);
+  expect(await listEntries('etc')).toEqual(['file empty 0', 'folder ssh 0']);
+  expect(await listEntries('etc/ssh')).toEqual([`file ${name} ${content.length}`]);
   const file = await open(join(folder, 'file'), 'w');
   await extract(image, `etc/ssh/${name}`, { file: file.fd }, signal);
   await file.close();

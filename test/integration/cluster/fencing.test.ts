@@ -1,6 +1,7 @@
 /**
- * Two nodes with their guards and heartbeat processes on a real etcd, without daemons and guests, and with short times: the node that is
- * cut off ends what it runs before the other one fences it, and comes back afterwards.
+ * Tests fencing with two nodes that run guard and heartbeat processes against a real etcd, with short
+ * timeouts and without daemons or real guests. The partitioned node must kill its guests before the other
+ * node fences it, and must rejoin afterwards.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, rmdirSync, rmSync, writeFileSync } from 'node:fs';
@@ -19,7 +20,7 @@ import { type EtcdServer, startEtcd } from '../../support/cluster/store-etcd-ser
 import { projectRoot } from '../../support/node/node.ts';
 import { waitFor } from '../../support/node/wait.ts';
 
-/** Seconds. */
+/** Heartbeat deadline and watchdog timeout, in seconds. */
 const beat = { deadline: 3, watchdog: 1 };
 const { v1, v2 } = cgroupMounts();
 const mount = v1.cpu ?? v2?.path ?? '';
@@ -63,13 +64,13 @@ class GuardedNode {
 
   ask = (request: string): Promise<string | undefined> => sendGuardRequest(this.paths, request);
   phase = async (): Promise<string> => JSON.parse((await this.ask('status')) ?? '{}').phase;
-  untilAlive = () =>
+  waitForAlive = () =>
     waitFor(async () => (await this.phase()) === 'alive', {
       timeout: 15,
       what: `${this.name} under its guard`,
     });
 
-  /** Stands for a guest. */
+  /** Spawns a process under the guard that simulates a guest. */
   run(): ChildProcess {
     mkdirSync(join(this.group, '100'), { recursive: true });
     const [, ...args] = underGuard(this.paths, 100, [join(this.group, '100')]);
@@ -88,27 +89,30 @@ class GuardedNode {
 let etcd: EtcdServer;
 let client: EtcdClient;
 const nodes = [new GuardedNode('first'), new GuardedNode('second')] as const;
-const sight = new PeerLiveness();
+const peerLiveness = new PeerLiveness();
 
 beforeAll(async () => {
   etcd = await startEtcd();
   client = new EtcdClient(etcd.endpoints);
-  void sight.follow(() => client);
+  void peerLiveness.follow(() => client);
   for (const node of nodes) await node.start(etcd.endpoints);
 });
 afterAll(async () => {
-  sight.close();
+  peerLiveness.close();
   client.close();
   for (const node of nodes) node.stop();
   await etcd.stop();
 });
 
-test('a node that is cut off has ended its guests before it is fenced', async () => {
+test('a partitioned node kills its guests before it is fenced', async () => {
   const [first, second] = nodes;
-  await first.untilAlive();
-  await second.untilAlive();
+  await first.waitForAlive();
+  await second.waitForAlive();
   const guest = first.run();
-  await waitFor(() => sight.guarded('first').has(100), { timeout: 10, what: 'the guests of the guard' });
+  await waitFor(() => peerLiveness.guarded('first').has(100), {
+    timeout: 10,
+    what: 'the guests of the guard',
+  });
   expect(guest.exitCode).toBe(null);
 
   first.connect(['http://127.0.0.1:9']);
@@ -116,19 +120,19 @@ test('a node that is cut off has ended its guests before it is fenced', async ()
   const seconds = () => (performance.now() - begin) / 1000;
   await waitFor(() => guest.signalCode !== null, { timeout: 10, every: 10, what: 'the end of the guest' });
   expect(seconds()).toBeLessThan(beat.deadline + 1);
-  expect(sight.fences.has('first')).toBe(false);
-  await waitFor(() => sight.fences.has('first'), { timeout: 15, every: 10, what: 'the fence' });
+  expect(peerLiveness.fences.has('first')).toBe(false);
+  await waitFor(() => peerLiveness.fences.has('first'), { timeout: 15, every: 10, what: 'the fence' });
   expect(seconds()).toBeGreaterThan(silenceLimit(beat) / 1000 - 1.1);
   expect(seconds()).toBeLessThan(silenceLimit(beat) / 1000 + 2.5);
-  expect(sight.fences.get('first')?.by).toBe('second');
+  expect(peerLiveness.fences.get('first')?.by).toBe('second');
 
   const refused = first.run();
   await waitFor(() => refused.exitCode === 1, { timeout: 10, what: 'the refusal' });
   first.connect(etcd.endpoints);
-  await first.untilAlive();
-  expect(sight.fences.has('first')).toBe(false);
+  await first.waitForAlive();
+  expect(peerLiveness.fences.has('first')).toBe(false);
   expect(await second.phase()).toBe('alive');
 
   expect(await first.ask('end fenced')).toBe('ended');
-  await waitFor(() => sight.fences.get('first')?.by === 'first', { timeout: 5, what: 'the farewell' });
+  await waitFor(() => peerLiveness.fences.get('first')?.by === 'first', { timeout: 5, what: 'the farewell' });
 });

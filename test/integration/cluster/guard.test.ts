@@ -1,6 +1,6 @@
 /**
- * The guard of HA guests (packages/guard): real control groups and processes, a heartbeat process that this test steers, and a socket in
- * place of a watchdog, as in ./ryokan lab.
+ * Tests the HA guard (packages/guard) with real cgroups and processes. The test controls the heartbeat
+ * process, and a socket replaces the watchdog, as in `./ryokan lab`.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import {
@@ -25,12 +25,20 @@ import { sleep, waitFor } from '../../support/node/wait.ts';
 
 const program = join(projectRoot, 'dist', 'ryokan-guard');
 const { v1, v2 } = cgroupMounts();
-const mounts = [...new Set(v1.cpu ? [v1.cpu, v1.freezer] : [v2?.path])].filter((one) => one !== undefined);
-/** Milliseconds until the guard kills, and seconds until the watchdog resets. */
-const deadline = 1200;
+const mounts = [...new Set(v1.cpu ? [v1.cpu, v1.freezer] : [v2?.path])].filter(
+  (mount) => mount !== undefined,
+);
+/**
+ * Time without a heartbeat until the guard kills the guests (ms), and time until the watchdog resets the node
+ * (s).
+ */
+const deadlineMs = 1200;
 const timeout = 1;
 
-/** Writes that a heartbeat has succeeded as long as the file `on` is there, and down what it is told. */
+/**
+ * Fake heartbeat process. It reports successful heartbeats while the file `on` exists, and appends its stdin
+ * to the file `told`.
+ */
 const heartbeat = `
 const { appendFileSync, existsSync } = require('node:fs');
 process.stdin.on('data', (data) => appendFileSync(process.argv[1] + '/told', data));
@@ -45,18 +53,18 @@ let guard: ChildProcess;
 let guests: ChildProcess[];
 let watchdog: Server;
 let connections: Socket[];
-/** What the watchdog has heard: F for each feeding. */
-let heard: string;
+/** Messages that the watchdog has received, one character each. `F` is a keepalive. */
+let watchdogLog: string;
 
 beforeEach(async () => {
   folder = mkdtempSync(join(tmpdir(), 'ryokan-guard-'));
   parents = mounts.map((mount) => join(mount, `ryokan-guard-${process.pid}`));
-  [guests, connections, heard] = [[], [], ''];
+  [guests, connections, watchdogLog] = [[], [], ''];
   watchdog = createServer((socket) => {
     connections.push(socket);
     socket.on('error', () => {});
     socket.on('data', (bytes) => {
-      heard += [...bytes]
+      watchdogLog += [...bytes]
         .map((byte) => (byte === 0 ? 'F' : byte === timeout ? 'T' : String.fromCharCode(byte)))
         .join('');
     });
@@ -69,7 +77,7 @@ beforeEach(async () => {
         'serve',
         join(folder, 'guard'),
         join(folder, 'watchdog'),
-        String(deadline),
+        String(deadlineMs),
         String(timeout),
         ...parents,
       ],
@@ -89,7 +97,7 @@ afterEach(async () => {
   rmSync(folder, { recursive: true });
 });
 
-/** With all that still runs in them. */
+/** Removes the cgroups and kills all processes that still run in them. */
 async function removeGroups(parent: string): Promise<void> {
   const groups = ['100', '101', '102-start']
     .map((name) => join(parent, name))
@@ -98,10 +106,10 @@ async function removeGroups(parent: string): Promise<void> {
     groups.flatMap((group) => readFileSync(join(group, 'cgroup.procs'), 'utf8').split('\n').filter(Boolean));
   for (const pid of members()) signal(Number(pid), 'SIGKILL');
   await waitFor(() => members().length === 0, { timeout: 10, what: 'the end of all guests' });
-  for (const group of [...groups, parent].filter((one) => existsSync(one))) rmdirSync(group);
+  for (const group of [...groups, parent].filter((path) => existsSync(path))) rmdirSync(group);
 }
 
-function ask(request: string): Promise<string> {
+function queryGuard(request: string): Promise<string> {
   return new Promise((resolve, reject) => {
     let answer = '';
     const socket = connect(join(folder, 'guard'));
@@ -113,18 +121,20 @@ function ask(request: string): Promise<string> {
     socket.write(`${request}\n`);
   });
 }
-const phase = async (): Promise<string> => JSON.parse(await ask('status')).phase;
-const untilPhase = (wanted: string, seconds = 10) =>
+const phase = async (): Promise<string> => JSON.parse(await queryGuard('status')).phase;
+const waitForPhase = (wanted: string, seconds = 10) =>
   waitFor(async () => (await phase()) === wanted, {
     timeout: seconds,
     every: 20,
     what: `the phase ${wanted}`,
   });
-const beat = (isOn: boolean) => (isOn ? writeFileSync(join(folder, 'on'), '') : rmSync(join(folder, 'on')));
-const told = () => (existsSync(join(folder, 'told')) ? readFileSync(join(folder, 'told'), 'utf8') : '');
+const setHeartbeat = (isOn: boolean) =>
+  isOn ? writeFileSync(join(folder, 'on'), '') : rmSync(join(folder, 'on'));
+const heartbeatInput = () =>
+  existsSync(join(folder, 'told')) ? readFileSync(join(folder, 'told'), 'utf8') : '';
 
-/** Starts a process as a guest, through the guard. `name`: of its control group. */
-function enter(vmid: number, name = String(vmid), script = 'sleep 300'): ChildProcess {
+/** Starts a process as a guest through the guard. `name` is the name of its cgroup. */
+function startGuest(vmid: number, name = String(vmid), script = 'sleep 300'): ChildProcess {
   const groups = parents.map((parent) => join(parent, name));
   for (const group of groups) mkdirSync(group, { recursive: true });
   const guest = spawn(
@@ -138,81 +148,88 @@ function enter(vmid: number, name = String(vmid), script = 'sleep 300'): ChildPr
   guests.push(guest);
   return guest;
 }
-const lives = (guest: ChildProcess) => guest.exitCode === null && guest.signalCode === null;
+const isRunning = (guest: ChildProcess) => guest.exitCode === null && guest.signalCode === null;
 
-test('guests die in time when heartbeats fail, and start again when they succeed', async () => {
-  // Before the first heartbeat nothing starts.
-  await ask('guests 100 101');
-  const early = enter(100);
-  await waitFor(() => !lives(early), { timeout: 10, what: 'the refusal' });
+test('kills guests at the deadline when heartbeats fail, and allows starts again when they recover', async () => {
+  // No guest may start before the first heartbeat.
+  await queryGuard('guests 100 101');
+  const early = startGuest(100);
+  await waitFor(() => !isRunning(early), { timeout: 10, what: 'the refusal' });
   expect(readFileSync(join(folder, 'errors'), 'utf8')).toContain('no contact with the majority');
-  expect(heard).toBe('');
+  expect(watchdogLog).toBe('');
 
-  beat(true);
-  await untilPhase('alive');
-  // One that forks is killed whole.
-  const forking = enter(100, '100', 'while :; do sleep 0.01; done');
-  const other = enter(101);
+  setHeartbeat(true);
+  await waitForPhase('alive');
+  // A guest that forks must be killed with all its children.
+  const forking = startGuest(100, '100', 'while :; do sleep 0.01; done');
+  const other = startGuest(101);
   await sleep(1500);
-  expect([lives(forking), lives(other)]).toEqual([true, true]);
-  expect(heard).toMatch(/^TFF/);
-  expect(told()).toContain('guests 100 101\n');
+  expect([isRunning(forking), isRunning(other)]).toEqual([true, true]);
+  expect(watchdogLog).toMatch(/^TFF/);
+  expect(heartbeatInput()).toContain('guests 100 101\n');
 
-  beat(false);
+  setHeartbeat(false);
   const begin = performance.now();
-  await waitFor(() => !lives(forking) && !lives(other), { timeout: 10, every: 5, what: 'the end of both' });
+  await waitFor(() => !isRunning(forking) && !isRunning(other), {
+    timeout: 10,
+    every: 5,
+    what: 'the end of both',
+  });
   const waited = performance.now() - begin;
-  expect(waited).toBeGreaterThan(deadline - 100);
-  expect(waited).toBeLessThan(deadline + 700);
-  await untilPhase('idle');
-  // Another process writes it down.
-  await waitFor(() => told().includes('gone\n'), { timeout: 10, what: 'the news that all are gone' });
-  // Nothing is left that could do harm, so the node stays on.
-  const before = heard.length;
+  expect(waited).toBeGreaterThan(deadlineMs - 100);
+  expect(waited).toBeLessThan(deadlineMs + 700);
+  await waitForPhase('idle');
+  // Poll, because the heartbeat process writes the message asynchronously.
+  await waitFor(() => heartbeatInput().includes('gone\n'), {
+    timeout: 10,
+    what: 'the news that all are gone',
+  });
+  // No guest is left that could do harm, so the guard keeps feeding the watchdog.
+  const before = watchdogLog.length;
   await sleep(1500);
-  expect(heard.slice(before)).toMatch(/^F+$/);
-  const late = enter(100);
-  await waitFor(() => !lives(late), { timeout: 10, what: 'the refusal' });
+  expect(watchdogLog.slice(before)).toMatch(/^F+$/);
+  const late = startGuest(100);
+  await waitFor(() => !isRunning(late), { timeout: 10, what: 'the refusal' });
 
-  beat(true);
-  await untilPhase('alive');
-  const again = enter(100);
+  setHeartbeat(true);
+  await waitForPhase('alive');
+  const again = startGuest(100);
   await sleep(300);
-  expect(lives(again)).toBe(true);
-  expect(await ask('end fenced')).toBe('an HA guest runs on this node');
-  // It waits for hours of a busy node: it must need next to nothing.
+  expect(isRunning(again)).toBe(true);
+  expect(await queryGuard('end fenced')).toBe('an HA guest runs on this node');
+  // The guard polls for hours on a busy node, so it must use almost no CPU time.
   const stat = processStat(guard.pid ?? 0);
   expect((stat?.utime ?? 0) + (stat?.stime ?? 0)).toBeLessThan(50);
 });
 
-test('the watchdog is not fed while a guest may still write, and resets a node with guests that only a reset ends', async () => {
-  await ask('guests 100! 101');
-  beat(true);
-  await untilPhase('alive');
-  const guest = enter(100, '100');
+test('stops feeding the watchdog and resets the node when a guest can only be fenced by a reset', async () => {
+  await queryGuard('guests 100! 101');
+  setHeartbeat(true);
+  await waitForPhase('alive');
+  const guest = startGuest(100, '100');
   await sleep(300);
-  expect(lives(guest)).toBe(true);
-  beat(false);
-  await waitFor(() => !lives(guest), { timeout: 10, what: 'the end of the guest' });
+  expect(isRunning(guest)).toBe(true);
+  setHeartbeat(false);
+  await waitFor(() => !isRunning(guest), { timeout: 10, what: 'the end of the guest' });
   await sleep(200);
-  const before = heard;
-  await waitFor(() => heard.endsWith('R'), { timeout: 10, what: 'the reset' });
-  expect(heard.slice(before.length)).toMatch(/^R+$/);
+  const before = watchdogLog;
+  await waitFor(() => watchdogLog.endsWith('R'), { timeout: 10, what: 'the reset' });
+  expect(watchdogLog.slice(before.length)).toMatch(/^R+$/);
   expect(await phase()).toBe('killing');
 });
 
-test('a guard that stood still for too long resets the node at once', async () => {
-  await ask('guests 100');
-  beat(true);
-  await untilPhase('alive');
-  const guest = enter(102, '102-start');
+test('resets the node immediately if the guard was stalled for too long', async () => {
+  await queryGuard('guests 100');
+  setHeartbeat(true);
+  await waitForPhase('alive');
+  const guest = startGuest(102, '102-start');
   await sleep(200);
   guard.kill('SIGSTOP');
-  const before = heard;
-  await sleep(deadline + timeout * 1000 + 300);
-  expect(heard).toBe(before);
+  const before = watchdogLog;
+  await sleep(deadlineMs + timeout * 1000 + 300);
+  expect(watchdogLog).toBe(before);
   guard.kill('SIGCONT');
-  // By now others may have the guest: the node goes at once.
-  await waitFor(() => heard.includes('R'), { timeout: 5, what: 'the reset' });
-  await waitFor(() => !lives(guest), { timeout: 5, what: 'the end of the guest' });
+  // Another node may already be running the guest, so this node must reset immediately.
+  await waitFor(() => watchdogLog.includes('R'), { timeout: 5, what: 'the reset' });
+  await waitFor(() => !isRunning(guest), { timeout: 5, what: 'the end of the guest' });
 });

@@ -17,13 +17,13 @@ import type { Destination } from '../../../packages/server/src/host/net/peer-htt
 
 const folder = mkdtempSync(join(tmpdir(), 'relay-'));
 let certificate: NodeCertificate;
-/** The other node: repeats what it gets. */
+/** The target node, which echoes each request body. */
 let node: Server;
 let front: Server;
-let to: Destination;
+let destination: Destination;
 const sockets = new Set<Socket>();
 
-/** The tests end connections in the middle. */
+/** Error handler for sockets, since the tests close connections mid-stream. */
 const ignore = () => {};
 const portOf = (server: Server): number => (server.address() as AddressInfo).port;
 const textOf = async (message: IncomingMessage): Promise<string> => {
@@ -38,16 +38,19 @@ beforeAll(async () => {
     { cert: certificate.cert, key: certificate.key, requestCert: true, rejectUnauthorized: false },
     async (incoming, response) => {
       if (incoming.url === '/refused') return void response.writeHead(403, 'no').end('no');
-      const { cookie = '', 'ryokan-pass': pass } = incoming.headers;
-      const by =
+      const { cookie = '', 'ryokan-pass': forwardingToken } = incoming.headers;
+      const isClientVerified =
         (incoming.socket as TLSSocket).getPeerCertificate().fingerprint256 === certificate.fingerprint;
-      response.writeHead(200, 'fine', { 'X-Seen': `${incoming.method} ${pass} ${cookie} ${by}` });
+      response.writeHead(200, 'fine', {
+        'X-Seen': `${incoming.method} ${forwardingToken} ${cookie} ${isClientVerified}`,
+      });
       incoming.pipe(response);
     },
   );
   node.on('connection', (socket: Socket) => {
     sockets.add(socket);
-    // It is destroyed below its TLS, which then no longer reports what the client does.
+    // The tests destroy the raw socket underneath TLS, after which the TLS layer no longer handles its
+    // errors.
     socket.on('error', ignore);
   });
   node.on('secureConnection', (socket: Socket) => socket.on('error', ignore));
@@ -58,16 +61,24 @@ beforeAll(async () => {
   front = createServer(async (incoming, response) => {
     const isSmall = incoming.headers['content-length'] === '4';
     const body = isSmall || incoming.method === 'GET' ? Buffer.from(await textOf(incoming)) : undefined;
-    relay.call(to, incoming, response, (status, text) => sendErrorResponse(response, status, text), body);
+    relay.call(
+      destination,
+      incoming,
+      response,
+      (status, text) => sendErrorResponse(response, status, text),
+      body,
+    );
   });
   front.on('connection', (socket: Socket) => socket.on('error', ignore));
   front.on('upgrade', (incoming, socket, head) =>
-    relay.upgrade(to, incoming, socket, head, (status) => socket.end(`HTTP/1.1 ${status} no\r\n\r\n`)),
+    relay.upgrade(destination, incoming, socket, head, (status) =>
+      socket.end(`HTTP/1.1 ${status} no\r\n\r\n`),
+    ),
   );
   for (const server of [node, front]) await once(server.listen(0, '127.0.0.1'), 'listening');
   const relay = new NodeRelay(certificate);
   const { fingerprint } = certificate;
-  to = { address: '127.0.0.1', port: portOf(node), fingerprint, pass: 'PASS', connectTimeout: 2000 };
+  destination = { address: '127.0.0.1', port: portOf(node), fingerprint, pass: 'PASS', connectTimeout: 2000 };
 });
 afterAll(() => {
   front.close();
@@ -76,7 +87,7 @@ afterAll(() => {
   rmSync(folder, { recursive: true });
 });
 
-async function ask(method: string, body = '', path = '/'): Promise<IncomingMessage> {
+async function sendRequest(method: string, body = '', path = '/'): Promise<IncomingMessage> {
   const headers = { Cookie: 'secret', 'Content-Length': Buffer.byteLength(body) };
   const sent = request({ port: portOf(front), host: '127.0.0.1', method, path, headers });
   sent.end(body);
@@ -84,32 +95,32 @@ async function ask(method: string, body = '', path = '/'): Promise<IncomingMessa
   return response;
 }
 
-test('request and answer pass, the caller named by the pass alone', async () => {
-  const response = await ask('POST', 'text');
+test('forwards the request and response, and identifies the caller only by the forwarding token', async () => {
+  const response = await sendRequest('POST', 'text');
   expect([response.statusCode, response.statusMessage]).toEqual([200, 'fine']);
   expect(response.headers['x-seen']).toBe('POST PASS  true');
   expect(await textOf(response)).toBe('text');
 });
 
-test('connections are used again, also after the other side has closed them', async () => {
-  await textOf(await ask('GET'));
+test('reuses connections and reconnects after the peer has closed them', async () => {
+  await textOf(await sendRequest('GET'));
   const { size } = sockets;
-  await textOf(await ask('GET'));
+  await textOf(await sendRequest('GET'));
   expect(sockets.size).toBe(size);
   for (const socket of sockets) socket.destroy();
-  expect((await ask('GET')).statusCode).toBe(200);
+  expect((await sendRequest('GET')).statusCode).toBe(200);
 });
 
-test('a file streams through', async () => {
+test('streams a large request body', async () => {
   const file = 'x'.repeat(5_000_000);
-  expect(await textOf(await ask('POST', file))).toBe(file);
+  expect(await textOf(await sendRequest('POST', file))).toBe(file);
 });
 
-test('a file that is refused early ends with the refusal', async () => {
-  expect((await ask('POST', 'x'.repeat(1_000_000), '/refused')).statusCode).toBe(403);
+test('returns the rejection when the target rejects an upload early', async () => {
+  expect((await sendRequest('POST', 'x'.repeat(1_000_000), '/refused')).statusCode).toBe(403);
 });
 
-test('a WebSocket passes as it is', async () => {
+test('relays a WebSocket unchanged', async () => {
   const headers = { Connection: 'Upgrade', Upgrade: 'websocket', 'Sec-WebSocket-Key': 'key' };
   const sent = request({ port: portOf(front), host: '127.0.0.1', headers }).end();
   const [answer, socket, head] = (await once(sent, 'upgrade')) as [IncomingMessage, Socket, Buffer];
@@ -124,15 +135,15 @@ test('a WebSocket passes as it is', async () => {
   socket.destroy();
 });
 
-test('no connection is status 595, with the reason', async () => {
-  const good = to;
-  to = { ...good, fingerprint: 'AA' };
-  const stranger = await ask('GET');
-  expect(stranger.statusCode).toBe(595);
-  expect(await textOf(stranger)).toContain('expected AA');
-  to = { ...good, port: 1 };
-  const refused = await ask('GET');
+test('returns status 595 with the reason when the connection fails', async () => {
+  const validDestination = destination;
+  destination = { ...validDestination, fingerprint: 'AA' };
+  const wrongFingerprint = await sendRequest('GET');
+  expect(wrongFingerprint.statusCode).toBe(595);
+  expect(await textOf(wrongFingerprint)).toContain('expected AA');
+  destination = { ...validDestination, port: 1 };
+  const refused = await sendRequest('GET');
   expect(refused.statusCode).toBe(595);
   expect(await textOf(refused)).toContain('ECONNREFUSED');
-  to = good;
+  destination = validDestination;
 });

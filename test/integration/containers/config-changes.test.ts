@@ -1,4 +1,7 @@
-/** Changes of containers: network devices while they run, volumes, devices, rights, the firewall, many at once. */
+/**
+ * Tests container changes: network hotplug, volumes, devices, permissions, the firewall and concurrent
+ * operations.
+ */
 import { readFileSync } from 'node:fs';
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -18,14 +21,14 @@ const pendingKeys = async () =>
     .filter(({ pending }) => pending !== undefined)
     .map(({ key }) => key);
 
-test('network devices are plugged in, changed and taken out while it runs', async () => {
+test('hotplugs, updates and unplugs network devices', async () => {
   expect(await lab.inside(200, 'ip -o -4 addr show eth0')).toContain('192.0.2.10/24');
   await lab.set(200, { net1: 'name=lan,bridge=vmbr0,ip=198.51.100.7/24,hwaddr=BC:24:11:AA:BB:CC' });
   expect(await lab.inside(200, 'ip -o addr show lan')).toContain('198.51.100.7/24');
-  const shown = await lab.admin.get<{ name: string; hwaddr: string; inet?: string }[]>(
+  const interfaces = await lab.admin.get<{ name: string; hwaddr: string; inet?: string }[]>(
     lab.path(200, '/interfaces'),
   );
-  expect(shown.find(({ name }) => name === 'lan')).toMatchObject({
+  expect(interfaces.find(({ name }) => name === 'lan')).toMatchObject({
     hwaddr: 'bc:24:11:aa:bb:cc',
     inet: '198.51.100.7/24',
   });
@@ -36,7 +39,7 @@ test('network devices are plugged in, changed and taken out while it runs', asyn
   expect(await pendingKeys()).toEqual([]);
 });
 
-test('a network device whose address was written in small letters stays when only its link goes', async () => {
+test('keeps a network device when only its link state and the case of its MAC address change', async () => {
   const net2 = 'name=small,bridge=vmbr0,hwaddr=bc:24:11:aa:bb:01,ip=203.0.113.2/24,gw=203.0.113.1,type=veth';
   const index = () => lab.inside(200, 'cat /sys/class/net/small/ifindex /sys/class/net/small/carrier');
   await lab.set(200, { net2 });
@@ -47,9 +50,9 @@ test('a network device whose address was written in small letters stays when onl
   await lab.set(200, { delete: 'net2' });
 });
 
-test('what cannot change now waits; what can never change is refused', async () => {
+test('leaves non-hotpluggable changes pending and rejects invalid ones', async () => {
   await lab.set(200, { hostname: 'later', mp0: 'local:0.05,mp=/srv/data' });
-  // A volume is there at once; operations.test.ts has more of that.
+  // The mount point is hotplugged immediately. See operations.test.ts for more such tests.
   expect(await pendingKeys()).toEqual(['hostname']);
   await expect(lab.set(200, { unprivileged: 0 })).rejects.toThrow('cannot be changed');
   await expect(lab.set(200, { delete: 'rootfs' })).rejects.toThrow('rootfs');
@@ -57,7 +60,7 @@ test('what cannot change now waits; what can never change is refused', async () 
   await expect(lab.set(200, { mp1: '/tmp/../etc,mp=/x' })).rejects.toThrow("'..'");
 });
 
-test('what the kernel refuses waits with its reason; the network device works as before, and so it does after a revert', async () => {
+test('keeps a failed network hotplug pending with its reason, while the device keeps working', async () => {
   const { net0 } = await lab.config(200);
   const reason = /tag=5: bridge 'vmbr0' has no physical port/;
   await expect(lab.set(200, { net0: `${net0},tag=5` })).rejects.toThrow(
@@ -72,7 +75,7 @@ test('what the kernel refuses waits with its reason; the network device works as
     reason: expect.stringMatching(reason),
   });
   expect((await lab.node.cli('pct', 'pending', '200')).stdout).toMatch(reason);
-  // Another bridge that is not there, and another name: the network device would be a new one.
+  // A different name requires a new device. The bridge does not exist, so the old device must be kept.
   await expect(lab.set(200, { net0: 'name=lan0,bridge=nosuchbr,ip=192.0.2.10/24' })).rejects.toThrow(
     /hotplug problem - bridge 'nosuchbr' does not exist/,
   );
@@ -82,7 +85,7 @@ test('what the kernel refuses waits with its reason; the network device works as
   expect(await row()).toEqual({ key: 'net0', value: net0 });
 });
 
-test('volumes, directories and devices of the node are in it after the next start', async () => {
+test('provides volumes, host directories and host devices after the next start', async () => {
   const shared = join(lab.folder, 'shared folder');
   await mkdir(shared);
   await writeFile(join(shared, 'note'), 'from the node\n');
@@ -110,19 +113,19 @@ test('volumes, directories and devices of the node are in it after the next star
   expect(config.mp0).toMatch(/^local:200\/vm-200-disk-1\.raw,mp=\/srv\/data,size=52M$/);
 });
 
-/** Bytes of the volume as the container sees it. */
+/** Returns the size of the volume in bytes, as seen inside the container. */
 const sizeInside = async () => {
   const [blocks, size] = (await lab.inside(200, 'stat -f -c "%b %S" /srv/data')).split(' ');
   return Number(blocks) * Number(size);
 };
 const resize = (size: string) => lab.admin.run('PUT', lab.path(200, '/resize'), { disk: 'mp0', size });
-/** The kernel lets only holders of this capability grow a mounted ext4: CAP_SYS_RESOURCE, bit 24. */
+/** Growing a mounted ext4 file system requires CAP_SYS_RESOURCE (bit 24). */
 const mayGrowMounted =
   ((BigInt(`0x${/^CapEff:\s+(\w+)/m.exec(readFileSync('/proc/self/status', 'utf8'))?.[1] ?? '0'}`) >> 24n) &
     1n) ===
   1n;
 
-test('a volume grows', async () => {
+test('grows the volume of a stopped container and refuses to shrink it', async () => {
   await expect(resize('10M')).rejects.toThrow('shrinking');
   await lab.power(200, 'stop');
   await resize('+100M');
@@ -131,7 +134,7 @@ test('a volume grows', async () => {
   expect(await sizeInside()).toBeGreaterThan(120 * 1024 ** 2);
 });
 
-test('a volume in use grows, or the answer says what to do', async () => {
+test('grows a mounted volume, or explains what to do if the kernel does not allow it', async () => {
   const grown = resize('300M');
   if (mayGrowMounted) {
     await grown;
@@ -139,9 +142,9 @@ test('a volume in use grows, or the answer says what to do', async () => {
   } else await expect(grown).rejects.toThrow('stop the container and set the same size again');
 });
 
-test('a volume that is taken out is kept, and goes when it is removed', async () => {
+test('keeps a detached volume as unused until it is deleted', async () => {
   await lab.power(200, 'stop');
-  // Devices and directories of the node are root's to give and to take.
+  // Only root may add or remove host devices and directories.
   await expect(lab.set(200, { delete: 'dev0' })).rejects.toThrow('only root');
   await lab.node.cli('pct', 'set', '200', '--delete', 'mp0,mp1,dev0,net3');
   const { unused0 } = await lab.config(200);
@@ -156,7 +159,7 @@ test('a volume that is taken out is kept, and goes when it is removed', async ()
   expect(await lab.leftovers(200)).toEqual([]);
 });
 
-test('pct exec, push and pull', async () => {
+test('runs commands and copies files with pct exec, push and pull', async () => {
   await lab.power(200, 'start');
   const pct = (...args: string[]) =>
     lab.node.namespace.run('env', `RYOKAN_DATA=${lab.node.dataDir}`, ...ryokan, 'pct', ...args);
@@ -171,7 +174,7 @@ test('pct exec, push and pull', async () => {
   await rm(file);
 });
 
-test('the firewall of a container has the same operations and holds for its network devices', async () => {
+test('supports the firewall API for containers and applies the rules to their network devices', async () => {
   const base = lab.path(200, '/firewall');
   await lab.admin.call('PUT', '/cluster/firewall/options', { enable: 1 });
   await lab.admin.call('PUT', `${base}/options`, { enable: 1 });
@@ -192,14 +195,14 @@ test('the firewall of a container has the same operations and holds for its netw
   await lab.admin.call('PUT', '/cluster/firewall/options', { enable: 0 });
 });
 
-test('a storage without snapshots says so', async () => {
+test('reports that the storage does not support snapshots', async () => {
   const answer = await lab.admin.get<{ hasFeature: number; reason?: string }>(
     lab.path(200, '/feature?feature=snapshot'),
   );
   expect(answer).toMatchObject({ hasFeature: 0, reason: expect.stringContaining("storage 'local'") });
 });
 
-test('a template that is none, and one with a path that leads out, make no container', async () => {
+test('creates no container from an invalid or missing template', async () => {
   const folder = join(lab.node.dataDir, 'storage/template/cache');
   await writeFile(join(folder, 'fake.tar.gz'), 'this is no archive');
   const create = lab.create(250, { ostemplate: 'local:vztmpl/fake.tar.gz' });
@@ -209,7 +212,7 @@ test('a template that is none, and one with a path that leads out, make no conta
   await expect(lab.create(251, { ostemplate: 'local:vztmpl/missing.tar.gz' })).rejects.toThrow('missing');
 });
 
-test('ten at once, in the order of the node', async () => {
+test('creates ten containers concurrently and handles them in startall and stopall', async () => {
   const ids = Array.from({ length: 10 }, (_, i) => 210 + i);
   await Promise.all(ids.map((vmid) => lab.create(vmid, { memory: 32, rootfs: 'local:0.05', onboot: 1 })));
   await lab.admin.run('POST', `${lab.node.path}/startall`);
@@ -224,7 +227,7 @@ test('ten at once, in the order of the node', async () => {
   for (const vmid of ids) expect(await lab.leftovers(vmid)).toEqual([]);
 });
 
-test(`of ${busyboxTemplate} a privileged one is made on demand, with a warning`, async () => {
+test(`creates a privileged container from ${busyboxTemplate} on request, with a warning`, async () => {
   await expect(lab.create(240, { unprivileged: 0 })).rejects.toThrow('privileged');
   await lab.power(240, 'start');
   const { pid } = await lab.status(240);

@@ -1,6 +1,6 @@
 /**
- * Containers cloned, moved, made templates of and given back their past: on a storage of type dir, whose volumes are
- * images, and on one of type btrfs, whose volumes are folders that have snapshots.
+ * Tests container clones, volume moves, templates and snapshot rollback. Uses a dir storage, whose volumes
+ * are images, and a btrfs storage, whose volumes are directories that support snapshots.
  */
 import { mkdir, mkdtemp, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -14,7 +14,7 @@ import { waitFor } from '../../support/node/wait.ts';
 
 let lab: ContainerLab;
 let faults: Faults;
-/** Of the storages. */
+/** Parent directory of the test storages. */
 let folder: string;
 
 beforeAll(async () => {
@@ -34,7 +34,7 @@ beforeAll(async () => {
   }
   await lab.create(300, { mp0: 'local:0.05,mp=/srv/data', net0: 'name=eth0,hwaddr=BC:24:11:00:00:01' });
   await lab.power(300, 'start');
-  await lab.inside(300, fill);
+  await lab.inside(300, createFilesCommand);
 });
 afterAll(async () => {
   await lab?.close();
@@ -43,15 +43,15 @@ afterAll(async () => {
   await faults?.remove();
 });
 
-/** Files that a careless copy loses something of. */
-const fill = [
+/** Shell command that creates files whose attributes a naive copy would lose. */
+const createFilesCommand = [
   'echo word > /root/word && chmod 640 /root/word && chown 7:8 /root/word',
   'ln /root/word /root/second-name && ln -s /etc/passwd /root/link && ln -s ../../../../etc/shadow /root/far',
   'dd if=/dev/zero of=/root/holes bs=1 count=1 seek=20000000 2>/dev/null',
   'chmod 4755 /bin/busybox && mkdir -p /srv/data/deep/er && echo data > /srv/data/deep/er/file',
   'head -c 3000000 /dev/urandom > /root/noise',
 ].join(' && ');
-const look = [
+const describeFilesCommand = [
   'stat -c "%a %u:%g %h" /root/word && ls -l /root/link /root/far | grep -o "/root.*"',
   'stat -c "%s" /root/holes && [ $(stat -c %b /root/holes) -lt 1000 ] && echo sparse',
   'stat -c "%a %u" /bin/busybox /root /tmp && cat /root/second-name /srv/data/deep/er/file',
@@ -68,17 +68,17 @@ const feature = (vmid: number, name: string, snapname?: string) =>
   lab.admin.get<{ hasFeature: number; reason?: string }>(
     lab.path(vmid, `/feature?feature=${name}${snapname ? `&snapname=${snapname}` : ''}`),
   );
-/** Starts a container, looks at its files, and stops it. */
-async function seen(vmid: number): Promise<string> {
+/** Starts a container, returns a description of its test files, and stops it. */
+async function startAndDescribeFiles(vmid: number): Promise<string> {
   await lab.power(vmid, 'start');
-  const found = await lab.inside(vmid, look);
+  const found = await lab.inside(vmid, describeFilesCommand);
   await lab.power(vmid, 'stop');
   return found;
 }
 let original: string;
 
-test('a storage without snapshots says so and what would help; a running container is not copied from it', async () => {
-  original = await lab.inside(300, look);
+test('refuses to snapshot or copy a running container on a storage without snapshots, and suggests a fix', async () => {
+  original = await lab.inside(300, describeFilesCommand);
   expect(original).toMatch(/^640 7:8 2\n.*sparse\n4755 0\n/s);
   expect(await feature(300, 'snapshot')).toMatchObject({
     hasFeature: 0,
@@ -96,24 +96,24 @@ test('a storage without snapshots says so and what would help; a running contain
   expect(await feature(300, 'clone')).toMatchObject({ hasFeature: 0 });
 });
 
-test('a full clone has all files, and a name and an address of its own', async () => {
+test('creates a full clone with all files and its own hostname and MAC address', async () => {
   await clone(300, 301, { hostname: 'twin', description: 'a copy' });
   const config = await lab.config(301);
   expect(config).toMatchObject({ hostname: 'twin', description: 'a copy', unprivileged: 1 });
   expect(config.rootfs).toMatch(/^local:301\/vm-301-disk-0\.raw,size=103M$/);
   expect(config.net0).not.toContain('BC:24:11:00:00:01');
-  expect(await seen(301)).toBe(original);
+  expect(await startAndDescribeFiles(301)).toBe(original);
   await clone(301, 302, { storage: 'second' });
   expect(await lab.config(302)).toMatchObject({ hostname: 'Copy-of-CT-twin' });
 });
 
-test('to a storage of folders and back: image, folder, image', async () => {
+test('converts volumes from an image to a subvolume and back', async () => {
   for (const volume of ['rootfs', 'mp0']) await move(300, volume, { storage: 'pool', delete: 1 });
   expect((await lab.config(300)).rootfs).toMatch(/^pool:300\/subvol-300-disk-0\.subvol/);
-  expect(await seen(300)).toBe(original);
+  expect(await startAndDescribeFiles(300)).toBe(original);
   await clone(300, 303, { storage: 'second' });
   expect((await lab.config(303)).rootfs).toMatch(/^second:303\/vm-303-disk-0\.raw/);
-  expect(await seen(303)).toBe(original);
+  expect(await startAndDescribeFiles(303)).toBe(original);
   await move(303, 'rootfs', { storage: 'local' });
   const moved = await lab.config(303);
   expect(moved).toMatchObject({ unused0: 'second:303/vm-303-disk-0.raw' });
@@ -122,7 +122,7 @@ test('to a storage of folders and back: image, folder, image', async () => {
   expect(await lab.leftovers(303)).toEqual([]);
 });
 
-test('snapshot, break it, go back: it works again', async () => {
+test('restores a broken container by rolling back to a snapshot', async () => {
   expect(await feature(300, 'snapshot')).toEqual({ hasFeature: 1 });
   await lab.power(300, 'start');
   await task('POST', 300, '/snapshot', { snapname: 'whole', description: 'before the end' });
@@ -130,7 +130,7 @@ test('snapshot, break it, go back: it works again', async () => {
   await lab.inside(300, 'rm -r /sbin/init /root /srv/data/deep');
   await lab.set(300, { description: 'broken' });
   await task('POST', 300, '/snapshot/whole/rollback', { start: 1 });
-  expect(await lab.inside(300, look)).toBe(original);
+  expect(await lab.inside(300, describeFilesCommand)).toBe(original);
   const rows = await lab.admin.get<Record<string, unknown>[]>(lab.path(300, '/snapshot'));
   expect(rows).toMatchObject([
     { name: 'whole', description: 'before the end' },
@@ -139,12 +139,12 @@ test('snapshot, break it, go back: it works again', async () => {
   await expect(task('POST', 300, '/snapshot', { snapname: 'whole' })).rejects.toThrow('already used');
 });
 
-test('of a snapshot: clones of a running container, full and linked; notes; removal by the command line', async () => {
+test('creates full and linked clones of a snapshot, updates its description and deletes it with pct', async () => {
   expect(await feature(300, 'clone', 'whole')).toEqual({ hasFeature: 1 });
   await lab.inside(300, 'echo later > /root/word');
   await clone(300, 304, { snapname: 'whole', full: 1, storage: 'second' });
   await clone(300, 305, { snapname: 'whole', full: 0 });
-  for (const vmid of [304, 305]) expect(await seen(vmid)).toBe(original);
+  for (const vmid of [304, 305]) expect(await startAndDescribeFiles(vmid)).toBe(original);
   await lab.admin.call('PUT', lab.path(300, '/snapshot/whole/config'), { description: 'other words' });
   expect(await lab.admin.get(lab.path(300, '/snapshot/whole/config'))).toMatchObject({
     description: 'other words',
@@ -156,7 +156,7 @@ test('of a snapshot: clones of a running container, full and linked; notes; remo
   expect(await lab.inside(300, 'cat /root/word')).toBe('later');
 });
 
-test('a clone of a running container is of one moment, which its storage keeps meanwhile', async () => {
+test('clones a running container from a temporary storage snapshot', async () => {
   expect(await feature(300, 'copy')).toEqual({ hasFeature: 1 });
   const { log } = await clone(300, 310, { storage: 'second' });
   expect(log.join('\n')).toMatch(/the container was frozen for \d+ ms/);
@@ -165,7 +165,7 @@ test('a clone of a running container is of one moment, which its storage keeps m
   expect(await lab.inside(310, 'cat /root/word')).toBe('later');
 });
 
-test('ACLs, attributes, capabilities and devices are in a copy; as fast as allowed', async () => {
+test('preserves ACLs, extended attributes, capabilities and special files in a move, and honors bwlimit', async () => {
   await lab.power(300, 'stop');
   const tree = join(folder, 'pool/images/300/subvol-300-disk-0.subvol');
   await run('setfacl', ['-m', 'u:100033:rw,d:g:100044:r', join(tree, 'root')]);
@@ -186,8 +186,11 @@ test('ACLs, attributes, capabilities and devices are in a copy; as fast as allow
   await lab.power(300, 'start');
 });
 
-/** On the pool with an image beside the tree, whose file system is held while snapshots are taken. */
-async function makeHeld(): Promise<void> {
+/**
+ * Creates container 320 on the btrfs pool, with an image volume in addition to its root subvolume. The file
+ * system on the image is frozen while snapshots are taken.
+ */
+async function createFreezableContainer(): Promise<void> {
   await lab.create(320, { rootfs: 'pool:0.1' });
   const volume = await lab.admin.call<string>('POST', `${lab.node.path}/storage/pool/content`, {
     vmid: 320,
@@ -207,53 +210,53 @@ async function makeHeld(): Promise<void> {
   await task('POST', 320, '/snapshot', { snapname: 'first' });
 }
 
-const breakable = {
+const operations = {
   snapshot: () => lab.admin.call<string>('POST', lab.path(320, '/snapshot'), { snapname: 'made' }),
   removal: () => lab.admin.call<string>('DELETE', lab.path(320, '/snapshot/made')),
   clone: () => lab.admin.call<string>('POST', lab.path(320, '/clone'), { newid: 321, storage: 'second' }),
   rollback: () => lab.admin.call<string>('POST', lab.path(320, '/snapshot/first/rollback'), { start: 1 }),
 };
 
-/** The step of a snapshot that comes when all is held. */
-const inHold = 'run btrfs (3)';
-const breaks: readonly (readonly [keyof typeof breakable, string, FaultAction])[] = [
+/** The snapshot step that runs while the container and its file system are frozen. */
+const frozenStep = 'run btrfs (3)';
+const faultCases: readonly (readonly [keyof typeof operations, string, FaultAction])[] = [
   ['snapshot', 'run nsenter', 'fail'],
   ['snapshot', 'run nsenter', 'kill-after'],
-  ['snapshot', inHold, 'fail'],
+  ['snapshot', frozenStep, 'fail'],
   ['clone', 'run mount', 'kill-after'],
   ['removal', 'run btrfs', 'kill-after'],
   ['rollback', 'run btrfs (3)', 'kill-after'],
 ];
 
-test('broken off: it goes on, nothing is locked, document and volumes agree', async () => {
-  await makeHeld();
-  for (const [name, step, action] of breaks) {
-    const at = `${name}, ${step}: ${action}`;
+test('leaves the container usable, unlocked and consistent with its volumes after an interrupted task', async () => {
+  await createFreezableContainer();
+  for (const [name, step, action] of faultCases) {
+    const label = `${name}, ${step}: ${action}`;
     if (name === 'removal') await task('POST', 320, '/snapshot', { snapname: 'made' });
     await faults.arm(step, action);
-    const { exitstatus, log } = await lab.admin.waitForTask(await breakable[name]());
-    expect(await faults.disarm(), at).toBe(step);
-    expect(exitstatus, at).not.toBe('OK');
+    const { exitstatus, log } = await lab.admin.waitForTask(await operations[name]());
+    expect(await faults.disarm(), label).toBe(step);
+    expect(exitstatus, label).not.toBe('OK');
     expect(
       log.filter((line) => line.startsWith('failed to revert')),
-      at,
+      label,
     ).toEqual([]);
     if (name === 'rollback') await lab.power(320, 'start');
-    // In a frozen container, or on a frozen file system, this would wait for ever.
+    // This would block forever in a frozen container or on a frozen file system.
     expect(
       await lab.inside(320, 'echo on > /root/on && echo on > /srv/image/on && sync && cat /root/word'),
-      at,
+      label,
     ).toBe('first');
-    expect(await lab.config(320), at).not.toHaveProperty('lock');
+    expect(await lab.config(320), label).not.toHaveProperty('lock');
     if (name === 'removal') await task('DELETE', 320, '/snapshot/made');
     const rows = await lab.admin.get<{ name: string }[]>(lab.path(320, '/snapshot'));
     expect(
       rows.map((row) => row.name),
-      at,
+      label,
     ).toEqual(['first', 'current']);
-    // What a rollback had in the making the storage itself clears away some time.
+    // Ignore the temporary files of an interrupted rollback. The storage removes them later.
     const images = (await readdir(join(folder, 'pool/images/320'))).filter((image) => !image.startsWith('.'));
-    expect(images.sort(), at).toEqual([
+    expect(images.sort(), label).toEqual([
       ...[
         'subvol-320-disk-0.subvol',
         'subvol-320-disk-0.subvol@first',
@@ -261,8 +264,8 @@ test('broken off: it goes on, nothing is locked, document and volumes agree', as
         'vm-320-disk-1@first',
       ],
     ]);
-    await expect(lab.config(321), at).rejects.toThrow('does not exist');
-    expect(await lab.leftovers(321), at).toEqual([]);
+    await expect(lab.config(321), label).rejects.toThrow('does not exist');
+    expect(await lab.leftovers(321), label).toEqual([]);
   }
   const volumes = await lab.admin.get<unknown[]>(`${lab.node.path}/storage/second/content?vmid=321`);
   expect(volumes).toEqual([]);
@@ -273,16 +276,27 @@ const hasLoop = async () => {
   return (await run('losetup', ['--associated', image])).stdout !== '';
 };
 
-/** Brings a snapshot to the moment in which all is held; process ids of its worker and of the container's monitor. */
-async function stopWhileHeld(): Promise<{ worker: number; monitor: number; upid: string }> {
+/**
+ * Starts a snapshot and halts its worker while everything is frozen. Returns the UPID and the PIDs of the
+ * worker and the container's monitor.
+ */
+async function haltWhileFrozen(): Promise<{ worker: number; monitor: number; upid: string }> {
   const monitor = await lab.monitor(320);
-  await faults.arm(inHold, 'halt');
-  const upid = await breakable.snapshot();
+  await faults.arm(frozenStep, 'halt');
+  const upid = await operations.snapshot();
   const worker = Number.parseInt(upid.split(':')[2] ?? '', 16);
   await waitFor(() => processStat(worker)?.state === 'T', { timeout: 60, what: 'the held container' });
-  expect(await faults.disarm()).toBe(inHold);
-  const again = ['--target', String(monitor), '--mount', '--', 'fsfreeze', '--freeze', `${stagingDir}/mp0`];
-  await expect(run('nsenter', again)).rejects.toThrow('busy');
+  expect(await faults.disarm()).toBe(frozenStep);
+  const freezeArgs = [
+    '--target',
+    String(monitor),
+    '--mount',
+    '--',
+    'fsfreeze',
+    '--freeze',
+    `${stagingDir}/mp0`,
+  ];
+  await expect(run('nsenter', freezeArgs)).rejects.toThrow('busy');
   return { worker, monitor, upid };
 }
 
@@ -290,30 +304,33 @@ test.each([
   ['the monitor', true, false],
   ['the worker', false, true],
   ['both', true, true],
-])('%s killed while it is held: nothing stays frozen or mounted', async (_who, monitorToo, workerToo) => {
-  const { worker, monitor, upid } = await stopWhileHeld();
-  if (monitorToo) process.kill(monitor, 'SIGKILL');
-  process.kill(worker, workerToo ? 'SIGKILL' : 'SIGCONT');
-  expect((await lab.admin.waitForTask(upid)).exitstatus === 'OK').toBe(!workerToo);
-  if (monitorToo) {
-    await lab.waitForCleanup(320);
-    expect(await hasLoop()).toBe(false);
-    await lab.power(320, 'start');
-  }
-  expect(
-    await lab.inside(320, 'echo on > /root/on && echo on > /srv/image/on && sync && cat /root/word'),
-  ).toBe('first');
-  if (!workerToo) await task('DELETE', 320, '/snapshot/made');
-});
+])(
+  'leaves nothing frozen or mounted after killing %s during the freeze',
+  async (_who, killsMonitor, killsWorker) => {
+    const { worker, monitor, upid } = await haltWhileFrozen();
+    if (killsMonitor) process.kill(monitor, 'SIGKILL');
+    process.kill(worker, killsWorker ? 'SIGKILL' : 'SIGCONT');
+    expect((await lab.admin.waitForTask(upid)).exitstatus === 'OK').toBe(!killsWorker);
+    if (killsMonitor) {
+      await lab.waitForCleanup(320);
+      expect(await hasLoop()).toBe(false);
+      await lab.power(320, 'start');
+    }
+    expect(
+      await lab.inside(320, 'echo on > /root/on && echo on > /srv/image/on && sync && cat /root/word'),
+    ).toBe('first');
+    if (!killsWorker) await task('DELETE', 320, '/snapshot/made');
+  },
+);
 
-test('a template does not start; clones of it share its folders where the storage can', async () => {
+test('refuses to start a template, and creates linked clones of it if the storage supports them', async () => {
   await expect(lab.admin.call('POST', lab.path(300, '/template'))).rejects.toThrow('running');
   await lab.power(300, 'stop');
-  const tried = await lab.admin.call('POST', lab.path(300, '/template'), { 'dry-run': 1 });
-  expect(tried).toMatchObject({
+  const dryRunReport = await lab.admin.call('POST', lab.path(300, '/template'), { 'dry-run': 1 });
+  expect(dryRunReport).toMatchObject({
     accepted: 1,
     complete: 1,
-    effects: [/subvol-300/, /subvol-300/].map((one) => expect.stringMatching(one)),
+    effects: [/subvol-300/, /subvol-300/].map((pattern) => expect.stringMatching(pattern)),
   });
   expect(await lab.config(300)).not.toHaveProperty('template');
   await lab.admin.call('POST', lab.path(300, '/template'));
@@ -329,10 +346,10 @@ test('a template does not start; clones of it share its folders where the storag
   await lab.admin.call('POST', lab.path(301, '/template'));
   await expect(clone(301, 308)).rejects.toThrow('full clone');
   await clone(301, 308, { full: 1 });
-  expect(await seen(308)).toBe(original);
+  expect(await startAndDescribeFiles(308)).toBe(original);
 });
 
-test('a volume goes to another container, whose user ids have to be the same', async () => {
+test('reassigns a volume only to a container with the same ID mapping', async () => {
   await move(302, 'mp0', { 'target-vmid': 308, 'target-volume': 'mp5' });
   expect((await lab.config(308)).mp5).toMatch(/^second:308\/vm-308-disk-0\.raw,mp=\/srv\/data/);
   expect(await lab.config(302)).not.toHaveProperty('mp0');

@@ -1,4 +1,7 @@
-/** Containers through API and command line, on real LXC: a busybox template, raw images on a directory storage. */
+/**
+ * Tests containers on real LXC through the API and the CLI, with a busybox template and raw images on a
+ * directory storage.
+ */
 import { existsSync, readFileSync } from 'node:fs';
 import { chmod, mkdir, rm, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -22,14 +25,14 @@ beforeAll(async () => {
 });
 afterAll(() => lab?.close());
 
-const eventually = (look: () => Promise<boolean> | boolean, what: string) =>
-  waitFor(look, { timeout: 60, what });
+const eventually = (check: () => Promise<boolean> | boolean, what: string) =>
+  waitFor(check, { timeout: 60, what });
 
 async function expectNothingLeft(vmid: number): Promise<void> {
   expect(await lab.leftovers(vmid)).toEqual([]);
 }
 
-test('a container is made of a template, starts, is entered, shuts down and goes', async () => {
+test('creates a container from a template, starts it, runs commands in it, shuts it down and deletes it', async () => {
   await lab.create(100, { net0: 'name=eth0,bridge=vmbr0,ip=manual', cores: 1, memory: 64, swap: 0 });
   const config = await lab.config(100);
   expect(config).toMatchObject({ hostname: 'box100', unprivileged: 1, memory: 64, ostype: 'unmanaged' });
@@ -54,7 +57,7 @@ test('a container is made of a template, starts, is entered, shuts down and goes
   expect(existsSync(join(node.dataDir, 'storage/images/100'))).toBe(false);
 });
 
-test('pct does the same', async () => {
+test('manages the container lifecycle with pct', async () => {
   await node.cli('pct', 'create', '101', template, '--rootfs', 'local:0.1', '--hostname', 'cli');
   await node.cli('pct', 'start', '101');
   expect((await node.cli('pct', 'list')).stdout).toMatch(/101\W+running\W+cli/);
@@ -66,7 +69,7 @@ test('pct does the same', async () => {
   await expectNothingLeft(101);
 });
 
-test('a container outlives the daemon, and one that ends without it is cleaned up', async () => {
+test('keeps a container running across a daemon restart, and cleans up one that exited in between', async () => {
   await lab.create(102, { start: 1 });
   const { pid } = await lab.status(102);
   await node.down();
@@ -82,7 +85,7 @@ test('a container outlives the daemon, and one that ends without it is cleaned u
   await expectNothingLeft(102);
 });
 
-test('one that reboots itself is started again, with what was pending', async () => {
+test('restarts a container that reboots itself and applies its pending changes', async () => {
   await lab.power(102, 'start');
   const { pid } = await lab.status(102);
   await lab.admin.call('PUT', lab.path(102, '/config'), { hostname: 'other' });
@@ -94,7 +97,7 @@ test('one that reboots itself is started again, with what was pending', async ()
   expect(await lab.inside(102, 'hostname')).toBe('other');
 });
 
-test('the end of its init and kill -9 of its monitor leave nothing', async () => {
+test('leaves nothing behind when init exits or the monitor is killed', async () => {
   await lab.inside(102, 'touch /die').catch(() => {});
   await eventually(async () => (await lab.status(102)).status === 'stopped', 'stopped');
   await eventually(() => !existsSync(join(node.dataDir, 'run/lxc/102.pid')), 'the clean-up');
@@ -107,7 +110,7 @@ test('the end of its init and kill -9 of its monitor leave nothing', async () =>
   await expectNothingLeft(102);
 });
 
-test('an OCI image becomes a container that runs its program, as its user and with its environment', async () => {
+test("runs the entrypoint of an OCI image with the image's user and environment", async () => {
   const folder = join(node.dataDir, 'storage/template/cache');
   const layout = join(node.dataDir, 'spool/oci');
   const script = 'echo $GREETING $(id -u):$(id -g) $(pwd) >/tmp/said; exec sleep 1000';
@@ -137,11 +140,14 @@ test('an OCI image becomes a container that runs its program, as its user and wi
   const config = await lab.admin.get<Record<string, unknown>>(lab.path(110, '/config'));
   expect(config).toMatchObject({ env: 'PATH=/bin\0GREETING=good day', entrypoint: '/.oci-program' });
   await lab.power(110, 'start');
-  const said = () => lab.inside(110, '/bin/cat /tmp/said').catch(() => '');
-  await waitFor(async () => (await said()) !== '', { timeout: 60, what: 'a word of the program' });
-  expect(await said()).toBe('good day 33:44 /srv');
+  const readProgramOutput = () => lab.inside(110, '/bin/cat /tmp/said').catch(() => '');
+  await waitFor(async () => (await readProgramOutput()) !== '', {
+    timeout: 60,
+    what: 'a word of the program',
+  });
+  expect(await readProgramOutput()).toBe('good day 33:44 /srv');
   expect(await lab.inside(110, '/bin/cat /proc/mounts')).toMatch(/^\S+ \/dev\/shm tmpfs rw/m);
-  // It has no program that asks for an address: the node does.
+  // The image has no DHCP client, so the node obtains the address for it.
   expect(config.net0).toContain('host-managed=1');
   const { pid } = await lab.status(110);
   const network = (...command: string[]) => run('nsenter', ['--target', String(pid), '--net', ...command]);

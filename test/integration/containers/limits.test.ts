@@ -1,4 +1,7 @@
-/** Control groups of containers: limits from the start, changed while they run, gone with the container. */
+/**
+ * Tests container cgroups. Limits apply from the start, can be changed at runtime, and are removed when the
+ * container stops.
+ */
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -12,27 +15,28 @@ beforeAll(async () => {
 });
 afterAll(() => lab?.close());
 
-/** Names of files and values differ between the versions of control groups. */
-const legacy = existsSync('/sys/fs/cgroup/memory');
+/** True on cgroup v1, whose file names and values differ from those of v2. */
+const isCgroupV1 = existsSync('/sys/fs/cgroup/memory');
 const controlGroup = () => readFileSync(join(lab.node.dataDir, 'run/control-group'), 'utf8').trim();
 const group = (controller: string): string =>
-  join('/sys/fs/cgroup', legacy ? controller : '', controlGroup(), '300');
+  join('/sys/fs/cgroup', isCgroupV1 ? controller : '', controlGroup(), '300');
 const limit = (v1: string, v2: string): string =>
-  readFileSync(join(group(v1.split('.')[0] as string), legacy ? v1 : v2), 'utf8').trim();
+  readFileSync(join(group(v1.split('.')[0] as string), isCgroupV1 ? v1 : v2), 'utf8').trim();
 const memory = () => limit('memory.limit_in_bytes', 'memory.max');
 const quota = () => limit('cpu.cfs_quota_us', 'cpu.max');
 const cpus = () => limit('cpuset.cpus', 'cpuset.cpus');
 
-test('limits hold from the start, and its processes are below them', async () => {
+test("applies the limits on start and places the container's processes below them", async () => {
   expect(memory()).toBe(String(64 * 1024 ** 2));
   expect(quota()).toMatch(/^200000/);
   const { pid } = await lab.status(300);
   expect(readFileSync(`/proc/${pid}/cgroup`, 'utf8')).toContain(`/${controlGroup()}/300/ns`);
-  // Its root, who is nobody on the node, has to get through to mount its own groups of version 2.
+  // The container's root is unprivileged on the node, and must traverse this directory to mount its own
+  // cgroup v2 hierarchy.
   expect(statSync(group('memory')).mode & 0o777).toBe(0o755);
 });
 
-test('CPU and memory change while it runs', async () => {
+test('changes the CPU and memory limits of a running container', async () => {
   await lab.set(300, { memory: 128, cpulimit: 0.5, cpuunits: 500, cores: 1 });
   expect(await lab.admin.get(lab.path(300, '/pending'))).not.toContainEqual(
     expect.objectContaining({ pending: expect.anything() }),
@@ -47,7 +51,7 @@ test('CPU and memory change while it runs', async () => {
   expect(cpus()).toMatch(/[-,]/);
 });
 
-test('what it uses is measured', async () => {
+test('reports memory usage, disk usage and uptime', async () => {
   await lab.inside(300, 'dd if=/dev/zero of=/file bs=1M count=10; sync');
   const state = await lab.admin.get<Record<string, number>>(lab.path(300, '/status/current'));
   expect(state.maxmem).toBe(96 * 1024 ** 2);
@@ -56,14 +60,14 @@ test('what it uses is measured', async () => {
   expect(state.uptime).toBeGreaterThanOrEqual(0);
 });
 
-test('root of a container cannot write to a device with deny-write=1, whatever its mode', async () => {
+test('prevents container root from writing to a device with deny-write=1, regardless of its mode', async () => {
   await lab.node.cli('pct', 'set', '300', '--dev0', '/dev/zero,mode=0666,deny-write=1');
   await lab.power(300, 'reboot', { timeout: 30 });
   await expect(lab.inside(300, 'echo x > /dev/zero')).rejects.toThrow('Operation not permitted');
   expect(await lab.inside(300, 'echo x > /dev/null; head -c 2 /dev/zero | wc -c')).toBe('2');
 });
 
-test('nothing is left when it has stopped', async () => {
+test('leaves nothing behind after the container stops', async () => {
   await lab.power(300, 'stop');
   expect(await lab.leftovers(300)).toEqual([]);
 });

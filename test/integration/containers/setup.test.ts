@@ -1,7 +1,7 @@
 /**
- * What the product writes into the trees of containers. Golden cases: test/fixtures/container-setup/<system>.txt holds every
- * file that the set-up of that system changes; after a wanted change, UPDATE_GOLDEN=1 writes them anew: look at the
- * diff.
+ * Tests the files that container setup writes into a root file system. Each golden file
+ * test/fixtures/container-setup/<system>.txt contains every file that setup changes for that system. After an
+ * intended change, regenerate the golden files with UPDATE_GOLDEN=1 and review the diff.
  */
 
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
@@ -35,7 +35,7 @@ afterEach(() => rm(folder, { recursive: true, force: true }));
 
 const text = (path: string) => readFile(join(root, path), 'utf8');
 
-/** A network device of each kind that there is. */
+/** One network device for each kind of address configuration. */
 const nets: ContainerSetup['nets'] = [
   { name: 'eth0', ip: '192.0.2.10/24', gw: '192.0.2.1', ip6: 'auto' },
   { name: 'eth1', ip: 'dhcp', ip6: 'dhcp' },
@@ -53,8 +53,8 @@ const config: ContainerSetup = {
 const setUp = (change: Partial<ContainerSetup> = {}, more: Partial<SetUpOptions> = {}) =>
   setUpContainer({ root, ids, made: 'new', log: () => {}, config: { ...config, ...change }, ...more });
 
-/** A tree of the container's own ids. */
-async function have(tree: Readonly<Record<string, string>>): Promise<void> {
+/** Creates the given files in the root file system, owned by the container's root user. */
+async function createRootfs(tree: Readonly<Record<string, string>>): Promise<void> {
   await makeTree(root, tree);
   await run('chown', ['-hR', `${base}:${base}`, root]);
 }
@@ -62,9 +62,9 @@ async function have(tree: Readonly<Record<string, string>>): Promise<void> {
 const goldenPath = (name: string) =>
   fileURLToPath(new URL(`../../fixtures/container-setup/${name}.txt`, import.meta.url));
 
-describe('the set-up of', () => {
-  it.each(Object.keys(systems))('%s', async (name) => {
-    await have(systems[name] ?? {});
+describe('container setup', () => {
+  it.each(Object.keys(systems))('matches the golden file for %s', async (name) => {
+    await createRootfs(systems[name] ?? {});
     const before = await readTree(root, base);
     await setUp();
     const after = await readTree(root, base);
@@ -72,14 +72,14 @@ describe('the set-up of', () => {
     if (process.env.UPDATE_GOLDEN) writeFileSync(goldenPath(name), changes);
     expect(existsSync(goldenPath(name)), `${name}.txt is missing: UPDATE_GOLDEN=1`).toBe(true);
     expect(changes).toBe(readFileSync(goldenPath(name), 'utf8'));
-    // The next start finds everything as it should be.
+    // Setup is idempotent: the next start must not rewrite any file.
     const inodes = async () =>
-      (await Promise.all([...after.keys()].map((path) => lstat(join(root, path))))).map((one) => one.ino);
+      (await Promise.all([...after.keys()].map((path) => lstat(join(root, path))))).map((stats) => stats.ino);
     const files = await inodes();
     await setUp({}, { made: undefined });
     expect(treeChanges(after, await readTree(root, base))).toBe('');
     expect(await inodes()).toEqual(files);
-    // Without its network devices the container has none of their files and stanzas.
+    // Removing the network devices also removes their files and stanzas.
     await setUp({ nets: [] }, { made: undefined });
     const left = [...(await readTree(root, base))].filter(([path]) => !path.includes('hosts'));
     expect(left.map(([path, content]) => path + content).join('\n')).not.toMatch(
@@ -88,9 +88,9 @@ describe('the set-up of', () => {
   });
 });
 
-describe('what a person wrote', () => {
-  it('stays around the sections', async () => {
-    await have(systems.debian ?? {});
+describe('user edits', () => {
+  it('keeps lines outside the managed sections', async () => {
+    await createRootfs(systems.debian ?? {});
     await setUp();
     for (const path of ['/etc/hosts', '/etc/network/interfaces', '/etc/resolv.conf']) {
       await writeFile(join(root, path), `# above\n${await text(path)}# below\n`);
@@ -118,9 +118,9 @@ describe('what a person wrote', () => {
     expect(after).not.toMatch(/eth[123]/);
   });
 
-  it('stays in files that have .pve-ignore beside them', async () => {
-    await have(systems.debian ?? {});
-    const kept = [
+  it('leaves files that have a .pve-ignore marker unchanged', async () => {
+    await createRootfs(systems.debian ?? {});
+    const ignoredPaths = [
       '/etc/hosts',
       '/etc/hostname',
       '/etc/resolv.conf',
@@ -128,31 +128,32 @@ describe('what a person wrote', () => {
       '/etc/shadow',
       '/etc/localtime',
     ];
-    for (const path of kept) await writeFile(join(root, path.replace(/([^/]+)$/, '.pve-ignore.$1')), '');
+    for (const path of ignoredPaths)
+      await writeFile(join(root, path.replace(/([^/]+)$/, '.pve-ignore.$1')), '');
     const before = await readTree(root, base);
     await setUp({}, { password: 'secret' });
     const after = await readTree(root, base);
-    for (const path of kept) expect(after.get(path)).toBe(before.get(path));
+    for (const path of ignoredPaths) expect(after.get(path)).toBe(before.get(path));
   });
 
-  it('is not read as that of the host when nothing is configured', async () => {
-    await have(systems.ubuntu ?? {});
+  it("does not overwrite a resolv.conf symlink with the host's settings when no DNS is configured", async () => {
+    await createRootfs(systems.ubuntu ?? {});
     await setUpContainer({ root, ids, made: 'new', log: () => {}, config: { hostname: 'web', nets: [] } });
     expect((await lstat(join(root, '/etc/resolv.conf'))).isSymbolicLink()).toBe(true);
   });
 });
 
-describe('a container that comes from Proxmox VE', () => {
-  const moved = (change: Partial<ContainerSetup> = {}) => setUp(change, { made: undefined });
+describe('container migrated from Proxmox VE', () => {
+  const setUpExisting = (change: Partial<ContainerSetup> = {}) => setUp(change, { made: undefined });
   const lines = async (path: string) => (await text(path)).split('\n').map((line) => line.trim());
 
-  it('keeps localhost, which stands in the marked section only', async () => {
+  it('keeps localhost entries that exist only in the managed section', async () => {
     const section = (names: string) =>
       `# --- BEGIN PVE ---\n127.0.0.1 localhost.localnet localhost\n::1 localhost.localnet localhost\n${names}\n# --- END PVE ---\n`;
-    await have({ ...systems.debian, '/etc/hosts': section('192.0.2.10 web.example.com web') });
-    await moved();
+    await createRootfs({ ...systems.debian, '/etc/hosts': section('192.0.2.10 web.example.com web') });
+    await setUpExisting();
     expect(await text('/etc/hosts')).toBe(section('192.0.2.10 web.example.com web'));
-    await moved({
+    await setUpExisting({
       hostname: 'db.example.org',
       nets: [
         { name: 'eth0', ip: 'dhcp' },
@@ -160,7 +161,7 @@ describe('a container that comes from Proxmox VE', () => {
       ],
     });
     expect(await text('/etc/hosts')).toBe(section('127.0.1.1 db.example.org db'));
-    await moved({ searchdomain: 'a.example b.example', nets: [] });
+    await setUpExisting({ searchdomain: 'a.example b.example', nets: [] });
     expect(await text('/etc/hosts')).toBe(section('127.0.1.1 web.a.example web.b.example web'));
   });
 
@@ -168,14 +169,14 @@ describe('a container that comes from Proxmox VE', () => {
     ['centos', 'db.example.org\n'],
     ['fedora', 'db.example.org\n'],
     ['debian', 'db\n'],
-  ])('of %s has %j in /etc/hostname', async (system, name) => {
-    await have(systems[system] ?? {});
-    await moved({ hostname: 'db.example.org' });
+  ])('on %s, writes %j to /etc/hostname', async (system, name) => {
+    await createRootfs(systems[system] ?? {});
+    await setUpExisting({ hostname: 'db.example.org' });
     expect(await text('/etc/hostname')).toBe(name);
   });
 
-  it('keeps the routes that its user added, each with its own device', async () => {
-    await have({
+  it('keeps routes added by the user in the stanza of their device', async () => {
+    await createRootfs({
       ...systems.debian,
       '/etc/network/interfaces': `auto lo
 iface lo inet loopback
@@ -199,10 +200,10 @@ iface eth0 inet static
 \tpre-down ip route del 10.0.0.0/8 via 192.0.2.254
 `,
     });
-    const expected = async () => {
+    const expectRoutesKept = async () => {
       const all = await text('/etc/network/interfaces');
       const stanza = (head: string) =>
-        all.split(/^(?=auto|iface)/m).find((one) => one.startsWith(head)) ?? '';
+        all.split(/^(?=auto|iface)/m).find((block) => block.startsWith(head)) ?? '';
       expect(stanza('iface eth0 inet ')).toContain(
         '\tpost-up ip route add 10.0.0.0/8 via 192.0.2.254\n\tpre-down ip route del 10.0.0.0/8 via 192.0.2.254\n',
       );
@@ -212,31 +213,31 @@ iface eth0 inet static
       expect(all.match(/route add default via 203\.0\.113\.1/g)).toHaveLength(1);
       expect(all.match(/# --- /g)).toHaveLength(2);
     };
-    await moved();
-    await expected();
-    await moved();
-    await expected();
+    await setUpExisting();
+    await expectRoutesKept();
+    await setUpExisting();
+    await expectRoutesKept();
   });
 
-  it('keeps routes in files of their own', async () => {
+  it('keeps user routes in separate route files', async () => {
     const folder = '/etc/sysconfig/network-scripts';
-    await have({ ...systems['centos-7'], [`${folder}/route-eth2`]: '10.0.0.0/8 via 198.51.100.8\n' });
-    await moved();
-    const ours =
+    await createRootfs({ ...systems['centos-7'], [`${folder}/route-eth2`]: '10.0.0.0/8 via 198.51.100.8\n' });
+    await setUpExisting();
+    const managedSection =
       '# --- BEGIN PVE ---\n203.0.113.1 dev eth2\ndefault via 203.0.113.1 dev eth2\n# --- END PVE ---\n';
-    expect(await text(`${folder}/route-eth2`)).toBe(`${ours}10.0.0.0/8 via 198.51.100.8\n`);
-    await moved({ nets: [] });
+    expect(await text(`${folder}/route-eth2`)).toBe(`${managedSection}10.0.0.0/8 via 198.51.100.8\n`);
+    await setUpExisting({ nets: [] });
     expect(await text(`${folder}/route-eth2`)).toBe('10.0.0.0/8 via 198.51.100.8\n');
   });
 
-  it('has DNS servers where nothing in its network announces any', async () => {
-    await have(systems.ubuntu ?? {});
+  it('writes resolv.conf when no network device obtains DNS servers automatically', async () => {
+    await createRootfs(systems.ubuntu ?? {});
     await setUpContainer({ root, ids, log: () => {}, config: { hostname: 'web', nets: nets.slice(2, 3) } });
     expect((await lstat(join(root, '/etc/resolv.conf'))).isFile()).toBe(true);
   });
 
-  it("gets SSH keys in root's home directory", async () => {
-    await have({ ...systems.debian, '/etc/passwd': 'root:x:0:0:root:/home/admin:/bin/sh\n' });
+  it("installs SSH keys in root's home directory from /etc/passwd", async () => {
+    await createRootfs({ ...systems.debian, '/etc/passwd': 'root:x:0:0:root:/home/admin:/bin/sh\n' });
     await setUp({}, { sshKeys: 'ssh-ed25519 AAAA one' });
     expect(await lines('/home/admin/.ssh/authorized_keys')).toContain('ssh-ed25519 AAAA one');
     expect(existsSync(join(root, 'root'))).toBe(false);
@@ -244,16 +245,16 @@ iface eth0 inet static
 });
 
 describe('logins', () => {
-  it('of root: a hash and keys, with the rights that sshd wants', async () => {
-    await have({ ...systems.debian, '/root/.ssh/authorized_keys': 'ssh-rsa OLD me' });
+  it("sets root's password hash and SSH keys with the file modes that sshd requires", async () => {
+    await createRootfs({ ...systems.debian, '/root/.ssh/authorized_keys': 'ssh-rsa OLD me' });
     const before = await text('/etc/shadow');
     await setUp({}, { password: `p'w $(x)`, sshKeys: 'ssh-ed25519 AAAA one\nssh-rsa OLD me\n' });
     const [, salt, hash] =
       /^root:\$5\$([^$]+)\$([^:]+):\d+:0:99999:7:::$/m.exec(await text('/etc/shadow')) ?? [];
-    const made = await run('openssl', ['passwd', '-5', '-salt', salt ?? '', '-stdin'], {
+    const hashed = await run('openssl', ['passwd', '-5', '-salt', salt ?? '', '-stdin'], {
       input: `p'w $(x)\n`,
     });
-    expect(made.stdout.trim()).toBe(`$5$${salt}$${hash}`);
+    expect(hashed.stdout.trim()).toBe(`$5$${salt}$${hash}`);
     expect((await text('/etc/shadow')).split('\n').slice(1)).toEqual(before.split('\n').slice(1));
     expect(await text('/root/.ssh/authorized_keys')).toBe('ssh-rsa OLD me\nssh-ed25519 AAAA one\n');
     const fresh = await mkdtemp(join(folder, 'fresh-'));
@@ -274,14 +275,14 @@ describe('logins', () => {
     ]);
   });
 
-  it('of an unknown system: nothing is touched, and what was asked for is told', async () => {
-    await have({ '/bin/app': 'a program', '/etc/passwd': 'root:x:0:0::/:/bin/app' });
+  it('leaves an unknown system unchanged and reports that the password and keys were not set', async () => {
+    await createRootfs({ '/bin/app': 'a program', '/etc/passwd': 'root:x:0:0::/:/bin/app' });
     const before = await readTree(root);
-    const told: string[] = [];
-    const log = (line: AnyText) => void told.push(String(line));
+    const warnings: string[] = [];
+    const log = (line: AnyText) => void warnings.push(String(line));
     await setUp({}, { password: 'secret', sshKeys: 'ssh-ed25519 AAAA', log });
     await setUp({}, { log });
-    expect(told).toEqual([
+    expect(warnings).toEqual([
       expect.stringMatching(/^the password and SSH keys of root were not set: .*unmanaged/),
     ]);
     expect(await readTree(root)).toEqual(before);
@@ -294,17 +295,17 @@ describe('logins', () => {
     ['with a key', '*', { sshKeys: 'ssh-ed25519 AAAA' }, 0],
     ['with the password of its template', '$y$j9T$hash', {}, 0],
     ['of a template that asks for none', '', {}, 0],
-  ])('%s: a new container says whether anybody can log in', async (_what, hash, options, told) => {
-    await have({ ...systems.debian, '/etc/shadow': `root:${hash}:19000:0:99999:7:::\n` });
+  ])('warns on creation only if root cannot log in: %s', async (_what, hash, options, warnings) => {
+    await createRootfs({ ...systems.debian, '/etc/shadow': `root:${hash}:19000:0:99999:7:::\n` });
     let count = 0;
     const onNoLogin = () => void count++;
     await setUp({}, { ...options, onNoLogin });
     await setUp({}, { ...options, onNoLogin, made: undefined });
-    expect(count).toBe(told);
+    expect(count).toBe(warnings);
   });
 
-  it('have host keys that no other container has', async () => {
-    await have({
+  it('generates unique SSH host keys once, on creation', async () => {
+    await createRootfs({
       ...systems.debian,
       '/etc/ssh/ssh_host_ed25519_key': 'known to all',
       '/etc/ssh/ssh_host_ed25519_key.pub': 'x',
@@ -318,21 +319,21 @@ describe('logins', () => {
   });
 });
 
-describe('a hostile tree', () => {
-  const untouched = async () => {
+describe('malicious root file system', () => {
+  const expectOutsideUntouched = async () => {
     expect(await readFile(join(folder, 'canary'), 'utf8')).toBe('alive');
     expect((await readdir(folder)).sort()).toEqual(['canary', 'root']);
   };
 
-  it('with links that lead out of it writes inside', async () => {
-    await have({
+  it('resolves escaping symlinks inside the root file system', async () => {
+    await createRootfs({
       ...systems.debian,
       '/etc/hosts': `-> ${join(folder, 'canary')}`,
       '/etc/hostname': '-> ../../../../../../etc/name',
     });
     const hostname = readFileSync('/etc/hostname', 'utf8');
     await setUp({}, { password: 'secret' });
-    await untouched();
+    await expectOutsideUntouched();
     expect(await text('/etc/name')).toBe('web\n');
     expect(readFileSync('/etc/hostname', 'utf8')).toBe(hostname);
     expect(await text(join(folder, 'canary'))).toMatch(/192.0.2.10 web/);
@@ -344,7 +345,7 @@ describe('a hostile tree', () => {
     ['/root', '-> ../../../root'],
     ['/etc/network', '-> /proc/self/root/etc'],
     ['/etc/systemd', '-> /proc/1/root/etc/systemd'],
-  ])('with %s %s stays in itself', async (path, target) => {
+  ])('writes nothing outside the root file system with the symlink %s %s', async (path, target) => {
     await mkdir(join(root, 'etc'), { recursive: true });
     if (path === '/etc') await rm(join(root, 'etc'), { recursive: true });
     await symlink(target.slice(3), join(root, path));
@@ -353,7 +354,7 @@ describe('a hostile tree', () => {
     await setUp({ ostype: 'debian' }, { password: 'secret', sshKeys: 'evil' }).catch(
       (error: unknown) => error,
     );
-    await untouched();
+    await expectOutsideUntouched();
     expect((await readdir('/')).sort()).toEqual(outside);
     expect(readFileSync('/etc/shadow', 'utf8')).toBe(shadow);
   });
@@ -365,8 +366,8 @@ describe('a hostile tree', () => {
       'a socket',
       (path: string) => run('python3', ['-c', `import socket;socket.socket(socket.AF_UNIX).bind("${path}")`]),
     ],
-  ])('with %s in the place of a file gets a file', async (_what, make) => {
-    await have({ ...systems.debian });
+  ])("replaces %s at a file's path with a regular file", async (_what, make) => {
+    await createRootfs({ ...systems.debian });
     await rm(join(root, 'etc/hostname'));
     await make(join(root, 'etc/hostname'));
     await setUp();
@@ -378,8 +379,8 @@ describe('a hostile tree', () => {
     ['a folder', (path: string) => mkdir(path), /is a folder/],
     ['a ring of links', (path: string) => symlink('hostname', path), /too many links/],
     ['a file of 1 GiB', (path: string) => run('truncate', ['-s', '1G', path]), /too long/],
-  ])('with %s in the place of a file is refused with words', async (_what, make, problem) => {
-    await have({ ...systems.debian });
+  ])("rejects %s at a file's path with a clear error", async (_what, make, problem) => {
+    await createRootfs({ ...systems.debian });
     await rm(join(root, 'etc/hostname'));
     await make(join(root, 'etc/hostname'));
     await expect(setUp()).rejects.toThrow(problem);

@@ -1,4 +1,7 @@
-/** Templates are unpacked as hostile input: archives made here, and nothing outside the container's tree is touched. */
+/**
+ * Tests that templates are unpacked as untrusted input. No crafted archive may touch anything outside the
+ * container's root file system.
+ */
 import { randomBytes } from 'node:crypto';
 import {
   chmod,
@@ -23,7 +26,7 @@ import { unpackTemplate } from '../../../packages/server/src/guests/lxc/template
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { type TarEntry, tarEntry, tarOf } from '../../support/containers/hostile-tar.ts';
 
-/** With a hole, as a person may map one user of the host into a container. */
+/** The ID map has a gap, because an administrator may map a single host user into a container. */
 const ids = [
   { container: 0, host: 700_000, count: 1000 },
   { container: 1000, host: 1000, count: 1 },
@@ -39,7 +42,7 @@ beforeEach(async () => {
   folder = await mkdtemp(join(tmpdir(), 'ryokan-unpack-'));
   root = join(folder, 'closed/root');
   await mkdir(root, { recursive: true });
-  // As the product's own folders are: the container's ids have no way through.
+  // As in production, the container's IDs cannot traverse the parent directory.
   await chmod(join(folder, 'closed'), 0o700);
   archive = join(folder, 'template.tar');
   canary = join(folder, 'canary');
@@ -48,13 +51,16 @@ beforeEach(async () => {
 afterEach(() => rm(folder, { recursive: true, force: true }));
 
 const logged: string[] = [];
-// As the product's processes have it.
+// Use the same umask as the production processes.
 process.umask(0o077);
 const unpack = (more: Partial<Parameters<typeof unpackTemplate>[0]> = {}) =>
   unpackTemplate({ archive, root, ids, log: (line) => logged.push(String(line)), ...more });
 
-/** A small system: files of several owners, setuid, links, a device below /dev. */
-async function system(): Promise<string> {
+/**
+ * Creates a small root file system with files of several owners, a setuid binary, a symlink and a device in
+ * /dev.
+ */
+async function createSampleTree(): Promise<string> {
   const tree = join(folder, 'tree');
   for (const path of ['etc', 'usr/bin', 'dev', 'home/me']) await mkdir(join(tree, path), { recursive: true });
   await writeFile(join(tree, 'etc/os-release'), 'ID=debian\n');
@@ -67,15 +73,15 @@ async function system(): Promise<string> {
   return tree;
 }
 
-describe('a template', () => {
+describe('unpacking a template', () => {
   it.each([
     ['gz', ['--gzip']],
     ['xz', ['--xz']],
     ['zst', ['--zstd']],
     ['bz2', ['--bzip2']],
     ['plain', []],
-  ])('packed as %s, whatever its name', async (_name, options) => {
-    await run('tar', [...options, '--xattrs', '-cf', archive, '-C', await system(), '.']);
+  ])('detects the %s format regardless of the file name', async (_name, options) => {
+    await run('tar', [...options, '--xattrs', '-cf', archive, '-C', await createSampleTree(), '.']);
     const seen: number[] = [];
     await unpack({ onProgress: (fraction) => seen.push(fraction) });
     expect(seen.at(-1)).toBe(1);
@@ -88,8 +94,8 @@ describe('a template', () => {
     expect(await readdir(join(root, 'dev'))).toEqual([]);
   });
 
-  it('is read at the pace that is asked for, and as far as it goes when errors are to be ignored', async () => {
-    await run('tar', ['--zstd', '-cf', archive, '-C', await system(), '.']);
+  it('reads through the rate limiter, and extracts a truncated archive partially if errors are ignored', async () => {
+    await run('tar', ['--zstd', '-cf', archive, '-C', await createSampleTree(), '.']);
     const { size } = await stat(archive);
     let passed = 0;
     const pace = async (bytes: number) => {
@@ -111,14 +117,14 @@ describe('a template', () => {
     expect(await readFile(join(root, 'word'), 'utf8')).toBe('whole');
   });
 
-  it('whose folders are not in the archive has them as usual', async () => {
+  it('creates missing parent directories with mode 0755', async () => {
     await writeFile(archive, tarOf([{ name: 'usr/share/file', content: 'text' }]));
     await unpack();
     expect((await stat(join(root, 'usr/share'))).mode & 0o777).toBe(0o755);
   });
 
-  it('of a privileged container keeps its owners', async () => {
-    await run('tar', ['-cf', archive, '-C', await system(), '.']);
+  it('keeps the original owners for a privileged container', async () => {
+    await run('tar', ['-cf', archive, '-C', await createSampleTree(), '.']);
     await unpack({ ids: [] });
     const su = await stat(join(root, 'usr/bin/su'));
     expect([su.mode & 0o7777, su.uid]).toEqual([0o4755, 0]);
@@ -126,32 +132,32 @@ describe('a template', () => {
   });
 });
 
-describe('a hostile archive', () => {
-  /** Everything that stands outside the container's tree, and must be as it was. */
-  const untouched = async () => {
+describe('unpacking a malicious archive', () => {
+  /** Asserts that nothing outside the container's root file system has changed. */
+  const expectOutsideUntouched = async () => {
     expect(await readFile(canary, 'utf8')).toBe('alive');
     expect((await readdir(folder)).sort()).toEqual(['canary', 'closed', 'template.tar']);
     expect(await readdir(join(folder, 'closed'))).toEqual(['root']);
     expect((await stat(canary)).nlink).toBe(1);
   };
-  const evil = (...entries: TarEntry[]) =>
+  const writeMaliciousArchive = (...entries: TarEntry[]) =>
     writeFile(archive, tarOf([{ name: './', type: '5', mode: 0o755 }, ...entries]));
-  const tries = async (kind: 'privileged' | 'unprivileged') =>
+  const tryUnpack = async (kind: 'privileged' | 'unprivileged') =>
     unpack(kind === 'privileged' ? { ids: [] } : {}).catch((error: unknown) => error as RyokanError);
 
   describe.each(['privileged', 'unprivileged'] as const)('%s', (kind) => {
-    it('with absolute paths and `..` stays in the tree', async () => {
-      await evil(
+    it('confines absolute paths and `..` to the root file system', async () => {
+      await writeMaliciousArchive(
         { name: canary, content: 'dead' },
         { name: `../../canary`, content: 'dead' },
         { name: `etc/../../../canary`, content: 'dead' },
       );
-      await tries(kind);
-      await untouched();
+      await tryUnpack(kind);
+      await expectOutsideUntouched();
     });
 
-    it('with symbolic links as folders and as files', async () => {
-      await evil(
+    it('does not escape through symlinks to directories or files', async () => {
+      await writeMaliciousArchive(
         { name: 'up', type: '2', target: '../..' },
         { name: 'up/canary', content: 'dead' },
         { name: 'there', type: '2', target: folder },
@@ -163,31 +169,35 @@ describe('a hostile archive', () => {
         { name: 'self', type: '2', target: '/proc/self/root' },
         { name: `self${canary}`, content: 'dead' },
       );
-      await tries(kind);
-      await untouched();
+      await tryUnpack(kind);
+      await expectOutsideUntouched();
       await expect(lstat('/usr/ryokan-was-here')).rejects.toThrow(/ENOENT/);
     });
 
-    it('with hard links to what is outside', async () => {
-      await evil(
+    it('rejects hard links to files outside the root file system', async () => {
+      await writeMaliciousArchive(
         { name: 'one', type: '1', target: canary },
         { name: 'two', type: '1', target: '../../canary' },
         { name: 'there', type: '2', target: folder },
         { name: 'three', type: '1', target: 'there/canary' },
         { name: 'shadow', type: '1', target: '/etc/shadow' },
       );
-      expect(await tries(kind)).toMatchObject({ code: 'unsupported' });
-      await untouched();
+      expect(await tryUnpack(kind)).toMatchObject({ code: 'unsupported' });
+      await expectOutsideUntouched();
       for (const name of await readdir(root)) expect((await lstat(join(root, name))).isFile()).toBe(false);
     });
 
-    it('with pipes in the way of files ends', async () => {
-      await evil({ name: 'pipe', type: '6' }, { name: 'pipe', content: 'text' }, { name: 'etc', type: '5' });
-      await tries(kind);
+    it('does not hang on a FIFO at the path of a later file', async () => {
+      await writeMaliciousArchive(
+        { name: 'pipe', type: '6' },
+        { name: 'pipe', content: 'text' },
+        { name: 'etc', type: '5' },
+      );
+      await tryUnpack(kind);
       expect(await readFile(join(root, 'pipe'), 'utf8')).toBe('text');
     });
 
-    it('with ten million files is stopped', async () => {
+    it('aborts an archive of ten million files at the entry limit', async () => {
       await writeFile(archive, await bomb());
       const failed = await unpack({
         maxEntries: 20_000,
@@ -195,25 +205,28 @@ describe('a hostile archive', () => {
       }).catch(String);
       expect(failed).toMatch(/it has more than 20000 files/);
       expect((await readdir(root)).length).toBeLessThan(40_000);
-      expect(await left()).toEqual([]);
+      expect(await leftoverProcesses()).toEqual([]);
     });
   });
 
-  it('with devices: none for an unprivileged container, those of the archive for a privileged one', async () => {
-    await evil({ name: 'disk', type: '4', device: [8, 0] }, { name: 'dev/sda', type: '4', device: [8, 0] });
-    expect(await tries('unprivileged')).toMatchObject({
+  it('rejects device nodes for an unprivileged container and creates them outside /dev for a privileged one', async () => {
+    await writeMaliciousArchive(
+      { name: 'disk', type: '4', device: [8, 0] },
+      { name: 'dev/sda', type: '4', device: [8, 0] },
+    );
+    expect(await tryUnpack('unprivileged')).toMatchObject({
       code: 'unsupported',
       message: expect.stringMatching(/device nodes/),
     });
     await expect(lstat(join(root, 'disk'))).rejects.toThrow(/ENOENT/);
-    await tries('privileged');
+    await tryUnpack('privileged');
     expect((await lstat(join(root, 'disk'))).isBlockDevice()).toBe(true);
     await expect(lstat(join(root, 'dev/sda'))).rejects.toThrow(/ENOENT/);
   });
 
-  it('with owners outside the id range', async () => {
-    await evil({ name: 'file', uid: 100_000 });
-    expect(await tries('unprivileged')).toMatchObject({
+  it('rejects owners outside the ID range', async () => {
+    await writeMaliciousArchive({ name: 'file', uid: 100_000 });
+    expect(await tryUnpack('unprivileged')).toMatchObject({
       code: 'unsupported',
       message: expect.stringMatching(/id range/),
     });
@@ -223,48 +236,51 @@ describe('a hostile archive', () => {
     ['no archive', () => writeFile(archive, 'x'.repeat(100_000)), /not a tar archive/],
     ['an empty file', () => writeFile(archive, ''), /nothing in it|not a tar archive/],
     ['an archive of nothing', () => writeFile(archive, tarOf([])), /nothing in it/],
-    ['a cut tar', () => cut(['-cf'], 4000), /incomplete/],
-    ['a cut gzip file', () => cut(['-czf'], 20), /incomplete|damaged/],
-    ['a cut zstd file', () => cut(['--zstd', '-cf'], 20), /incomplete|damaged/],
-    ['a cut xz file', () => cut(['-cJf'], 20), /incomplete|damaged/],
-    ['a gzip file of something else', () => pack('hello'.repeat(5000)), /not a tar archive/],
+    ['a cut tar', () => writeTruncatedArchive(['-cf'], 4000), /incomplete/],
+    ['a cut gzip file', () => writeTruncatedArchive(['-czf'], 20), /incomplete|damaged/],
+    ['a cut zstd file', () => writeTruncatedArchive(['--zstd', '-cf'], 20), /incomplete|damaged/],
+    ['a cut xz file', () => writeTruncatedArchive(['-cJf'], 20), /incomplete|damaged/],
+    ['a gzip file of something else', () => writeGzip('hello'.repeat(5000)), /not a tar archive/],
     ['a folder', () => mkdir(archive), /not a regular file/],
-  ])('that is %s', async (_what, make, text) => {
+  ])('rejects %s', async (_what, make, text) => {
     await make();
     const failed = await unpack().catch((error: unknown) => error);
     expect(failed).toBeInstanceOf(RyokanError);
     expect(String(failed)).toMatch(text);
   });
 
-  /** An archive of some size with its last bytes missing. */
-  async function cut(options: readonly string[], missing: number): Promise<void> {
-    const tree = await system();
+  /** Writes an archive of about 300 KB and truncates it. */
+  async function writeTruncatedArchive(options: readonly string[], missing: number): Promise<void> {
+    const tree = await createSampleTree();
     await writeFile(join(tree, 'noise'), randomBytes(300_000));
     await run('tar', [...options, archive, '-C', tree, '.']);
-    // tar ends its archives with zeros, up to a record.
+    // tar pads an archive with zeros to a full record, so an uncompressed one must be cut in the middle of
+    // its data.
     const { size } = await stat(archive);
     await truncate(archive, options.includes('-cf') && options.length === 1 ? 150_000 : size - missing);
   }
 
-  async function pack(text: string): Promise<void> {
+  async function writeGzip(text: string): Promise<void> {
     await writeFile(archive, gzipSync(text));
   }
 });
 
-/** Ten million files in 2 MB: one piece again and again, as zstd frames may follow each other. */
+/**
+ * Returns a 2 MB archive of ten million entries. It repeats one zstd frame, since frames can be concatenated.
+ */
 async function bomb(): Promise<Buffer> {
   const piece = Buffer.concat(Array.from({ length: 10_000 }, (_, i) => tarEntry({ name: `f${i}` })));
   const plain = join(folder, 'piece');
   await writeFile(plain, piece);
   await run('zstd', ['-q', plain]);
-  const packed = await readFile(`${plain}.zst`);
+  const compressed = await readFile(`${plain}.zst`);
   await rm(plain);
   await rm(`${plain}.zst`);
-  return Buffer.concat(Array.from({ length: 1000 }, () => packed));
+  return Buffer.concat(Array.from({ length: 1000 }, () => compressed));
 }
 
-/** Processes that still have the tree in their command. */
-async function left(): Promise<string[]> {
+/** Returns the command lines of processes that still refer to the root file system. */
+async function leftoverProcesses(): Promise<string[]> {
   const found: string[] = [];
   for (const pid of await readdir('/proc')) {
     if (!/^\d+$/.test(pid)) continue;
@@ -274,25 +290,25 @@ async function left(): Promise<string[]> {
   return found;
 }
 
-describe('an end before its time', () => {
-  it('by a person leaves no process', async () => {
+describe('interrupted unpacking', () => {
+  it('leaves no process behind when the user aborts', async () => {
     await writeFile(archive, await bomb());
     const controller = new AbortController();
     const failed = unpack({ signal: controller.signal, onProgress: () => controller.abort() });
     expect(String(await failed.catch((error: unknown) => error))).toMatch(/abort/i);
-    expect(await left()).toEqual([]);
+    expect(await leftoverProcesses()).toEqual([]);
   });
 
-  it('at any moment leaves no process, also while the sandbox is being made', async () => {
+  it('leaves no process behind when aborted at any point, including sandbox setup', async () => {
     await writeFile(archive, await bomb());
     for (let delay = 0; delay < 100; delay += 4) {
       const failed = await unpack({ signal: AbortSignal.timeout(delay) }).catch(String);
       expect(failed).toMatch(/abort|timeout/i);
     }
-    expect(await left()).toEqual([]);
+    expect(await leftoverProcesses()).toEqual([]);
   });
 
-  it('because the disk is full, in bytes or in files', async () => {
+  it('reports a full disk when it runs out of blocks or inodes', async () => {
     const image = join(folder, 'disk.img');
     await writeFile(image, '');
     await truncate(image, 8 * 1024 ** 2);
@@ -302,7 +318,7 @@ describe('an end before its time', () => {
       await writeFile(archive, tarOf([{ name: 'large', content: 'x'.repeat(12 * 1024 ** 2) }]));
       expect(await unpack().catch((error: unknown) => error)).toMatchObject({ code: 'no-space' });
       await rm(join(root, 'large'), { force: true });
-      // Far more than fit: tar would try each of them.
+      // Use far more files than fit. Unless it is stopped, tar would try every one of them.
       await writeFile(archive, tarOf(Array.from({ length: 20_000 }, (_, i) => ({ name: `f${i}` }))));
       expect(await unpack().catch((error: unknown) => error)).toMatchObject({
         code: 'no-space',

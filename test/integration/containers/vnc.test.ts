@@ -1,4 +1,4 @@
-/** The console of a container for clients that speak nothing but VNC: a real noVNC in a real browser. */
+/** Tests the container console for clients that only support VNC, using real noVNC in a real browser. */
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { build } from 'esbuild';
 import type { Browser, Locator, Page } from 'playwright-core';
@@ -8,7 +8,7 @@ import { type ContainerLab, openContainerLab } from '../../support/containers/co
 import { waitFor } from '../../support/node/wait.ts';
 import { screenText } from '../../support/vm/screen-text.ts';
 
-interface Opened {
+interface ConsoleProxy {
   readonly ticket: string;
   readonly port: number;
   readonly upid: string;
@@ -33,13 +33,14 @@ afterAll(async () => {
   await lab?.close();
 });
 
-/** A page at the node's address, with the cookie of a login and noVNC in it: the class `RFB`, an element `screen`. */
+/** Opens a logged-in page on the node's origin, with noVNC's `RFB` class and a `screen` element. */
 async function viewerPage(): Promise<Page> {
   const { url } = lab.node;
   const { page, context } = await openPage(browser, { viewport: { width: 1000, height: 700 } });
   const [name = '', value = ''] = String(lab.admin.headers.Cookie).split(/=(.*)/s);
   await context.addCookies([{ name, value, url }]);
-  // Any document of the node will do: one that is made up here may not connect to local addresses.
+  // Load any document from the node, because the browser does not let a synthetic page connect to local
+  // addresses.
   await page.goto(`${url}/api2/json/version`);
   await page.evaluate(
     `document.body.innerHTML = '<div id="screen" style="position: fixed; inset: 0"></div>'`,
@@ -52,16 +53,19 @@ async function viewerPage(): Promise<Page> {
     target: 'chrome110',
     logLevel: 'silent',
   });
-  // It waits for something at its top, which only modules and async functions may.
+  // noVNC uses top-level await, which is only allowed in modules and async functions.
   await page.evaluate(`(async () => { ${outputFiles[0]?.text} })()`);
   return page;
 }
 
-const ask = (params: Record<string, number> = {}) =>
-  lab.admin.call<Opened>('POST', lab.path(vmid, '/vncproxy'), { websocket: 1, ...params });
+const requestConsole = (params: Record<string, number> = {}) =>
+  lab.admin.call<ConsoleProxy>('POST', lab.path(vmid, '/vncproxy'), { websocket: 1, ...params });
 
-/** Shows a console in the page; resolves when noVNC says so, rejects with what it says of the password. */
-async function view({ port, ticket }: Opened, password = ticket): Promise<void> {
+/**
+ * Connects noVNC to a console. Resolves once it is connected, and rejects with the reason if authentication
+ * fails.
+ */
+async function connectViewer({ port, ticket }: ConsoleProxy, password = ticket): Promise<void> {
   const query = new URLSearchParams({ port: String(port), vncticket: ticket });
   const path = `/api2/json${lab.path(vmid, '/vncwebsocket')}?${query}`;
   await page.evaluate(`new Promise((done, refused) => {
@@ -78,7 +82,7 @@ async function view({ port, ticket }: Opened, password = ticket): Promise<void> 
   canvas = page.locator('#screen canvas');
 }
 
-async function shows(pattern: RegExp): Promise<string> {
+async function waitForScreenText(pattern: RegExp): Promise<string> {
   let last = '';
   return waitFor(
     async () => {
@@ -91,16 +95,16 @@ async function shows(pattern: RegExp): Promise<string> {
 
 const type = (text: string) => page.keyboard.type(text);
 
-test('noVNC logs in with the ticket, types, and the answer can be read on the screen', async () => {
-  const opened = await ask({ width: 640, height: 400 });
+test('noVNC logs in with the ticket, sends a command and displays its output', async () => {
+  const opened = await requestConsole({ width: 640, height: 400 });
   expect(opened.cert).toContain('BEGIN CERTIFICATE');
-  await view(opened);
-  await shows(/#/);
+  await connectViewer(opened);
+  await waitForScreenText(/#/);
   const { width, height } = await canvasPicture(canvas);
   expect([width, height]).toEqual([640, 400]);
   await canvas.click();
   await type('echo $((6*7)) $(hostname); stty size\n');
-  await shows(/^42 box100\n25 80$/m);
+  await waitForScreenText(/^42 box100\n25 80$/m);
   expect(await lab.admin.get(`${lab.node.path}/tasks/${opened.upid}/status`)).toMatchObject({
     status: 'running',
     type: 'vncproxy',
@@ -108,36 +112,36 @@ test('noVNC logs in with the ticket, types, and the answer can be read on the sc
   });
 });
 
-test('keys that write Japanese, and keys that write nothing', async () => {
-  // What is typed before cat has begun would go another way.
+test('passes Japanese characters, function keys and control keys to the terminal', async () => {
+  // Wait for cat to start. Keys typed earlier would go to the shell.
   await type('clear; echo ready; cat\n');
-  await shows(/^ready\n/);
-  // As the keyboards of telephones send them, and as keysyms of their own.
+  await waitForScreenText(/^ready\n/);
+  // Send Unicode keysyms, as phone keyboards do, and then a dedicated kana keysym.
   for (const char of '日本語') await page.evaluate(`vnc.sendKey(0x01000000 + ${char.charCodeAt(0)})`);
   await page.evaluate('vnc.sendKey(0x04b1)');
   await page.keyboard.press('F5');
   await page.keyboard.press('Shift+ArrowUp');
   await type('\n');
-  // The last of the keys has moved the cursor: it stands on a character.
-  await shows(/^日本語ア\^\[\[15~\^\[\[1;2A\n.*本語ア/m);
+  // The last key moves the cursor, which then covers the first character of the second line.
+  await waitForScreenText(/^日本語ア\^\[\[15~\^\[\[1;2A\n.*本語ア/m);
   await page.keyboard.press('Control+c');
   await type('\n');
-  await shows(/\n~ # █$/);
+  await waitForScreenText(/\n~ # █$/);
 });
 
-test('the window of the viewer gives the terminal its size', async () => {
+test("resizes the terminal to the viewer's window", async () => {
   await page.evaluate('vnc.resizeSession = true');
   await waitFor(async () => (await canvasPicture(canvas)).width === 1000, {
     timeout: 10,
     what: 'the new size',
   });
   await type('clear; stty size\n');
-  await shows(/^43 125$/m);
+  await waitForScreenText(/^43 125$/m);
 });
 
-test('marked text is copied, and pasted only when somebody asks for it', async () => {
+test('copies selected text and pastes the clipboard only on request', async () => {
   await type('clear; echo some words\n');
-  const lines = (await shows(/^some words\n~ # █$/m)).split('\n');
+  const lines = (await waitForScreenText(/^some words\n~ # █$/m)).split('\n');
   const y = lines.indexOf('some words') * 16 + 8;
   await page.mouse.move(4, y);
   await page.mouse.down();
@@ -151,11 +155,11 @@ test('marked text is copied, and pasted only when somebody asks for it', async (
   await page.evaluate("vnc.clipboardPasteFrom('from elsewhere')");
   await page.keyboard.press('Shift+Insert');
   await type('\n');
-  await shows(/^from elsewhere$/m);
+  await waitForScreenText(/^from elsewhere$/m);
 });
 
-/** Processes that draw consoles, of any node of this machine. */
-const drawing = () =>
+/** Returns the PIDs of the console renderer processes of all nodes on this machine. */
+const rendererPids = () =>
   readdirSync('/proc').filter((pid) => {
     if (!/^\d+$/.test(pid)) return false;
     try {
@@ -165,8 +169,8 @@ const drawing = () =>
     }
   });
 
-test('what reads the bytes of the client has no rights and no files', () => {
-  const [pid] = drawing();
+test('parses client input in a sandbox without capabilities, host files or host network', () => {
+  const [pid] = rendererPids();
   expect(pid).toBeDefined();
   const status = readFileSync(`/proc/${pid}/status`, 'utf8');
   expect(status).toMatch(/^CapEff:\s+0+$/m);
@@ -175,21 +179,21 @@ test('what reads the bytes of the client has no rights and no files', () => {
   expect(readlinkSync(`/proc/${pid}/ns/net`)).not.toBe(readlinkSync('/proc/self/ns/net'));
 });
 
-test('who asks for SPICE is told what to use instead', async () => {
+test('rejects a SPICE request and points to vncproxy', async () => {
   const { status, reason } = await lab.admin.request('POST', lab.path(vmid, '/spiceproxy'));
   expect([status, reason]).toEqual([501, expect.stringMatching(/spiceproxy' not implemented: .*vncproxy/)]);
 });
 
-test('a wrong password is refused, and a console ends with its viewer or its container', async () => {
-  const refused = await ask();
-  await expect(view(refused, 'wrong')).rejects.toThrow('wrong password');
+test('rejects a wrong password, and ends the console when the viewer disconnects or the container stops', async () => {
+  const refused = await requestConsole();
+  await expect(connectViewer(refused, 'wrong')).rejects.toThrow('wrong password');
   expect((await lab.admin.waitForTask(refused.upid, 20)).exitstatus).toBe('OK');
-  const left = await ask();
-  await view(left);
+  const disconnected = await requestConsole();
+  await connectViewer(disconnected);
   await page.evaluate('vnc.disconnect()');
-  expect((await lab.admin.waitForTask(left.upid, 20)).exitstatus).toBe('OK');
-  const stopped = await ask();
-  await view(stopped);
+  expect((await lab.admin.waitForTask(disconnected.upid, 20)).exitstatus).toBe('OK');
+  const stopped = await requestConsole();
+  await connectViewer(stopped);
   await lab.power(vmid, 'stop');
   expect((await lab.admin.waitForTask(stopped.upid, 20)).exitstatus).toBe('OK');
   expect((await lab.admin.request('POST', lab.path(vmid, '/vncproxy'))).reason).toBe('CT 100 not running');

@@ -1,4 +1,7 @@
-/** Volumes of containers: subvolumes of a real btrfs, their limits and end; the care of raw ones, with ext4 and XFS. */
+/**
+ * Tests container volumes: subvolumes on a real btrfs, including quotas and removal, and maintenance of raw
+ * volumes with ext4 and XFS.
+ */
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import { copyFile, mkdir, mkdtemp, rm, symlink, truncate, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -36,7 +39,7 @@ const tree = (vmid: number, disk: number) => join(pool, `images/${vmid}/subvol-$
 const fill = (path: string, count: number) =>
   lab.inside(400, `dd if=/dev/zero of=${path} bs=1M count=${count} && sync`);
 
-test('a folder on another file system is no storage of this type, and stays as it is', async () => {
+test('rejects a btrfs storage on another file system without creating its directory', async () => {
   const path = join(folder, 'elsewhere');
   const define = (more: Record<string, string>) =>
     lab.node.addStorage({ type: 'btrfs', storage: 'wrong', path, ...more });
@@ -45,7 +48,7 @@ test('a folder on another file system is no storage of this type, and stays as i
   expect(existsSync(path)).toBe(false);
 });
 
-test('its volumes are subvolumes that belong to its root', async () => {
+test("creates volumes as subvolumes owned by the container's root", async () => {
   await lab.create(400, { rootfs: 'pool:0.1', mp0: 'pool:0.05,mp=/srv/data', start: 1 });
   expect(await lab.config(400)).toMatchObject({
     rootfs: 'pool:400/subvol-400-disk-0.subvol,size=103M',
@@ -57,11 +60,11 @@ test('its volumes are subvolumes that belong to its root', async () => {
   for (const path of [tree(400, 0), tree(400, 1), join(tree(400, 1), 'file')]) {
     expect(statSync(path).uid).toBe(100_000);
   }
-  // Nobody but root gets to its files by the node.
+  // On the node, only root can access the container's files.
   expect(statSync(dirname(tree(400, 0))).mode & 0o777).toBe(0o700);
 });
 
-test('a full volume is full for itself alone, and has room again after a removal or a larger size', async () => {
+test('enforces the quota per volume, and allows writes again after a deletion or a resize', async () => {
   await expect(fill('/srv/data/big', 60)).rejects.toThrow('quota exceeded');
   await fill('/other', 10);
   await lab.inside(400, 'rm /srv/data/big; sync');
@@ -79,7 +82,7 @@ test('a full volume is full for itself alone, and has room again after a removal
   expect(volume?.used).toBeLessThan(100 * MiB);
 });
 
-test('what it uses is what its own volumes take, not what the pool does', async () => {
+test("reports the disk usage of the container's volumes, not of the whole pool", async () => {
   await run('btrfs', ['filesystem', 'sync', pool]);
   const state = await lab.admin.get<Record<string, number>>(lab.path(400, '/status/current'));
   expect(state.maxdisk).toBe(103 * MiB);
@@ -95,7 +98,7 @@ test('what it uses is what its own volumes take, not what the pool does', async 
   expect(used + available).toBe(100 * MiB);
 });
 
-test('it cannot make subvolumes, which no limit would hold for', async () => {
+test('prevents a container from creating subvolumes, which would bypass its quota', async () => {
   const { stdout } = await run('ldd', ['/usr/bin/btrfs']);
   for (const path of ['/usr/bin/btrfs', ...(stdout.match(/\/\S+/g) ?? [])]) {
     const target = join(tree(400, 0), path);
@@ -107,17 +110,17 @@ test('it cannot make subvolumes, which no limit would hold for', async () => {
   );
 });
 
-test('what does not fit makes no container, and says why', async () => {
+test('fails the creation with a reason when the root volume is too small for the template', async () => {
   await expect(lab.create(401, { rootfs: 'pool:0.001' })).rejects.toThrow('too small');
   expect(existsSync(join(pool, 'images/401'))).toBe(false);
 });
 
 const image = (disk: number) => join(lab.node.dataDir, `storage/images/402/vm-402-disk-${disk}.raw`);
-/** Bytes that a file takes on the disk. */
-const taken = (path: string) => statSync(path).blocks * 512;
+/** Returns the number of bytes allocated on disk for a file. */
+const allocatedBytes = (path: string) => statSync(path).blocks * 512;
 const pct = (...args: string[]) => lab.node.cli('pct', ...args);
 
-test('raw volumes give freed space back, running and stopped', async () => {
+test('reclaims freed space in raw volumes with fstrim, whether the container is running or stopped', async () => {
   await lab.create(402, {
     rootfs: 'local:0.1',
     mp0: 'local:0.05,mp=/srv/data',
@@ -127,19 +130,19 @@ test('raw volumes give freed space back, running and stopped', async () => {
   const fillAndRemove = () =>
     lab.inside(402, 'dd if=/dev/zero of=/srv/data/big bs=1M count=30; sync; rm /srv/data/big; sync');
   await fillAndRemove();
-  expect(taken(image(1))).toBeGreaterThan(25 * MiB);
+  expect(allocatedBytes(image(1))).toBeGreaterThan(25 * MiB);
   const { stdout } = await pct('fstrim', '402');
   expect(stdout).toMatch(/mp0: .*trimmed/);
   expect(stdout).toContain('mp1: subvolumes do not need');
-  expect(taken(image(1))).toBeLessThan(15 * MiB);
+  expect(allocatedBytes(image(1))).toBeLessThan(15 * MiB);
   await fillAndRemove();
   await lab.power(402, 'stop');
   await pct('fstrim', '402');
-  expect(taken(image(1))).toBeLessThan(15 * MiB);
+  expect(allocatedBytes(image(1))).toBeLessThan(15 * MiB);
   expect(await lab.leftovers(402)).toEqual([]);
 });
 
-test('a stopped container is mounted, which locks it, and checked', async () => {
+test('mounts and checks a stopped container, and locks it while it is mounted', async () => {
   const { stdout } = await pct('mount', '402');
   const root = /mounted CT 402 in '(.+)'/.exec(stdout)?.[1] ?? '';
   expect(existsSync(join(root, 'bin/busybox'))).toBe(true);
@@ -161,7 +164,7 @@ test('a stopped container is mounted, which locks it, and checked', async () => 
   await lab.power(402, 'stop');
 });
 
-test('a mount point behind a link of the tree stays in the tree', async () => {
+test("resolves a mount point behind a symlink inside the container's root", async () => {
   const { stdout } = await pct('mount', '402');
   const root = /mounted CT 402 in '(.+)'/.exec(stdout)?.[1] ?? '';
   const outside = join(folder, 'outside');
@@ -176,7 +179,7 @@ test('a mount point behind a link of the tree stays in the tree', async () => {
   await lab.node.cli('pct', 'set', '402', '--delete', 'mp2');
 });
 
-test('XFS is mounted, grown and checked', async () => {
+test('mounts, grows and checks an XFS volume', async () => {
   await lab.set(402, { mp3: 'local:0.4,mp=/xfs,acl=1' });
   const path = image(3);
   await run('mkfs.xfs', ['-q', '-f', path]);
@@ -196,7 +199,7 @@ test('XFS is mounted, grown and checked', async () => {
   await lab.power(402, 'stop');
 });
 
-test('a rescan finds sizes and forgotten volumes', async () => {
+test('updates sizes and finds unreferenced volumes with rescan', async () => {
   await truncate(image(1), 64 * MiB);
   await lab.admin.call('POST', `${lab.node.path}/storage/local/content`, {
     vmid: 402,
@@ -213,7 +216,7 @@ test('a rescan finds sizes and forgotten volumes', async () => {
   await lab.admin.run('DELETE', lab.path(402));
 });
 
-test('it goes with all its subvolumes', async () => {
+test('deletes a container with all its subvolumes, including nested ones', async () => {
   await lab.power(400, 'stop');
   expect(await lab.leftovers(400)).toEqual([]);
   await createSubvolume(join(tree(400, 0), 'srv/inner'));

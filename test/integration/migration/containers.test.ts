@@ -6,9 +6,9 @@ import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { type ClusterNode, clusterNodes, joinCluster } from '../../support/cluster/cluster.ts';
 import { writeBusyboxTemplate } from '../../support/images/busybox-template.ts';
 
-const soon = { timeout: 20_000, interval: 100 };
+const waitOptions = { timeout: 20_000, interval: 100 };
 
-describe('a container moves to another node', () => {
+describe('container migration', () => {
   const nodes = clusterNodes(2);
   const [first, second] = nodes as [ClusterNode, ClusterNode];
   const shared = mkdtempSync(join(tmpdir(), 'ryokan-shared-'));
@@ -39,7 +39,7 @@ describe('a container moves to another node', () => {
     rmSync(shared, { recursive: true, force: true });
   });
 
-  test('with its local volumes, which are copied while it runs', async () => {
+  test('migrates a running container with its local volumes in restart mode', async () => {
     await expect(first.cli('pct', 'migrate', '100', 'pve2')).rejects.toThrow(
       "can't migrate running container without --online or --restart",
     );
@@ -56,25 +56,28 @@ describe('a container moves to another node', () => {
     expect(await volumesOn(second)).toHaveLength(2);
   });
 
-  test.each(['pve1', 'pve2'])('it runs on where it is when the task on %s is stopped', async (node) => {
-    await inside(second, 'dd if=/dev/urandom of=/data/big bs=1M count=20');
-    const moving = second.cli('pct', 'migrate', '100', 'pve1', '--restart', '1', '--bwlimit', '100');
-    moving.catch(() => {});
-    await vi.waitFor(async () => expect(await volumesOn(first)).toHaveLength(2), soon);
-    const list = ['get', `/nodes/${node}/tasks`, '--source', 'active', '--output-format', 'json'];
-    const [task] = JSON.parse(await second.cli('pvesh', ...list)) as { upid: string }[];
-    await second.cli('pvesh', 'delete', `/nodes/${node}/tasks/${task?.upid}`);
-    await expect(moving).rejects.toThrow();
-    expect(await second.cli('pct', 'status', '100')).toBe('status: running\n');
-    expect(await inside(second, 'cat /starts')).toBe('started\nstarted');
-    await vi.waitFor(async () => expect(await volumesOn(first)).toEqual([]), soon);
-    await vi.waitFor(
-      async () => expect(await second.cli('pct', 'config', '100')).not.toContain('lock:'),
-      soon,
-    );
-  });
+  test.each(['pve1', 'pve2'])(
+    'keeps the container running on the source when the task on %s is stopped',
+    async (node) => {
+      await inside(second, 'dd if=/dev/urandom of=/data/big bs=1M count=20');
+      const migration = second.cli('pct', 'migrate', '100', 'pve1', '--restart', '1', '--bwlimit', '100');
+      migration.catch(() => {});
+      await vi.waitFor(async () => expect(await volumesOn(first)).toHaveLength(2), waitOptions);
+      const list = ['get', `/nodes/${node}/tasks`, '--source', 'active', '--output-format', 'json'];
+      const [task] = JSON.parse(await second.cli('pvesh', ...list)) as { upid: string }[];
+      await second.cli('pvesh', 'delete', `/nodes/${node}/tasks/${task?.upid}`);
+      await expect(migration).rejects.toThrow();
+      expect(await second.cli('pct', 'status', '100')).toBe('status: running\n');
+      expect(await inside(second, 'cat /starts')).toBe('started\nstarted');
+      await vi.waitFor(async () => expect(await volumesOn(first)).toEqual([]), waitOptions);
+      await vi.waitFor(
+        async () => expect(await second.cli('pct', 'config', '100')).not.toContain('lock:'),
+        waitOptions,
+      );
+    },
+  );
 
-  test('it comes back and runs when it does not start there', async () => {
+  test('restarts the container on the source when it fails to start on the target', async () => {
     const snippets = join(second.data, 'storage/snippets');
     mkdirSync(snippets, { recursive: true });
     writeFileSync(join(snippets, 'hook.sh'), '#!/bin/sh\nexit 0\n', { mode: 0o755 });
@@ -83,14 +86,14 @@ describe('a container moves to another node', () => {
     await expect(second.cli('pct', 'migrate', '100', 'pve1', '--restart', '1')).rejects.toThrow('hook.sh');
     await vi.waitFor(
       async () => expect(await second.cli('pct', 'status', '100')).toBe('status: running\n'),
-      soon,
+      waitOptions,
     );
     expect(await second.cli('pct', 'config', '100')).not.toContain('lock:');
     expect(await volumesOn(first)).toEqual([]);
     await second.cli('pct', 'set', '100', '--delete', 'hookscript');
   });
 
-  test('without a copy on a shared storage, also while it is down', async () => {
+  test('migrates a stopped or running container on shared storage without copying', async () => {
     await second.cli('pct', 'shutdown', '100');
     for (const volume of ['rootfs', 'mp0'])
       await second.cli('pct', 'move-volume', '100', volume, 'shared', '--delete', '1');

@@ -5,9 +5,9 @@ import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { type ClusterNode, clusterNodes, joinCluster } from '../../support/cluster/cluster.ts';
 import { qmp } from '../../support/vm/qmp.ts';
 
-const soon = { timeout: 20_000, interval: 100 };
+const waitOptions = { timeout: 20_000, interval: 100 };
 
-describe('a VM moves to another node', () => {
+describe('VM migration', () => {
   const nodes = clusterNodes(2);
   const [first, second] = nodes as [ClusterNode, ClusterNode];
   const shared = mkdtempSync(join(tmpdir(), 'ryokan-shared-'));
@@ -26,7 +26,7 @@ describe('a VM moves to another node', () => {
     rmSync(shared, { recursive: true, force: true });
   });
 
-  test('while it runs, on a shared storage', async () => {
+  test('live-migrates a VM on shared storage', async () => {
     await first.cli('qm', 'create', '100', '--memory', '64', '--scsi0', 'shared:1', '--name', 'mover');
     await first.cli('qm', 'start', '100');
     await expect(first.cli('qm', 'migrate', '100', 'pve2')).rejects.toThrow('Use online migration');
@@ -35,78 +35,87 @@ describe('a VM moves to another node', () => {
     expect(await second.cli('qm', 'status', '100')).toBe('status: running\n');
     expect(await second.cli('qm', 'config', '100')).not.toContain('lock:');
     expect(await first.cli('qm', 'list')).not.toContain('mover');
-    // Its memory can be saved there, too.
+    // Hibernation must also work on the target node.
     await second.cli('qm', 'suspend', '100', '--todisk', '1');
     await second.cli('qm', 'start', '100');
   });
 
-  /** Migrates VM 100 from pve2 slowly, and stops the task of a node once `isReady` does not throw. */
-  async function stopOnTheWay(
+  /**
+   * Starts a slow migration of VM 100 from pve2, and stops the task on `node` as soon as `isReady` no longer
+   * throws.
+   */
+  async function abortMigration(
     node: string,
     options: readonly string[],
     isReady: () => Promise<void>,
   ): Promise<void> {
-    const slowly = ['--online', '1', '--bwlimit', '1', ...options];
-    const moving = second.cli('qm', 'migrate', '100', 'pve1', ...slowly);
-    moving.catch(() => {});
+    const slowOptions = ['--online', '1', '--bwlimit', '1', ...options];
+    const migration = second.cli('qm', 'migrate', '100', 'pve1', ...slowOptions);
+    migration.catch(() => {});
     const upid = await vi.waitFor(async () => {
       const list = ['get', `/nodes/${node}/tasks`, '--source', 'active', '--output-format', 'json'];
       const tasks = JSON.parse(await second.cli('pvesh', ...list)) as { upid: string }[];
       expect(tasks).toHaveLength(1);
       return tasks[0]?.upid ?? '';
-    }, soon);
-    await vi.waitFor(isReady, soon);
+    }, waitOptions);
+    await vi.waitFor(isReady, waitOptions);
     await second.cli('pvesh', 'delete', `/nodes/${node}/tasks/${upid}`);
-    await expect(moving).rejects.toThrow();
+    await expect(migration).rejects.toThrow();
   }
 
-  test.each(['pve1', 'pve2'])('it stays where it is when the task on %s is stopped', async (node) => {
-    let backup: Promise<string> | undefined;
-    await stopOnTheWay(node, [], async () => {
-      expect(await second.cli('qm', 'config', '100')).toContain('lock: migrate');
-      if (node === 'pve1') return;
-      backup ??= second.cli('vzdump', '100');
-      expect(logOf(second, 'vzdump')).toContain('is being migrated; its backup waits');
-    });
-    if (backup) expect(await backup).toContain('Finished Backup of VM 100');
-    expect(await second.cli('qm', 'status', '100')).toBe('status: running\n');
-    expect(await second.cli('qm', 'config', '100')).not.toContain('lock:');
-    await vi.waitFor(() => expect(existsSync(join(first.data, 'run/qemu/100.pid'))).toBe(false), soon);
-  });
+  test.each(['pve1', 'pve2'])(
+    'keeps the VM running on the source when the task on %s is stopped',
+    async (node) => {
+      let backup: Promise<string> | undefined;
+      await abortMigration(node, [], async () => {
+        expect(await second.cli('qm', 'config', '100')).toContain('lock: migrate');
+        if (node === 'pve1') return;
+        backup ??= second.cli('vzdump', '100');
+        expect(logOf(second, 'vzdump')).toContain('is being migrated; its backup waits');
+      });
+      if (backup) expect(await backup).toContain('Finished Backup of VM 100');
+      expect(await second.cli('qm', 'status', '100')).toBe('status: running\n');
+      expect(await second.cli('qm', 'config', '100')).not.toContain('lock:');
+      await vi.waitFor(
+        () => expect(existsSync(join(first.data, 'run/qemu/100.pid'))).toBe(false),
+        waitOptions,
+      );
+    },
+  );
 
-  test('one that moves before its turn in a backup run is backed up by its new node', async () => {
+  test('backs up a VM on its new node if it migrates while it is queued for backup', async () => {
     await second.cli('qm', 'create', '104', '--memory', '64');
-    await onDisk(second, 100, 'scsi0', 'write');
+    await accessTestPattern(second, 100, 'scsi0', 'write');
     const backup = second.cli('vzdump', '100,104', '--bwlimit', '800');
     await vi.waitFor(
       async () => expect(await second.cli('qm', 'config', '100')).toContain('lock: backup'),
-      soon,
+      waitOptions,
     );
     await second.cli('qm', 'migrate', '104', 'pve1');
     expect(await backup).toContain("guest 104 was migrated before its turn: node 'pve1' backs it up");
     await vi.waitFor(
       async () => expect(await first.cli('pvesm', 'list', 'local')).toContain('vzdump-qemu-104'),
-      soon,
+      waitOptions,
     );
   });
 
-  test('with local disks, and back again while it is shut down', async () => {
+  test('live-migrates a VM with local disks, and migrates it back while it is stopped', async () => {
     await second.cli('qm', 'stop', '100');
     await second.cli('qm', 'set', '100', '--scsi1', 'local:1');
     await second.cli('qm', 'start', '100');
     const online = ['--online', '1', '--with-local-disks', '1'];
     const move = ['qm', 'migrate', '100', 'pve1'];
     await expect(second.cli(...move, '--online', '1')).rejects.toThrow('with-local-disks');
-    await onDisk(second, 100, 'scsi1', 'write');
+    await accessTestPattern(second, 100, 'scsi1', 'write');
     const copies = () => first.cli('pvesm', 'list', 'local');
-    await stopOnTheWay('pve2', ['--with-local-disks', '1'], async () =>
+    await abortMigration('pve2', ['--with-local-disks', '1'], async () =>
       expect(await copies()).toContain('vm-100'),
     );
     expect(await second.cli('qm', 'status', '100')).toBe('status: running\n');
-    await vi.waitFor(async () => expect(await copies()).not.toContain('vm-100'), soon);
+    await vi.waitFor(async () => expect(await copies()).not.toContain('vm-100'), waitOptions);
     await second.cli(...move, ...online);
     expect(await first.cli('qm', 'status', '100')).toBe('status: running\n');
-    await onDisk(first, 100, 'scsi1', 'read');
+    await accessTestPattern(first, 100, 'scsi1', 'read');
     expect(await first.cli('pvesm', 'list', 'local')).toContain('vm-100');
     expect(await second.cli('pvesm', 'list', 'local')).not.toContain('vm-100');
     await first.cli('qm', 'stop', '100');
@@ -118,22 +127,22 @@ describe('a VM moves to another node', () => {
     await second.cli('qm', 'start', '100');
   });
 
-  test('with an encrypted disk, which stays encrypted', async () => {
+  test('keeps an encrypted disk encrypted', async () => {
     await second.cli('qm', 'stop', '100');
     await second.cli('qm', 'create', '101', '--memory', '64', '--scsi0', 'local:0.015625,format=luks');
     await second.cli('qm', 'start', '101');
-    await onDisk(second, 101, 'scsi0', 'write');
+    await accessTestPattern(second, 101, 'scsi0', 'write');
     await second.cli('qm', 'migrate', '101', 'pve1', '--online', '1', '--with-local-disks', '1');
     expect(await first.cli('qm', 'config', '101')).toMatch(/scsi0: local:101\/vm-101-disk-\d\.luks/);
-    await onDisk(first, 101, 'scsi0', 'read');
+    await accessTestPattern(first, 101, 'scsi0', 'read');
     await first.cli('qm', 'stop', '101');
     await first.cli('qm', 'migrate', '101', 'pve2');
     await second.cli('qm', 'start', '101');
-    await onDisk(second, 101, 'scsi0', 'read');
+    await accessTestPattern(second, 101, 'scsi0', 'read');
     await second.cli('qm', 'stop', '101');
   });
 
-  test('with its snapshots and their memory, while it is shut down', async () => {
+  test('migrates a stopped VM with its snapshots and their saved memory', async () => {
     const disk = ['--scsi0', 'local:0.1,format=qcow2'];
     await first.cli('qm', 'create', '102', '--memory', '64', ...disk);
     await first.cli('qm', 'start', '102');
@@ -147,7 +156,7 @@ describe('a VM moves to another node', () => {
   });
 });
 
-/** What the tasks of a type have logged on a node. */
+/** Returns the concatenated logs of all tasks of the given type on a node. */
 function logOf({ data }: ClusterNode, type: string): string {
   const folder = join(data, 'log/tasks');
   const names = readdirSync(folder, { recursive: true, encoding: 'utf8' });
@@ -155,14 +164,14 @@ function logOf({ data }: ClusterNode, type: string): string {
   return own.map((name) => readFileSync(join(folder, name), 'utf8')).join('');
 }
 
-/** Writes to a disk of the running guest, or demands what was written. */
-async function onDisk(
+/** Writes a test pattern to a disk of the running guest, or reads the pattern back and verifies it. */
+async function accessTestPattern(
   { data }: ClusterNode,
   vmid: number,
   disk: string,
   action: 'read' | 'write',
 ): Promise<void> {
   const command = { 'command-line': `qemu-io -d ${disk} "${action} -P 0x41 1M 4M"` };
-  const said = await qmp(join(data, `run/qemu/${vmid}.qmp`), 'human-monitor-command', command);
-  expect(said).not.toMatch(/fail|error|invalid/i);
+  const output = await qmp(join(data, `run/qemu/${vmid}.qmp`), 'human-monitor-command', command);
+  expect(output).not.toMatch(/fail|error|invalid/i);
 }

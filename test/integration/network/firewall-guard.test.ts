@@ -1,4 +1,7 @@
-/** Rules of guests in the kernel: put in place, kept when a document is broken, gone with the last guest. */
+/**
+ * Tests guest firewall rules in the kernel. They are loaded, stay in effect when a config has errors, and are
+ * removed with the last guest.
+ */
 import { readFileSync } from 'node:fs';
 import { parsePacket } from '@ryokan/server/network/firewall/packet-log.ts';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -18,19 +21,19 @@ beforeAll(async () => {
 
 afterAll(() => lab.close());
 
-test('nothing is loaded while the datacenter’s firewall is off', async () => {
+test('loads no rules while the datacenter firewall is disabled', async () => {
   await write('firewall/100.fw', '[OPTIONS]\nenable: 1\n[RULES]\nIN ACCEPT -p tcp -dport 8080\n');
   await lab.call('node', 'guardGuest', 100, [netDevice]);
   expect(await rules()).not.toContain('tap100i0');
 });
 
-test('switched on, a guest’s network devices have their rules', async () => {
+test("loads the rules for a guest's network devices once the firewall is enabled", async () => {
   await write('firewall/cluster.fw', '[OPTIONS]\nenable: 1\n');
   await lab.call('node', 'applyFirewall');
   expect(await rules()).toMatch(/chain tap100i0-in[\s\S]*tcp dport 8080 accept/);
 });
 
-test('a line that means nothing is skipped and named; the others apply, and the guest starts', async () => {
+test('skips and reports an invalid line, applies the other rules and lets the guest start', async () => {
   await write(
     'firewall/100.fw',
     '[OPTIONS]\nenable: 1\n[RULES]\nIN ACCEPT -p tcp -dport 90000\nIN ACCEPT -p tcp -dport 8080\n',
@@ -50,14 +53,14 @@ test('a line that means nothing is skipped and named; the others apply, and the 
   await lab.call('node', 'guardGuest', 101, []);
 });
 
-test('rules that somebody has flushed come back', async () => {
+test('restores rules that another program has flushed', async () => {
   await lab.inside('node', 'nft', 'flush', 'ruleset');
   await lab.call('node', 'checkFirewall');
   expect(await rules()).toContain('tap100i0-in');
   await lab.inside('node', 'nft', 'add', 'table', 'bridge', 'somebody');
 });
 
-test('the node logs its connections as long as its options say so', async () => {
+test('logs connections only while log_nf_conntrack is set', async () => {
   const log = () => readFileSync(`${lab.dataDir}/log/firewall.json`, 'utf8').split('\n');
   await write('nodes/lab/host.fw', '[OPTIONS]\nlog_nf_conntrack: 1\n');
   await lab.call('node', 'applyFirewall');
@@ -74,13 +77,13 @@ test('the node logs its connections as long as its options say so', async () => 
   expect(log()).toHaveLength(lines);
 });
 
-test('corrected it holds; nothing of it is left after the last guest, and others’ tables stay', async () => {
+test('applies a corrected config, removes the rules with the last guest and keeps unrelated tables', async () => {
   await write('firewall/100.fw', '[OPTIONS]\nenable: 1\npolicy_in: ACCEPT\n');
   await lab.call('node', 'applyFirewall');
   expect(await rules()).not.toContain('8080');
   expect(await rules()).toContain('tap100i0-in');
   await lab.call('node', 'guardGuest', 100, []);
-  // What is left belongs to the node itself, whose switch is still on.
+  // The remaining rules belong to the node itself, whose firewall is still enabled.
   expect(await rules()).not.toContain('tap100i0');
   await write('firewall/cluster.fw', '[OPTIONS]\nenable: 0\n');
   await lab.call('node', 'applyFirewall');

@@ -1,6 +1,6 @@
 /**
- * The firewall's rulesets on real packets: namespaces play guests, the node's ends of their cables are named like taps.
- * 100 is protected, 101 is not.
+ * Tests firewall rulesets with real packets. Network namespaces act as guests, and the node's ends of their
+ * veth pairs are named like tap devices. Guest 100 is firewalled and guest 101 is not.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -13,7 +13,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type Lab, openLab } from '../../support/network/network-lab.ts';
 
 let lab: Lab;
-let inside: (name: string) => string;
+let namespaceOf: (name: string) => string;
 const mac = 'bc:24:11:00:00:01';
 const addresses = { node: '192.0.2.1', protected: '192.0.2.100', other: '192.0.2.101' };
 const servers: ReturnType<typeof spawn>[] = [];
@@ -33,7 +33,7 @@ beforeAll(async () => {
     await lab.inside('node', 'ip', 'link', 'set', tap, 'master', 'br0');
     await lab.inside(name, 'ip', 'address', 'add', `${addresses[name]}/24`, 'dev', 'eth0');
   }
-  inside = (name) => names[name as keyof typeof names];
+  namespaceOf = (name) => names[name as keyof typeof names];
   await setMac(mac);
   await Promise.all([serve('protected'), serve('other')]);
 });
@@ -43,11 +43,11 @@ afterAll(async () => {
   await lab.close();
 });
 
-/** Takes connections on ports 8080 and 8081. */
+/** Starts a server in the namespace that accepts connections on ports 8080 and 8081. */
 async function serve(name: string): Promise<void> {
   const script =
     "const {createServer}=require('net');let open=0;for(const p of [8080,8081])createServer((s)=>s.end()).listen(p,()=>++open===2&&console.log('ready'))";
-  const server = spawn('ip', ['netns', 'exec', inside(name), process.execPath, '-e', script], {
+  const server = spawn('ip', ['netns', 'exec', namespaceOf(name), process.execPath, '-e', script], {
     stdio: ['ignore', 'pipe', 'inherit'],
   });
   servers.push(server);
@@ -64,7 +64,10 @@ async function setMac(address: string): Promise<void> {
   for (const name of ['node', 'other']) await lab.inside(name, 'ip', 'neighbour', 'flush', 'all');
 }
 
-/** Loads what the documents mean, with what this kernel can do. Without `node`, its own packets are not filtered. */
+/**
+ * Compiles the firewall configs for the features of this kernel and loads the ruleset. The node's own traffic
+ * is only filtered if `node` is given.
+ */
 async function load(guest: string, cluster = '[OPTIONS]\nenable: 1\n', node?: string): Promise<void> {
   const file = join(lab.dataDir, 'rules.nft');
   const features = await firewallFeatures(async (text) => {
@@ -103,12 +106,12 @@ const pings = async (from: string, to: keyof typeof addresses) =>
 const connects = async (from: string, to: keyof typeof addresses, port: string) =>
   (await lab.exitCode(from, process.execPath, '-e', connect, addresses[to], port)) === 0;
 
-test('without rules everything passes', async () => {
+test('passes all traffic when no rules are loaded', async () => {
   expect(await pings('other', 'protected')).toBe(true);
   expect(await connects('other', 'protected', '8081')).toBe(true);
 });
 
-test('what a rule allows comes in, all else does not; answers come back', async () => {
+test('accepts only inbound traffic that a rule allows, plus replies', async () => {
   await load('[RULES]\nIN ACCEPT -p tcp -dport 8080\n');
   expect(await connects('other', 'protected', '8080')).toBe(true);
   expect(await connects('other', 'protected', '8081')).toBe(false);
@@ -120,14 +123,14 @@ test('what a rule allows comes in, all else does not; answers come back', async 
   expect(await connects('protected', 'other', '8081')).toBe(true);
 });
 
-test('what goes out is filtered too', async () => {
+test('filters outbound traffic', async () => {
   await load('policy_out: DROP\n[RULES]\nOUT ACCEPT -p tcp -dport 8080 -dest 192.0.2.101\n');
   expect(await connects('protected', 'other', '8080')).toBe(true);
   expect(await connects('protected', 'other', '8081')).toBe(false);
   expect(await pings('protected', 'node')).toBe(false);
 });
 
-test('groups, aliases and sets with exceptions', async () => {
+test('applies security groups, aliases and IP sets with exclusions', async () => {
   const cluster =
     '[OPTIONS]\nenable: 1\n[ALIASES]\nnet 192.0.2.0/24\n[IPSET friends]\ndc/net\n!192.0.2.1\n[group probe]\nIN Ping(ACCEPT) -source +friends\n';
   await load('[RULES]\nGROUP probe -i net0\n', cluster);
@@ -135,7 +138,7 @@ test('groups, aliases and sets with exceptions', async () => {
   expect(await pings('node', 'protected')).toBe(false);
 });
 
-test('forged senders are dropped: MAC address and IP address', async () => {
+test('drops packets with a spoofed source MAC or IP address', async () => {
   await load('policy_in: ACCEPT\n[IPSET ipfilter-net0]\n192.0.2.100\n');
   expect(await pings('protected', 'other')).toBe(true);
   await lab.inside('protected', 'ip', 'address', 'add', '192.0.2.66/24', 'dev', 'eth0');
@@ -159,7 +162,7 @@ test('forged senders are dropped: MAC address and IP address', async () => {
   expect(await pings('protected', 'other')).toBe(true);
 });
 
-/** Says where it takes the data, as FTP does in passive mode: on port 50021. */
+/** Fake FTP server that announces port 50021 for its passive mode data connection. */
 const ftpServer = `const {createServer}=require('net');
 createServer((s)=>{s.write('220 ready\\r\\n');s.on('error',()=>{});s.on('data',()=>s.write('227 Entering Passive Mode (192,0,2,1,195,101)\\r\\n'))})
   .listen(21,()=>console.log('ready'));
@@ -172,8 +175,8 @@ control.on('data',(data)=>{
 });
 setTimeout(()=>process.exit(2),1500);`;
 
-test('a helper of connection tracking lets in what a connection has agreed upon', async () => {
-  const server = spawn('ip', ['netns', 'exec', inside('node'), process.execPath, '-e', ftpServer], {
+test('accepts a negotiated FTP data connection only with the conntrack helper', async () => {
+  const server = spawn('ip', ['netns', 'exec', namespaceOf('node'), process.execPath, '-e', ftpServer], {
     stdio: ['ignore', 'pipe', 'inherit'],
   });
   servers.push(server);
@@ -187,7 +190,7 @@ test('a helper of connection tracking lets in what a connection has agreed upon'
   expect(await connects('other', 'node', '50021')).toBe(false);
 });
 
-test('switched off nothing is left', async () => {
+test('removes all tables when the firewall is disabled', async () => {
   await load('', '[OPTIONS]\nenable: 0\n');
   expect(await pings('other', 'protected')).toBe(true);
   expect(await lab.inside('node', 'nft', 'list', 'tables')).toBe('');

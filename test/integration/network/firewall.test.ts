@@ -1,4 +1,6 @@
-/** The firewall of a running guest, set through the API and seen on its packets. */
+/**
+ * Tests the firewall of a running guest. Rules are configured through the API and verified with real traffic.
+ */
 import { copyFile, mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { openSqliteStore } from '@ryokan/server/config-store/sqlite/store.ts';
@@ -21,7 +23,7 @@ let address = '';
 const qemu = (path = '', id: number = vmid) => `${node.path}/qemu/${id}${path}`;
 const firewall = (path: string) => qemu(`/firewall${path}`);
 const ruleset = () => node.namespace.run('nft', 'list', 'ruleset');
-/** Statements of one chain as the kernel has them, from its name to the next chain. */
+/** Returns the text of one nftables chain as it is loaded in the kernel. */
 const chain = async (name: string) =>
   (await ruleset()).split(/chain (?=[\w-]+ \{)/).find((text) => text.startsWith(`${name} {`)) ?? '';
 
@@ -54,15 +56,15 @@ afterAll(async () => {
   await node?.stop();
 });
 
-/** Does a ping of the guest from the node come back within a second? */
+/** Returns true if the guest replies to a ping from the node within a second. */
 const pings = () =>
   node.namespace.run('busybox', 'ping', '-c', '1', '-W', '1', address).then(
     () => true,
     () => false,
   );
 
-/** Does the guest's web server take a connection of the node within a second? */
-const answers = () =>
+/** Returns true if the guest's web server accepts a connection from the node within a second. */
+const acceptsHttp = () =>
   node.namespace.run(process.execPath, '-e', connect, address, '80').then(
     () => true,
     () => false,
@@ -70,11 +72,14 @@ const answers = () =>
 const connect =
   "const s=require('net').connect(process.argv[2],process.argv[1],()=>process.exit(0));s.on('error',()=>process.exit(1));setTimeout(()=>process.exit(2),1000)";
 
-/** Changes hold a moment after the answer: the daemon gathers them. */
-const becomes = (wanted: boolean, what: string, check: () => Promise<boolean>) =>
+/**
+ * Polls until `check` returns the expected value. The daemon batches firewall changes, so they take effect
+ * shortly after the API response.
+ */
+const waitForResult = (wanted: boolean, what: string, check: () => Promise<boolean>) =>
   waitFor(async () => ((await check()) === wanted ? true : undefined), { timeout: 60, what });
 
-/** Rules as short texts, in order. */
+/** Returns a short summary of each rule, in order. */
 async function rules(): Promise<string[]> {
   const rows = await admin.get<{ pos: number; action: string; macro?: string; enable: number }[]>(
     firewall('/rules'),
@@ -83,43 +88,46 @@ async function rules(): Promise<string[]> {
   return rows.map(({ action, macro, enable }) => `${macro ?? ''} ${action} ${enable}`.trim());
 }
 
-/** Writes a document as a person with an editor would. */
+/** Writes a config document directly, as an administrator with an editor would. */
 async function writeByHand(path: string, text: string): Promise<void> {
   const store = openSqliteStore(join(node.dataDir, 'config.db'));
   await store.commit([], [{ path, text }]).finally(() => store.close());
 }
 
-/** What a command prints in the guest. The mark is put together there, so that the echo of the typing is none. */
-const types = (command: string) => guest.runCommand(`${command}; echo en""d`, /[\r\n]end\b/, 60);
+/**
+ * Runs a command in the guest and returns its output. The end marker is split by quotes, so that the echo of
+ * the typed command does not match it.
+ */
+const runInGuest = (command: string) => guest.runCommand(`${command}; echo en""d`, /[\r\n]end\b/, 60);
 
-test('a guest starts with its rules: DHCP passes, nothing else comes in', async () => {
+test('starts a guest with its rules loaded, allowing only DHCP inbound', async () => {
   await admin.call('PUT', '/cluster/firewall/options', { enable: 1 });
   await admin.call('PUT', firewall('/options'), { enable: 1, log_level_in: 'info' });
   await admin.run('POST', qemu('/status/start'));
   guest = await openTerminal(admin, qemu());
   await guest.waitForOutput(/\/ # /, 240);
-  const shown = await types('httpd -h /; until ip -4 -o addr show eth0 | grep inet; do sleep 1; done');
-  address = /inet ([\d.]+)/.exec(shown)?.[1] ?? '';
+  const output = await runInGuest('httpd -h /; until ip -4 -o addr show eth0 | grep inet; do sleep 1; done');
+  address = /inet ([\d.]+)/.exec(output)?.[1] ?? '';
   expect(await pings()).toBe(false);
-  expect(await answers()).toBe(false);
+  expect(await acceptsHttp()).toBe(false);
   expect(await status()).toMatchObject({ guest: 1, cards: ['net0'], problems: [] });
 });
 
-test('the node is protected by the same switch; answers to what the guest asks come back', async () => {
-  expect(await types('ping -c 1 -W 1 10.77.0.1')).toMatch(/100% packet loss/);
+test('protects the node with the same datacenter option, and lets replies reach the guest', async () => {
+  expect(await runInGuest('ping -c 1 -W 1 10.77.0.1')).toMatch(/100% packet loss/);
   await admin.call('POST', '/cluster/firewall/rules', {
     type: 'in',
     action: 'ACCEPT',
     macro: 'Ping',
     enable: 1,
   });
-  await becomes(true, 'the rule in the kernel', async () =>
+  await waitForResult(true, 'the rule in the kernel', async () =>
     (await chain('host-in')).includes('icmp type echo-request accept'),
   );
-  expect(await types('ping -c 1 -W 5 10.77.0.1')).toMatch(/1 packets received/);
+  expect(await runInGuest('ping -c 1 -W 5 10.77.0.1')).toMatch(/1 packets received/);
 });
 
-test('what was dropped stands in the log', async () => {
+test('logs dropped packets', async () => {
   const lines = await waitFor(
     async () => {
       const found = await admin.get<{ n: number; t: string }[]>(firewall('/log'), { limit: 500 });
@@ -138,32 +146,32 @@ test('what was dropped stands in the log', async () => {
 });
 
 describe('rules', () => {
-  test('a new rule is the first, and off unless said otherwise', async () => {
+  test('inserts a new rule at the top, disabled by default', async () => {
     await admin.call('POST', firewall('/rules'), { type: 'in', action: 'ACCEPT', macro: 'ping' });
     await admin.call('POST', firewall('/rules'), { type: 'in', action: 'ACCEPT', macro: 'Web', enable: 1 });
     expect(await rules()).toEqual(['Web ACCEPT 1', 'Ping ACCEPT 0']);
-    await becomes(true, 'the web server to answer', answers);
+    await waitForResult(true, 'the web server to answer', acceptsHttp);
     expect(await pings()).toBe(false);
     await admin.call('PUT', firewall('/rules/1'), { enable: 1, comment: 'monitoring' });
-    await becomes(true, 'the ping to come back', pings);
+    await waitForResult(true, 'the ping to come back', pings);
   });
 
-  test('they move, and the one above decides', async () => {
+  test('moves rules and applies the first match', async () => {
     await admin.call('POST', firewall('/rules'), { type: 'in', action: 'DROP', proto: 'icmp', enable: 1 });
-    await becomes(false, 'the ping to be dropped', pings);
+    await waitForResult(false, 'the ping to be dropped', pings);
     await admin.call('PUT', firewall('/rules/0'), { moveto: 3 });
     expect(await rules()).toEqual(['Web ACCEPT 1', 'Ping ACCEPT 1', 'DROP 1']);
-    await becomes(true, 'the ping to come back', pings);
+    await waitForResult(true, 'the ping to come back', pings);
     await admin.call('PUT', firewall('/rules/2'), { moveto: 0 });
     await admin.call('DELETE', firewall('/rules/0'));
     expect(await rules()).toEqual(['Web ACCEPT 1', 'Ping ACCEPT 1']);
   });
 
-  test('two clients at once: the later one is told', async () => {
+  test('rejects a concurrent update with a stale digest', async () => {
     const [{ digest = '' } = {}] = await admin.get<{ digest?: string }[]>(firewall('/rules'));
     await admin.call('PUT', firewall('/rules/0'), { comment: 'mine', digest });
-    const late = await admin.request('PUT', firewall('/rules/0'), { comment: 'late', digest });
-    expect(late.reason).toMatch(/detected modified configuration/);
+    const staleUpdate = await admin.request('PUT', firewall('/rules/0'), { comment: 'late', digest });
+    expect(staleUpdate.reason).toMatch(/detected modified configuration/);
     expect(await admin.get(firewall('/rules/0'))).toMatchObject({ pos: '0', comment: 'mine' });
     expect((await admin.request('GET', firewall('/rules/7'))).reason).toBe('no rule at position 7');
   });
@@ -174,7 +182,7 @@ describe('rules', () => {
     [{ type: 'group', action: 'nothing' }, 'action', "there is no security group 'nothing'"],
     [{ type: 'forward', action: 'DROP' }, 'type', 'not possible here'],
     [{ type: 'in', action: 'ACCEPT', iface: 'eth0' }, 'iface', 'not a network device of the guest'],
-  ])('%j is refused', async (rule, field, reason) => {
+  ])('rejects %j', async (rule, field, reason) => {
     const refused = admin.call('POST', firewall('/rules'), rule);
     await expect(refused).rejects.toMatchObject({
       status: 400,
@@ -183,7 +191,7 @@ describe('rules', () => {
   });
 });
 
-test('groups, aliases and IP sets of datacenter and guest', async () => {
+test('applies security groups, aliases and IP sets of the datacenter and the guest', async () => {
   const cluster = '/cluster/firewall';
   await admin.call('POST', `${cluster}/aliases`, { name: 'router', cidr: '10.77.0.1', comment: 'the node' });
   await admin.call('POST', `${cluster}/groups`, { group: 'watch' });
@@ -194,12 +202,12 @@ test('groups, aliases and IP sets of datacenter and guest', async () => {
     enable: 1,
   });
   await admin.call('POST', firewall('/rules'), { type: 'group', action: 'watch', iface: 'net0', enable: 1 });
-  await becomes(false, 'the group to drop', pings);
+  await waitForResult(false, 'the group to drop', pings);
   await admin.call('POST', firewall('/ipset'), { name: 'friends' });
   await admin.call('POST', firewall('/ipset/friends'), { cidr: '10.77.0.0/24' });
   await admin.call('POST', firewall('/ipset/friends'), { cidr: 'dc/router', nomatch: 1 });
   await admin.call('PUT', `${cluster}/groups/watch/0`, { action: 'ACCEPT', source: '10.77.0.0/30' });
-  await becomes(true, 'the group to accept', pings);
+  await waitForResult(true, 'the group to accept', pings);
   await admin.call('PUT', firewall('/rules/0'), {
     type: 'in',
     action: 'DROP',
@@ -212,7 +220,7 @@ test('groups, aliases and IP sets of datacenter and guest', async () => {
   ]);
   expect(await pings(), 'the router is taken out of the set').toBe(true);
   await admin.call('DELETE', firewall(`/ipset/friends/${encodeURIComponent('dc/router')}`));
-  await becomes(false, 'the set to drop', pings);
+  await waitForResult(false, 'the set to drop', pings);
   const refs = await admin.get<{ ref: string; scope: string }[]>(firewall('/refs'));
   expect(refs.map(({ ref, scope }) => `${scope} ${ref}`)).toEqual(['dc router', 'guest +friends']);
   expect((await admin.request('DELETE', firewall('/ipset/friends'))).reason).toMatch(/is not empty/);
@@ -220,10 +228,10 @@ test('groups, aliases and IP sets of datacenter and guest', async () => {
   await admin.call('DELETE', firewall('/ipset/friends'), { force: 1 });
   await admin.call('POST', `${cluster}/groups`, { group: 'guard', rename: 'watch' });
   expect(await admin.get(`${cluster}/groups`)).toMatchObject([{ group: 'guard' }]);
-  await becomes(true, 'the ping to come back', pings);
+  await waitForResult(true, 'the ping to come back', pings);
 });
 
-test('in the Web UI: a rule is added, switched off and removed', async () => {
+test('adds, disables and removes a rule in the Web UI', async () => {
   const browser = await openBrowser();
   try {
     const { page } = await openPage(browser);
@@ -236,12 +244,12 @@ test('in the Web UI: a rule is added, switched off and removed', async () => {
     await dialog.getByLabel('Comment').fill('from the page');
     await dialog.getByRole('button', { name: 'Save' }).click();
     await dialog.waitFor({ state: 'detached' });
-    await becomes(false, 'the ping to be dropped', pings);
+    await waitForResult(false, 'the ping to be dropped', pings);
     expect((await rules())[0]).toBe('Ping DROP 1');
     await page.getByText('from the page').waitFor();
     expect(await accessibilityFindings(page)).toEqual([]);
     await page.getByRole('checkbox', { name: 'Enable rule 0' }).click();
-    await becomes(true, 'the ping to come back', pings);
+    await waitForResult(true, 'the ping to come back', pings);
     await page.getByRole('button', { name: 'Actions for rule 0' }).click();
     await page.getByRole('menuitem', { name: 'Remove' }).click();
     await dialog.getByRole('button', { name: 'Remove' }).click();
@@ -252,16 +260,16 @@ test('in the Web UI: a rule is added, switched off and removed', async () => {
   }
 });
 
-test('what the guest sends is filtered too', async () => {
+test('filters outbound traffic of the guest', async () => {
   await admin.call('PUT', firewall('/options'), { policy_out: 'DROP' });
-  await becomes(true, 'the policy in the kernel', async () =>
+  await waitForResult(true, 'the policy in the kernel', async () =>
     /\sdrop\s+\}\s*$/.test(await chain('tap400i0-out')),
   );
-  expect(await types('ping -c 1 -W 1 10.77.0.1')).toMatch(/100% packet loss/);
+  expect(await runInGuest('ping -c 1 -W 1 10.77.0.1')).toMatch(/100% packet loss/);
   await admin.call('PUT', firewall('/options'), { delete: 'policy_out' });
 });
 
-test('lines edited into nonsense are skipped, and shown with their error until they are corrected', async () => {
+test('skips invalid lines from a manual edit and reports them until they are corrected', async () => {
   await writeByHand(
     'firewall/400.fw',
     '[OPTIONS]\nenable: 1\n\n[RULES]\nIN Ping(ACCEPT)\nIN ACCEPT -p tcp -dport web-ish\nwho knows\nIN HTTP(ACCEPT)\n',
@@ -274,7 +282,7 @@ test('lines edited into nonsense are skipped, and shown with their error until t
     { timeout: 30, what: 'the problem to be seen' },
   );
   expect(broken.problems.join('\n')).toMatch(/firewall\/400\.fw line 6: .*web-ish/);
-  expect(await answers()).toBe(true);
+  expect(await acceptsHttp()).toBe(true);
   await waitFor(
     async () => {
       const warnings = await admin.get<{ text: string }[]>(`${node.path}/warnings`);
@@ -286,29 +294,29 @@ test('lines edited into nonsense are skipped, and shown with their error until t
   expect(rows.map((row) => Object.keys(row.errors ?? {}))).toEqual([[], ['dport'], ['action'], []]);
   for (const pos of [3, 2]) await admin.call('DELETE', firewall(`/rules/${pos}`));
   await admin.call('PUT', firewall('/rules/1'), { dport: '81' });
-  await becomes(false, 'the corrected rules to hold', answers);
+  await waitForResult(false, 'the corrected rules to hold', acceptsHttp);
   expect((await status()).problems).toEqual([]);
 });
 
-test('network devices change while the guest runs', async () => {
+test('updates the rules when network devices of a running guest change', async () => {
   await admin.call('PUT', firewall('/rules/0'), { enable: 0 });
-  await becomes(false, 'the ping to be dropped', pings);
+  await waitForResult(false, 'the ping to be dropped', pings);
   const net0 = 'virtio=BC:24:11:00:04:00,bridge=vmbr0';
   await admin.call('PUT', qemu('/config'), { net0 });
-  await becomes(true, 'the network device to be left alone', pings);
+  await waitForResult(true, 'the network device to be left alone', pings);
   expect((await status()).cards).toEqual([]);
   await admin.call('PUT', qemu('/config'), {
     net0: `${net0},firewall=1`,
     net1: `virtio,bridge=vmbr0,firewall=1`,
   });
-  await becomes(false, 'the network device to be protected again', pings);
+  await waitForResult(false, 'the network device to be protected again', pings);
   expect((await status()).cards).toEqual(['net0', 'net1']);
   expect(await ruleset()).toContain('tap400i1-in');
   await admin.call('PUT', qemu('/config'), { delete: 'net1' });
   expect(await ruleset()).not.toContain('tap400i1-in');
 });
 
-test('packets are filtered while no daemon runs, and after the next one has started', async () => {
+test('keeps filtering while the daemon is down and after it restarts', async () => {
   process.kill(await node.daemonPid(), 'SIGKILL');
   expect(await pings()).toBe(false);
   await node.up();
@@ -316,7 +324,7 @@ test('packets are filtered while no daemon runs, and after the next one has star
   expect((await status()).cards).toEqual(['net0']);
 });
 
-test('a clone is as protected; a guest that ends or goes leaves nothing', async () => {
+test('copies the rules to a clone and removes them when a guest stops or is deleted', async () => {
   guest.close();
   await admin.run('POST', qemu('/status/stop'));
   expect(await ruleset()).not.toContain('tap400i0');
@@ -328,7 +336,7 @@ test('a clone is as protected; a guest that ends or goes leaves nothing', async 
   expect(await admin.get(qemu('/firewall/rules', 401))).toEqual([]);
 });
 
-test('rights: look with VM.Audit, change with VM.Config.Network, read the log with VM.Console', async () => {
+test('requires VM.Audit to read rules, VM.Config.Network to change them and VM.Console to read the log', async () => {
   const session = async (userid: string, roles: string) => {
     const password = 'a-long-password';
     await admin.call('POST', '/access/users', { userid, password });
@@ -354,5 +362,5 @@ test('rights: look with VM.Audit, change with VM.Config.Network, read the log wi
   }
   expect(await code(operator.request('POST', '/cluster/firewall/rules', rule))).toBe(403);
   expect(await code(operator.request('PUT', '/cluster/firewall/options', { enable: 0 }))).toBe(403);
-  for (const one of [auditor, user, operator]) one.close();
+  for (const userSession of [auditor, user, operator]) userSession.close();
 });

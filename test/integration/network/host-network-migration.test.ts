@@ -1,4 +1,7 @@
-/** A host that netplan configures by systemd-networkd changes to ifupdown2 and back. The service is the real one; systemd is not there. */
+/**
+ * Migrates a host that netplan configures through systemd-networkd to ifupdown2 and back. systemd-networkd is
+ * real, but it runs without systemd.
+ */
 import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { readTrial } from '../../../packages/server/src/network/host/trial/state.ts';
@@ -7,7 +10,7 @@ import { systemctl } from '../../support/network/network-managers.ts';
 import type { ApiSession } from '../../support/node/api-session.ts';
 import { waitFor } from '../../support/node/wait.ts';
 
-/** What netplan writes for the service at each boot. */
+/** The file that netplan generates for systemd-networkd at each boot. */
 const unit = `[Match]
 Name=eno1
 
@@ -50,7 +53,7 @@ afterAll(async () => {
   await machine?.remove();
 });
 
-const phase = (wanted: string) =>
+const waitForPhase = (wanted: string) =>
   waitFor(() => readTrial(`${machine.dataDir}/network-trial`)?.phase === wanted, {
     timeout: 40,
     what: () =>
@@ -58,19 +61,19 @@ const phase = (wanted: string) =>
   });
 const apply = async (seconds: number) => {
   await admin.call('PUT', path, { 'confirmation-code': 'a-code-of-the-browser', 'revert-after': seconds });
-  await phase('waiting');
-  // A service that has started takes a moment to configure the interface.
+  await waitForPhase('waiting');
+  // A newly started service takes a moment to configure the interface.
   await waitFor(() => machine.outside.pings('198.51.100.10'), { timeout: 20, what: 'the network' });
 };
 const keep = () => confirmNetworkChange(admin);
-/** Of the service itself: whether it runs, and whether it does at the next boot. */
+/** Returns whether systemd-networkd is running and whether it is enabled for the next boot. */
 const service = async () => ({
   runs: (await readdir(`${machine.folder}/run/systemd/netif/links`).catch(() => [])).length > 0,
   enabled: (await readdir(`${machine.folder}/etc`)).includes('enabled-systemd-networkd'),
 });
 const netplan = () => readdir(`${machine.folder}/etc/netplan`);
 
-test('read-only at first; the migration is a draft that returns to the manager unless it is kept', async () => {
+test('rejects edits before the migration, and reverts to netplan if the migration is not confirmed', async () => {
   await expect(admin.call('PUT', `${path}/eno1`, { type: 'eth', mtu: 1400 })).rejects.toThrow(
     /managed by netplan/,
   );
@@ -86,14 +89,14 @@ test('read-only at first; the migration is a draft that returns to the manager u
   );
   await apply(6);
   expect(await service()).toEqual({ runs: false, enabled: true });
-  await phase('reverted');
+  await waitForPhase('reverted');
   await waitFor(async () => (await service()).runs, { timeout: 10, what: 'the service to run again' });
   expect(await netplan()).toEqual(['01-machine.yaml']);
   expect(await machine.outside.pings('198.51.100.10')).toBe(true);
   expect(await machine.inside.run('ip', 'route')).toContain('default via 198.51.100.1 ');
 }, 90_000);
 
-test('kept, ifupdown2 manages the host; on request the manager returns', async () => {
+test('hands the host to ifupdown2 once confirmed, and migrates back to netplan on request', async () => {
   await apply(45);
   await keep();
   expect(await service()).toEqual({ runs: false, enabled: false });

@@ -1,6 +1,6 @@
 /**
- * Changes of the host's network on trial, with real traffic: whatever mistake somebody makes, the node is reachable again,
- * and its guests stay connected.
+ * Tests trial changes to the host network with real traffic. After any configuration mistake, the node must
+ * become reachable again and its guests must stay connected.
  */
 import { once } from 'node:events';
 import { readFile, writeFile } from 'node:fs/promises';
@@ -45,34 +45,37 @@ const setBridge = (fields: Record<string, string | number>) =>
 const apply = (more = {}) =>
   admin.call<string>('PUT', path, { 'confirmation-code': code, 'revert-after': 5, ...more });
 const change = () => admin.get<Change>(`${path}/pending-change`);
-/** For the message of a test that fails: how far the trial has come. */
-const soFar = (what: string) => () =>
+/** Appends the state of the trial to a timeout message. */
+const withTrialState = (what: string) => () =>
   `${what}; the trial: ${JSON.stringify(readTrial(`${machine.dataDir}/network-trial`))}`;
-/** Read from the disk: a call made while the node is cut off would wait for its packets to be sent again. */
-const phase = (wanted: string) =>
+/**
+ * Waits for a trial phase by reading it from disk. An API request sent while the node is unreachable would
+ * stall on TCP retransmission.
+ */
+const waitForPhase = (wanted: string) =>
   waitFor(async () => (readTrial(`${machine.dataDir}/network-trial`)?.phase === wanted ? true : undefined), {
     timeout: 45,
-    what: soFar(`the trial to be ${wanted}`),
+    what: withTrialState(`the trial to be ${wanted}`),
   });
 const pings = (address: string) =>
   machine.outside.run('busybox', 'ping', '-c', '1', '-W', '1', address).then(
     () => true,
     () => undefined,
   );
-const cutOff = () =>
+const waitForOutage = () =>
   waitFor(async () => ((await pings(node)) ? undefined : true), {
     timeout: 20,
-    what: soFar('the node to be cut off'),
+    what: withTrialState('the node to be cut off'),
   });
 const kill = (file: string) => process.kill(readPidFile(`${machine.dataDir}/${file}`)?.pid ?? 0, 'SIGKILL');
-const reaches = (address: string) =>
+const waitForPing = (address: string) =>
   waitFor(() => pings(address), {
     timeout: 40,
     every: 200,
-    what: soFar(`an answer of ${address}`),
+    what: withTrialState(`an answer of ${address}`),
   });
 
-test('a change is shown, applied, confirmed without a login, and kept', async () => {
+test('shows a change as a diff, applies it and keeps it after a confirmation without a login', async () => {
   await setBridge({ cidr6: '2001:db8::10/64' });
   const { diff, problems } = await change();
   expect(diff).toEqual([
@@ -83,7 +86,7 @@ test('a change is shown, applied, confirmed without a login, and kept', async ()
   ]);
   expect(problems).toEqual([]);
   const upid = await apply({ 'revert-after': 30 });
-  await phase('waiting');
+  await waitForPhase('waiting');
   expect(await readFile(machine.interfaces, 'utf8')).toBe(original);
   expect(await machine.inside.run('ip', 'address', 'show', 'vmbr0')).toContain('2001:db8::10/64');
   expect(await machine.outside.pings('198.51.100.20')).toBe(true);
@@ -97,34 +100,34 @@ test('a change is shown, applied, confirmed without a login, and kept', async ()
   expect((await change()).diff).toEqual([]);
 }, 60_000);
 
-test('a wrong address: the node comes back by itself, and the guest too', async () => {
+test('reverts a wrong address automatically and restores access to the node and the guest', async () => {
   await setBridge({ cidr: '203.0.113.10/24', gateway: '203.0.113.1' });
   await apply();
-  await cutOff();
-  await Promise.all([reaches(node), reaches('198.51.100.20')]);
-  await phase('reverted');
+  await waitForOutage();
+  await Promise.all([waitForPing(node), waitForPing('198.51.100.20')]);
+  await waitForPhase('reverted');
   expect(await readFile(machine.interfaces, 'utf8')).toBe(original);
-  // What was tried is there to be corrected.
+  // The reverted change stays pending, so that the user can correct it.
   expect((await change()).diff).toContain('+\taddress 203.0.113.10/24');
   await admin.call('DELETE', path);
 }, 60_000);
 
-test('the port taken out of the bridge, and the daemon killed: the trial ends as announced', async () => {
+test('reverts the removal of the bridge port even if the daemon is killed', async () => {
   await setBridge({ bridge_ports: 'eno2' });
   await apply();
-  await cutOff();
+  await waitForOutage();
   kill('run/daemon.pid');
-  await Promise.all([reaches(node), reaches('198.51.100.20')]);
-  await phase('reverted');
+  await Promise.all([waitForPing(node), waitForPing('198.51.100.20')]);
+  await waitForPhase('reverted');
   admin.close();
   admin = await machine.startNode();
   await admin.call('DELETE', path);
 }, 60_000);
 
-test('a gateway that does not answer cannot be kept', async () => {
+test('refuses to confirm a change with an unreachable gateway', async () => {
   await setBridge({ gateway: '198.51.100.99' });
   const upid = await apply({ 'revert-after': 10 });
-  await phase('waiting');
+  await waitForPhase('waiting');
   await expect(confirmNetworkChange(admin)).rejects.toThrow(/no longer respond.*198\.51\.100\.99/);
   await admin.call('DELETE', `${path}/pending-change`);
   expect((await admin.waitForTask(upid)).exitstatus).toMatch(/reverted/);
@@ -132,31 +135,31 @@ test('a gateway that does not answer cannot be kept', async () => {
   await admin.call('DELETE', path);
 }, 60_000);
 
-test('the trial killed as well: the next daemon reverts', async () => {
+test('reverts on the next daemon start if the trial process was killed too', async () => {
   await setBridge({ cidr: '203.0.113.10/24', gateway: '203.0.113.1' });
   await apply({ 'revert-after': 45 });
-  await cutOff();
+  await waitForOutage();
   kill('run/daemon.pid');
   kill('network-trial/pid');
   admin.close();
   admin = await machine.startNode();
-  await phase('reverted');
+  await waitForPhase('reverted');
   await admin.call('DELETE', path);
 }, 60_000);
 
-test('errors are found before anything changes', async () => {
+test('rejects an invalid config before changing anything', async () => {
   await setBridge({ gateway: '192.0.2.1' });
   await expect(apply()).rejects.toThrow(/gateway 192\.0\.2\.1 is not in the network/);
   await admin.call('DELETE', path);
   await expect(apply()).rejects.toThrow('no pending network changes');
 });
 
-test('what a person broke by hand is named, nothing is applied, and the node stays reachable', async () => {
-  const named = async () => (await change()).problems.map(({ text }) => text).join();
-  // ifupdown2 accepts that, as an option of the definition above.
+test('reports errors from a manual edit, applies nothing and stays reachable', async () => {
+  const problemTexts = async () => (await change()).problems.map(({ text }) => text).join();
+  // ifupdown2 accepts this typo as an option of the preceding stanza.
   await writeFile(machine.interfaces, `${original}ifcae eno2 inet manual\n`);
-  expect(await named()).toMatch(/unknown option 'ifcae'. Did you mean 'iface'/);
-  for (const [broken, complaint] of [
+  expect(await problemTexts()).toMatch(/unknown option 'ifcae'. Did you mean 'iface'/);
+  for (const [broken, expectedError] of [
     [
       `${original}\niface eno2 inet static\n\taddress\n`,
       /ifupdown2 does not accept .* invalid syntax 'address'/,
@@ -164,23 +167,23 @@ test('what a person broke by hand is named, nothing is applied, and the node sta
     [`ifcae eno2 inet manual\n${original}`, /Line 1 of .*interfaces.* cannot be parsed: 'ifcae/],
   ] as const) {
     await writeFile(machine.interfaces, broken);
-    expect(await named()).toMatch(complaint);
+    expect(await problemTexts()).toMatch(expectedError);
     await setBridge({ mtu: 1400 });
-    await expect(apply()).rejects.toThrow(complaint);
+    await expect(apply()).rejects.toThrow(expectedError);
     expect(await machine.outside.pings(node)).toBe(true);
     await admin.call('DELETE', path);
   }
   await writeFile(machine.interfaces, original);
 });
 
-test('clients of the public API confirm by asking for the state of the task', async () => {
+test('treats polling of the task status by a public API client as confirmation', async () => {
   await admin.call('POST', path, { iface: 'vmbr1', type: 'bridge', autostart: 1 });
   const end = await admin.run('PUT', path);
   expect(end.log).toContain('the new configuration is kept');
   expect(await machine.inside.run('ip', '-br', 'link')).toContain('vmbr1');
 }, 60_000);
 
-test('firewall rules of a browser go unless it confirms them over a new connection, also without the daemon', async () => {
+test("reverts a browser's firewall rules unless a new connection confirms them, even without the daemon", async () => {
   await admin.call('PUT', '/cluster/firewall/options', { enable: 1 });
   const browser = new ApiSession(machine.url, { ...admin.headers, 'Ryokan-Confirms': '1' });
   const block = (dport: number, session = browser) =>
@@ -193,7 +196,7 @@ test('firewall rules of a browser go unless it confirms them over a new connecti
     });
   const keep = () => browser.call('PUT', '/nodes/machine/firewall/pending-change');
   const rules = () => machine.inside.run('nft', 'list', 'ruleset');
-  // Begun before the change, and used for the first time after it.
+  // This connection is opened before the change and first used after it.
   const early = connect(Number(new URL(machine.url).port), '127.0.0.1');
   await once(early, 'connect');
   await block(7001);
@@ -206,10 +209,10 @@ test('firewall rules of a browser go unless it confirms them over a new connecti
   );
   expect(String((await once(secure, 'data'))[0])).toMatch(/^HTTP.* older than the change/);
   secure.destroy();
-  // A revert would take the change of another client along, so that one waits.
+  // A change from another client has to wait, because a revert would undo it too.
   const other = block(7003, admin);
   expect(await Promise.race([other, sleep(500, 'it waits')])).toBe('it waits');
-  // The rules are loaded a moment after the answer: each attempt comes over a new connection.
+  // The rules are loaded shortly after the response, so retry. Each attempt uses a new connection.
   await waitFor(
     () =>
       keep().then(
@@ -222,7 +225,7 @@ test('firewall rules of a browser go unless it confirms them over a new connecti
   await block(7002);
   await waitFor(async () => (await rules()).includes('dport 7002'), { timeout: 10, what: 'the new rule' });
   kill('run/daemon.pid');
-  // As if the 30 seconds were over.
+  // Move the deadline into the past instead of waiting 30 seconds.
   const file = `${machine.dataDir}/firewall-trial/state.json`;
   const state = JSON.parse(await readFile(file, 'utf8')) as object;
   await writeFile(file, JSON.stringify({ ...state, deadline: uptime() - 4 }));
@@ -231,12 +234,12 @@ test('firewall rules of a browser go unless it confirms them over a new connecti
   browser.close();
   admin.close();
   admin = await machine.startNode();
-  const left = await admin.get<{ dport: string }[]>('/nodes/machine/firewall/rules');
-  expect(left.map(({ dport }) => dport)).toEqual(['7003', '7001']);
+  const remainingRules = await admin.get<{ dport: string }[]>('/nodes/machine/firewall/rules');
+  expect(remainingRules.map(({ dport }) => dport)).toEqual(['7003', '7001']);
   await admin.call('PUT', '/cluster/firewall/options', { enable: 0 });
 }, 60_000);
 
-test('an address from DHCP: reverted with its client, and kept by a confirmation at the new address', async () => {
+test('releases a DHCP address on revert, and keeps it after a confirmation at the new address', async () => {
   const leased = '198.51.100.60';
   const server = ['--conf-file', '--port=0', '--no-ping', '--leasefile-ro', '--user=root', '--pid-file'];
   const range = `--dhcp-range=${leased},${leased},1h`;
@@ -244,24 +247,24 @@ test('an address from DHCP: reverted with its client, and kept by a confirmation
   await setBridge({ method: 'dhcp', delete: 'cidr6' });
   expect((await change()).diff).toContain('+iface vmbr0 inet dhcp');
   await apply({ 'revert-after': 45 });
-  await phase('waiting');
-  await reaches(leased);
+  await waitForPhase('waiting');
+  await waitForPing(leased);
   const relay = await openPortRelay(machine.outside, 8006, leased);
-  const there = (headers: ApiSession['headers']) =>
+  const sessionAtNewAddress = (headers: ApiSession['headers']) =>
     new ApiSession(`https://127.0.0.1:${relay.port}`, headers);
-  // Its answer may go with the address.
-  void there(admin.headers)
+  // The response may be lost when the address is removed.
+  void sessionAtNewAddress(admin.headers)
     .call('DELETE', `${path}/pending-change`)
     .catch(() => {});
-  await phase('reverted');
-  await reaches(node);
+  await waitForPhase('reverted');
+  await waitForPing(node);
   expect(await machine.inside.run('ip', 'address', 'show', 'vmbr0')).not.toContain(leased);
 
   await apply({ 'revert-after': 45 });
-  await phase('waiting');
-  const stranger = there({});
-  await confirmNetworkChange(stranger, code);
-  stranger.close();
+  await waitForPhase('waiting');
+  const anonymous = sessionAtNewAddress({});
+  await confirmNetworkChange(anonymous, code);
+  anonymous.close();
   await relay.close();
   expect(await readFile(machine.interfaces, 'utf8')).toContain('iface vmbr0 inet dhcp');
   expect(await machine.inside.run('ip', 'route')).toContain('default via 198.51.100.1 ');

@@ -1,6 +1,9 @@
 /**
- * The NAT bridge in a network of namespaces:
- *   guest --veth--> node (vmbr0, NAT) --uplink--> outside; `other` is a second network that the node can reach.
+ * Tests the NAT bridge in a network of namespaces:
+ *
+ * guest --veth--> node (vmbr0, NAT) --uplink--> outside
+ *
+ * `other` is a second network that the node can reach.
  */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -21,7 +24,7 @@ beforeAll(async () => {
   await lab.inside('node', 'ip', 'address', 'add', '203.0.113.1/24', 'dev', 'side');
   await lab.inside('other', 'ip', 'address', 'add', '203.0.113.2/24', 'dev', 'eth0');
   await lab.inside('other', 'ip', 'route', 'add', 'default', 'via', '203.0.113.1');
-  // Answers of `other` find their way back: only the rules stand between it and the outside.
+  // Forward replies from `other`, so that only the firewall rules separate it from the outside.
   await lab.inside('node', 'sh', '-c', 'echo 1 > /proc/sys/net/ipv4/conf/side/forwarding');
   await lab.connect('node', 'guestport', 'guest', 'eth0');
 });
@@ -31,17 +34,20 @@ afterAll(async () => {
   await lab.close();
 });
 
-/** All that the bridge could change on the node, as text: addresses, routes, rules, forwarding. IPv6 settles by itself. */
+/**
+ * Returns all node state that the bridge could change: addresses, routes, rules and forwarding. Omits IPv6,
+ * whose state changes on its own.
+ */
 async function hostState(): Promise<string> {
   const links = await lab.inside('node', 'ip', '-4', '-o', 'address');
   const routes = await lab.inside('node', 'ip', '-4', 'route', 'show', 'table', 'all');
   const rules = await lab.inside('node', 'nft', 'list', 'ruleset');
   const forwarding = await lab.inside('node', 'sh', '-c', 'grep . /proc/sys/net/ipv4/conf/*/forwarding');
-  // Lifetimes and states of addresses change by themselves.
+  // Strip address lifetimes and states, which change on their own.
   return [links.replace(/ (tentative|valid_lft.*)/g, ''), routes, rules, forwarding].join('\n---\n');
 }
 
-/** Processes whose arguments name the data folder. */
+/** Returns the PIDs of processes whose arguments contain the data directory. */
 function dnsmasqProcesses(): number[] {
   return readdirSync('/proc')
     .map(Number)
@@ -61,7 +67,7 @@ describe.sequential('NAT bridge', () => {
   let before = '';
   let bridge: NatBridge;
 
-  test('is made on a subnet that the host does not use', async () => {
+  test('is created on a subnet that the host does not use', async () => {
     await lab.inside('node', 'ip', 'route', 'add', '10.77.0.0/23', 'via', '198.51.100.1');
     before = await hostState();
     const result = await lab.call<NatBridgeResult>('node', 'createNatBridge', {});
@@ -74,12 +80,12 @@ describe.sequential('NAT bridge', () => {
       prefix: 24,
       dhcpStart: '10.77.2.50',
     });
-    // No IPv6: a guest's router advertisements must not reach the node.
+    // The bridge has no IPv6 address, because router advertisements from a guest must not reach the node.
     const addresses = await lab.inside('node', 'ip', '-br', 'address', 'show', 'vmbr0');
     expect(addresses.trim().split(/\s+/).slice(2)).toEqual(['10.77.2.1/24']);
   });
 
-  test('a second call changes nothing', async () => {
+  test('is unchanged by a second create call', async () => {
     const state = await hostState();
     const pids = dnsmasqProcesses();
     expect(pids).toHaveLength(1);
@@ -89,7 +95,7 @@ describe.sequential('NAT bridge', () => {
     expect(dnsmasqProcesses()).toEqual(pids);
   });
 
-  test('dnsmasq runs without root rights and listens on the bridge only', async () => {
+  test('runs dnsmasq unprivileged and listening only on the bridge', async () => {
     const [pid] = dnsmasqProcesses();
     const uid = /^Uid:\t(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1];
     expect(Number(uid)).toBeGreaterThan(0);
@@ -101,7 +107,7 @@ describe.sequential('NAT bridge', () => {
     expect([...new Set(addresses)].sort()).toEqual(['0.0.0.0%vmbr0:67', '10.77.2.1:53']);
   });
 
-  test('a guest gets address, router and DNS server by DHCP and shows up as a lease', async () => {
+  test('gives a guest an address, router and DNS server by DHCP and lists the lease', async () => {
     await lab.inside('node', 'ip', 'link', 'set', 'guestport', 'master', 'vmbr0');
     const script = join(lab.dataDir, '..', 'udhcpc.sh');
     const lines = [
@@ -134,7 +140,7 @@ describe.sequential('NAT bridge', () => {
       'hostname:tester',
     );
     expect(out).toContain('dns 10.77.2.1');
-    // The check for a second user of the address would take 3 s alone.
+    // Probing for an address conflict would take 3 s on its own, so it must be disabled.
     expect(performance.now() - begin).toBeLessThan(2500);
     const leases = await lab.call<Array<{ mac: string; address: string; hostname?: string }>>(
       'node',
@@ -147,14 +153,14 @@ describe.sequential('NAT bridge', () => {
     expect(await lab.inside('guest', 'ip', '-br', 'address')).toContain(leases[0]?.address);
   });
 
-  test('the guest reaches the node and the outside, which sees only the node', async () => {
+  test('lets the guest reach the node and, through NAT, the outside', async () => {
     expect(await ping('guest', '10.77.2.1')).toBe(0);
-    // The outside has no route to the guest's subnet: an answer proves the translation.
+    // The outside has no route to the guest's subnet, so a reply proves that NAT works.
     expect(await lab.inside('outside', 'ip', 'route')).not.toContain('10.77.2');
     expect(await ping('guest', '198.51.100.1')).toBe(0);
   });
 
-  test('nobody reaches the guest from outside, and the node routes nothing else', async () => {
+  test('blocks connections from outside to the guest and does not route other traffic', async () => {
     const [lease] = await lab.call<Array<{ address: string }>>('node', 'natLeases');
     const guest = lease?.address ?? '';
     expect(await ping('node', guest)).toBe(0);
@@ -165,7 +171,7 @@ describe.sequential('NAT bridge', () => {
     expect(await ping('outside', '203.0.113.2')).not.toBe(0);
   });
 
-  test('it comes back after a boot with the same addresses', async () => {
+  test('is restored with the same addresses after a reboot', async () => {
     const state = await hostState();
     const [pid = 0] = dnsmasqProcesses();
     process.kill(pid, 'SIGKILL');
@@ -188,7 +194,7 @@ describe.sequential('NAT bridge', () => {
     expect(leases).toHaveLength(1);
   });
 
-  test('a missing dnsmasq alone is started again', async () => {
+  test('restarts dnsmasq when only dnsmasq is missing', async () => {
     const [pid = 0] = dnsmasqProcesses();
     process.kill(pid, 'SIGKILL');
     expect(await lab.call<NatBridgeResult>('node', 'restoreNatBridge')).toMatchObject({ made: false });
@@ -197,7 +203,7 @@ describe.sequential('NAT bridge', () => {
     expect(started).not.toBe(pid);
   });
 
-  test('removal leaves nothing', async () => {
+  test('leaves nothing behind when it is removed', async () => {
     await lab.inside('node', 'ip', 'link', 'set', 'guestport', 'nomaster');
     await lab.call('node', 'removeNatBridge', 'vmbr0');
     const unnumbered = (text: string) => text.replace(/^\d+: /gm, '');
@@ -209,8 +215,8 @@ describe.sequential('NAT bridge', () => {
   });
 });
 
-describe.sequential('NAT bridge, bad input and failures', () => {
-  test('an existing interface is left alone', async () => {
+describe.sequential('NAT bridge with invalid input and failures', () => {
+  test('leaves an existing interface of the same name unchanged', async () => {
     await lab.inside('node', 'ip', 'link', 'add', 'vmbr0', 'type', 'bridge');
     const state = await hostState();
     await expect(lab.call('node', 'createNatBridge', {})).rejects.toMatchObject({ code: 'exists' });
@@ -226,19 +232,19 @@ describe.sequential('NAT bridge, bad input and failures', () => {
     ['10.200.0.255/24', 'is the network or broadcast address'],
     ['fd00::1/64', 'is not a valid subnet'],
     ['10.200.0.1', 'is not a valid subnet'],
-  ])('refuses the subnet %s', async (cidr, text) => {
+  ])('rejects the subnet %s', async (cidr, text) => {
     const state = await hostState();
     const call = lab.call('node', 'createNatBridge', { cidr });
     await expect(call).rejects.toMatchObject({ code: 'parameter', message: expect.stringContaining(text) });
     expect(await hostState()).toBe(state);
   });
 
-  test.each(['a b', 'x"; drop', '../x', '', 'name-of-17-chars-x'])('refuses the name %j', async (name) => {
+  test.each(['a b', 'x"; drop', '../x', '', 'name-of-17-chars-x'])('rejects the name %j', async (name) => {
     await expect(lab.call('node', 'createNatBridge', { name })).rejects.toMatchObject({ code: 'parameter' });
   });
 
-  test('takes everything back when DHCP cannot start', async () => {
-    // Somebody else's DNS server listens on all addresses.
+  test('rolls back all changes when dnsmasq cannot start', async () => {
+    // Simulate an unrelated DNS server that listens on all addresses.
     const blocker = lab.inside(
       'node',
       'timeout',
@@ -259,7 +265,7 @@ describe.sequential('NAT bridge, bad input and failures', () => {
     await blocker.catch(() => {});
   });
 
-  test('warns when another firewall drops what is forwarded', async () => {
+  test('warns when another firewall drops forwarded traffic', async () => {
     const rules =
       'table inet strict { chain forward { type filter hook forward priority 0; policy drop; }; }';
     await lab.inside('node', 'nft', rules);

@@ -1,4 +1,4 @@
-/** Taps and bridges in a namespace of their own. */
+/** Tests tap devices and bridges in a private network namespace. */
 import type { Bridge, NetworkInterface } from '@ryokan/server/network/bridge.ts';
 import { tapName } from '@ryokan/server/network/tap.ts';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -17,7 +17,7 @@ beforeAll(async () => {
 
 afterAll(() => lab.close());
 
-test('a tap belongs to its user and is a port of its bridge', async () => {
+test('creates a tap that is owned by the given user and attached to the bridge', async () => {
   await lab.call('node', 'createTap', 'tap100i0', { bridge: 'br0', uid: owner, mtu: 1400 });
   const details = await lab.inside('node', 'ip', '-details', 'link', 'show', 'tap100i0');
   expect(details).toContain(`user ${owner}`);
@@ -31,28 +31,32 @@ test('a tap belongs to its user and is a port of its bridge', async () => {
     scope: 'global',
   });
   const all = await lab.call<NetworkInterface[]>('node', 'interfaces');
-  expect(all.find((one) => one.name === 'tap100i0')).toMatchObject({ kind: 'tun', master: 'br0', up: true });
-  expect(all.find((one) => one.name === 'lo')).toMatchObject({ loopback: true });
+  expect(all.find((iface) => iface.name === 'tap100i0')).toMatchObject({
+    kind: 'tun',
+    master: 'br0',
+    up: true,
+  });
+  expect(all.find((iface) => iface.name === 'lo')).toMatchObject({ loopback: true });
 });
 
-test('a tap left behind is replaced', async () => {
+test('replaces a leftover tap of the same name', async () => {
   await lab.call('node', 'createTap', 'tap100i0', { bridge: 'br0', uid: owner + 1 });
   expect(await lab.inside('node', 'ip', '-details', 'link', 'show', 'tap100i0')).toContain(
     `user ${owner + 1}`,
   );
 });
 
-test('several queues', async () => {
+test('creates a multiqueue tap', async () => {
   await lab.call('node', 'createTap', 'tap101i0', { bridge: 'br0', uid: owner, multiQueue: true });
   expect(await lab.inside('node', 'ip', '-details', 'link', 'show', 'tap101i0')).toContain(' multi_queue ');
 });
 
-test('removal, also of what is not there', async () => {
+test('removes a tap and ignores one that does not exist', async () => {
   for (const name of ['tap100i0', 'tap101i0', 'tap101i0']) await lab.call('node', 'removeTap', name);
   expect(await lab.inside('node', 'ip', '-br', 'link')).not.toContain('tap');
 });
 
-test('no bridge, no tap', async () => {
+test('creates no tap when the bridge is missing or is not a bridge', async () => {
   const missing = lab.call('node', 'createTap', 'tap100i0', { bridge: 'br9', uid: owner });
   await expect(missing).rejects.toMatchObject({
     code: 'not-found',
@@ -63,13 +67,13 @@ test('no bridge, no tap', async () => {
   expect(await lab.inside('node', 'ip', '-br', 'link')).not.toContain('tap');
 });
 
-test('a tap that cannot be finished is taken back', async () => {
+test('removes a tap whose configuration fails', async () => {
   const call = lab.call('node', 'createTap', 'tap100i0', { bridge: 'br0', uid: owner, mtu: 999_999 });
   await expect(call).rejects.toMatchObject({ code: 'failed', message: expect.stringContaining('tap100i0') });
   expect(await lab.inside('node', 'ip', '-br', 'link')).not.toContain('tap');
 });
 
-test('names fit into the kernel’s limit', () => {
+test("keeps tap names within the kernel's length limit", () => {
   expect(tapName(999_999_999, 31)).toHaveLength(15);
   expect(() => tapName(9_999_999_999, 31)).toThrow('too long');
 });

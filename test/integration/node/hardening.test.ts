@@ -1,4 +1,7 @@
-/** What protects a node from the network, and the node from its own gateway; docs/guide/security.md says why. */
+/**
+ * Tests the measures that protect a node from the network and from its own gateway. See
+ * docs/guide/security.md for the rationale.
+ */
 import { readFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import { request } from 'node:https';
@@ -22,11 +25,11 @@ beforeAll(async () => {
 });
 afterAll(() => node?.stop());
 
-test('TLS that a scanner has nothing against', async () => {
+test('the TLS configuration passes a security scan', async () => {
   const report = await checkTls(node.port);
   expect(report.findings).toEqual([]);
   expect(report.protocols).toEqual(['TLSv1.3', 'TLSv1.2']);
-  // All of those for the key that the node has, and no others.
+  // Only the cipher suites for the node's key type are offered.
   expect(report.ciphers.toSorted()).toEqual([
     'ECDHE-ECDSA-AES128-GCM-SHA256',
     'ECDHE-ECDSA-AES256-GCM-SHA384',
@@ -38,7 +41,7 @@ test('TLS that a scanner has nothing against', async () => {
 const headersOf = async (path: string, headers: Record<string, string> = {}) =>
   (await admin.client.send(path, { method: 'GET', headers })).headers;
 
-test('pages carry a policy without anything inline', async () => {
+test('pages have security headers and a Content-Security-Policy that forbids inline code', async () => {
   for (const path of ['/', '/datacenter/summary', '/theme.js', '/assets/none.js']) {
     const headers = await headersOf(path);
     const policy = headers['content-security-policy'] ?? '';
@@ -52,24 +55,25 @@ test('pages carry a policy without anything inline', async () => {
   expect((await headersOf('/api2/json/version', admin.headers))['x-content-type-options']).toBe('nosniff');
 });
 
-test('HSTS as the datacenter says, on pages and calls, from the next answer on', async () => {
-  const told = async () => [
+test('the HSTS header on pages and API responses follows the datacenter option without a restart', async () => {
+  const hstsHeaders = async () => [
     (await headersOf('/'))['strict-transport-security'],
     (await headersOf('/api2/json/version', admin.headers))['strict-transport-security'],
   ];
-  // A browser that insists on a certificate it trusts would be locked out by the one that a new node has.
-  expect(await told()).toEqual([undefined, undefined]);
+  // HSTS is off by default, because it would lock browsers out of a new node, whose certificate they do not
+  // trust.
+  expect(await hstsHeaders()).toEqual([undefined, undefined]);
   for (const [options, header] of [
     [{ hsts: 31_536_000 }, 'max-age=31536000'],
     [{ hsts: 0 }, 'max-age=0'],
     [{ delete: 'hsts' }, undefined],
   ] as const) {
     await admin.call('PUT', '/cluster/options', options);
-    await expect.poll(told, { timeout: 10_000 }).toEqual([header, header]);
+    await expect.poll(hstsHeaders, { timeout: 10_000 }).toEqual([header, header]);
   }
 });
 
-/** What is answered to an upgrade to a WebSocket. */
+/** Requests a WebSocket upgrade. Returns `upgraded` or the reason phrase of the rejection. */
 function upgrade(path: string, headers: Record<string, string>): Promise<string> {
   return new Promise((resolve, reject) => {
     const call = request(`${node.url}${path}`, {
@@ -92,21 +96,22 @@ function upgrade(path: string, headers: Record<string, string>): Promise<string>
   });
 }
 
-test('a page of another site cannot open a console with the cookie of this one', async () => {
+test("a cross-origin page cannot open a console with the user's cookie", async () => {
   const path = `/api2/json${node.path}/vncwebsocket?port=5900&vncticket=x`;
   const refusal = 'this page may not open consoles here';
   const cookie = { Cookie: admin.headers.Cookie ?? '' };
   expect(await upgrade(path, { ...cookie, Origin: 'https://evil.example' })).toBe(refusal);
   expect(await upgrade(path, { ...cookie, Origin: 'null' })).toBe(refusal);
-  // From its own page, and from a program that names no origin, the call gets to the ticket, which is no good here.
+  // Requests from the node's own origin or without an Origin header get as far as the ticket check. The
+  // ticket here is invalid.
   expect(await upgrade(path, { ...cookie, Origin: node.url })).not.toBe(refusal);
   expect(await upgrade(path, cookie)).not.toBe(refusal);
 });
 
-test('who may enter realms but does not administer the node sends it to no local service', async () => {
-  let asked = 0;
+test('a realm administrator without Sys.Modify cannot point a realm at a local service', async () => {
+  let requestCount = 0;
   const service = createServer((_request, response) => {
-    asked++;
+    requestCount++;
     response.end('{}');
   });
   await new Promise<void>((resolve) => service.listen(0, '127.0.0.1', resolve));
@@ -124,7 +129,7 @@ test('who may enter realms but does not administer the node sends it to no local
       });
       expect(`${answer.status} ${answer.reason}`).toMatch(/^403 .*Sys.Modify/);
     }
-    expect(asked).toBe(0);
+    expect(requestCount).toBe(0);
     await admin.call('POST', '/access/domains', { ...settings, 'issuer-url': `http://127.0.0.1:${port}/` });
   } finally {
     session.close();
@@ -132,7 +137,7 @@ test('who may enter realms but does not administer the node sends it to no local
   }
 });
 
-test('nothing outside of the Web UI can be fetched', async () => {
+test('files outside the Web UI cannot be fetched by path traversal', async () => {
   const paths = [
     '/../config.db',
     '/%2e%2e/%2e%2e/etc/shadow',
@@ -145,7 +150,7 @@ test('nothing outside of the Web UI can be fetched', async () => {
   }
 });
 
-test('the gateway runs without rights: own user, no capabilities, no way to get more', async () => {
+test('the gateway runs as its own user, without capabilities and with no_new_privs', async () => {
   const status = await readFile(`/proc/${gatewayPid}/status`, 'utf8');
   const field = (name: string) => new RegExp(`^${name}:\\s*(.*)$`, 'm').exec(status)?.[1]?.trim() ?? '';
   const { stdout } = await run('id', ['-u', 'ryokan']);
@@ -160,9 +165,9 @@ test('the gateway runs without rights: own user, no capabilities, no way to get 
   ).toBe(true);
 });
 
-test('a gateway that was taken over can read no secret and reach no guest', async () => {
+test("the gateway's user cannot read secrets or guest data, or connect to internal sockets", async () => {
   await admin.run('POST', `${node.path}/qemu`, { vmid: 100, memory: 64, scsi0: 'local:1' });
-  const as = (script: string) =>
+  const runAsGatewayUser = (script: string) =>
     run(
       'setpriv',
       ['--reuid', 'ryokan', '--regid', 'ryokan', '--clear-groups', '--no-new-privs', '/bin/sh', '-c', script],
@@ -187,14 +192,14 @@ test('a gateway that was taken over can read no secret and reach no guest', asyn
     'run/qemu',
   ].map((path) => join(node.dataDir, path));
   for (const path of [...secrets, '/etc/shadow']) {
-    const { stdout } = await as(
+    const { stdout } = await runAsGatewayUser(
       `if [ -d '${path}' ]; then ls '${path}'; else cat '${path}'; fi 2>/dev/null | head -c 20`,
     );
     expect(stdout, path).toBe('');
   }
   for (const socket of ['run/daemon.sock', 'run/worker.sock']) {
     const path = join(node.dataDir, socket);
-    const { stdout } = await as(
+    const { stdout } = await runAsGatewayUser(
       `node -e "require('net').connect('${path}').on('connect',()=>{console.log('in');process.exit()}).on('error',()=>console.log('out'))"`,
     );
     expect(stdout.trim(), socket).toBe('out');

@@ -1,4 +1,7 @@
-/** A data folder of the release 01b17fb (test/fixtures/old-data) opens whole: nothing is lost, and what was made then still works. */
+/**
+ * Tests upgrading a data directory from release 01b17fb (test/fixtures/old-data). No data may be lost, and
+ * everything created with that release must still work.
+ */
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type TOTP, URI } from 'otpauth';
@@ -21,32 +24,35 @@ beforeAll(async () => {
   admin = await node.admin();
 });
 afterAll(async () => {
-  // Their control groups carry the recorded name of the node: the next run needs them gone.
+  // The container's cgroups are named after the recorded node name, so they must be removed before the next
+  // run.
   await admin?.request('POST', `${node.path}/lxc/200/status/stop`);
   await node?.stop();
   if (root) await rm(root, { recursive: true, force: true });
 });
 
 const vm = (vmid: number, rest: string) => `${node.path}/qemu/${vmid}${rest}`;
-const shows = (vmid: number, text: RegExp) =>
+const waitForSerial = (vmid: number, text: RegExp) =>
   waitForSerialOutput(node.guestSocket(vmid, 'serial0'), text, { timeout: 60 });
 
-test('every answer has what it had; it may have more', async () => {
+test('every API response still contains the recorded data', async () => {
   const now = await takeApiSnapshot(admin, Object.keys(recorded.picture), root);
   for (const [path, before] of Object.entries(recorded.picture)) {
     expect.soft(now[path], path).toEqual(atLeast(corrections[path] ?? before));
   }
 });
 
-/** Lists have the same length; objects may have gained fields. */
+/**
+ * Returns a matcher for `value`. Arrays must have the same length, but objects may have additional fields.
+ */
 function atLeast(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(atLeast);
   if (typeof value !== 'object' || value === null) return value;
-  const fields = Object.entries(value).map(([key, one]) => [key, atLeast(one)] as const);
+  const fields = Object.entries(value).map(([key, field]) => [key, atLeast(field)] as const);
   return expect.objectContaining(Object.fromEntries(fields));
 }
 
-test('people and programs log in as before', async () => {
+test('passwords, API tokens and second factors still work', async () => {
   const { passwords, tokens, totp, recovery } = recorded.logins;
   const taro = await logIn(node.url, 'taro@pve', passwords['taro@pve'] ?? '');
   expect(await taro.get('/access/permissions', { path: '/vms/100' })).toMatchObject({
@@ -73,25 +79,25 @@ test('people and programs log in as before', async () => {
   }
 });
 
-test('a guest starts with its disks, and goes back to its snapshots, memory included', async () => {
+test('a guest starts with its disks and rolls back to its snapshots, including memory', async () => {
   await admin.run('POST', vm(100, '/status/start'));
-  await shows(100, /C- C- /);
+  await waitForSerial(100, /C- C- /);
   await admin.run('POST', vm(100, '/status/stop'));
   await admin.run('POST', vm(100, '/snapshot/running/rollback'));
-  await shows(100, /BM BM /);
+  await waitForSerial(100, /BM BM /);
   await admin.run('POST', vm(100, '/status/stop'));
   await admin.run('POST', vm(100, '/snapshot/before/rollback'), { start: 1 });
-  await shows(100, /A- A- /);
+  await waitForSerial(100, /A- A- /);
   await admin.run('POST', vm(100, '/status/stop'));
   await admin.run('DELETE', vm(100, '/snapshot/running'));
 });
 
-test('a hibernated guest resumes; copies of a template start', async () => {
+test('a hibernated guest resumes, and clones of a template start', async () => {
   await admin.run('POST', vm(105, '/status/start'));
-  await shows(105, /SM SM /);
+  await waitForSerial(105, /SM SM /);
   for (const vmid of [102, 103]) {
     await admin.run('POST', vm(vmid, '/status/start'));
-    await shows(vmid, /T- T- /);
+    await waitForSerial(vmid, /T- T- /);
   }
 });
 

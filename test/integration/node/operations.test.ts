@@ -1,4 +1,4 @@
-/** Operations that no other suite calls with success: each by what it is for. */
+/** Tests the success path of API methods that no other suite covers. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -12,7 +12,7 @@ import { waitFor } from '../../support/node/wait.ts';
 
 let node: TestNode;
 let admin: ApiSession;
-/** A web server beside the node, and what it serves. */
+/** A web server in the node's network namespace, and the directory that it serves. */
 let web: ChildProcess | undefined;
 let files: string | undefined;
 
@@ -33,18 +33,18 @@ afterAll(async () => {
 
 const qemu = (path = '') => `${node.path}/qemu/100${path}`;
 
-describe('directories', () => {
-  /** Fixed words below a path, as the method records have them. */
-  const below = (path: string) => {
+describe('directory indexes', () => {
+  /** Returns the static path segments directly below `path`, according to the method definitions. */
+  const subpathsOf = (path: string) => {
     const start = path === '/' ? '/' : `${path}/`;
     const paths = allMethods().map((method) => method.path);
-    const words = paths.flatMap((one) =>
-      one.startsWith(start) ? [one.slice(start.length).split('/')[0]] : [],
+    const segments = paths.flatMap((methodPath) =>
+      methodPath.startsWith(start) ? [methodPath.slice(start.length).split('/')[0]] : [],
     );
-    return [...new Set(words)].filter((word) => word && !word.startsWith('{')).sort();
+    return [...new Set(segments)].filter((segment) => segment && !segment.startsWith('{')).sort();
   };
 
-  test('name all that stands below them', async () => {
+  test('list all of their subpaths', async () => {
     const { upid } = await admin.run('POST', qemu('/config'), { name: 'one' });
     await admin.run('POST', qemu('/snapshot'), { snapname: 'before' });
     const directories: [template: string, path: string, key: string][] = [
@@ -61,14 +61,14 @@ describe('directories', () => {
     ];
     for (const [template, path, key] of directories) {
       const rows = await admin.get<Record<string, string>[]>(path);
-      expect([path, rows.map((row) => row[key])]).toEqual([path, below(template)]);
+      expect([path, rows.map((row) => row[key])]).toEqual([path, subpathsOf(template)]);
     }
     await admin.run('DELETE', qemu('/snapshot/before'));
   });
 });
 
-describe('the cluster and its node', () => {
-  test('state, version, time, names', async () => {
+describe('cluster and node', () => {
+  test('reports the status, version and time', async () => {
     const status = await admin.get<Record<string, unknown>[]>('/cluster/status');
     expect(status).toEqual([expect.objectContaining({ type: 'node', name: node.name, online: 1, local: 1 })]);
     const { version, release } = await admin.get<{ version: string; release: string }>('/version');
@@ -78,7 +78,7 @@ describe('the cluster and its node', () => {
     expect(time - localtime).toBe(new Date().getTimezoneOffset() * 60);
   });
 
-  test('name servers and host names of the node', async () => {
+  test("updates the node's DNS settings and hosts file", async () => {
     const dns = { search: 'example.org', dns1: '192.0.2.53', dns2: '2001:db8::53' };
     await admin.call('PUT', `${node.path}/dns`, dns);
     expect(await admin.get(`${node.path}/dns`)).toEqual(dns);
@@ -93,7 +93,7 @@ describe('the cluster and its node', () => {
     );
   });
 
-  test('a bridge is shown to those who may use it, or one of its VLANs', async () => {
+  test('lists a bridge only for users who may use it or one of its VLANs', async () => {
     const userid = 'network@pve';
     await admin.call('POST', '/access/users', { userid, password: 'a-long-password' });
     const session = await logIn(node.url, userid, 'a-long-password');
@@ -115,9 +115,9 @@ describe('the cluster and its node', () => {
     session.close();
   });
 
-  test('measurements over time, of the node and of a guest', async () => {
+  test('returns metric time series for the node and a guest', async () => {
     await admin.run('POST', qemu('/status/start'));
-    const last = (path: string) =>
+    const latestSample = (path: string) =>
       waitFor(
         async () => {
           const points = await admin.get<Record<string, number>[]>(`${path}/rrddata`, { timeframe: 'hour' });
@@ -125,14 +125,14 @@ describe('the cluster and its node', () => {
         },
         { timeout: 30, every: 500, what: `a measurement of ${path}` },
       );
-    expect((await last(node.path)).memtotal).toBeGreaterThan(0);
-    const point = await last(qemu());
+    expect((await latestSample(node.path)).memtotal).toBeGreaterThan(0);
+    const point = await latestSample(qemu());
     expect(point.time).toBeGreaterThan(Date.now() / 1000 - 600);
     expect(point.maxmem).toBe(32 * 1024 ** 2);
     await admin.run('POST', qemu('/status/stop'));
   });
 
-  test('the same as a picture, for clients that do not draw', async () => {
+  test('renders metrics as a PNG graph', async () => {
     for (const [path, ds] of [
       [qemu(), 'cpu,mem'],
       [node.path, 'loadavg'],
@@ -143,7 +143,7 @@ describe('the cluster and its node', () => {
       expect(picture.body.subarray(1, 4).toString()).toBe('PNG');
       expect(picture.body.length).toBeGreaterThan(1000);
       const { filename } = await admin.get<{ filename: string }>(`${path}/rrd`, { ds, timeframe: 'hour' });
-      // Drawn anew, perhaps with one measurement more: the same picture in kind, not in every byte.
+      // The graph is rendered again and may contain one more sample, so it cannot be compared byte by byte.
       const file = await readFile(filename);
       expect(file.subarray(1, 4).toString()).toBe('PNG');
       expect(file.length).toBeGreaterThan(1000);
@@ -156,7 +156,7 @@ describe('the cluster and its node', () => {
 });
 
 describe('access', () => {
-  test('realms: listed before login, commented, preselected', async () => {
+  test("lists realms before login, and sets a realm's comment and default flag", async () => {
     const anonymous = await admin.client.send('/api2/json/access/domains', { method: 'GET' });
     expect(anonymous.body.toString()).toContain('"pve"');
     const { digest } = await admin.get<{ digest: string }>('/access/domains/pve');
@@ -173,7 +173,7 @@ describe('access', () => {
     await admin.call('PUT', '/access/domains/pve', { delete: 'default,comment' });
   });
 
-  test('effective permissions, a new password, a console ticket', async () => {
+  test('returns effective permissions, changes a password and verifies a console ticket', async () => {
     const login = { userid: 'guest@pve', password: 'first-password' };
     await admin.call('POST', '/access/users', login);
     await admin.call('PUT', '/access/acl', { path: '/vms/100', roles: 'PVEVMUser', users: login.userid });
@@ -211,7 +211,7 @@ describe('access', () => {
 });
 
 describe('storage', () => {
-  test('what a URL offers', async () => {
+  test('returns the file name, size and MIME type of a URL', async () => {
     const url = 'http://127.0.0.1:8080/Debian%2012.txt';
     const found = await admin.get(`${node.path}/query-url-metadata`, { url });
     expect(found).toEqual({ filename: 'Debian 12.txt', size: 4096, mimetype: 'text/plain' });
@@ -219,7 +219,7 @@ describe('storage', () => {
     expect([missing.status, missing.body.toString()]).toEqual([400, expect.stringMatching(/404/)]);
   });
 
-  test('a volume: its state, path, notes, copy', async () => {
+  test("returns the storage status and a volume's details and path, and copies the volume", async () => {
     const state = await admin.get<{ total: number; avail: number }>(`${node.path}/storage/local/status`);
     expect(state.total).toBeGreaterThan(state.avail);
     const { scsi0 = '' } = await admin.get<Record<string, string>>(qemu('/config'));
@@ -231,7 +231,7 @@ describe('storage', () => {
     const copy = 'local:100/vm-100-copy.qcow2';
     await node.cli('pvesh', 'create', `${content}/${volid}`, '--target', copy);
     const volumes = await admin.get<{ volid: string }[]>(content, { content: 'images', vmid: 100 });
-    expect(volumes.map((one) => one.volid).sort()).toEqual([copy, volid].sort());
+    expect(volumes.map((volume) => volume.volid).sort()).toEqual([copy, volid].sort());
     await admin.call('DELETE', `${content}/${copy}`);
   });
 });

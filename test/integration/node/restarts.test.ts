@@ -1,4 +1,6 @@
-/** A node with a running guest through what happens to nodes: a restart, a kill -9 of everything that is Ryokan's own. */
+/**
+ * Tests that a running guest survives a restart of the node's services and a SIGKILL of all Ryokan processes.
+ */
 import { readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -27,7 +29,7 @@ interface Status {
   readonly pid?: number;
 }
 
-/** Does `act` with a session of its own: those from before a restart have lost their connections. */
+/** Runs `act` with a new session, because sessions from before a restart have lost their connections. */
 async function asAdmin<T>(act: (session: Awaited<ReturnType<typeof logIn>>) => Promise<T>): Promise<T> {
   const session = await logIn(node.url, 'admin@pve', await node.adminPassword());
   try {
@@ -37,15 +39,19 @@ async function asAdmin<T>(act: (session: Awaited<ReturnType<typeof logIn>>) => P
   }
 }
 
-const statusNow = (): Promise<Status> =>
+const currentStatus = (): Promise<Status> =>
   asAdmin((session) => session.get<Status>(`${node.path}/qemu/100/status/current`));
 
-/** The guest's own word that it is the same boot: the kernel's boot id, read on its serial console. */
+/**
+ * Reads the guest kernel's boot ID over the serial console. An unchanged ID proves that the guest has not
+ * rebooted.
+ */
 async function bootId(): Promise<string> {
   return asAdmin(async (session) => {
     const terminal = await openTerminal(session, `${node.path}/qemu/100`);
     try {
-      // An empty line brings the prompt, also when the guest had written it before this console was open.
+      // Send an empty line to get a new prompt, in case the guest printed its prompt before this console was
+      // opened.
       await waitFor(
         () => {
           terminal.type('\r');
@@ -61,8 +67,8 @@ async function bootId(): Promise<string> {
   });
 }
 
-describe('a first start', () => {
-  test('leaves the password of admin@pve in a file that only root reads', async () => {
+describe('first start', () => {
+  test('writes the password of admin@pve to a file that only root can read', async () => {
     const file = await stat(join(node.dataDir, 'initial-admin-password'));
     expect(file.mode & 0o777).toBe(0o600);
     expect(file.uid).toBe(0);
@@ -72,7 +78,7 @@ describe('a first start', () => {
   });
 });
 
-describe('a running guest', () => {
+describe('running guest', () => {
   let firstBoot: string;
 
   beforeAll(async () => {
@@ -95,15 +101,15 @@ describe('a running guest', () => {
     firstBoot = await bootId();
   });
 
-  test('goes on over down and up, and is found again', async () => {
+  test('keeps running across node down and up, and is rediscovered', async () => {
     await node.down();
     expect(await readFile(`/proc/${guestPid}/stat`, 'utf8')).not.toMatch(/\) Z /);
     await node.up();
-    expect(await statusNow()).toMatchObject({ status: 'running', pid: guestPid });
+    expect(await currentStatus()).toMatchObject({ status: 'running', pid: guestPid });
     expect(await bootId()).toBe(firstBoot);
   });
 
-  test('goes on when daemon, gateway and workers are killed, and is found again', async () => {
+  test('keeps running when the daemon, gateway and workers are killed, and is rediscovered', async () => {
     const daemon = await node.daemonPid();
     const children = await readFile(`/proc/${daemon}/task/${daemon}/children`, 'utf8');
     for (const pid of [daemon, ...children.trim().split(' ').filter(Boolean).map(Number)]) {
@@ -111,23 +117,23 @@ describe('a running guest', () => {
     }
     expect(await readFile(`/proc/${guestPid}/stat`, 'utf8')).not.toMatch(/\) Z /);
     await node.up();
-    expect(await statusNow()).toMatchObject({ status: 'running', pid: guestPid });
+    expect(await currentStatus()).toMatchObject({ status: 'running', pid: guestPid });
     expect(await bootId()).toBe(firstBoot);
   });
 
-  test('that ends while no daemon runs is found stopped', async () => {
+  test('is reported as stopped if it exits while the daemon is down', async () => {
     await node.down();
     signal(guestPid, 'SIGKILL');
     await node.up();
-    expect(await statusNow()).toMatchObject({ status: 'stopped' });
+    expect(await currentStatus()).toMatchObject({ status: 'stopped' });
     await asAdmin(async (session) => {
       await session.run('POST', `${node.path}/qemu/100/status/start`);
     });
-    expect(await statusNow()).toMatchObject({ status: 'running' });
+    expect(await currentStatus()).toMatchObject({ status: 'running' });
     expect(await bootId()).not.toBe(firstBoot);
   });
 
-  test('shuts down by the power button when it is asked to, within seconds', async () => {
+  test('shuts down through the ACPI power button within seconds', async () => {
     await asAdmin(async (session) => {
       await session.run('POST', `${node.path}/qemu/100/status/shutdown`, { timeout: 30 });
       await waitFor(async () => (await node.guestPid(100)) === undefined, {

@@ -1,4 +1,7 @@
-/** A node whose disk is full, and one whose configuration is lost: people get in, see why, and have a way back. */
+/**
+ * Tests a node with a full disk and a node that has lost its config. Users must be able to log in, see the
+ * cause and recover.
+ */
 import { existsSync, statfsSync } from 'node:fs';
 import { mkdtemp, readdir, rm, rmdir, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -28,7 +31,7 @@ afterAll(async () => {
   await rmdir(mount);
 });
 
-test('on a full disk people log in, see why, stop guests and delete things; the node starts again', async () => {
+test('allows logins, stopping and deleting guests, and a daemon restart on a full disk, and shows a warning', async () => {
   const before = await node.admin();
   for (const vmid of [100, 101])
     await before.run('POST', `${node.path}/qemu`, { vmid, memory: 32, scsi0: 'local:0.01' });
@@ -57,7 +60,7 @@ test('on a full disk people log in, see why, stop guests and delete things; the 
   expect(existsSync(join(node.dataDir, 'reserve'))).toBe(true);
 });
 
-test('without its configuration the node does not start as a new one, and a backup brings it back', async () => {
+test('refuses to start with an empty config database, and recovers with restore-config', async () => {
   await node.down();
   const files = (await readdir(node.dataDir)).filter((name) => name.startsWith('config.db'));
   for (const name of files) await rm(join(node.dataDir, name));

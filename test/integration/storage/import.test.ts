@@ -1,6 +1,6 @@
 /**
- * Machines from elsewhere, by REST: an OVA with a disk as VMware writes it becomes a guest that boots, every disk format
- * is read, and whatever a stranger may have put into a file is refused with nothing left behind.
+ * Tests importing VMs through the REST API. An OVA with a VMware disk becomes a bootable guest, every disk
+ * format can be read, and malicious files are rejected with nothing left behind.
  */
 import { createHash } from 'node:crypto';
 import { copyFile, mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
@@ -32,7 +32,7 @@ beforeAll(async () => {
   admin = await node.admin();
   tiny = await buildTinyGuest(testCacheDir());
   work = await mkdtemp(join(tmpdir(), 'ryokan-import-'));
-  await run('qemu-img', ['create', '-q', '-f', 'raw', at('small.raw'), '8M']);
+  await run('qemu-img', ['create', '-q', '-f', 'raw', workPath('small.raw'), '8M']);
   await run('qemu-io', [
     '-f',
     'raw',
@@ -40,7 +40,7 @@ beforeAll(async () => {
     'write -q -P 7 1M 64k',
     '-c',
     'write -q -P 8 7M 512k',
-    at('small.raw'),
+    workPath('small.raw'),
   ]);
 });
 afterAll(async () => {
@@ -58,19 +58,19 @@ interface Metadata {
 
 const local = () => `${node.path}/storage/local`;
 const metadata = (volume: string) => admin.get<Metadata>(`${local()}/import-metadata`, { volume });
-const at = (name: string) => join(work, name);
+const workPath = (name: string) => join(work, name);
 const spool = () => readdir(join(node.dataDir, 'spool'));
 const imports = async () => (await readdir(join(node.dataDir, 'storage/import'))).sort();
 
-/** Uploads a file as content `import`; gives the end of its task. */
+/** Uploads a file with the content type `import` and returns the result of the task. */
 async function upload(file: string, name?: string): Promise<TaskEnd> {
   const answer = await admin.uploadFile(`${local()}/upload`, file, { content: 'import' }, name);
   expect(answer.status, answer.reason).toBe(200);
   return admin.waitForTask(jsonOf<string>(answer).data);
 }
 
-/** A task that is expected to fail; gives its error. */
-async function failure(vmid: number, parameters: Record<string, string | number>): Promise<string> {
+/** Runs a VM creation that is expected to fail, and returns the error of its task. */
+async function creationError(vmid: number, parameters: Record<string, string | number>): Promise<string> {
   const upid = await admin.call<string>('POST', `${node.path}/qemu`, { vmid, ...parameters });
   return (await admin.waitForTask(upid)).exitstatus;
 }
@@ -95,62 +95,72 @@ const descriptor = (name: string, disk: string) => `<?xml version="1.0" encoding
 </Envelope>
 `;
 
-/** Makes an image of a small disk with something on it, or of another raw one. */
-async function convert(format: string, target: string, source = at('small.raw')): Promise<string> {
+/**
+ * Converts a raw disk, by default the small test disk, to the given format. Returns the path of the new
+ * image.
+ */
+async function convert(format: string, target: string, source = workPath('small.raw')): Promise<string> {
   const options = format === 'vmdk' ? ['-o', 'subformat=streamOptimized'] : [];
-  await run('qemu-img', ['convert', '-f', 'raw', '-O', format, ...options, source, at(target)]);
-  return at(target);
+  await run('qemu-img', ['convert', '-f', 'raw', '-O', format, ...options, source, workPath(target)]);
+  return workPath(target);
 }
 
-/** A disk of the guest has what was on the small disk. */
-async function expectSame(volume: string, format: string, source = at('small.raw')): Promise<void> {
+/** Asserts that a guest disk has the same content as the source, by default the small test disk. */
+async function expectSameContent(
+  volume: string,
+  format: string,
+  source = workPath('small.raw'),
+): Promise<void> {
   const path = join(node.dataDir, 'storage/images', volume);
   await run('qemu-img', ['compare', '-f', 'raw', '-F', format, source, path]);
 }
 
 interface OvaParts {
   readonly disk?: string;
-  /** Digest that the manifest says, instead of the right one. */
+  /** Wrong digest to write into the manifest for the disk. */
   readonly digest?: string;
   readonly manifest?: boolean;
 }
 
-/** Packs an OVA with descriptor, manifest and the disk, in the order of the specification. */
-async function pack(
+/**
+ * Creates an OVA with the descriptor, the manifest and the disk, in the order that the specification
+ * requires.
+ */
+async function createOva(
   name: string,
   { disk = 'disk1.vmdk', digest, manifest = true }: OvaParts = {},
 ): Promise<string> {
-  const folder = at(`${name}.d`);
+  const folder = workPath(`${name}.d`);
   await mkdir(folder, { recursive: true });
   await writeFile(join(folder, `${name}.ovf`), descriptor(name, disk));
   const files = [`${name}.ovf`];
   const digests: string[] = [];
   for (const file of [`${name}.ovf`, ...(disk === '' ? [] : [disk])]) {
-    if (file === disk) await copyFile(at(disk), join(folder, disk));
-    const right = createHash('sha256')
+    if (file === disk) await copyFile(workPath(disk), join(folder, disk));
+    const actualDigest = createHash('sha256')
       .update(await readFile(join(folder, file)))
       .digest('hex');
-    digests.push(`SHA256(${file})= ${file === disk ? (digest ?? right) : right}\n`);
+    digests.push(`SHA256(${file})= ${file === disk ? (digest ?? actualDigest) : actualDigest}\n`);
   }
   if (manifest) {
     await writeFile(join(folder, `${name}.mf`), digests.join(''));
     files.push(`${name}.mf`);
   }
   if (disk !== '') files.push(disk);
-  await run('tar', ['--format=ustar', '-cf', at(`${name}.ova`), '-C', folder, ...files]);
-  return at(`${name}.ova`);
+  await run('tar', ['--format=ustar', '-cf', workPath(`${name}.ova`), '-C', folder, ...files]);
+  return workPath(`${name}.ova`);
 }
 
-describe('an OVA', () => {
-  test('is uploaded, shown with what is recognised, and becomes a guest that boots', async () => {
+describe('OVA', () => {
+  test('is uploaded, reports its import metadata and becomes a bootable guest', async () => {
     await convert('vmdk', 'disk1.vmdk', tiny.disk);
-    const end = await upload(await pack('web'));
+    const end = await upload(await createOva('web'));
     expect(end.exitstatus).toBe('OK');
     const list = await admin.get<{ volid: string; format: string; size: number }[]>(`${local()}/content`, {
       content: 'import',
     });
     expect(list).toMatchObject([{ volid: 'local:import/web.ova', format: 'ova' }]);
-    expect(list[0]?.size).toBe((await stat(at('web.ova'))).size);
+    expect(list[0]?.size).toBe((await stat(workPath('web.ova'))).size);
 
     const found = await metadata('import/web.ova');
     expect(found).toMatchObject({
@@ -181,8 +191,8 @@ describe('an OVA', () => {
     expect(config.scsi0).toMatch(/^local:300\/vm-300-disk-0\.qcow2,size=/);
     expect(config).toMatchObject({ name: 'web', memory: '256', net0: 'vmxnet3=00:50:56:8A:00:01' });
     const volume = join(node.dataDir, 'storage/images/300/vm-300-disk-0.qcow2');
-    await expectSame('300/vm-300-disk-0.qcow2', 'qcow2', tiny.disk);
-    // Nothing was unpacked on the way, and the holes of the disk stayed holes.
+    await expectSameContent('300/vm-300-disk-0.qcow2', 'qcow2', tiny.disk);
+    // No temporary files were unpacked, and the disk is still sparse.
     expect(await spool()).toEqual([]);
     expect((await stat(volume)).blocks * 512).toBeLessThan((await stat(tiny.disk)).blocks * 512 + 2 ** 20);
 
@@ -196,7 +206,7 @@ describe('an OVA', () => {
     await admin.run('POST', `${node.path}/qemu/300/status/stop`);
   });
 
-  test('is removed like every volume; its members are no volumes', async () => {
+  test('can be deleted as a volume, but its members cannot', async () => {
     const member = encodeURIComponent('import/web.ova/disk1.vmdk');
     expect((await admin.request('DELETE', `${local()}/content/${member}`)).status).not.toBe(200);
     expect(await imports()).toEqual(['web.ova']);
@@ -205,7 +215,7 @@ describe('an OVA', () => {
   });
 });
 
-describe('disks', () => {
+describe('disk images', () => {
   test.each([
     ['qcow2', 'a.qcow2'],
     ['raw', 'a.raw'],
@@ -214,7 +224,7 @@ describe('disks', () => {
     ['vdi', 'a.vdi'],
     ['vpc', 'A.VHD'],
     ['vhdx', 'a.vhdx'],
-  ])('%s as %s', async (format, file) => {
+  ])('imports the %s format from %s', async (format, file) => {
     expect((await upload(await convert(format, file))).exitstatus).toBe('OK');
     const { disks } = await metadata(`local:import/${file}`);
     expect(disks.scsi0?.volid).toBe(`local:import/${file}`);
@@ -223,12 +233,12 @@ describe('disks', () => {
       vmid,
       scsi0: `local:0,import-from=local:import/${file},format=raw`,
     });
-    await expectSame(`${vmid}/vm-${vmid}-disk-0.raw`, 'raw');
+    await expectSameContent(`${vmid}/vm-${vmid}-disk-0.raw`, 'raw');
     await admin.run('DELETE', `${node.path}/qemu/${vmid}`);
     await admin.run('DELETE', `${local()}/content/import/${file}`);
   });
 
-  test('are fetched from a web server', async () => {
+  test('downloads a disk image from a web server', async () => {
     const { server, url } = await serve(await convert('qcow2', 'web.qcow2'));
     try {
       await admin.run('POST', `${local()}/download-url`, { content: 'import', filename: 'got.qcow2', url });
@@ -239,9 +249,9 @@ describe('disks', () => {
     }
   });
 
-  test('beside their OVF', async () => {
-    await writeFile(at('pair.ovf'), descriptor('pair', 'pair.vmdk'));
-    expect((await upload(at('pair.ovf'))).exitstatus).toBe('OK');
+  test('resolves a disk that is stored next to its OVF', async () => {
+    await writeFile(workPath('pair.ovf'), descriptor('pair', 'pair.vmdk'));
+    expect((await upload(workPath('pair.ovf'))).exitstatus).toBe('OK');
     expect((await metadata('import/pair.ovf')).warnings).toContainEqual({
       type: 'disk-missing',
       key: 'scsi0',
@@ -260,24 +270,24 @@ async function serve(file: string): Promise<{ server: Server; url: string }> {
   return { server, url: `http://127.0.0.1:${(server.address() as AddressInfo).port}/x` };
 }
 
-describe('by the command line', () => {
+describe('import with the CLI', () => {
   const qm = (...args: string[]) => node.cli('qm', ...args);
 
-  test('an OVA of this machine, first only shown', async () => {
+  test('previews a local OVA with --dryrun and then imports it', async () => {
     await convert('vmdk', 'disk1.vmdk');
-    const ova = await pack('cli');
-    const shown = await qm('importovf', '340', ova, 'local', '--dryrun', '--format', 'qcow2');
-    expect(JSON.parse(shown.stdout)).toMatchObject({
+    const ova = await createOva('cli');
+    const preview = await qm('importovf', '340', ova, 'local', '--dryrun', '--format', 'qcow2');
+    expect(JSON.parse(preview.stdout)).toMatchObject({
       name: 'cli',
       scsi0: `local:0,import-from=${ova}/disk1.vmdk,format=qcow2`,
     });
-    expect(shown.stderr).toContain('not kept: serial-port-socket-only serial0');
+    expect(preview.stderr).toContain('not kept: serial-port-socket-only serial0');
     await qm('importovf', '340', ova, 'local', '--format', 'qcow2', '--name', 'renamed');
     const config = await admin.get<Record<string, string>>(`${node.path}/qemu/340/config`);
     expect(config).toMatchObject({ name: 'renamed', memory: '256', boot: 'order=scsi0' });
   });
 
-  test('a disk of this machine, as an unused disk or at its place', async () => {
+  test('imports a local disk image as an unused disk or into a given slot', async () => {
     const vdi = await convert('vdi', 'cli.vdi');
     const { stdout } = await qm('importdisk', '340', vdi, 'local');
     expect(stdout).toMatch(/^unused0: successfully imported disk 'local:340\/vm-340-disk-\d\.qcow2'$/m);
@@ -285,10 +295,10 @@ describe('by the command line', () => {
     const config = await admin.get<Record<string, string>>(`${node.path}/qemu/340/config`);
     expect(config.unused0).toMatch(/^local:340\/vm-340-disk-\d\.qcow2$/);
     expect(config.sata3).toMatch(/^local:340\/vm-340-disk-\d\.raw,size=/);
-    await expectSame(config.unused0?.replace(/^local:/, '') ?? '', 'qcow2');
+    await expectSameContent(config.unused0?.replace(/^local:/, '') ?? '', 'qcow2');
   });
 
-  test('a volume', async () => {
+  test('imports a storage volume as a new VM', async () => {
     await node.cli('pvesm', 'upload', 'local', await convert('vhdx', 'cli.vhdx'));
     await qm('import', '341', 'local:import/cli.vhdx', '--storage', 'local', '--name', 'from-vhdx');
     const config = await admin.get<Record<string, string>>(`${node.path}/qemu/341/config`);
@@ -298,9 +308,9 @@ describe('by the command line', () => {
   });
 });
 
-test('a configuration file of Proxmox VE is entered unchanged, and names the disks to bring over', async () => {
+test('imports a Proxmox VE config file unchanged and lists the disks that still have to be copied', async () => {
   const text = await readFile(join(projectRoot, 'test/fixtures/pve-config/linux-8.conf'), 'utf8');
-  const file = at('360.conf');
+  const file = workPath('360.conf');
   const own = text
     .replace(/^scsi0: .*$/gm, 'scsi0: local:360/vm-360-disk-0.raw,size=8M')
     .replace(/^scsi1: .*\n/gm, '')
@@ -312,32 +322,32 @@ test('a configuration file of Proxmox VE is entered unchanged, and names the dis
   const { stderr } = await node.cli('qm', 'import-config', '360', file);
   expect(stderr).toBe('still to be brought over: scsi0 local:360/vm-360-disk-0.raw\n');
   const config = await admin.get<Record<string, string>>(`${node.path}/qemu/360/config`, { current: 1 });
-  // Besides the mark by which it keeps its hardware.
+  // The only change is the marker that preserves the VM's hardware version.
   expect(config.digest).toBe(createHash('sha1').update(markImportedConfig(own)).digest('hex'));
   expect(config).toMatchObject({ name: 'shop', description: 'Shop front\n社内向け: 100%' });
   const snapshots = await admin.get<{ name: string }[]>(`${node.path}/qemu/360/snapshot`);
-  expect(snapshots.map((one) => one.name).sort()).toEqual(['before_upgrade', 'current', 'fresh']);
+  expect(snapshots.map((snapshot) => snapshot.name).sort()).toEqual(['before_upgrade', 'current', 'fresh']);
   await mkdir(join(node.dataDir, 'storage/images/360'), { recursive: true });
-  await copyFile(at('small.raw'), join(node.dataDir, 'storage/images/360/vm-360-disk-0.raw'));
+  await copyFile(workPath('small.raw'), join(node.dataDir, 'storage/images/360/vm-360-disk-0.raw'));
   await admin.run('POST', `${node.path}/qemu/360/status/start`);
   await admin.run('POST', `${node.path}/qemu/360/status/stop`);
   const again = await node.cliWith({ okCodes: [255] }, 'qm', 'import-config', '360', file);
   expect(again.stderr).toContain('already exists');
 });
 
-describe('in the Web UI', () => {
+describe('import in the Web UI', () => {
   let browser: Browser;
   beforeAll(async () => {
     browser = await openBrowser();
   });
   afterAll(() => browser?.close());
 
-  test('a file is uploaded, shown, changed and imported; the task is followed', async () => {
+  test('uploads a file, previews it, imports it with changed settings and shows the task', async () => {
     const { page, problems } = await openPage(browser);
     await logInByForm(page, node);
     await page.goto(`${node.url}/storage/${node.name}/local/import`);
     await page.getByRole('button', { name: 'Upload', exact: true }).click();
-    await uploadInDialog(page, await pack('shop'));
+    await uploadInDialog(page, await createOva('shop'));
     await page.locator('table .ry-row-menu').first().click();
     await page.getByRole('menuitem', { name: 'Import as VM' }).click();
     await page.getByText('the serial port is connected to the console of this node').waitFor();
@@ -363,41 +373,41 @@ describe('in the Web UI', () => {
     await page.context().close();
   });
 
-  test('in Japanese, on a phone; and a file that is none says why', async () => {
+  test('works in Japanese on a phone and reports a file that cannot be imported', async () => {
     const { page } = await openPage(browser, {
       locale: 'ja-JP',
       colorScheme: 'dark',
       viewport: { width: 390, height: 844 },
     });
     await logInByForm(page, node);
-    const to = (volume: string) =>
+    const openImportPage = (volume: string) =>
       page.goto(`${node.url}/create/import?${new URLSearchParams({ node: node.name, volume })}`);
-    await to('local:import/shop.ova');
+    await openImportPage('local:import/shop.ova');
     await page.getByText('シリアルポートは、このノードのコンソールに接続されます').waitFor();
     expect(await accessibilityFindings(page)).toEqual([]);
     expect(Number(await page.evaluate('document.documentElement.scrollWidth'))).toBeLessThanOrEqual(390);
     await screenshot(page, 'import/3-japanese-phone');
     await writeFile(join(node.dataDir, 'storage/import/broken.ova'), 'no archive');
-    await to('local:import/broken.ova');
+    await openImportPage('local:import/broken.ova');
     await page.getByText('このファイルはインポートできません').waitFor();
     await page.context().close();
     for (const name of await imports()) await admin.run('DELETE', `${local()}/content/import/${name}`);
   });
 });
 
-describe('refused, with nothing left', () => {
-  test('an upload', async () => {
-    const whole = await readFile(await pack('whole'));
+describe('invalid input', () => {
+  test('rejects corrupt and malicious uploads and leaves no files behind', async () => {
+    const validOva = await readFile(await createOva('whole'));
     const hostile: Record<string, Buffer | string> = {
-      'cut.ova': whole.subarray(0, whole.length - 20_000),
-      'changed.ova': await readFile(await pack('changed', { digest: '0'.repeat(64) })),
+      'cut.ova': validOva.subarray(0, validOva.length - 20_000),
+      'changed.ova': await readFile(await createOva('changed', { digest: '0'.repeat(64) })),
       'text.ova': 'hello',
       'text.ovf': '<!DOCTYPE x [<!ENTITY e SYSTEM "file:///etc/shadow">]><Envelope>&e;</Envelope>',
       'text.vhdx': 'vhdxfile and nothing else',
       'shadow.vmdk':
         '# Disk DescriptorFile\nversion=1\ncreateType="monolithicFlat"\nRW 10 FLAT "/etc/shadow" 0\n',
     };
-    for (const [name, content] of Object.entries(hostile)) await writeFile(at(name), content);
+    for (const [name, content] of Object.entries(hostile)) await writeFile(workPath(name), content);
     await run('qemu-img', [
       'create',
       '-q',
@@ -407,10 +417,10 @@ describe('refused, with nothing left', () => {
       '/etc/shadow',
       '-F',
       'raw',
-      at('chain.qcow2'),
+      workPath('chain.qcow2'),
     ]);
     await writeFile(
-      at('half.qcow2'),
+      workPath('half.qcow2'),
       (await readFile(await convert('qcow2', 'full.qcow2'))).subarray(0, 2 ** 18),
     );
     const errors = {
@@ -424,45 +434,45 @@ describe('refused, with nothing left', () => {
       'chain.qcow2': /needs a backing file/,
     };
     for (const [name, error] of Object.entries(errors)) {
-      expect((await upload(at(name))).exitstatus, name).toMatch(error);
+      expect((await upload(workPath(name))).exitstatus, name).toMatch(error);
     }
     expect(await imports()).toEqual([]);
     expect(await spool()).toEqual([]);
   });
 
-  test('an archive with a link, with a folder, with a disk that leads out', async () => {
-    const folder = at('evil.d');
+  test('rejects an OVA that contains a symlink, a subdirectory or a path with `..`', async () => {
+    const folder = workPath('evil.d');
     await mkdir(join(folder, 'sub'), { recursive: true });
     await writeFile(join(folder, 'evil.ovf'), descriptor('evil', 'disk1.vmdk'));
     await run('ln', ['-sf', '/etc/shadow', join(folder, 'disk1.vmdk')]);
-    await run('tar', ['-cf', at('link.ova'), '-C', folder, 'evil.ovf', 'disk1.vmdk']);
-    expect((await upload(at('link.ova'))).exitstatus).toMatch(/'disk1.vmdk' is not a regular file/);
+    await run('tar', ['-cf', workPath('link.ova'), '-C', folder, 'evil.ovf', 'disk1.vmdk']);
+    expect((await upload(workPath('link.ova'))).exitstatus).toMatch(/'disk1.vmdk' is not a regular file/);
     await writeFile(join(folder, 'sub/x.vmdk'), 'x');
-    await run('tar', ['-cf', at('sub.ova'), '-C', folder, 'evil.ovf', 'sub/x.vmdk']);
-    expect((await upload(at('sub.ova'))).exitstatus).toMatch(/not a plain file name/);
+    await run('tar', ['-cf', workPath('sub.ova'), '-C', folder, 'evil.ovf', 'sub/x.vmdk']);
+    expect((await upload(workPath('sub.ova'))).exitstatus).toMatch(/not a plain file name/);
     await run('tar', [
       '-P',
       '-cf',
-      at('up.ova'),
+      workPath('up.ova'),
       '--transform=s,.*vmdk,../../x.vmdk,',
       '-C',
       folder,
       'evil.ovf',
       'sub/x.vmdk',
     ]);
-    expect((await upload(at('up.ova'))).exitstatus).toMatch(/not a plain file name/);
+    expect((await upload(workPath('up.ova'))).exitstatus).toMatch(/not a plain file name/);
     expect(await imports()).toEqual([]);
   });
 
-  test('an OVF without disks is a machine without disks', async () => {
-    expect((await upload(await pack('bare', { disk: '' }))).exitstatus).toBe('OK');
+  test('accepts an OVF without disks and warns about it', async () => {
+    expect((await upload(await createOva('bare', { disk: '' }))).exitstatus).toBe('OK');
     const { disks, warnings } = await metadata('import/bare.ova');
     expect(disks).toEqual({});
-    expect(warnings.map((one) => one.type)).toContain('no-disks');
+    expect(warnings.map((warning) => warning.type)).toContain('no-disks');
     await admin.run('DELETE', `${local()}/content/import/bare.ova`);
   });
 
-  test('what somebody put into the folder of the storage by hand', async () => {
+  test('rejects malicious files that were placed directly in the storage directory', async () => {
     const folder = join(node.dataDir, 'storage/import');
     await run('qemu-img', [
       'create',
@@ -475,16 +485,18 @@ describe('refused, with nothing left', () => {
       'raw',
       join(folder, 'e.qcow2'),
     ]);
-    await copyFile(at('shadow.vmdk'), join(folder, 'shadow.vmdk'));
-    await copyFile(at('changed.ova'), join(folder, 'changed.ova'));
-    expect(await failure(320, { scsi0: 'local:0,import-from=local:import/e.qcow2' })).toMatch(/backing file/);
-    expect(await failure(320, { scsi0: 'local:0,import-from=local:import/shadow.vmdk' })).toMatch(
+    await copyFile(workPath('shadow.vmdk'), join(folder, 'shadow.vmdk'));
+    await copyFile(workPath('changed.ova'), join(folder, 'changed.ova'));
+    expect(await creationError(320, { scsi0: 'local:0,import-from=local:import/e.qcow2' })).toMatch(
+      /backing file/,
+    );
+    expect(await creationError(320, { scsi0: 'local:0,import-from=local:import/shadow.vmdk' })).toMatch(
       /descriptor/,
     );
     const changed = 'local:0,import-from=local:import/changed.ova/disk1.vmdk';
-    expect(await failure(320, { scsi0: changed })).toMatch(/does not match its sha256 checksum/);
+    expect(await creationError(320, { scsi0: changed })).toMatch(/does not match its sha256 checksum/);
     const missing = 'local:0,import-from=local:import/changed.ova/other.vmdk';
-    expect(await failure(320, { scsi0: missing })).toMatch(/does not contain a disk 'other.vmdk'/);
+    expect(await creationError(320, { scsi0: missing })).toMatch(/does not contain a disk 'other.vmdk'/);
     expect((await admin.request('GET', `${node.path}/qemu/320/config`)).status).toBe(500);
     expect(await readdir(join(node.dataDir, 'storage/images')).then((all) => all.includes('320'))).toBe(
       false,
@@ -498,10 +510,10 @@ describe('refused, with nothing left', () => {
   });
 });
 
-test('an import that is stopped leaves no guest, no disk, no process', async () => {
+test('leaves no guest, disk or spool file behind when an import is stopped', async () => {
   const big = join(node.dataDir, 'storage/import/big.raw');
   await run('qemu-img', ['create', '-q', '-f', 'raw', big, '4G']);
-  // Data enough that the copy takes a while.
+  // Write enough data to make the copy take a while.
   await run('qemu-io', ['-f', 'raw', '-c', 'write -q -P 1 0 500M', big]);
   const upid = await admin.call<string>('POST', `${node.path}/qemu`, {
     vmid: 330,

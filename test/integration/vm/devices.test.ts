@@ -1,4 +1,4 @@
-/** Devices of running guests that do something by themselves: balloon, watchdog, TPM. */
+/** Tests devices of running guests that act on their own: balloon, watchdog and TPM. */
 import { copyFile, mkdir, readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -21,7 +21,7 @@ beforeAll(async () => {
   const folder = join(node.dataDir, 'storage/template/iso');
   await mkdir(folder, { recursive: true });
   await copyFile(tiny.iso, join(folder, 'tiny.iso'));
-  // Under pressure from the first moment: what is started stays at its minimum.
+  // Put the node under memory pressure from the start, so that guests stay at their minimum memory.
   await admin.call('PUT', `${node.path}/config`, { 'ballooning-target': 0 });
   await boot(100, { memory: 512, balloon: 256, shares: 2000, watchdog: 'i6300esb,action=reset' });
 }, 300_000);
@@ -69,16 +69,19 @@ async function shellOf(vmid: number): Promise<GuestShell> {
 
 const bootId = (shell: GuestShell) => shell.run('cat /proc/sys/kernel/random/boot_id');
 
-/** Milliseconds until the network device's two stages have run out. */
-const watchdogTime = 100;
-/** Starts the i6300esb by its registers (Intel 6300ESB datasheet, chapter 16); nothing feeds it afterwards. */
+/** Timeout of the watchdog's two stages, in ms. */
+const watchdogTimeoutMs = 100;
+/**
+ * Shell command that starts the i6300esb through its registers (Intel 6300ESB datasheet, chapter 16). Nothing
+ * feeds the watchdog afterwards.
+ */
 const startWatchdog = `
 d=/sys/bus/pci/devices/0000:00:04.0
 echo 1 > $d/enable
 b=$(head -n1 $d/resource | cut -d' ' -f1)
 unlock() { devmem $((b+12)) 16 0x80; devmem $((b+12)) 16 0x86; }
-unlock; devmem $((b)) 32 ${watchdogTime}
-unlock; devmem $((b+4)) 32 ${watchdogTime}
+unlock; devmem $((b)) 32 ${watchdogTimeoutMs}
+unlock; devmem $((b+4)) 32 ${watchdogTimeoutMs}
 unlock; devmem $((b+12)) 16 0x100
 printf '\\002' | dd of=$d/config bs=1 seek=104 conv=notrunc 2>/dev/null`
   .trim()
@@ -86,18 +89,18 @@ printf '\\002' | dd of=$d/config bs=1 seek=104 conv=notrunc 2>/dev/null`
   .join('; ');
 
 describe('balloon', () => {
-  test('the figures are those that the guest itself tells', async () => {
-    const told = await waitFor(
+  test("reports the memory statistics from the guest's balloon driver", async () => {
+    const reported = await waitFor(
       async () => {
         const now = await status(100);
         return now.freemem === undefined || now.balloon !== 256 * mib ? undefined : now;
       },
       { timeout: 120, what: 'a report of the balloon driver with the memory at its minimum' },
     );
-    const { balloon = 0, ballooninfo = {}, freemem = 0, maxmem, mem, memhost } = told;
+    const { balloon = 0, ballooninfo = {}, freemem = 0, maxmem, mem, memhost } = reported;
     expect(maxmem).toBe(512 * mib);
     expect(balloon).toBe(256 * mib);
-    expect(told).toMatchObject({ balloon_min: 256 * mib, shares: 2000 });
+    expect(reported).toMatchObject({ balloon_min: 256 * mib, shares: 2000 });
     expect(ballooninfo).toMatchObject({ actual: balloon, max_mem: maxmem, free_mem: freemem });
     expect(mem).toBe((ballooninfo.total_mem ?? 0) - freemem);
     expect(mem).toBeLessThan(balloon);
@@ -107,7 +110,7 @@ describe('balloon', () => {
 });
 
 describe('watchdog', () => {
-  test('action=reset: a guest that hangs boots again', async () => {
+  test('reboots a hung guest with action=reset', async () => {
     const shell = shells.get(100) as GuestShell;
     const before = await bootId(shell);
     shell.type(startWatchdog);
@@ -121,7 +124,7 @@ describe('watchdog', () => {
   });
 });
 
-test('with room on the node the guest gets its memory back', async () => {
+test('the balloon returns memory to the guest when the node has enough free memory', async () => {
   await waitFor(async () => ((await status(100)).balloon ?? 0) > 256 * mib, {
     timeout: 60,
     every: 500,
@@ -138,12 +141,12 @@ describe('TPM', () => {
   const warning = (vmid: number) =>
     waitFor(async () => (await status(vmid)).warning, { timeout: 20, what: 'the warning' });
 
-  test('swtpm dies: the guest says so and what to do, and has it again after the next start', async () => {
+  test('warns when swtpm dies and restores the TPM on the next start', async () => {
     await admin.run('POST', `${node.path}/qemu`, {
       vmid: 110,
       memory: 64,
       tpmstate0: 'local:1,version=v2.0',
-      // It stands still: QEMU ends when a guest without a TPM that answers is reset.
+      // Keep the guest paused, because QEMU exits if a guest is reset while its TPM does not respond.
       freeze: 1,
       start: 1,
     });
@@ -161,7 +164,7 @@ describe('TPM', () => {
       status: 'running',
       warning: expect.stringContaining('swtpm'),
     });
-    // It shows after a restart of the daemon too.
+    // The warning must survive a daemon restart.
     await node.down();
     await node.up();
     expect(await warning(110)).toContain('swtpm');
@@ -172,7 +175,7 @@ describe('TPM', () => {
     expect((await readFile(state)).length).toBe(before.length);
   });
 
-  test('a swtpm that hangs when its QEMU is killed does not keep the guest from starting', async () => {
+  test('starts the guest even if a hung swtpm is left over from a killed QEMU', async () => {
     const stuck = await tpmPid(110);
     signal(stuck, 'SIGSTOP');
     signal(await node.guestPid(110), 'SIGKILL');
@@ -187,7 +190,7 @@ describe('TPM', () => {
   });
 });
 
-test('under pressure the guest gives memory back, down to its minimum', async () => {
+test('the balloon shrinks the guest to its minimum under memory pressure', async () => {
   await waitFor(async () => (await status(100)).balloon === 256 * mib, {
     timeout: 90,
     every: 500,
@@ -195,7 +198,7 @@ test('under pressure the guest gives memory back, down to its minimum', async ()
   });
 });
 
-test('watchdog action=poweroff: a guest that hangs is off, and can be started again', async () => {
+test('the watchdog powers off a hung guest with action=poweroff, and the guest can be started again', async () => {
   await act(100, 'stop');
   await admin.call('PUT', qemu(100, '/config'), { watchdog: 'model=i6300esb,action=poweroff' });
   await act(100, 'start');

@@ -1,6 +1,7 @@
 /**
- * Copies of disks that break off while the guest writes: a killed worker, a stopped task, at any moment. The guest goes
- * on with all that it has written, nothing of the copy stays, configuration and QEMU agree.
+ * Tests disk copies that are interrupted at any point by a killed worker or a stopped task while the guest is
+ * writing. The guest must keep running without data loss, nothing of the copy may remain, and the config must
+ * match QEMU's state.
  */
 import { createHash } from 'node:crypto';
 import { copyFile, mkdir, readdir, readFile, rm } from 'node:fs/promises';
@@ -20,10 +21,9 @@ import { qmp } from '../../support/vm/qmp.ts';
 let node: TestNode;
 let admin: ApiSession;
 let shell: GuestShell;
-/** GiB. */
-const diskSize = 0.015625;
-/** KiB/s: a copy of the disk takes two seconds. */
-const slow = 8 * 1024;
+const diskSizeGib = 0.015625;
+/** Bandwidth limit in KiB/s at which copying the disk takes two seconds. */
+const slowBwlimit = 8 * 1024;
 
 beforeAll(async () => {
   const tiny = await buildTinyGuest(testCacheDir());
@@ -39,13 +39,13 @@ beforeAll(async () => {
     scsihw: 'virtio-scsi-single',
     boot: 'order=ide2',
     ide2: 'local:iso/tiny.iso,media=cdrom',
-    scsi0: `local:${diskSize},iothread=1`,
-    scsi1: `local:${diskSize / 2},format=raw`,
+    scsi0: `local:${diskSizeGib},iothread=1`,
+    scsi1: `local:${diskSizeGib / 2},format=raw`,
   });
   await admin.run('POST', qemu(300, '/status/start'));
   shell = new GuestShell(node.guestSocket(300, 'serial0'));
   await shell.ready();
-  // Which of them the guest finds first is chance: they are told apart by their size (sectors).
+  // The guest detects the disks in arbitrary order, so identify them by their size in sectors.
   await shell.run(
     'for d in sda sdb; do [ $(cat /sys/block/$d/size) = 32768 ] && ln -s /dev/$d /tmp/scsi0 || ln -s /dev/$d /tmp/scsi1; done',
   );
@@ -59,8 +59,9 @@ afterAll(async () => {
 });
 
 /**
- * Counts, and writes each number to both disks, one after the other, past the guest's cache; and noise all over the disk.
- * Whoever has the number 7 on the second disk has it on the first one too.
+ * Guest script that writes an increasing counter to both disks in turn, syncing each write, and random data
+ * all over the first disk. In a consistent copy, the counter on the second disk is never ahead of the one on
+ * the first.
  */
 const writer = `i=0
 while [ ! -e /tmp/enough ]; do
@@ -81,7 +82,7 @@ const fileOf = (value = '') => join(storage(), (value.split(',')[0] ?? '').repla
 const images = async (vmid: number) =>
   (await readdir(join(storage(), String(vmid))).catch(() => [])).map((file) => `${vmid}/${file}`).sort();
 
-/** Content of a disk that nobody writes to at this moment. */
+/** Returns the content of a disk. The disk must not be written to during the call. */
 async function contentOf(value: string | undefined): Promise<Buffer> {
   const raw = join(node.dataDir, 'content.raw');
   const path = fileOf(value);
@@ -95,15 +96,17 @@ async function contentOf(value: string | undefined): Promise<Buffer> {
 }
 
 const startWriter = () => shell.run('rm -f /tmp/enough /tmp/stopped; sh /tmp/write >/dev/null 2>&1 & true');
-/** Ends the writing; gives how often it wrote. */
+/** Stops the writer script and returns its number of iterations. */
 async function stopWriter(): Promise<number> {
   await shell.run('touch /tmp/enough');
   await shell.waitForOutput('ls /tmp/stopped', /^\/tmp\/stopped$/m);
   return Number(await shell.run('cat /tmp/count'));
 }
 
-/** MD5 of a disk as the guest reads it and as its image is, while nobody writes. */
-async function sums(disk: string, value: string | undefined): Promise<[guest: string, image: string]> {
+/**
+ * Returns the MD5 of a disk as the guest reads it and the MD5 of its image file. The writer must be stopped.
+ */
+async function checksums(disk: string, value: string | undefined): Promise<[guest: string, image: string]> {
   const guest = await shell.run(`dd if=/tmp/${disk} bs=1M iflag=direct 2>/dev/null | md5sum`, 120);
   return [
     guest.split(' ')[0] ?? '',
@@ -113,8 +116,10 @@ async function sums(disk: string, value: string | undefined): Promise<[guest: st
   ];
 }
 
-/** The disks hold what the guest reads from them: on the images that configuration and QEMU name. */
-async function demandSound(): Promise<void> {
+/**
+ * Stops the writer and asserts that the images named in the config match what the guest reads from its disks.
+ */
+async function assertDataIntact(): Promise<void> {
   expect(await stopWriter()).toBeGreaterThan(0);
   const { scsi0, scsi1, lock } = await config(300);
   expect(lock).toBeUndefined();
@@ -122,27 +127,30 @@ async function demandSound(): Promise<void> {
     ['scsi0', scsi0],
     ['scsi1', scsi1],
   ] as const) {
-    const [guest, image] = await sums(disk, value);
-    // Read again, a difference says on which side it is.
-    const again = guest === image ? [] : await sums(disk, value);
+    const [guest, image] = await checksums(disk, value);
+    // On a mismatch, read both again to show which side changes.
+    const again = guest === image ? [] : await checksums(disk, value);
     expect([disk, guest, again]).toEqual([disk, image, []]);
   }
 }
 
-/** Neither jobs nor nodes of a copy in QEMU, no images beside those of the configuration. */
-async function demandClean(): Promise<void> {
+/**
+ * Asserts that QEMU has no jobs or block nodes left from a copy, and that only the images in the config
+ * exist.
+ */
+async function assertNoCopyLeftovers(): Promise<void> {
   const values = await config(300);
-  const named = Object.entries(values)
+  const configuredImages = Object.entries(values)
     .filter(([key]) => /^(scsi|unused)\d+$/.test(key))
     .map(([, value]) => (value.split(',')[0] ?? '').replace(/^local:/, ''));
-  expect(await images(300)).toEqual(named.sort());
+  expect(await images(300)).toEqual(configuredImages.sort());
   expect(await qmp(node.guestSocket(300, 'qmp'), 'query-jobs')).toEqual([]);
   const nodes = (await qmp(node.guestSocket(300, 'qmp'), 'query-named-block-nodes', { flat: true })) as {
     'node-name': string;
     file: string;
   }[];
-  expect(nodes.filter((one) => /scsi/.test(one['node-name']))).toHaveLength(6);
-  const open = new Set(nodes.map((one) => one.file).filter((file) => file.startsWith(storage())));
+  expect(nodes.filter((blockNode) => /scsi/.test(blockNode['node-name']))).toHaveLength(6);
+  const open = new Set(nodes.map((blockNode) => blockNode.file).filter((file) => file.startsWith(storage())));
   expect([...open].sort()).toEqual([values.scsi0, values.scsi1].map(fileOf).sort());
   const status = await admin.get<{ qmpstatus: string }>(qemu(300, '/status/current'));
   expect(status.qmpstatus).toBe('running');
@@ -152,13 +160,13 @@ const kill = (upid: string) => {
   try {
     process.kill(Number.parseInt(upid.split(':')[2] ?? '', 16), 'SIGKILL');
   } catch {
-    // It was through already.
+    // The worker has already exited.
   }
 };
 const stop = (upid: string) => admin.request('DELETE', `${node.path}/tasks/${encodeURIComponent(upid)}`);
 
-/** Waits until QEMU is copying; by the daemon's own connection, as the task holds the other one. */
-const copying = () =>
+/** Waits until QEMU is copying. Uses the daemon's QMP connection, because the task holds the other one. */
+const waitForCopyProgress = () =>
   waitFor(
     async () => {
       const text = await admin.call<string>('POST', qemu(300, '/monitor'), { command: 'info block-jobs' });
@@ -172,9 +180,9 @@ const moveParams = async (): Promise<Parameters> => {
   return { disk: 'scsi0', storage: 'local', format, delete: 1 };
 };
 
-/** Ends a task while QEMU is copying for it. */
-async function breakOff(upid: string, end: (upid: string) => unknown): Promise<void> {
-  await copying();
+/** Interrupts a task while QEMU is copying for it, and asserts that the task fails. */
+async function interruptCopy(upid: string, end: (upid: string) => unknown): Promise<void> {
+  await waitForCopyProgress();
   await end(upid);
   expect((await admin.waitForTask(upid, 120)).exitstatus).not.toBe('OK');
 }
@@ -182,31 +190,34 @@ async function breakOff(upid: string, end: (upid: string) => unknown): Promise<v
 test.each([
   ['the worker is killed', kill],
   ['the task is stopped', stop],
-])('%s in the middle of a live move', async (_name, end) => {
+])('keeps the source disk intact when %s during a live move', async (_name, end) => {
   await startWriter();
   const before = await config(300);
-  const params = { ...(await moveParams()), bwlimit: slow };
-  await breakOff(await admin.call<string>('POST', qemu(300, '/move_disk'), params), end);
+  const params = { ...(await moveParams()), bwlimit: slowBwlimit };
+  await interruptCopy(await admin.call<string>('POST', qemu(300, '/move_disk'), params), end);
   expect((await config(300)).scsi0).toBe(before.scsi0);
-  await demandClean();
-  await demandSound();
+  await assertNoCopyLeftovers();
+  await assertDataIntact();
 });
 
-test('the task is stopped in the middle of a full clone of the running guest', async () => {
+test('removes the partial clone when the task is stopped during a full clone of a running guest', async () => {
   await startWriter();
-  const params = { newid: 301, full: 1, bwlimit: slow };
-  await breakOff(await admin.call<string>('POST', qemu(300, '/clone'), params), stop);
+  const params = { newid: 301, full: 1, bwlimit: slowBwlimit };
+  await interruptCopy(await admin.call<string>('POST', qemu(300, '/clone'), params), stop);
   expect((await admin.request('GET', qemu(301, '/config'))).status).toBe(500);
   expect(await images(301)).toEqual([]);
-  await demandClean();
-  await demandSound();
+  await assertNoCopyLeftovers();
+  await assertDataIntact();
 });
 
-test('the worker is killed in the middle of a full clone of a stopped guest', async () => {
-  await admin.run('POST', `${node.path}/qemu`, { vmid: 310, memory: 32, scsi0: `local:${diskSize}` });
+test('removes the partial clone when the worker is killed during a full clone of a stopped guest', async () => {
+  await admin.run('POST', `${node.path}/qemu`, { vmid: 310, memory: 32, scsi0: `local:${diskSizeGib}` });
   const { scsi0 } = await config(310);
   await run('qemu-io', ['-f', 'qcow2', '-c', 'write -q -P 7 0 16M', fileOf(scsi0)]);
-  const upid = await admin.call<string>('POST', qemu(310, '/clone'), { newid: 301, bwlimit: slow / 2 });
+  const upid = await admin.call<string>('POST', qemu(310, '/clone'), {
+    newid: 301,
+    bwlimit: slowBwlimit / 2,
+  });
   await waitFor(async () => (await images(301)).length === 1, { timeout: 60, every: 20, what: 'the target' });
   await sleep(500);
   kill(upid);
@@ -216,33 +227,35 @@ test('the worker is killed in the middle of a full clone of a stopped guest', as
   await admin.run('DELETE', qemu(310));
 });
 
-test('a move whose worker is killed at any moment ends on one of the two images, with all data', async () => {
+test('keeps all data on one of the two images when the worker of a move is killed at any point', async () => {
   for (let round = 0; round < 2; round++) {
     await startWriter();
     const upid = await admin.call<string>('POST', qemu(300, '/move_disk'), await moveParams());
     await sleep(80 + round * 200);
     kill(upid);
     await admin.waitForTask(upid, 60);
-    // What was moved, but not yet removed when the worker died, stays as unused disk.
+    // If the worker died after the switch but before removing the source, the source remains as an unused
+    // disk.
     const { unused0 } = await config(300);
     if (unused0 !== undefined) await admin.call('PUT', qemu(300, '/unlink'), { idlist: 'unused0', force: 1 });
-    await demandClean();
-    await demandSound();
+    await assertNoCopyLeftovers();
+    await assertDataIntact();
   }
 });
 
-test('a move that is left to itself takes along what is written meanwhile', async () => {
+test('includes concurrent writes in an uninterrupted live move', async () => {
   await startWriter();
-  await admin.run('POST', qemu(300, '/move_disk'), { ...(await moveParams()), bwlimit: slow });
-  await demandClean();
-  await demandSound();
+  await admin.run('POST', qemu(300, '/move_disk'), { ...(await moveParams()), bwlimit: slowBwlimit });
+  await assertNoCopyLeftovers();
+  await assertDataIntact();
 });
 
-test('the disks of a clone are of one moment', async () => {
+test('clones all disks of a running guest at the same point in time', async () => {
   await startWriter();
-  // Faster than the guest writes: two disks share the limit, and a copy that never catches up never ends.
-  await admin.run('POST', qemu(300, '/clone'), { newid: 301, full: 1, bwlimit: 8 * slow });
-  await demandClean();
+  // The limit must exceed the guest's write rate. Both disks share it, and a copy that never catches up never
+  // finishes.
+  await admin.run('POST', qemu(300, '/clone'), { newid: 301, full: 1, bwlimit: 8 * slowBwlimit });
+  await assertNoCopyLeftovers();
   const { scsi0, scsi1 } = await config(301);
   const [first, second] = [await contentOf(scsi0), await contentOf(scsi1)].map((content) =>
     Number(content.toString('latin1', 0, 8)),

@@ -1,4 +1,4 @@
-/** Disks that are given to another guest, and volumes that a look at the storages finds. */
+/** Tests reassigning disks to another guest, and finding volumes with a storage rescan. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -35,20 +35,20 @@ const check = async (path: string, byte: number) => {
   const { stdout } = await run('qemu-io', args, { okCodes: [0, 1] });
   return /read 65536\/65536/.test(stdout) && !/verification failed/.test(stdout);
 };
-const give = (vmid: number, params: Parameters) => admin.run('POST', qemu(vmid, '/move_disk'), params);
+const reassign = (vmid: number, params: Parameters) => admin.run('POST', qemu(vmid, '/move_disk'), params);
 const refused = async (vmid: number, params: Parameters) => {
   const answer = await admin.request('POST', qemu(vmid, '/move_disk'), params);
   expect(answer.status).not.toBe(200);
   return `${answer.reason} ${answer.body.toString()}`;
 };
 
-describe('giving a disk to another guest', () => {
-  test('the volume, its data and its options go over; the boot order forgets it', async () => {
+describe('reassigning a disk to another guest', () => {
+  test("transfers the volume with its data and options, and removes it from the source's boot order", async () => {
     await write(image(400, 'vm-400-disk-1.qcow2'), 0x21);
     const { digest } = await config(400);
     const target = (await config(401)).digest;
     const params = { disk: 'scsi1', 'target-vmid': 401, digest, 'target-digest': target };
-    await give(400, params);
+    await reassign(400, params);
     const [from, to] = [await config(400), await config(401)];
     expect(from.scsi1).toBeUndefined();
     expect(from.boot).toBe('order=scsi0');
@@ -57,7 +57,7 @@ describe('giving a disk to another guest', () => {
     expect(await check(image(401, 'vm-401-disk-1.qcow2'), 0x21)).toBe(true);
   });
 
-  test('back by the command line, as an unused disk, and from there into use', async () => {
+  test('reassigns a disk as unused with the CLI, after which it can be attached', async () => {
     await node.cli('qm', 'disk', 'move', '401', 'scsi1', '--target-vmid', '400', '--target-disk', 'unused0');
     expect((await config(400)).unused0).toBe('local:400/vm-400-disk-1.qcow2');
     await admin.call('PUT', qemu(400, '/config'), { scsi1: 'local:400/vm-400-disk-1.qcow2' });
@@ -65,7 +65,7 @@ describe('giving a disk to another guest', () => {
     expect(await check(image(400, 'vm-400-disk-1.qcow2'), 0x21)).toBe(true);
   });
 
-  test('what cannot be is refused, and says why', async () => {
+  test('rejects invalid requests with a reason', async () => {
     const toOther = { 'target-vmid': 401, 'target-disk': 'scsi5' };
     expect(await refused(400, { disk: 'scsi1' })).toMatch(/both 'storage' and 'target-vmid' missing/);
     expect(await refused(400, { disk: 'scsi1', storage: 'local', ...toOther })).toMatch(/but not both/);
@@ -86,16 +86,17 @@ describe('giving a disk to another guest', () => {
     expect((await config(400)).scsi1).toMatch(/^local:400\/vm-400-disk-1/);
   });
 
-  test('running guests: the giver has to let go first, the taker gets it at once', async () => {
+  test('requires detaching the disk from a running source, and hotplugs it into a running target', async () => {
     await admin.run('POST', qemu(400, '/status/start'));
     await admin.run('POST', qemu(401, '/status/start'));
     const params = { disk: 'scsi1', 'target-vmid': 401, 'target-disk': 'scsi4' };
     expect(await refused(400, params)).toMatch(/source VM is running - detach first/);
-    // Unplugging asks the guest, and this one has no system that would answer: it is taken away stopped.
+    // Unplugging needs the guest's cooperation, and this guest has no OS, so detach the disk while it is
+    // stopped.
     await admin.run('POST', qemu(400, '/status/stop'));
     await admin.call('PUT', qemu(400, '/unlink'), { idlist: 'scsi1' });
     await admin.run('POST', qemu(400, '/status/start'));
-    await give(400, { ...params, disk: 'unused0' });
+    await reassign(400, { ...params, disk: 'unused0' });
     const current = await admin.get<Record<string, string>>(qemu(401, '/config'), { current: 1 });
     expect(current.scsi4).toBe('local:401/vm-401-disk-1.qcow2,size=1G');
     const blocks = await qmp(node.guestSocket(401, 'qmp'), 'query-block');
@@ -103,11 +104,11 @@ describe('giving a disk to another guest', () => {
     for (const vmid of [400, 401]) await admin.run('POST', qemu(vmid, '/status/stop'));
   });
 
-  test('a linked clone stays one, and its base stays in use', async () => {
+  test('keeps a linked clone linked and its base volume in use', async () => {
     await write(image(401, 'vm-401-disk-1.qcow2'), 0x22);
     await admin.run('POST', qemu(401, '/template'));
     await admin.run('POST', qemu(401, '/clone'), { newid: 402 });
-    await give(402, { disk: 'scsi4', 'target-vmid': 400, 'target-disk': 'scsi4' });
+    await reassign(402, { disk: 'scsi4', 'target-vmid': 400, 'target-disk': 'scsi4' });
     const { scsi4 } = await config(400);
     expect(scsi4).toMatch(/^local:401\/base-401-disk-1\.qcow2\/400\/vm-400-disk-1\.qcow2,/);
     expect(await check(image(400, 'vm-400-disk-1.qcow2'), 0x22)).toBe(true);
@@ -121,7 +122,7 @@ describe('giving a disk to another guest', () => {
   });
 });
 
-test('a look at the storages: sizes become right, forgotten volumes become unused disks', async () => {
+test('rescan corrects disk sizes and adds unreferenced volumes as unused disks', async () => {
   await run('qemu-img', ['resize', '-q', '-f', 'qcow2', image(400, 'vm-400-disk-0.qcow2'), '3G']);
   await run('qemu-img', ['create', '-q', '-f', 'qcow2', image(400, 'vm-400-disk-9.qcow2'), '1G']);
   const before = await config(400);

@@ -1,4 +1,7 @@
-/** The main job by the command line, as root types it; test/lab/debian-cli.test.ts has the second one, a whole Debian. */
+/**
+ * End-to-end test of the main workflow with the CLI, run as root. test/lab/debian-cli.test.ts covers the
+ * second workflow, a full Debian system.
+ */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { testCacheDir } from '../../support/images/asset-cache.ts';
 import { buildInstallerIso } from '../../support/images/installer-iso.ts';
@@ -17,8 +20,8 @@ afterAll(async () => {
 
 const output = async (...args: string[]): Promise<string> => (await node.cli(...args)).stdout;
 
-describe('an installer ISO', () => {
-  test('is put into the storage, boots, and shows its menu', async () => {
+describe('installer ISO', () => {
+  test('is uploaded to the storage, boots and shows its menu', async () => {
     const iso = await buildInstallerIso(testCacheDir());
     await node.cli(
       ...['pvesm', 'upload', 'local', iso.path, '--filename', 'installer.iso'],

@@ -1,6 +1,6 @@
 /**
- * The main job by REST: an installer ISO to its menu, a Debian disk to a machine in the network. All that the API
- * offers of the guest agent is tested on that machine too.
+ * End-to-end test of the main workflows with the REST API: boots an installer ISO to its menu, and a Debian
+ * disk image to a VM with networking. The whole guest agent API is also tested on that VM.
  */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { testCacheDir } from '../../support/images/asset-cache.ts';
@@ -34,7 +34,7 @@ async function upload(file: string, fields: Readonly<Record<string, string>>, na
   expect((await admin.waitForTask(jsonOf<string>(answer).data)).exitstatus).toBe('OK');
 }
 
-describe('an installer ISO', () => {
+describe('installer ISO', () => {
   test('is uploaded with its checksum, boots, and shows its menu', async () => {
     const iso = await buildInstallerIso(testCacheDir());
     await upload(
@@ -67,8 +67,8 @@ describe('an installer ISO', () => {
   });
 });
 
-describe('a Debian disk image', () => {
-  test('is imported, boots to login on the serial console, and is in the network', async () => {
+describe('Debian disk image', () => {
+  test('is imported, boots to a login on the serial console and is reachable over the network', async () => {
     const image = await buildDebianImage(testCacheDir());
     await upload(image.path, { content: 'import' });
     await admin.run('POST', qemu, {
@@ -91,7 +91,7 @@ describe('a Debian disk image', () => {
       readonly 'ip-addresses': ReadonlyArray<{ readonly 'ip-address': string }>;
     }
     const { result } = await admin.get<{ result: Interface[] }>(`${qemu}/210/agent/network-get-interfaces`);
-    const addresses = result.flatMap((iface) => iface['ip-addresses'].map((one) => one['ip-address']));
+    const addresses = result.flatMap((iface) => iface['ip-addresses'].map((entry) => entry['ip-address']));
     expect(addresses).toContain(address);
   });
 

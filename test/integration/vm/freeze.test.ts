@@ -1,6 +1,7 @@
 /**
- * File systems frozen by a real guest agent while a snapshot is taken: they are clean in it, and go on whatever happens
- * to the task. test/lab/freeze-limit.test.ts waits for the time limit of an agent that hangs.
+ * Tests freezing file systems with a real guest agent during a snapshot. They must be clean in the snapshot
+ * and must be thawed no matter how the task ends. test/lab/freeze-limit.test.ts covers the timeout for a hung
+ * agent.
  */
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -20,7 +21,7 @@ afterAll(async () => {
   await faults?.remove();
 });
 
-test('what the guest has only in its memory is in the snapshot, on a clean file system', async () => {
+test("includes the guest's cached writes in the snapshot, on a clean file system", async () => {
   await guest.shell('echo kept > /disk/word');
   const { log, exitstatus } = await guest.snapshot('clean');
   expect(exitstatus).toBe('OK');
@@ -29,14 +30,14 @@ test('what the guest has only in its memory is in the snapshot, on a clean file 
   const copy = join(guest.node.dataDir, 'copy.raw');
   await run('qemu-img', ['convert', '-U', '-l', 'clean', '-f', 'qcow2', '-O', 'raw', guest.image, copy]);
   expect((await run('debugfs', ['-R', 'cat /word', copy])).stdout).toBe('kept\n');
-  // Of a file system that is in use and not frozen it says needs_recovery.
+  // dumpe2fs reports needs_recovery for a file system that was mounted and not frozen.
   const { stdout } = await run('dumpe2fs', ['-h', copy]);
   expect(stdout).toMatch(/Filesystem features:/);
   expect(stdout).not.toMatch(/needs_recovery/);
 });
 
 test.each(['fail', 'cancel', 'kill', 'kill-after'] as const)(
-  'between freezing and thawing: %s',
+  'thaws the guest after a fault between freeze and thaw: %s',
   async (action) => {
     await faults.arm('qmp transaction', action);
     const { log, exitstatus } = await guest.snapshot('broken');
@@ -50,7 +51,7 @@ test.each(['fail', 'cancel', 'kill', 'kill-after'] as const)(
 );
 
 test.each(['stop', 'kill'] as const)(
-  'an agent that hangs while it freezes, and the task ends: %s',
+  'thaws the guest once a hung agent responds again, after the task is ended by %s',
   async (end) => {
     await guest.hang();
     const upid = await guest.begin('hung');
@@ -64,7 +65,7 @@ test.each(['stop', 'kill'] as const)(
   },
 );
 
-test('the next snapshot freezes and thaws as the first', async () => {
+test('freezes and thaws normally in the next snapshot', async () => {
   const { log, exitstatus } = await guest.snapshot('again');
   expect(exitstatus).toBe('OK');
   expect(log.join('\n')).toMatch(/^froze 1 file system/m);

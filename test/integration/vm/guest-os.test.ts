@@ -1,4 +1,7 @@
-/** A real, tiny Linux in the guest: firmware, power button, restart with pending changes, start order. */
+/**
+ * Tests guests that run a real minimal Linux: firmware, ACPI shutdown, reboot with pending changes and start
+ * order.
+ */
 import { copyFile, mkdir } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { join } from 'node:path';
@@ -35,7 +38,7 @@ const create = (vmid: number, params = {}) =>
 const act = (vmid: number, action: string, params = {}) =>
   admin.run('POST', qemu(vmid, `/status/${action}`), params, 90);
 
-/** Reads the serial port of a guest from now on. */
+/** Starts capturing the output of a guest's serial port. */
 function serial(vmid: number): { text: () => string; close: () => void } {
   const socket = connect(node.guestSocket(vmid, 'serial0'));
   let text = '';
@@ -46,7 +49,7 @@ function serial(vmid: number): { text: () => string; close: () => void } {
   return { text: () => text, close: () => socket.destroy() };
 }
 
-async function boots(vmid: number): Promise<void> {
+async function waitForBoot(vmid: number): Promise<void> {
   const port = serial(vmid);
   await waitFor(async () => (/ready boot=/.test(port.text()) ? true : undefined), {
     timeout: 90,
@@ -55,18 +58,18 @@ async function boots(vmid: number): Promise<void> {
   port.close();
 }
 
-describe('a guest with an operating system', () => {
-  test('boots from an ISO, and shuts down by the power button', async () => {
+describe('guest with an operating system', () => {
+  test('boots from an ISO and shuts down on the ACPI power button', async () => {
     await create(100, { boot: 'order=ide2' });
     await act(100, 'start');
-    await boots(100);
+    await waitForBoot(100);
     await act(100, 'shutdown', { timeout: 60 });
     expect((await status(100)).status).toBe('stopped');
   });
 
-  test('a reboot carries pending changes out', async () => {
+  test('applies pending changes on reboot', async () => {
     await act(100, 'start');
-    await boots(100);
+    await waitForBoot(100);
     await admin.call('PUT', qemu(100, '/config'), { cores: 2 });
     const before = (await status(100)).pid;
     await act(100, 'reboot', { timeout: 60 });
@@ -75,7 +78,7 @@ describe('a guest with an operating system', () => {
     await act(100, 'stop');
   });
 
-  test('UEFI boots on q35, with and without a volume for its variables', async () => {
+  test('boots UEFI on q35 with and without an EFI disk', async () => {
     const iso = { ide2: 'none,media=cdrom' };
     await create(101, {
       ...iso,
@@ -101,7 +104,7 @@ describe('a guest with an operating system', () => {
 });
 
 describe('start order', () => {
-  test('startall takes guests with onboot, in their order; stopall all, in the reverse', async () => {
+  test('starts onboot guests in order with startall and stops them in reverse order with stopall', async () => {
     for (const [vmid, startup] of [
       [110, 'order=2'],
       [111, 'order=1,up=1'],
@@ -125,12 +128,12 @@ describe('start order', () => {
     for (const vmid of [110, 111, 112]) expect((await status(vmid)).status).toBe('stopped');
   });
 
-  test('after a boot of the machine the node starts them by itself, after a restart of the daemon it does not', async () => {
+  test('starts onboot guests after a host boot, but not after a daemon restart', async () => {
     await node.down();
     await node.up();
     expect((await status(110)).status).toBe('stopped');
     await node.down();
-    // What the node knows of the last boot: another one.
+    // Simulate a host reboot by replacing the stored boot ID.
     await copyFile('/proc/sys/kernel/random/uuid', join(node.dataDir, 'run/boot-id'));
     await node.up();
     await waitFor(async () => ((await status(112)).status === 'running' ? true : undefined), {

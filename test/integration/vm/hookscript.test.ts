@@ -1,4 +1,7 @@
-/** A guest with a hook script, huge pages and a TPM: what a start makes on the node, and that it goes with the guest. */
+/**
+ * Tests a guest with a hook script, huge pages and a TPM. Resources that a start allocates on the node must
+ * be released when the guest stops.
+ */
 import { existsSync, readFileSync } from 'node:fs';
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -17,11 +20,11 @@ beforeAll(async () => {
 afterAll(() => node?.stop());
 
 const act = (action: string) => admin.run('POST', `${node.path}/qemu/300/status/${action}`);
-const gone = (what: string, kind: string) =>
+const waitForFileRemoval = (what: string, kind: string) =>
   waitFor(() => !existsSync(node.guestSocket(300, kind)), { timeout: 15, what });
 
 describe('TPM', () => {
-  test('v2.0: made once, there while the guest runs, ends with it and keeps its state', async () => {
+  test('initializes a v2.0 TPM once, runs swtpm only while the guest runs and keeps its state', async () => {
     await admin.run('POST', `${node.path}/qemu`, {
       vmid: 300,
       memory: 64,
@@ -42,7 +45,7 @@ describe('TPM', () => {
 });
 
 describe('hook script', () => {
-  test('all phases, in the log of the task; post-stop also when QEMU is killed', async () => {
+  test('runs every phase with output in the task log, and runs post-stop when QEMU is killed', async () => {
     const folder = join(node.dataDir, 'storage/snippets');
     const record = join(node.dataDir, 'phases');
     await mkdir(folder, { recursive: true });
@@ -63,7 +66,7 @@ describe('hook script', () => {
     ]);
   });
 
-  test('post-stop also when it was killed before the daemon knew that it runs', async () => {
+  test('runs post-stop when QEMU is killed before the daemon has noticed the start', async () => {
     const record = join(node.dataDir, 'phases');
     await rm(record);
     const phases = async () => (await readFile(record, 'utf8').catch(() => '')).trim().split('\n');
@@ -80,7 +83,7 @@ describe('hook script', () => {
     expect(await phases()).toEqual(['pre-start', 'post-start', 'post-stop']);
   });
 
-  test('a QEMU that ends in the middle of its start has a post-stop too, before the next start', async () => {
+  test('runs post-stop when QEMU exits during startup', async () => {
     const record = join(node.dataDir, 'phases');
     await rm(record);
     await node.cli('qm', 'set', '300', '--args', '-device no-such-device');
@@ -92,7 +95,7 @@ describe('hook script', () => {
   const script = () => join(node.dataDir, 'storage/snippets/hook.sh');
   const approve = () => node.cli('qm', 'set', '300', '--hookscript', 'local:snippets/hook.sh');
 
-  test('a changed text is not run before root@pam has approved it', async () => {
+  test('does not run a modified script until root@pam has approved it', async () => {
     await writeFile(script(), '#!/bin/sh\n[ "$2" != pre-start ]\n');
     await expect(act('start')).rejects.toThrow(
       /has changed since root@pam approved it.*qm set 300 --hookscript local:snippets\/hook.sh/,
@@ -101,7 +104,7 @@ describe('hook script', () => {
     await expect(act('start')).rejects.toThrow(/failed in phase pre-start: exit code 1/);
   });
 
-  test('nor at the end of a guest whose option was removed while it ran', async () => {
+  test('does not run a modified script on stop after the option was removed from the running guest', async () => {
     const record = join(node.dataDir, 'phases');
     await rm(record, { force: true });
     await writeFile(script(), '#!/bin/sh\nexit 0\n');
@@ -114,13 +117,13 @@ describe('hook script', () => {
   });
 });
 
-test('huge pages are taken for the run and given back', async () => {
+test('allocates huge pages on start and releases them on stop', async () => {
   const pages = () => Number(readFileSync('/sys/kernel/mm/hugepages/hugepages-2048kB/nr_hugepages', 'utf8'));
   const before = pages();
   await node.cli('qm', 'set', '300', '--hugepages', '2');
   await act('start');
   expect(pages()).toBeGreaterThanOrEqual(32);
   await act('stop');
-  await gone('the list of pages', 'hugepages');
+  await waitForFileRemoval('the list of pages', 'hugepages');
   expect(pages()).toBe(before);
 });

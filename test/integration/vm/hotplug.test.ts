@@ -1,4 +1,4 @@
-/** Changes of running guests that hold at once: QEMU does them, and the Linux in the guest sees them. */
+/** Tests hotplug on running VMs. QEMU must apply each change immediately, and the Linux guest must see it. */
 import { copyFile, mkdir, readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -13,7 +13,7 @@ import { GuestShell } from '../../support/vm/guest-shell.ts';
 let node: TestNode;
 let admin: ApiSession;
 let iso: string;
-/** Two guests with Linux, booted at the same time: 300 on the chipset pc, 301 on q35. */
+/** Shells of two Linux guests that boot concurrently. VM 300 has the machine type pc, and VM 301 has q35. */
 const shells = new Map<number, GuestShell>();
 
 beforeAll(async () => {
@@ -44,7 +44,7 @@ const current = (vmid: number) => admin.get<Record<string, string>>(qemu(vmid, '
 const monitor = (vmid: number, command: string) =>
   admin.call<string>('POST', qemu(vmid, '/monitor'), { command });
 
-/** Keys that wait for the next start. */
+/** Returns the config keys whose changes are pending until the next start. */
 async function pendingKeys(vmid: number): Promise<string[]> {
   const rows = await admin.get<{ key: string; pending?: unknown; delete?: number }[]>(qemu(vmid, '/pending'));
   return rows.filter((row) => row.pending !== undefined || row.delete).map((row) => row.key);
@@ -65,7 +65,6 @@ async function bootGuest(vmid: number, params: Record<string, unknown>): Promise
   await shell.ready();
 }
 
-/** The shell in a booted guest. */
 function shellOf(vmid: number): GuestShell {
   const shell = shells.get(vmid);
   if (!shell) throw new Error(`guest ${vmid} has not booted`);
@@ -75,7 +74,7 @@ function shellOf(vmid: number): GuestShell {
 const stop = async (vmid: number) => admin.run('POST', qemu(vmid, '/status/stop'));
 
 describe.each([300, 301])('guest %i', (vmid) => {
-  test('disks and network devices come and go, and the guest sees it', async () => {
+  test('hotplugs and unplugs disks and network devices, and the guest sees the changes', async () => {
     const shell = shellOf(vmid);
     await put(vmid, { virtio1: 'local:1', scsi3: 'local:1,iothread=1', net0: 'virtio=BC:24:11:00:00:77' });
     await shell.waitForOutput(
@@ -98,13 +97,13 @@ describe.each([300, 301])('guest %i', (vmid) => {
     expect([config.virtio1, config.scsi3, config.net0]).toEqual([undefined, undefined, undefined]);
     expect([config.unused0, config.unused1]).toEqual([expect.any(String), expect.any(String)]);
     expect(await monitor(vmid, 'info block')).not.toMatch(/virtio1|scsi3/);
-    // Where they were, they can come back.
+    // An unplugged disk can be plugged back into the same slot.
     await put(vmid, { scsi3: config.unused1 });
     await shell.waitForOutput('ls /sys/block', vmid === 300 ? /\bsdb\b/ : /\bsda\b/);
   });
 });
 
-test('limits of a disk change at once, its cache with the next start, discs are exchanged', async () => {
+test('applies disk limits and CD changes immediately, and leaves a cache mode change pending', async () => {
   const { scsi0 = '' } = await current(300);
   await put(300, { scsi0: `${scsi0},iops_rd=100` });
   expect((await current(300)).scsi0).toMatch(/iops_rd=100/);
@@ -119,7 +118,7 @@ test('limits of a disk change at once, its cache with the next start, discs are 
   expect(await monitor(300, 'info block')).toMatch(/other\.iso/);
   await put(300, { ide2: 'none,media=cdrom' });
   expect(await monitor(300, 'info block')).not.toMatch(/\.iso/);
-  // A disc that cannot be opened: the drive stays as it was, and the change waits.
+  // If the medium cannot be opened, the drive keeps its old medium and the change stays pending.
   await put(300, { ide2: 'local:iso/tiny.iso,media=cdrom' });
   const answer = await admin.request('PUT', qemu(300, '/config'), { ide2: 'cdrom,media=cdrom' });
   expect([answer.status, answer.body.toString()]).toEqual([
@@ -131,7 +130,7 @@ test('limits of a disk change at once, its cache with the next start, discs are 
   expect(await pendingKeys(300)).toEqual([]);
 });
 
-test('files and devices of the node as drives: for root', async () => {
+test('allows only root to attach host files and devices as drives', async () => {
   const own = await admin.request('PUT', qemu(301, '/config'), { ide2: `${iso},media=cdrom` });
   expect(own.reason).toMatch(/only root can use a path of the node as 'ide2'/);
   const file = join(node.dataDir, 'backing.img');
@@ -151,11 +150,11 @@ test('files and devices of the node as drives: for root', async () => {
   }
 });
 
-test('a CPU and memory are plugged in, memory goes again, the balloon moves', async () => {
+test('hotplugs a CPU and memory, unplugs memory and resizes the balloon', async () => {
   const shell = shellOf(300);
   await put(300, { vcpus: 2 });
   await shell.waitForOutput('ls -d /sys/devices/system/cpu/cpu1', /^\/sys.*cpu1$/m);
-  // What is to go again must hold nothing that cannot move.
+  // Memory can only be unplugged later if it holds no unmovable pages.
   await shell.run('echo online_movable > /sys/devices/system/memory/auto_online_blocks');
   await put(300, { memory: 1536 });
   const memory = /MemTotal: +1[3-5]\d{5} kB/;
@@ -180,25 +179,25 @@ test('a CPU and memory are plugged in, memory goes again, the balloon moves', as
   await put(301, { revert: 'memory' });
 });
 
-test('a network device moves to another bridge, its rate and its cable change, while the guest keeps it', async () => {
+test('changes the bridge, rate limit and link state of a network device without replugging it', async () => {
   const net0 = 'virtio=BC:24:11:00:00:79';
   const shell = shellOf(300);
   const masterOf = async () => {
     const text = await node.namespace.run('ip', '-json', 'link', 'show', 'tap300i0');
     return (JSON.parse(text) as { master?: string }[])[0]?.master;
   };
-  const shaped = async () =>
+  const isRateLimited = async () =>
     /\btbf\b/.test(await node.namespace.run('tc', 'qdisc', 'show', 'dev', 'tap300i0'));
   await put(300, { net0: `${net0},bridge=vmbr0` });
   await shell.waitForOutput('ip link set eth0 up; cat /sys/class/net/eth0/carrier', /^1$/m);
-  expect([await masterOf(), await shaped()]).toEqual(['vmbr0', false]);
+  expect([await masterOf(), await isRateLimited()]).toEqual(['vmbr0', false]);
   const index = await shell.run('cat /sys/class/net/eth0/ifindex');
   await put(300, { net0: `${net0},bridge=vmbr1,rate=2` });
-  expect([await masterOf(), await shaped()]).toEqual(['vmbr1', true]);
-  // The same address, written as other hypervisors do: no other network device.
+  expect([await masterOf(), await isRateLimited()]).toEqual(['vmbr1', true]);
+  // The same MAC address in lowercase, as other hypervisors write it, must not replace the device.
   await put(300, { net0: `${net0.toLowerCase()},bridge=vmbr1,link_down=1` });
   await shell.waitForOutput('cat /sys/class/net/eth0/carrier', /^0$/m);
-  expect(await shaped()).toBe(false);
+  expect(await isRateLimited()).toBe(false);
   const refused = await admin.request('PUT', qemu(300, '/config'), { net0: `${net0},bridge=nosuchbr` });
   expect(refused.body.toString()).toMatch(/hotplug problem - .*nosuchbr/);
   expect(await masterOf()).toBe('vmbr1');
@@ -206,7 +205,7 @@ test('a network device moves to another bridge, its rate and its cable change, w
   await put(300, { revert: 'net0' });
 });
 
-test("with 'hotplug: cloudinit' a change is on the guest's disc at once", async () => {
+test("regenerates the cloud-init image immediately with 'hotplug: cloudinit'", async () => {
   const disc = join(node.dataDir, 'storage/images/300/vm-300-cloudinit.qcow2');
   const content = async () => {
     const raw = join(node.dataDir, 'cloudinit.raw');
@@ -221,15 +220,15 @@ test("with 'hotplug: cloudinit' a change is on the guest's disc at once", async 
   expect(rows.filter(({ pending }) => pending !== undefined)).toEqual([]);
 });
 
-test('two clients with one digest: one changes the running guest, the other is told, and leaves nothing', async () => {
+test('applies only one of two concurrent hotplugs with the same digest and leaves no stray disk', async () => {
   const { digest } = await current(301);
   const before = (await readdir(join(node.dataDir, 'storage/images/301'))).length;
   const answers = await Promise.all([
     admin.request('PUT', qemu(301, '/config'), { virtio8: 'local:1', digest }),
     admin.request('PUT', qemu(301, '/config'), { virtio9: 'local:1', digest }),
   ]);
-  const late = answers.filter(({ status }) => status !== 200);
-  expect(late.map(({ reason }) => reason)).toEqual([
+  const rejected = answers.filter(({ status }) => status !== 200);
+  expect(rejected.map(({ reason }) => reason)).toEqual([
     expect.stringMatching(/detected modified configuration/),
   ]);
   const config = await current(301);
@@ -238,7 +237,7 @@ test('two clients with one digest: one changes the running guest, the other is t
   expect((await monitor(301, 'info block')).match(/^drive-virtio\d/gm)?.length).toBe(1);
 });
 
-test('what the guest lets go of later than anybody waited is completed then', async () => {
+test('completes a pending unplug when the guest releases the device later', async () => {
   expect((await current(301)).net7).toBeDefined();
   await admin.run('POST', qemu(301, '/status/suspend'));
   const answer = await admin.request('PUT', qemu(301, '/config'), { delete: 'net7' });
@@ -249,7 +248,8 @@ test('what the guest lets go of later than anybody waited is completed then', as
   expect(await pendingKeys(301)).toEqual(['net7']);
   const rows = await admin.get<{ key: string; reason?: string }[]>(qemu(301, '/pending'));
   expect(rows.find(({ key }) => key === 'net7')?.reason).toMatch(/the guest is paused/);
-  // A disk goes without the guest; the controller that it had to itself goes when the guest runs again.
+  // A disk can be unplugged while the guest is paused. Its dedicated controller is removed when the guest
+  // resumes.
   await put(301, { delete: 'scsi3' });
   expect(await monitor(301, 'info block')).not.toMatch(/scsi3/);
   expect(await monitor(301, 'info qtree')).toMatch(/virtioscsi3/);
@@ -269,8 +269,9 @@ test('what the guest lets go of later than anybody waited is completed then', as
   await stop(301);
 });
 
-test('a CPU goes again', async () => {
-  // Last of all: the emulator of QEMU 7.2 does not get over the loss of a CPU for long.
+test('unplugs a CPU', async () => {
+  // This test must be the last to use VM 300, because TCG in QEMU 7.2 does not survive long after a CPU is
+  // unplugged.
   await put(300, { vcpus: 1 });
   expect(await pendingKeys(300)).toEqual([]);
   expect(await current(300)).toMatchObject({ vcpus: 1 });
@@ -278,8 +279,8 @@ test('a CPU goes again', async () => {
   await stop(300);
 });
 
-test('what the guest does not let go of stays pending with the reason, and goes with the next start', async () => {
-  // Without an operating system nobody answers the request to let a PCI card go.
+test('keeps an unplug that the guest ignores pending with a reason, and applies it on the next start', async () => {
+  // Without an operating system, the guest never acknowledges a PCI unplug request.
   await admin.run('POST', `${node.path}/qemu`, { vmid: 325, memory: 64, net0: 'virtio', tablet: 1 });
   await admin.run('POST', qemu(325, '/status/start'));
   const upid = await admin.call<string>('POST', qemu(325, '/config'), { delete: 'net0', name: 'still-here' });
@@ -288,7 +289,8 @@ test('what the guest does not let go of stays pending with the reason, and goes 
   expect(end.log.join('\n')).toMatch(/WARN: net0: hotplug problem - .*did not release/);
   expect(await pendingKeys(325)).toEqual(['net0']);
   expect(await current(325)).toMatchObject({ name: 'still-here', net0: expect.stringMatching(/^virtio=/) });
-  // The pointer is on USB, which asks nobody, not even of a guest that stands still.
+  // The tablet is a USB device, which needs no cooperation from the guest, so this works even while it is
+  // paused.
   await admin.run('POST', qemu(325, '/status/suspend'));
   expect(await monitor(325, 'info usb')).toMatch(/tablet/i);
   await put(325, { tablet: 0 });
@@ -302,7 +304,7 @@ test('what the guest does not let go of stays pending with the reason, and goes 
   await stop(325);
 });
 
-test('a plug that fails leaves nothing behind', async () => {
+test('leaves no device behind when a hotplug fails', async () => {
   await admin.run('POST', `${node.path}/qemu`, { vmid: 326, memory: 64, scsihw: 'virtio-scsi-single' });
   await admin.run('POST', qemu(326, '/status/start'));
   const answer = await admin.request('PUT', qemu(326, '/config'), { net0: 'virtio,bridge=nosuchbr' });
@@ -316,7 +318,7 @@ test('a plug that fails leaves nothing behind', async () => {
   await stop(326);
 });
 
-test('20 changes at once: none is lost; with one digest, one wins and the others are told', async () => {
+test('applies 20 concurrent updates, but accepts only one of 20 that share a digest', async () => {
   await admin.run('POST', `${node.path}/qemu`, { vmid: 330, memory: 64 });
   const keys = Array.from({ length: 20 }, (_, number) => `net${number}`);
   await Promise.all(keys.map((key) => put(330, { [key]: 'virtio' })));

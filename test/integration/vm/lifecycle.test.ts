@@ -1,4 +1,7 @@
-/** Real QEMU processes through the API: life cycle, isolation, limits, outliving the daemon. */
+/**
+ * Tests real QEMU processes through the API: lifecycle, isolation, resource limits and surviving a daemon
+ * restart.
+ */
 import { existsSync, readFileSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -32,14 +35,14 @@ const act = (vmid: number, action: string, params = {}) =>
   admin.run('POST', qemu(vmid, `/status/${action}`), params);
 const create = (vmid: number, params = {}) =>
   admin.run('POST', `${node.path}/qemu`, { vmid, memory: 64, ...params });
-const becomes = (vmid: number, wanted: string) =>
+const waitForStatus = (vmid: number, wanted: string) =>
   waitFor(async () => ((await status(vmid)).qmpstatus === wanted ? true : undefined), {
     timeout: 10,
     what: `VM ${vmid} to be ${wanted}`,
   });
 
-describe('life cycle', () => {
-  test('create, start, pause, resume, reset, stop, remove', async () => {
+describe('lifecycle', () => {
+  test('creates, starts, pauses, resumes, resets, stops and deletes a VM', async () => {
     await create(200, {
       name: 'first',
       scsi0: 'local:1',
@@ -54,17 +57,17 @@ describe('life cycle', () => {
       tags: 'a;b',
     });
     await act(200, 'start');
-    await becomes(200, 'running');
+    await waitForStatus(200, 'running');
     expect((await admin.request('POST', qemu(200, '/status/start'))).reason).toBe('VM 200 already running');
     await act(200, 'suspend');
-    await becomes(200, 'paused');
+    await waitForStatus(200, 'paused');
     await act(200, 'resume');
-    await becomes(200, 'running');
+    await waitForStatus(200, 'running');
     await act(200, 'reset');
     expect((await admin.request('DELETE', qemu(200))).status).toBe(500);
     const pid = (await status(200)).pid ?? 0;
     await act(200, 'stop');
-    await becomes(200, 'stopped');
+    await waitForStatus(200, 'stopped');
     expect(existsSync(`/proc/${pid}/exe`)).toBe(false);
     expect((await readdir(join(node.dataDir, 'run/qemu'))).filter((name) => name.startsWith('200.'))).toEqual(
       [],
@@ -77,23 +80,23 @@ describe('life cycle', () => {
     expect((await admin.get<unknown[]>('/cluster/resources', { type: 'vm' })).length).toBe(0);
   });
 
-  test('a pool that does not exist takes no guest, and none is made', async () => {
+  test('does not create a VM in a pool that does not exist', async () => {
     const answer = await admin.request('POST', `${node.path}/qemu`, { vmid: 299, pool: 'nowhere' });
     expect(answer.reason).toContain("pool 'nowhere' does not exist");
     expect((await admin.request('GET', qemu(299, '/config'))).status).toBe(500);
   });
 
-  test('a guest that ignores the power button: shutdown fails after its time, forceStop ends it', async () => {
+  test('times out a shutdown that the guest ignores, and stops the guest with forceStop', async () => {
     await create(201);
     await act(201, 'start');
     const upid = await admin.call<string>('POST', qemu(201, '/status/shutdown'), { timeout: 1 });
     expect((await admin.waitForTask(upid)).exitstatus).toMatch(/got timeout/);
     expect((await status(201)).status).toBe('running');
     await act(201, 'shutdown', { timeout: 1, forceStop: 1 });
-    await becomes(201, 'stopped');
+    await waitForStatus(201, 'stopped');
   });
 
-  test('protection, locks and digests keep a guest', async () => {
+  test('enforces protection, config digests and locks', async () => {
     await admin.call('PUT', qemu(201, '/config'), { protection: 1 });
     expect((await admin.request('DELETE', qemu(201))).reason).toMatch(/protection mode enabled/);
     await admin.call('PUT', qemu(201, '/config'), { protection: 0 });
@@ -108,13 +111,14 @@ describe('life cycle', () => {
     await store.commit([], [{ path, text: `${doc?.text}lock: backup\n` }]);
     await store.close();
     expect((await admin.request('POST', qemu(201, '/status/start'))).reason).toBe('VM is locked (backup)');
-    // An administrator takes a dead lock away, with a token as well; test/integration/access/limited-permissions.test.ts has those who may not.
+    // An administrator may remove a stale lock, also with an API token.
+    // test/integration/access/limited-permissions.test.ts covers users who may not.
     await admin.call('PUT', qemu(201, '/config'), { delete: 'lock', skiplock: 1 });
     await act(201, 'start');
     await act(201, 'stop');
   });
 
-  test('unused disks: detached ones stay, deleted ones go', async () => {
+  test('keeps a detached disk as unused and removes its volume when it is deleted', async () => {
     await create(202, { scsi0: 'local:1', scsi1: 'local:1' });
     await admin.call('PUT', qemu(202, '/config'), { delete: 'scsi1' });
     const config = await admin.get<Record<string, string>>(qemu(202, '/config'));
@@ -127,7 +131,7 @@ describe('life cycle', () => {
     await admin.run('DELETE', qemu(202));
   });
 
-  test('changes of a running guest wait as pending, and hold after the next start', async () => {
+  test('keeps changes to a running VM pending and applies them on the next start', async () => {
     await act(201, 'start');
     await admin.call('PUT', qemu(201, '/config'), { cores: 2, name: 'renamed' });
     const rows = await admin.get<{ key: string; value?: unknown; pending?: unknown }[]>(
@@ -149,9 +153,9 @@ describe('life cycle', () => {
   });
 });
 
-describe('a guest keeps the hardware that it was made with', () => {
+describe('hardware versions', () => {
   const board = { machine: 'q35', scsihw: 'virtio-scsi-single', scsi0: 'local:0.01' };
-  /** Where the bus of the SCSI controllers is. */
+  /** Starts and stops the VM, and returns the parent bus of the PCI bridge for its SCSI controllers. */
   const busAtStart = async (vmid: number) => {
     await act(vmid, 'start');
     const args = commandLine((await node.guestPid(vmid)) ?? 0);
@@ -161,7 +165,7 @@ describe('a guest keeps the hardware that it was made with', () => {
   const version = async (vmid: number) =>
     Number((await admin.get<Record<string, unknown>>(qemu(vmid, '/config')))['hardware-version']);
 
-  test('one from before hardware versions, and its snapshots and clones', async () => {
+  test('keeps the old layout for a VM that predates hardware versions, and for its snapshots and clones', async () => {
     await create(240, board);
     await admin.run('POST', qemu(240, '/snapshot'), { snapname: 'before' });
     const store = openSqliteStore(join(node.dataDir, 'config.db'));
@@ -179,7 +183,7 @@ describe('a guest keeps the hardware that it was made with', () => {
     }
   });
 
-  test('a new one has that of Proxmox VE', async () => {
+  test('uses the Proxmox VE layout for a new VM', async () => {
     await create(242, board);
     expect([await busAtStart(242), await version(242)]).toEqual(['pcidmi', 2]);
     const { stdout } = await node.cli('qm', 'showcmd', '242', '--pretty');
@@ -190,7 +194,7 @@ describe('a guest keeps the hardware that it was made with', () => {
 });
 
 describe('isolation', () => {
-  test('QEMU runs without root rights, in a sandbox, in its control group', async () => {
+  test('runs QEMU unprivileged, with a seccomp sandbox and in its own cgroup', async () => {
     await create(210, { cpulimit: 0.5, cpuunits: 512, affinity: '0' });
     await act(210, 'start');
     const { pid = 0 } = await waitFor(async () => ((await status(210)).pid ? status(210) : undefined), {
@@ -204,7 +208,7 @@ describe('isolation', () => {
     expect(fields).toMatch(new RegExp(`^Uid:\\t${uid}\\t${uid}\\t${uid}\\t${uid}$`, 'm'));
     expect(fields).toMatch(/^CapEff:\t0000000000000000$/m);
     expect(fields).toMatch(/^Groups:[ \t\d]*$/m);
-    // Mode 2 is a filter: -sandbox on.
+    // Seccomp mode 2 means that a filter is active, as set by `-sandbox on`.
     expect(fields).toMatch(/^Seccomp:\t2$/m);
     expect(proc('cmdline')).toContain('-sandbox\0on,');
     expect(proc('cgroup')).toMatch(new RegExp(`/ryokan-${node.name}[^/]*/210`));
@@ -214,12 +218,12 @@ describe('isolation', () => {
   });
 });
 
-describe('the daemon may come and go', () => {
-  test('guests outlive a restart and a kill -9, with correct status afterwards', async () => {
+describe('daemon restarts', () => {
+  test('keeps guests running across a restart and a SIGKILL, and reports their status correctly', async () => {
     await create(220);
     await create(221);
     await act(220, 'start');
-    await becomes(220, 'running');
+    await waitForStatus(220, 'running');
     const before = await status(220);
     await node.down();
     await node.up();
@@ -233,7 +237,7 @@ describe('the daemon may come and go', () => {
     await act(220, 'stop');
   });
 
-  test('a guest that ended while the daemon was away is known as stopped and leaves nothing', async () => {
+  test('reports a guest that exited while the daemon was down as stopped, and can start it again', async () => {
     await act(220, 'start');
     const { pid = 0 } = await waitFor(async () => ((await status(220)).pid ? status(220) : undefined), {
       timeout: 5,
@@ -248,32 +252,32 @@ describe('the daemon may come and go', () => {
   });
 });
 
-describe('bad input', () => {
-  test('100 creates in parallel with the same VMID: exactly one wins', async () => {
+describe('invalid input', () => {
+  test('lets exactly one of 100 concurrent creations with the same VMID succeed', async () => {
     const answers = await Promise.all(
       Array.from({ length: 100 }, () =>
         admin.request('POST', `${node.path}/qemu`, { vmid: 300, memory: 32, scsi0: 'local:1' }),
       ),
     );
-    const won = answers.filter((one) => one.status === 200);
-    expect(won).toHaveLength(1);
-    for (const lost of answers.filter((one) => one.status !== 200)) {
-      expect(lost.reason).toMatch(/^unable to create VM 300: config file already exists/);
+    const accepted = answers.filter((response) => response.status === 200);
+    expect(accepted).toHaveLength(1);
+    for (const rejected of answers.filter((response) => response.status !== 200)) {
+      expect(rejected.reason).toMatch(/^unable to create VM 300: config file already exists/);
     }
-    await admin.waitForTask(jsonOf<string>(won[0]!).data);
+    await admin.waitForTask(jsonOf<string>(accepted[0]!).data);
     expect(await readdir(join(node.dataDir, 'storage/images/300'))).toHaveLength(1);
     const next = await admin.request('GET', '/cluster/nextid', { vmid: 300 });
     expect([next.status, jsonOf(next).errors?.vmid]).toEqual([400, 'VM 300 already exists']);
   });
 
-  test('a disk larger than the free space is refused before anything is made', async () => {
+  test('rejects a disk larger than the free space before creating anything', async () => {
     const answer = await admin.request('POST', `${node.path}/qemu`, { vmid: 301, scsi0: 'local:999999' });
     expect(answer.status).toBe(500);
     expect(answer.reason).toMatch(/a disk of 999999 GiB does not fit on storage 'local': [\d.]+ GiB free/);
     expect((await admin.request('GET', qemu(301, '/config'))).status).toBe(500);
   });
 
-  test('memory larger than that of the host is refused at the start, with both numbers', async () => {
+  test('fails the start of a VM with more memory than the host, and reports both sizes', async () => {
     await create(302, { memory: 9_000_000 });
     const upid = await admin.call<string>('POST', qemu(302, '/status/start'));
     expect((await admin.waitForTask(upid)).exitstatus).toMatch(
@@ -281,7 +285,7 @@ describe('bad input', () => {
     );
   });
 
-  test('a damaged configuration: that guest shows the error, all others work', async () => {
+  test('reports a corrupt config on its guest while all other guests keep working', async () => {
     const store = openSqliteStore(join(node.dataDir, 'config.db'));
     await store.commit(
       [],

@@ -1,4 +1,7 @@
-/** What administrators lend out by name: devices and directories of nodes, CPU models; and what a node has for guests. */
+/**
+ * Tests resource mappings for devices and directories, custom CPU models, and the node's hardware and QEMU
+ * capabilities.
+ */
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { join } from 'node:path';
@@ -12,7 +15,7 @@ import { waitFor } from '../../support/node/wait.ts';
 
 let node: TestNode;
 let admin: ApiSession;
-/** PVEVMAdmin on all guests, and nothing lent at first. */
+/** Has PVEVMAdmin on all guests, and initially no access to any mapping. */
 let operator: ApiSession;
 let initrd: { kernel: string; initrd: string };
 let shared: string;
@@ -39,12 +42,12 @@ const create = (vmid: number, params = {}) =>
 const act = (vmid: number, action: string) => admin.run('POST', qemu(vmid, `/status/${action}`));
 const put = (session: ApiSession, vmid: number, values: Parameters) =>
   session.request('PUT', qemu(vmid, '/config'), values);
-const lend = (path: string, roles = 'PVEMappingUser') =>
+const grantMapping = (path: string, roles = 'PVEMappingUser') =>
   admin.call('PUT', '/access/acl', { path, roles, users: 'operator@pve' });
 const commandLine = async (vmid: number) =>
   (await readFile(`/proc/${await node.guestPid(vmid)}/cmdline`, 'utf8')).split('\0');
 
-/** Starts a guest that cannot start; gives why. */
+/** Starts a guest that is expected to fail, and returns the error. */
 async function failedStart(vmid: number): Promise<string> {
   const upid = await admin.call<string>('POST', qemu(vmid, '/status/start'));
   return (await admin.waitForTask(upid)).exitstatus;
@@ -62,20 +65,23 @@ describe.each([
   ['pci', 'path=0000:77:00.0,id=10de:1bb3', { mdev: 1, 'live-migration-capable': 1 }],
   ['usb', 'id=046d:c52b,path=1-2.3', {}],
   ['dir', 'path=/srv/no/such/folder', {}],
-] as const)('a %s mapping', (kind, device, options) => {
+] as const)('%s mapping', (kind, device, options) => {
   const base = `/cluster/mapping/${kind}`;
   const entry = () => `node=${node.name},${device}`;
 
-  test('is made, shown, changed and removed', async () => {
+  test('can be created, read, updated and deleted', async () => {
     const description = `旅館, 100 %\n${kind}`;
     await admin.call('POST', base, { id: 'one', description, map: [entry()], ...options });
-    const made = await admin.get<Row>(`${base}/one`);
-    expect(made).toMatchObject({ id: 'one', description, map: [entry()], ...options });
-    expect(await admin.get(base)).toEqual([made]);
+    const created = await admin.get<Row>(`${base}/one`);
+    expect(created).toMatchObject({ id: 'one', description, map: [entry()], ...options });
+    expect(await admin.get(base)).toEqual([created]);
     const again = await admin.request('POST', base, { id: 'one', map: [entry()] });
     expect([again.status, again.reason]).toEqual([500, expect.stringMatching(/'one' already defined/)]);
-    await admin.call('PUT', `${base}/one`, { description: 'other', digest: made.digest ?? '' });
-    const stale = await admin.request('PUT', `${base}/one`, { description: 'x', digest: made.digest ?? '' });
+    await admin.call('PUT', `${base}/one`, { description: 'other', digest: created.digest ?? '' });
+    const stale = await admin.request('PUT', `${base}/one`, {
+      description: 'x',
+      digest: created.digest ?? '',
+    });
     expect(stale.reason).toMatch(/^detected modified configuration/);
     await admin.call('PUT', `${base}/one`, { map: [entry().replace(node.name, 'elsewhere')] });
     await admin.call('PUT', `${base}/one`, { delete: 'description' });
@@ -85,12 +91,15 @@ describe.each([
     await admin.call('DELETE', `${base}/one`);
     expect(await admin.get(base)).toEqual([]);
     for (const verb of ['GET', 'PUT', 'DELETE'] as const) {
-      const gone = await admin.request(verb, `${base}/one`);
-      expect([gone.status, gone.reason]).toEqual([500, expect.stringMatching(/'one' not found.*not exist/)]);
+      const missingResponse = await admin.request(verb, `${base}/one`);
+      expect([missingResponse.status, missingResponse.reason]).toEqual([
+        500,
+        expect.stringMatching(/'one' not found.*not exist/),
+      ]);
     }
   });
 
-  test('is refused when it says nothing or nonsense', async () => {
+  test('is rejected when it is empty or invalid', async () => {
     const status = async (verb: 'POST' | 'PUT', path: string, params: Record<string, string | string[]>) =>
       (await admin.request(verb, path, params)).status;
     expect(await status('POST', base, { id: 'two' })).toBe(400);
@@ -103,11 +112,11 @@ describe.each([
     await admin.call('DELETE', `${base}/two`);
   });
 
-  test('is seen by those who may, with what is wrong with it on this node', async () => {
+  test('is visible only with permission, and reports its problems on this node', async () => {
     await admin.call('POST', base, { id: 'mine', map: [entry()] });
     await admin.call('POST', base, { id: 'other', map: [entry().replace(node.name, 'elsewhere')] });
     expect(await operator.get(base)).toEqual([]);
-    await lend(`/mapping/${kind}/mine`);
+    await grantMapping(`/mapping/${kind}/mine`);
     expect((await operator.get<Row[]>(base)).map(({ id }) => id)).toEqual(['mine']);
     expect((await operator.get<Row>(`${base}/mine`)).id).toBe('mine');
     expect((await operator.request('GET', `${base}/other`)).status).toBe(403);
@@ -122,7 +131,7 @@ describe.each([
   });
 });
 
-test('directories: the kinds of mappings, of hardware and of capabilities', async () => {
+test('the index endpoints list the mapping, hardware and capability types', async () => {
   const names = async (path: string, key = 'name') =>
     (await admin.get<Record<string, string>[]>(path)).map((row) => row[key]);
   expect(await names('/cluster/mapping')).toEqual(['dir', 'pci', 'usb']);
@@ -138,8 +147,8 @@ test('directories: the kinds of mappings, of hardware and of capabilities', asyn
   ]);
 });
 
-describe('a guest with lent devices', () => {
-  test('names them only with the right to use them', async () => {
+describe('guest with mapped devices', () => {
+  test('requires Mapping.Use to reference a mapping', async () => {
     await create(100);
     const values = {
       usb0: 'mapping=mine',
@@ -161,10 +170,10 @@ describe('a guest with lent devices', () => {
         403,
         `Permission check failed (${path}, Mapping.Use)`,
       ]);
-      await lend(path);
+      await grantMapping(path);
       expect([key, (await put(operator, 100, { [key]: value })).status]).toEqual([key, 200]);
     }
-    // What root alone gives away.
+    // Only root may attach host devices without a mapping.
     for (const value of [{ usb1: 'host=1-2' }, { hostpci1: '0000:00:02.0' }]) {
       expect((await put(operator, 100, value)).reason).toMatch(/^only root can set/);
     }
@@ -178,7 +187,7 @@ describe('a guest with lent devices', () => {
     expect(clone.reason).toBe('Permission check failed (/mapping/dir/mine, Mapping.Use)');
   });
 
-  test('says at its start what is wrong with each', async () => {
+  test('reports the problem with each mapping on start', async () => {
     expect(await failedStart(100)).toMatch(/Custom cputype 'fast' not found/);
     await put(admin, 100, { delete: 'cpu' });
     expect(await failedStart(100)).toMatch(
@@ -194,7 +203,7 @@ describe('a guest with lent devices', () => {
     expect(await failedStart(100)).toMatch(/virtiofs0: mapping 'other' .* no entry for node test1/);
   });
 
-  test('reads and writes a shared directory, whose server ends with it', async () => {
+  test('reads and writes a virtiofs share, and stops virtiofsd with the guest', async () => {
     await writeFile(join(shared, 'from-host'), 'hello 旅館');
     const map = `node=${node.name},path=${shared}`;
     const refused = await admin.request('PUT', '/cluster/mapping/dir/mine', { map: [map] });
@@ -211,7 +220,7 @@ describe('a guest with lent devices', () => {
       'mkdir /s; mount -t virtiofs mine /s; cat /s/from-host > /s/from-guest; umount /s; echo do""ne',
     );
     expect(await readFile(join(shared, 'from-guest'), 'utf8')).toBe('hello 旅館');
-    // The tiny guest takes these keys for an order to start again.
+    // The tiny guest reboots on this key combination.
     const again = serial(100);
     await node.cli('qm', 'sendkey', '100', 'ctrl-alt-delete');
     await again.shows(/ready boot=/);
@@ -229,7 +238,7 @@ describe('a guest with lent devices', () => {
   });
 });
 
-/** The serial port of a guest from now on. */
+/** Connects to a guest's serial port and starts capturing its output. */
 function serial(vmid: number) {
   const socket = connect(node.guestSocket(vmid, 'serial0'));
   let text = '';
@@ -244,7 +253,10 @@ function serial(vmid: number) {
   return { type: (line: string) => socket.write(`${line}\n`), shows, close: () => socket.destroy() };
 }
 
-/** Types a command into the root shell on the serial port once the guest is up, and waits for its `done`. */
+/**
+ * Waits for the guest to boot, types a command into the root shell on its serial port, and waits for the
+ * command to print `done`.
+ */
 async function inGuest(vmid: number, command: string): Promise<void> {
   const port = serial(vmid);
   await port.shows(/ready boot=/);
@@ -256,13 +268,13 @@ async function inGuest(vmid: number, command: string): Promise<void> {
 describe('custom CPU models', () => {
   const models = '/cluster/qemu/custom-cpu-models';
 
-  test('are made, shown, changed and removed', async () => {
+  test('can be created, read, updated and deleted', async () => {
     await admin.call('POST', models, { cputype: 'fast', 'reported-model': 'qemu64', flags: '+aes;-svm' });
-    const made = await admin.get<Record<string, unknown>>(`${models}/fast`);
-    expect(made).toMatchObject({ cputype: 'custom-fast', 'reported-model': 'qemu64', flags: '+aes;-svm' });
+    const created = await admin.get<Record<string, unknown>>(`${models}/fast`);
+    expect(created).toMatchObject({ cputype: 'custom-fast', 'reported-model': 'qemu64', flags: '+aes;-svm' });
     const again = await admin.request('POST', models, { cputype: 'custom-fast', 'reported-model': 'max' });
     expect([again.status, again.reason]).toEqual([500, expect.stringMatching(/'fast' already exists/)]);
-    const changes = { hidden: 1, level: 13, 'phys-bits': '40', digest: String(made.digest) };
+    const changes = { hidden: 1, level: 13, 'phys-bits': '40', digest: String(created.digest) };
     await admin.call('PUT', `${models}/custom-fast`, changes);
     expect((await admin.request('PUT', `${models}/fast`, changes)).reason).toMatch(/^detected modified/);
     expect((await admin.request('PUT', `${models}/fast`, { delete: 'reported-model' })).status).toBe(400);
@@ -276,28 +288,28 @@ describe('custom CPU models', () => {
     );
   });
 
-  test('are seen and named by those who may use them', async () => {
-    const seen = async (session: ApiSession) =>
+  test('are visible only to users who may use them', async () => {
+    const visibleModels = async (session: ApiSession) =>
       (
         await session.get<{ name: string; custom: number; vendor: string }[]>(
           `${node.path}/capabilities/qemu/cpu`,
         )
-      ).filter((one) => one.custom === 1);
-    expect(await seen(admin)).toEqual([{ name: 'custom-fast', vendor: 'default', custom: 1 }]);
-    expect(await seen(operator)).toHaveLength(1);
+      ).filter((model) => model.custom === 1);
+    expect(await visibleModels(admin)).toEqual([{ name: 'custom-fast', vendor: 'default', custom: 1 }]);
+    expect(await visibleModels(operator)).toHaveLength(1);
     await admin.call('PUT', '/access/acl', {
       path: '/mapping/cpu/fast',
       roles: 'PVEMappingUser',
       users: 'operator@pve',
       delete: 1,
     });
-    expect(await seen(operator)).toEqual([]);
+    expect(await visibleModels(operator)).toEqual([]);
     expect(await operator.get(models)).toEqual([]);
     expect((await operator.request('GET', `${models}/fast`)).status).toBe(403);
     expect((await operator.request('DELETE', `${models}/fast`)).status).toBe(403);
   });
 
-  test('are what guests run with, also the CPUs that are plugged in later', async () => {
+  test('are passed to QEMU and still allow CPU hotplug after the model is deleted', async () => {
     await create(110, { cpu: 'custom-fast,flags=-rdtscp', cores: 2, vcpus: 1, hotplug: 'cpu' });
     await act(110, 'start');
     const line = await commandLine(110);
@@ -317,8 +329,8 @@ describe('custom CPU models', () => {
   });
 });
 
-describe('what a node has for guests', () => {
-  test('flags, machines and models of its QEMU', async () => {
+describe('node capabilities', () => {
+  test('lists the CPU flags, machine types and CPU models of its QEMU', async () => {
     const flags = await admin.get<{ name: string; 'supported-on': string[] }[]>(
       ...([`${node.path}/capabilities/qemu/cpu-flags`, { accel: 'tcg' }] as const),
     );
@@ -337,7 +349,7 @@ describe('what a node has for guests', () => {
     expect((await operator.request('GET', `${node.path}/capabilities/qemu/migration`)).status).toBe(403);
   });
 
-  test('PCI and USB devices as the kernel shows them', async () => {
+  test('lists PCI and USB devices as the kernel reports them', async () => {
     const pci = await admin.get<{ id: string; class: string }[]>(`${node.path}/hardware/pci`, {
       'pci-class-blacklist': '',
     });

@@ -1,6 +1,7 @@
 /**
- * The firmware really boots from where the configuration says: the boot sector of the accelerator self-test, put on a
- * disk of every kind, ends QEMU with its own exit code. UEFI is seen by what it writes into its variables.
+ * Tests that the firmware boots from the configured device. The boot sector of the accelerator self-test is
+ * put on each kind of disk, and makes QEMU exit with a known code. A UEFI boot is detected by a write to its
+ * variable store.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import {
@@ -54,11 +55,14 @@ function start(properties: Properties): ChildProcess {
   });
 }
 
-/** Boots with the exit device of the boot sector and without the firmware's menu; resolves to QEMU's exit code. */
-function bootsTo(properties: Properties, limit = 30_000): Promise<number | null> {
+/**
+ * Boots with the debug exit device that the boot sector uses and without the firmware menu. Returns QEMU's
+ * exit code.
+ */
+function bootExitCode(properties: Properties, timeoutMs = 30_000): Promise<number | null> {
   const args = '-device isa-debug-exit,iobase=0xf4,iosize=1 -boot menu=off -no-reboot';
   const qemu = start({ ...properties, args });
-  const timer = setTimeout(() => qemu.kill('SIGKILL'), limit);
+  const timer = setTimeout(() => qemu.kill('SIGKILL'), timeoutMs);
   return new Promise((resolve) =>
     qemu.once('exit', (code) => {
       clearTimeout(timer);
@@ -88,22 +92,22 @@ const kinds: [string, Properties][] = [
 describe.each(['pc', 'q35'])('SeaBIOS on %s', (machine) => {
   it.each(kinds)('boots from %s %j', async (key, properties) => {
     const config = { machine, [key]: 'test:boot.raw', boot: `order=${key}`, ...properties };
-    expect(await bootsTo(config)).toBe(exitCodes.passed);
+    expect(await bootExitCode(config)).toBe(exitCodes.passed);
   });
 
-  it('takes the disk that boot names, not the first one', async () => {
+  it('boots from the disk in the boot order, not from the first disk', async () => {
     const disks = { ide0: 'test:blank.raw', virtio0: 'test:blank2.raw', sata0: 'test:boot.raw' };
-    expect(await bootsTo({ machine, ...disks, boot: 'order=sata0;virtio0' })).toBe(exitCodes.passed);
+    expect(await bootExitCode({ machine, ...disks, boot: 'order=sata0;virtio0' })).toBe(exitCodes.passed);
   });
 
-  it('boots from nothing that boot does not name', async () => {
-    // Nothing to boot: the firmware tries again after a second, which -no-reboot turns into an end.
+  it('does not boot from a disk that is missing from the boot order', async () => {
+    // With nothing to boot, the firmware reboots after a second, which -no-reboot turns into an exit.
     const disks = { virtio0: 'test:boot.raw', virtio1: 'test:blank.raw' };
-    expect(await bootsTo({ machine, ...disks, boot: 'order=virtio1' })).toBe(0);
+    expect(await bootExitCode({ machine, ...disks, boot: 'order=virtio1' })).toBe(0);
   });
 
-  it('finds the boot disk of a configuration without boot', async () => {
-    expect(await bootsTo({ machine, ide2: 'none,media=cdrom', virtio1: 'test:boot.raw' })).toBe(
+  it('finds the boot disk when no boot order is configured', async () => {
+    expect(await bootExitCode({ machine, ide2: 'none,media=cdrom', virtio1: 'test:boot.raw' })).toBe(
       exitCodes.passed,
     );
   });
@@ -118,14 +122,14 @@ describe.skipIf(!existsSync(join(ovmfDir, 'OVMF_CODE_4M.fd')))('UEFI (package ov
       'with keys in system management mode on q35',
       { machine: 'q35', efidisk0: 'test:vars,efitype=4m,pre-enrolled-keys=1' },
     ],
-  ])('starts and keeps its variables: %s', keepsItsVariables);
+  ])('starts and writes its variables: %s', expectVariablesWritten);
 
-  it('starts and keeps its variables: 2m on i440fx', ({ skip }) => {
+  it('starts and writes its variables: 2m on i440fx', ({ skip }) => {
     skip(!existsSync(join(ovmfDir, 'OVMF_CODE.fd')), 'Debian 13 has no UEFI firmware of 2 MB');
-    return keepsItsVariables('', { efidisk0: 'test:vars' });
+    return expectVariablesWritten('', { efidisk0: 'test:vars' });
   });
 
-  async function keepsItsVariables(_what: string, properties: Properties): Promise<void> {
+  async function expectVariablesWritten(_what: string, properties: Properties): Promise<void> {
     const config = { bios: 'ovmf', memory: '512', ...properties };
     const template = join(ovmfDir, ovmfFiles(requireQemuConfig(config, 100)).varsTemplate);
     const vars = join(folder, 'vars');

@@ -1,6 +1,6 @@
 /**
- * Starts the installed QEMU with the golden command lines, so that none of them holds anything that QEMU refuses. Only
- * what a test machine cannot have is replaced: KVM by TCG, taps by user networking, devices of the node by files.
+ * Starts the installed QEMU with each golden command line to verify that QEMU accepts it. Only features that
+ * a test machine may lack are replaced: KVM with TCG, taps with user networking, and host devices with files.
  */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import {
@@ -24,11 +24,11 @@ import { caseNames, dataFolder, readArguments, readCase } from '../../fixtures/q
 
 const qemu = 'qemu-system-x86_64';
 const virtiofsd = ['/usr/lib/qemu/virtiofsd', '/usr/libexec/virtiofsd'].find(existsSync);
-/** The graphics card with OpenGL comes with another package. */
+/** The OpenGL display device is shipped in a separate package. */
 const glModule = '/usr/lib/x86_64-linux-gnu/qemu/hw-display-virtio-gpu-gl.so';
 
-/** Cases that need hardware which a test machine does not have. */
-const impossible: Record<string, string> = {
+/** Cases that this machine cannot run because it lacks hardware or software, each with the reason. */
+const skippedCases: Record<string, string> = {
   ...missingFirmware(),
   ...casesWith('vfio-pci,', 'passes PCI devices through'),
   ...newerCases(),
@@ -38,12 +38,12 @@ const impossible: Record<string, string> = {
   ...(existsSync(glModule) ? {} : { 'vga-virtio-gl': 'this QEMU has no virtio-gpu-gl' }),
 };
 
-/** What QEMU may say on its standard error when it runs under TCG instead of KVM, and no more. */
-const harmless = [
+/** The only warnings that QEMU may print to stderr. Most are caused by running under TCG instead of KVM. */
+const allowedWarnings = [
   /warning: TCG doesn't support requested feature/,
   /warning: global kvm-pit\.lost_tick_policy has invalid class name/,
   /warning: host doesn't support requested feature/,
-  // Debian 13's QEMU says so of the old machine types that guests brought along keep.
+  // Debian 13's QEMU warns about the old machine types that imported guests keep.
   /warning: Machine type '[^']+' is deprecated/,
 ];
 
@@ -54,7 +54,7 @@ beforeAll(() => {
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
 describe('QEMU accepts the golden command line', () => {
-  it.each(caseNames().filter((name) => !(name in impossible)))('%s', async (name) => {
+  it.each(caseNames().filter((name) => !(name in skippedCases)))('%s', async (name) => {
     const { config, argsFile } = readCase(name);
     await withQemu(name, readArguments(readFileSync(argsFile, 'utf8')), {}, async (qmp) => {
       const { status } = await qmp.execute<{ status: string }>('query-status');
@@ -63,13 +63,13 @@ describe('QEMU accepts the golden command line', () => {
     });
   });
 
-  for (const [name, reason] of Object.entries(impossible)) it(name, (context) => context.skip(reason));
+  for (const [name, reason] of Object.entries(skippedCases)) it(name, (context) => context.skip(reason));
 });
 
-describe('a started guest', () => {
+describe('started guest', () => {
   const typical = () => readArguments(readFileSync(readCase('linux-typical-tcg').argsFile, 'utf8'));
 
-  it.skipIf(process.getuid?.() !== 0)('runs as a user without rights, in the sandbox', async () => {
+  it.skipIf(process.getuid?.() !== 0)('runs as an unprivileged user in the seccomp sandbox', async () => {
     await withQemu('unprivileged', typical(), { uid: 65534, gid: 65534 }, async (_qmp, pid) => {
       const status = readFileSync(`/proc/${pid}/status`, 'utf8');
       expect(status).toMatch(/^Uid:\t65534\t65534\t65534\t65534$/m);
@@ -79,7 +79,7 @@ describe('a started guest', () => {
     });
   });
 
-  it('has block nodes by the names that later commands use, and limits that change while it runs', async () => {
+  it('has the block node names that later commands use, and I/O limits that can change at runtime', async () => {
     await withQemu('nodes', typical(), {}, async (qmp) => {
       const nodes = await qmp.execute<{ 'node-name': string }[]>('query-named-block-nodes');
       const names = nodes.map((node) => node['node-name']);
@@ -92,25 +92,25 @@ describe('a started guest', () => {
     });
   });
 
-  it('has the devices at the places that guests know', async () => {
+  it('has its devices at the PCI addresses that existing guests expect', async () => {
     await withQemu('places', typical(), {}, async (qmp) => {
-      const place = async (id: string) => {
+      const pciAddress = async (id: string) => {
         const path = `/machine/peripheral/${id}`;
         const bus = await qmp.execute<string>('qom-get', { path, property: 'parent_bus' });
-        // Slot and function in one number.
+        // `addr` encodes the slot and the function in one number.
         const functionNumber = await qmp.execute<number>('qom-get', { path, property: 'addr' });
         return `${bus.split('/').at(-1)} ${functionNumber >> 3}`;
       };
-      expect(await place('net0')).toBe('pci.0 18');
-      expect(await place('vga')).toBe('pci.0 2');
-      expect(await place('balloon0')).toBe('pci.0 3');
-      expect(await place('qga0')).toBe('pci.0 8');
-      expect(await place('pci.1')).toBe('pci.0 30');
-      expect(await place('virtioscsi0')).toBe('pci.3 1');
+      expect(await pciAddress('net0')).toBe('pci.0 18');
+      expect(await pciAddress('vga')).toBe('pci.0 2');
+      expect(await pciAddress('balloon0')).toBe('pci.0 3');
+      expect(await pciAddress('qga0')).toBe('pci.0 8');
+      expect(await pciAddress('pci.1')).toBe('pci.0 30');
+      expect(await pciAddress('virtioscsi0')).toBe('pci.3 1');
     });
   });
 
-  it('takes further disks and network devices while it runs', async () => {
+  it('accepts hotplugged disks and network devices', async () => {
     await withQemu('hotplug', typical(), {}, async (qmp) => {
       await qmp.execute('cont');
       await qmp.execute('blockdev-add', {
@@ -146,7 +146,7 @@ function casesWith(text: string, reason: string): Record<string, string> {
   return Object.fromEntries(names.map((name) => [name, reason]));
 }
 
-/** Cases of a newer QEMU than the installed one. */
+/** Returns the cases that need a newer QEMU than the installed one. */
 function newerCases(): Record<string, string> {
   const version = execFileSync(qemu, ['--version'], { encoding: 'utf8' });
   const [, major = 0, minor = 0] = /version (\d+)\.(\d+)/.exec(version)?.map(Number) ?? [];
@@ -154,7 +154,7 @@ function newerCases(): Record<string, string> {
   return Object.fromEntries(names.map((name) => [name, 'is a newer QEMU']));
 }
 
-/** Cases whose firmware is not in this machine's package. */
+/** Returns the cases whose firmware is not installed on this machine. */
 function missingFirmware(): Record<string, string> {
   const missing: Record<string, string> = {};
   for (const name of caseNames()) {
@@ -170,7 +170,8 @@ interface User {
 }
 
 /**
- * Runs QEMU with a golden command line in a folder of its own, hands over its QMP, ends it, and checks what it said.
+ * Runs QEMU with a golden command line in its own directory and passes its QMP client to `use`. Then stops
+ * QEMU and checks its stderr.
  */
 async function withQemu(
   name: string,
@@ -186,20 +187,22 @@ async function withQemu(
   if (user.uid !== undefined) chownSync(folder, user.uid, user.gid ?? user.uid);
   const helpers = startHelpers(args, data);
   const child = spawn(qemu, args, { stdio: ['ignore', 'ignore', 'pipe'], ...user });
-  let said = '';
+  let stderr = '';
   child.stderr?.on('data', (text) => {
-    said += text;
+    stderr += text;
   });
   const ended = new Promise<void>((resolve) => child.once('exit', () => resolve()));
   try {
-    const gone = new AbortController();
-    void ended.then(() => gone.abort());
+    const exitController = new AbortController();
+    void ended.then(() => exitController.abort());
     const path = join(data, 'run/qemu/100.qmp');
-    const qmp = await connectQmp(path, { timeout: 20_000, waitForSocket: true, signal: gone.signal }).catch(
-      (error) => {
-        throw new Error(`QEMU did not come up: ${said.trim()}\n${args.join('\n')}`, { cause: error });
-      },
-    );
+    const qmp = await connectQmp(path, {
+      timeout: 20_000,
+      waitForSocket: true,
+      signal: exitController.signal,
+    }).catch((error) => {
+      throw new Error(`QEMU did not come up: ${stderr.trim()}\n${args.join('\n')}`, { cause: error });
+    });
     await use(qmp, child.pid ?? 0);
     await qmp.execute('quit').catch(() => {});
     await ended;
@@ -209,13 +212,13 @@ async function withQemu(
     await ended;
     rmSync(data, { recursive: true, force: true });
   }
-  const complaints = said
+  const unexpectedLines = stderr
     .split('\n')
-    .filter((line) => line !== '' && !harmless.some((pattern) => pattern.test(line)));
-  expect(complaints).toEqual([]);
+    .filter((line) => line !== '' && !allowedWarnings.some((pattern) => pattern.test(line)));
+  expect(unexpectedLines).toEqual([]);
 }
 
-/** Replaces what a test machine does not have. */
+/** Replaces the arguments that depend on features a test machine may lack. */
 function adapt(golden: readonly string[], data: string): string[] {
   const args = golden.map((arg, index) => {
     const option = golden[index - 1];
@@ -229,7 +232,7 @@ function adapt(golden: readonly string[], data: string): string[] {
       return local
         .replace(/^host(?=,|$)/, 'max')
         .replace(/,enforce=on|,host-phys-bits=on|,hv-vpindex=on/g, '');
-    // Emulated CPUs address 40 bits.
+    // Emulated CPUs have only 40 physical address bits.
     if (option === '-m') return local.replace('maxmem=4194304M', 'maxmem=524288M');
     if (option === '-machine') return local.replace(',kernel-irqchip=split', '');
     if (option === '-netdev') return local.replace(/^tap,id=(\w+),.*/, 'user,id=$1');
@@ -249,14 +252,17 @@ interface Node {
   readonly file?: Node;
 }
 
-/** Makes the images that the command line opens. */
+/** Creates the images that the command line refers to. */
 function makeVolumes(args: readonly string[]): void {
   for (const [index, arg] of args.entries()) {
     if (args[index - 1] === '-blockdev') makeVolume(JSON.parse(arg) as Node, undefined);
   }
 }
 
-/** Goes down to the file; the format is that of the last node above it which is no plain wrapper. */
+/**
+ * Follows a block node chain down to its file and creates that file. The format comes from the innermost node
+ * that is not a plain wrapper (`throttle` or `raw`).
+ */
 function makeVolume(node: Node, format: string | undefined, size = 64 * 1024 * 1024): void {
   if (node.file) {
     const own = ['throttle', 'raw'].includes(node.driver) ? undefined : node.driver;
@@ -274,14 +280,14 @@ function makeVolume(node: Node, format: string | undefined, size = 64 * 1024 * 1
   }
 }
 
-/** An empty image of that format, made once. */
+/** Returns the path of an empty image of the given format, which is created on first use. */
 function template(format: string, size: number): string {
   const path = join(folder, `template-${size}.${format}`);
   if (!existsSync(path)) execFileSync('qemu-img', ['create', '-q', '-f', format, path, String(size)]);
   return path;
 }
 
-/** Programs that serve the guest: the TPM, shared folders. */
+/** Starts the helper processes that the guest needs: swtpm and virtiofsd. */
 function startHelpers(args: readonly string[], data: string): ChildProcess[] {
   const helpers: ChildProcess[] = [];
   const socket = (id: string) =>

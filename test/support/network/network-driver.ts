@@ -1,6 +1,6 @@
 /**
- * Runs one function of the network layer inside a network namespace: `node network-driver.mjs <function> <DATA> <JSON
- * arguments>`. Prints `{ok}` or `{error: {code, message}}` as JSON.
+ * Runs one function of the network layer inside a network namespace. Usage: `node network-driver.mjs
+ * <function> <DATA> <JSON arguments>`. Prints `{ok}` or `{error: {code, message}}` as JSON.
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { openSqliteStore } from '@ryokan/server/config-store/sqlite/store.ts';
@@ -33,7 +33,7 @@ const [name = '', dataDir = '', argumentText = '[]'] = process.argv.slice(2);
 const host = { paths: { root: dataDir, run: `${dataDir}/run`, log: `${dataDir}/log` } };
 const args = JSON.parse(argumentText) as [unknown, unknown];
 
-/** With the store and the locks of the node in the data folder. */
+/** Runs `work` with the config store and locks of the node in the data directory. */
 async function withFirewall<T>(work: (firewall: FirewallHost) => Promise<T>): Promise<T> {
   const store = openSqliteStore(`${dataDir}/config.db`);
   const locks = new NodeLocks(new NodeDb(`${dataDir}/node.db`), () => 'test');
@@ -41,7 +41,7 @@ async function withFirewall<T>(work: (firewall: FirewallHost) => Promise<T>): Pr
   return work({ ...host, settings, store, locks }).finally(() => store.close());
 }
 
-/** Writes a document; null removes it. */
+/** Writes a config document, or deletes it if `text` is null. */
 async function writeDocument(path: string, text: string | null): Promise<void> {
   await withFirewall(async ({ store }) => {
     await store.commit([], [{ path, text }]);

@@ -1,4 +1,4 @@
-/** Private network namespaces for tests: nothing of the machine's own network is touched. */
+/** Private network namespaces for tests, which leave the machine's own network untouched. */
 import { execFile } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -10,24 +10,27 @@ import { build } from 'esbuild';
 const execute = promisify(execFile);
 
 export interface Lab {
-  /** Data folder of the node in the namespace `node`. */
+  /** Data directory of the node that runs in the namespace `node`. */
   readonly dataDir: string;
-  /** Makes a namespace and returns its full name. */
+  /** Creates a namespace and returns its full name. */
   addNamespace(name: string): Promise<string>;
-  /** Runs a program inside a namespace; resolves with its stdout. */
+  /** Runs a program inside a namespace and returns its stdout. */
   inside(name: string, program: string, ...args: string[]): Promise<string>;
   /** Like `inside`, but resolves with the exit code. */
   exitCode(name: string, program: string, ...args: string[]): Promise<number>;
-  /** Connects two namespaces by a veth pair. */
+  /** Connects two namespaces with a veth pair. */
   connect(first: string, firstDevice: string, second: string, secondDevice: string): Promise<void>;
-  /** Calls a function of network-driver.ts in a namespace; rejects with an Error that has its `code`. */
+  /**
+   * Calls a function of network-driver.ts inside a namespace. On failure, rejects with an Error that carries
+   * the function's error `code`.
+   */
   call<T>(name: string, fn: string, ...args: unknown[]): Promise<T>;
   close(): Promise<void>;
 }
 
-/** The functions that `call` calls, as a program. */
+/** Bundles the program that `call` runs, and returns its path. */
 async function buildDriver(): Promise<string> {
-  // Below node_modules, where the packages with native parts are found that no bundle takes.
+  // Write the bundle under node_modules, so that it can resolve native packages, which cannot be bundled.
   const modules = fileURLToPath(new URL('../../../node_modules/', import.meta.url));
   const driver = join(mkdtempSync(join(modules, '.ryokan-net-')), 'driver.mjs');
   await build({
@@ -48,16 +51,16 @@ export async function openLab(): Promise<Lab> {
   for (const name of ['run', 'log']) mkdirSync(join(dataDir, name), { recursive: true });
   let driver: Promise<string> | undefined;
   const namespaces: string[] = [];
-  const full = (name: string) => `ryokan-${process.pid}-${name}`;
+  const fullName = (name: string) => `ryokan-${process.pid}-${name}`;
   const inside = async (name: string, ...command: string[]) =>
-    (await execute('ip', ['netns', 'exec', full(name), ...command])).stdout;
+    (await execute('ip', ['netns', 'exec', fullName(name), ...command])).stdout;
   return {
     dataDir,
     addNamespace: async (name) => {
-      await execute('ip', ['netns', 'add', full(name)]);
-      namespaces.push(full(name));
+      await execute('ip', ['netns', 'add', fullName(name)]);
+      namespaces.push(fullName(name));
       await inside(name, 'ip', 'link', 'set', 'lo', 'up');
-      return full(name);
+      return fullName(name);
     },
     inside,
     exitCode: (name, ...command) =>
@@ -66,8 +69,8 @@ export async function openLab(): Promise<Lab> {
         (error: { code?: unknown }) => (typeof error.code === 'number' ? error.code : -1),
       ),
     connect: async (first, firstDevice, second, secondDevice) => {
-      const peer = ['peer', 'name', secondDevice, 'netns', full(second)];
-      await execute('ip', ['link', 'add', firstDevice, 'netns', full(first), 'type', 'veth', ...peer]);
+      const peer = ['peer', 'name', secondDevice, 'netns', fullName(second)];
+      await execute('ip', ['link', 'add', firstDevice, 'netns', fullName(first), 'type', 'veth', ...peer]);
       await inside(first, 'ip', 'link', 'set', firstDevice, 'up');
       await inside(second, 'ip', 'link', 'set', secondDevice, 'up');
     },
@@ -80,8 +83,8 @@ export async function openLab(): Promise<Lab> {
     },
     close: async () => {
       for (const name of namespaces) await execute('ip', ['netns', 'delete', name]);
-      for (const one of [folder, ...(driver ? [dirname(await driver)] : [])])
-        rmSync(one, { recursive: true, force: true });
+      for (const path of [folder, ...(driver ? [dirname(await driver)] : [])])
+        rmSync(path, { recursive: true, force: true });
     },
   };
 }
