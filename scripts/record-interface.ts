@@ -1,5 +1,5 @@
 /**
- * Prints a snapshot of the checkout's interface (scripts/check/interface/picture.ts). To record the interface
+ * Prints a snapshot of the checkout's interface (scripts/check/interface/snapshot.ts). To record the interface
  * of a release, run these commands in its checkout:
  *
  *   npx esbuild scripts/record-interface.ts --bundle --platform=node --format=esm

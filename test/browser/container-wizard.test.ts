@@ -9,7 +9,7 @@ import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { accessibilityFindings, openBrowser, openPage, screenshot } from '../support/browser/browser.ts';
 import { logInByForm } from '../support/browser/web-ui.ts';
-import { type CatalogServer, startCatalogServer } from '../support/containers/catalogue-server.ts';
+import { type CatalogServer, startCatalogServer } from '../support/containers/catalog-server.ts';
 import { ContainerLab } from '../support/containers/containers.ts';
 import { writeBusyboxTemplate } from '../support/images/busybox-template.ts';
 import { startNode } from '../support/node/node.ts';

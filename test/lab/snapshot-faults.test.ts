@@ -4,8 +4,8 @@
  */
 import { afterAll, beforeAll, test } from 'vitest';
 import { type Faults, faultActions, prepareFaults } from '../support/node/faults.ts';
+import { injectFaultAtEachStep, type OperationName, operations } from '../support/vm/snapshot-faults.ts';
 import { SnapshotGuest } from '../support/vm/snapshot-guest.ts';
-import { injectFaultAtEachStep, type OperationName, operations } from '../support/vm/snapshot-walk.ts';
 
 let faults: Faults;
 let guest: SnapshotGuest;

@@ -6,7 +6,7 @@ import { readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { decodeText } from '@ryokan/api/decode-text.ts';
 import { runCli } from './cli.ts';
-import { hostCertificate } from './commands/join-questions.ts';
+import { hostCertificate } from './commands/join-prompts.ts';
 import { remoteSessionStart } from './commands/login.ts';
 import type { CliHelp, CliManifest } from './manifest.ts';
 import { askLine, askSecret } from './secret-input.ts';

@@ -3,7 +3,7 @@ import { assertRequiredParams, type ParamValues, type ParsedArguments } from './
 import type { CommandSpec } from './command.ts';
 import { commandOf } from './command.ts';
 import { printHaAdvice } from './commands/ha-advice.ts';
-import { promptForJoin } from './commands/join-questions.ts';
+import { promptForJoin } from './commands/join-prompts.ts';
 import { exitCode, UsageError } from './errors.ts';
 import type { CliMethod } from './manifest.ts';
 import { type Presenter, presenterOf } from './output/presenters.ts';

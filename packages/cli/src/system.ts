@@ -2,7 +2,7 @@
  * Interface between commands and the operating system. main.ts provides the real implementation, and tests
  * provide fakes.
  */
-import type { HostCertificate } from './commands/join-questions.ts';
+import type { HostCertificate } from './commands/join-prompts.ts';
 import type { CliHelp, CliManifest } from './manifest.ts';
 import type { Transport } from './transport.ts';
 

@@ -1,5 +1,5 @@
 /** Finds changes in the current interface that would break a client written for an older one. */
-import type { CommandSnapshot, InterfaceSnapshot, OperationSnapshot, Shape } from './picture.ts';
+import type { CommandSnapshot, InterfaceSnapshot, OperationSnapshot, Shape } from './snapshot.ts';
 
 /**
  * Returns one line per breaking change, such as `PUT /pools: vms is required now`. Additions and relaxed

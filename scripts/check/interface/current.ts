@@ -3,7 +3,7 @@ import '@ryokan/api/methods/index.ts';
 import { commonOptions, shortOptions } from '../../../packages/cli/src/command.ts';
 import { allCommands } from '../../../packages/cli/src/commands/all-commands.ts';
 import { buildCliManifest } from '../../../packages/cli/src/manifest-build.ts';
-import { createInterfaceSnapshot, type InterfaceSnapshot } from './picture.ts';
+import { createInterfaceSnapshot, type InterfaceSnapshot } from './snapshot.ts';
 
 /** Returns a snapshot of this checkout's interface. */
 export function currentInterface(): InterfaceSnapshot {

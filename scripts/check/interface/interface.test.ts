@@ -9,7 +9,7 @@ import { describe, expect, test } from 'vitest';
 import { breakingChanges } from './changes.ts';
 import { corrections } from './corrections.ts';
 import { currentInterface } from './current.ts';
-import { type Command, createInterfaceSnapshot, type InterfaceSnapshot } from './picture.ts';
+import { type Command, createInterfaceSnapshot, type InterfaceSnapshot } from './snapshot.ts';
 
 const old = JSON.parse(
   readFileSync(inProject('scripts', 'data', 'interface-01b17fb.json'), 'utf8'),

@@ -8,8 +8,8 @@ import { gunzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { type ApiSession, logIn, tokenSession } from '../../support/node/api-session.ts';
 import { HttpClient, jsonOf } from '../../support/node/http-client.ts';
-import { openRaw, requestHead } from '../../support/node/misbehaving-client.ts';
 import { startNode, type TestNode } from '../../support/node/node.ts';
+import { openRaw, requestHead } from '../../support/node/raw-http-client.ts';
 
 let node: TestNode;
 let admin: ApiSession;

@@ -4,14 +4,14 @@ import { connect } from 'node:net';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { ApiSession } from '../../support/node/api-session.ts';
 import { formOf, multipartOf } from '../../support/node/http-client.ts';
+import { startNode, type TestNode } from '../../support/node/node.ts';
 import {
   openRaw,
   type RawConnection,
   requestHead,
   sendSlowly,
   sendZeros,
-} from '../../support/node/misbehaving-client.ts';
-import { startNode, type TestNode } from '../../support/node/node.ts';
+} from '../../support/node/raw-http-client.ts';
 import { sleep, waitFor } from '../../support/node/wait.ts';
 
 let node: TestNode;

@@ -7,8 +7,8 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import type { ApiSession } from '../../support/node/api-session.ts';
 import { jsonOf, multipartOf } from '../../support/node/http-client.ts';
-import { openRaw, requestHead } from '../../support/node/misbehaving-client.ts';
 import { startNode, type TestNode } from '../../support/node/node.ts';
+import { openRaw, requestHead } from '../../support/node/raw-http-client.ts';
 import {
   describeErrors,
   expectRejected,

@@ -7,8 +7,8 @@
  */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type FaultAction, type Faults, prepareFaults } from '../../support/node/faults.ts';
+import { injectFaultAtStep, type OperationName } from '../../support/vm/snapshot-faults.ts';
 import { SnapshotGuest } from '../../support/vm/snapshot-guest.ts';
-import { injectFaultAtStep, type OperationName } from '../../support/vm/snapshot-walk.ts';
 
 let faults: Faults;
 let guest: SnapshotGuest;

@@ -9,7 +9,7 @@ import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { readPidFile } from '../../../packages/server/src/host/process/pidfile.ts';
 import { pinNames } from '../../../packages/server/src/network/host/pinned-names.ts';
 import { isTrialFinished, readTrial } from '../../../packages/server/src/network/host/trial/state.ts';
-import { type Layout, settingsOf } from '../../../packages/web/src/pages/node/network/start-plan.ts';
+import { type Layout, settingsOf } from '../../../packages/web/src/pages/node/network/setup-plan.ts';
 import {
   confirmNetworkChange,
   NetworkMachine,

@@ -4,7 +4,7 @@ import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { ensureSystemUsers } from '../../../packages/server/src/host/process/users.ts';
-import type { ApiSnapshot } from '../../fixtures/old-data/picture.ts';
+import type { ApiSnapshot } from '../../fixtures/old-data/api-snapshot.ts';
 import type { Logins } from '../../fixtures/old-data/record-access.ts';
 import { projectRoot } from './node.ts';
 

@@ -5,7 +5,7 @@ export * from './access/access-openid.ts';
 export * from './access/audit.ts';
 export * from './backup/backup.ts';
 export * from './backup/backup-jobs.ts';
-export * from './backup/backup-proof.ts';
+export * from './backup/backup-verification.ts';
 export * from './backup/backup-restore.ts';
 export * from './guests/bulk-action.ts';
 export * from './cluster/cluster.ts';

@@ -9,7 +9,10 @@ import { Toasts } from '../components/feedback/toasts.tsx';
 import { useT } from '../i18n/index.ts';
 import { lazyPage } from '../i18n/lazy-page.ts';
 import { QuorumBanner } from '../pages/datacenter/cluster/quorum-banner.tsx';
-import { closeGuestDialogOnNavigation, useGuestDialogRequest } from '../pages/guest/actions/ask.ts';
+import {
+  closeGuestDialogOnNavigation,
+  useGuestDialogRequest,
+} from '../pages/guest/actions/guest-dialog-state.ts';
 import { setPreferences, usePreferences } from '../util/preferences.ts';
 import { useNarrow } from '../util/use-narrow.ts';
 import { ConnectionBanner } from './connection-banner.tsx';

@@ -21,7 +21,7 @@ import {
   ruleMethods,
   setMethods,
   switches,
-} from './firewall-parts.ts';
+} from './firewall-builders.ts';
 
 const Optional = Type.Optional;
 

@@ -1,7 +1,7 @@
 /** API methods for migrating containers to another node of the cluster. */
 import { defineMethod } from '../../method.ts';
 import { Bytes, Format, Node, Null, Type, Vmid } from '../../schema/types.ts';
-import { MigrationBlockingReasons } from '../guests/move-rules.ts';
+import { MigrationBlockingReasons } from '../guests/migration-blockers.ts';
 
 const Optional = Type.Optional;
 const guest = { node: Node(), vmid: Vmid() };

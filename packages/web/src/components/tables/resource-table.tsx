@@ -6,7 +6,7 @@ import { useNodeNames } from '../../api/hooks.ts';
 import { canOnGuest, useCan } from '../../api/privileges.ts';
 import { condition, type Guest, isGuest, labelOf, pathOf, type Resource, tagsOf } from '../../api/rows.ts';
 import { type Translate, useT } from '../../i18n/index.ts';
-import { setGuestDialog } from '../../pages/guest/actions/ask.ts';
+import { setGuestDialog } from '../../pages/guest/actions/guest-dialog-state.ts';
 import { guestMenu } from '../../pages/guest/actions/guest-menu.ts';
 import { actionLabels } from '../../pages/guest/actions/guest-run.ts';
 import { useFormat } from '../../util/use-format.ts';

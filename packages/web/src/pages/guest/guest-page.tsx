@@ -19,8 +19,8 @@ import { useVisible } from '../../util/use-visible.ts';
 import NotFound from '../not-found.tsx';
 import { GuestActions } from './actions/guest-actions.tsx';
 import { hasSpice } from './console/viewer-file.ts';
+import { GuestProblemAlerts } from './problem-alerts.tsx';
 import { guestTabs } from './tabs.ts';
-import { GuestProblemAlerts } from './trouble.tsx';
 
 export interface GuestTabProps {
   readonly guest: Guest;

@@ -11,7 +11,7 @@ import type { Guest } from '../../api/rows.ts';
 import { Measure } from '../../components/charts/measure.tsx';
 import { Figure, Strip, UsageFigure } from '../../components/charts/meter.tsx';
 import type { PlotsProps } from '../../components/charts/plots.tsx';
-import { PlotsSkeleton } from '../../components/charts/plots-outline.tsx';
+import { PlotsSkeleton } from '../../components/charts/plots-skeleton.tsx';
 import { Facts, Panel } from '../../components/facts.tsx';
 import { useHaStateText } from '../../components/ha-state.tsx';
 import { Columns } from '../../components/tables/columns.tsx';
@@ -19,7 +19,7 @@ import { useT } from '../../i18n/index.ts';
 import { useFormat } from '../../util/use-format.ts';
 import type { GuestTabProps } from './guest-page.tsx';
 import { Notes } from './notes.tsx';
-import { GuestProblemAlerts } from './trouble.tsx';
+import { GuestProblemAlerts } from './problem-alerts.tsx';
 
 const Plots = lazy(() => import('../../components/charts/plots.tsx'));
 

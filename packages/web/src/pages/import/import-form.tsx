@@ -16,8 +16,8 @@ import { CheckField, NumberField, TextField } from '../../forms/fields.tsx';
 import { useT } from '../../i18n/index.ts';
 import { localized } from '../../i18n/messages.ts';
 import { DiskChoiceFields, NetChoiceFields } from './choice-fields.tsx';
+import { DetectedSettings } from './detected-settings.tsx';
 import { draftOf, type ImportDraft, importParams, problemsOf } from './import-draft.ts';
-import { DetectedSettings } from './recognised.tsx';
 
 interface FormProps {
   readonly node: string;

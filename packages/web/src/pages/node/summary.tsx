@@ -11,7 +11,7 @@ import { isGuest } from '../../api/rows.ts';
 import { Measure } from '../../components/charts/measure.tsx';
 import { Strip, UsageFigure } from '../../components/charts/meter.tsx';
 import type { PlotsProps } from '../../components/charts/plots.tsx';
-import { PlotsSkeleton } from '../../components/charts/plots-outline.tsx';
+import { PlotsSkeleton } from '../../components/charts/plots-skeleton.tsx';
 import { Facts, Panel } from '../../components/facts.tsx';
 import { ErrorNotice } from '../../components/feedback/error-notice.tsx';
 import { Loading } from '../../components/feedback/loading.tsx';

@@ -1,5 +1,5 @@
 import { aclList, aclUpdate, groupList, roleList, userList } from '@ryokan/api/methods/access/access.ts';
-import { permissionWho, permissionWhy } from '@ryokan/api/methods/access/access-why.ts';
+import { permissionWho, permissionWhy } from '@ryokan/api/methods/access/access-explain.ts';
 import { useState } from 'react';
 import { invalidate, useCall } from '../../api/query.ts';
 import { api } from '../../api/session.ts';

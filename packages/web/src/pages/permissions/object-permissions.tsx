@@ -2,7 +2,7 @@ import { Button } from '@patternfly/react-core';
 import PlusIcon from '@patternfly/react-icons/dist/esm/icons/plus-icon';
 import { ApiError } from '@ryokan/api/client.ts';
 import type { ResultOf } from '@ryokan/api/method.ts';
-import { permissionWho } from '@ryokan/api/methods/access/access-why.ts';
+import { permissionWho } from '@ryokan/api/methods/access/access-explain.ts';
 import { useState } from 'react';
 import { useCall } from '../../api/query.ts';
 import { useSession } from '../../api/session.ts';

@@ -1,5 +1,5 @@
 import type { ResultOf } from '@ryokan/api/method.ts';
-import { permissionWhy } from '@ryokan/api/methods/access/access-why.ts';
+import { permissionWhy } from '@ryokan/api/methods/access/access-explain.ts';
 import { privileges } from '@ryokan/api/privileges.ts';
 import { useState } from 'react';
 import { useCall } from '../../api/query.ts';

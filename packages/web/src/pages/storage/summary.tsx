@@ -7,7 +7,7 @@ import { useCall } from '../../api/query.ts';
 import type { Resource } from '../../api/rows.ts';
 import { Measure } from '../../components/charts/measure.tsx';
 import { Figure, Strip, UsageFigure } from '../../components/charts/meter.tsx';
-import { PlotsSkeleton } from '../../components/charts/plots-outline.tsx';
+import { PlotsSkeleton } from '../../components/charts/plots-skeleton.tsx';
 import { Facts, Panel } from '../../components/facts.tsx';
 import { Alert } from '../../components/feedback/alert.tsx';
 import { ErrorNotice } from '../../components/feedback/error-notice.tsx';

@@ -35,11 +35,11 @@ import type { HandlerTable } from '../../handler-table.ts';
 import { confirmPassword } from '../../policy/confirm-password.ts';
 import { visibleRules } from '../../policy/readable-lines.ts';
 import { loginReply } from '../../session-cookie.ts';
+import { accessPermissionHandlers, requireAclPath } from './access-explain.ts';
 import { accessRealmHandlers } from './access-realms.ts';
 import { sessionHandlers } from './access-sessions.ts';
 import { secondFactorHandlers } from './access-tfa.ts';
 import { accessUserHandlers } from './access-users.ts';
-import { accessPermissionHandlers, requireAclPath } from './access-why.ts';
 
 export function accessHandlers(table: HandlerTable, services: Services): void {
   loginHandlers(table, services);

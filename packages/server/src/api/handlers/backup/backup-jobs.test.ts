@@ -1,6 +1,6 @@
 /** Tests the report of which guests lack a backup, and why. */
 import { guestsNotBackedUp } from '@ryokan/api/methods/backup/backup-jobs.ts';
-import { guestBackupStates } from '@ryokan/api/methods/backup/backup-proof.ts';
+import { guestBackupStates } from '@ryokan/api/methods/backup/backup-verification.ts';
 import { expect, it } from 'vitest';
 import { updateBackupState } from '../../../backup/guest-state.ts';
 import { MemoryStore } from '../../../config-store/memory-store.ts';

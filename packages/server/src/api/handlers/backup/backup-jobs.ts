@@ -18,7 +18,7 @@ import {
   guestBackupStates,
   recoveryKeyCreate,
   recoveryKeyInfo,
-} from '@ryokan/api/methods/backup/backup-proof.ts';
+} from '@ryokan/api/methods/backup/backup-verification.ts';
 import { backupOptions, Fleecing, Performance } from '@ryokan/api/schema/backup-options.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { parsePropertyString } from '@ryokan/api/schema/property-string.ts';

@@ -14,7 +14,7 @@ import {
   backupFetch,
   backupUnpackDisk,
   backupVerify,
-} from '@ryokan/api/methods/backup/backup-proof.ts';
+} from '@ryokan/api/methods/backup/backup-verification.ts';
 import { isDeduplicated, isVmBackup, parseVolumeId, parseVolumeName } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { bootTest } from '../../../backup/boot-test/boot-test.ts';

@@ -15,7 +15,7 @@ import type {
   references,
   ruleMethods,
   setMethods,
-} from '@ryokan/api/methods/firewall/firewall-parts.ts';
+} from '@ryokan/api/methods/firewall/firewall-builders.ts';
 import { nodeBooleanOptions } from '@ryokan/api/schema/firewall.ts';
 import type { TProperties } from '@ryokan/api/schema/types.ts';
 import { isInDryRun } from '../../../config-store/dry-run.ts';

@@ -1,5 +1,5 @@
 import { Button } from '@patternfly/react-core';
-import { guestBackupStates, recoveryKeyInfo } from '@ryokan/api/methods/backup/backup-proof.ts';
+import { guestBackupStates, recoveryKeyInfo } from '@ryokan/api/methods/backup/backup-verification.ts';
 import { Suspense, useState } from 'react';
 import { Link } from 'react-router';
 import { useCall } from '../../../api/query.ts';

@@ -1,4 +1,4 @@
-import { recoveryKeyCreate, recoveryKeyInfo } from '@ryokan/api/methods/backup/backup-proof.ts';
+import { recoveryKeyCreate, recoveryKeyInfo } from '@ryokan/api/methods/backup/backup-verification.ts';
 import { useState } from 'react';
 import { invalidate } from '../../../api/query.ts';
 import { api } from '../../../api/session.ts';

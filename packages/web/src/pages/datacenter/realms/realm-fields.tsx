@@ -16,7 +16,7 @@ import {
   realmFieldHelpKeys,
   realmFieldLabels,
   realmSectionLabels,
-} from './realm-words.ts';
+} from './realm-labels.ts';
 
 /** Options for the fields that are rendered as a dropdown. */
 const choices: Readonly<Partial<Record<RealmField, readonly string[]>>> = {

@@ -1,6 +1,6 @@
 import { CheckField, SelectField } from '../../../forms/fields.tsx';
 import { useT } from '../../../i18n/index.ts';
-import { removeVanishedLabels, syncScopeLabels } from './realm-words.ts';
+import { removeVanishedLabels, syncScopeLabels } from './realm-labels.ts';
 
 const scopes = ['both', 'users', 'groups'] as const;
 const vanished = ['entry', 'acl', 'properties'] as const;

@@ -4,7 +4,7 @@ import { textsIn } from '@ryokan/api/text.ts';
 import { Alert } from '../../../components/feedback/alert.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { localized } from '../../../i18n/messages.ts';
-import { syncChangeLabels } from './realm-words.ts';
+import { syncChangeLabels } from './realm-labels.ts';
 
 export type Preview = ResultOf<typeof accessRealmPreview>;
 

@@ -10,7 +10,7 @@ import { type Can, canOnGuest } from '../../../api/privileges.ts';
 import { type Guest, guestState } from '../../../api/rows.ts';
 import type { MenuEntry } from '../../../components/tables/row-menu.tsx';
 import type { Translate } from '../../../i18n/index.ts';
-import { type FormAction, requestAction, setGuestDialog } from './ask.ts';
+import { type FormAction, requestAction, setGuestDialog } from './guest-dialog-state.ts';
 import { actionLabels, openConsoleWindow, reasonText, supportsPowerAction } from './guest-run.ts';
 
 const privileges: Readonly<Partial<Record<GuestAction, string>>> = {

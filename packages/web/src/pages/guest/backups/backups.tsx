@@ -1,6 +1,6 @@
 import { Button } from '@patternfly/react-core';
 import SaveIcon from '@patternfly/react-icons/dist/esm/icons/save-icon';
-import { backupVerify } from '@ryokan/api/methods/backup/backup-proof.ts';
+import { backupVerify } from '@ryokan/api/methods/backup/backup-verification.ts';
 import { volumeUpdate } from '@ryokan/api/methods/storage/storage.ts';
 import { isDeduplicated } from '@ryokan/api/schema/volume-id.ts';
 import { lazy, Suspense, useEffect, useState } from 'react';

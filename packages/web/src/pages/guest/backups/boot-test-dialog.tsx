@@ -1,4 +1,4 @@
-import { backupBootTest } from '@ryokan/api/methods/backup/backup-proof.ts';
+import { backupBootTest } from '@ryokan/api/methods/backup/backup-verification.ts';
 import { useState } from 'react';
 import type { Guest } from '../../../api/rows.ts';
 import { trackTask } from '../../../api/run.ts';

@@ -1,7 +1,7 @@
 import { Breadcrumb, BreadcrumbItem, Button } from '@patternfly/react-core';
 import { ApiError } from '@ryokan/api/client.ts';
 import type { ResultOf } from '@ryokan/api/method.ts';
-import { backupUnpackDisk } from '@ryokan/api/methods/backup/backup-proof.ts';
+import { backupUnpackDisk } from '@ryokan/api/methods/backup/backup-verification.ts';
 import { fileRestoreList } from '@ryokan/api/methods/backup/file-restore.ts';
 import { useState } from 'react';
 import { useCall } from '../../../api/query.ts';

@@ -1,6 +1,6 @@
 /** Badges that show the gaps in a guest's backup coverage, or that there are none. */
 import type { ResultOf } from '@ryokan/api/method.ts';
-import { guestBackupStates } from '@ryokan/api/methods/backup/backup-proof.ts';
+import { guestBackupStates } from '@ryokan/api/methods/backup/backup-verification.ts';
 import { textIn } from '@ryokan/api/text.ts';
 import { useCall } from '../../../api/query.ts';
 import { hasAreaPrivilege } from '../../../api/session.ts';

@@ -7,7 +7,7 @@ import { type FieldValues, SchemaFields } from '../../../forms/schema-field.tsx'
 import { useT } from '../../../i18n/index.ts';
 import FeaturesForm from '../container/features-form.tsx';
 import VariablesForm from '../container/variables-form.tsx';
-import { agentFieldTexts } from '../vm/dialogs/field-words.ts';
+import { agentFieldTexts } from '../vm/dialogs/field-texts.ts';
 import { bootList } from '../vm/hardware-model.ts';
 import type { ConfigChange, DialogTarget } from './apply-change.ts';
 import { ConfigDialog } from './config-dialog.tsx';

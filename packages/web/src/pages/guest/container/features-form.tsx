@@ -8,7 +8,7 @@ import { ConfigDialog } from '../config/config-dialog.tsx';
 import { valueAfterRestart } from '../config/config-model.ts';
 import { changeOf } from '../config/device-change.ts';
 import type { FormProps } from '../config/option-dialog.tsx';
-import { featureFieldTexts } from './words.ts';
+import { featureFieldTexts } from './field-texts.ts';
 
 /** Form for the optional features of a container. Explains the security impact of each feature. */
 export default function FeaturesForm({ row, entries, target, value, onClose }: FormProps) {

@@ -15,7 +15,7 @@ import { RadioOptions } from '../vm/dialogs/host-choice.tsx';
 import { TextDialog } from '../vm/dialogs/text-dialog.tsx';
 import { type HardwareRow, volumeOf } from '../vm/hardware-model.ts';
 import { isAbsolute, toggleOption } from './container-model.ts';
-import { mountFieldTexts } from './words.ts';
+import { mountFieldTexts } from './field-texts.ts';
 
 type MountSource = 'volume' | 'directory';
 

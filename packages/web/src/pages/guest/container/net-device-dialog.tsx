@@ -12,7 +12,7 @@ import type { Entries } from '../config/use-entries.ts';
 import type { DeviceDialogProps } from '../vm/device-dialogs.tsx';
 import { TextDialog } from '../vm/dialogs/text-dialog.tsx';
 import { type AddressMode, addressMode, freeInterfaceName } from './container-model.ts';
-import { containerNetFieldTexts } from './words.ts';
+import { containerNetFieldTexts } from './field-texts.ts';
 
 const serializeNet = (net: LxcNet) => formatPropertyString(lxcNetFields, net);
 

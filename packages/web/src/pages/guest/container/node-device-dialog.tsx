@@ -2,7 +2,7 @@ import { deviceFields, lxcConfigFields } from '@ryokan/api/schema/lxc-config.ts'
 import { freeKey } from '../config/config-model.ts';
 import type { DeviceDialogProps } from '../vm/device-dialogs.tsx';
 import { PropertyDialog } from '../vm/dialogs/property-dialog.tsx';
-import { containerDeviceFieldTexts } from './words.ts';
+import { containerDeviceFieldTexts } from './field-texts.ts';
 
 /** Dialog for passing a host device, such as /dev/ttyUSB0, through to the container. */
 export function NodeDeviceDialog(props: DeviceDialogProps) {

@@ -26,12 +26,12 @@ import { type Translate, useT } from '../../../i18n/index.ts';
 import { localized } from '../../../i18n/messages.ts';
 import type { NodeTabProps } from '../node-page.tsx';
 import { commitNetworkChange, type Interface, lowerDevicesOf, refreshNetwork } from './calls.ts';
+import { NetworkDiagram } from './diagram.tsx';
 import { InterfaceDialog, type InterfaceKind } from './interface-dialog.tsx';
 import { useInterfaceType } from './interface-type.ts';
 import { NatPanel } from './nat-panel.tsx';
 import { PendingPanel } from './pending-panel.tsx';
-import { NetworkDiagram } from './picture.tsx';
-import { NetworkSetupDialog } from './start-dialog.tsx';
+import { NetworkSetupDialog } from './setup-dialog.tsx';
 
 type Open =
   | { readonly kind: 'add'; readonly type: InterfaceKind }

@@ -2,7 +2,7 @@ import { ExpandableSection } from '@patternfly/react-core';
 import { type FieldValues, SchemaFields } from '../../../../forms/schema-field.tsx';
 import { useT } from '../../../../i18n/index.ts';
 import { driveFields } from '../../config/device-change.ts';
-import { diskFieldTexts } from './field-words.ts';
+import { diskFieldTexts } from './field-texts.ts';
 
 const basicOptions = ['cache', 'discard', 'ssd', 'iothread', 'ro', 'backup', 'replicate'];
 const advancedOptions = ['aio', 'queues', 'serial', 'wwn', 'werror', 'rerror', 'detect_zeroes', 'snapshot'];

@@ -9,7 +9,7 @@ import { useFormat } from '../../../../util/use-format.ts';
 import { ConfigDialog } from '../../config/config-dialog.tsx';
 import { changeOf } from '../../config/device-change.ts';
 import type { DeviceDialogProps } from '../device-dialogs.tsx';
-import { memoryFieldTexts } from './field-words.ts';
+import { memoryFieldTexts } from './field-texts.ts';
 
 const { shares, hugepages, keephugepages } = qemuConfigFields;
 const memoryFields = Type.Object({ shares, hugepages, keephugepages });

@@ -12,7 +12,7 @@ import { ConfigDialog } from '../../config/config-dialog.tsx';
 import { freeKey, valueAfterRestart } from '../../config/config-model.ts';
 import { changeOf } from '../../config/device-change.ts';
 import type { DeviceDialogProps } from '../device-dialogs.tsx';
-import { pciFieldTexts } from './field-words.ts';
+import { pciFieldTexts } from './field-texts.ts';
 import { HostChoice, MappingChoice, RadioOptions } from './host-choice.tsx';
 import { readFields } from './property-dialog.tsx';
 import { TextDialog } from './text-dialog.tsx';

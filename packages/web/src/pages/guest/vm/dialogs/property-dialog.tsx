@@ -20,7 +20,7 @@ import {
   sharedMemoryFieldTexts,
   vgaFieldTexts,
   watchdogFieldTexts,
-} from './field-words.ts';
+} from './field-texts.ts';
 import { TextDialog } from './text-dialog.tsx';
 
 export interface PropertyDevice {

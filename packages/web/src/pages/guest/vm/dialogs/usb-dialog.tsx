@@ -10,7 +10,7 @@ import { ConfigDialog } from '../../config/config-dialog.tsx';
 import { freeKey } from '../../config/config-model.ts';
 import { changeOf } from '../../config/device-change.ts';
 import type { DeviceDialogProps } from '../device-dialogs.tsx';
-import { usbFieldTexts } from './field-words.ts';
+import { usbFieldTexts } from './field-texts.ts';
 import { HostChoice, MappingChoice, RadioOptions } from './host-choice.tsx';
 import { readFields } from './property-dialog.tsx';
 import { TextDialog } from './text-dialog.tsx';

@@ -5,7 +5,7 @@ import { NumberField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { type Interface, refreshNetwork, splitInterfaceNames } from './calls.ts';
-import { type InterfaceSetting, type Layout, settingsOf } from './start-plan.ts';
+import { type InterfaceSetting, type Layout, settingsOf } from './setup-plan.ts';
 
 /**
  * Dialog for setting up a common network layout: either one port with a bridge, or separate VLANs for

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createServer } from 'node:tls';
 import { expect, it } from 'vitest';
-import { hostCertificate } from './join-questions.ts';
+import { hostCertificate } from './join-prompts.ts';
 
 it('returns the fingerprint of a self-signed certificate and marks it as untrusted', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'ryokan-cert-'));
