@@ -1,6 +1,6 @@
 /**
- * Ends with 0 when node_modules holds exactly what package-lock.json asks for on this machine, else with 1.
- * Plain JavaScript: it runs before anything is there that could build TypeScript.
+ * Exits with 0 if node_modules matches package-lock.json for this platform, and with 1 otherwise.
+ * This is plain JavaScript because it runs before the TypeScript build tools are installed.
  */
 import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url';
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 
-/** Packages of a lock file by folder; npm keeps the same list of what it installed in node_modules. */
+/** Returns the packages of a lock file, keyed by directory. npm records installed packages in the same format. */
 const packagesOf = (path) => JSON.parse(readFileSync(join(root, path), 'utf8')).packages;
 
 try {
@@ -17,7 +17,7 @@ try {
   const same = Object.entries(wanted).every(([folder, entry]) => {
     if (!folder.includes('node_modules/')) return true;
     const found = installed[folder];
-    // Optional packages are those of other platforms, or their absence is no harm.
+    // Optional packages may be missing: they are either for other platforms or not essential.
     if (!found) return entry.optional === true;
     return found.version === entry.version && found.integrity === entry.integrity;
   });

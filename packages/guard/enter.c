@@ -1,8 +1,8 @@
 /*
  * ryokan-guard enter SOCKET VMID GROUP... -- PROGRAM ARGUMENT...
  *
- * Becomes the program of an HA guest, when the guard allows it. It joins the guest's control groups before it asks: from the
- * guard's yes on, whatever delays this process, it is among those that the guard kills when the node's heartbeats fail.
+ * Executes the program of an HA guest if the guard permits it. The process joins the guest's cgroups before it asks for
+ * permission. The guard can therefore kill it when heartbeats fail, even if it stalls right after receiving permission.
  */
 #include "guard.h"
 
@@ -33,27 +33,27 @@ static bool join_group(const char *folder) {
   return joined;
 }
 
-int enter(int count, char **words) {
-  if (count < 5)
+int enter(int argc, char **argv) {
+  if (argc < 5)
     return refuse("enter", "too few arguments");
-  const char *path = words[0];
-  const char *vmid = words[1];
+  const char *path = argv[0];
+  const char *vmid = argv[1];
   int at = 2;
-  for (; at < count && strcmp(words[at], "--") != 0; at++)
-    if (!join_group(words[at]))
-      return refuse(words[at], strerror(errno));
-  if (at == 2 || at + 1 >= count)
+  for (; at < argc && strcmp(argv[at], "--") != 0; at++)
+    if (!join_group(argv[at]))
+      return refuse(argv[at], strerror(errno));
+  if (at == 2 || at + 1 >= argc)
     return refuse("enter", "no control group or no program");
 
   struct sockaddr_un address = {.sun_family = AF_UNIX};
-  struct timeval patience = {.tv_sec = 3};
+  struct timeval timeout = {.tv_sec = 3};
   if (strlen(path) >= sizeof address.sun_path)
     return refuse(path, "the path is too long");
   strcpy(address.sun_path, path);
   int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
   if (fd < 0 || connect(fd, (struct sockaddr *)&address, sizeof address) != 0)
     return refuse("this node is not protected, so no HA guest can start here", strerror(errno));
-  setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience);
+  setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout);
   dprintf(fd, "enter %s\n", vmid);
   char answer[256];
   ssize_t length = read(fd, answer, sizeof answer - 1);
@@ -64,6 +64,6 @@ int enter(int count, char **words) {
   if (strcmp(answer, "yes") != 0)
     return refuse("this HA guest may not start here now", answer);
   close(fd);
-  execvp(words[at + 1], words + at + 1);
-  return refuse(words[at + 1], strerror(errno));
+  execvp(argv[at + 1], argv + at + 1);
+  return refuse(argv[at + 1], strerror(errno));
 }

@@ -1,8 +1,8 @@
 /*
- * Killing guests surely: by control group, never by a process number that may have been given to somebody else.
+ * Kills guests by cgroup, never by a stored PID, which the kernel may have reused for another process.
  *
- * Version 2 of the control groups kills a whole group by one write. Version 1 has a freezer, so that nothing can fork away
- * while signals are sent; where a guest has no freezer (QEMU does not fork), signals alone are repeated until all are gone.
+ * With cgroup v2, a single write kills the whole group. With cgroup v1, the freezer prevents processes from forking while they are
+ * being signaled. If a guest has no freezer (QEMU does not fork), SIGKILL is sent repeatedly until all processes have exited.
  */
 #include "guard.h"
 
@@ -15,17 +15,17 @@
 #include <string.h>
 #include <unistd.h>
 
-#define MOST_PARENTS 8
-#define DEEPEST 32
+#define MAX_PARENTS 8
+#define MAX_DEPTH 32
 
-static const char *parents[MOST_PARENTS];
+static const char *parents[MAX_PARENTS];
 static size_t parent_count;
 
-/* LXC keeps the process that watches a container in a group beside it, and a container that starts is in a third one. */
+/* LXC puts a container's monitor process in a sibling cgroup, and a container that is starting uses a third cgroup. */
 static const char *const suffixes[] = {"", "-monitor", "-start"};
 
 bool add_group_parent(const char *folder) {
-  if (parent_count == MOST_PARENTS)
+  if (parent_count == MAX_PARENTS)
     return false;
   parents[parent_count++] = folder;
   return true;
@@ -40,7 +40,7 @@ static bool write_word(int folder, const char *file, const char *word) {
   return written;
 }
 
-/* Bytes read, -1 for a file that is not there or cannot be read. */
+/* Returns the number of bytes read, or -1 if the file is missing or unreadable. */
 static ssize_t read_file(int folder, const char *file, char *text, size_t size) {
   int fd = openat(folder, file, O_RDONLY | O_CLOEXEC);
   if (fd < 0)
@@ -52,12 +52,12 @@ static ssize_t read_file(int folder, const char *file, char *text, size_t size) 
   return length;
 }
 
-/* Sends SIGKILL to the processes of one group. Returns whether it has any. */
+/* Returns whether the cgroup has processes. If `kills` is set, also sends SIGKILL to each of them. */
 static bool signal_members(int folder, bool kills) {
   char text[4096];
   int fd = openat(folder, "cgroup.procs", O_RDONLY | O_CLOEXEC);
   if (fd < 0)
-    /* The group may have been removed meanwhile; anything else is no proof that it is empty. */
+    /* The cgroup may have just been removed. Any other error does not prove that it is empty. */
     return errno != ENOENT && errno != ENODEV;
   bool found = false;
   int pid = 0;
@@ -75,7 +75,7 @@ static bool signal_members(int folder, bool kills) {
         inside = true;
         continue;
       }
-      /* 0 is a process outside of this namespace. */
+      /* Processes outside this PID namespace are listed as 0. */
       if (kills && inside && pid > 1)
         kill(pid, SIGKILL);
       pid = 0;
@@ -86,7 +86,7 @@ static bool signal_members(int folder, bool kills) {
   return found;
 }
 
-/* The same for a group and all below it: a container divides its own. Closes `folder`. */
+/* Like `signal_members`, but recursive, because containers create nested cgroups. Closes `folder`. */
 static bool signal_tree(int folder, bool kills, int depth) {
   bool found = signal_members(folder, kills);
   DIR *entries = fdopendir(folder);
@@ -100,7 +100,7 @@ static bool signal_tree(int folder, bool kills, int depth) {
     int below = openat(dirfd(entries), entry->d_name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (below < 0)
       found = found || errno != ENOENT;
-    else if (depth == DEEPEST)
+    else if (depth == MAX_DEPTH)
       found = true, close(below);
     else if (signal_tree(below, kills, depth + 1))
       found = true;
@@ -109,7 +109,7 @@ static bool signal_tree(int folder, bool kills, int depth) {
   return found;
 }
 
-/* Returns whether the group has processes. */
+/* Returns whether the cgroup has processes. If `kills` is set, also kills them. */
 static bool visit_group(const char *parent, unsigned vmid, const char *suffix, bool kills) {
   char path[512];
   char events[256];
@@ -124,7 +124,7 @@ static bool visit_group(const char *parent, unsigned vmid, const char *suffix, b
     bool populated = !strstr(events, "populated 0");
     if (kills && read_file(folder, "cgroup.events", events, sizeof events) > 0)
       populated = !strstr(events, "populated 0");
-    /* Before Linux 5.14 there is no cgroup.kill. */
+    /* cgroup.kill requires Linux 5.14. */
     if (kills && populated && faccessat(folder, "cgroup.kill", F_OK, 0) != 0)
       return signal_tree(folder, true, 0);
     close(folder);

@@ -1,4 +1,4 @@
-/* What the parts of the guard share. docs/decisions/0015-guard-process.md has the reasons. */
+/* Declarations shared by the source files of the guard. See docs/decisions/0017-guard-process.md for the design. */
 #ifndef RYOKAN_GUARD_H
 #define RYOKAN_GUARD_H
 
@@ -9,39 +9,39 @@
 #define MILLISECOND 1000000LL
 #define SECOND 1000000000LL
 
-/* Nanoseconds on the clock that also counts while the machine is suspended. */
+/* Returns CLOCK_BOOTTIME in nanoseconds. This clock keeps counting while the machine is suspended. */
 int64_t now(void);
-/* Nanoseconds that the machine has been suspended since it booted. */
+/* Returns the total time in nanoseconds that the machine has been suspended since boot. */
 int64_t time_asleep(void);
 
-/* groups.c: control groups of guests, below the folders that `add_group_parent` was given. */
+/* groups.c: the cgroups of guests, located under the directories passed to `add_group_parent`. */
 bool add_group_parent(const char *folder);
-/* Kills every process of the guest. Returns true when none is left. */
+/* Kills all processes of the guest. Returns true if none remain. */
 bool kill_guest(unsigned vmid);
-/* False only when the kernel says that the guest has no process. */
+/* Returns false only if the kernel confirms that the guest has no processes. */
 bool guest_has_processes(unsigned vmid);
 
 /* watchdog.c */
 struct watchdog {
   int fd;
-  /* A socket of `./ryokan lab` instead of a device: it resets a namespace, never this machine. */
+  /* True for the socket that `./ryokan lab` provides in place of a device. It resets a lab node, never the host. */
   bool emulated;
   bool open;
-  /* Seconds, as the device confirmed them. */
+  /* Timeout in seconds, as confirmed by the device. */
   int timeout;
-  /* The last boot was its reset. */
+  /* Whether this watchdog caused the last reboot. */
   bool caused_boot;
   char identity[33];
 };
-/* Returns what is wrong, NULL when it runs with this timeout. */
+/* Arms the watchdog with the given timeout in seconds. Returns NULL on success, or an error message. */
 const char *open_watchdog(struct watchdog *watchdog, const char *path, int timeout);
 void feed_watchdog(struct watchdog *watchdog);
-/* Ends it in order: the machine goes on without it. */
+/* Disarms the watchdog, so that the machine keeps running without being reset. */
 bool close_watchdog(struct watchdog *watchdog);
-/* Resets the machine, or the lab's node, at once. */
+/* Immediately resets the machine, or the lab node if the watchdog is emulated. */
 void reset_now(const struct watchdog *watchdog);
 
-/* enter.c: the program that starts a guest under the guard. */
-int enter(int count, char **words);
+/* enter.c: the subcommand that starts a guest under the control of the guard. */
+int enter(int argc, char **argv);
 
 #endif

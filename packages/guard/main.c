@@ -1,21 +1,23 @@
 /*
- * The guard of a node with HA guests. It starts the process that writes the node's heartbeats (packages/server/src/bin/heartbeat.ts)
- * and hears from it when each successful one was sent. While the last one is younger than the deadline, it feeds the watchdog. After
- * that it kills the HA guests, and goes on feeding only when the kernel says that all of them are gone: other nodes
- * start them as soon as the watchdog must have fired.
+ * Fences the HA guests of a node that has lost contact with the cluster.
  *
- * It opens no file but those of the kernel, waits for nobody, and has all of its memory locked.
+ * The guard starts the heartbeat process (packages/server/src/bin/heartbeat.ts), which reports the send time of each successful
+ * heartbeat. While the last heartbeat is within the deadline, the guard feeds the watchdog. Once the deadline passes, it kills the
+ * HA guests, and resumes feeding only after the kernel confirms that all of them have exited. Other nodes rely on this: they start
+ * the guests as soon as the watchdog would have fired.
+ *
+ * To stay responsive, the guard opens only kernel-provided files, never blocks on another process, and locks all of its memory.
  *
  * ryokan-guard serve SOCKET WATCHDOG DEADLINE-MS WATCHDOG-SECONDS GROUP... -- HEARTBEAT-PROGRAM ARGUMENT...
  * ryokan-guard enter ...: see enter.c
- * ryokan-guard test WATCHDOG SECONDS: starts the watchdog and never feeds it, so that it has to reset this machine
+ * ryokan-guard test WATCHDOG SECONDS: arms the watchdog and never feeds it, which should reset the machine
  *
- * Requests on the socket, a line each (packages/server/src/cluster/fencing/guard.ts):
- *   guests 100 101!      the HA guests of the cluster; `!`: killing is not enough, the node has to be reset
- *   enter 100            may this guest start here?
- *   status               a line of JSON
- *   end fenced|open      ends the guard. fenced: no HA guest runs here, and others may have them at once; open: HA is off, and
- *                        guests go on running
+ * Socket requests, one line each (see packages/server/src/cluster/fencing/guard.ts):
+ *   guests 100 101!      Sets the cluster's HA guests. `!` marks a guest that requires a node reset in addition to being killed.
+ *   enter 100            Asks whether the guest may start on this node.
+ *   status               Returns the status as one line of JSON.
+ *   end fenced           Stops the guard. No HA guest is running here, so other nodes may take them over immediately.
+ *   end open             Stops the guard because HA is disabled. Guests keep running.
  */
 #define _GNU_SOURCE
 #include "guard.h"
@@ -38,20 +40,20 @@
 #include <time.h>
 #include <unistd.h>
 
-#define MOST_GUESTS 8192
+#define MAX_GUESTS 8192
 #define LINE 131072
-#define MOST_CLIENTS 8
-#define FEED_EVERY SECOND
-/* Between two looks at processes that are being killed. */
-#define KILL_EVERY (20 * MILLISECOND)
-/* For the last word of the heartbeat process. */
-#define FAREWELL (4 * SECOND)
+#define MAX_CLIENTS 8
+#define FEED_INTERVAL SECOND
+/* Interval between checks on processes that are being killed. */
+#define KILL_INTERVAL (20 * MILLISECOND)
+/* Timeout for the heartbeat process to confirm an `end` request. */
+#define END_TIMEOUT (4 * SECOND)
 
 /*
- * WAITING: no heartbeat yet, and the watchdog does not run.
- * ALIVE: heartbeats succeed, HA guests may run.
- * KILLING: some HA guest may still have a process.
- * IDLE: none has, and none may start before the next heartbeat.
+ * WAITING: no heartbeat has succeeded yet, and the watchdog is not armed.
+ * ALIVE: heartbeats are succeeding, and HA guests may run.
+ * KILLING: an HA guest may still have processes.
+ * IDLE: no HA guest has processes, and none may start until the next successful heartbeat.
  */
 enum phase { WAITING, ALIVE, KILLING, IDLE };
 static const char *const phase_names[] = {"waiting", "alive", "killing", "idle"};
@@ -59,7 +61,7 @@ static const char *const phase_names[] = {"waiting", "alive", "killing", "idle"}
 struct guest {
   unsigned vmid;
   bool needs_reset;
-  bool doomed;
+  bool kill_pending;
 };
 
 struct stream {
@@ -69,23 +71,23 @@ struct stream {
 };
 
 static enum phase phase = WAITING;
-static struct guest guests[MOST_GUESTS];
+static struct guest guests[MAX_GUESTS];
 static size_t guest_count;
-/* The daemon has said which guests there are. */
-static bool is_listed;
+/* Whether the daemon has sent the list of HA guests. */
+static bool has_guest_list;
 static struct watchdog watchdog;
 static const char *watchdog_path;
 static const char *watchdog_problem = "";
 static int watchdog_timeout;
 static int64_t deadline;
-/* When the last successful heartbeat was sent. */
+/* Send time of the last successful heartbeat. */
 static int64_t last_sent;
-/* Heartbeats sent before this do not count: HA guests were killed since, or the machine slept. */
+/* Heartbeats sent before this time are ignored, because HA guests have since been killed or the machine was suspended. */
 static int64_t not_before;
 static int64_t last_fed;
-/* From then on the machine must not run any longer if an HA guest does. */
+/* The machine is reset at this time if an HA guest is still running. */
 static int64_t reset_at;
-/* Guests whose writes the host may still hold were killed: only a reset ends those. */
+/* Set when the host may still hold pending writes of a killed guest. Only a reset discards them. */
 static bool must_reset;
 static bool is_realtime;
 static bool is_locked;
@@ -96,8 +98,8 @@ static int to_heartbeat = -1;
 static struct stream from_heartbeat = {.fd = -1};
 static int64_t heartbeat_since;
 
-static struct stream clients[MOST_CLIENTS];
-/* The client that waits for the end, and until when. */
+static struct stream clients[MAX_CLIENTS];
+/* State of a pending `end` request: the waiting client, the mode and the deadline. */
 static int ending_client = -1;
 static bool is_ending;
 static bool ends_open;
@@ -113,21 +115,21 @@ int64_t now(void) { return read_clock(CLOCK_BOOTTIME); }
 
 int64_t time_asleep(void) { return read_clock(CLOCK_BOOTTIME) - read_clock(CLOCK_MONOTONIC); }
 
-/* ---- the heartbeat process ---- */
+/* ---- heartbeat process ---- */
 
-static void end_heartbeat(void) {
+static void kill_heartbeat(void) {
   if (heartbeat > 0)
     kill(heartbeat, SIGKILL);
 }
 
-/* A line that does not fit into the pipe at once means that nobody reads there. */
-static void tell_heartbeat(const char *line, size_t length) {
+/* Never blocks. If the pipe is full, the heartbeat process has stopped reading and is killed. */
+static void send_to_heartbeat(const char *line, size_t length) {
   if (to_heartbeat >= 0 && write(to_heartbeat, line, length) != (ssize_t)length)
-    end_heartbeat();
+    kill_heartbeat();
 }
 
-/* The heartbeat process writes it to DATA/log/guard.log. */
-__attribute__((format(printf, 1, 2))) static void note(const char *format, ...) {
+/* Sends a log line to the heartbeat process, which writes it to DATA/log/guard.log. */
+__attribute__((format(printf, 1, 2))) static void log_line(const char *format, ...) {
   char line[512] = "log ";
   va_list values;
   va_start(values, format);
@@ -136,16 +138,16 @@ __attribute__((format(printf, 1, 2))) static void note(const char *format, ...) 
   if (length > (int)sizeof line - 6)
     length = sizeof line - 6;
   line[4 + length] = '\n';
-  tell_heartbeat(line, (size_t)length + 5);
+  send_to_heartbeat(line, (size_t)length + 5);
 }
 
-static void tell_guests(void) {
+static void send_guest_list(void) {
   static char line[LINE];
   size_t length = (size_t)sprintf(line, "guests");
   for (size_t at = 0; at < guest_count && length < sizeof line - 16; at++)
     length += (size_t)sprintf(line + length, " %u", guests[at].vmid);
   line[length++] = '\n';
-  tell_heartbeat(line, length);
+  send_to_heartbeat(line, length);
 }
 
 static void start_heartbeat(void) {
@@ -161,7 +163,7 @@ static void start_heartbeat(void) {
   pid_t guard = getpid();
   heartbeat = fork();
   if (heartbeat == 0) {
-    /* Heartbeats without a guard would promise what nobody keeps. */
+    /* Exit with the guard: other nodes take a heartbeat as proof that the guard is running. */
     prctl(PR_SET_PDEATHSIG, SIGKILL);
     if (getppid() != guard)
       _exit(1);
@@ -182,7 +184,7 @@ static void start_heartbeat(void) {
   from_heartbeat.fd = out[0];
   from_heartbeat.length = 0;
   if (phase == ALIVE)
-    tell_guests();
+    send_guest_list();
 }
 
 static void watch_heartbeat(void) {
@@ -207,14 +209,14 @@ static struct guest *find_guest(unsigned vmid) {
 
 static struct guest *add_guest(unsigned vmid) {
   struct guest *known = find_guest(vmid);
-  if (known || guest_count == MOST_GUESTS)
+  if (known || guest_count == MAX_GUESTS)
     return known;
   guests[guest_count] = (struct guest){.vmid = vmid};
   return &guests[guest_count++];
 }
 
-/* Calls `visit` for each number of a list such as ` 100 101!`. */
-static void each_number(char *list, void (*visit)(unsigned vmid, bool marked)) {
+/* Calls `visit` for each VMID in a list such as ` 100 101!`. */
+static void for_each_vmid(char *list, void (*visit)(unsigned vmid, bool marked)) {
   for (char *word = strtok(list, " "); word; word = strtok(NULL, " ")) {
     char *end;
     unsigned long vmid = strtoul(word, &end, 10);
@@ -229,16 +231,16 @@ static void list_guest(unsigned vmid, bool marked) {
     guest->needs_reset = marked;
 }
 
-static void doom_guest(unsigned vmid, bool marked) {
+static void mark_for_kill(unsigned vmid, bool marked) {
   (void)marked;
   struct guest *guest = add_guest(vmid);
   if (guest)
-    guest->doomed = true;
+    guest->kill_pending = true;
 }
 
-static bool any_doomed(void) {
+static bool any_kill_pending(void) {
   for (size_t at = 0; at < guest_count; at++)
-    if (guests[at].doomed)
+    if (guests[at].kill_pending)
       return true;
   return false;
 }
@@ -255,22 +257,22 @@ static void begin_killing(const char *reason, int64_t latest) {
   reset_at = latest;
   size_t running = 0;
   for (size_t at = 0; at < guest_count; at++) {
-    guests[at].doomed = true;
+    guests[at].kill_pending = true;
     if (!guest_has_processes(guests[at].vmid))
       continue;
     running++;
     must_reset = must_reset || guests[at].needs_reset;
   }
-  /* Too late for killing: others may run them already. */
+  /* Too late to kill the guests: other nodes may already be running them. */
   if (running > 0 && now() >= reset_at)
     reset_now(&watchdog);
-  note("%s: killing %zu HA guests%s", reason, running, must_reset ? ", and the watchdog resets this node" : "");
+  log_line("%s: killing %zu HA guests%s", reason, running, must_reset ? ", and the watchdog resets this node" : "");
 }
 
-static void go_on_killing(void) {
+static void continue_killing(void) {
   bool gone = true;
   for (size_t at = 0; at < guest_count; at++)
-    if (guests[at].doomed && !kill_guest(guests[at].vmid))
+    if (guests[at].kill_pending && !kill_guest(guests[at].vmid))
       gone = false;
   if (phase == KILLING && (!gone || must_reset)) {
     if (now() >= reset_at)
@@ -280,65 +282,65 @@ static void go_on_killing(void) {
   if (!gone)
     return;
   for (size_t at = 0; at < guest_count; at++)
-    guests[at].doomed = false;
+    guests[at].kill_pending = false;
   if (phase == KILLING) {
     phase = IDLE;
     not_before = now();
-    note("no HA guest has a process any more");
+    log_line("no HA guest has a process any more");
   }
-  tell_heartbeat("gone\n", 5);
+  send_to_heartbeat("gone\n", 5);
 }
 
-/* ---- what is heard ---- */
+/* ---- incoming messages ---- */
 
 static void become_alive(void) {
   if (!watchdog.open) {
     const char *problem = open_watchdog(&watchdog, watchdog_path, watchdog_timeout);
     if (problem) {
       if (strcmp(problem, watchdog_problem) != 0)
-        note("watchdog %s: %s", watchdog_path, problem);
+        log_line("watchdog %s: %s", watchdog_path, problem);
       watchdog_problem = problem;
       return;
     }
     watchdog_problem = "";
-    note("watchdog '%s' resets this node after %d s%s", watchdog.identity, watchdog.timeout,
+    log_line("watchdog '%s' resets this node after %d s%s", watchdog.identity, watchdog.timeout,
          watchdog.caused_boot ? "; it has done so the last time" : "");
   }
   phase = ALIVE;
   last_fed = 0;
-  tell_guests();
-  note("heartbeats succeed: HA guests may run here");
+  send_guest_list();
+  log_line("heartbeats succeed: HA guests may run here");
 }
 
-/* `sent`: on CLOCK_MONOTONIC, as Node.js has it. */
-static void hear_heartbeat(int64_t sent) {
+/* `sent` is in nanoseconds on CLOCK_MONOTONIC, the clock that Node.js uses. */
+static void handle_heartbeat(int64_t sent) {
   int64_t time = now();
   sent += time_asleep();
   if (sent > time || sent <= not_before || time - sent >= deadline)
     return;
   if (sent > last_sent)
     last_sent = sent;
-  if ((phase == WAITING || phase == IDLE) && is_listed && !any_doomed())
+  if ((phase == WAITING || phase == IDLE) && has_guest_list && !any_kill_pending())
     become_alive();
 }
 
-static void hear_heartbeat_process(char *line) {
+static void handle_heartbeat_line(char *line) {
   if (strncmp(line, "sent ", 5) == 0)
-    hear_heartbeat(strtoll(line + 5, NULL, 10));
+    handle_heartbeat(strtoll(line + 5, NULL, 10));
   else if (strncmp(line, "fenced", 6) == 0) {
-    /* Others may have these guests by now. */
-    each_number(line + 6, doom_guest);
+    /* Other nodes may already have taken over these guests. */
+    for_each_vmid(line + 6, mark_for_kill);
     if (phase == ALIVE)
       begin_killing("this node was fenced", now() + watchdog.timeout * SECOND);
-    else if (!any_doomed())
-      tell_heartbeat("gone\n", 5);
+    else if (!any_kill_pending())
+      send_to_heartbeat("gone\n", 5);
   } else if (strcmp(line, "ended") == 0)
     ending_until = 0;
 }
 
 static void answer(struct stream *client, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
-static void hang_up(struct stream *client) {
+static void close_client(struct stream *client) {
   close(client->fd);
   client->fd = -1;
 }
@@ -351,7 +353,7 @@ static void answer(struct stream *client, const char *format, ...) {
   va_end(values);
   if (length > 0)
     (void)!send(client->fd, line, (size_t)length, MSG_NOSIGNAL);
-  hang_up(client);
+  close_client(client);
 }
 
 static void report(struct stream *client) {
@@ -382,37 +384,37 @@ static void begin_end(struct stream *client, bool open) {
   is_ending = true;
   ends_open = open;
   ending_client = (int)(client - clients);
-  ending_until = now() + FAREWELL;
+  ending_until = now() + END_TIMEOUT;
   const char *line = open ? "end open\n" : "end fenced\n";
-  tell_heartbeat(line, strlen(line));
+  send_to_heartbeat(line, strlen(line));
 }
 
-/* Without its last word the guard ends only when nothing is left to guard. */
-static void finish_end(bool told) {
+/* Without confirmation from the heartbeat process, the guard exits only for `end fenced` with no HA guest running. */
+static void finish_end(bool confirmed) {
   struct stream *client = &clients[ending_client];
-  if (!told && (ends_open || any_running())) {
+  if (!confirmed && (ends_open || any_running())) {
     is_ending = false;
     answer(client, "the cluster does not answer\n");
     return;
   }
   close_watchdog(&watchdog);
   answer(client, "ended\n");
-  end_heartbeat();
+  kill_heartbeat();
   exit(0);
 }
 
-static void hear_client(struct stream *client, char *line) {
+static void handle_request(struct stream *client, char *line) {
   if (strncmp(line, "guests", 6) == 0) {
-    /* Those that are being killed stay until they are gone. */
+    /* Guests that are being killed stay in the list until they have exited. */
     size_t kept = 0;
     for (size_t at = 0; at < guest_count; at++)
-      if (guests[at].doomed)
+      if (guests[at].kill_pending)
         guests[kept++] = guests[at];
     guest_count = kept;
-    each_number(line + 6, list_guest);
-    is_listed = true;
+    for_each_vmid(line + 6, list_guest);
+    has_guest_list = true;
     if (phase == ALIVE)
-      tell_guests();
+      send_guest_list();
     answer(client, "ok\n");
   } else if (strncmp(line, "enter ", 6) == 0)
     admit(client, line + 6);
@@ -424,7 +426,7 @@ static void hear_client(struct stream *client, char *line) {
     answer(client, "unknown request\n");
 }
 
-/* Takes what has arrived. False: the other side has closed, or sends nonsense. */
+/* Reads the available input. Returns false on end of file, on a read error, or if the buffer is full. */
 static bool receive(struct stream *stream) {
   ssize_t length = read(stream->fd, stream->text + stream->length, sizeof stream->text - 1 - stream->length);
   if (length < 0)
@@ -433,7 +435,7 @@ static bool receive(struct stream *stream) {
   return length > 0 && stream->length < sizeof stream->text - 1;
 }
 
-/* The next whole line, NULL when there is none; `stream->length` then counts what is left. */
+/* Moves the next complete line from the buffer to `line`. Returns NULL if there is no complete line. */
 static char *next_line(struct stream *stream, char *line) {
   char *end = memchr(stream->text, '\n', stream->length);
   if (!end)
@@ -448,7 +450,7 @@ static char *next_line(struct stream *stream, char *line) {
 
 static void accept_client(int listener) {
   int fd = accept4(listener, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
-  for (size_t at = 0; fd >= 0 && at < MOST_CLIENTS; at++)
+  for (size_t at = 0; fd >= 0 && at < MAX_CLIENTS; at++)
     if (clients[at].fd < 0) {
       clients[at].fd = fd;
       clients[at].length = 0;
@@ -458,9 +460,9 @@ static void accept_client(int listener) {
     close(fd);
 }
 
-/* ---- time ---- */
+/* ---- timers ---- */
 
-static void look_at_time(void) {
+static void check_timers(void) {
   static int64_t asleep = -1;
   int64_t slept = time_asleep();
   if (asleep >= 0 && slept - asleep > SECOND / 2) {
@@ -471,10 +473,10 @@ static void look_at_time(void) {
   asleep = slept;
   if (phase == ALIVE && now() - last_sent >= deadline)
     begin_killing("heartbeats fail", last_sent + deadline + watchdog.timeout * SECOND);
-  if (any_doomed() || phase == KILLING)
-    go_on_killing();
+  if (any_kill_pending() || phase == KILLING)
+    continue_killing();
   int64_t time = now();
-  if ((phase == ALIVE || phase == IDLE) && time - last_fed >= FEED_EVERY) {
+  if ((phase == ALIVE || phase == IDLE) && time - last_fed >= FEED_INTERVAL) {
     if (phase == IDLE && any_running()) {
       begin_killing("an HA guest has a process without leave", time + watchdog.timeout * SECOND);
       return;
@@ -486,55 +488,55 @@ static void look_at_time(void) {
     finish_end(ending_until == 0);
 }
 
-/* Milliseconds until the clock alone calls for something. */
-static int patience(void) {
+/* Returns the time in milliseconds until the next timer is due. */
+static int poll_timeout_ms(void) {
   int64_t time = now();
-  if (phase == KILLING || any_doomed())
-    return KILL_EVERY / MILLISECOND;
-  int64_t next = phase == WAITING ? time + SECOND / 2 : last_fed + FEED_EVERY;
+  if (phase == KILLING || any_kill_pending())
+    return KILL_INTERVAL / MILLISECOND;
+  int64_t next = phase == WAITING ? time + SECOND / 2 : last_fed + FEED_INTERVAL;
   if (phase == ALIVE && last_sent + deadline < next)
     next = last_sent + deadline;
   if (is_ending && ending_until < next)
     next = ending_until;
-  /* Rounded up, so that it does not wake a moment too early. */
+  /* Round up, so that poll does not return just before the timer is due. */
   return next <= time ? 0 : (int)((next - time) / MILLISECOND) + 1;
 }
 
 static void serve(int listener) {
   static char line[LINE];
-  struct pollfd polled[MOST_CLIENTS + 2];
+  struct pollfd polled[MAX_CLIENTS + 2];
   for (;;) {
     watch_heartbeat();
-    look_at_time();
+    check_timers();
     polled[0] = (struct pollfd){.fd = listener, .events = POLLIN};
     polled[1] = (struct pollfd){.fd = from_heartbeat.fd, .events = POLLIN};
-    for (size_t at = 0; at < MOST_CLIENTS; at++)
+    for (size_t at = 0; at < MAX_CLIENTS; at++)
       polled[at + 2] = (struct pollfd){.fd = (int)at == ending_client && is_ending ? -1 : clients[at].fd, .events = POLLIN};
-    if (poll(polled, MOST_CLIENTS + 2, patience()) <= 0)
+    if (poll(polled, MAX_CLIENTS + 2, poll_timeout_ms()) <= 0)
       continue;
-    /* The clock first: nobody is admitted after the deadline. */
-    look_at_time();
+    /* Check the timers before handling requests, so that no guest is admitted after the deadline. */
+    check_timers();
     if (polled[1].revents) {
       if (!receive(&from_heartbeat))
-        end_heartbeat();
+        kill_heartbeat();
       while (next_line(&from_heartbeat, line))
-        hear_heartbeat_process(line);
+        handle_heartbeat_line(line);
     }
-    for (size_t at = 0; at < MOST_CLIENTS; at++) {
+    for (size_t at = 0; at < MAX_CLIENTS; at++) {
       if (!polled[at + 2].revents || clients[at].fd < 0)
         continue;
       bool open = receive(&clients[at]);
       if (next_line(&clients[at], line))
-        hear_client(&clients[at], line);
+        handle_request(&clients[at], line);
       else if (!open)
-        hang_up(&clients[at]);
+        close_client(&clients[at]);
     }
     if (polled[0].revents)
       accept_client(listener);
   }
 }
 
-/* ---- start ---- */
+/* ---- startup ---- */
 
 static int listen_at(const char *path) {
   struct sockaddr_un address = {.sun_family = AF_UNIX};
@@ -544,13 +546,13 @@ static int listen_at(const char *path) {
   int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
   unlink(path);
   umask(077);
-  if (fd < 0 || bind(fd, (struct sockaddr *)&address, sizeof address) != 0 || listen(fd, MOST_CLIENTS) != 0)
+  if (fd < 0 || bind(fd, (struct sockaddr *)&address, sizeof address) != 0 || listen(fd, MAX_CLIENTS) != 0)
     return -1;
   return fd;
 }
 
-/* It must run when nothing else does. What is refused is reported in the status. */
-static void take_precedence(void) {
+/* Keeps the guard running on an overloaded node. The status reports whether real-time priority and memory locking succeeded. */
+static void raise_priority(void) {
   struct sched_param priority = {.sched_priority = sched_get_priority_min(SCHED_RR) + 1};
   is_realtime = sched_setscheduler(0, SCHED_RR | SCHED_RESET_ON_FORK, &priority) == 0;
   is_locked = mlockall(MCL_CURRENT | MCL_FUTURE) == 0;
@@ -576,34 +578,34 @@ static int test(const char *path, int timeout) {
     pause();
 }
 
-int main(int count, char **words) {
-  if (count > 1 && strcmp(words[1], "enter") == 0)
-    return enter(count - 2, words + 2);
-  if (count == 4 && strcmp(words[1], "test") == 0)
-    return test(words[2], atoi(words[3]));
-  if (count < 9 || strcmp(words[1], "serve") != 0)
+int main(int argc, char **argv) {
+  if (argc > 1 && strcmp(argv[1], "enter") == 0)
+    return enter(argc - 2, argv + 2);
+  if (argc == 4 && strcmp(argv[1], "test") == 0)
+    return test(argv[2], atoi(argv[3]));
+  if (argc < 9 || strcmp(argv[1], "serve") != 0)
     return usage();
-  watchdog_path = words[3];
-  deadline = atoll(words[4]) * MILLISECOND;
-  watchdog_timeout = atoi(words[5]);
+  watchdog_path = argv[3];
+  deadline = atoll(argv[4]) * MILLISECOND;
+  watchdog_timeout = atoi(argv[5]);
   int at = 6;
-  for (; at < count && strcmp(words[at], "--") != 0; at++)
-    if (!add_group_parent(words[at]))
+  for (; at < argc && strcmp(argv[at], "--") != 0; at++)
+    if (!add_group_parent(argv[at]))
       return usage();
-  heartbeat_command = words + at + 1;
-  if (at == 6 || at + 1 >= count || deadline <= 0 || watchdog_timeout <= 0)
+  heartbeat_command = argv + at + 1;
+  if (at == 6 || at + 1 >= argc || deadline <= 0 || watchdog_timeout <= 0)
     return usage();
-  /* At a shutdown everybody gets SIGTERM; the guard stays until it is told to end, or is killed. */
+  /* A system shutdown sends SIGTERM to all processes. The guard must keep running until it receives `end` or SIGKILL. */
   for (int number = 1; number <= SIGTERM; number++)
     if (number == SIGHUP || number == SIGINT || number == SIGPIPE || number == SIGTERM)
       signal(number, SIG_IGN);
-  for (size_t client = 0; client < MOST_CLIENTS; client++)
+  for (size_t client = 0; client < MAX_CLIENTS; client++)
     clients[client].fd = -1;
-  int listener = listen_at(words[2]);
+  int listener = listen_at(argv[2]);
   if (listener < 0) {
     perror("ryokan-guard: socket");
     return 1;
   }
-  take_precedence();
+  raise_priority();
   serve(listener);
 }

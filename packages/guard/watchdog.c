@@ -1,7 +1,7 @@
 /*
- * The watchdog that resets this machine when nobody feeds it: a device of Linux (Documentation/watchdog/watchdog-api), or in
- * `./ryokan lab` a socket behind which a process stands in for one. Commands of the socket, a byte each: the timeout in
- * seconds first, then 0 feeds, 'V' ends in order, 'R' resets.
+ * Controls the watchdog, which resets the machine unless it is fed regularly. The watchdog is either a Linux device
+ * (Documentation/watchdog/watchdog-api) or, in `./ryokan lab`, a socket served by an emulator. Each socket command is one byte.
+ * The first byte is the timeout in seconds. After that, 0 feeds the watchdog, 'V' disarms it, and 'R' triggers a reset.
  */
 #include "guard.h"
 
@@ -39,7 +39,7 @@ static const char *open_device(struct watchdog *watchdog, const char *path, int 
   int fd = open(path, O_WRONLY | O_CLOEXEC);
   if (fd < 0)
     return errno == EBUSY ? "another program has it open" : strerror(errno);
-  /* It runs from here on: whatever fails below closes it in order, or feeds it. */
+  /* Opening the device arms it. Every path below must either disarm it or leave it to be fed. */
   struct watchdog_info info = {0};
   int confirmed = timeout;
   int boot = 0;
@@ -86,8 +86,8 @@ void feed_watchdog(struct watchdog *watchdog) {
 bool close_watchdog(struct watchdog *watchdog) {
   if (!watchdog->open)
     return true;
-  bool told = watchdog->emulated ? send(watchdog->fd, "V", 1, MSG_NOSIGNAL) == 1 : write(watchdog->fd, "V", 1) == 1;
-  if (!told)
+  bool disarmed = watchdog->emulated ? send(watchdog->fd, "V", 1, MSG_NOSIGNAL) == 1 : write(watchdog->fd, "V", 1) == 1;
+  if (!disarmed)
     return false;
   close(watchdog->fd);
   watchdog->open = false;
@@ -101,7 +101,7 @@ void reset_now(const struct watchdog *watchdog) {
     (void)!send(watchdog->fd, "R", 1, MSG_NOSIGNAL);
     return;
   }
-  /* The kernel's own reset, without a word to any disk. */
+  /* Reboot immediately through SysRq, without syncing or unmounting any disk. */
   int fd = open("/proc/sysrq-trigger", O_WRONLY | O_CLOEXEC);
   if (fd < 0)
     return;

@@ -1,4 +1,4 @@
-// Sets theme and language before the first paint. Keep in step with src/util/preferences.ts.
+// Sets the theme and language before the first paint. Keep in sync with src/util/preferences.ts.
 (() => {
   let theme = 'auto';
   let language = '';
@@ -7,7 +7,7 @@
     theme = stored.theme || 'auto';
     language = stored.language || '';
   } catch {
-    // Storage is switched off or holds rubbish: the defaults are good enough.
+    // localStorage is disabled or contains invalid data. Use the defaults.
   }
   const dark = theme === 'dark' || (theme === 'auto' && matchMedia('(prefers-color-scheme: dark)').matches);
   const root = document.documentElement;

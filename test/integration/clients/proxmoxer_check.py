@@ -1,10 +1,10 @@
-"""What a Python program made with proxmoxer sees of a node.
+"""Calls the API of a node through proxmoxer and prints the results.
 
 Usage: proxmoxer_check.py CHECK < facts.json
 
-Standard input holds host (as 127.0.0.1:8006), node, user and password, and what the check needs besides. The check
-prints what it saw as JSON; the test that runs it says what is right. An exception of proxmoxer that a check provokes is
-part of what it saw; any other ends this program with a traceback.
+Standard input contains host (such as 127.0.0.1:8006), node, user, password, and any other input that the check needs.
+The check prints its results as JSON, and the calling test makes the assertions. Expected proxmoxer exceptions are
+included in the results. Any other exception terminates the program with a traceback.
 """
 
 import io
@@ -26,7 +26,7 @@ def connect(facts, **login):
 
 
 def failure(call, *args, **params):
-    """Status and reason of a call that must not succeed. proxmoxer 1.2 itself loses the texts of single parameters."""
+    """Returns the status and reason of a call that must fail. proxmoxer 1.2 discards per-parameter error messages."""
     try:
         answer = call(*args, **params)
     except ResourceException as error:
@@ -35,7 +35,7 @@ def failure(call, *args, **params):
 
 
 def wait_for(node, upid):
-    """Polls a task as programs do; gives its last status."""
+    """Polls a task until it stops, and returns its final status."""
     end = time.monotonic() + TASK_SECONDS
     while time.monotonic() < end:
         status = node.tasks(upid).status.get()
@@ -46,7 +46,7 @@ def wait_for(node, upid):
 
 
 def done(node, upid):
-    """The end of a task: exit status, number of parts of its id, log."""
+    """Waits for a task, and returns its exit status, the number of fields in its UPID, and its log."""
     status = wait_for(node, upid)
     log = [line["t"] for line in node.tasks(upid).log.get(limit=500)]
     return {"exitstatus": status["exitstatus"], "fields": len(upid.split(":")), "log": log}
@@ -63,7 +63,7 @@ def check_login(facts):
         "nextid": api.cluster.nextid.get(),
         "vms": api.cluster.resources.get(type="vm"),
         "status": api.nodes(facts["node"]).status.get(),
-        # The same by a path in one piece, and with a slash that is too many.
+        # The same endpoint, addressed by a single path string with a redundant slash.
         "by_path": api("nodes/%s//status/" % facts["node"]).get()["cpuinfo"],
     }
 
@@ -88,7 +88,7 @@ def check_token(facts):
     seen = {
         "full_id": made["full-tokenid"],
         "version": by_token.version.get(),
-        # A write: tokens need no CSRF token.
+        # Write requests with an API token do not need a CSRF token.
         "comment": by_token.cluster.options.put(description="by token"),
         "description": by_token.cluster.options.get()["description"],
         "password": failure(by_token.access.password.put, userid=facts["user"], password="another1"),
@@ -135,7 +135,7 @@ def change(node, vm):
         "put": vm.config.put(description="日本語 & 100 % + = ; ü\n2nd line", sshkeys=urllib.parse.quote(key, safe="")),
         "post": done(node, vm.config.post(cores=1, balloon=0)),
         "read": vm.config.get(),
-        # A list goes out as a repeated key.
+        # proxmoxer sends a list as a repeated key.
         "delete": vm.config.set(delete=["tags", "agent"]),
         "left": sorted(vm.config.get()),
         "key": key,
@@ -172,7 +172,7 @@ def check_container(facts):
 
 
 def check_container_step(facts):
-    """One call on a container, waited for when it is a task. `step` and its `params` come from the test."""
+    """Makes one container API call and waits for its task, if any. The test supplies `step` and `params`."""
     node = connect(facts).nodes(facts["node"])
     ct = node.lxc(facts["vmid"])
     params = facts.get("params", {})
@@ -238,7 +238,7 @@ def check_renewal(facts):
     api = connect(facts)
     auth = api._backend.auth
     first, csrf = api.get_tokens()
-    # Tickets carry the second they were made in.
+    # Ticket timestamps have a resolution of one second.
     time.sleep(1.1)
     auth.renew_age = 0
     version = api.version.get()

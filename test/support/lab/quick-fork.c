@@ -1,14 +1,15 @@
 /*
- * Loaded into Node.js by LD_PRELOAD: a new program starts as by vfork, without a copy of the process's memory map. On User-Mode
- * Linux that copy costs more than all else that a short program does.
+ * LD_PRELOAD library for Node.js that replaces fork with vfork, so that spawning a program does not copy the parent's memory map.
+ * On User-Mode Linux, that copy takes longer than running a short program.
  *
- * libuv does not know that both sides share the stack then. So the part that the child can change is put back for the parent. x86-64.
+ * libuv does not expect the child to share the parent's stack. The part of the stack that the child can modify is therefore saved
+ * before the call and restored in the parent. x86-64 only.
  */
 #define _GNU_SOURCE
 #include <stdlib.h>
 #include <unistd.h>
 
-static char **own __attribute__((used));
+static char **parent_environ __attribute__((used));
 static char stack[8192] __attribute__((used, aligned(16)));
 
 __asm__(".text\n"
@@ -17,7 +18,7 @@ __asm__(".text\n"
         "fork:\n"
         "  mov environ@GOTPCREL(%rip), %rax\n"
         "  mov (%rax), %rax\n"
-        "  mov %rax, own(%rip)\n"
+        "  mov %rax, parent_environ(%rip)\n"
         "  mov %rsp, %rsi\n"
         "  lea stack(%rip), %rdi\n"
         "  mov $1024, %ecx\n"
@@ -34,12 +35,12 @@ __asm__(".text\n"
         "1: ret\n"
         ".size fork, .-fork\n");
 
-/* The child has put its own environment in the place of the parent's. */
+/* libuv replaces `environ` in the child, which shares it with the parent. Restore the parent's value before the exec. */
 int execvp(const char *file, char *const argv[]) {
   char **env = environ;
-  environ = own;
+  environ = parent_environ;
   return execvpe(file, argv, env);
 }
 
-/* Other programs fork for other reasons. */
-__attribute__((constructor)) static void only_here(void) { unsetenv("LD_PRELOAD"); }
+/* Do not preload this library into child programs, which may rely on real fork semantics. */
+__attribute__((constructor)) static void clear_preload(void) { unsetenv("LD_PRELOAD"); }

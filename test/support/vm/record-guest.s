@@ -1,14 +1,14 @@
-# Boot sector of a guest that writes numbered records for as long as it runs, 18 a second.
+# Boot sector of a guest that continuously writes numbered records, 18 per second.
 #
-# Record N stands in sector N of the disk that it boots from: 'RREC', N, a number of this boot, and the sum of the three (32 bits each).
-# After each completed write it reports N and the boot's number on port 0xe9, so that the test knows what must never be lost. At the
-# start it finds the last valid record, by halving, and goes on behind it.
+# Record N is stored in sector N of the boot disk. It has four 32-bit fields: 'RREC', N, a boot ID, and the sum of the first three.
+# After each completed write, the guest reports N and the boot ID on port 0xe9, so that the test knows which records must survive.
+# At boot, it finds the last valid record by binary search and continues with the next one.
 #
 # Assembled by record-guest.ts.
 
         .set    ORIGIN,  0x7c00
         .set    BUFFER,  0x8000
-        .set    PACKET,  0x7e00         # of the BIOS's extended disk functions
+        .set    PACKET,  0x7e00         # disk address packet for the extended BIOS disk functions
         .set    MAGIC,   0x43455252     # 'RREC'
 
         .text
@@ -28,7 +28,7 @@ begin:
         xorl    %edx, %eax
         movl    %eax, boot - _start + ORIGIN
 
-        # EBX: last valid record so far, EDI: the step.
+        # EBX: last valid record found so far. EDI: search step.
         xorl    %ebx, %ebx
         movl    $0x80000, %edi
 search: leal    (%ebx,%edi), %esi
@@ -57,7 +57,7 @@ record: incl    %ebx
 write:  movw    $0x4300, %ax
         call    disk
         jc      write
-        # The second to fourth words of the buffer but the sum: eight bytes.
+        # Report N and the boot ID (8 bytes).
         movw    $BUFFER + 4, %si
         movw    $8, %cx
         movw    $0xe9, %dx
@@ -66,13 +66,13 @@ write:  movw    $0x4300, %ax
         hlt
         jmp     record
 
-# Sum of the first three words in EAX.
+# Returns the sum of the first three fields in EAX.
 sum:    movl    BUFFER, %eax
         addl    BUFFER + 4, %eax
         addl    BUFFER + 8, %eax
         ret
 
-# One sector, number ESI; AX has the function. Carry: it has failed.
+# Reads or writes sector ESI, using the BIOS function in AX. Sets the carry flag on failure.
 disk:   movl    $0x00010010, PACKET
         movl    $BUFFER, PACKET + 4
         movl    %esi, PACKET + 8

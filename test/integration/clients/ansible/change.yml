@@ -1,4 +1,4 @@
-# Tasks that act each time by their nature, and questions.
+# Queries, and tasks that are not idempotent.
 - hosts: localhost
   gather_facts: false
   module_defaults:

@@ -1,4 +1,4 @@
-# All that containers-present.yml made, away again. Run twice, the second run must change nothing.
+# Removes everything that containers-present.yml created. A second run must report no changes.
 - hosts: localhost
   gather_facts: false
   module_defaults:

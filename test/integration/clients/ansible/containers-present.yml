@@ -1,4 +1,4 @@
-# Containers as they are to be. Run twice, the second run must change nothing.
+# Declares the desired state of the containers. A second run must report no changes.
 - hosts: localhost
   gather_facts: false
   module_defaults:

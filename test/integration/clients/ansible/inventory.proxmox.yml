@@ -1,4 +1,4 @@
-# Guests as hosts, with their settings as facts. Address and token come by the environment: PROXMOX_URL, PROXMOX_USER,
+# Lists guests as hosts, with their settings as facts. The URL and token come from the environment: PROXMOX_URL, PROXMOX_USER,
 # PROXMOX_TOKEN_ID, PROXMOX_TOKEN_SECRET.
 plugin: community.general.proxmox
 validate_certs: false

@@ -1,4 +1,4 @@
-# What a person keeps in a playbook: guests as they are to be. Run twice, the second run must change nothing.
+# A typical playbook that declares the desired state of guests. A second run must report no changes.
 - hosts: localhost
   gather_facts: false
   module_defaults:

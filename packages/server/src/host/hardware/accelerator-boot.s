@@ -1,15 +1,15 @@
-# Boot sector of the accelerator self-test: the smallest guest that walks the path of every modern one.
+# Boot sector for the accelerator self-test: a minimal guest that goes through the same CPU modes as a modern OS.
 #
 #   real mode (interrupts, BIOS alive) -> protected mode -> paging with PAE -> 64-bit long mode -> exit
 #
-# It leaves through QEMU's isa-debug-exit device at port 0xf4: writing N ends QEMU with exit code 2*N+1. Success is
-# 0x31 (exit code 99), a processor without long mode 0x32 (exit code 101). A virtual machine monitor that cannot run
-# ordinary guests never gets here: it hangs, or shuts down on a fault.
+# It exits through QEMU's isa-debug-exit device at port 0xf4: writing N makes QEMU exit with code 2*N+1. It writes 0x31
+# (exit code 99) on success, or 0x32 (exit code 101) if the CPU has no long mode. With a hypervisor that cannot run
+# ordinary guests, it hangs or shuts down on a fault before it writes either value.
 #
 # Build:  as --32 -o boot.o accelerator-boot.s && objcopy -O binary -j .text boot.o boot.bin    (512 bytes)
-# The bytes stand in accelerator-boot.ts; accelerator.test.ts assembles this file again and compares.
+# accelerator-boot.ts contains the assembled bytes. accelerator.test.ts reassembles this file and checks that they match.
 
-        .set    ORIGIN,     0x7c00      # where the BIOS puts a boot sector
+        .set    ORIGIN,     0x7c00      # address at which the BIOS loads the boot sector
         .set    EXIT_PORT,  0xf4
         .set    PASSED,     0x31
         .set    NO_LONG,    0x32
@@ -35,7 +35,7 @@ _start:
         movw    $ORIGIN, %sp
         ljmpw   $0, $(real - _start + ORIGIN)
 real:
-        # One tick of the timer: an accelerator that loses interrupts sleeps here for good.
+        # Wait for one timer tick. An accelerator that loses interrupts hangs here.
         sti
         hlt
         cli
@@ -54,7 +54,7 @@ protected:
         movw    %ax, %es
         movw    %ax, %ss
 
-        # Is there a long mode? CPUID 0x80000001, EDX bit 29.
+        # Check for long mode support: CPUID 0x80000001, EDX bit 29.
         movl    $0x80000001, %eax
         cpuid
         btl     $29, %edx
@@ -92,7 +92,7 @@ tables:
 
         .code64
 long:
-        # Work that only 64-bit mode can do: a 64-bit value, written by its high address, read back by its low one.
+        # Exercise 64-bit mode: write a 64-bit value through the high mapping and read it back through the low one.
         movabsq $0x0123456789abcdef, %r15
         movabsq $(0xffff800000000000 + SCRATCH), %rdi
         movq    %r15, (%rdi)
