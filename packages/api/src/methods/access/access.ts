@@ -6,12 +6,14 @@ import { defineMethod } from '../../method.ts';
 import { RealmId } from '../../schema/realm-options.ts';
 import { Bit, Format, Null, Subdirs, Type } from '../../schema/types.ts';
 
-export * from './access-explain.ts';
 export * from './access-realms.ts';
 export * from './access-rules.ts';
 export * from './access-sessions.ts';
 export * from './access-tfa.ts';
 export * from './access-users.ts';
+
+// Defined last, so that the API reference lists these after the permissions that they explain.
+export * from './access-explain.ts';
 
 const Optional = Type.Optional;
 
