@@ -12,13 +12,13 @@ import { sandboxed } from '../../host/process/sandbox.ts';
 import { findUser, gatewayUser } from '../../host/process/users.ts';
 import type { ServedDisk } from '../../storage/nbd/server.ts';
 import { stagingPath } from '../../storage/uploads/staging.ts';
+import { extractFromContainer, listContainerFolder } from '../container/container-files.ts';
 import { type BackupSource, diskIn, isOfVm } from '../restore/source.ts';
+import { withUnpackedDisk } from '../vm/unpacked-disk.ts';
 import { withVmSource } from '../vm/vm-source.ts';
-import { extractFromContainer, listContainerFolder } from './container-files.ts';
 import { extract, type FoundFile, listFolder } from './file-system.ts';
 import { partsOf } from './partitions.ts';
 import { withServedFile } from './served-file.ts';
-import { withUnpackedDisk } from './unpacked-disk.ts';
 
 export interface PathInBackup {
   readonly backup: BackupSource;

@@ -1,7 +1,7 @@
 /** Tests the parsing of partition tables, LVM metadata and the file listings of 7-Zip, tar and GRUB. */
 import { expect, test, vi } from 'vitest';
 import type { ServedDisk } from '../../storage/nbd/server.ts';
-import { parseTarLine } from './container-files.ts';
+import { parseTarLine } from '../container/container-files.ts';
 import { parseListing } from './file-system.ts';
 import { parseGrubListing } from './grub-files.ts';
 import { parseMetadata, volumesIn } from './lvm.ts';

@@ -7,7 +7,7 @@ import { open } from 'node:fs/promises';
 import { Readable } from 'node:stream';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { type Compression, compressionOf } from '../../guests/lxc/template/compression.ts';
+import { type Compression, compressionOf } from '../../host/archive-compression.ts';
 import { ByteReader } from '../../util/byte-reader.ts';
 
 const decompressors: Readonly<Record<Compression, readonly [string, ...string[]]>> = {

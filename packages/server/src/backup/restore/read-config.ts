@@ -2,7 +2,7 @@
 import { open } from 'node:fs/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { compressionOf, tarDecompressOptions } from '../../guests/lxc/template/compression.ts';
+import { compressionOf, tarDecompressOptions } from '../../host/archive-compression.ts';
 import { ExecError, run } from '../../host/process/exec.ts';
 import { sandboxed } from '../../host/process/sandbox.ts';
 import { configFolder } from '../container/archive-container.ts';

@@ -20,9 +20,9 @@ import { authorizeVolumeRead } from '../../../storage/volume-access.ts';
 import { RateLimit } from '../../../util/rate-limit.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 import { authorizeVmDevices } from '../../policy/qemu-permissions.ts';
+import { checkRestore } from '../../policy/restore-access.ts';
 import { bandwidthLimitFor } from '../guests/guest-copy.ts';
 import { authorizeLxcNetDevices } from '../lxc/lxc-tasks.ts';
-import { checkRestore } from './restore.ts';
 
 export function restorePartHandlers(table: HandlerTable, services: Services): void {
   const { storage, store, settings } = services;

@@ -53,9 +53,9 @@ import type { Call, HandlerTable } from '../../handler-table.ts';
 import { authorizeLxcCreate, authorizeLxcNetDevice } from '../../policy/lxc-permissions.ts';
 import { authorizePoolUse } from '../../policy/pool-access.ts';
 import { authorizeSkiplock, authorizeTagChange } from '../../policy/qemu-permissions.ts';
+import { checkRestore, restoreTargetStorages } from '../../policy/restore-access.ts';
 import { mayStopTask } from '../../policy/task-access.ts';
 import { authorizeVmidUse } from '../../policy/vmid-access.ts';
-import { checkRestore, restoreTargetStorages } from '../backup/restore.ts';
 import { bandwidthLimitFor } from '../guests/guest-copy.ts';
 
 export function lxcTaskHandlers(table: HandlerTable, services: Services): void {

@@ -63,9 +63,9 @@ import {
   authorizeVmCreate,
   authorizeVmDevices,
 } from '../../policy/qemu-permissions.ts';
+import { checkRestore, restoreTargetStorages } from '../../policy/restore-access.ts';
 import { mayStopTask } from '../../policy/task-access.ts';
 import { authorizeVmidUse } from '../../policy/vmid-access.ts';
-import { checkRestore, restoreTargetStorages } from '../backup/restore.ts';
 import { bandwidthLimitFor } from '../guests/guest-copy.ts';
 
 export function qemuTaskHandlers(table: HandlerTable, services: Services): void {

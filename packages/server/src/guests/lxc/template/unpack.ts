@@ -7,6 +7,7 @@ import { chmod, chown, open, readdir, readFile, stat, statfs } from 'node:fs/pro
 import { basename, dirname } from 'node:path';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
+import { type Compression, compressionOf, tarDecompressOptions } from '../../../host/archive-compression.ts';
 import { ExecError } from '../../../host/process/exec.ts';
 import { withLinePipe } from '../../../host/process/line-pipe.ts';
 import type { MustWait } from '../../../host/process/pause-when-full.ts';
@@ -14,7 +15,6 @@ import { withStreamPipe } from '../../../host/process/stream-pipe.ts';
 import { type IdRange, rootOwner } from '../../../host/process/user-namespace.ts';
 import { readableSize } from '../../../storage/images/image-names.ts';
 import { stagingPath } from '../../../storage/uploads/staging.ts';
-import { type Compression, compressionOf, tarDecompressOptions } from './compression.ts';
 import { isOciArchive, unpackOciImage } from './oci-image.ts';
 import type { ContainerProgram } from './oci-program.ts';
 import { runInRoot } from './root-sandbox.ts';

@@ -16,8 +16,8 @@ import type { ServedDisk } from '../../storage/nbd/server.ts';
 import { stagingPath, stagingPrefix } from '../../storage/uploads/staging.ts';
 import { stagedFileUndo } from '../../storage/uploads/undos.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import { RestoredDisk } from '../vm/restore-disk.ts';
-import { withVmSource } from '../vm/vm-source.ts';
+import { RestoredDisk } from './restore-disk.ts';
+import { withVmSource } from './vm-source.ts';
 
 /** Returns the directory of the unpacked images. `run` is the node's run directory. */
 const folderIn = (run: string): string => join(run, 'unpacked');

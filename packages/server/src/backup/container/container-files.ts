@@ -2,14 +2,14 @@
  * Reads files from a container backup by running tar in a sandbox. Every request scans the entire archive.
  */
 import { chmod, open } from 'node:fs/promises';
-import { compressionOf, tarDecompressOptions } from '../../guests/lxc/template/compression.ts';
+import { compressionOf, tarDecompressOptions } from '../../host/archive-compression.ts';
 import { type RunOptions, run } from '../../host/process/exec.ts';
 import { sandboxed } from '../../host/process/sandbox.ts';
 import { withStreamPipe } from '../../host/process/stream-pipe.ts';
 import { stagingPath } from '../../storage/uploads/staging.ts';
-import { storedFiles } from '../container/restore-container.ts';
+import type { FoundFile } from '../files/file-system.ts';
 import type { BackupSource } from '../restore/source.ts';
-import type { FoundFile } from './file-system.ts';
+import { storedFiles } from './restore-container.ts';
 
 const memoryLimitBytes = 2 * 1024 ** 3;
 

@@ -6,28 +6,28 @@ import { stat } from 'node:fs/promises';
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { readContainerConfig, readVmConfig } from '../../../backup/restore/read-config.ts';
-import { type BackupSource, isOfVm, withBackup } from '../../../backup/restore/source.ts';
-import { configFromBackup } from '../../../backup/vm/disk-map.ts';
-import { skipInDryRun } from '../../../config-store/dry-run.ts';
-import { type ConfigProperties, salvageConfigFile } from '../../../guests/core/config/config-file.ts';
+import { readContainerConfig, readVmConfig } from '../../backup/restore/read-config.ts';
+import { type BackupSource, isOfVm, withBackup } from '../../backup/restore/source.ts';
+import { configFromBackup } from '../../backup/vm/disk-map.ts';
+import { skipInDryRun } from '../../config-store/dry-run.ts';
+import { type ConfigProperties, salvageConfigFile } from '../../guests/core/config/config-file.ts';
 import {
   assertGuestUnlocked,
   claimGuest,
   type GuestType,
   guestOwner,
   salvageGuest,
-} from '../../../guests/core/guest-store.ts';
-import { storagesIn } from '../../../guests/core/owned-volumes.ts';
-import type { Services } from '../../../guests/core/services.ts';
-import { lxcKind } from '../../../guests/lxc/kind.ts';
-import { qemuKind } from '../../../guests/qemu/kind.ts';
-import { authorizeVolumeRead } from '../../../storage/volume-access.ts';
-import type { UndoRecord } from '../../../tasks/node-db.ts';
-import type { Call } from '../../handler-table.ts';
-import { authorizePoolUse } from '../../policy/pool-access.ts';
-import { authorizeAllocateSpace, authorizeOnGuest } from '../../policy/qemu-permissions.ts';
-import { authorizeVmidUse } from '../../policy/vmid-access.ts';
+} from '../../guests/core/guest-store.ts';
+import { storagesIn } from '../../guests/core/owned-volumes.ts';
+import type { Services } from '../../guests/core/services.ts';
+import { lxcKind } from '../../guests/lxc/kind.ts';
+import { qemuKind } from '../../guests/qemu/kind.ts';
+import { authorizeVolumeRead } from '../../storage/volume-access.ts';
+import type { UndoRecord } from '../../tasks/node-db.ts';
+import type { Call } from '../handler-table.ts';
+import { authorizePoolUse } from './pool-access.ts';
+import { authorizeAllocateSpace, authorizeOnGuest } from './qemu-permissions.ts';
+import { authorizeVmidUse } from './vmid-access.ts';
 
 export interface RestoreParams {
   readonly vmid: number;
