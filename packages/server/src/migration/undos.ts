@@ -5,7 +5,7 @@ import type { UndoTable } from '../tasks/undo.ts';
 import { removeTargetEndpoint } from '../transfer/endpoint-file.ts';
 import { finishContainer, settleContainer } from './lxc/settle.ts';
 import { removeMigrationKey } from './qemu/channel.ts';
-import { recoverMigrationSource } from './source-cleanup.ts';
+import { recoverMigrationSource } from './qemu/source-cleanup.ts';
 import {
   cleanUpMigrationTargetUndo,
   finishContainerUndo,

@@ -21,8 +21,8 @@ import {
   reverseJob,
   writeReplicationState,
 } from './jobs.ts';
-import { sendVm } from './source/send.ts';
-import { sendContainer } from './source/send-container.ts';
+import { sendContainer } from './lxc/send.ts';
+import { sendVm } from './qemu/send.ts';
 import { promoteReplica } from './target/promote.ts';
 
 /**

@@ -86,7 +86,7 @@ export class ReplicationScheduler {
         continue;
       }
       // A run would only fail and send a notification. Also, a migration may still need the replica of a job
-      // that is marked for removal (see migration/seed-by-replication.ts).
+      // that is marked for removal (see migration/replica.ts).
       if (['backup', 'migrate'].includes(lockOf(services, job.vmid) ?? '')) continue;
       const time = nextSync(job, replicationState(store, job.id));
       if (time !== undefined && time <= Date.now() && isOnline(job.target)) due.push({ job, time });

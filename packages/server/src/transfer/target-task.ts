@@ -4,7 +4,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { callNode } from '../cluster/rpc/node-calls.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
-import type { TargetEndpoint } from '../migration/protocol.ts';
+import type { TargetEndpoint } from '../migration/qemu/offer.ts';
 import type { TaskContext } from '../tasks/task.ts';
 
 export interface TargetTask {

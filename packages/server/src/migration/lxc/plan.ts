@@ -13,7 +13,7 @@ import { isRunning } from '../../guests/lxc/lifecycle/process.ts';
 import { parseVolume, volumeKind } from '../../guests/lxc/volumes/volume-value.ts';
 import type { VolumeFormat } from '../../storage/driver.ts';
 import { isShared } from '../../storage/storage-config.ts';
-import { assertStoragesOnTarget, isOnNode } from '../../transfer/local-volumes.ts';
+import { assertStoragesOnTarget, isOnNode } from '../qemu/local-volumes.ts';
 
 export interface ContainerMigrationRequest {
   readonly vmid: number;

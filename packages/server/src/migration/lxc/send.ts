@@ -10,6 +10,7 @@ import { callNode } from '../../cluster/rpc/node-calls.ts';
 import { guestLock } from '../../guests/core/guest-lock.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { mountOf } from '../../guests/lxc/copy/fill-volume.ts';
+import { flushTree, type SentTree, sendTree } from '../../guests/lxc/copy/rsync.ts';
 import { stagePath } from '../../guests/lxc/host-input.ts';
 import { shutDown } from '../../guests/lxc/lifecycle/power.ts';
 import { monitorProcess } from '../../guests/lxc/lifecycle/process.ts';
@@ -20,7 +21,6 @@ import type { ReplicationJob } from '../../replication/jobs.ts';
 import { becomeReplica } from '../../replication/target/replica.ts';
 import { openStream } from '../../storage/streams/node-stream.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import { flushTree, type SentTree, sendTree } from '../../transfer/rsync.ts';
 import { targetMustWait } from '../../transfer/target-space.ts';
 import {
   startTargetTask,
@@ -29,8 +29,8 @@ import {
   waitForTargetTask,
 } from '../../transfer/target-task.ts';
 import { lockForMigration } from '../handover.ts';
-import type { TargetEndpoint } from '../protocol.ts';
-import { removeSourceVolumes, waitForConfigHandover } from '../source-cleanup.ts';
+import type { TargetEndpoint } from '../qemu/offer.ts';
+import { removeSourceVolumes, waitForConfigHandover } from '../qemu/source-cleanup.ts';
 import { settleContainerUndo } from '../undo-names.ts';
 import type { ContainerOffer } from './offer.ts';
 import {

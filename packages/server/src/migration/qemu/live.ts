@@ -4,8 +4,6 @@ import { guestOwner, type StoredGuest } from '../../guests/core/guest-store.ts';
 import type { JsonObject, QmpClient } from '../../guests/qemu/qmp/client.ts';
 import { targetMustWait } from '../../transfer/target-space.ts';
 import { waitForTargetEndpoint } from '../../transfer/target-task.ts';
-import { isWritten, type MovingVolume, type Offer, type TargetEndpoint } from '../protocol.ts';
-import { killSourceQemu, migrationJobName, waitForConfigHandover } from '../source-cleanup.ts';
 import {
   addCredentials,
   credentials,
@@ -15,8 +13,10 @@ import {
   writeKey,
 } from './channel.ts';
 import { protectedAddresses, sendConnections } from './conntrack.ts';
+import { isWritten, type MovingVolume, type Offer, type TargetEndpoint } from './offer.ts';
 import { beginDifference, type Difference, endDifferences, sendDifferences } from './replica-difference.ts';
 import { type Destination, prepareSending, sendRunningGuest } from './send-running.ts';
+import { killSourceQemu, migrationJobName, waitForConfigHandover } from './source-cleanup.ts';
 import type { SourceState } from './source-state.ts';
 
 const uses = ['memory', 'disks'] as const;

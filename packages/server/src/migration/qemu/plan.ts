@@ -14,9 +14,9 @@ import {
   type LocalVolume,
   localVolumes,
   missingStorages,
-} from '../../transfer/local-volumes.ts';
-import type { MovingVolume } from '../protocol.ts';
+} from './local-volumes.ts';
 import { liveMigrationBlockers, nodeDevices } from './node-devices.ts';
+import type { MovingVolume } from './offer.ts';
 
 export interface MigrationRequest {
   readonly vmid: number;

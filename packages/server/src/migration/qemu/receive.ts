@@ -38,9 +38,8 @@ import { openStream, type StreamAddress } from '../../storage/streams/node-strea
 import { receiveVolume } from '../../storage/streams/volume-streams.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { announceTargetEndpoint, removeTargetEndpoint } from '../../transfer/endpoint-file.ts';
-import { migrationAddress, waitForLockedConfig, watchSourceLock } from '../../transfer/source-node.ts';
 import { storeWithIncomingGuest, takeOver } from '../handover.ts';
-import { isWritten, type MovingVolume, type Offer, type TargetEndpoint } from '../protocol.ts';
+import { migrationAddress, waitForLockedConfig, watchSourceLock } from '../source-lock.ts';
 import { cleanUpMigrationTargetUndo } from '../undo-names.ts';
 import {
   addCredentials,
@@ -51,6 +50,7 @@ import {
   removeMigrationKey,
   writeKey,
 } from './channel.ts';
+import { isWritten, type MovingVolume, type Offer, type TargetEndpoint } from './offer.ts';
 import { receiveImages } from './receive-images.ts';
 import { startReverseDirtyBitmaps } from './replica-difference.ts';
 

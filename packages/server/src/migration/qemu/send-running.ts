@@ -19,7 +19,7 @@ import {
 } from '../../guests/qemu/qmp/migration-job.ts';
 import type { MustWait } from '../../host/process/pause-when-full.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import { migrationJobName } from '../source-cleanup.ts';
+import { migrationJobName } from './source-cleanup.ts';
 
 export interface Destination {
   /** QMP migration URI on which the target QEMU listens. */

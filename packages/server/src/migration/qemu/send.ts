@@ -14,7 +14,6 @@ import type { StreamFormat } from '../../storage/streams/format.ts';
 import { offerStream, type StreamOffer } from '../../storage/streams/node-stream.ts';
 import { sendVolume } from '../../storage/streams/volume-streams.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import { migrationAddress } from '../../transfer/source-node.ts';
 import { targetMustWait } from '../../transfer/target-space.ts';
 import {
   cancelTargetTask,
@@ -24,8 +23,7 @@ import {
   waitForTargetTask,
 } from '../../transfer/target-task.ts';
 import { beginLock, type PendingMigrationLock } from '../handover.ts';
-import type { MovingVolume, Offer } from '../protocol.ts';
-import { removeSourceVolumes, waitForConfigHandover } from '../source-cleanup.ts';
+import { migrationAddress } from '../source-lock.ts';
 import { recoverMigrationSourceUndo } from '../undo-names.ts';
 import {
   credentialsFor,
@@ -37,8 +35,10 @@ import {
 } from './channel.ts';
 import { removeSourceConntrack } from './conntrack.ts';
 import { killSourceAfterHandover, sendRunning } from './live.ts';
+import type { MovingVolume, Offer } from './offer.ts';
 import { planMigration } from './plan.ts';
 import { isVmExecuting } from './send-running.ts';
+import { removeSourceVolumes, waitForConfigHandover } from './source-cleanup.ts';
 import type { MigrationOptions, SourceState } from './source-state.ts';
 
 export async function migrateVm(

@@ -1,7 +1,7 @@
 /** Source-side state of a VM migration. */
 import type { ReplicationJob } from '../../replication/jobs.ts';
 import type { TargetTask } from '../../transfer/target-task.ts';
-import type { Offer } from '../protocol.ts';
+import type { Offer } from './offer.ts';
 import type { MigrationRequest } from './plan.ts';
 import type { SendOptions } from './send-running.ts';
 

@@ -34,8 +34,8 @@ import { stagedFileUndo } from '../../storage/uploads/undos.ts';
 import { mustWaitFor } from '../../storage/waiting-for-space.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { withTimeLimit } from '../../util/timeout.ts';
+import { IncomingRemoteVm, incomingVmSockets, type Params } from '../qemu/remote-receive.ts';
 import { serveTunnelCommands } from './commands.ts';
-import { IncomingRemoteVm, incomingVmSockets, type Params } from './incoming-vm.ts';
 
 export interface TunnelPermissions {
   /** Throws 'forbidden' unless the caller may create volumes on the storage. */

@@ -18,11 +18,11 @@ import { replicationJobs } from '../../replication/jobs.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { lockForMigration } from '../handover.ts';
 import { nodeDevices } from '../qemu/node-devices.ts';
+import { allocateRemoteDisks, sendVm } from '../qemu/remote-send.ts';
 import { isVmExecuting } from '../qemu/send-running.ts';
 import { recoverMigrationSourceUndo, settleContainerUndo } from '../undo-names.ts';
 import { TunnelCommands } from './commands.ts';
 import { RemoteCluster } from './endpoint.ts';
-import { allocateRemoteDisks, sendVm } from './send-vm.ts';
 import { type RemoteMigration, type RemoteSendContext, sendVolumes, volumesOf } from './send-volumes.ts';
 
 /** Throws if the guest cannot be migrated to another cluster. */

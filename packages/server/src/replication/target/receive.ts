@@ -11,11 +11,11 @@ import type { VolumeFormat } from '../../storage/driver.ts';
 import type { NbdClient } from '../../storage/nbd/client.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { ByteReader } from '../../util/byte-reader.ts';
-import { digestedParts, withSize } from '../compared-disk.ts';
 import { type IncrementPart, isMark, readRecords } from '../increment.ts';
 import { readLine } from '../lines.ts';
+import { digestedParts, withSize } from '../qemu/compared-disk.ts';
+import { IncrementFile } from '../qemu/increment-file.ts';
 import { applyIncrement, fitVolumes } from './apply-increment.ts';
-import { IncrementFile } from './increment-file.ts';
 import { assertNoOrphan } from './orphans.ts';
 import {
   commitIncrement,

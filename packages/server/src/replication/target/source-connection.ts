@@ -2,10 +2,10 @@
 import { once } from 'node:events';
 import type { Server, TLSSocket } from 'node:tls';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { migrationAddress } from '../../migration/source-lock.ts';
 import { listenForNode } from '../../storage/streams/node-stream.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { announceTargetEndpoint, removeTargetEndpoint } from '../../transfer/endpoint-file.ts';
-import { migrationAddress } from '../../transfer/source-node.ts';
 import { withTimeLimit } from '../../util/timeout.ts';
 
 /** Timeout for the source to connect. */

@@ -11,8 +11,8 @@ import { isRunning as isVmRunning } from '../../../guests/qemu/lifecycle/process
 import { type PlannedMove, plannedMove } from '../../../ha/placement/planned-move.ts';
 import { boundMounts, localTrees, missingStoragesOf } from '../../../migration/lxc/plan.ts';
 import { findMissingRequirements, guestRequirements } from '../../../migration/preflight.ts';
+import { localVolumes, missingStorages } from '../../../migration/qemu/local-volumes.ts';
 import { isLiveMigratable, mappedDevices, nodeDevices } from '../../../migration/qemu/node-devices.ts';
-import { localVolumes, missingStorages } from '../../../transfer/local-volumes.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import type { HandlerTable } from '../../handler-table.ts';
 import { currentHaState } from '../ha/ha-status.ts';

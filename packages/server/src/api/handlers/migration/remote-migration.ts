@@ -38,7 +38,7 @@ import { authorizeVmCreate } from '../../policy/qemu-permissions.ts';
 import { urlReach } from '../../policy/url-policy.ts';
 import { authorizeVmidUse } from '../../policy/vmid-access.ts';
 import { bandwidthLimitFor } from '../guests/guest-copy.ts';
-import { storagePairs } from './qemu-migration.ts';
+import { storagePairs } from '../qemu/qemu-migration.ts';
 
 /** Default shutdown timeout in seconds, the same as in Proxmox VE. */
 const defaultTimeout = 180;

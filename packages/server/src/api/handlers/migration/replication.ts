@@ -35,9 +35,9 @@ import {
   replicationState,
   requireReplicationJob,
 } from '../../../replication/jobs.ts';
+import { receiveTrees } from '../../../replication/lxc/receive.ts';
 import { runReplication } from '../../../replication/run.ts';
 import { type ReplicaOffer, receiveReplica } from '../../../replication/target/receive.ts';
-import { receiveTrees } from '../../../replication/target/receive-trees.ts';
 import { removeReplica, removeReplicaMetadata } from '../../../replication/target/replica.ts';
 import { replicaEndpointName } from '../../../replication/target/source-connection.ts';
 import { readTargetEndpoint } from '../../../transfer/endpoint-file.ts';

@@ -3,12 +3,12 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { qemuVolumeKeys } from '@ryokan/api/schema/qemu-config.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { readMembers } from '../cluster/members-document.ts';
-import type { GuestConfigFile } from '../guests/core/config/config-file.ts';
-import type { GuestServices } from '../guests/core/guest-services.ts';
-import { isCdrom, isCloudInit, refersToVolume, salvageDrive } from '../guests/qemu/drive-value.ts';
-import { qemuKind } from '../guests/qemu/kind.ts';
-import { isForNode, isOn, isShared } from '../storage/storage-config.ts';
+import { readMembers } from '../../cluster/members-document.ts';
+import type { GuestConfigFile } from '../../guests/core/config/config-file.ts';
+import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { isCdrom, isCloudInit, refersToVolume, salvageDrive } from '../../guests/qemu/drive-value.ts';
+import { qemuKind } from '../../guests/qemu/kind.ts';
+import { isForNode, isOn, isShared } from '../../storage/storage-config.ts';
 
 export interface LocalVolume {
   /** Config key, such as `scsi0` or `unused1`. For snapshot memory, this is the snapshot name. */

@@ -13,8 +13,8 @@ import { type ReplicationJob, replicationCfg, replicationJobs } from '../replica
 import { updateForMigration } from '../replication/run.ts';
 import { sendFormats } from '../storage/streams/volume-streams.ts';
 import type { TaskContext } from '../tasks/task.ts';
-import { localVolumes } from '../transfer/local-volumes.ts';
 import { localTrees } from './lxc/plan.ts';
+import { localVolumes } from './qemu/local-volumes.ts';
 
 export async function needsReplicationSeed(
   services: GuestServices,

@@ -7,10 +7,10 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import type { Duplex } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
-import { assertCopySucceeded } from '../guests/lxc/copy/copy-tree.ts';
-import { enterRoot } from '../guests/lxc/template/root-sandbox.ts';
-import { run } from '../host/process/exec.ts';
-import { type MustWait, pauseProcessWhile } from '../host/process/pause-when-full.ts';
+import { run } from '../../../host/process/exec.ts';
+import { type MustWait, pauseProcessWhile } from '../../../host/process/pause-when-full.ts';
+import { enterRoot } from '../template/root-sandbox.ts';
+import { assertCopySucceeded } from './copy-tree.ts';
 
 /** A directory in the mount namespace of a process. */
 export interface TreePlace {

@@ -28,9 +28,9 @@ import {
 } from '../../transfer/target-task.ts';
 import { ByteReader } from '../../util/byte-reader.ts';
 import { RateLimit } from '../../util/rate-limit.ts';
-import type { ReadDisk } from '../compared-disk.ts';
 import type { ReplicationJob, ReplicationState } from '../jobs.ts';
 import { readLine } from '../lines.ts';
+import { type ReplicatedGuest, replicatedGuest } from '../source/volumes.ts';
 import type {
   ReplicaGreeting,
   ReplicaHead,
@@ -39,7 +39,7 @@ import type {
   SendMode,
 } from '../target/receive.ts';
 import { isSameReplicaSnapshot } from '../target/snapshots.ts';
-import { type ReplicatedGuest, replicatedGuest } from '../volumes.ts';
+import type { ReadDisk } from './compared-disk.ts';
 import { type OpenState, sendStates, sizesFrom } from './disk-states.ts';
 import { IncrementWriter, type SentDisk } from './increment-writer.ts';
 

@@ -2,16 +2,16 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId, withoutBase } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { ConfigProperties, GuestConfigFile } from '../guests/core/config/config-file.ts';
-import type { GuestServices } from '../guests/core/guest-services.ts';
-import { type GuestType, readGuest } from '../guests/core/guest-store.ts';
-import { kindOf } from '../guests/guest-kinds.ts';
-import { containerVolumes } from '../guests/lxc/volumes/task-mount.ts';
-import { cloudInitDrives, disksOf } from '../guests/qemu/copy/guest-disks.ts';
-import { parseDrive } from '../guests/qemu/drive-value.ts';
-import { isShared } from '../storage/storage-config.ts';
-import type { ReplicaVolume } from './target/receive.ts';
-import { type ReplicaSnapshot, replicaSnapshots } from './target/snapshots.ts';
+import type { ConfigProperties, GuestConfigFile } from '../../guests/core/config/config-file.ts';
+import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { type GuestType, readGuest } from '../../guests/core/guest-store.ts';
+import { kindOf } from '../../guests/guest-kinds.ts';
+import { containerVolumes } from '../../guests/lxc/volumes/task-mount.ts';
+import { cloudInitDrives, disksOf } from '../../guests/qemu/copy/guest-disks.ts';
+import { parseDrive } from '../../guests/qemu/drive-value.ts';
+import { isShared } from '../../storage/storage-config.ts';
+import type { ReplicaVolume } from '../target/receive.ts';
+import { type ReplicaSnapshot, replicaSnapshots } from '../target/snapshots.ts';
 
 interface Candidate {
   readonly key: string;

@@ -2,9 +2,10 @@
  * Sends a guest's disks as a sequence of states: each snapshot that the target lacks, oldest first, followed
  * by the current state. Only the differences between consecutive states are sent.
  */
-import { type ReadDisk, withSize } from '../compared-disk.ts';
+
 import type { ReplicaVolume } from '../target/receive.ts';
 import { hasDisk, type ReplicaSnapshot } from '../target/snapshots.ts';
+import { type ReadDisk, withSize } from './compared-disk.ts';
 import type { IncrementWriter, SentDisk } from './increment-writer.ts';
 
 /** Opens a disk at the given snapshot, or in its current state if `snapshot` is undefined. */

@@ -4,8 +4,8 @@
  */
 
 import { maxNbdRangeBytes, type NbdClient } from '../../storage/nbd/client.ts';
-import type { ReadDisk } from '../compared-disk.ts';
 import { type IncrementRecord, maxRecordBytes } from '../increment.ts';
+import type { ReadDisk } from './compared-disk.ts';
 
 export interface Range {
   readonly offset: number;

@@ -7,7 +7,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { readMembers } from '../cluster/members-document.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { type GuestType, readGuest, type StoredGuest } from '../guests/core/guest-store.ts';
-import type { Offer } from '../migration/protocol.ts';
+import type { Offer } from './qemu/offer.ts';
 
 /** Timeout for the locked config to reach this node. */
 const configTimeoutMs = 20_000;

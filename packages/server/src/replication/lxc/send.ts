@@ -8,13 +8,13 @@ import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { readGuest } from '../../guests/core/guest-store.ts';
 import { mountOf } from '../../guests/lxc/copy/fill-volume.ts';
 import { withPointInTime } from '../../guests/lxc/copy/point-in-time.ts';
+import { sendTree } from '../../guests/lxc/copy/rsync.ts';
 import { isRunning } from '../../guests/lxc/lifecycle/process.ts';
 import { assertContainerSupportsSnapshots } from '../../guests/lxc/snapshot/operations.ts';
 import { MountNamespace } from '../../guests/lxc/volumes/mount-namespace.ts';
 import { containerVolumes } from '../../guests/lxc/volumes/task-mount.ts';
 import { openStream, type StreamAddress } from '../../storage/streams/node-stream.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import { sendTree } from '../../transfer/rsync.ts';
 import {
   startTargetTask,
   type TargetTask,
@@ -24,11 +24,11 @@ import {
 import { ByteReader } from '../../util/byte-reader.ts';
 import type { ReplicationJob, ReplicationState } from '../jobs.ts';
 import { readLine } from '../lines.ts';
+import { olderNodeError, type SyncResult } from '../qemu/send.ts';
+import { replicatedGuest } from '../source/volumes.ts';
 import type { ReplicaOffer, ReplicaVolume } from '../target/receive.ts';
-import type { TreesGreeting } from '../target/receive-trees.ts';
 import { hasDisk, isSameReplicaSnapshot } from '../target/snapshots.ts';
-import { replicatedGuest } from '../volumes.ts';
-import { olderNodeError, type SyncResult } from './send.ts';
+import type { TreesGreeting } from './receive.ts';
 
 /** Name of the temporary volume snapshots that the run reads from. */
 const tempSnapshotName = 'replication';

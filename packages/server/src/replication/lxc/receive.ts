@@ -6,22 +6,22 @@ import type { Server, TLSSocket } from 'node:tls';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { receiveTree } from '../../guests/lxc/copy/rsync.ts';
+import { withMountedTrees } from '../../guests/lxc/copy/tree-transfer.ts';
 import { growUnmounted } from '../../guests/lxc/volumes/file-system.ts';
 import { initEmptyVolume } from '../../guests/lxc/volumes/volumes.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import { withMountedTrees } from '../../transfer/mounted-trees.ts';
-import { receiveTree } from '../../transfer/rsync.ts';
 import { ByteReader } from '../../util/byte-reader.ts';
 import { readLine } from '../lines.ts';
-import { prepareReplicaVolumes, type ReplicaOffer, type ReplicaVolume } from './receive.ts';
-import { mergeIncrement, withPointInTime, writeReplica } from './replica.ts';
-import { type ReplicaSnapshot, takeReplicaSnapshot } from './snapshots.ts';
-import { withSource } from './source-connection.ts';
+import { prepareReplicaVolumes, type ReplicaOffer, type ReplicaVolume } from '../target/receive.ts';
+import { mergeIncrement, withPointInTime, writeReplica } from '../target/replica.ts';
+import { type ReplicaSnapshot, takeReplicaSnapshot } from '../target/snapshots.ts';
+import { withSource } from '../target/source-connection.ts';
 import {
   createReplicaCheckpoint,
   removeReplicaCheckpoint,
   supportsReplicaCheckpoint,
-} from './tree-snapshots.ts';
+} from '../target/tree-snapshots.ts';
 
 /** The first line that the target sends, listing the snapshots it has. Older nodes send `ready` instead. */
 export interface TreesGreeting {

@@ -14,9 +14,9 @@ import type { GuestConfigFile } from '../../guests/core/config/config-file.ts';
 import { guestAccount } from '../../guests/qemu/guest-account.ts';
 import { withQmp } from '../../guests/qemu/lifecycle/power.ts';
 import { type RunningHardware, runningHardware } from '../../guests/qemu/saved-state/save.ts';
-import { type Destination, prepareSending, sendRunningGuest } from '../qemu/send-running.ts';
-import { killSourceQemu, recoverMigrationSource } from '../source-cleanup.ts';
-import { type RemoteSendContext, sendVolumes, storageFor } from './send-volumes.ts';
+import { type RemoteSendContext, sendVolumes, storageFor } from '../remote/send-volumes.ts';
+import { type Destination, prepareSending, sendRunningGuest } from './send-running.ts';
+import { killSourceQemu, recoverMigrationSource } from './source-cleanup.ts';
 
 /** Target for the final pause of the migration. QEMU can only estimate this in advance. */
 const downtimeLimitMs = 100;

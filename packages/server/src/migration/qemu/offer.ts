@@ -1,9 +1,9 @@
 /** Messages exchanged by the two nodes of a migration. */
 
-import type { RunningHardware } from '../guests/qemu/saved-state/save.ts';
-import type { VolumeFormat } from '../storage/driver.ts';
-import type { StreamFormat } from '../storage/streams/format.ts';
-import type { StreamAddress } from '../storage/streams/node-stream.ts';
+import type { RunningHardware } from '../../guests/qemu/saved-state/save.ts';
+import type { VolumeFormat } from '../../storage/driver.ts';
+import type { StreamFormat } from '../../storage/streams/format.ts';
+import type { StreamAddress } from '../../storage/streams/node-stream.ts';
 
 /** A volume that is migrated with the guest. */
 export interface MovingVolume {

@@ -3,9 +3,9 @@
  * parts are sent.
  */
 
-import { sha256OnThread } from '../host/native/sha256.ts';
-import { maxNbdRangeBytes, type NbdClient } from '../storage/nbd/client.ts';
-import { maxRecordBytes } from './increment.ts';
+import { sha256OnThread } from '../../host/native/sha256.ts';
+import { maxNbdRangeBytes, type NbdClient } from '../../storage/nbd/client.ts';
+import { maxRecordBytes } from '../increment.ts';
 
 export const digestSize = 32;
 /** Number of parts that are read and hashed concurrently. */

@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
-import { digestedParts, type ReadDisk } from '../compared-disk.ts';
 import type { IncrementPart, IncrementRecord } from '../increment.ts';
 import { applyParts, type CopyVolumes } from '../target/apply-increment.ts';
 import type { ReplicaVolume, SendMode } from '../target/receive.ts';
 import { hasDisk, type ReplicaSnapshot } from '../target/snapshots.ts';
+import { digestedParts, type ReadDisk } from './compared-disk.ts';
 import { sendStates, sizesFrom } from './disk-states.ts';
 import { IncrementWriter, type SentDisk } from './increment-writer.ts';
 

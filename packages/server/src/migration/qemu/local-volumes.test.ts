@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { parseConfigFile } from '../guests/core/config/config-file.ts';
+import { parseConfigFile } from '../../guests/core/config/config-file.ts';
 import { localVolumes } from './local-volumes.ts';
 
 const text = `ide2: local:iso/tool.iso,media=cdrom

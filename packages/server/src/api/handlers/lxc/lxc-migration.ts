@@ -23,7 +23,7 @@ import {
   migrationSettings,
   replicationFor,
   storagePairs,
-} from './qemu-migration.ts';
+} from '../qemu/qemu-migration.ts';
 
 /** Default shutdown timeout in seconds, the same as in Proxmox VE. */
 const defaultTimeout = 180;

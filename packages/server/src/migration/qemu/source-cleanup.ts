@@ -3,25 +3,25 @@ import { rm } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { GuestServices } from '../guests/core/guest-services.ts';
+import type { GuestServices } from '../../guests/core/guest-services.ts';
 import {
   guestOwner,
   type StoredGuest,
   updateGuestConfigFile,
   withoutConfigLock,
-} from '../guests/core/guest-store.ts';
-import { handleGuestExit } from '../guests/core/on-exit.ts';
-import { removeVolumeIfExists } from '../guests/core/owned-volumes.ts';
-import { abortMirror } from '../guests/qemu/copy/block-jobs.ts';
-import { qemuKind } from '../guests/qemu/kind.ts';
-import { endProcess, withQmp } from '../guests/qemu/lifecycle/power.ts';
-import { signalProcess, vmProcess, waitForExit } from '../guests/qemu/lifecycle/process.ts';
-import type { QmpClient } from '../guests/qemu/qmp/client.ts';
-import { endMigration, settledStatus, statusOf } from '../guests/qemu/qmp/migration-job.ts';
-import { qemuRunPaths } from '../guests/qemu/run-paths.ts';
-import type { TaskContext } from '../tasks/task.ts';
-import type { UndoArgs } from '../tasks/undo.ts';
-import { removeCredentials, removeMigrationKey } from './qemu/channel.ts';
+} from '../../guests/core/guest-store.ts';
+import { handleGuestExit } from '../../guests/core/on-exit.ts';
+import { removeVolumeIfExists } from '../../guests/core/owned-volumes.ts';
+import { abortMirror } from '../../guests/qemu/copy/block-jobs.ts';
+import { qemuKind } from '../../guests/qemu/kind.ts';
+import { endProcess, withQmp } from '../../guests/qemu/lifecycle/power.ts';
+import { signalProcess, vmProcess, waitForExit } from '../../guests/qemu/lifecycle/process.ts';
+import type { QmpClient } from '../../guests/qemu/qmp/client.ts';
+import { endMigration, settledStatus, statusOf } from '../../guests/qemu/qmp/migration-job.ts';
+import { qemuRunPaths } from '../../guests/qemu/run-paths.ts';
+import type { TaskContext } from '../../tasks/task.ts';
+import type { UndoArgs } from '../../tasks/undo.ts';
+import { removeCredentials, removeMigrationKey } from './channel.ts';
 
 /** Removes the source volumes of a guest that has been fully migrated. */
 export async function removeSourceVolumes(

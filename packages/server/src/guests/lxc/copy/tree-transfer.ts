@@ -1,7 +1,7 @@
 /** Mounts the target volumes of incoming file trees in a private namespace that only rsync uses. */
-import type { GuestServices } from '../guests/core/guest-services.ts';
-import { mountOf } from '../guests/lxc/copy/fill-volume.ts';
-import { MountNamespace } from '../guests/lxc/volumes/mount-namespace.ts';
+import type { GuestServices } from '../../core/guest-services.ts';
+import { MountNamespace } from '../volumes/mount-namespace.ts';
+import { mountOf } from './fill-volume.ts';
 import { flushTree, type TreePlace } from './rsync.ts';
 
 export interface IncomingTree {

@@ -15,7 +15,7 @@ import { savedHardware } from '../../guests/qemu/saved-state/load.ts';
 import type { DataPaths } from '../../host/paths.ts';
 import type { MustWait } from '../../host/process/pause-when-full.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import { listenWithBackpressure } from './backpressure-socket.ts';
+import { listenWithBackpressure } from '../remote/backpressure-socket.ts';
 
 export type Params = Readonly<Record<string, unknown>>;
 
