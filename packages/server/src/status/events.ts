@@ -4,11 +4,11 @@
  */
 
 import type { Call } from '../api/handler-table.ts';
-import { maySeeTask, taskRow } from '../api/policy/task-access.ts';
 import type { StreamSource } from '../api/reply.ts';
 import { guarded } from '../host/unexpected-errors.ts';
 import type { TaskRow } from '../tasks/tasks.ts';
 import type { ResourceRow } from './resources.ts';
+import { maySeeTask, taskRow } from './task-access.ts';
 
 export interface LiveEvent {
   /** One of `resource`, `task`, `config`, `log` or `warning`. */

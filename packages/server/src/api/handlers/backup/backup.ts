@@ -30,6 +30,7 @@ import { unpackDisk } from '../../../backup/vm/unpacked-disk.ts';
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import { approveScript } from '../../../guests/core/hookscript.ts';
 import type { Services } from '../../../guests/core/services.ts';
+import { mayStopTask } from '../../../status/task-access.ts';
 import { keyOf } from '../../../storage/datastore/data-key.ts';
 import { collectStorageGarbage } from '../../../storage/datastore/free-space.ts';
 import { NodeFolder } from '../../../storage/datastore/node-folder.ts';
@@ -40,7 +41,6 @@ import { assertBelowProtectedBackupLimit } from '../../../storage/protection-lim
 import { authorizeVolumeRead } from '../../../storage/volume-access.ts';
 import { volumeIdOf } from '../../../storage/volume-requests.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
-import { mayStopTask } from '../../policy/task-access.ts';
 
 type RunParams = ParamsOf<typeof backupRun>;
 

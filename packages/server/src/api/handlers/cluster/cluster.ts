@@ -34,12 +34,12 @@ import { nodeAddress } from '../../../host/node-settings.ts';
 import { apiVersion } from '../../../host/version.ts';
 import { NodeFeed } from '../../../status/node-feed.ts';
 import { rowVisibleTo } from '../../../status/resources.ts';
+import { maySeeTask, taskRow, visibleTasks } from '../../../status/task-access.ts';
 import type { TaskRow } from '../../../tasks/tasks.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { childrenOf } from '../../directory.ts';
 import { StreamReply } from '../../dispatcher.ts';
 import type { HandlerTable } from '../../handler-table.ts';
-import { maySeeTask, taskRow, visibleTasks } from '../../policy/task-access.ts';
 
 /**
  * Options that any logged-in user may read, because the UI needs them. Other options can be sensitive. For

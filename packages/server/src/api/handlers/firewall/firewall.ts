@@ -36,6 +36,7 @@ import { listSections, type SectionFields } from '../../../network/firewall/edit
 import { changeOptions, type OptionKinds, shownOptions } from '../../../network/firewall/edit/options.ts';
 import * as rules from '../../../network/firewall/edit/rules.ts';
 import * as sets from '../../../network/firewall/edit/sets.ts';
+import { guestFirewallStatus } from '../../../network/firewall/guest-status.ts';
 import { macros } from '../../../network/firewall/macros.ts';
 import { readPacketLog } from '../../../network/firewall/packet-log.ts';
 import {
@@ -47,7 +48,6 @@ import type { DaemonServices } from '../../daemon-services.ts';
 import { childrenOf } from '../../directory.ts';
 import { type Call, type HandlerTable, Reply } from '../../handler-table.ts';
 import { reachabilityCheck } from '../../policy/firewall-lockout.ts';
-import { guestFirewallStatus } from './firewall-status.ts';
 
 /** Path parameters that identify the node, guest or security group. */
 type PathParams = Readonly<{ node?: string; vmid?: number; group?: string }>;

@@ -46,6 +46,7 @@ import {
 import { assertContainerStartable, startContainer } from '../../../guests/lxc/lifecycle/start.ts';
 import { resizeTarget, resizeVolume } from '../../../guests/lxc/volumes/resize.ts';
 import { assertNotHaManaged, manageNewGuest, purgeResource } from '../../../ha/documents.ts';
+import { mayStopTask } from '../../../status/task-access.ts';
 import { authorizeVolumeRead } from '../../../storage/volume-access.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { RateLimit } from '../../../util/rate-limit.ts';
@@ -54,7 +55,6 @@ import { authorizeLxcCreate, authorizeLxcNetDevice } from '../../policy/lxc-perm
 import { authorizePoolUse } from '../../policy/pool-access.ts';
 import { authorizeSkiplock, authorizeTagChange } from '../../policy/qemu-permissions.ts';
 import { checkRestore, restoreTargetStorages } from '../../policy/restore-access.ts';
-import { mayStopTask } from '../../policy/task-access.ts';
 import { authorizeVmidUse } from '../../policy/vmid-access.ts';
 import { bandwidthLimitFor } from '../guests/guest-copy.ts';
 

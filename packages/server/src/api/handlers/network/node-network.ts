@@ -32,6 +32,7 @@ import {
   type InterfaceFields,
   removeInterface,
 } from '../../../network/host/edit.ts';
+import { networkRows } from '../../../network/host/interface-rows.ts';
 import { assertNetworkEditable } from '../../../network/host/manager.ts';
 import { discardMigration } from '../../../network/host/migration/migration.ts';
 import { hostNetwork, isPhysical } from '../../../network/host/overview.ts';
@@ -39,7 +40,6 @@ import type { InterfacesFile } from '../../../network/interfaces-file.ts';
 import { changedLines } from '../../../util/line-diff.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { type Call, type HandlerTable, Reply } from '../../handler-table.ts';
-import { networkRows } from './network-rows.ts';
 
 export function nodeNetworkHandlers(table: HandlerTable, services: DaemonServices): void {
   interfaceHandlers(table, services);

@@ -5,13 +5,13 @@ import { nodeNetworkApply } from '@ryokan/api/methods/network/node-network-trial
 import { taskIndex, taskList, taskLog, taskStatus, taskStop } from '@ryokan/api/methods/node/tasks.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { ImplicitConfirmation } from '../../../network/host/trial/implicit-confirm.ts';
+import { maySeeTask, mayStopTask, taskRow, visibleTasks } from '../../../status/task-access.ts';
 import type { TaskRow } from '../../../tasks/tasks.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { childrenOf } from '../../directory.ts';
 import { TextReply } from '../../dispatcher.ts';
 import { type Call, type HandlerTable, Reply } from '../../handler-table.ts';
-import { maySeeTask, mayStopTask, taskRow, visibleTasks } from '../../policy/task-access.ts';
-import { ImplicitConfirmation } from '../network/implicit-confirm.ts';
 
 export function taskHandlers(table: HandlerTable, services: DaemonServices): void {
   const { tasks, settings } = services;

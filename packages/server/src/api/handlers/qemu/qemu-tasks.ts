@@ -51,6 +51,7 @@ import { stateStorage } from '../../../guests/qemu/saved-state/volume.ts';
 import { suspendedState } from '../../../guests/qemu/saved-state/wake.ts';
 import { planUpdate, updateVm } from '../../../guests/qemu/update.ts';
 import { assertNotHaManaged, manageNewGuest, purgeResource } from '../../../ha/documents.ts';
+import { mayStopTask } from '../../../status/task-access.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { RateLimit } from '../../../util/rate-limit.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
@@ -64,7 +65,6 @@ import {
   authorizeVmDevices,
 } from '../../policy/qemu-permissions.ts';
 import { checkRestore, restoreTargetStorages } from '../../policy/restore-access.ts';
-import { mayStopTask } from '../../policy/task-access.ts';
 import { authorizeVmidUse } from '../../policy/vmid-access.ts';
 import { bandwidthLimitFor } from '../guests/guest-copy.ts';
 

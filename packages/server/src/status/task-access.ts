@@ -3,8 +3,9 @@
  * a token only to the tasks that it started. Sys.Audit on the node allows seeing all tasks, and Sys.Modify
  * allows stopping them.
  */
-import type { TaskRow } from '../../tasks/tasks.ts';
-import type { Call } from '../handler-table.ts';
+
+import type { Call } from '../api/handler-table.ts';
+import type { TaskRow } from '../tasks/tasks.ts';
 
 /** Splits `user@realm!token` into the separate `user` and `tokenid` fields that clients expect. */
 export function taskRow(row: TaskRow): TaskRow & { tokenid?: string } {

@@ -6,11 +6,11 @@
 import type { ResultOf } from '@ryokan/api/method.ts';
 import type { guestFirewall as methods } from '@ryokan/api/methods/firewall/firewall.ts';
 import { type AnyText, msg, withTexts } from '@ryokan/api/text.ts';
-import { isEnabled } from '../../../network/firewall/compile-chain.ts';
-import { documentProblems } from '../../../network/firewall/document.ts';
-import { clusterFirewall, guestFirewall, readDocument } from '../../../network/firewall/documents.ts';
-import { type FirewallState, firewallState, guardedNetDevices } from '../../../network/firewall/guard.ts';
-import type { DaemonServices } from '../../daemon-services.ts';
+import type { DaemonServices } from '../../api/daemon-services.ts';
+import { isEnabled } from './compile-chain.ts';
+import { documentProblems } from './document.ts';
+import { clusterFirewall, guestFirewall, readDocument } from './documents.ts';
+import { type FirewallState, firewallState, guardedNetDevices } from './guard.ts';
 
 export function guestFirewallStatus(
   { store, paths }: DaemonServices,

@@ -2,11 +2,11 @@
 import { readdirSync } from 'node:fs';
 import type { ResultOf } from '@ryokan/api/method.ts';
 import type { nodeNetwork } from '@ryokan/api/methods/network/node-network.ts';
-import { readTextIfPresent } from '../../../host/files.ts';
-import type { NetworkInterface } from '../../../network/bridge.ts';
-import type { InterfaceDefinition } from '../../../network/host/definition.ts';
-import { connectedGuests } from '../../../network/host/guest-ports.ts';
-import { vlanBridgeOf } from '../../../network/vlan-bridge.ts';
+import { readTextIfPresent } from '../../host/files.ts';
+import type { NetworkInterface } from '../bridge.ts';
+import { vlanBridgeOf } from '../vlan-bridge.ts';
+import type { InterfaceDefinition } from './definition.ts';
+import { connectedGuests } from './guest-ports.ts';
 
 export type NetworkRow = ResultOf<typeof nodeNetwork>[number];
 

@@ -4,11 +4,11 @@
  * which is the purpose of the confirmation.
  */
 
-import type { FirewallHost } from '../../../network/firewall/guard.ts';
-import { trialFolder, writeTrialDecision } from '../../../network/host/trial/state.ts';
-import { activeTrial } from '../../../network/host/trial/trial.ts';
-import { isNewConnection } from '../../../network/new-connection.ts';
-import type { Call } from '../../handler-table.ts';
+import type { Call } from '../../../api/handler-table.ts';
+import type { FirewallHost } from '../../firewall/guard.ts';
+import { isNewConnection } from '../../new-connection.ts';
+import { trialFolder, writeTrialDecision } from './state.ts';
+import { activeTrial } from './trial.ts';
 
 /** A second poll proves that the client received the response to the first. */
 const requiredPolls = 2;

@@ -10,10 +10,10 @@ import { lxcMigrate } from '@ryokan/api/methods/migration/lxc-migration.ts';
 import { qemuMigrate } from '@ryokan/api/methods/migration/qemu-migration.ts';
 import { qemuShutdown, qemuStart, qemuStop } from '@ryokan/api/methods/qemu/qemu.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { vmidOf } from '../../../ha/configuration.ts';
-import { plannedMove } from '../../../ha/placement/planned-move.ts';
-import type { DaemonServices } from '../../daemon-services.ts';
-import { currentHaState } from './ha-status.ts';
+import { vmidOf } from '../ha/configuration.ts';
+import { plannedMove } from '../ha/placement/planned-move.ts';
+import type { DaemonServices } from './daemon-services.ts';
+import { currentHaState } from './handlers/ha/ha-status.ts';
 
 type Params = Readonly<Record<string, unknown>>;
 
