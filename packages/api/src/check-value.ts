@@ -5,8 +5,8 @@
  * validate results.
  */
 import type { TSchema } from '@sinclair/typebox';
+import { describeErrors, parseProperties } from './property-parser.ts';
 import { checkFormat } from './schema/formats.ts';
-import { describeErrors, readPropertyString } from './schema/property-string.ts';
 import { type AnyText, msg } from './text.ts';
 
 export type Checked = { readonly value: unknown; readonly error?: undefined } | { readonly error: AnyText };
@@ -31,6 +31,10 @@ export function checkValue(schema: TSchema, value: unknown, options: CheckOption
       return { value };
   }
 }
+
+/** Validates one field of a property string. */
+export const checkField = (schema: TSchema, text: string): Checked =>
+  checkValue(schema, text, { inPropertyString: true });
 
 function checkBoolean(value: unknown, options: CheckOptions): Checked {
   if (value === true || value === 1 || value === '1') return { value: true };
@@ -99,7 +103,7 @@ function stringError(schema: TSchema, text: string): AnyText | undefined {
     return msg('parameter.pattern')`value does not match the regex pattern`;
   }
   if (schema.propertyString) {
-    const { errors } = readPropertyString(schema.propertyString, text);
+    const { errors } = parseProperties(schema.propertyString, text, checkField);
     if (errors) return msg('parameter.propertyFormat')`invalid format - ${describeErrors(errors)}`;
   }
   if (schema.format !== undefined) {

@@ -4,7 +4,7 @@
 import type { Static, TObject, TSchema } from '@sinclair/typebox';
 import { checkValue } from './check-value.ts';
 import { ParameterError } from './errors.ts';
-import { missingProperty, unknownProperty } from './schema/property-string.ts';
+import { missingProperty, unknownProperty } from './property-parser.ts';
 import { type AnyText, msg } from './text.ts';
 
 export type RawParams = Readonly<Record<string, unknown>>;

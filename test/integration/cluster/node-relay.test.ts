@@ -11,8 +11,8 @@ import {
   loadCertificate,
   type NodeCertificate,
 } from '../../../packages/server/src/cluster/pki/node-certificate.ts';
-import { sendErrorResponse } from '../../../packages/server/src/gateway/http.ts';
 import { NodeRelay } from '../../../packages/server/src/gateway/node-relay.ts';
+import { sendErrorResponse } from '../../../packages/server/src/gateway/response.ts';
 import type { Destination } from '../../../packages/server/src/host/net/peer-https-agent.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'relay-'));

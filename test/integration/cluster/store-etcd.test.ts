@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { update } from '../../../packages/server/src/config-store/store.ts';
-import { put, storeConformance } from '../../../packages/server/src/config-store/store-conformance.ts';
+import { storeConformance } from '../../../packages/server/src/config-store/store-conformance.ts';
+import { put } from '../../../packages/server/src/config-store/store-conformance-fixture.ts';
 import { type EtcdServer, etcdMissing, startEtcd } from '../../support/cluster/store-etcd-server.ts';
 import { openClusterNode } from '../../support/cluster/store-node.ts';
 

@@ -1,7 +1,6 @@
 /** Implements `./ryokan restore-config`, which replaces the config store with a backup. */
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { clusterFiles } from '@ryokan/server/cluster/pki/cluster-certificates.ts';
 import {
   type ConfigBackup,
   configBackups,
@@ -9,6 +8,7 @@ import {
   restoreConfig,
   timeText,
 } from '@ryokan/server/config-store/backup-files.ts';
+import { clusterFiles } from '@ryokan/server/host/paths.ts';
 import { pathsOf, runningDaemon } from '../node-settings.ts';
 import { Problem, parseOptions, printLine } from '../terminal.ts';
 

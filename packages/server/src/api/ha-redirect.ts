@@ -2,18 +2,15 @@
  * Turns start, stop and migrate calls for HA guests into requests to the HA manager, which would revert any
  * change that bypassed it.
  */
-import { RyokanError } from '@ryokan/api/errors.ts';
 import type { Method } from '@ryokan/api/method.ts';
 import { haRequestMigrate, haRequestStart, haRequestStop } from '@ryokan/api/methods/ha/ha-requests.ts';
 import { lxcShutdown, lxcStart, lxcStop } from '@ryokan/api/methods/lxc/lxc.ts';
 import { lxcMigrate } from '@ryokan/api/methods/migration/lxc-migration.ts';
 import { qemuMigrate } from '@ryokan/api/methods/migration/qemu-migration.ts';
 import { qemuShutdown, qemuStart, qemuStop } from '@ryokan/api/methods/qemu/qemu.ts';
-import { msg } from '@ryokan/api/text.ts';
 import { vmidOf } from '../ha/configuration.ts';
-import { plannedMove } from '../ha/placement/planned-move.ts';
+import { assertMigrationAllowed } from '../ha/validation.ts';
 import type { DaemonServices } from './daemon-services.ts';
-import { currentHaState } from './handlers/ha/ha-status.ts';
 
 type Params = Readonly<Record<string, unknown>>;
 
@@ -64,22 +61,4 @@ export function haRedirection(
   const { target } = redirection.params;
   if (typeof target === 'string') assertMigrationAllowed(services, service.sid, target);
   return redirection;
-}
-
-function assertMigrationAllowed(services: DaemonServices, sid: string, target: string): void {
-  const { blocking } = plannedMove(currentHaState(services), sid, target);
-  if (blocking.length === 0) return;
-  const others = blocking
-    .filter((blocker) => blocker.cause === 'resource-affinity')
-    .map((blocker) => blocker.sid);
-  throw new RyokanError(
-    'state',
-    others.length > 0
-      ? msg(
-          'ha.moveMeetsOpponent',
-        )`cannot migrate '${sid}' to node '${target}': a rule keeps it apart from ${others.join(', ')}`
-      : msg(
-          'ha.moveAgainstRule',
-        )`cannot migrate '${sid}' to node '${target}': a strict rule does not allow it there`,
-  );
 }

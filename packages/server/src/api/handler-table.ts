@@ -4,15 +4,13 @@
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import type { Method, ParamsOf, ResultOf } from '@ryokan/api/method.ts';
-import type { Privilege } from '@ryokan/api/privileges.ts';
 import { msg } from '@ryokan/api/text.ts';
+import type { Caller } from '../access/caller.ts';
 import type { UndoRecord } from '../tasks/node-db.ts';
 import type { TaskContext } from '../tasks/task.ts';
 
-/** The caller and its permissions. */
-export interface Call {
-  /** `user@realm`, or `user@realm!token` for an API token. */
-  readonly user: string;
+/** The caller, with the details of its request and connection. */
+export interface Call extends Caller {
   /** Address of the client, or `local` for the Unix socket. */
   readonly remote: string;
   /** Time at which the client connected, in seconds since the node booted. Undefined for local callers. */
@@ -28,32 +26,8 @@ export interface Call {
   readonly confirms?: boolean | undefined;
   /** Aborted when the client disconnects. */
   readonly signal: AbortSignal;
-  /** True for root@pam itself (not its tokens). */
-  readonly isRoot: boolean;
-  /**
-   * Returns whether the request's credentials are still valid. Use this for work that continues after the
-   * response has started.
-   */
-  isLoggedIn(): boolean;
-  /**
-   * Returns whether the caller's session or API token is still valid. Use this for work that can outlive a
-   * ticket.
-   */
-  isStillValid(): boolean;
   /** Declared size of an upload, in bytes. */
   readonly uploadSize?: number | undefined;
-  /**
-   * Returns whether the caller has all of `privileges` on this ACL path, or at least one of them if `any` is
-   * set.
-   */
-  can(path: string, privileges: readonly Privilege[], any?: boolean): boolean;
-  /** Like `can`, but throws the 403 that clients expect. */
-  authorize(path: string, privileges: readonly Privilege[], any?: boolean): void;
-  /**
-   * Returns whether the caller has all of `privileges` on every ACL path, or at least one of them if `any` is
-   * set.
-   */
-  canEverywhere(privileges: readonly Privilege[], any?: boolean): boolean;
 }
 
 export interface ReplyHeaders {

@@ -4,11 +4,9 @@
 import { errorBody } from '@ryokan/api/error-body.ts';
 import { httpStatus, RyokanError } from '@ryokan/api/errors.ts';
 import { viewerFile } from '@ryokan/api/schema/viewer-file.ts';
+import type { StreamSource } from '../host/ipc/stream-source.ts';
 import type { Destination } from '../host/net/peer-https-agent.ts';
 import { PictureReply, Reply, type ReplyHeaders, SerializedReply } from './handler-table.ts';
-
-/** Streams a response body in chunks until the client disconnects or the source ends. */
-export type StreamSource = (send: (chunk: string) => void, signal: AbortSignal) => Promise<void>;
 
 export interface HttpReply extends ReplyHeaders {
   readonly status: number;

@@ -1,12 +1,12 @@
 /** The daemon's two listeners: a frame protocol for the gateway, and HTTP for root's CLI. */
-import { chmodSync, chownSync, rmSync } from 'node:fs';
+import { chmodSync } from 'node:fs';
 import { createServer as createHttpServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import { createServer, type Socket } from 'node:net';
 import { loginHeader } from '@ryokan/api/method.ts';
 import { type Frame, FrameConnection, FrameType } from '../host/ipc/frames.ts';
 import { type CachedBodyRef, SentBodyCache } from '../host/ipc/response-cache.ts';
 import { sendFile } from '../host/ipc/spooled-file.ts';
-import { findUser, gatewayUser } from '../host/process/users.ts';
+import { listenOn, openToGateway } from '../host/ipc/unix-socket.ts';
 import { recordUnexpected, rejectOnCallbackError } from '../host/unexpected-errors.ts';
 import type { Dispatcher } from './dispatcher.ts';
 import { failure, type HttpReply } from './reply.ts';
@@ -48,13 +48,6 @@ export async function serveGateway(path: string, dispatcher: Dispatcher): Promis
       for (const socket of sockets) socket.destroy();
     },
   };
-}
-
-/** Restricts a socket to the gateway user and root. */
-export function openToGateway(path: string): void {
-  const user = findUser(gatewayUser);
-  if (user) chownSync(path, user.uid, user.gid);
-  chmodSync(path, 0o600);
 }
 
 /** Cancels a call. The AbortSignal is created lazily, because most calls finish without ever reading it. */
@@ -209,18 +202,4 @@ async function handleHttpRequest(
   };
   await reply.stream(send, abort.signal);
   response.end();
-}
-
-function listenOn(
-  server: {
-    listen(path: string, done: () => void): unknown;
-    once(event: 'error', done: (error: Error) => void): unknown;
-  },
-  path: string,
-): Promise<void> {
-  rmSync(path, { force: true });
-  return new Promise((resolve, reject) => {
-    server.once('error', reject);
-    server.listen(path, resolve);
-  });
 }

@@ -5,7 +5,7 @@ import { type Section, sectionValue } from '../config-store/documents/section-do
 import type { Services } from '../guests/core/services.ts';
 import type { NotificationEvent } from '../notifications/match.ts';
 import { notify, notifyAddresses } from '../notifications/outbox.ts';
-import { readableSize } from '../storage/images/image-names.ts';
+import { readableSize } from '../util/readable-size.ts';
 
 export interface GuestResult {
   readonly vmid: number;

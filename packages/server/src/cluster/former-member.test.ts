@@ -5,9 +5,9 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { dataPaths } from '../host/paths.ts';
+import { clusterFiles, dataPaths } from '../host/paths.ts';
 import { isFormerMember, wasRemoved } from './former-member.ts';
-import { authorityDigest, clusterFiles, makeIdentity } from './pki/cluster-certificates.ts';
+import { authorityDigest, makeIdentity } from './pki/cluster-certificates.ts';
 
 const paths = dataPaths(mkdtempSync(join(tmpdir(), 'ryokan-former-')));
 const parts = { paths, settings: { node: 'pve3' } };

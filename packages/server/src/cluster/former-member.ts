@@ -5,9 +5,9 @@
 
 import { readTextIfPresent } from '../host/files.ts';
 import type { NodeAddress } from '../host/net/peer-https-agent.ts';
-import type { DataPaths } from '../host/paths.ts';
+import { clusterFiles, type DataPaths } from '../host/paths.ts';
 import type { Members } from './members-document.ts';
-import { authorityDigest, clusterFiles } from './pki/cluster-certificates.ts';
+import { authorityDigest } from './pki/cluster-certificates.ts';
 import { requestNode } from './rpc/node-request.ts';
 
 const timeout = 2000;

@@ -6,9 +6,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
-import { dataPaths } from '../host/paths.ts';
+import { clusterFiles, dataPaths } from '../host/paths.ts';
 import { JoinClient } from './join-client.ts';
-import { clusterFiles, makeIdentity } from './pki/cluster-certificates.ts';
+import { makeIdentity } from './pki/cluster-certificates.ts';
 
 const paths = dataPaths(mkdtempSync(join(tmpdir(), 'ryokan-join-')));
 let target: { hostname: string; fingerprint: string };

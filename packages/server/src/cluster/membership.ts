@@ -12,6 +12,7 @@ import { generationKey } from '../config-store/etcd/follower.ts';
 import { ownConnection, prefix } from '../config-store/etcd-connection.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import { forwardingTokenHeader, type NodeAddress } from '../host/net/peer-https-agent.ts';
+import { clusterFiles } from '../host/paths.ts';
 import type { MemberAddress } from './etcd/health.ts';
 import { memberAddresses } from './etcd/maintenance.ts';
 import type { EtcdMember } from './etcd/members.ts';
@@ -33,7 +34,6 @@ import {
   votersOf,
 } from './members-document.ts';
 import {
-  clusterFiles,
   clusterTls,
   issueNodeCertificate,
   makeIdentity,

@@ -1,8 +1,7 @@
 /** Builds the etcd connection settings that all processes on this node share through `config.db`. */
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { clusterFiles } from '../cluster/pki/cluster-certificates.ts';
-import type { DataPaths } from '../host/paths.ts';
+import { clusterFiles, type DataPaths } from '../host/paths.ts';
 import type { Connection } from './sqlite/replica.ts';
 
 /** Common prefix of all config keys in etcd. */

@@ -1,7 +1,7 @@
 /** The watch tests of store-conformance.ts. */
 import { expect, test, vi } from 'vitest';
 import type { Change, ConfigStore } from './store.ts';
-import { put, type StoreFixture } from './store-conformance.ts';
+import { put, type StoreFixture } from './store-conformance-fixture.ts';
 
 /** Starts a watch and records the changes passed to each callback. */
 function record(

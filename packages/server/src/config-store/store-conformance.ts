@@ -4,6 +4,7 @@
  */
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { type ConfigStore, ConflictError, update } from './store.ts';
+import { put, type StoreFixture } from './store-conformance-fixture.ts';
 import { watchConformance } from './store-conformance-watch.ts';
 
 /** An empty store created for a single test. */
@@ -13,13 +14,6 @@ export interface FreshStore {
   readonly second?: () => Promise<ConfigStore>;
   /** Called after `store` and all handles opened by `second` have been closed. */
   readonly dispose: () => Promise<void>;
-}
-
-/** The store handles available to a test. */
-export interface StoreFixture {
-  readonly store: () => ConfigStore;
-  /** Opens a second handle, which is closed after the test. */
-  readonly second: () => Promise<ConfigStore>;
 }
 
 export function storeConformance(name: string, openFresh: () => Promise<FreshStore>): void {
@@ -53,11 +47,6 @@ export function storeConformance(name: string, openFresh: () => Promise<FreshSto
     describe('watch', () => watchConformance(fixture));
     describe('close', () => closeChecks(fixture));
   });
-}
-
-/** Writes one document unconditionally. */
-export function put(store: ConfigStore, path: string, text: string | null): Promise<number> {
-  return store.commit([], [{ path, text }]);
 }
 
 function documentChecks({ store, second }: StoreFixture): void {

@@ -5,14 +5,13 @@
  */
 
 import { randomBytes } from 'node:crypto';
-import { rmSync } from 'node:fs';
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { AccessControl } from '../access/access-control.ts';
-import type { Call } from '../api/handler-table.ts';
-import { openToGateway } from '../api/servers.ts';
+import type { Caller } from '../access/caller.ts';
+import { listenOn, openToGateway } from '../host/ipc/unix-socket.ts';
 import { recordUnexpected } from '../host/unexpected-errors.ts';
 import { SpiceTickets } from './spice-tickets.ts';
 
@@ -45,11 +44,11 @@ export interface ConsoleSession {
   socket?: Socket;
 }
 
-/** The subset of `Call` needed to recheck the console owner's session and permissions. */
-export type ConsoleCaller = Pick<Call, 'user' | 'isStillValid' | 'can'>;
+/** The subset of `Caller` needed to recheck the console owner's session and permissions. */
+export type ConsoleCaller = Pick<Caller, 'user' | 'isStillValid' | 'can'>;
 
-const authorizationCheck = (call: ConsoleCaller, path: string) => () =>
-  call.isStillValid() && call.can(path, [path.startsWith('/nodes/') ? 'Sys.Console' : 'VM.Console']);
+const authorizationCheck = (caller: ConsoleCaller, path: string) => () =>
+  caller.isStillValid() && caller.can(path, [path.startsWith('/nodes/') ? 'Sys.Console' : 'VM.Console']);
 
 const firstPort = 5900;
 const lastPort = 5999;
@@ -69,9 +68,8 @@ export class ConsoleSessions {
 
   /** Listens on the relay socket and makes it accessible to the gateway user. */
   async listen(path: string): Promise<void> {
-    rmSync(path, { force: true });
     this.server = createServer((socket) => this.accept(socket));
-    await new Promise<void>((resolve, reject) => this.server?.once('error', reject).listen(path, resolve));
+    await listenOn(this.server, path);
     openToGateway(path);
   }
 
@@ -79,8 +77,8 @@ export class ConsoleSessions {
     this.server?.close();
   }
 
-  create(call: ConsoleCaller, path: string, target: ConsoleTarget, onEnd: () => void): ConsoleSession {
-    const { user } = call;
+  create(caller: ConsoleCaller, path: string, target: ConsoleTarget, onEnd: () => void): ConsoleSession {
+    const { user } = caller;
     const port = this.freePort();
     const ticket = this.access.consoleTicket(user, path, port);
     const session: ConsoleSession = {
@@ -90,7 +88,7 @@ export class ConsoleSessions {
       target,
       onEnd,
       ticket,
-      isStillAuthorized: authorizationCheck(call, path),
+      isStillAuthorized: authorizationCheck(caller, path),
     };
     const timer = setTimeout(() => this.drop(port), unusedTimeoutMs);
     timer.unref();
@@ -102,8 +100,8 @@ export class ConsoleSessions {
    * Validates the ticket and port. Returns a single-use token for the relay socket that expires after a few
    * seconds.
    */
-  admit(call: ConsoleCaller, path: string, port: number, ticket: string): string {
-    const { user } = call;
+  admit(caller: ConsoleCaller, path: string, port: number, ticket: string): string {
+    const { user } = caller;
     const entry = this.sessions.get(port);
     if (
       !entry ||
@@ -120,7 +118,7 @@ export class ConsoleSessions {
     }
     clearTimeout(entry.timer);
     this.sessions.delete(port);
-    entry.session.isStillAuthorized = authorizationCheck(call, path);
+    entry.session.isStillAuthorized = authorizationCheck(caller, path);
     return this.tokenFor(entry.session);
   }
 

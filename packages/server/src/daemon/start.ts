@@ -63,6 +63,7 @@ import { NodeAccelerator } from '../node/accelerator.ts';
 import { Outbox } from '../notifications/outbox.ts';
 import { ReplicationScheduler } from '../replication/scheduler.ts';
 import { EventHub, taskEvent } from '../status/events.ts';
+import { loadOf } from '../status/ha-load.ts';
 import { Peers } from '../status/peers.ts';
 import { maySeeTask } from '../status/task-access.ts';
 import { sweepLeftovers } from '../storage/leftovers.ts';
@@ -142,7 +143,8 @@ export async function startNode(dataDir: string): Promise<RunningNode> {
     missing: () => peers.offline(),
   });
   const ha = createHighAvailability(core.services, {
-    resources: live.resources,
+    load: () => loadOf(live.resources),
+    onStates: (states) => live.resources.setHaStates(states),
     isOnline: (node) => peers.isOnline(node),
     hasQuorum: () => quorum.hadQuorum,
   });

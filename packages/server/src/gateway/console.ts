@@ -9,8 +9,8 @@ import type { Duplex } from 'node:stream';
 import { type WebSocket, WebSocketServer } from 'ws';
 import { recordUnexpected } from '../host/unexpected-errors.ts';
 import type { DaemonLink } from './daemon-link.ts';
-import { requestHeadOf } from './http.ts';
 import type { NodeRelay } from './node-relay.ts';
+import { requestHeadOf } from './request-head.ts';
 
 export interface ConsoleContext {
   readonly link: DaemonLink;

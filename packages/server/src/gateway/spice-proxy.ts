@@ -9,7 +9,7 @@ import type { Duplex } from 'node:stream';
 import { createSecureContext, TLSSocket } from 'node:tls';
 import { recordUnexpected } from '../host/unexpected-errors.ts';
 import type { DaemonLink, ReplyHead } from './daemon-link.ts';
-import { requestHeadOf } from './http.ts';
+import { requestHeadOf } from './request-head.ts';
 
 export interface SpiceProxyContext {
   readonly link: DaemonLink;

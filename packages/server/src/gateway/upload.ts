@@ -15,8 +15,9 @@ import busboy from 'busboy';
 import type { UploadHead } from '../api/request.ts';
 import { recordUnexpected } from '../host/unexpected-errors.ts';
 import type { DaemonLink, ReplyHead } from './daemon-link.ts';
-import { relayCall, requestHeadOf, sendErrorResponse, sendReply } from './http.ts';
 import type { NodeRelay } from './node-relay.ts';
+import { requestHeadOf } from './request-head.ts';
+import { relayCall, sendErrorResponse, sendReply } from './response.ts';
 
 export interface UploadContext {
   readonly link: DaemonLink;

@@ -5,7 +5,8 @@
 import { clusterOptionFields } from '@ryokan/api/schema/cluster-options.ts';
 import { parsePropertyString, propertyStringFields } from '@ryokan/api/schema/property-string.ts';
 import { parseSections, type Section, sectionValue } from '../config-store/documents/section-document.ts';
-import { groupsAsRules, isSet, parseRules, type Rule } from './rules.ts';
+import { isOn, isSet } from './flags.ts';
+import { groupsAsRules, parseRules, type Rule } from './rules.ts';
 
 export const haPaths = {
   resources: 'ha/resources.cfg',
@@ -132,8 +133,6 @@ function serviceFrom(
 export function requestedState(text: string | undefined): RequestedState {
   return text === 'stopped' || text === 'disabled' || text === 'ignored' ? text : 'started';
 }
-
-export const isOn = (text: string): boolean => /^(1|on|yes|true)$/i.test(text);
 
 export function readScheduling(text: string | undefined): Scheduling {
   const fields = propertyStringFields(clusterOptionFields.crs);

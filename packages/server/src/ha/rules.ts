@@ -1,7 +1,8 @@
 /** HA rules define which nodes a service may run on and which services must be kept together or apart. */
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { parseSections, type Section, sectionValue } from '../config-store/documents/section-document.ts';
-import { isOn, type ServiceConfig } from './configuration.ts';
+import type { ServiceConfig } from './configuration.ts';
+import { isSet } from './flags.ts';
 
 interface RuleBase {
   readonly id: string;
@@ -50,10 +51,6 @@ export function ruleFrom(section: Section): Rule | undefined {
   return { ...base, type: section.type, affinity, strict, nodes: parseNodes(value('nodes') ?? '') };
 }
 
-/** Returns whether a boolean option is enabled. A key without a value counts as enabled. */
-export const isSet = ({ lines }: Section, key: string): boolean =>
-  lines.some(([name, text]) => name === key && (text === '' || isOn(text)));
-
 export const resourcesOf = (section: Section): string[] => [
   ...new Set(splitList(sectionValue(section, 'resources') ?? '')),
 ];
@@ -86,3 +83,6 @@ export function groupsAsRules(groups: readonly Section[], services: readonly Ser
     ];
   });
 }
+
+/** Parses the document of legacy HA groups. */
+export const groupsIn = (text = ''): Section[] => parseSections(text).filter(({ type }) => type === 'group');

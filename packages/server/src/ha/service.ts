@@ -4,7 +4,6 @@
  */
 
 import type { Services } from '../guests/core/services.ts';
-import type { ResourceTable } from '../status/resources.ts';
 import { vmidOf } from './configuration.ts';
 import type { Ending } from './env.ts';
 import type { Load } from './placement/load.ts';
@@ -26,7 +25,9 @@ export interface HighAvailability {
 }
 
 export interface HaSources {
-  readonly resources: ResourceTable;
+  readonly load: () => Load;
+  /** Receives the displayed state of each HA guest by VMID, initially and after every change. */
+  readonly onStates: (states: ReadonlyMap<number, string>) => void;
   /** Returns true if the given node is reachable. */
   readonly isOnline: (node: string) => boolean;
   readonly hasQuorum: () => boolean;
@@ -37,7 +38,7 @@ export function createHighAvailability(services: Services, sources: HaSources): 
     services,
     isOnline: sources.isOnline,
     hasQuorum: sources.hasQuorum,
-    load: () => loadOf(sources.resources),
+    load: sources.load,
     onChange: () => rounds.wake(),
   });
   const rounds = new HaLoop(env);
@@ -45,9 +46,7 @@ export function createHighAvailability(services: Services, sources: HaSources): 
   const publishStates = () => {
     const manager = env.managerStatus()?.value;
     const all = [...env.configuration().services.values()];
-    sources.resources.setHaStates(
-      new Map(all.map((service) => [vmidOf(service.sid), shownState(service, manager)])),
-    );
+    sources.onStates(new Map(all.map((service) => [vmidOf(service.sid), shownState(service, manager)])));
   };
   return {
     env,
@@ -71,29 +70,4 @@ export function createHighAvailability(services: Services, sources: HaSources): 
       await cancelWatchdogTest(services.paths);
     },
   };
-}
-
-/** Returns the CPU and memory capacity and usage of all nodes and guests, taken from the resource table. */
-function loadOf(resources: ResourceTable): Load {
-  const amount = (cpu = 0, memory = 0) => ({ cpu, memory });
-  const rows = resources.list();
-  const used = ({ cpu, maxcpu = 0, mem }: (typeof rows)[number]) =>
-    cpu === undefined || mem === undefined ? {} : { used: amount(cpu * maxcpu, mem) };
-  const nodes = rows.flatMap((row) =>
-    row.type === 'node' && row.node !== undefined
-      ? [[row.node, { size: amount(row.maxcpu, row.maxmem), ...used(row) }] as const]
-      : [],
-  );
-  const guests = rows.flatMap((row) => {
-    if ((row.type !== 'qemu' && row.type !== 'lxc') || row.node === undefined) return [];
-    const sid = `${row.type === 'qemu' ? 'vm' : 'ct'}:${row.vmid}`;
-    const guest = {
-      node: row.node,
-      running: row.status === 'running',
-      size: amount(row.maxcpu, row.maxmem),
-      ...used(row),
-    };
-    return [[sid, guest] as const];
-  });
-  return { nodes: new Map(nodes), guests: new Map(guests) };
 }

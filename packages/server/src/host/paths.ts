@@ -60,3 +60,28 @@ export function dataPaths(root: string): DataPaths {
     lxcRun: join(run, 'lxc'),
   };
 }
+
+/** Certificates and keys with which this node authenticates within its cluster. */
+export interface ClusterFiles {
+  /** Bundle of the CA certificates that this node trusts. */
+  readonly ca: string;
+  readonly cert: string;
+  readonly key: string;
+  /** This node's own CA certificate. */
+  readonly authority: string;
+  readonly authorityKey: string;
+  /** A new node certificate that the other nodes do not trust yet. */
+  readonly next: string;
+}
+
+export function clusterFiles(paths: DataPaths): ClusterFiles {
+  const at = (name: string) => join(paths.pki, 'cluster', name);
+  return {
+    ca: at('ca.pem'),
+    cert: at('node.pem'),
+    key: at('node.key'),
+    authority: at('authority.pem'),
+    authorityKey: at('authority.key'),
+    next: at('next.pem'),
+  };
+}

@@ -3,8 +3,8 @@
  * stream.
  */
 
-import type { Call } from '../api/handler-table.ts';
-import type { StreamSource } from '../api/reply.ts';
+import type { Caller } from '../access/caller.ts';
+import type { StreamSource } from '../host/ipc/stream-source.ts';
 import { guarded } from '../host/unexpected-errors.ts';
 import type { TaskRow } from '../tasks/tasks.ts';
 import type { ResourceRow } from './resources.ts';
@@ -14,7 +14,7 @@ export interface LiveEvent {
   /** One of `resource`, `task`, `config`, `log` or `warning`. */
   readonly type: string;
   /** Returns the payload for this caller, or undefined if the caller may not see the event. */
-  readonly dataFor: (call: Call) => unknown;
+  readonly dataFor: (caller: Caller) => unknown;
   /** If set, the event is sent only to streams that follow this task. */
   readonly upid?: string;
   /** The changed /cluster/resources row or local task, for replication to the other nodes. */
@@ -25,7 +25,7 @@ export interface LiveEvent {
 /** Builds the event for a task that has started, made progress or finished. */
 export const taskEvent = (row: TaskRow): LiveEvent => ({
   type: 'task',
-  dataFor: (call) => (maySeeTask(call, row) ? taskRow(row) : undefined),
+  dataFor: (caller) => (maySeeTask(caller, row) ? taskRow(row) : undefined),
 });
 
 const keepAliveIntervalMs = 25_000;
@@ -59,7 +59,7 @@ export class EventHub {
    * `followLog` supplies the log if the task runs on another node. The stream closes when the caller's ticket
    * expires or the user is disabled or removed.
    */
-  stream(call: Call, upid: string | undefined, followLog: FollowLog = () => undefined): StreamSource {
+  stream(caller: Caller, upid: string | undefined, followLog: FollowLog = () => undefined): StreamSource {
     return (send, signal) =>
       new Promise<void>((resolve) => {
         if (signal.aborted) return resolve();
@@ -75,8 +75,8 @@ export class EventHub {
         };
         const deliver = (event: LiveEvent): void => {
           if (event.upid !== undefined && event.upid !== upid) return;
-          if (!call.isLoggedIn()) return end();
-          const data = event.dataFor(call);
+          if (!caller.isLoggedIn()) return end();
+          const data = event.dataFor(caller);
           if (data !== undefined) write(event.type, data);
         };
         // An error in one listener must not affect the publisher or the other listeners.
@@ -85,7 +85,7 @@ export class EventHub {
         const keepAlive = setInterval(
           guarded(
             'an event stream',
-            () => (call.isLoggedIn() ? send(': alive\n\n') : end()),
+            () => (caller.isLoggedIn() ? send(': alive\n\n') : end()),
             () => end(),
           ),
           keepAliveIntervalMs,

@@ -5,7 +5,7 @@
  * others.
  */
 
-import type { StreamSource } from '../api/reply.ts';
+import type { StreamSource } from '../host/ipc/stream-source.ts';
 import { guarded } from '../host/unexpected-errors.ts';
 import type { TaskRow } from '../tasks/tasks.ts';
 import type { EventHub, LiveEvent } from './events.ts';

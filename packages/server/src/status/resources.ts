@@ -8,7 +8,7 @@ import { powerState } from '@ryokan/api/guest-actions.ts';
 import type { Resource } from '@ryokan/api/schema/resource.ts';
 import type { Static } from '@ryokan/api/schema/types.ts';
 import { withTexts } from '@ryokan/api/text.ts';
-import { type Call, SerializedReply } from '../api/handler-table.ts';
+import type { Caller } from '../access/caller.ts';
 import type { GuestMonitor, RunningGuest } from '../guests/core/running-guests.ts';
 import type { GuestIndex, GuestSummary } from '../guests/guest-index.ts';
 import { uptime, uptimeOf } from '../host/process/procfs.ts';
@@ -38,12 +38,19 @@ export interface ResourceSources {
   readonly events: EventHub;
 }
 
+/** Rows serialized as a complete API response, `{"data":[…]}`. */
+export interface SerializedRows {
+  readonly body: Buffer;
+  /** Set if `body` is the same buffer on every call until a row changes. */
+  readonly cacheKey?: string;
+}
+
 export class ResourceTable {
   private readonly rows = new Map<string, ResourceRow>();
   /** Cached JSON of each row by ID. Filled on demand and invalidated when the row changes. */
   private readonly texts = new Map<string, string>();
   /** Cached responses by filter, with '' for no filter. */
-  private readonly cachedResponses = new Map<string, SerializedReply>();
+  private readonly cachedResponses = new Map<string, SerializedRows>();
   /** Pool name by VMID. */
   private pools: ReadonlyMap<number, string> = new Map();
 
@@ -121,18 +128,18 @@ export class ResourceTable {
   }
 
   /**
-   * Returns a response with the rows that the caller may see. Callers who may see everything share one cached
+   * Serializes the rows that the caller may see. Callers who may see everything share one cached
    * buffer until something changes.
    */
-  responseFor(call: Call, filter?: ResourceFilter): SerializedReply {
-    if (!seesAll(call)) {
-      const shown = this.list(filter).map((row) => rowVisibleTo(call, row));
-      return new SerializedReply(this.envelope(shown.filter((row) => row !== undefined)));
+  serializeFor(caller: Caller, filter?: ResourceFilter): SerializedRows {
+    if (!seesAll(caller)) {
+      const shown = this.list(filter).map((row) => rowVisibleTo(caller, row));
+      return { body: this.envelope(shown.filter((row) => row !== undefined)) };
     }
     const key = filter ?? '';
     const cached = this.cachedResponses.get(key);
     if (cached) return cached;
-    const built = new SerializedReply(this.envelope(this.list(filter)), `resources/${key}`);
+    const built = { body: this.envelope(this.list(filter)), cacheKey: `resources/${key}` };
     this.cachedResponses.set(key, built);
     return built;
   }
@@ -281,8 +288,8 @@ export class ResourceTable {
     this.sources.events.publish({
       type: 'resource',
       resource: row,
-      dataFor: (call) => {
-        const shown = rowVisibleTo(call, row);
+      dataFor: (caller) => {
+        const shown = rowVisibleTo(caller, row);
         return shown && removed ? { id: row.id, removed: 1 } : shown;
       },
     });
@@ -290,19 +297,19 @@ export class ResourceTable {
 }
 
 /** Returns the row as the caller may see it, or undefined if the caller may not see it at all. */
-export function rowVisibleTo(call: Call, row: ResourceRow): ResourceRow | undefined {
-  if (row.type === 'node' && !call.can(`/nodes/${row.node}`, ['Sys.Audit'])) return withoutMetrics(row);
-  return maySee(call, row) ? row : undefined;
+export function rowVisibleTo(caller: Caller, row: ResourceRow): ResourceRow | undefined {
+  if (row.type === 'node' && !caller.can(`/nodes/${row.node}`, ['Sys.Audit'])) return withoutMetrics(row);
+  return maySee(caller, row) ? row : undefined;
 }
 
-function maySee(call: Call, row: ResourceRow): boolean {
-  if (call.isRoot) return true;
-  if (row.type === 'qemu' || row.type === 'lxc') return call.can(`/vms/${row.vmid}`, ['VM.Audit']);
+function maySee(caller: Caller, row: ResourceRow): boolean {
+  if (caller.isRoot) return true;
+  if (row.type === 'qemu' || row.type === 'lxc') return caller.can(`/vms/${row.vmid}`, ['VM.Audit']);
   if (row.type === 'storage') {
-    return call.can(`/storage/${row.storage}`, ['Datastore.Audit', 'Datastore.AllocateSpace'], true);
+    return caller.can(`/storage/${row.storage}`, ['Datastore.Audit', 'Datastore.AllocateSpace'], true);
   }
-  if (row.type === 'pool') return call.can(`/pool/${row.pool}`, ['Pool.Audit']);
-  return row.type === 'node' || call.can('/', ['Sys.Audit']);
+  if (row.type === 'pool') return caller.can(`/pool/${row.pool}`, ['Pool.Audit']);
+  return row.type === 'node' || caller.can('/', ['Sys.Audit']);
 }
 
 /**
@@ -316,10 +323,10 @@ function withoutMetrics({ id, type, node, status, reason }: ResourceRow): Resour
 /**
  * Returns whether the caller may see every possible row in full, in which case per-row checks can be skipped.
  */
-function seesAll(call: Call): boolean {
+function seesAll(caller: Caller): boolean {
   return (
-    call.canEverywhere(['VM.Audit', 'Sys.Audit', 'Pool.Audit']) &&
-    call.canEverywhere(['Datastore.Audit', 'Datastore.AllocateSpace'], true)
+    caller.canEverywhere(['VM.Audit', 'Sys.Audit', 'Pool.Audit']) &&
+    caller.canEverywhere(['Datastore.Audit', 'Datastore.AllocateSpace'], true)
   );
 }
 

@@ -4,7 +4,7 @@
  * allows stopping them.
  */
 
-import type { Call } from '../api/handler-table.ts';
+import type { Caller } from '../access/caller.ts';
 import type { TaskRow } from '../tasks/tasks.ts';
 
 /** Splits `user@realm!token` into the separate `user` and `tokenid` fields that clients expect. */
@@ -13,20 +13,20 @@ export function taskRow(row: TaskRow): TaskRow & { tokenid?: string } {
   return mark < 0 ? row : { ...row, user: row.user.slice(0, mark), tokenid: row.user.slice(mark + 1) };
 }
 
-const isOwn = (call: Call, row: TaskRow): boolean =>
-  row.user === call.user || row.user.startsWith(`${call.user}!`);
+const isOwn = (caller: Caller, row: TaskRow): boolean =>
+  row.user === caller.user || row.user.startsWith(`${caller.user}!`);
 
 /** Returns whether the task is the caller's own or the caller has Sys.Audit on its node. */
-export function maySeeTask(call: Call, row: TaskRow): boolean {
-  return isOwn(call, row) || call.can(`/nodes/${row.node}`, ['Sys.Audit']);
+export function maySeeTask(caller: Caller, row: TaskRow): boolean {
+  return isOwn(caller, row) || caller.can(`/nodes/${row.node}`, ['Sys.Audit']);
 }
 
 /** Returns the filter that limits a task list to the tasks that the caller may see. */
-export function visibleTasks(call: Call, node: string): { owner?: string } {
-  return call.can(`/nodes/${node}`, ['Sys.Audit']) ? {} : { owner: call.user };
+export function visibleTasks(caller: Caller, node: string): { owner?: string } {
+  return caller.can(`/nodes/${node}`, ['Sys.Audit']) ? {} : { owner: caller.user };
 }
 
 /** Returns whether the caller may stop the task. */
-export function mayStopTask(call: Call, row: TaskRow): boolean {
-  return isOwn(call, row) || call.can(`/nodes/${row.node}`, ['Sys.Modify']);
+export function mayStopTask(caller: Caller, row: TaskRow): boolean {
+  return isOwn(caller, row) || caller.can(`/nodes/${row.node}`, ['Sys.Modify']);
 }

@@ -1,13 +1,10 @@
 /** Permission checks for reading and changing volumes, following the rules of the public API. */
 import { RyokanError } from '@ryokan/api/errors.ts';
-import type { Privilege } from '@ryokan/api/privileges.ts';
 import { msg } from '@ryokan/api/text.ts';
+import type { Caller } from '../access/caller.ts';
 
 /** The part of a caller that these checks need. */
-export interface VolumeCaller {
-  can(path: string, privileges: readonly Privilege[], any?: boolean): boolean;
-  authorize(path: string, privileges: readonly Privilege[], any?: boolean): void;
-}
+export type VolumeCaller = Pick<Caller, 'can' | 'authorize'>;
 
 export interface VolumeFacts {
   readonly storage: string;

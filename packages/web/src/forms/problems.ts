@@ -1,5 +1,6 @@
 /** Validation errors that forms report in addition to those from the API schema. */
-import { missingProperty as missing } from '@ryokan/api/schema/property-string.ts';
+
+import { missingProperty as missing } from '@ryokan/api/property-parser.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 
 export { missing };

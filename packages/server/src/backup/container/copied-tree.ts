@@ -12,10 +12,10 @@ import type { VolumeOwner } from '../../guests/lxc/volumes/volumes.ts';
 import { readMounts } from '../../host/mount-table.ts';
 import { ExecError, run } from '../../host/process/exec.ts';
 import { rootOwner } from '../../host/process/user-namespace.ts';
-import { readableSize } from '../../storage/images/image-names.ts';
 import { stagingPath } from '../../storage/uploads/staging.ts';
 import { stagedFileUndo } from '../../storage/uploads/undos.ts';
 import type { TaskContext } from '../../tasks/task.ts';
+import { readableSize } from '../../util/readable-size.ts';
 
 export interface CopiedTree {
   readonly path: string;

@@ -8,9 +8,9 @@ import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import type { NewBackup, StoredBackup } from '../../storage/datastore/datastore.ts';
 import { StreamWriter } from '../../storage/datastore/stream.ts';
-import { readableSize } from '../../storage/images/image-names.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { ByteReader } from '../../util/byte-reader.ts';
+import { readableSize } from '../../util/readable-size.ts';
 import {
   type ArchiveContainerOptions,
   type ArchiveOutput,

@@ -1,9 +1,9 @@
 /** Backs up a VM to a VMA archive. */
 import { msg } from '@ryokan/api/text.ts';
 import type { VmContent } from '../../guests/qemu/point-in-time/read-vm.ts';
-import { readableSize } from '../../storage/images/image-names.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import type { ReadLimits } from '../../util/rate-limit.ts';
+import { readableSize } from '../../util/readable-size.ts';
 import type { CompressedFile } from '../compress.ts';
 import { VmaWriter } from '../vma/writer.ts';
 import { archiveDisk } from './archive-disk.ts';

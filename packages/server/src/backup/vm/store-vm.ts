@@ -3,9 +3,9 @@ import { msg } from '@ryokan/api/text.ts';
 import type { VmContent } from '../../guests/qemu/point-in-time/read-vm.ts';
 import type { NewBackup } from '../../storage/datastore/datastore.ts';
 import { FixedIndex } from '../../storage/datastore/index-file.ts';
-import { readableSize } from '../../storage/images/image-names.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import type { ReadLimits } from '../../util/rate-limit.ts';
+import { readableSize } from '../../util/readable-size.ts';
 import { deviceOf } from './disk-map.ts';
 import { storeDisk } from './store-disk.ts';
 

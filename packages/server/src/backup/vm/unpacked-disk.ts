@@ -10,12 +10,12 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { errorCode } from '../../host/files.ts';
 import { guarded } from '../../host/unexpected-errors.ts';
-import { readableSize } from '../../storage/images/image-names.ts';
 import { withNewImage } from '../../storage/images/image-server.ts';
 import type { ServedDisk } from '../../storage/nbd/server.ts';
 import { stagingPath, stagingPrefix } from '../../storage/uploads/staging.ts';
 import { stagedFileUndo } from '../../storage/uploads/undos.ts';
 import type { TaskContext } from '../../tasks/task.ts';
+import { readableSize } from '../../util/readable-size.ts';
 import { RestoredDisk } from './restore-disk.ts';
 import { withVmSource } from './vm-source.ts';
 

@@ -10,13 +10,13 @@ import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { ensureDir, readTextIfPresent } from '../../host/files.ts';
-import type { DataPaths } from '../../host/paths.ts';
+import { clusterFiles, type DataPaths } from '../../host/paths.ts';
 import { run } from '../../host/process/exec.ts';
 import { claimPidFile, readPidFile, removePidFile } from '../../host/process/pidfile.ts';
 import { uptime, uptimeOf } from '../../host/process/procfs.ts';
 import { signalProcess, waitForExit } from '../../host/process/terminate.ts';
 import { addressesOf, clientUrls, type Member, peerUrls } from '../members-document.ts';
-import { clusterFiles, isOwnAddress } from '../pki/cluster-certificates.ts';
+import { isOwnAddress } from '../pki/cluster-certificates.ts';
 
 export type Links = Pick<Member, 'address' | 'address1'>;
 

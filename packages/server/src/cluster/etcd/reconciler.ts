@@ -12,7 +12,7 @@ import { ownConnection } from '../../config-store/etcd-connection.ts';
 import type { Logger } from '../../host/log.ts';
 import type { NodeSettings } from '../../host/node-settings.ts';
 import { nodeAddress } from '../../host/node-settings.ts';
-import type { DataPaths } from '../../host/paths.ts';
+import { clusterFiles, type DataPaths } from '../../host/paths.ts';
 import { recordUnexpected } from '../../host/unexpected-errors.ts';
 import { ownFeatures } from '../features.ts';
 import { wasRemoved } from '../former-member.ts';
@@ -28,7 +28,6 @@ import {
   votersOf,
 } from '../members-document.ts';
 import {
-  clusterFiles,
   clusterTls,
   isOwnAddress,
   ownAddresses,

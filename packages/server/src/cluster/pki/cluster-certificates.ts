@@ -11,7 +11,7 @@ import { join } from 'node:path';
 import { isIpv4, isIpv6 } from '@ryokan/api/schema/formats.ts';
 import type { EtcdTls } from '../../config-store/etcd/client.ts';
 import { ensureDir, readTextIfPresent, writeFileAtomic } from '../../host/files.ts';
-import type { DataPaths } from '../../host/paths.ts';
+import { clusterFiles, type DataPaths } from '../../host/paths.ts';
 import { run } from '../../host/process/exec.ts';
 
 const authorityDays = 7300;
@@ -19,30 +19,6 @@ const nodeDays = 3650;
 /** A certificate is renewed if it expires within this time. */
 const renewBeforeMs = 365 * 24 * 3600 * 1000;
 const newKey = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes'];
-
-export interface ClusterFiles {
-  /** Bundle of the CA certificates that this node trusts. */
-  readonly ca: string;
-  readonly cert: string;
-  readonly key: string;
-  /** This node's own CA certificate. */
-  readonly authority: string;
-  readonly authorityKey: string;
-  /** A new node certificate that the other nodes do not trust yet. */
-  readonly next: string;
-}
-
-export function clusterFiles(paths: DataPaths): ClusterFiles {
-  const at = (name: string) => join(paths.pki, 'cluster', name);
-  return {
-    ca: at('ca.pem'),
-    cert: at('node.pem'),
-    key: at('node.key'),
-    authority: at('authority.pem'),
-    authorityKey: at('authority.key'),
-    next: at('next.pem'),
-  };
-}
 
 /** Returns this node's TLS credentials for etcd, or undefined if it is not in a cluster. */
 export function clusterTls(paths: DataPaths): EtcdTls | undefined {

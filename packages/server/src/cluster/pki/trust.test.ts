@@ -3,12 +3,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { MemoryStore } from '../../config-store/memory-store.ts';
-import { dataPaths } from '../../host/paths.ts';
+import { clusterFiles, dataPaths } from '../../host/paths.ts';
 import { run } from '../../host/process/exec.ts';
 import { assertValidJoinToken, makeJoinToken } from '../join-token.ts';
 import { forgetMembers, markLeaving } from '../member-changes.ts';
 import { type Members, membersPath, membersText, readMembers } from '../members-document.ts';
-import { clusterFiles, makeIdentity, readIdentity, refreshCertificate } from './cluster-certificates.ts';
+import { makeIdentity, readIdentity, refreshCertificate } from './cluster-certificates.ts';
 import { membersWithStaleTrust, RestartLock, reportTrust, trustedAuthorities } from './trust.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'ryokan-trust-'));

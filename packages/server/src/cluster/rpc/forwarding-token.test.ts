@@ -3,10 +3,9 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterAll, afterEach, expect, test, vi } from 'vitest';
-import { dataPaths } from '../../host/paths.ts';
+import { clusterFiles, dataPaths } from '../../host/paths.ts';
 import { ownFeatures } from '../features.ts';
 import { membersText } from '../members-document.ts';
-import { clusterFiles } from '../pki/cluster-certificates.ts';
 import { ForwardingTokens, type PresentedForwardingToken } from './forwarding-token.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'pass-'));

@@ -17,10 +17,9 @@ import { readFileSync } from 'node:fs';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
-import type { DataPaths } from '../../host/paths.ts';
+import { clusterFiles, type DataPaths } from '../../host/paths.ts';
 import { hasFeature } from '../features.ts';
 import { readMembers } from '../members-document.ts';
-import { clusterFiles } from '../pki/cluster-certificates.ts';
 
 /** Token lifetime, which is also the maximum tolerated clock skew between nodes. */
 const tokenLifetimeMs = 30_000;

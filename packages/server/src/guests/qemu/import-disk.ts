@@ -10,7 +10,6 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { importableFormat, importableFormats, tryParseArchiveMember } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ImageSource, VolumeFormat } from '../../storage/driver.ts';
-import { readableSize } from '../../storage/images/image-names.ts';
 import { fillImage } from '../../storage/images/qemu-img.ts';
 import { imageFormatAt } from '../../storage/images/untrusted-image.ts';
 import {
@@ -22,6 +21,7 @@ import {
 import { inspectArchive } from '../../storage/import/parser-process.ts';
 import { stagingPath } from '../../storage/uploads/staging.ts';
 import { stagedFileUndo } from '../../storage/uploads/undos.ts';
+import { readableSize } from '../../util/readable-size.ts';
 import { bandwidthLimit } from '../core/copy/bandwidth.ts';
 import { assertStorageFreeSpace } from '../core/free-space.ts';
 import type { ChangeContext, GuestServices } from '../core/guest-services.ts';

@@ -1,6 +1,6 @@
 /** Implements the scenario commands, which simulate cluster events and user actions. */
 import { requestedState } from '../configuration.ts';
-import { serviceOf } from './scenario.ts';
+import { bytes, serviceOf } from './scenario.ts';
 import type { Simulation } from './simulation.ts';
 import { type Documents, withService } from './world.ts';
 
@@ -156,6 +156,3 @@ function withStats(
   guests.set(sid, isDynamic ? { ...before, used: amount } : { ...before, size: amount });
   return { ...documents, load: { ...documents.load, guests } };
 }
-
-/** Converts a memory amount to bytes. Small values are interpreted as MiB. */
-export const bytes = (amount: number): number => (amount < 2 ** 24 ? amount * 2 ** 20 : amount);

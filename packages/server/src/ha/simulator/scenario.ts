@@ -4,7 +4,6 @@ import { join } from 'node:path';
 import { parseSections, type Section } from '../../config-store/documents/section-document.ts';
 import {
   type Configuration,
-  isOn,
   readScheduling,
   readShutdownPolicy,
   requestedState,
@@ -12,10 +11,10 @@ import {
   schedulingOf,
   vmidOf,
 } from '../configuration.ts';
+import { isOn, isSet } from '../flags.ts';
 import type { GuestLoad, NodeLoad } from '../placement/load.ts';
-import { groupsAsRules, isSet, parseRules } from '../rules.ts';
+import { groupsAsRules, parseRules } from '../rules.ts';
 import type { ManagerStatus } from '../status.ts';
-import { bytes } from './commands.ts';
 import type { Documents } from './world.ts';
 
 export interface Scenario {
@@ -216,3 +215,6 @@ function guestLoads(
     ]),
   );
 }
+
+/** Converts a memory amount to bytes. Small values are interpreted as MiB. */
+export const bytes = (amount: number): number => (amount < 2 ** 24 ? amount * 2 ** 20 : amount);

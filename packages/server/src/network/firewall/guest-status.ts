@@ -6,14 +6,13 @@
 import type { ResultOf } from '@ryokan/api/method.ts';
 import type { guestFirewall as methods } from '@ryokan/api/methods/firewall/firewall.ts';
 import { type AnyText, msg, withTexts } from '@ryokan/api/text.ts';
-import type { DaemonServices } from '../../api/daemon-services.ts';
 import { isEnabled } from './compile-chain.ts';
 import { documentProblems } from './document.ts';
 import { clusterFirewall, guestFirewall, readDocument } from './documents.ts';
-import { type FirewallState, firewallState, guardedNetDevices } from './guard.ts';
+import { type FirewallHost, type FirewallState, firewallState, guardedNetDevices } from './guard.ts';
 
 export function guestFirewallStatus(
-  { store, paths }: DaemonServices,
+  { store, paths }: FirewallHost,
   vmid: number,
 ): ResultOf<typeof methods.status> {
   const own = readDocument(store, guestFirewall(vmid));

@@ -10,7 +10,7 @@ import { lowSpaceBytes, type NodeSpace } from '../../host/space-reserve.ts';
 import { unexpectedErrors } from '../../host/unexpected-errors.ts';
 import { isBridge } from '../../network/bridge.ts';
 import { type FirewallState, firewallState } from '../../network/firewall/guard.ts';
-import { readableSize } from '../../storage/images/image-names.ts';
+import { readableSize } from '../../util/readable-size.ts';
 
 /** Used fraction of a storage at which a warning is shown. */
 const nearlyFull = 0.8;

@@ -16,7 +16,6 @@ import { isRunning } from '../../guests/qemu/lifecycle/process.ts';
 import { hasIoThreads } from '../../guests/qemu/point-in-time/copied-disks.ts';
 import { trackedSince } from '../../guests/qemu/point-in-time/dirty-bitmaps.ts';
 import { readVm } from '../../guests/qemu/point-in-time/read-vm.ts';
-import { readableSize } from '../../storage/images/image-names.ts';
 import { withImage } from '../../storage/images/image-server.ts';
 import { openStream } from '../../storage/streams/node-stream.ts';
 import type { TaskContext } from '../../tasks/task.ts';
@@ -28,6 +27,7 @@ import {
 } from '../../transfer/target-task.ts';
 import { ByteReader } from '../../util/byte-reader.ts';
 import { RateLimit } from '../../util/rate-limit.ts';
+import { readableSize } from '../../util/readable-size.ts';
 import type { ReplicationJob, ReplicationState } from '../jobs.ts';
 import { readLine } from '../lines.ts';
 import { type ReplicatedGuest, replicatedGuest } from '../source/volumes.ts';

@@ -2,7 +2,7 @@
 import { textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import { readableSize } from '../images/image-names.ts';
+import { readableSize } from '../../util/readable-size.ts';
 import type { StorageManager } from '../manager.ts';
 
 export async function collectStorageGarbage(

@@ -1,6 +1,7 @@
 /** Naming rules for new images. Every storage type uses `vm-<vmid>-disk-<n>`. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { readableSize } from '../../util/readable-size.ts';
 import type { StorageStatus, VolumeFormat } from '../driver.ts';
 
 /** Returns the lowest free disk number of a guest, given the file names that are in use. */
@@ -78,18 +79,6 @@ export function assertSnapshotName(snapshot: string): void {
       msg('storage.snapshotName')`'${snapshot.slice(0, 60)}' is not a valid snapshot name.`,
     );
   }
-}
-
-/** Formats a byte count for display, such as `1.50 GiB`. */
-export function readableSize(bytes: number): string {
-  const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'];
-  let value = bytes;
-  let unit = 0;
-  while (Math.abs(value) >= 1024 && unit < units.length - 1) {
-    value /= 1024;
-    unit++;
-  }
-  return `${unit === 0 ? value : value.toFixed(2)} ${units[unit]}`;
 }
 
 /**

@@ -13,7 +13,7 @@ import { assertEgressAllowed, type EgressPolicy } from '../../host/net/egress-po
 import { withEgressProxy } from '../../host/net/egress-proxy.ts';
 import { ExecError, run } from '../../host/process/exec.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import { readableSize } from '../images/image-names.ts';
+import { readableSize } from '../../util/readable-size.ts';
 import { assertVolumeAbsent, type IncomingServices, newStagingPath } from '../uploads/incoming.ts';
 import { stagingPath } from '../uploads/staging.ts';
 import { stagedFileUndo } from '../uploads/undos.ts';

@@ -12,7 +12,7 @@ import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { errorCode } from '../../host/files.ts';
 import { type EgressPolicy, egressConnectOptions } from '../../host/net/egress-policy.ts';
-import { readableSize } from '../images/image-names.ts';
+import { readableSize } from '../../util/readable-size.ts';
 import { asDiskFullError } from './staging.ts';
 
 export interface FetchOptions {

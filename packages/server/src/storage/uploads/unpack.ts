@@ -7,7 +7,7 @@ import { createGunzip } from 'node:zlib';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { ExecError, run } from '../../host/process/exec.ts';
-import { readableSize } from '../images/image-names.ts';
+import { readableSize } from '../../util/readable-size.ts';
 
 export type Compression = 'gz' | 'bz2' | 'lzo' | 'zst';
 

@@ -39,7 +39,7 @@ import type { TaskRow } from '../../../tasks/tasks.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { childrenOf } from '../../directory.ts';
 import { StreamReply } from '../../dispatcher.ts';
-import type { HandlerTable } from '../../handler-table.ts';
+import { type HandlerTable, SerializedReply } from '../../handler-table.ts';
 
 /**
  * Options that any logged-in user may read, because the UI needs them. Other options can be sensitive. For
@@ -65,7 +65,10 @@ export function clusterHandlers(table: HandlerTable, services: DaemonServices): 
   table.on(version, () => ({ ...apiVersion, console: 'html5' }));
   table.on(rootIndex, () => childrenOf(rootIndex, 'subdir'));
   table.on(clusterIndex, () => childrenOf(clusterIndex, 'name'));
-  table.on(clusterResources, ({ type }, call) => resources.responseFor(call, type));
+  table.on(clusterResources, ({ type }, call) => {
+    const { body, cacheKey } = resources.serializeFor(call, type);
+    return new SerializedReply(body, cacheKey);
+  });
   table.on(clusterTasks, (_params, call) => {
     const { rows } = tasks.list({
       source: 'all',

@@ -11,18 +11,19 @@ import {
   haWhatIf,
 } from '@ryokan/api/methods/ha/ha-status.ts';
 import { withTexts } from '@ryokan/api/text.ts';
+import { agentsOf, currentHaState } from '../../../ha/cluster-state.ts';
 import { vmidOf } from '../../../ha/configuration.ts';
 import { queueCommands } from '../../../ha/documents.ts';
-import { forecast, type HaClusterState } from '../../../ha/forecast.ts';
+import { forecast } from '../../../ha/forecast.ts';
 import { balancePlan } from '../../../ha/placement/balance-plan.ts';
 import { nodeBlockingReason } from '../../../ha/runtime/node-eligibility.ts';
 import { shownState } from '../../../ha/shown-state.ts';
 import { acceptSingleLink } from '../../../ha/single-link.ts';
 import type { ManagerStatus } from '../../../ha/status.ts';
+import { assertHaNodeExists } from '../../../ha/validation.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { childrenOf } from '../../directory.ts';
 import type { HandlerTable } from '../../handler-table.ts';
-import { assertHaNodeExists } from './ha.ts';
 
 type StatusRow = ResultOf<typeof haStatus>[number];
 
@@ -93,33 +94,6 @@ function forecastHandlers(table: HandlerTable, services: DaemonServices): void {
       })),
     };
   });
-}
-
-/** Returns the current cluster state as HA sees it. */
-export function currentHaState(services: DaemonServices): HaClusterState {
-  const { env } = services.ha;
-  const { members } = services.membership;
-  return {
-    configuration: env.configuration(),
-    load: env.load(),
-    nodes: env.nodes(),
-    managerStatus: env.managerStatus(),
-    agents: agentsOf(services),
-    isQuorum(present) {
-      const witness = members?.witness ? 1 : 0;
-      return (present.length + witness) * 2 > env.nodes().length + witness;
-    },
-    blockingReason: (sid, node) => env.blockingReason(sid, node),
-  };
-}
-
-function agentsOf({ ha }: DaemonServices) {
-  return Object.fromEntries(
-    ha.env.nodes().flatMap(({ name }) => {
-      const status = ha.env.agentStatus(name);
-      return status ? [[name, status]] : [];
-    }),
-  );
 }
 
 function statusRows(services: DaemonServices): StatusRow[] {
@@ -223,12 +197,4 @@ function serviceRows({ ha }: DaemonServices, manager: ManagerStatus | undefined)
 function timeText(seconds: number): string {
   const [day, month, date, year, time] = new Date(seconds * 1000).toString().split(' ');
   return `${day} ${month} ${String(Number(date)).padStart(2)} ${time} ${year}`;
-}
-
-/** Returns the `ha` field of a guest's `status/current` response. */
-export function guestHaStatus({ ha }: DaemonServices, vmid: number) {
-  const service = [...ha.env.configuration().services.values()].find(({ sid }) => vmidOf(sid) === vmid);
-  if (!service) return { managed: 0 as const };
-  const { state, group } = service;
-  return { managed: 1 as const, state, ...(group === undefined ? {} : { group }) };
 }

@@ -1,6 +1,6 @@
 /** Handlers for HA resources, rules and legacy groups. */
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
-import type { ParamsOf, ResultOf } from '@ryokan/api/method.ts';
+import type { ResultOf } from '@ryokan/api/method.ts';
 import {
   haAdvice,
   haGroup,
@@ -26,13 +26,13 @@ import {
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg, withTexts } from '@ryokan/api/text.ts';
 import {
-  parseSections,
   type Section,
   sectionsDigest,
   sectionValue,
 } from '../../../config-store/documents/section-document.ts';
 import { adviceFor } from '../../../ha/advice.ts';
-import { haPaths, isOn, type ServiceConfig, vmidOf } from '../../../ha/configuration.ts';
+import { currentHaState } from '../../../ha/cluster-state.ts';
+import { haPaths, type ServiceConfig, vmidOf } from '../../../ha/configuration.ts';
 import {
   addResource,
   addRule,
@@ -49,14 +49,15 @@ import {
   rulesDigest,
   stopResource,
 } from '../../../ha/documents.ts';
+import { isOn } from '../../../ha/flags.ts';
 import { effectiveRules } from '../../../ha/placement/effective-rules.ts';
 import { plannedMove } from '../../../ha/placement/planned-move.ts';
-import { parseNodes, type Rule } from '../../../ha/rules.ts';
+import { groupsIn, type Rule } from '../../../ha/rules.ts';
 import { acceptSingleLink } from '../../../ha/single-link.ts';
+import { assertGroupExists, assertHaNodeExists, assertValidRule } from '../../../ha/validation.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { childrenOf } from '../../directory.ts';
 import type { HandlerTable } from '../../handler-table.ts';
-import { currentHaState } from './ha-status.ts';
 
 export function haHandlers(table: HandlerTable, services: DaemonServices): void {
   table.on(haIndex, () => childrenOf(haIndex, 'id'));
@@ -141,20 +142,6 @@ function resourceRow(service: ServiceConfig, digest: string): ResultOf<typeof ha
   };
 }
 
-export function assertHaNodeExists({ ha }: DaemonServices, node: string): void {
-  if (!ha.env.nodes().some(({ name }) => name === node))
-    throw new ParameterError({ node: msg('cluster.noSuchNode')`no such node '${node}'` });
-}
-
-function assertGroupExists({ store }: DaemonServices, group: string | undefined): void {
-  if (group === undefined || groupsIn(store.get(haPaths.groups)?.text).some(({ id }) => id === group)) return;
-  throw new ParameterError({
-    group: msg(
-      'ha.groupsAreRules',
-    )`rules have replaced HA groups; create a rule of type node-affinity instead`,
-  });
-}
-
 function ruleHandlers(table: HandlerTable, services: DaemonServices): void {
   const { store, ha } = services;
   const rows = () => {
@@ -198,28 +185,6 @@ function ruleHandlers(table: HandlerTable, services: DaemonServices): void {
     await removeRule(store, rule, call.user);
     return null;
   });
-}
-
-type RuleOptions = Partial<Omit<ParamsOf<typeof haRuleCreate>, 'rule' | 'type'>>;
-
-function assertValidRule(
-  services: DaemonServices,
-  type: 'node-affinity' | 'resource-affinity',
-  { nodes, strict, affinity, resources }: RuleOptions,
-  isNew: boolean,
-): void {
-  const foreign = msg('ha.foreignOption')`does not apply to rules of type '${type}'`;
-  if (type === 'resource-affinity') {
-    if (nodes !== undefined) throw new ParameterError({ nodes: foreign });
-    if (strict !== undefined) throw new ParameterError({ strict: foreign });
-    if (isNew && affinity === undefined)
-      throw new ParameterError({
-        affinity: msg('parameter.missing')`property is missing and it is not optional`,
-      });
-  } else if (isNew && nodes === undefined)
-    throw new ParameterError({ nodes: msg('parameter.missing')`property is missing and it is not optional` });
-  for (const node of parseNodes(nodes ?? '').keys()) assertHaNodeExists(services, node);
-  for (const sid of splitList(resources ?? '')) existingSid(services.store, sid);
 }
 
 function ruleRow(rule: Rule) {
@@ -266,8 +231,6 @@ function groupHandlers(table: HandlerTable, { store }: DaemonServices): void {
     return null;
   });
 }
-
-const groupsIn = (text = ''): Section[] => parseSections(text).filter(({ type }) => type === 'group');
 
 function groupRow(section: Section, digest: string): ResultOf<typeof haGroup> {
   const comment = sectionValue(section, 'comment');

@@ -28,6 +28,7 @@ import { requireRunningContainer } from '../../../guests/lxc/lifecycle/power.ts'
 import { unlockContainer, volumeSpaces } from '../../../guests/lxc/maintenance.ts';
 import { lxcRunPaths } from '../../../guests/lxc/run-paths.ts';
 import { planContainerUpdate, type UpdateOptions, updateContainer } from '../../../guests/lxc/update.ts';
+import { guestHaStatus } from '../../../ha/cluster-state.ts';
 import { mountedSpace } from '../../../host/mounted-space.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { childrenOf } from '../../directory.ts';
@@ -35,7 +36,6 @@ import type { Call, HandlerTable } from '../../handler-table.ts';
 import { assertHotplugged, withUndo } from '../../inline-change.ts';
 import { authorizeLxcChange } from '../../policy/lxc-permissions.ts';
 import { authorizeSkiplock } from '../../policy/qemu-permissions.ts';
-import { guestHaStatus } from '../ha/ha-status.ts';
 
 export function lxcHandlers(table: HandlerTable, services: DaemonServices): void {
   configHandlers(table, services);

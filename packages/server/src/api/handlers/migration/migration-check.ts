@@ -8,6 +8,7 @@ import { type GuestType, readGuest, type StoredGuest } from '../../../guests/cor
 import { haGuests } from '../../../guests/core/ha-start.ts';
 import { isRunning as isContainerRunning } from '../../../guests/lxc/lifecycle/process.ts';
 import { isRunning as isVmRunning } from '../../../guests/qemu/lifecycle/process.ts';
+import { currentHaState } from '../../../ha/cluster-state.ts';
 import { type PlannedMove, plannedMove } from '../../../ha/placement/planned-move.ts';
 import { boundMounts, localTrees, missingStoragesOf } from '../../../migration/lxc/plan.ts';
 import { findMissingRequirements, guestRequirements } from '../../../migration/preflight.ts';
@@ -15,7 +16,6 @@ import { localVolumes, missingStorages } from '../../../migration/qemu/local-vol
 import { isLiveMigratable, mappedDevices, nodeDevices } from '../../../migration/qemu/node-devices.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import type { HandlerTable } from '../../handler-table.ts';
-import { currentHaState } from '../ha/ha-status.ts';
 
 export function migrationCheckHandlers(table: HandlerTable, services: DaemonServices): void {
   const { store, settings, paths, storage } = services;

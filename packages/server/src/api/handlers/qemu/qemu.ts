@@ -36,6 +36,7 @@ import type { QmpClient } from '../../../guests/qemu/qmp/client.ts';
 import { assertSpaceForNewDisks } from '../../../guests/qemu/resize.ts';
 import { qemuRunPaths } from '../../../guests/qemu/run-paths.ts';
 import { planUpdate, updateVm } from '../../../guests/qemu/update.ts';
+import { guestHaStatus } from '../../../ha/cluster-state.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { childrenOf } from '../../directory.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
@@ -45,7 +46,6 @@ import {
   authorizeSkiplock,
   authorizeVmConfigChange,
 } from '../../policy/qemu-permissions.ts';
-import { guestHaStatus } from '../ha/ha-status.ts';
 import { balloonState } from './balloon-state.ts';
 
 export function qemuHandlers(table: HandlerTable, services: DaemonServices): void {

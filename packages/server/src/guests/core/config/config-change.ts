@@ -5,12 +5,9 @@
  */
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import type { PendingRows } from '@ryokan/api/methods/guests/pending-rows.ts';
+import { describeErrors } from '@ryokan/api/property-parser.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
-import {
-  describeErrors,
-  propertyStringFields,
-  readPropertyString,
-} from '@ryokan/api/schema/property-string.ts';
+import { propertyStringFields, readPropertyString } from '@ryokan/api/schema/property-string.ts';
 import type { Static, TSchema } from '@ryokan/api/schema/types.ts';
 import { type AnyText, msg, withTexts } from '@ryokan/api/text.ts';
 import type { ConfigProperties, GuestConfigFile, PendingSection } from './config-file.ts';

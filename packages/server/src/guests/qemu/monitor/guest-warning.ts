@@ -7,7 +7,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { type AnyText, msg, type Text } from '@ryokan/api/text.ts';
 import type { ProcessId } from '../../../host/process/pidfile.ts';
 import { processStat } from '../../../host/process/procfs.ts';
-import { readableSize } from '../../../storage/images/image-names.ts';
+import { readableSize } from '../../../util/readable-size.ts';
 
 /** Explains why QEMU is unresponsive, based on the state of its process. */
 export function unresponsiveQemuText({ pid }: ProcessId): Text {

@@ -8,8 +8,8 @@ import { type QemuConfig, qemuNetKeys } from '@ryokan/api/schema/qemu-config.ts'
 import { qemuNetFields } from '@ryokan/api/schema/qemu-net.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { commandLine } from '../../../host/process/procfs.ts';
-import { readableSize } from '../../../storage/images/image-names.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
+import { readableSize } from '../../../util/readable-size.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { readGuest } from '../../core/guest-store.ts';
 import { runningMachineType } from '../command-line/machine-version.ts';

@@ -8,7 +8,7 @@ import { createServer, type Server, type Socket } from 'node:net';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { Owner } from '../../../host/files.ts';
-import { readableSize } from '../../../storage/images/image-names.ts';
+import { readableSize } from '../../../util/readable-size.ts';
 import { connectUnix } from '../qmp/json-socket.ts';
 
 /** Size of each read from the volume. */

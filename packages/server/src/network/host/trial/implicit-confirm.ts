@@ -4,7 +4,6 @@
  * which is the purpose of the confirmation.
  */
 
-import type { Call } from '../../../api/handler-table.ts';
 import type { FirewallHost } from '../../firewall/guard.ts';
 import { isNewConnection } from '../../new-connection.ts';
 import { trialFolder, writeTrialDecision } from './state.ts';
@@ -12,6 +11,14 @@ import { activeTrial } from './trial.ts';
 
 /** A second poll proves that the client received the response to the first. */
 const requiredPolls = 2;
+
+export interface PollingClient {
+  readonly user: string;
+  /** Address of the client, or `local` for the Unix socket. */
+  readonly remote: string;
+  /** Time at which the client connected, in seconds since the node booted. */
+  readonly connectedAt?: number | undefined;
+}
 
 export class ImplicitConfirmation {
   private polls = 0;
@@ -22,7 +29,7 @@ export class ImplicitConfirmation {
   /**
    * Records a status poll for a network change. Resolves to true if the next poll must use a new connection.
    */
-  async recordPoll({ user, remote, connectedAt }: Call): Promise<boolean> {
+  async recordPoll({ user, remote, connectedAt }: PollingClient): Promise<boolean> {
     const trial = activeTrial(this.host);
     if (trial?.phase !== 'waiting' || trial.code !== undefined) return false;
     if (user !== trial.user || remote === 'local' || /^(127\.|::1$|::ffff:127\.)/.test(remote)) return false;

@@ -1,6 +1,5 @@
 import { Button } from '@patternfly/react-core';
 import PlusIcon from '@patternfly/react-icons/dist/esm/icons/plus-icon';
-import type { ResultOf } from '@ryokan/api/method.ts';
 import {
   matchers,
   notificationTargets,
@@ -22,15 +21,7 @@ import type { MenuEntry } from '../../../components/tables/row-menu.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { useComment } from '../../../util/use-comment.ts';
 import { TargetDialog } from './target-dialog.tsx';
-
-export type Target = ResultOf<typeof notificationTargets>[number];
-
-/**
- * Returns the targets of a matcher. The response includes `target`, but its type only declares the common
- * fields.
- */
-export const targetsOf = (matcher: object): readonly string[] =>
-  (matcher as { readonly target?: readonly string[] }).target ?? [];
+import { type Target, targetsOf } from './targets.ts';
 
 type Open = { readonly dialog: 'add' } | { readonly dialog: 'edit' | 'remove'; readonly target: Target };
 

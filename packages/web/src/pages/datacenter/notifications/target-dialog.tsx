@@ -11,7 +11,7 @@ import { Loading } from '../../../components/feedback/loading.tsx';
 import { CheckField, NumberField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { type Key, useT } from '../../../i18n/index.ts';
-import { type Target, targetsOf } from './notifications.tsx';
+import { type Target, targetsOf } from './targets.ts';
 
 const modes = {
   tls: 'notification.mode.tls',

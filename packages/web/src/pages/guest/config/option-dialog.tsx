@@ -9,29 +9,20 @@ import FeaturesForm from '../container/features-form.tsx';
 import VariablesForm from '../container/variables-form.tsx';
 import { agentFieldTexts } from '../vm/dialogs/field-texts.ts';
 import { bootList } from '../vm/hardware-model.ts';
-import type { ConfigChange, DialogTarget } from './apply-change.ts';
-import { ConfigDialog } from './config-dialog.tsx';
-import { bootOrder, type ConfigEntry, valueAfterRestart } from './config-model.ts';
+import { bootOrder, valueAfterRestart } from './config-model.ts';
 import { changeOf } from './device-change.ts';
+import { Dialog, type FormProps, type OptionProps } from './option-form.tsx';
 import {
   hotplugFeatures,
   localtimePreset,
   type OptionChoice,
-  type OptionRow,
   readHotplug,
   readStartup,
   writeStartup,
 } from './option-list.ts';
 
-interface Props {
-  readonly row: OptionRow;
-  readonly entries: ReadonlyMap<string, ConfigEntry>;
-  readonly target: DialogTarget;
-  readonly onClose: () => void;
-}
-
 /** Dialog for editing one option. The form depends on the kind of option. */
-export default function OptionDialog(props: Props) {
+export default function OptionDialog(props: OptionProps) {
   const { row, entries } = props;
   const value = valueAfterRestart(entries.get(row.key));
   switch (row.option.kind) {
@@ -59,23 +50,6 @@ export default function OptionDialog(props: Props) {
     default:
       return <TextForm {...props} value={value} mono={row.option.mono ?? false} />;
   }
-}
-
-export type FormProps = Props & { readonly value: string | undefined };
-
-/** Dialog wrapper shared by all option forms. */
-export function Dialog(props: Props & { change: ConfigChange | undefined; children: React.ReactNode }) {
-  const t = useT();
-  return (
-    <ConfigDialog
-      title={t(props.row.label)}
-      target={props.target}
-      change={props.change}
-      onClose={props.onClose}
-    >
-      {props.children}
-    </ConfigDialog>
-  );
 }
 
 function FlagForm(props: FormProps & { preset: boolean }) {

@@ -7,7 +7,7 @@ import { useT } from '../../../i18n/index.ts';
 import { ConfigDialog } from '../config/config-dialog.tsx';
 import { valueAfterRestart } from '../config/config-model.ts';
 import { changeOf } from '../config/device-change.ts';
-import type { FormProps } from '../config/option-dialog.tsx';
+import type { FormProps } from '../config/option-form.tsx';
 import { featureFieldTexts } from './field-texts.ts';
 
 /** Form for the optional features of a container. Explains the security impact of each feature. */

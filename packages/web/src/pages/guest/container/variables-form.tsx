@@ -2,7 +2,7 @@ import { useState } from 'react';
 import { AreaField } from '../../../forms/fields.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { changeOf } from '../config/device-change.ts';
-import { Dialog, type FormProps } from '../config/option-dialog.tsx';
+import { Dialog, type FormProps } from '../config/option-form.tsx';
 import { findInvalidVariableLine, variableLines, variablesOf } from '../config/option-list.ts';
 
 /** Form for the environment of a container's init process, with one variable per line. */
