@@ -10,7 +10,7 @@ import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { readGuest } from '../guests/core/guest-store.ts';
 import type { Services } from '../guests/core/services.ts';
-import { guestsByType } from '../guests/guest.ts';
+import { guestDrivers } from '../guests/drivers.ts';
 import { writeFileAtomic } from '../host/files.ts';
 import { backupLogOf } from '../storage/backup-log.ts';
 import { assertBelowProtectedBackupLimit } from '../storage/protection-limit.ts';
@@ -34,7 +34,7 @@ export async function backupGuest(
   task: TaskContext,
 ): Promise<Pick<GuestResult, 'name' | 'size' | 'volid'>> {
   const { type, vmid } = guest;
-  const { label } = guestsByType[type];
+  const { label } = guestDrivers[type];
   const begin = new Date();
   const own = new GuestLog(guestLogFolder(services.paths), type, vmid);
   const log = own.wrapTask(task);
@@ -92,7 +92,7 @@ async function makeBackup(
   const { type, vmid } = guest;
   const { mode } = settings;
   const { datastore } = await services.storage.driver(settings.storage);
-  const { isRunning, shutDown } = guestsByType[type];
+  const { isRunning, shutdown } = guestDrivers[type].lifecycle;
   let hasStopped = false;
   try {
     const lockTimeoutMs = Math.max(minLockTimeoutMs, settings.lockWait * 60_000);
@@ -104,7 +104,7 @@ async function makeBackup(
         await hook('pre-stop', facts);
         task.undo(restartAfterBackupUndo, { vmid });
         hasStopped = true;
-        await shutDown(services, vmid, { timeout: settings.stopWait * 60 }, task);
+        await shutdown(services, vmid, { timeout: settings.stopWait * 60 }, task);
       }
       const request: GuestBackupRequest = { guest, settings, begin, restart: hasStopped };
       return datastore?.isTarget
@@ -127,7 +127,7 @@ async function restart(
   facts: HookGuest,
   task: TaskContext,
 ): Promise<void> {
-  if (guestsByType[type].isRunning(services.paths, vmid)) return;
+  if (guestDrivers[type].lifecycle.isRunning(services.paths, vmid)) return;
   await hook('pre-restart', facts).catch((error) => task.warn(textOf(error)));
   task.log(msg('backup.startsAgain')`starting the guest again`);
   await restartAfterBackup(services, vmid, task);

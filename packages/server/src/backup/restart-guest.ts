@@ -3,7 +3,7 @@
 import { guestLock } from '../guests/core/guest-lock.ts';
 import type { ChangeContext, GuestServices } from '../guests/core/guest-services.ts';
 import { guestOwner } from '../guests/core/guest-store.ts';
-import { guestsByType } from '../guests/guest.ts';
+import { guestDrivers } from '../guests/drivers.ts';
 import { releaseGuest } from './guest-lock.ts';
 
 /** Undo step that starts a guest if the backup crashed after shutting it down. Arguments: `{ vmid }`. */
@@ -23,9 +23,9 @@ export async function restartAfterBackup(
   // No undo steps are needed, because the next start cleans up after a failed one.
   const context = { log: log.log, warn: log.warn, undo: () => {}, signal: new AbortController().signal };
   await guestLock(services, type, vmid, context, async () => {
-    const { isRunning, start } = guestsByType[type];
+    const { isRunning, start } = guestDrivers[type].lifecycle;
     if (isRunning(services.paths, vmid)) return;
     await releaseGuest(services, vmid);
-    await start(services, vmid, context);
+    await start(services, vmid, {}, context);
   });
 }

@@ -5,7 +5,7 @@
 import { stat } from 'node:fs/promises';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { guestOwner, readGuest } from '../guests/core/guest-store.ts';
-import { kindOf } from '../guests/guest-kinds.ts';
+import { guestDriver } from '../guests/drivers.ts';
 import { backupFolder } from '../storage/backup-folder.ts';
 
 export async function isOnDiskOf(services: GuestServices, vmid: number, storage: string): Promise<boolean> {
@@ -14,7 +14,7 @@ export async function isOnDiskOf(services: GuestServices, vmid: number, storage:
   if (!owner || folder === undefined) return false;
   const { dev } = await stat(folder);
   const { properties } = readGuest(services.store, owner.type, services.settings.node, vmid).file;
-  for (const { volid } of kindOf(services, vmid).disksOf(properties)) {
+  for (const { volid } of guestDriver(services, vmid).config.disksOf(properties)) {
     const image = await stat(await services.storage.path(volid)).catch(() => undefined);
     if (image?.dev === dev && !image.isBlockDevice()) return true;
   }

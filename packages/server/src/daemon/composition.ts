@@ -1,4 +1,5 @@
 /** Builds the services and handler table shared by the daemon and its workers. */
+
 import { join } from 'node:path';
 import type { AnyText } from '@ryokan/api/text.ts';
 import { createAccessService } from '../access/access-service.ts';
@@ -46,6 +47,7 @@ import { reportUnexpected } from '../host/unexpected-errors.ts';
 import { migrationUndos } from '../migration/undos.ts';
 import { networkUndos } from '../network/nat-bridge.ts';
 import { joinUndos } from '../node/join/join-task.ts';
+import { promoteReplica } from '../replication/target/promote.ts';
 import { diskUndos } from '../storage/disks/prepare.ts';
 import { loadExternalDrivers } from '../storage/external-drivers.ts';
 import { createStorageManager } from '../storage/storage-manager.ts';
@@ -131,6 +133,7 @@ export async function createCore(options: CoreOptions): Promise<Core> {
     locks,
     clusterLog,
     log,
+    beforeStart: (vmid, context) => promoteReplica(services, vmid, context),
   };
   guestUndos(undos, services);
   joinUndos(undos, services);

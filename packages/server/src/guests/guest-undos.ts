@@ -1,29 +1,28 @@
 /** Undo handlers that roll back guest changes when a task fails. See tasks/undo.ts. */
+
 import { textArg, type UndoTable } from '../tasks/undo.ts';
+import type { GuestDriver } from './core/driver.ts';
 import type { GuestServices } from './core/guest-services.ts';
 import { guestOwner, lockOf, removeGuest } from './core/guest-store.ts';
 import { handleExitOutsideTask } from './core/on-exit.ts';
 import { volumeExists } from './core/owned-volumes.ts';
-import type { SnapshotOperations } from './core/snapshots/operations.ts';
 import { recoverSnapshotRemoval } from './core/snapshots/removal.ts';
 import { finishRollback } from './core/snapshots/rollback.ts';
 import { abandonSnapshot } from './core/snapshots/snapshot.ts';
 import { assertNotMoved, removeUnusedVolume } from './core/undo-volume.ts';
 import { containerCgroup } from './lxc/cgroup.ts';
 import { dropPointInTime, dropPointInTimeUndo } from './lxc/copy/point-in-time.ts';
-import { lxcKind } from './lxc/kind.ts';
+import { lxcDriver } from './lxc/driver.ts';
 import { thawContainerUndo } from './lxc/lifecycle/freeze.ts';
 import { killOrphanedLxcMonitor } from './lxc/lifecycle/process.ts';
 import { thawAfterSnapshot, thawAfterSnapshotUndo } from './lxc/snapshot/hold.ts';
-import { containerSnapshots } from './lxc/snapshot/operations.ts';
 import { unmountAll, unmountUndo } from './lxc/volumes/task-mount.ts';
 import { thawUndo, thawVm } from './qemu/agent/fsfreeze.ts';
+import { qemuDriver } from './qemu/driver.ts';
 import { undoPlug } from './qemu/hotplug/unplug-undo.ts';
-import { qemuKind } from './qemu/kind.ts';
 import { killOrphanedProcesses, signalProcess, waitForExit } from './qemu/lifecycle/process.ts';
 import { settleSuspend } from './qemu/saved-state/suspend.ts';
 import { settleWake } from './qemu/saved-state/wake.ts';
-import { vmSnapshots } from './qemu/snapshot/operations.ts';
 import { abandonMemory, abandonSaving } from './qemu/snapshot/snapshot.ts';
 
 /** Maximum time an undo waits for the guest lock, which another task may have acquired first. */
@@ -63,7 +62,7 @@ export function guestUndos(undos: UndoTable, services: GuestServices): void {
   undos.onLocal(thawUndo, (args) => thawVm(services, Number(args.vmid)));
   undos.onLocal('guest.clean-up', async (args) => {
     const vmid = Number(args.vmid);
-    await handleExitOutsideTask(services, qemuKind, vmid, lockTimeoutMs, () =>
+    await handleExitOutsideTask(services, qemuDriver.lifecycle, vmid, lockTimeoutMs, () =>
       killOrphanedProcesses(services.paths, vmid),
     );
   });
@@ -77,7 +76,7 @@ export function guestUndos(undos: UndoTable, services: GuestServices): void {
   undos.onLocal(thawContainerUndo, async (args) => containerCgroup(Number(args.vmid), controlGroup).thaw());
   undos.onLocal('lxc.clean-up', async (args) => {
     const vmid = Number(args.vmid);
-    await handleExitOutsideTask(services, lxcKind, vmid, lockTimeoutMs, () =>
+    await handleExitOutsideTask(services, lxcDriver.lifecycle, vmid, lockTimeoutMs, () =>
       killOrphanedLxcMonitor(services.paths, vmid),
     );
   });
@@ -102,7 +101,7 @@ function snapshotUndos(undos: UndoTable, services: GuestServices): void {
   const on = (
     name: string,
     undo: (
-      operations: SnapshotOperations,
+      operations: GuestDriver,
       vmid: number,
       snapshot: string,
       args: Readonly<Record<string, unknown>>,
@@ -111,7 +110,7 @@ function snapshotUndos(undos: UndoTable, services: GuestServices): void {
     undos.on(name, (args) => {
       const vmid = Number(args.vmid);
       assertNotMoved(services, vmid);
-      const operations = guestOwner(services.store, vmid)?.type === 'lxc' ? containerSnapshots : vmSnapshots;
+      const operations = guestOwner(services.store, vmid)?.type === 'lxc' ? lxcDriver : qemuDriver;
       return undo(operations, vmid, textArg(args, 'name'), args);
     });
   on('snapshot.abandon', (operations, vmid, name) => abandonSnapshot(services, operations, vmid, name));
@@ -123,6 +122,6 @@ function snapshotUndos(undos: UndoTable, services: GuestServices): void {
     }),
   );
   on('snapshot.finish-rollback', (operations, vmid, name) =>
-    finishRollback(services, operations.kind, vmid, name),
+    finishRollback(services, operations, vmid, name),
   );
 }

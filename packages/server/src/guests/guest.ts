@@ -1,39 +1,72 @@
-/**
- * Common interface to VMs and containers, for code that treats both alike, such as bulk actions and backups.
- */
+/** A VM or container, for code that treats both alike. */
 import type { TaskContext } from '../tasks/task.ts';
-import type { GuestKind } from './core/guest-kind.ts';
-import type { ChangeContext, GuestServices } from './core/guest-services.ts';
-import type { GuestType } from './core/guest-store.ts';
-import { lxcKind } from './lxc/kind.ts';
-import { shutDown as shutDownContainer } from './lxc/lifecycle/power.ts';
-import { startContainer } from './lxc/lifecycle/start.ts';
-import { qemuKind } from './qemu/kind.ts';
-import { shutDown as shutDownVm } from './qemu/lifecycle/shutdown.ts';
-import { startVm } from './qemu/lifecycle/start.ts';
+import type { GuestConfigFile } from './core/config/config-file.ts';
+import type { GuestDisk, GuestDriver, ShutdownOptions, StartOptions } from './core/driver.ts';
+import { guestLock } from './core/guest-lock.ts';
+import type { GuestServices } from './core/guest-services.ts';
+import { readGuest, requireGuestOwner } from './core/guest-store.ts';
+import { guestDriver, guestDrivers } from './drivers.ts';
 
-/** Shutdown timeout, and whether to force a stop when it expires. */
-export interface ShutdownLimits {
-  /** Timeout in seconds. */
-  readonly timeout: number;
-  readonly forceStop?: boolean;
+export interface Guest {
+  readonly vmid: number;
+  readonly node: string;
+  readonly driver: GuestDriver;
+  readonly config: GuestConfigFile;
+  /** Returns the volume-backed disks. Throws 'unsupported' if a disk is a host device, file or directory. */
+  disks(): GuestDisk[];
+  /** Returns whether the guest is running on this node. */
+  isRunning(): boolean;
 }
 
-/** The caller must hold the guest lock when calling `start` or `shutDown`. */
-export interface Guest extends GuestKind {
-  start(services: GuestServices, vmid: number, context: ChangeContext): Promise<void>;
-  shutDown(services: GuestServices, vmid: number, limits: ShutdownLimits, task: TaskContext): Promise<void>;
+/** A local guest whose lock is held. See `Lifecycle` for the operations. */
+export interface LockedGuest extends Guest {
+  start(options?: StartOptions): Promise<void>;
+  shutdown(options: ShutdownOptions): Promise<void>;
+  stop(): Promise<void>;
 }
 
-export const guestsByType: Readonly<Record<GuestType, Guest>> = {
-  qemu: {
-    ...qemuKind,
-    start: (services, vmid, context) => startVm(services, vmid, {}, context),
-    shutDown: shutDownVm,
-  },
-  lxc: {
-    ...lxcKind,
-    start: (services, vmid, context) => startContainer(services, vmid, {}, context),
-    shutDown: shutDownContainer,
-  },
-};
+/** Reads a guest of any node. Throws 'not-found' if there is no such guest, and 'failed' if its config is damaged. */
+export function loadGuest(services: Pick<GuestServices, 'store' | 'paths'>, vmid: number): Guest {
+  const { type, node } = requireGuestOwner(services.store, vmid);
+  const driver = guestDrivers[type];
+  const config = readGuest(services.store, type, node, vmid).file;
+  return {
+    vmid,
+    node,
+    driver,
+    config,
+    disks: () => driver.config.disksOf(config.properties),
+    isRunning: () => driver.lifecycle.isRunning(services.paths, vmid),
+  };
+}
+
+/**
+ * Runs `work` while holding the lock of a local guest. Throws 'not-found' if there is no such guest.
+ *
+ * `config` is read on each access. It is therefore current after an operation has changed it, and a guest
+ * with a damaged config can still be stopped.
+ */
+export async function withLockedGuest<T>(
+  services: GuestServices,
+  vmid: number,
+  task: TaskContext,
+  work: (guest: LockedGuest) => Promise<T>,
+): Promise<T> {
+  const driver = guestDriver(services, vmid);
+  const { type, lifecycle } = driver;
+  const { node } = services.settings;
+  const guest: LockedGuest = {
+    vmid,
+    node,
+    driver,
+    get config() {
+      return readGuest(services.store, type, node, vmid).file;
+    },
+    disks: () => driver.config.disksOf(guest.config.properties),
+    isRunning: () => lifecycle.isRunning(services.paths, vmid),
+    start: (options = {}) => lifecycle.start(services, vmid, options, task),
+    shutdown: (options) => lifecycle.shutdown(services, vmid, options, task),
+    stop: () => lifecycle.stop(services, vmid, task),
+  };
+  return guestLock(services, type, vmid, task, () => work(guest));
+}

@@ -18,8 +18,8 @@ import type { GuestServices } from './core/guest-services.ts';
 import { claimGuest, readGuest, writeGuest } from './core/guest-store.ts';
 import { removalUndos, removeWithVolumes } from './core/removal.ts';
 import { guestUndos } from './guest-undos.ts';
-import { lxcKind } from './lxc/kind.ts';
-import { qemuKind } from './qemu/kind.ts';
+import { lxcDriver } from './lxc/driver.ts';
+import { qemuDriver } from './qemu/driver.ts';
 
 const disks = { scsi0: 'vm-100-disk-0.raw', scsi1: 'vm-100-disk-1.raw', scsi2: 'vm-100-disk-2.raw' };
 const volumes = Object.values(disks).map((name) => `local:100/${name}`);
@@ -35,6 +35,7 @@ beforeEach(async () => {
   const store = new MemoryStore();
   const log = createLogger('test', 'silent');
   services = {
+    beforeStart: async () => {},
     settings: { node: 'test1', port: 8006, controlGroup: 'ryokan-test' },
     paths,
     store,
@@ -86,7 +87,7 @@ async function killedAfter(count: number, method: 'remove' | 'makeBase', work: (
 }
 
 describe('guest removal', () => {
-  const remove = () => removeWithVolumes(services, qemuKind, 100, new Set(volumes), task());
+  const remove = () => removeWithVolumes(services, qemuDriver, 100, new Set(volumes), task());
 
   test.each([1, 2, 3])('completes a removal that was interrupted after %i disks', async (count) => {
     const work =
@@ -121,7 +122,7 @@ describe('guest removal', () => {
 });
 
 describe('template conversion', () => {
-  const convert = () => makeTemplate(services, qemuKind, 100, undefined, 'test', task());
+  const convert = () => makeTemplate(services, qemuDriver, 100, undefined, 'test', task());
 
   test.each([1, 2])('completes a conversion that was interrupted after %i disks', async (count) => {
     await killedAfter(count, 'makeBase', convert);
@@ -147,17 +148,17 @@ describe('template conversion', () => {
     await killedAfter(0, 'makeBase', convert);
     expect(config().template).toBeUndefined();
     await access(join(folder, 'storage/images/100/vm-100-disk-0.raw'));
-    expect(() => assertNoBaseVolume(qemuKind, 100, config())).not.toThrow();
+    expect(() => assertNoBaseVolume(qemuDriver.config, 100, config())).not.toThrow();
   });
 
   test('refuses to start a partly converted guest and names the command that completes it', () => {
     const base = (text: string) => text.replace('vm-', 'base-');
-    expect(() => assertNoBaseVolume(qemuKind, 100, { scsi0: base(config().scsi0 ?? '') })).toThrow(
+    expect(() => assertNoBaseVolume(qemuDriver.config, 100, { scsi0: base(config().scsi0 ?? '') })).toThrow(
       /'scsi0' of VM 100 is already a base image, .* 'qm template 100'/,
     );
-    expect(() => assertNoBaseVolume(lxcKind, 101, { rootfs: 'local:101/basevol-101-disk-0.subvol' })).toThrow(
-      /'pct template 101'/,
-    );
+    expect(() =>
+      assertNoBaseVolume(lxcDriver.config, 101, { rootfs: 'local:101/basevol-101-disk-0.subvol' }),
+    ).toThrow(/'pct template 101'/);
   });
 });
 

@@ -26,6 +26,7 @@ beforeEach(async () => {
   const storage = createStorageManager({ store, paths, node: 'pve1', log });
   const locks: GuestServices['locks'] = { with: (_name, work) => work(), holder: () => undefined };
   services = {
+    beforeStart: async () => {},
     settings: { node: 'pve1', port: 8006, controlGroup: 'ryokan-test' },
     paths,
     store,

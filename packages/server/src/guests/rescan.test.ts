@@ -13,8 +13,8 @@ import type { TaskContext } from '../tasks/task.ts';
 import { newConfigFile } from './core/config/config-file.ts';
 import type { GuestServices } from './core/guest-services.ts';
 import { readGuest, registerGuest } from './core/guest-store.ts';
-import { lxcKind } from './lxc/kind.ts';
-import { qemuKind } from './qemu/kind.ts';
+import { lxcDriver } from './lxc/driver.ts';
+import { qemuDriver } from './qemu/driver.ts';
 import { rescanDisks, rescanned } from './rescan.ts';
 
 const gib = 1024 ** 3;
@@ -30,7 +30,7 @@ const volume = (name: string, size = gib): Volume => ({
 
 test('updates sizes from the volumes and keeps other options', () => {
   const file = newConfigFile({ scsi0: 'local:100/vm-100-disk-0.qcow2,discard=on,size=1G', name: 'a' });
-  const found = rescanned(qemuKind, file, [volume('100/vm-100-disk-0.qcow2', 3 * gib)]);
+  const found = rescanned(qemuDriver, file, [volume('100/vm-100-disk-0.qcow2', 3 * gib)]);
   expect(found.file.properties).toEqual({
     scsi0: 'local:100/vm-100-disk-0.qcow2,discard=on,size=3G',
     name: 'a',
@@ -49,7 +49,7 @@ test('adds orphaned disks as unused, but not snapshot, pending, cloud-init or st
   };
   const names = ['disk-9', 'disk-1', 'disk-2', 'disk-3', 'cloudinit', 'state-one'];
   const { properties } = rescanned(
-    qemuKind,
+    qemuDriver,
     file,
     names.map((name) => volume(`100/vm-100-${name}.qcow2`)),
   ).file;
@@ -58,7 +58,7 @@ test('adds orphaned disks as unused, but not snapshot, pending, cloud-init or st
 
 test('removes the unused entry of a disk that is attached', () => {
   const volid = 'local:100/vm-100-disk-0.qcow2';
-  const found = rescanned(qemuKind, newConfigFile({ scsi0: `${volid},size=1G`, unused3: volid }), [
+  const found = rescanned(qemuDriver, newConfigFile({ scsi0: `${volid},size=1G`, unused3: volid }), [
     volume('100/vm-100-disk-0.qcow2'),
   ]);
   expect(found.file.properties).toEqual({ scsi0: `${volid},size=1G` });
@@ -66,7 +66,7 @@ test('removes the unused entry of a disk that is attached', () => {
 
 test('reports no changes when the config is up to date', () => {
   const file = newConfigFile({ scsi0: 'local:100/vm-100-disk-0.qcow2,size=1G' });
-  const found = rescanned(qemuKind, file, [volume('100/vm-100-disk-0.qcow2')]);
+  const found = rescanned(qemuDriver, file, [volume('100/vm-100-disk-0.qcow2')]);
   expect(found).toEqual({ file, changes: [] });
 });
 
@@ -76,7 +76,7 @@ test('updates sizes and adds orphaned volumes for a container, and ignores bind 
     mp0: '/srv,mp=/srv',
     mp1: 'pool:100/subvol-100-disk-0.subvol,mp=/data,backup=1,size=2G',
   });
-  const found = rescanned(lxcKind, file, [
+  const found = rescanned(lxcDriver, file, [
     volume('100/vm-100-disk-0.raw', 3 * gib),
     volume('100/vm-100-disk-1.raw'),
     { ...volume('100/subvol-100-disk-0.subvol', 0), volid: 'pool:100/subvol-100-disk-0.subvol' },
@@ -97,6 +97,7 @@ test('adds disks left by an earlier guest with the same VMID only for a storage 
   const storage = createStorageManager({ store, paths, node: 'pve1', log });
   const locks: GuestServices['locks'] = { with: (_name, work) => work(), holder: () => undefined };
   const services = {
+    beforeStart: async () => {},
     settings: { node: 'pve1', port: 8006, controlGroup: 'ryokan-test' },
     paths,
     store,
@@ -118,7 +119,7 @@ test('adds disks left by an earlier guest with the same VMID only for a storage 
     await registerGuest(store, 'qemu', 'pve1', 100, '', 'test');
     const own = await make();
     const disks = async (administers: boolean) => {
-      await rescanDisks(qemuKind, services, { vmid: 100, administers: () => administers }, task);
+      await rescanDisks(qemuDriver, services, { vmid: 100, administers: () => administers }, task);
       return Object.values(readGuest(store, 'qemu', 'pve1', 100).file.properties);
     };
     expect(await disks(false)).toEqual([own]);

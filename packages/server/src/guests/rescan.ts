@@ -14,7 +14,7 @@ import { allProperties } from './core/config/config-change.ts';
 import type { ConfigProperties, GuestConfigFile } from './core/config/config-file.ts';
 import { formatSize } from './core/config/disk-size.ts';
 import { addUnused } from './core/copy/volume-switch.ts';
-import type { GuestKind } from './core/guest-kind.ts';
+import type { GuestDriver } from './core/driver.ts';
 import { guestLock } from './core/guest-lock.ts';
 import type { GuestServices } from './core/guest-services.ts';
 import {
@@ -39,22 +39,24 @@ export interface RescanOptions {
 }
 
 export async function rescanDisks(
-  kind: GuestKind,
+  driver: GuestDriver,
   services: GuestServices,
   { vmid, dryrun = false, administers = () => false }: RescanOptions,
   task: TaskContext,
 ): Promise<void> {
-  if (vmid !== undefined) return rescanGuest(kind, services, vmid, { dryrun, administers }, task);
+  if (vmid !== undefined) return rescanGuest(driver, services, vmid, { dryrun, administers }, task);
   const { store, settings } = services;
-  for (const { path } of store.list(guestPrefix(kind.type, settings.node))) {
+  for (const { path } of store.list(guestPrefix(driver.type, settings.node))) {
     task.signal.throwIfAborted();
     const guestId = parseGuestPath(path)?.vmid;
     if (guestId === undefined) continue;
     // A locked or damaged guest must not stop the rescan of the others.
-    await rescanGuest(kind, services, guestId, { dryrun, administers: () => false }, task).catch((error) => {
-      if (task.signal.aborted) throw error;
-      task.warn(msg('guest.skipped')`${kind.label} ${guestId} was skipped: ${textOf(error)}`);
-    });
+    await rescanGuest(driver, services, guestId, { dryrun, administers: () => false }, task).catch(
+      (error) => {
+        if (task.signal.aborted) throw error;
+        task.warn(msg('guest.skipped')`${driver.label} ${guestId} was skipped: ${textOf(error)}`);
+      },
+    );
   }
 }
 
@@ -63,21 +65,21 @@ export async function rescanDisks(
  * for orphans.
  */
 function rescanGuest(
-  kind: GuestKind,
+  driver: GuestDriver,
   services: GuestServices,
   vmid: number,
   { dryrun, administers }: Required<Pick<RescanOptions, 'administers'>> & { dryrun: boolean },
   task: TaskContext,
 ): Promise<void> {
-  const { type } = kind;
+  const { type } = driver;
   return guestLock(services, type, vmid, task, async () => {
     const guest = readGuest(services.store, type, services.settings.node, vmid);
     assertGuestUnlocked(guest.file.properties, type);
-    const volumes = await volumesOfGuest(services, kind, vmid, task);
-    const own = await ownVolumes(kind, services, guest.file, volumes, { vmid, administers, task });
-    const distinct = await withoutAliases(kind, services, guest.file, own);
-    const { file, changes } = rescanned(kind, guest.file, distinct);
-    for (const change of changes) task.log(msg('guest.rescanned')`${kind.label} ${vmid}: ${change}`);
+    const volumes = await volumesOfGuest(services, driver, vmid, task);
+    const own = await ownVolumes(driver, services, guest.file, volumes, { vmid, administers, task });
+    const distinct = await withoutAliases(driver, services, guest.file, own);
+    const { file, changes } = rescanned(driver, guest.file, distinct);
+    for (const change of changes) task.log(msg('guest.rescanned')`${driver.label} ${vmid}: ${change}`);
     if (!dryrun && changes.length > 0) await writeGuest(services.store, guest, file, task.user);
   });
 }
@@ -87,7 +89,7 @@ function rescanGuest(
  * behind. A storage administrator can add them by rescanning that specific guest.
  */
 async function ownVolumes(
-  kind: GuestKind,
+  driver: GuestDriver,
   { store }: GuestServices,
   file: GuestConfigFile,
   volumes: readonly Volume[],
@@ -99,12 +101,12 @@ async function ownVolumes(
     // `ctime` has a resolution of one second, so a volume created in the same second as the guest counts as
     // its own.
     const older = createdAt !== undefined && ctime !== undefined && (ctime + 1) * 1000 <= createdAt;
-    if (!older || kind.referencesVolume(file, volid) || administers(parseVolumeId(volid).storage))
+    if (!older || driver.config.referencesVolume(file, volid) || administers(parseVolumeId(volid).storage))
       return true;
     task.log(
       msg(
         'guest.olderVolume',
-      )`${kind.label} ${vmid}: '${volid}' was skipped because it is older than the guest. An administrator of its storage can add it by rescanning only this guest`,
+      )`${driver.label} ${vmid}: '${volid}' was skipped because it is older than the guest. An administrator of its storage can add it by rescanning only this guest`,
     );
     return false;
   });
@@ -116,7 +118,7 @@ async function ownVolumes(
  * deleted while it is in use.
  */
 async function withoutAliases(
-  kind: GuestKind,
+  driver: GuestDriver,
   { storage }: GuestServices,
   file: GuestConfigFile,
   volumes: readonly Volume[],
@@ -125,7 +127,7 @@ async function withoutAliases(
     const { capabilities } = await storage.driver(parseVolumeId(volid).storage);
     return capabilities.localPath ? realpath(await storage.path(volid)) : volid;
   };
-  const named = new Set(allProperties(file).flatMap((properties) => volumesIn(kind, properties)));
+  const named = new Set(allProperties(file).flatMap((properties) => volumesIn(driver, properties)));
   const taken = new Set<string>();
   // A missing volume has no path that another volume could share.
   for (const volid of named) taken.add(await locationOf(volid).catch(() => volid));
@@ -138,10 +140,10 @@ async function withoutAliases(
   return remaining;
 }
 
-function volumesIn(kind: GuestKind, properties: ConfigProperties): string[] {
+function volumesIn(driver: GuestDriver, properties: ConfigProperties): string[] {
   return Object.entries(properties)
-    .filter(([key]) => kind.isVolumeKey(key))
-    .map(([key, text]) => kind.volumeOf(key, text))
+    .filter(([key]) => driver.config.isVolumeKey(key))
+    .map(([key, text]) => driver.config.volumeOf(key, text))
     .filter((volid) => volid !== undefined);
 }
 
@@ -150,23 +152,23 @@ function volumesIn(kind: GuestKind, properties: ConfigProperties): string[] {
  * effects.
  */
 export function rescanned(
-  kind: GuestKind,
+  driver: GuestDriver,
   file: GuestConfigFile,
   volumes: readonly Volume[],
 ): { readonly file: GuestConfigFile; readonly changes: readonly AnyText[] } {
   const changes: AnyText[] = [];
   const properties: Record<string, string> = { ...file.properties };
   const named = Object.entries(file.properties).flatMap(([key, text]) => {
-    const volid = kind.isVolumeKey(key) ? kind.volumeOf(key, text) : undefined;
-    return volid === undefined ? [] : [{ key, text, volid, unused: kind.unusedKeys.includes(key) }];
+    const volid = driver.config.isVolumeKey(key) ? driver.config.volumeOf(key, text) : undefined;
+    return volid === undefined ? [] : [{ key, text, volid, unused: driver.config.unusedKeys.includes(key) }];
   });
   const used = named.filter(({ unused }) => !unused);
   for (const { key, text, volid } of used) {
     const volume = volumes.find((candidate) => candidate.volid === volid);
     if (!volume) continue;
     const size = formatSize(volume.size);
-    const sized = kind.withVolume(key, text, volid, size);
-    if (sized === kind.withVolume(key, text, volid)) continue;
+    const sized = driver.config.withVolume(key, text, volid, size);
+    if (sized === driver.config.withVolume(key, text, volid)) continue;
     properties[key] = sized;
     changes.push(msg('guest.rescanSize')`size of '${key}' is ${size}`);
   }
@@ -177,8 +179,8 @@ export function rescanned(
   }
   let result: GuestConfigFile = { ...file, properties };
   for (const { volid } of volumes) {
-    if (!isDisk(volid) || kind.referencesVolume(result, volid)) continue;
-    result = addUnused(kind, result, volid);
+    if (!isDisk(volid) || driver.config.referencesVolume(result, volid)) continue;
+    result = addUnused(driver, result, volid);
     changes.push(msg('guest.rescanAdded')`'${volid}' was added as an unused disk`);
   }
   return { file: result, changes };

@@ -6,11 +6,11 @@ import { msg } from '@ryokan/api/text.ts';
 import { datacenterOption } from '../config-store/documents/datacenter-options.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import { parseConfigFile } from './core/config/config-file.ts';
-import { guestLock } from './core/guest-lock.ts';
 import type { GuestServices } from './core/guest-services.ts';
 import { type GuestType, guestPrefix, parseGuestPath } from './core/guest-store.ts';
 import { haGuests } from './core/ha-start.ts';
-import { guestsByType } from './guest.ts';
+import { guestDrivers } from './drivers.ts';
+import { withLockedGuest } from './guest.ts';
 
 interface OrderedGuest {
   readonly vmid: number;
@@ -60,11 +60,11 @@ export async function startInOrder(
   ).filter(({ vmid }) => !haGuests(services.store).has(vmid));
   for (const [done, guest] of wanted.entries()) {
     task.signal.throwIfAborted();
-    const { label, isRunning, start } = guestsByType[guest.type];
+    const { label, lifecycle } = guestDrivers[guest.type];
     task.progress(done / wanted.length, msg('guest.named')`${label} ${guest.vmid}`);
-    if (isRunning(services.paths, guest.vmid)) continue;
+    if (lifecycle.isRunning(services.paths, guest.vmid)) continue;
     try {
-      await guestLock(services, guest.type, guest.vmid, task, () => start(services, guest.vmid, task));
+      await withLockedGuest(services, guest.vmid, task, (locked) => locked.start());
       task.keep();
       task.log(msg('guest.startedInBulk')`started ${label} ${guest.vmid}`);
       if (guest.up > 0 && done < wanted.length - 1)
@@ -90,17 +90,17 @@ export async function stopInOrder(
   task: TaskContext,
 ): Promise<void> {
   const guests = guestsInOrder(services, options.only, task, () => true).filter((guest) =>
-    guestsByType[guest.type].isRunning(services.paths, guest.vmid),
+    guestDrivers[guest.type].lifecycle.isRunning(services.paths, guest.vmid),
   );
   const groups = new Map<number, OrderedGuest[]>();
   for (const guest of guests.reverse()) groups.set(guest.order, [...(groups.get(guest.order) ?? []), guest]);
   let done = 0;
   for (const group of groups.values()) {
     const stop = async ({ vmid, type, down }: OrderedGuest): Promise<void> => {
-      const { label, shutDown } = guestsByType[type];
+      const { label } = guestDrivers[type];
       try {
         const limits = { timeout: down ?? options.timeout, forceStop: options.forceStop };
-        await guestLock(services, type, vmid, task, () => shutDown(services, vmid, limits, task));
+        await withLockedGuest(services, vmid, task, (guest) => guest.shutdown(limits));
         task.log(msg('guest.hasShutDown')`${label} ${vmid} has shut down`);
       } catch (error) {
         task.warn(msg('guest.notShutDown')`${label} ${vmid} failed to shut down: ${textOf(error)}`);
@@ -124,7 +124,7 @@ function guestsInOrder(
   wanted: (properties: Readonly<Record<string, string>>) => boolean,
 ): OrderedGuest[] {
   const found: OrderedGuest[] = [];
-  const types = Object.keys(guestsByType) as GuestType[];
+  const types = Object.keys(guestDrivers) as GuestType[];
   for (const doc of types.flatMap((type) => services.store.list(guestPrefix(type, services.settings.node)))) {
     const { vmid, type } = parseGuestPath(doc.path) ?? {};
     if (vmid === undefined || type === undefined || (only && !only.has(vmid))) continue;

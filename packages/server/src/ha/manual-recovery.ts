@@ -3,6 +3,7 @@
  * the node is powered off. An unreachable node may still be running its guests, and two running copies would
  * corrupt their disks.
  */
+
 import { connect } from 'node:net';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -17,8 +18,8 @@ import {
   withoutConfigLock,
 } from '../guests/core/guest-store.ts';
 import { handOver } from '../guests/core/ownership.ts';
-import { kindOf } from '../guests/guest-kinds.ts';
-import { fenceDisks } from '../guests/storage-fencing.ts';
+import { fenceDisks } from '../guests/core/storage-fencing.ts';
+import { guestDrivers } from '../guests/drivers.ts';
 import { replicaAge } from '../replication/jobs.ts';
 import { promoteReplica } from '../replication/target/promote.ts';
 
@@ -70,14 +71,14 @@ export async function recoverGuests(
   for (const { type, vmid } of guestsOf(services, recovery.source)) {
     context.signal.throwIfAborted();
     if (recovery.only && !recovery.only.has(vmid)) continue;
-    const { label } = kindOf(services, vmid);
+    const { label } = guestDrivers[type];
     try {
       await assertDisksAvailable(services, type, recovery.source, vmid);
       const age = replicaAge(store, vmid, settings.node, []);
       const move = { type, vmid, from: recovery.source, to: settings.node };
       // Clear the guest's lock, because the task that held it ended when the node failed.
       await handOver(store, move, author, withoutConfigLock);
-      await fenceDisks(services, type, vmid);
+      await fenceDisks(services, guestDrivers[type].config, vmid);
       await guestLock(services, type, vmid, context, () => promoteReplica(services, vmid, context));
       recovered.push(vmid);
       context.log(msg('guest.recovered')`${label} ${vmid} now belongs to node ${settings.node}`);
@@ -113,7 +114,7 @@ async function assertDisksAvailable(
   vmid: number,
 ): Promise<void> {
   const { properties } = readGuest(services.store, type, node, vmid).file;
-  for (const { key, volid } of kindOf(services, vmid).disksOf(properties)) {
+  for (const { key, volid } of guestDrivers[type].config.disksOf(properties)) {
     const name = volid.split(':')[0] ?? '';
     const { shared, active } = await services.storage.summary(name);
     const hasCopy = replicaAge(services.store, vmid, services.settings.node, [volid]) !== undefined;

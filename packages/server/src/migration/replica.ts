@@ -7,7 +7,7 @@
 import { changeSections } from '../config-store/documents/section-document.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { type GuestType, readGuest } from '../guests/core/guest-store.ts';
-import { lxcKind } from '../guests/lxc/kind.ts';
+import { lxcDriver } from '../guests/lxc/driver.ts';
 import { isRunning } from '../guests/qemu/lifecycle/process.ts';
 import { type ReplicationJob, replicationCfg, replicationJobs } from '../replication/jobs.ts';
 import { updateForMigration } from '../replication/run.ts';
@@ -22,7 +22,8 @@ export async function needsReplicationSeed(
   vmid: number,
 ): Promise<boolean> {
   const { file } = readGuest(services.store, type, services.settings.node, vmid);
-  if (type === 'lxc') return localTrees(services, file).some(({ volid }) => lxcKind.inSnapshot(file, volid));
+  if (type === 'lxc')
+    return localTrees(services, file).some(({ volid }) => lxcDriver.config.inSnapshot(file, volid));
   const disks = localVolumes(services, file).filter(
     ({ kind, inSnapshot }) => inSnapshot && (kind === 'disk' || kind === 'unused'),
   );

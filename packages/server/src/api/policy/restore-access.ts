@@ -20,8 +20,8 @@ import {
 } from '../../guests/core/guest-store.ts';
 import { storagesIn } from '../../guests/core/owned-volumes.ts';
 import type { Services } from '../../guests/core/services.ts';
-import { lxcKind } from '../../guests/lxc/kind.ts';
-import { qemuKind } from '../../guests/qemu/kind.ts';
+import { lxcDriver } from '../../guests/lxc/driver.ts';
+import { qemuDriver } from '../../guests/qemu/driver.ts';
 import { authorizeVolumeRead } from '../../storage/volume-access.ts';
 import type { UndoRecord } from '../../tasks/node-db.ts';
 import type { Call } from '../handler-table.ts';
@@ -61,14 +61,15 @@ export async function checkRestore(
   await authorizeArchive(services, archive, call);
   const properties = await withBackup(services.storage, archive, (source) => configIn(source, type, call));
   authorizeConfig(properties);
-  const kind = type === 'qemu' ? qemuKind : lxcKind;
-  const storageIds = storage === undefined ? storagesIn(properties, kind) : [storage];
+  const driver = type === 'qemu' ? qemuDriver : lxcDriver;
+  const storageIds = storage === undefined ? storagesIn(properties, driver) : [storage];
   if (storage === undefined) assertStoragesExist(services, storageIds);
   authorizeAllocateSpace(call, ...storageIds);
-  for (const storageId of storageIds) services.storage.assertContentAllowed(storageId, kind.content);
+  for (const storageId of storageIds)
+    services.storage.assertContentAllowed(storageId, driver.volumes.content);
   if (replaces) {
     assertReplaceable(services, type, vmid, owner);
-    skipInDryRun(`replaces ${kind.label} ${vmid} and its disks by the backup '${archive}'`);
+    skipInDryRun(`replaces ${driver.label} ${vmid} and its disks by the backup '${archive}'`);
     return [];
   }
   await authorizeVmidUse(services, call, vmid);
@@ -148,7 +149,7 @@ export async function restoreTargetStorages(
   task: Pick<Call, 'signal'>,
 ): Promise<string[]> {
   if (chosen !== undefined) return [chosen];
-  return storagesIn(await configIn(source, type, task), type === 'qemu' ? qemuKind : lxcKind);
+  return storagesIn(await configIn(source, type, task), type === 'qemu' ? qemuDriver : lxcDriver);
 }
 
 function assertReplaceable(
@@ -169,8 +170,8 @@ function assertReplaceable(
   }
   const { properties } = salvageGuest(store, type, settings.node, vmid).file;
   assertGuestUnlocked(properties, type);
-  const kind = type === 'qemu' ? qemuKind : lxcKind;
-  if (kind.isRunning(paths, vmid))
+  const driver = type === 'qemu' ? qemuDriver : lxcDriver;
+  if (driver.lifecycle.isRunning(paths, vmid))
     throw refuse(
       msg(
         'backup.replaceRunning',

@@ -4,8 +4,8 @@
  */
 import { qemuVolumeKeys } from '@ryokan/api/schema/qemu-config.ts';
 import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
+import { lxcDriver } from '../../guests/lxc/driver.ts';
 import { isUnprivileged } from '../../guests/lxc/ids.ts';
-import { lxcKind } from '../../guests/lxc/kind.ts';
 import {
   formatDrive,
   isCdrom,
@@ -61,7 +61,7 @@ export function isolatedContainerConfig(properties: ConfigProperties): ConfigPro
   const allowed = Object.fromEntries(
     Object.entries(properties).filter(
       ([key, text]) =>
-        containerOptions.has(key) || (/^(?:rootfs|mp\d+)$/.test(key) && lxcKind.volumeOf(key, text)),
+        containerOptions.has(key) || (/^(?:rootfs|mp\d+)$/.test(key) && lxcDriver.config.volumeOf(key, text)),
     ),
   );
   // Dropping the raw lxc.idmap lines must not make the container privileged.

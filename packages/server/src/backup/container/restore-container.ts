@@ -11,7 +11,7 @@ import {
 import { parseSize } from '../../guests/core/config/disk-size.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { readGuest, writeGuest } from '../../guests/core/guest-store.ts';
-import { lxcKind } from '../../guests/lxc/kind.ts';
+import { lxcDriver } from '../../guests/lxc/driver.ts';
 import { type CreateOptions, provisionContainer } from '../../guests/lxc/lifecycle/create.ts';
 import { completeNetDevice, parseNetDevice } from '../../guests/lxc/net-device.ts';
 import {
@@ -102,7 +102,7 @@ export async function restoreContainer(
   const replacement = { before: present.file, restored: newConfigFile({ ...values, ...retained }), backedUp };
   const { kept, old } = await keepOldVolumes(
     services,
-    lxcKind,
+    lxcDriver,
     vmid,
     replacement,
     options.keepReplaced,
@@ -126,12 +126,12 @@ function retainedMounts(
   backup: ConfigProperties,
   changes: ConfigProperties,
 ): ConfigProperties {
-  const reassigned = volumesIn(lxcKind, changes).map(({ volid }) => volid);
+  const reassigned = volumesIn(lxcDriver, changes).map(({ volid }) => volid);
   const retained: Record<string, string> = {};
   for (const { key, value } of volumesInBackup(backup).excluded) {
     const text = current[key];
     if (text === undefined || key in changes) continue;
-    const volid = lxcKind.volumeOf(key, text);
+    const volid = lxcDriver.config.volumeOf(key, text);
     if (volid === undefined || !isOwnedBy(volid, vmid) || reassigned.includes(volid)) continue;
     if (salvageVolume(key, text)?.mp === value.mp) retained[key] = text;
   }

@@ -3,13 +3,13 @@ import { messageOf, textOf } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import type { GuestConfigFile } from '../../guests/core/config/config-file.ts';
 import { addUnused, dropVolume } from '../../guests/core/copy/volume-switch.ts';
-import type { GuestKind } from '../../guests/core/guest-kind.ts';
+import type { GuestDriver } from '../../guests/core/driver.ts';
 import { guestLock } from '../../guests/core/guest-lock.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { guestOwner, readGuest, updateGuestConfigFile, usedVmids } from '../../guests/core/guest-store.ts';
 import type { Services } from '../../guests/core/services.ts';
-import { lxcKind } from '../../guests/lxc/kind.ts';
-import { qemuKind } from '../../guests/qemu/kind.ts';
+import { lxcDriver } from '../../guests/lxc/driver.ts';
+import { qemuDriver } from '../../guests/qemu/driver.ts';
 import { guarded } from '../../host/unexpected-errors.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { type BackupState, backupState, updateBackupState } from '../guest-state.ts';
@@ -21,16 +21,16 @@ import { classifyOldVolumes, type Replacement } from './replaced-volumes.ts';
  */
 export async function keepOldVolumes(
   { store }: Pick<GuestServices, 'store'>,
-  kind: GuestKind,
+  driver: GuestDriver,
   vmid: number,
   replacement: Replacement,
   days: number | undefined,
   task: Pick<TaskContext, 'log'>,
 ): Promise<{ readonly kept: GuestConfigFile; readonly old: readonly string[] }> {
-  const { replaced, savedStates, preserved } = classifyOldVolumes(kind, vmid, replacement);
+  const { replaced, savedStates, preserved } = classifyOldVolumes(driver, vmid, replacement);
   const expiring = days ? replaced : [];
   const kept = [...preserved, ...expiring].reduce(
-    (file, volid) => addUnused(kind, file, volid),
+    (file, volid) => addUnused(driver, file, volid),
     replacement.restored,
   );
   for (const volid of preserved)
@@ -40,7 +40,7 @@ export async function keepOldVolumes(
   const { replaced: earlier = [] } = backupState(store, vmid);
   if (earlier.length > 0 || expiring.length > 0) {
     // A disk that was attached again since an earlier restore must not expire when it becomes unused now.
-    const unused = kind.unusedKeys.map((key) => replacement.before.properties[key]);
+    const unused = driver.config.unusedKeys.map((key) => replacement.before.properties[key]);
     const stillUnused = earlier.filter(({ volume }) => unused.includes(volume));
     const until = Math.floor(Date.now() / 1000) + (days ?? 0) * 86_400;
     await updateBackupState(store, vmid, {
@@ -93,9 +93,9 @@ async function removeExpired(services: GuestServices, log: Pick<TaskContext, 'lo
     const { replaced = [] } = backupState(store, vmid);
     const owner = replaced.length > 0 ? guestOwner(store, vmid) : undefined;
     if (owner?.node !== settings.node) continue;
-    const kind = owner.type === 'qemu' ? qemuKind : lxcKind;
+    const driver = owner.type === 'qemu' ? qemuDriver : lxcDriver;
     const unusedIn = ({ properties }: Pick<GuestConfigFile, 'properties'>) =>
-      kind.unusedKeys.map((key) => properties[key]);
+      driver.config.unusedKeys.map((key) => properties[key]);
     const sort = () => {
       const { file } = readGuest(store, owner.type, settings.node, vmid);
       return partitionReplacedDisks(replaced, unusedIn(file), Date.now() / 1000);
@@ -104,7 +104,7 @@ async function removeExpired(services: GuestServices, log: Pick<TaskContext, 'lo
     const work = async () => {
       const { waiting, due } = sort();
       for (const { volume } of due) {
-        await updateGuestConfigFile(services, vmid, 'backup', (file) => dropVolume(kind, file, volume));
+        await updateGuestConfigFile(services, vmid, 'backup', (file) => dropVolume(driver, file, volume));
         await services.storage.remove(volume);
         log.log(`removed '${volume}', which a restore had replaced in guest ${vmid}`);
       }

@@ -2,7 +2,7 @@
 import { parseVolumeId, tryParseVolumeName } from '@ryokan/api/schema/volume-id.ts';
 import { allProperties } from '../../guests/core/config/config-change.ts';
 import type { ConfigProperties, GuestConfigFile } from '../../guests/core/config/config-file.ts';
-import type { GuestKind } from '../../guests/core/guest-kind.ts';
+import type { GuestDriver } from '../../guests/core/driver.ts';
 import { salvageVolume } from '../../guests/lxc/volumes/volume-value.ts';
 import { salvageDrive } from '../../guests/qemu/drive-value.ts';
 
@@ -29,15 +29,17 @@ export function isOwnedBy(volid: string, vmid: number): boolean {
 }
 
 /** Classifies the guest's own volumes that the restored configuration no longer references. */
-export function classifyOldVolumes(kind: GuestKind, vmid: number, replacement: Replacement): OldVolumes {
+export function classifyOldVolumes(driver: GuestDriver, vmid: number, replacement: Replacement): OldVolumes {
   const { before, restored } = replacement;
-  const isOld = (volid: string) => isOwnedBy(volid, vmid) && !kind.referencesVolume(restored, volid);
+  const isOld = (volid: string) => isOwnedBy(volid, vmid) && !driver.config.referencesVolume(restored, volid);
   const sections = allProperties(before);
-  const volumes = new Set(sections.flatMap((section) => volumesIn(kind, section).map(({ volid }) => volid)));
-  const current = volumesIn(kind, before.properties);
+  const volumes = new Set(
+    sections.flatMap((section) => volumesIn(driver, section).map(({ volid }) => volid)),
+  );
+  const current = volumesIn(driver, before.properties);
   const isReplaced = (volid: string) => {
     const uses = current.filter((use) => use.volid === volid);
-    return uses.length > 0 && uses.every(({ key }) => backupReplaces(kind, key, replacement));
+    return uses.length > 0 && uses.every(({ key }) => backupReplaces(driver, key, replacement));
   };
   const old = [...volumes].filter(isOld);
   return {
@@ -48,23 +50,26 @@ export function classifyOldVolumes(kind: GuestKind, vmid: number, replacement: R
 }
 
 /** A matching key is not enough: the key may have been given to another disk since the backup. */
-function backupReplaces(kind: GuestKind, key: string, { before, backedUp }: Replacement): boolean {
+function backupReplaces(driver: GuestDriver, key: string, { before, backedUp }: Replacement): boolean {
   const [current, saved] = [before.properties[key], backedUp[key]];
   if (current === undefined || saved === undefined) return false;
-  const original = kind.volumeOf(key, saved);
-  const originalHasMoved = volumesIn(kind, before.properties).some(
+  const original = driver.config.volumeOf(key, saved);
+  const originalHasMoved = volumesIn(driver, before.properties).some(
     (use) => use.volid === original && use.key !== key,
   );
   if (originalHasMoved) return false;
-  if (kind.type === 'qemu') return salvageDrive(key, current)?.backup !== false;
+  if (driver.type === 'qemu') return salvageDrive(key, current)?.backup !== false;
   if (key === 'rootfs') return true;
   const mount = salvageVolume(key, current);
   return mount?.backup === true && mount.mp === salvageVolume(key, saved)?.mp;
 }
 
-export function volumesIn(kind: GuestKind, properties: ConfigProperties): { key: string; volid: string }[] {
+export function volumesIn(
+  driver: GuestDriver,
+  properties: ConfigProperties,
+): { key: string; volid: string }[] {
   return Object.entries(properties).flatMap(([key, text]) => {
-    const volid = kind.isVolumeKey(key) ? kind.volumeOf(key, text) : undefined;
+    const volid = driver.config.isVolumeKey(key) ? driver.config.volumeOf(key, text) : undefined;
     return volid === undefined ? [] : [{ key, volid }];
   });
 }

@@ -5,10 +5,10 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { type ConfigProperties, salvageConfigFile } from '../../guests/core/config/config-file.ts';
 import { addUnused } from '../../guests/core/copy/volume-switch.ts';
-import type { GuestKind } from '../../guests/core/guest-kind.ts';
+import type { GuestDriver } from '../../guests/core/driver.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { updateGuestConfigFile } from '../../guests/core/guest-store.ts';
-import { qemuKind } from '../../guests/qemu/kind.ts';
+import { qemuDriver } from '../../guests/qemu/driver.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { configFromBackup } from '../vm/disk-map.ts';
 import { fillDisks, type RestoreDisksOptions } from '../vm/restore-vm.ts';
@@ -39,7 +39,7 @@ export async function restoreDisk(
     }
     const [restored] = await fillDisks(services, vmid, source, wanted, options, task);
     const volid = restored?.volid ?? '';
-    await updateGuestConfigFile(services, vmid, task.user, (file) => addUnused(qemuKind, file, volid));
+    await updateGuestConfigFile(services, vmid, task.user, (file) => addUnused(qemuDriver, file, volid));
     task.keep();
     task.log(
       msg('backup.diskRestored')`'${disk}' of the backup is an unused disk of VM ${vmid} now: '${volid}'`,
@@ -54,13 +54,13 @@ export async function restoreDisk(
  */
 export async function restoreConfig(
   services: GuestServices,
-  kind: GuestKind,
+  driver: GuestDriver,
   vmid: number,
   source: BackupSource,
   task: TaskContext,
 ): Promise<void> {
   const backup = await configIn(source, task);
-  const isDisk = (key: string) => kind.isVolumeKey(key) || kind.unusedKeys.includes(key);
+  const isDisk = (key: string) => driver.config.isVolumeKey(key) || driver.config.unusedKeys.includes(key);
   const only = (properties: ConfigProperties, disks: boolean) =>
     Object.fromEntries(Object.entries(properties).filter(([key]) => isDisk(key) === disks));
   await updateGuestConfigFile(services, vmid, task.user, (file) => ({
@@ -71,7 +71,7 @@ export async function restoreConfig(
   task.log(
     msg(
       'backup.configRestored',
-    )`${kind.label} ${vmid} has the configuration of its backup; its disks are as they were`,
+    )`${driver.label} ${vmid} has the configuration of its backup; its disks are as they were`,
   );
 }
 

@@ -7,10 +7,10 @@ import { guestOwner, salvageGuest } from '../../guests/core/guest-store.ts';
 import { volumeExists } from '../../guests/core/owned-volumes.ts';
 import { removeWithVolumes } from '../../guests/core/removal.ts';
 import { assertUnused } from '../../guests/core/undo-volume.ts';
-import { lxcKind } from '../../guests/lxc/kind.ts';
+import { lxcDriver } from '../../guests/lxc/driver.ts';
 import { kill } from '../../guests/lxc/lifecycle/power.ts';
 import { isRunning as isContainerRunning } from '../../guests/lxc/lifecycle/process.ts';
-import { qemuKind } from '../../guests/qemu/kind.ts';
+import { qemuDriver } from '../../guests/qemu/driver.ts';
 import { endProcess } from '../../guests/qemu/lifecycle/power.ts';
 import { vmProcess } from '../../guests/qemu/lifecycle/process.ts';
 import type { UndoContext } from '../../tasks/undo.ts';
@@ -40,13 +40,13 @@ export async function dropGuest(
     const process = owner.type === 'qemu' ? vmProcess(paths, vmid) : undefined;
     if (process) await endProcess(services, vmid, process, context);
     if (owner.type === 'lxc' && isContainerRunning(paths, vmid)) await kill(services, vmid, context);
-    const kind = owner.type === 'qemu' ? qemuKind : lxcKind;
+    const driver = owner.type === 'qemu' ? qemuDriver : lxcDriver;
     const { file } = salvageGuest(store, owner.type, settings.node, vmid);
     const volumes = allProperties(file)
-      .flatMap((properties) => volumesIn(kind, properties).map(({ volid }) => volid))
+      .flatMap((properties) => volumesIn(driver, properties).map(({ volid }) => volid))
       .filter((volid) => isOwnedBy(volid, vmid));
     for (const volid of volumes)
       if (undo && (await volumeExists(services, volid))) await assertUnused(services, volid, undo, { vmid });
-    await removeWithVolumes(services, kind, vmid, new Set(volumes), context);
+    await removeWithVolumes(services, driver, vmid, new Set(volumes), context);
   });
 }

@@ -16,7 +16,7 @@ import {
   refersToVolume,
   salvageDrive,
 } from '../../guests/qemu/drive-value.ts';
-import { qemuKind } from '../../guests/qemu/kind.ts';
+import { qemuDriver } from '../../guests/qemu/driver.ts';
 import { withMac, withNewMac } from '../../guests/qemu/lifecycle/create.ts';
 import { guestFirewall } from '../../network/firewall/documents.ts';
 import type { VolumeFormat } from '../../storage/driver.ts';
@@ -214,7 +214,7 @@ async function configValues(
   const values: Record<string, string> = {};
   for (const [key, text] of Object.entries(properties)) {
     const target = targets.find((candidate) => candidate.key === key);
-    if (target) values[key] = qemuKind.withVolume(key, text, target.volid, formatSize(target.size));
+    if (target) values[key] = qemuDriver.config.withVolume(key, text, target.volid, formatSize(target.size));
     else if ((qemuVolumeKeys as readonly string[]).includes(key)) {
       const kept = await restoreExcludedDrive(services, vmid, key, text, storage, task);
       if (kept !== undefined) values[key] = kept;
@@ -273,7 +273,7 @@ async function commitRestoredVm(
 ): Promise<void> {
   const present = readGuest(services.store, 'qemu', services.settings.node, vmid);
   const replacement = { ...result, before: present.file };
-  const { kept, old } = await keepOldVolumes(services, qemuKind, vmid, replacement, days, task);
+  const { kept, old } = await keepOldVolumes(services, qemuDriver, vmid, replacement, days, task);
   await writeGuest(services.store, present, kept, task.user);
   if (firewall !== undefined)
     await services.store.commit([], [{ path: guestFirewall(vmid), text: firewall }], { author: task.user });

@@ -13,6 +13,11 @@ export interface GuestServices {
   readonly storage: StorageManager;
   readonly locks: Locks;
   readonly log: Logger;
+  /**
+   * Runs under the guest lock before every start except that of an incoming migration. Replication uses it to
+   * promote the guest's replica. A rejection cancels the start.
+   */
+  beforeStart(vmid: number, context: ChangeContext): Promise<void>;
 }
 
 /** Logging and undo registration for a change. `TaskContext` implements this interface. */

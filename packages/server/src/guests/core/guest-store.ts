@@ -17,6 +17,9 @@ import {
 
 export type GuestType = 'qemu' | 'lxc';
 
+/** Returns the name of a guest type in messages. */
+export const guestLabel = (type: GuestType): 'VM' | 'CT' => (type === 'qemu' ? 'VM' : 'CT');
+
 const folders: Readonly<Record<GuestType, string>> = { qemu: 'qemu-server', lxc: 'lxc' };
 
 export function guestPath(type: GuestType, node: string, vmid: number): string {
@@ -90,6 +93,15 @@ export function guestOwner(store: ConfigStore, vmid: number): { type: GuestType;
   return type && node ? { type: type === 'lxc' ? 'lxc' : 'qemu', node } : undefined;
 }
 
+/** Like `guestOwner`, but throws 'not-found' if there is no such guest. */
+export function requireGuestOwner(store: ConfigStore, vmid: number): { type: GuestType; node: string } {
+  const owner = guestOwner(store, vmid);
+  if (owner) return owner;
+  throw new RyokanError('not-found', msg('guest.missing')`guest ${vmid} does not exist`, {
+    context: { vmid },
+  });
+}
+
 /** Every VMID in use in the cluster. */
 export function usedVmids(store: ConfigStore): Set<number> {
   return new Set(store.list('vmlist/').map((doc) => Number(doc.path.slice('vmlist/'.length))));
@@ -134,7 +146,7 @@ export async function registerGuest(
     );
   } catch (error) {
     if (!(error instanceof ConflictError)) throw error;
-    const kind = type === 'qemu' ? 'VM' : 'CT';
+    const kind = guestLabel(type);
     const where = guestOwner(store, vmid)?.node ?? node;
     throw new RyokanError(
       'exists',
@@ -251,10 +263,7 @@ export function lockOf(
 /** Throws 'locked' if the config has a `lock` key. */
 export function assertGuestUnlocked(properties: ConfigProperties, type: GuestType = 'qemu'): void {
   if (properties.lock) {
-    throw new RyokanError(
-      'locked',
-      msg('guest.locked')`${type === 'qemu' ? 'VM' : 'CT'} is locked (${properties.lock})`,
-    );
+    throw new RyokanError('locked', msg('guest.locked')`${guestLabel(type)} is locked (${properties.lock})`);
   }
 }
 

@@ -4,6 +4,7 @@
  * the HA guard before it touches a disk. If this node loses contact with the cluster between these steps, the
  * guard kills whatever has been started.
  */
+
 import { existsSync, mkdirSync, rmdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -13,10 +14,10 @@ import { readMembers } from '../../cluster/members-document.ts';
 import { parseSections, sectionValue } from '../../config-store/documents/section-document.ts';
 import { type ConfigStore, ConflictError } from '../../config-store/store.ts';
 import { cgroupMounts } from '../../host/process/cgroup.ts';
-import { fenceDisks } from '../storage-fencing.ts';
-import type { GuestKind } from './guest-kind.ts';
+import type { ConfigRules } from './driver.ts';
 import type { GuestServices } from './guest-services.ts';
-import { claimPath, type GuestType, readGuest } from './guest-store.ts';
+import { claimPath, type GuestType, guestLabel, readGuest } from './guest-store.ts';
+import { fenceDisks } from './storage-fencing.ts';
 
 const resourcesPath = 'ha/resources.cfg';
 const managerStatusPath = 'ha/manager_status';
@@ -86,29 +87,30 @@ export async function beginEpoch(
  */
 export async function guardedStart(
   services: GuestServices,
-  { type, label }: Pick<GuestKind, 'type' | 'label'>,
+  rules: ConfigRules,
   vmid: number,
   groups: readonly string[],
   isIncoming = false,
 ): Promise<string[]> {
   if (!haGuests(services.store).has(vmid)) return [];
+  const { type } = rules;
   if (groups.length === 0)
     throw new RyokanError(
       'unsupported',
       msg(
         'ha.noControlGroup',
-      )`${label} ${vmid} is under high availability, but this node has no control groups by which it could be stopped surely`,
+      )`${guestLabel(type)} ${vmid} is under high availability, but this node has no control groups by which it could be stopped surely`,
     );
   if ((await guardStatus(services.paths))?.phase !== 'alive')
     throw new RyokanError(
       'state',
       msg(
         'ha.notProtected',
-      )`${label} ${vmid} is under high availability and can only start while this node is in contact with the majority of the cluster and its watchdog runs. 'ha-manager status' shows the state of the nodes`,
+      )`${guestLabel(type)} ${vmid} is under high availability and can only start while this node is in contact with the majority of the cluster and its watchdog runs. 'ha-manager status' shows the state of the nodes`,
     );
   if (!isIncoming) {
     await beginEpoch(services, type, vmid);
-    await fenceDisks(services, type, vmid);
+    await fenceDisks(services, rules, vmid);
   }
   return underGuard(services.paths, vmid, groups);
 }

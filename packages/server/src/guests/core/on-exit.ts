@@ -3,7 +3,7 @@
 import { messageOf } from '@ryokan/api/errors.ts';
 import type { AnyText } from '@ryokan/api/text.ts';
 import { guardGuest } from '../../network/firewall/guard.ts';
-import type { GuestKind } from './guest-kind.ts';
+import type { GuestRuntime } from './driver.ts';
 import type { GuestServices } from './guest-services.ts';
 import { type HookLog, postStop } from './hookscript.ts';
 
@@ -13,11 +13,11 @@ import { type HookLog, postStop } from './hookscript.ts';
  */
 export async function handleGuestExit(
   services: GuestServices,
-  kind: GuestKind,
+  runtime: GuestRuntime,
   vmid: number,
   log: HookLog,
 ): Promise<void> {
-  await kind.cleanUpAfter(services, vmid);
+  await runtime.cleanUpAfter(services, vmid);
   // Leftover firewall rules are harmless without a network device, so a failure to remove them is only a
   // warning.
   await guardGuest(services, vmid, []).catch((error: unknown) => log.warn(messageOf(error)));
@@ -30,7 +30,7 @@ export async function handleGuestExit(
  */
 export async function handleExitOutsideTask(
   services: GuestServices,
-  kind: GuestKind,
+  runtime: GuestRuntime,
   vmid: number,
   lockTimeoutMs: number,
   before: () => Promise<void> = async () => {},
@@ -42,7 +42,7 @@ export async function handleExitOutsideTask(
   };
   const work = async () => {
     await before();
-    if (!kind.isRunning(paths, vmid)) await handleGuestExit(services, kind, vmid, endLog);
+    if (!runtime.isRunning(paths, vmid)) await handleGuestExit(services, runtime, vmid, endLog);
   };
-  await locks.with(`${kind.type}-${vmid}`, work, { timeout: lockTimeoutMs });
+  await locks.with(`${runtime.type}-${vmid}`, work, { timeout: lockTimeoutMs });
 }

@@ -5,7 +5,7 @@ import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { Volume } from '../../storage/manager.ts';
 import type { ConfigProperties } from './config/config-file.ts';
-import type { GuestKind } from './guest-kind.ts';
+import type { GuestDriver } from './driver.ts';
 import type { ChangeContext, GuestServices } from './guest-services.ts';
 
 /**
@@ -14,7 +14,7 @@ import type { ChangeContext, GuestServices } from './guest-services.ts';
  */
 export async function volumesOfGuest(
   { storage }: Pick<GuestServices, 'storage'>,
-  { content }: Pick<GuestKind, 'content'>,
+  { volumes: { content } }: GuestDriver,
   vmid: number,
   context: Pick<ChangeContext, 'warn'>,
 ): Promise<Volume[]> {
@@ -33,7 +33,7 @@ export async function volumesOfGuest(
 /** Returns the IDs of the storages that hold the volumes referenced by a config. */
 export function storagesIn(
   properties: ConfigProperties,
-  { isVolumeKey, volumeOf }: Pick<GuestKind, 'isVolumeKey' | 'volumeOf'>,
+  { config: { isVolumeKey, volumeOf } }: GuestDriver,
 ): string[] {
   const volumes = Object.entries(properties)
     .filter(([key]) => isVolumeKey(key))

@@ -11,7 +11,7 @@ import { textArg, type UndoContext, type UndoTable } from '../../tasks/undo.ts';
 import type { GuestConfigFile } from './config/config-file.ts';
 import { tryReadGuest, withGuestLockForUndo } from './copy/copy-undos.ts';
 import { dropVolume } from './copy/volume-switch.ts';
-import type { GuestKind } from './guest-kind.ts';
+import type { GuestDriver } from './driver.ts';
 import type { ChangeContext, GuestServices } from './guest-services.ts';
 import { guestOwner, removeGuest, writeGuest } from './guest-store.ts';
 import { removeVolumeIfExists, volumeExists } from './owned-volumes.ts';
@@ -27,8 +27,8 @@ export function removalUndos(undos: UndoTable, services: GuestServices): void {
   undos.on(settleRemovalUndo, (args, context) => {
     const vmid = Number(args.vmid);
     const volumes = textArg(args, 'volumes').split('\n').filter(Boolean);
-    return withGuestLockForUndo(services, vmid, (kind) =>
-      settleRemoval(services, kind, vmid, volumes, context),
+    return withGuestLockForUndo(services, vmid, (driver) =>
+      settleRemoval(services, driver, vmid, volumes, context),
     );
   });
 }
@@ -39,7 +39,7 @@ export function removalUndos(undos: UndoTable, services: GuestServices): void {
  */
 export async function removeWithVolumes(
   services: GuestServices,
-  kind: GuestKind,
+  driver: GuestDriver,
   vmid: number,
   volumes: ReadonlySet<string>,
   context: Pick<ChangeContext, 'log' | 'warn' | 'undo'> & { readonly user: string },
@@ -51,12 +51,12 @@ export async function removeWithVolumes(
     else context.warn(msg('storage.volumeGone')`volume '${volid}' no longer exists`);
   }
   await requestReplicaRemoval(services.store, vmid, context.user);
-  await removeGuest(services.store, kind.type, services.settings.node, vmid, context.user);
+  await removeGuest(services.store, driver.type, services.settings.node, vmid, context.user);
 }
 
 async function settleRemoval(
   services: GuestServices,
-  kind: GuestKind,
+  driver: GuestDriver,
   vmid: number,
   volumes: readonly string[],
   context: UndoContext,
@@ -74,28 +74,28 @@ async function settleRemoval(
       gone.push(volid);
     }
   } catch (error) {
-    await dropFromConfig(services, kind, vmid, gone);
+    await dropFromConfig(services, driver, vmid, gone);
     throw new RyokanError(
       'state',
       msg(
         'guest.partlyRemoved',
-      )`${kind.label} ${vmid} was only partly removed: ${textOf(error)}. Its configuration lists the remaining disks. Remove it again`,
+      )`${driver.label} ${vmid} was only partly removed: ${textOf(error)}. Its configuration lists the remaining disks. Remove it again`,
       { cause: error },
     );
   }
   await requestReplicaRemoval(services.store, vmid, 'undo');
-  await removeGuest(services.store, kind.type, services.settings.node, vmid, 'undo');
+  await removeGuest(services.store, driver.type, services.settings.node, vmid, 'undo');
 }
 
 /** Drops removed volumes from the config, so that it lists only the remaining disks. */
 async function dropFromConfig(
   services: GuestServices,
-  kind: GuestKind,
+  driver: GuestDriver,
   vmid: number,
   gone: readonly string[],
 ): Promise<void> {
-  const guest = tryReadGuest(services, kind, vmid);
+  const guest = tryReadGuest(services, driver, vmid);
   if (!guest) return;
-  const file = gone.reduce((rest: GuestConfigFile, volid) => dropVolume(kind, rest, volid), guest.file);
+  const file = gone.reduce((rest: GuestConfigFile, volid) => dropVolume(driver, rest, volid), guest.file);
   await writeGuest(services.store, guest, file, 'undo');
 }

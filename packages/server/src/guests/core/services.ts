@@ -1,4 +1,5 @@
 /** Services available to API handlers. `daemon/composition.ts` builds them for the daemon and for workers. */
+
 import type { AccessControl } from '../../access/access-control.ts';
 import type { Membership } from '../../cluster/membership.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
@@ -9,6 +10,7 @@ import type { StorageManager } from '../../storage/manager.ts';
 import type { ClusterLog } from '../../tasks/cluster-log.ts';
 import type { Locks } from '../../tasks/locks.ts';
 import type { Tasks } from '../../tasks/tasks.ts';
+import type { GuestServices } from './guest-services.ts';
 
 export interface Services {
   readonly settings: NodeSettings;
@@ -22,4 +24,5 @@ export interface Services {
   readonly locks: Locks;
   readonly clusterLog: ClusterLog;
   readonly log: Logger;
+  readonly beforeStart: GuestServices['beforeStart'];
 }

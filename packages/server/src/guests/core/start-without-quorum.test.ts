@@ -6,7 +6,7 @@ import { MemoryStore } from '../../config-store/memory-store.ts';
 import { createLogger } from '../../host/log.ts';
 import { dataPaths } from '../../host/paths.ts';
 import { createStorageManager } from '../../storage/storage-manager.ts';
-import { qemuKind } from '../qemu/kind.ts';
+import { qemuDriver } from '../qemu/driver.ts';
 import type { GuestServices } from './guest-services.ts';
 import { assertNotRunningElsewhere } from './start-without-quorum.ts';
 
@@ -21,13 +21,14 @@ const setQuorum = (hasQuorum: boolean) => {
   if (hasQuorum) rmSync(file, { force: true });
   else writeFileSync(file, JSON.stringify({ time: Date.now(), missing: ['pve2', 'pve3'] }));
 };
-const start = (confirmed = false) => assertNotRunningElsewhere(services, qemuKind, 100, confirmed);
+const start = (confirmed = false) => assertNotRunningElsewhere(services, qemuDriver.config, 100, confirmed);
 
 beforeEach(async () => {
   mkdirSync(paths.run, { recursive: true });
   store = new MemoryStore();
   const log = createLogger('test', 'silent');
   services = {
+    beforeStart: async () => {},
     settings: { node: 'pve1', port: 8006, controlGroup: 'ryokan-test' },
     paths,
     store,

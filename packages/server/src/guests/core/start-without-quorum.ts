@@ -8,9 +8,9 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { quorumLoss } from '../../cluster/quorum.ts';
 import type { GuestConfigFile } from './config/config-file.ts';
-import type { GuestKind } from './guest-kind.ts';
+import type { ConfigRules } from './driver.ts';
 import type { GuestServices } from './guest-services.ts';
-import { readGuest, type StoredGuest, writeGuest } from './guest-store.ts';
+import { guestLabel, readGuest, type StoredGuest, writeGuest } from './guest-store.ts';
 
 /**
  * Throws 'state' if there is no quorum and the guest may be running on another node. `confirmed` means that
@@ -18,18 +18,18 @@ import { readGuest, type StoredGuest, writeGuest } from './guest-store.ts';
  */
 export async function assertNotRunningElsewhere(
   services: GuestServices,
-  kind: GuestKind,
+  rules: ConfigRules,
   vmid: number,
   confirmed: boolean,
 ): Promise<void> {
   if (confirmed || !quorumLoss(services.paths)) return;
-  const risk = await riskOf(services, kind, vmid);
+  const risk = await riskOf(services, rules, vmid);
   if (!risk) return;
   throw new RyokanError(
     'state',
     msg(
       'guest.mayRunElsewhere',
-    )`The cluster has no quorum, and ${kind.label} ${vmid} may be running on another node: ${risk}. Two running copies would destroy its data. Restore the quorum, or start it with the option without-quorum if you are sure that it runs nowhere else`,
+    )`The cluster has no quorum, and ${guestLabel(rules.type)} ${vmid} may be running on another node: ${risk}. Two running copies would destroy its data. Restore the quorum, or start it with the option without-quorum if you are sure that it runs nowhere else`,
     { context: { vmid } },
   );
 }
@@ -37,17 +37,17 @@ export async function assertNotRunningElsewhere(
 /** Returns the reason why another node could run this guest, or undefined if there is none. */
 async function riskOf(
   { store, settings, storage }: GuestServices,
-  kind: GuestKind,
+  rules: ConfigRules,
   vmid: number,
 ): Promise<Text | undefined> {
-  const { properties } = readGuest(store, kind.type, settings.node, vmid).file;
+  const { properties } = readGuest(store, rules.type, settings.node, vmid).file;
   const hasSection = (path: string, head: string) =>
     (store.get(path)?.text ?? '').split('\n').some((line) => new RegExp(`^\\w+: *${head}\\s*$`).test(line));
   if (hasSection('ha/resources.cfg', String(vmid)))
     return msg('guest.riskHa')`it is managed by high availability`;
   if (hasSection('replication.cfg', `${vmid}-\\d+`))
     return msg('guest.riskReplica')`it is replicated to another node`;
-  const storages = new Set(kind.disksOf(properties).map(({ volid }) => volid.split(':')[0] ?? ''));
+  const storages = new Set(rules.disksOf(properties).map(({ volid }) => volid.split(':')[0] ?? ''));
   for (const name of storages) {
     if ((await storage.summary(name)).shared)
       return msg('guest.riskShared')`the storage '${name}' is shared between the nodes`;

@@ -30,6 +30,7 @@ beforeEach(async () => {
   const store = new MemoryStore();
   const log = createLogger('test', 'silent');
   services = {
+    beforeStart: async () => {},
     settings: { node: 'here', port: 8006, controlGroup: 'ryokan-test' },
     paths,
     store,

@@ -2,15 +2,18 @@
  * Reports which features the storages of a container's volumes support, using the same checks as the
  * operations themselves.
  */
+
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import type { AnyText } from '@ryokan/api/text.ts';
 import type { ConfigProperties } from '../core/config/config-file.ts';
 import { assertLinkable } from '../core/copy/clone.ts';
 import type { GuestServices } from '../core/guest-services.ts';
 import { assertSnapshotFormat } from '../core/snapshots/operations.ts';
+import { containerConfigRules } from './config-rules.ts';
 import { assertContainerCopyable } from './copy/clone.ts';
-import { lxcKind } from './kind.ts';
+import { lxcDriver } from './driver.ts';
 import { assertContainerSupportsSnapshots } from './snapshot/operations.ts';
+import { containerFormats } from './volumes/volume-value.ts';
 
 export type ContainerFeature = 'snapshot' | 'clone' | 'copy';
 
@@ -26,12 +29,12 @@ export async function missingFeature(
   snapname?: string,
 ): Promise<AnyText | undefined> {
   try {
-    const disks = lxcKind.disksOf(properties);
+    const disks = containerConfigRules.disksOf(properties);
     if (feature === 'snapshot') await assertContainerSupportsSnapshots(services, properties);
     else if (feature === 'clone') {
-      for (const disk of disks) await assertLinkable(services, lxcKind, disk, snapname);
+      for (const disk of disks) await assertLinkable(services, lxcDriver, disk, snapname);
     } else if (snapname === undefined) await assertContainerCopyable(services, vmid, properties);
-    else for (const disk of disks) await assertSnapshotFormat(services, lxcKind, disk);
+    else for (const disk of disks) await assertSnapshotFormat(services, containerFormats, disk);
     return undefined;
   } catch (error) {
     if (error instanceof RyokanError && ['unsupported', 'state'].includes(error.code)) return textOf(error);

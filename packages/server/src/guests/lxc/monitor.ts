@@ -12,7 +12,6 @@ import type { GuestServices } from '../core/guest-services.ts';
 import { handleExitOutsideTask } from '../core/on-exit.ts';
 import type { RunningGuest } from '../core/running-guests.ts';
 import { containerCgroup } from './cgroup.ts';
-import { lxcKind } from './kind.ts';
 import {
   containersWithPidFile,
   initProcess,
@@ -20,6 +19,7 @@ import {
   lastExitReason,
   monitorProcess,
 } from './lifecycle/process.ts';
+import { containerRuntime } from './lifecycle/runtime.ts';
 import { containerReading } from './metrics.ts';
 
 /** Interval between polls of each container. */
@@ -132,7 +132,7 @@ export class LxcMonitor {
     }
     this.onChange(vmid);
     try {
-      await handleExitOutsideTask(this.services, lxcKind, vmid, lockTimeoutMs);
+      await handleExitOutsideTask(this.services, containerRuntime, vmid, lockTimeoutMs);
       if (exitReason === 'reboot' && guest) await this.onReboot(vmid);
     } catch (error) {
       log.warn({ vmid, reason: messageOf(error) }, 'could not clean up after a container');

@@ -5,6 +5,7 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { formatPropertyString, readPropertyString } from '@ryokan/api/schema/property-string.ts';
 import { msg } from '@ryokan/api/text.ts';
+import type { VolumeFormat } from '../../storage/driver.ts';
 import { fieldsOf } from './config.ts';
 
 /** The volume-related fields of a drive's property string. Other options are passed through unchanged. */
@@ -70,3 +71,6 @@ export function newVolumeRequest(drive: DriveValue): { storage: string; gib: num
 export function refersToVolume(drive: DriveValue): boolean {
   return drive.file.includes(':') && !drive.file.startsWith('/');
 }
+
+/** Volume formats that a VM can use. */
+export const vmFormats: readonly VolumeFormat[] = ['raw', 'qcow2', 'vmdk', 'luks'];

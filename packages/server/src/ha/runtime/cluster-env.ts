@@ -15,7 +15,7 @@ import { guestOwner, lockOf, withoutConfigLock } from '../../guests/core/guest-s
 import { epochOf } from '../../guests/core/ha-start.ts';
 import { handOver } from '../../guests/core/ownership.ts';
 import type { Services } from '../../guests/core/services.ts';
-import { kindOf } from '../../guests/guest-kinds.ts';
+import { isGuestRunning } from '../../guests/drivers.ts';
 import { notify } from '../../notifications/outbox.ts';
 import { type Configuration, haPaths, readConfiguration, vmidOf } from '../configuration.ts';
 import type { Ending, Env, NodeLiveness, Outcome, Revised, Sid, Work } from '../env.ts';
@@ -276,7 +276,7 @@ export class ClusterEnv implements Env {
 
   isRunning(sid: Sid): boolean {
     const vmid = vmidOf(sid);
-    return kindOf(this.services, vmid).isRunning(this.services.paths, vmid);
+    return isGuestRunning(this.services.paths, vmid);
   }
 
   isBackedUp = (sid: Sid): boolean => lockOf(this.services, vmidOf(sid)) === 'backup';

@@ -13,7 +13,7 @@ import { assertGuestUnlocked, guestOwner } from '../../guests/core/guest-store.t
 import { epochOf } from '../../guests/core/ha-start.ts';
 import { handOver } from '../../guests/core/ownership.ts';
 import type { Services } from '../../guests/core/services.ts';
-import { kindOf } from '../../guests/guest-kinds.ts';
+import { isGuestRunning } from '../../guests/drivers.ts';
 import { replicationJobs } from '../../replication/jobs.ts';
 import { vmidOf } from '../configuration.ts';
 import type { Outcome, Work } from '../env.ts';
@@ -88,7 +88,7 @@ export class GuestActions {
 
   private async move(vmid: number, to: string, isOnline: boolean): Promise<Outcome> {
     const { store, tasks, settings, paths } = this.services;
-    const runs = () => kindOf(this.services, vmid).isRunning(paths, vmid);
+    const runs = () => isGuestRunning(paths, vmid);
     const job = replicationJobs(store).find(
       (candidate) => candidate.vmid === vmid && candidate.target === to,
     );

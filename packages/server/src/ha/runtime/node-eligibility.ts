@@ -3,7 +3,7 @@ import { messageOf } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { guestOwner, readGuest } from '../../guests/core/guest-store.ts';
-import { kindOf } from '../../guests/guest-kinds.ts';
+import { guestDriver } from '../../guests/drivers.ts';
 import { hasDevice, nodeDevices } from '../../migration/qemu/node-devices.ts';
 import { replicaBlockingReason, replicationJobs } from '../../replication/jobs.ts';
 import { isForNode, isOn, isShared } from '../../storage/storage-config.ts';
@@ -27,7 +27,7 @@ export function nodeBlockingReason(
     if (bound?.mapping)
       return `mapping '${bound.mapping.id}' of its device ${bound.key} has no entry for node '${node}'`;
     if (bound) return `it uses the device ${bound.key} of node '${owner.node}'`;
-    const disks = kindOf(services, vmid).disksOf(guest.file.properties);
+    const disks = guestDriver(services, vmid).config.disksOf(guest.file.properties);
     const local = disks.filter(({ volid }) => !isShared(storage.config(parseVolumeId(volid).storage)));
     const isReplicated = replicationJobs(store).some((job) => job.vmid === vmid && job.target === node);
     if (isReplicated && local.length > 0) {

@@ -7,7 +7,7 @@ import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { guestOwner, readGuest } from '../../guests/core/guest-store.ts';
-import { kindOf } from '../../guests/guest-kinds.ts';
+import { guestDriver } from '../../guests/drivers.ts';
 import { isShared } from '../../storage/storage-config.ts';
 
 /** Matches the cache modes that bypass the host's page cache. */
@@ -22,9 +22,9 @@ export function resetReason(
   const owner = guestOwner(store, vmid);
   if (!owner) return undefined;
   try {
-    const kind = kindOf(services, vmid);
+    const driver = guestDriver(services, vmid);
     const { properties } = readGuest(store, owner.type, owner.node, vmid).file;
-    const shared = kind
+    const shared = driver.config
       .disksOf(properties)
       .filter(({ volid }) => isShared(storage.config(parseVolumeId(volid).storage)));
     if (shared.length === 0) return undefined;

@@ -8,7 +8,7 @@ import { msg, type Text } from '@ryokan/api/text.ts';
 import type { GuestConfigFile } from '../../guests/core/config/config-file.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { readGuest } from '../../guests/core/guest-store.ts';
-import { lxcKind } from '../../guests/lxc/kind.ts';
+import { lxcDriver } from '../../guests/lxc/driver.ts';
 import { isRunning } from '../../guests/lxc/lifecycle/process.ts';
 import { parseVolume, volumeKind } from '../../guests/lxc/volumes/volume-value.ts';
 import type { VolumeFormat } from '../../storage/driver.ts';
@@ -80,7 +80,7 @@ export async function planContainerMigration(
   assertStoragesOnTarget(services, vmid, target, (node) => missingStoragesOf(services, file, node));
   const local = localTrees(services, file);
   const placed = await Promise.all(
-    local.map((tree) => planVolume(services, request, tree, lxcKind.inSnapshot(file, tree.volid))),
+    local.map((tree) => planVolume(services, request, tree, lxcDriver.config.inSnapshot(file, tree.volid))),
   );
   const isReplica = ({ volid, storage }: MovingTree) =>
     storage === parseVolumeId(volid).storage && (request.replicas ?? []).includes(withoutBase(volid));
@@ -138,7 +138,7 @@ export function usedVolumes(file: GuestConfigFile): UsedVolume[] {
   for (const properties of [file.properties, file.pending.properties]) {
     for (const key of [...lxcVolumeKeys, ...lxcUnusedKeys]) {
       const text = properties[key];
-      const volid = text === undefined ? undefined : lxcKind.volumeOf(key, text);
+      const volid = text === undefined ? undefined : lxcDriver.config.volumeOf(key, text);
       if (volid !== undefined && !found.has(volid)) found.set(volid, { key, volid });
     }
   }
@@ -150,7 +150,7 @@ export function usedVolumes(file: GuestConfigFile): UsedVolume[] {
  * snapshots.
  */
 function assertMovable(file: GuestConfigFile, { volid }: UsedVolume, isReplica: boolean): void {
-  if (!isReplica && lxcKind.inSnapshot(file, volid))
+  if (!isReplica && lxcDriver.config.inSnapshot(file, volid))
     throw stateError(
       msg(
         'migration.localSnapshots',
@@ -174,7 +174,7 @@ async function planVolume(
 ): Promise<MovingTree> {
   const from = parseVolumeId(volid).storage;
   const storage = inSnapshot ? from : (storages.get(from) ?? storages.get('*') ?? from);
-  services.storage.assertContentAllowed(storage, lxcKind.content);
+  services.storage.assertContentAllowed(storage, lxcDriver.volumes.content);
   if (!isOnNode(services, storage, target))
     throw stateError(
       msg(
@@ -187,7 +187,7 @@ async function planVolume(
     volid,
     format,
     size,
-    room: size || (await lxcKind.requiredImageSize(services, volid)),
+    room: size || (await lxcDriver.volumes.requiredImageSize(services, volid)),
     storage,
   };
 }

@@ -16,7 +16,7 @@ import { removeVolumeIfExists } from '../../guests/core/owned-volumes.ts';
 import { handOver } from '../../guests/core/ownership.ts';
 import { receiveTree } from '../../guests/lxc/copy/rsync.ts';
 import { withMountedTrees } from '../../guests/lxc/copy/tree-transfer.ts';
-import { lxcKind } from '../../guests/lxc/kind.ts';
+import { lxcDriver } from '../../guests/lxc/driver.ts';
 import { startContainer } from '../../guests/lxc/lifecycle/start.ts';
 import { initEmptyVolume } from '../../guests/lxc/volumes/volumes.ts';
 import { removeIfUnreferenced } from '../../replication/target/promote.ts';
@@ -75,7 +75,7 @@ export async function receiveContainer(
     const { replication, restart } = offer;
     const replica = replication === undefined ? undefined : readReplica(services.paths, replication);
     const copied = replica?.volumes ?? [];
-    const file = await withLocalVolumeIds(services, lxcKind, withPlaced(origin.file, trees), copied);
+    const file = await withLocalVolumeIds(services, lxcDriver, withPlaced(origin.file, trees), copied);
     if (replication !== undefined) await markReplicaTaken(services.paths, replication);
     await takeOver(services, 'lxc', origin, file, task.user, task.signal, restart);
     task.keep();
@@ -102,7 +102,7 @@ async function allocateTrees(
   for (const volume of volumes) {
     const { key, volid, storage, format, size, room } = volume;
     const { capabilities } = await services.storage.driver(storage);
-    const placedFormat = lxcKind.copyFormat({ key, format }, capabilities, undefined);
+    const placedFormat = lxcDriver.volumes.copyFormat({ key, format }, capabilities, undefined);
     if (!placedFormat)
       throw new RyokanError(
         'unsupported',
@@ -130,7 +130,7 @@ async function allocateTrees(
 const withPlaced = (file: GuestConfigFile, trees: readonly PlacedTree[]): GuestConfigFile =>
   trees.reduce(
     (changed, { volid, placed, placedSize }) =>
-      replaceVolume(lxcKind, changed, volid, placed, placedSize ? formatSize(placedSize) : undefined),
+      replaceVolume(lxcDriver, changed, volid, placed, placedSize ? formatSize(placedSize) : undefined),
     file,
   );
 

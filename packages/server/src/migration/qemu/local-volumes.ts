@@ -7,7 +7,7 @@ import { readMembers } from '../../cluster/members-document.ts';
 import type { GuestConfigFile } from '../../guests/core/config/config-file.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { isCdrom, isCloudInit, refersToVolume, salvageDrive } from '../../guests/qemu/drive-value.ts';
-import { qemuKind } from '../../guests/qemu/kind.ts';
+import { qemuDriver } from '../../guests/qemu/driver.ts';
 import { isForNode, isOn, isShared } from '../../storage/storage-config.ts';
 
 export interface LocalVolume {
@@ -63,7 +63,7 @@ export const isOnNode = ({ storage }: StorageServices, name: string, node: strin
 };
 
 function volumesIn(file: GuestConfigFile): LocalVolume[] {
-  const keys = [...qemuVolumeKeys, ...qemuKind.unusedKeys];
+  const keys = [...qemuVolumeKeys, ...qemuDriver.config.unusedKeys];
   const found = new Map<string, LocalVolume>();
   for (const properties of [file.properties, file.pending.properties]) {
     for (const key of keys) {
@@ -80,13 +80,13 @@ function volumesIn(file: GuestConfigFile): LocalVolume[] {
         key,
         volid: drive.file,
         kind,
-        inSnapshot: qemuKind.inSnapshot(file, drive.file),
+        inSnapshot: qemuDriver.config.inSnapshot(file, drive.file),
       });
     }
   }
   for (const [name, section] of Object.entries(file.snapshots)) {
     for (const key of qemuVolumeKeys) {
-      const volid = section[key] === undefined ? undefined : qemuKind.volumeOf(key, section[key]);
+      const volid = section[key] === undefined ? undefined : qemuDriver.config.volumeOf(key, section[key]);
       if (volid !== undefined && !found.has(volid))
         found.set(volid, { key: `${name}.${key}`, volid, kind: 'unused', inSnapshot: true });
     }

@@ -4,7 +4,7 @@ import { parseVolumeId, withoutBase } from '@ryokan/api/schema/volume-id.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { readGuest } from '../../guests/core/guest-store.ts';
-import { qemuKind } from '../../guests/qemu/kind.ts';
+import { qemuDriver } from '../../guests/qemu/driver.ts';
 import { isRunning } from '../../guests/qemu/lifecycle/process.ts';
 import type { StreamFormat } from '../../storage/streams/format.ts';
 import { sendFormats } from '../../storage/streams/volume-streams.ts';
@@ -130,7 +130,7 @@ async function planVolume(
   const stream = isReplica ? undefined : await streamOf(services, volume, running);
   // Streamed and replicated volumes keep their storage, because snapshots reference them by ID.
   const storage = stream || isReplica ? from : (storages.get(from) ?? storages.get('*') ?? from);
-  services.storage.assertContentAllowed(storage, qemuKind.content);
+  services.storage.assertContentAllowed(storage, qemuDriver.volumes.content);
   if (!isOnNode(services, storage, target))
     throw stateError(
       msg(

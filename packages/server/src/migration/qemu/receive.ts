@@ -17,8 +17,8 @@ import { writeCloudInit } from '../../guests/qemu/cloud-init/refresh.ts';
 import { vmMemoryMib } from '../../guests/qemu/command-line/context.ts';
 import { requireQemuConfig } from '../../guests/qemu/config.ts';
 import { parseDrive } from '../../guests/qemu/drive-value.ts';
+import { qemuDriver } from '../../guests/qemu/driver.ts';
 import { guestAccount } from '../../guests/qemu/guest-account.ts';
-import { qemuKind } from '../../guests/qemu/kind.ts';
 import { startVm } from '../../guests/qemu/lifecycle/start.ts';
 import { rootNode } from '../../guests/qemu/qmp/block-graph.ts';
 import type { QmpClient } from '../../guests/qemu/qmp/client.ts';
@@ -108,7 +108,7 @@ async function createTargetVolumes(
   let placed = file;
   for (const volume of volumes) {
     if (volume.stream) await fetchVolume(services, vmid, volume, volume.stream, streams[volume.volid], task);
-    if (volume.isReplica) placed = await withLocalVolumeIds(services, qemuKind, placed, [volume.volid]);
+    if (volume.isReplica) placed = await withLocalVolumeIds(services, qemuDriver, placed, [volume.volid]);
     if (volume.isReplica || volume.stream) continue;
     const { key, volid, storage, format, size } = volume;
     const moved = volume.generated
@@ -128,7 +128,7 @@ async function createTargetVolumes(
             (createdVolid) => task.undo(settleCopyUndo, { vmid, volid: createdVolid }),
           )
         ).volid;
-    placed = replaceVolume(qemuKind, placed, volid, moved);
+    placed = replaceVolume(qemuDriver, placed, volid, moved);
   }
   return placed;
 }

@@ -46,8 +46,8 @@ export async function allocateRemoteDisks(
   sending: RemoteSendContext,
   file: GuestConfigFile,
 ): Promise<MovingVm> {
-  const { services, kind, tunnel, options } = sending;
-  const inUse = kind.disksOf(file.properties);
+  const { services, driver, tunnel, options } = sending;
+  const inUse = driver.config.disksOf(file.properties);
   const placed = await sendVolumes(
     sending,
     file,

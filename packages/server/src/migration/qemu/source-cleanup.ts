@@ -13,7 +13,7 @@ import {
 import { handleGuestExit } from '../../guests/core/on-exit.ts';
 import { removeVolumeIfExists } from '../../guests/core/owned-volumes.ts';
 import { abortMirror } from '../../guests/qemu/copy/block-jobs.ts';
-import { qemuKind } from '../../guests/qemu/kind.ts';
+import { qemuDriver } from '../../guests/qemu/driver.ts';
 import { endProcess, withQmp } from '../../guests/qemu/lifecycle/power.ts';
 import { signalProcess, vmProcess, waitForExit } from '../../guests/qemu/lifecycle/process.ts';
 import type { QmpClient } from '../../guests/qemu/qmp/client.ts';
@@ -71,7 +71,8 @@ export async function killSourceQemu(services: GuestServices, vmid: number, log:
   if (!process) return;
   // QEMU has closed the disks, so killing it cannot lose any writes.
   signalProcess(process, 'SIGKILL');
-  if (await waitForExit(process, killTimeoutMs)) await handleGuestExit(services, qemuKind, vmid, log);
+  if (await waitForExit(process, killTimeoutMs))
+    await handleGuestExit(services, qemuDriver.lifecycle, vmid, log);
   else await endProcess(services, vmid, process, log);
 }
 

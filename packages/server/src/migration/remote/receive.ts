@@ -16,7 +16,7 @@ import {
   parseConfigFile,
 } from '../../guests/core/config/config-file.ts';
 import { formatSize } from '../../guests/core/config/disk-size.ts';
-import type { GuestKind } from '../../guests/core/guest-kind.ts';
+import type { GuestDriver } from '../../guests/core/driver.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import {
   readGuest,
@@ -72,7 +72,7 @@ export async function waitForTunnelSocket(paths: DataPaths, vmid: number, maxAtt
 /** Receives a guest through the tunnel. The VMID must already be reserved with an empty, locked config. */
 export async function receiveFromCluster(
   services: GuestServices,
-  kind: GuestKind,
+  driver: GuestDriver,
   vmid: number,
   permissions: TunnelPermissions,
   task: TaskContext,
@@ -80,7 +80,7 @@ export async function receiveFromCluster(
   const server = await listen(tunnelSocket(services.paths, vmid));
   try {
     const connection = await firstConnection(server, withTimeLimit(task.signal, connectTimeoutMs));
-    const tunnel = new IncomingTunnel(services, kind, vmid, permissions, task);
+    const tunnel = new IncomingTunnel(services, driver, vmid, permissions, task);
     const abort = () => connection.destroy();
     task.signal.addEventListener('abort', abort);
     try {
@@ -130,7 +130,7 @@ class IncomingTunnel {
 
   constructor(
     private readonly services: GuestServices,
-    private readonly kind: GuestKind,
+    private readonly driver: GuestDriver,
     private readonly vmid: number,
     private readonly rights: TunnelPermissions,
     private readonly task: TaskContext,
@@ -187,7 +187,7 @@ class IncomingTunnel {
         this.hasArrived = true;
         return {};
       case 'start':
-        if (this.kind.type === 'qemu') {
+        if (this.driver.type === 'qemu') {
           const storages = [...this.volumes].map((volid) => parseVolumeId(volid).storage);
           const mustWait = mustWaitFor(this.services.storage, storages);
           this.vm = new IncomingRemoteVm(this.services, this.vmid, mustWait, this.task);
@@ -218,11 +218,11 @@ class IncomingTunnel {
    * parsed form that Proxmox VE uses internally.
    */
   private async allocateDisk(storage: string, format: VolumeFormat, drive: unknown): Promise<Params> {
-    const { services, kind, vmid, task } = this;
+    const { services, driver, vmid, task } = this;
     this.authorizeTargetStorage(storage);
     const { size, file: _file, interface: _bus, index: _index, ...options } = drive as Params;
     const { capabilities } = await services.storage.driver(storage);
-    const volume = kind.copyFormat({ key: 'disk', format }, capabilities, undefined);
+    const volume = driver.volumes.copyFormat({ key: 'disk', format }, capabilities, undefined);
     if (!volume || typeof size !== 'number') throw new Error(`storage '${storage}' cannot take the disk`);
     const volid = await services.storage.allocate(storage, {
       vmid,
@@ -239,15 +239,15 @@ class IncomingTunnel {
 
   private authorizeTargetStorage(storage: string): void {
     this.rights.authorizeStorage(storage);
-    this.services.storage.assertContentAllowed(storage, this.kind.content);
+    this.services.storage.assertContentAllowed(storage, this.driver.volumes.content);
   }
 
   private async beginImport(storage: string, format: VolumeFormat, offered: string): Promise<Params> {
     if (this.import) throw new Error('disk import already running');
-    const { services, kind, vmid, task } = this;
+    const { services, driver, vmid, task } = this;
     this.authorizeTargetStorage(storage);
     const { capabilities } = await services.storage.driver(storage);
-    const volume = kind.copyFormat({ key: 'disk', format }, capabilities, undefined);
+    const volume = driver.volumes.copyFormat({ key: 'disk', format }, capabilities, undefined);
     if (!volume) throw new Error(`storage '${storage}' does not support a format that the guest can use`);
     const known = await receiveFormats(services, storage, volume);
     const stream = splitList(offered).find((candidate): candidate is StreamFormat =>
@@ -282,16 +282,16 @@ class IncomingTunnel {
   }
 
   private async storeConfig(text: string, firewall: unknown): Promise<Params> {
-    const { services, kind, vmid, task } = this;
+    const { services, driver, vmid, task } = this;
     const { properties } = parseConfigFile(text, `${vmid}.conf`);
     const { lock: _lock, parent: _parent, digest: _digest, ...own } = properties;
     for (const [key, value] of Object.entries(own)) {
-      const volid = kind.isVolumeKey(key) ? kind.volumeOf(key, value) : undefined;
+      const volid = driver.config.isVolumeKey(key) ? driver.config.volumeOf(key, value) : undefined;
       if (volid !== undefined && !this.volumes.has(volid))
         throw new Error(`failed to handle 'config' command - '${key}': volume '${volid}' was not sent`);
     }
     this.rights.authorizeConfig(own);
-    const guest = readGuest(services.store, kind.type, services.settings.node, vmid);
+    const guest = readGuest(services.store, driver.type, services.settings.node, vmid);
     // The lock tells the undo step that the guest is incomplete.
     await writeGuest(services.store, guest, newConfigFile({ ...own, lock: 'create' }), task.user);
     if (typeof firewall === 'string' && firewall !== '')

@@ -5,7 +5,7 @@ import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { type GuestConfigFile, newConfigFile } from '../../guests/core/config/config-file.ts';
 import { replaceVolume } from '../../guests/core/copy/volume-switch.ts';
-import type { GuestKind } from '../../guests/core/guest-kind.ts';
+import type { GuestDriver } from '../../guests/core/driver.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import type { EgressPolicy } from '../../host/net/egress-policy.ts';
 import { sendFormats, sendVolume } from '../../storage/streams/volume-streams.ts';
@@ -38,7 +38,7 @@ export interface RemoteMigration {
 
 export interface RemoteSendContext {
   readonly services: GuestServices;
-  readonly kind: GuestKind;
+  readonly driver: GuestDriver;
   readonly options: RemoteMigration;
   readonly cluster: RemoteCluster;
   readonly socketPath: string;
@@ -47,21 +47,23 @@ export interface RemoteSendContext {
 }
 
 export function volumesOf(
-  kind: GuestKind,
+  driver: GuestDriver,
   { properties }: GuestConfigFile,
 ): { key: string; volid: string }[] {
   return Object.entries(properties).flatMap(([key, text]) => {
     const volid =
-      kind.isVolumeKey(key) && !text.includes('media=cdrom') ? kind.volumeOf(key, text) : undefined;
+      driver.config.isVolumeKey(key) && !text.includes('media=cdrom')
+        ? driver.config.volumeOf(key, text)
+        : undefined;
     return volid === undefined ? [] : [{ key, volid }];
   });
 }
 
 /** Returns the config without its lock and snapshots, and with all CD-ROM drives emptied. */
-export function withoutDiscs(kind: GuestKind, file: GuestConfigFile): GuestConfigFile {
+export function withoutDiscs(driver: GuestDriver, file: GuestConfigFile): GuestConfigFile {
   const own = Object.entries(file.properties).flatMap(([key, text]) => {
     if (['lock', 'parent', 'vmstate'].includes(key)) return [];
-    const isDisc = kind.isVolumeKey(key) && text.includes('media=cdrom');
+    const isDisc = driver.config.isVolumeKey(key) && text.includes('media=cdrom');
     return [[key, isDisc ? 'none,media=cdrom' : text] as const];
   });
   return newConfigFile(Object.fromEntries(own));
@@ -73,10 +75,10 @@ export async function sendVolumes(
   file: GuestConfigFile,
   without: readonly string[] = [],
 ): Promise<GuestConfigFile> {
-  const { kind } = sending;
-  let placed = withoutDiscs(kind, file);
-  for (const { key, volid } of volumesOf(kind, file))
-    if (!without.includes(key)) placed = replaceVolume(kind, placed, volid, await sendOne(sending, volid));
+  const { driver } = sending;
+  let placed = withoutDiscs(driver, file);
+  for (const { key, volid } of volumesOf(driver, file))
+    if (!without.includes(key)) placed = replaceVolume(driver, placed, volid, await sendOne(sending, volid));
   return placed;
 }
 

@@ -5,7 +5,7 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { type GuestConfigFile, serializeConfigFile } from '../../guests/core/config/config-file.ts';
-import type { GuestKind } from '../../guests/core/guest-kind.ts';
+import type { GuestDriver } from '../../guests/core/driver.ts';
 import { guestLock } from '../../guests/core/guest-lock.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { readGuest, updateGuestConfigFile, withoutConfigLock } from '../../guests/core/guest-store.ts';
@@ -28,28 +28,28 @@ import { type RemoteMigration, type RemoteSendContext, sendVolumes, volumesOf } 
 /** Throws if the guest cannot be migrated to another cluster. */
 export function assertRemotelyMigratable(
   { store, paths, settings }: GuestServices,
-  kind: GuestKind,
+  driver: GuestDriver,
   { vmid, storages, restartWithin, online }: RemoteMigration,
 ): void {
   const refuse = (text: ReturnType<ReturnType<typeof msg>>) => new RyokanError('state', text);
   if (haGuests(store).has(vmid))
     throw refuse(
-      msg('remote.ha')`cannot migrate HA-managed ${kind.label} to remote cluster. Remove it from HA first`,
+      msg('remote.ha')`cannot migrate HA-managed ${driver.label} to remote cluster. Remove it from HA first`,
     );
   if (replicationJobs(store).some((job) => job.vmid === vmid))
     throw refuse(
-      msg('remote.replicated')`${kind.label} ${vmid} is replicated. Remove its replication jobs first`,
+      msg('remote.replicated')`${driver.label} ${vmid} is replicated. Remove its replication jobs first`,
     );
   if (storages.size === 0)
     throw refuse(msg('remote.storages')`target-storage must name a storage of the other cluster`);
-  if (!kind.isRunning(paths, vmid) || restartWithin !== undefined) return;
+  if (!driver.lifecycle.isRunning(paths, vmid) || restartWithin !== undefined) return;
   if (!online)
     throw refuse(
       msg(
         'remote.running',
-      )`${kind.label} ${vmid} is running. Use --online 1 for VMs and --restart 1 for containers, or shut it down first`,
+      )`${driver.label} ${vmid} is running. Use --online 1 for VMs and --restart 1 for containers, or shut it down first`,
     );
-  const guest = readGuest(store, kind.type, settings.node, vmid);
+  const guest = readGuest(store, driver.type, settings.node, vmid);
   const { properties } = guest.file;
   const bound = [
     ...nodeDevices(properties).map(({ key }) => key),
@@ -65,21 +65,21 @@ export function assertRemotelyMigratable(
 
 export async function migrateToCluster(
   services: GuestServices,
-  kind: GuestKind,
+  driver: GuestDriver,
   options: RemoteMigration,
   task: TaskContext,
 ): Promise<void> {
   const { vmid, targetVmid, storages, bridges } = options;
-  await guestLock(services, kind.type, vmid, task, async () => {
-    assertRemotelyMigratable(services, kind, options);
-    const wasRunning = kind.isRunning(services.paths, vmid);
-    const isLive = wasRunning && kind.type === 'qemu';
+  await guestLock(services, driver.type, vmid, task, async () => {
+    assertRemotelyMigratable(services, driver, options);
+    const wasRunning = driver.lifecycle.isRunning(services.paths, vmid);
+    const isLive = wasRunning && driver.type === 'qemu';
     const wasPaused = isLive && !(await withQmp(services, vmid, isVmExecuting));
     if (isLive) task.undo(recoverMigrationSourceUndo, { vmid, paused: wasPaused ? 1 : 0 });
     else task.undo(settleContainerUndo, { vmid, running: wasRunning ? 1 : 0, volids: '' });
-    const guest = await lockForMigration(services, kind.type, vmid, task.user);
+    const guest = await lockForMigration(services, driver.type, vmid, task.user);
     const cluster = await RemoteCluster.open(options.endpoint, options.reach);
-    const base = `/nodes/localhost/${kind.type}/${targetVmid}`;
+    const base = `/nodes/localhost/${driver.type}/${targetVmid}`;
     const opened = await cluster.call<{ ticket: string; socket: string }>('POST', `${base}/mtunnel`, {
       storages: [...new Set(storages.values())].join(','),
       ...(bridges.size > 0 ? { bridges: [...new Set(bridges.values())].join(',') } : {}),
@@ -92,11 +92,11 @@ export async function migrateToCluster(
       task.log(msg('remote.connected')`connected to the other cluster (protocol version ${api})`);
       if (wasRunning && !isLive)
         await shutDown(services, vmid, { timeout: options.restartWithin, forceStop: true }, task);
-      const sending: RemoteSendContext = { services, kind, options, cluster, socketPath, tunnel, task };
+      const sending: RemoteSendContext = { services, driver, options, cluster, socketPath, tunnel, task };
       const vm = isLive ? await allocateRemoteDisks(sending, guest.file) : undefined;
       const file = vm?.file ?? (await sendVolumes(sending, guest.file));
       const firewall = services.store.get(guestFirewall(vmid))?.text;
-      const conf = serializeConfigFile(withBridges(file, bridges), kind.type);
+      const conf = serializeConfigFile(withBridges(file, bridges), driver.type);
       await tunnel.run('config', {
         conf,
         ...(firewall === undefined ? {} : { 'firewall-config': firewall }),
@@ -112,10 +112,10 @@ export async function migrateToCluster(
       tunnel.close();
     }
     task.keep();
-    task.log(msg('remote.moved')`${kind.label} ${vmid} was moved to the target cluster as ${targetVmid}`);
+    task.log(msg('remote.moved')`${driver.label} ${vmid} was moved to the target cluster as ${targetVmid}`);
     if (options.remove) {
-      const volumes = new Set(volumesOf(kind, guest.file).map(({ volid }) => volid));
-      await removeWithVolumes(services, kind, vmid, volumes, task);
+      const volumes = new Set(volumesOf(driver, guest.file).map(({ volid }) => volid));
+      await removeWithVolumes(services, driver, vmid, volumes, task);
     } else await updateGuestConfigFile(services, vmid, task.user, withoutConfigLock);
   });
 }

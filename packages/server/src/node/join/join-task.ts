@@ -12,7 +12,7 @@ import type { Self } from '../../cluster/membership.ts';
 import { backUp } from '../../config-store/backups.ts';
 import { type ConfigStore, ConflictError, type Write } from '../../config-store/store.ts';
 import type { Services } from '../../guests/core/services.ts';
-import { kindOf } from '../../guests/guest-kinds.ts';
+import { isGuestRunning } from '../../guests/drivers.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { textArg, type UndoTable } from '../../tasks/undo.ts';
 import { checkLink } from './change-checks.ts';
@@ -59,7 +59,7 @@ export async function prepareJoin(
     node: settings.node,
     own: store,
     cluster: documentsOf(preview.documents),
-    isRunning: (vmid) => kindOf({ store }, vmid).isRunning(paths, vmid),
+    isRunning: (vmid) => isGuestRunning(paths, vmid),
   });
   return { client, plan, preview };
 }

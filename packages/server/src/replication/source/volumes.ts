@@ -5,7 +5,7 @@ import { msg } from '@ryokan/api/text.ts';
 import type { ConfigProperties, GuestConfigFile } from '../../guests/core/config/config-file.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { type GuestType, readGuest } from '../../guests/core/guest-store.ts';
-import { kindOf } from '../../guests/guest-kinds.ts';
+import { guestDriver } from '../../guests/drivers.ts';
 import { containerVolumes } from '../../guests/lxc/volumes/task-mount.ts';
 import { cloudInitDrives, disksOf } from '../../guests/qemu/copy/guest-disks.ts';
 import { parseDrive } from '../../guests/qemu/drive-value.ts';
@@ -98,5 +98,5 @@ export async function replicatedGuest(
     volumes.push({ key, volid, format, size });
   }
   const isCopied = (volid: string) => local.some((other) => other.volid === volid);
-  return { volumes, snapshots: replicaSnapshots(kindOf(services, vmid), file, isCopied) };
+  return { volumes, snapshots: replicaSnapshots(guestDriver(services, vmid), file, isCopied) };
 }

@@ -4,12 +4,12 @@ import { withoutBase } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestConfigFile } from '../../guests/core/config/config-file.ts';
 import { renameVolumes } from '../../guests/core/copy/volume-switch.ts';
-import type { GuestKind } from '../../guests/core/guest-kind.ts';
+import type { GuestDriver } from '../../guests/core/driver.ts';
 import type { ChangeContext, GuestServices } from '../../guests/core/guest-services.ts';
 import { readGuest, updateGuestConfigFile } from '../../guests/core/guest-store.ts';
 import { removeVolumeIfExists, volumeExists } from '../../guests/core/owned-volumes.ts';
 import { sectionOf, withoutSnapshot } from '../../guests/core/snapshots/section.ts';
-import { kindOf } from '../../guests/guest-kinds.ts';
+import { guestDriver } from '../../guests/drivers.ts';
 import {
   isReplicaVolumeComplete,
   localReplicaJobs,
@@ -45,9 +45,9 @@ async function syncConfigWithReplica(
   task: Pick<ChangeContext, 'warn'>,
 ): Promise<void> {
   const { vmid, volumes } = replica;
-  const kind = kindOf(services, vmid);
-  const { file } = readGuest(services.store, kind.type, services.settings.node, vmid);
-  const broken = kind
+  const driver = guestDriver(services, vmid);
+  const { file } = readGuest(services.store, driver.type, services.settings.node, vmid);
+  const broken = driver.config
     .disksOf(file.properties)
     .find(
       ({ volid }) =>
@@ -58,23 +58,23 @@ async function syncConfigWithReplica(
       'state',
       msg(
         'replication.copyNotWhole',
-      )`The copy of disk ${broken.key} of ${kind.label} ${vmid} is incomplete: its replication was interrupted. Migrate the guest back to the node that it was on, or restore it from a backup`,
+      )`The copy of disk ${broken.key} of ${driver.label} ${vmid} is incomplete: its replication was interrupted. Migrate the guest back to the node that it was on, or restore it from a backup`,
     );
-  const lost = lostSnapshots(kind, file, replica);
+  const lost = lostSnapshots(driver, file, replica);
   for (const name of lost) {
     // Disks on shared storage still have the snapshot.
-    for (const { volid } of disksIn(kind, sectionOf(file, name)))
+    for (const { volid } of disksIn(driver, sectionOf(file, name)))
       await removeReplicaSnapshots(services, volid, (snapshot) => snapshot === name);
     task.warn(
       msg(
         'replication.snapshotLost',
-      )`Snapshot '${name}' of ${kind.label} ${vmid} was taken after the last replication, and no longer exists`,
+      )`Snapshot '${name}' of ${driver.label} ${vmid} was taken after the last replication, and no longer exists`,
     );
   }
   const pruned = lost.reduce(withoutSnapshot, file);
   const present: string[] = [];
   for (const volid of volumes) if (await volumeExists(services, volid)) present.push(volid);
-  const described = await withLocalVolumeIds(services, kind, pruned, present);
+  const described = await withLocalVolumeIds(services, driver, pruned, present);
   // An orphan may stem from another guest with this VMID, whose disks and snapshots this configuration does not list.
   if (replica.isOrphaned) return updateGuestConfigFile(services, vmid, 'replication', () => described);
   // Remove the snapshots that were deleted on the source after the last replication.
@@ -91,18 +91,18 @@ export async function removeIfUnreferenced(
   volids: readonly string[],
 ): Promise<void> {
   if (volids.length === 0) return;
-  const kind = kindOf(services, vmid);
-  const { file } = readGuest(services.store, kind.type, services.settings.node, vmid);
-  const plain = renameVolumes(kind, file, withoutBase);
+  const driver = guestDriver(services, vmid);
+  const { file } = readGuest(services.store, driver.type, services.settings.node, vmid);
+  const plain = renameVolumes(driver, file, withoutBase);
   const memory = Object.values(file.snapshots).map(({ vmstate }) => vmstate);
   for (const volid of volids)
-    if (!kind.referencesVolume(plain, volid) && !memory.includes(volid))
+    if (!driver.config.referencesVolume(plain, volid) && !memory.includes(volid))
       await removeVolumeIfExists(services, volid);
 }
 
 /** Returns the snapshots in the config that are missing from the replica or are incomplete. */
 export function lostSnapshots(
-  kind: GuestKind,
+  driver: GuestDriver,
   { snapshots }: Pick<GuestConfigFile, 'snapshots'>,
   { volumes, snapshots: copied = [] }: Pick<Replica, 'volumes' | 'snapshots'>,
 ): string[] {
@@ -110,7 +110,7 @@ export function lostSnapshots(
     const isHere = copied.some(
       (snapshot) => snapshot.name === name && snapshot.time === Number(section.snaptime),
     );
-    const isOfCopy = disksIn(kind, section).some(({ volid }) => volumes.includes(volid));
+    const isOfCopy = disksIn(driver, section).some(({ volid }) => volumes.includes(volid));
     return isOfCopy && (!isHere || section.snapstate !== undefined) ? [name] : [];
   });
 }

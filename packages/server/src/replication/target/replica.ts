@@ -16,7 +16,7 @@ import type { GuestConfigFile } from '../../guests/core/config/config-file.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { guestOwner } from '../../guests/core/guest-store.ts';
 import { removeVolumeIfExists } from '../../guests/core/owned-volumes.ts';
-import { kindOf } from '../../guests/guest-kinds.ts';
+import { guestDriver } from '../../guests/drivers.ts';
 import { readTextIfPresent, writeFileAtomic } from '../../host/files.ts';
 import type { DataPaths } from '../../host/paths.ts';
 import type { TaskContext } from '../../tasks/task.ts';
@@ -177,7 +177,9 @@ export async function becomeReplica(
   { file, volids }: { readonly file: GuestConfigFile; readonly volids: readonly string[] },
 ): Promise<void> {
   const volumes = volids.map(withoutBase);
-  const snapshots = replicaSnapshots(kindOf({ store }, job.vmid), file, (volid) => volumes.includes(volid));
+  const snapshots = replicaSnapshots(guestDriver({ store }, job.vmid), file, (volid) =>
+    volumes.includes(volid),
+  );
   await locks.with(`replica-${job.id}`, async () => {
     await writeReplica(paths, job.id, { vmid: job.vmid, moments: [moment], volumes, snapshots });
     const lastSync = Math.floor(Date.now() / 1000);

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { parseConfigFile } from '../../guests/core/config/config-file.ts';
-import { qemuKind } from '../../guests/qemu/kind.ts';
+import { qemuDriver } from '../../guests/qemu/driver.ts';
 import { lostSnapshots } from './promote.ts';
 import type { ReplicaOffer } from './receive.ts';
 import { replicaFor } from './receive.ts';
@@ -50,8 +50,8 @@ const copy: Replica = {
 };
 
 it('lists complete snapshots oldest first, using volume IDs without the clone base', () => {
-  expect(replicaSnapshots(qemuKind, file, () => true)).toEqual([first, two]);
-  expect(replicaSnapshots(qemuKind, file, (volid) => volid === disk)[1]).not.toHaveProperty('memory');
+  expect(replicaSnapshots(qemuDriver, file, () => true)).toEqual([first, two]);
+  expect(replicaSnapshots(qemuDriver, file, (volid) => volid === disk)[1]).not.toHaveProperty('memory');
 });
 
 it('keeps an up-to-date replica unchanged', () => {
@@ -79,8 +79,8 @@ it('treats all volumes as unfinished if an older node recorded no point in time'
 });
 
 it('lists the snapshots that were lost with a failed node', () => {
-  expect(lostSnapshots(qemuKind, file, copy)).toEqual(['half']);
+  expect(lostSnapshots(qemuDriver, file, copy)).toEqual(['half']);
   const last = { ...copy, snapshots: [first, { ...two, time: 3 }] };
-  expect(lostSnapshots(qemuKind, file, last).sort()).toEqual(['half', 'two']);
-  expect(lostSnapshots(qemuKind, file, { volumes: ['local:100/other.qcow2'] })).toEqual([]);
+  expect(lostSnapshots(qemuDriver, file, last).sort()).toEqual(['half', 'two']);
+  expect(lostSnapshots(qemuDriver, file, { volumes: ['local:100/other.qcow2'] })).toEqual([]);
 });

@@ -3,7 +3,7 @@ import { withoutBase } from '@ryokan/api/schema/volume-id.ts';
 import type { ConfigProperties, GuestConfigFile } from '../../guests/core/config/config-file.ts';
 import { parseSize } from '../../guests/core/config/disk-size.ts';
 import { renameVolumes } from '../../guests/core/copy/volume-switch.ts';
-import type { GuestKind } from '../../guests/core/guest-kind.ts';
+import type { GuestDriver } from '../../guests/core/driver.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { volumeExists } from '../../guests/core/owned-volumes.ts';
 import { driverOf, hasSnapshot } from '../../guests/core/snapshots/operations.ts';
@@ -28,7 +28,7 @@ export interface ReplicaSnapshot {
  * clone base, is part of the replica.
  */
 export function replicaSnapshots(
-  kind: GuestKind,
+  driver: GuestDriver,
   { snapshots }: GuestConfigFile,
   has: (volid: string) => boolean,
 ): ReplicaSnapshot[] {
@@ -45,7 +45,7 @@ export function replicaSnapshots(
     .sort((a, b) => timeOf(a) - timeOf(b) || depthOf(a) - depthOf(b))
     .flatMap((name) => {
       const section = snapshots[name] ?? {};
-      const disks = disksIn(kind, section).filter(({ volid }) => has(volid));
+      const disks = disksIn(driver, section).filter(({ volid }) => has(volid));
       const memory = section.vmstate !== undefined && has(section.vmstate) ? { memory: section.vmstate } : {};
       return disks.length > 0 ? [{ name, time: timeOf(name), disks, ...memory }] : [];
     });
@@ -55,9 +55,9 @@ export function replicaSnapshots(
  * Returns the disks in a snapshot's config section. Disks that are not storage volumes are skipped so that
  * they cannot block a guest's start.
  */
-export const disksIn = (kind: GuestKind, section: ConfigProperties): SnapshotDisk[] =>
+export const disksIn = (driver: GuestDriver, section: ConfigProperties): SnapshotDisk[] =>
   Object.entries(section).flatMap(([key, text]) => {
-    const volid = kind.isVolumeKey(key) ? kind.volumeOf(key, text) : undefined;
+    const volid = driver.config.isVolumeKey(key) ? driver.config.volumeOf(key, text) : undefined;
     if (volid === undefined) return [];
     const size = /(?:^|,)size=([^,]+)/.exec(text)?.[1];
     return [{ volid: withoutBase(volid), size: parseSize(size ?? '') ?? 0 }];
@@ -84,8 +84,8 @@ export async function takeReplicaSnapshot(
 ): Promise<void> {
   for (const { volid } of disks) {
     if (await hasSnapshot(services, volid, name)) continue;
-    const { driver, name: volume } = await driverOf(services, volid);
-    await driver.snapshotCreate(volume, name);
+    const { driver: storageDriver, name: volume } = await driverOf(services, volid);
+    await storageDriver.snapshotCreate(volume, name);
   }
 }
 
@@ -96,11 +96,11 @@ export async function removeReplicaSnapshots(
   shouldRemove: (snapshot: string) => boolean,
 ): Promise<void> {
   if (!(await volumeExists(services, volid))) return;
-  const { driver, name } = await driverOf(services, volid);
-  const { format } = await driver.info(name);
-  if (!driver.capabilities.snapshot.includes(format)) return;
-  for (const snapshot of await driver.snapshotList(name))
-    if (shouldRemove(snapshot)) await driver.snapshotDelete(name, snapshot);
+  const { driver: storageDriver, name } = await driverOf(services, volid);
+  const { format } = await storageDriver.info(name);
+  if (!storageDriver.capabilities.snapshot.includes(format)) return;
+  for (const snapshot of await storageDriver.snapshotList(name))
+    if (shouldRemove(snapshot)) await storageDriver.snapshotDelete(name, snapshot);
 }
 
 /**
@@ -109,11 +109,11 @@ export async function removeReplicaSnapshots(
  */
 export async function withLocalVolumeIds(
   { storage }: Pick<GuestServices, 'storage'>,
-  kind: GuestKind,
+  driver: GuestDriver,
   file: GuestConfigFile,
   volids: readonly string[],
 ): Promise<GuestConfigFile> {
   const names = new Map<string, string>();
   for (const volid of volids.map(withoutBase)) names.set(volid, (await storage.info(volid)).volid);
-  return renameVolumes(kind, file, (volid) => names.get(withoutBase(volid)) ?? volid);
+  return renameVolumes(driver, file, (volid) => names.get(withoutBase(volid)) ?? volid);
 }

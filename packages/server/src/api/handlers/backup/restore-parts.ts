@@ -14,8 +14,8 @@ import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import { guestLock } from '../../../guests/core/guest-lock.ts';
 import { readGuest } from '../../../guests/core/guest-store.ts';
 import type { Services } from '../../../guests/core/services.ts';
-import { lxcKind } from '../../../guests/lxc/kind.ts';
-import { qemuKind } from '../../../guests/qemu/kind.ts';
+import { lxcDriver } from '../../../guests/lxc/driver.ts';
+import { qemuDriver } from '../../../guests/qemu/driver.ts';
 import { authorizeVolumeRead } from '../../../storage/volume-access.ts';
 import { RateLimit } from '../../../util/rate-limit.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
@@ -75,9 +75,11 @@ export function restorePartHandlers(table: HandlerTable, services: Services): vo
       );
     },
     run: ({ volume, vmid }, task) => {
-      const kind = isVmBackup(volume) ? qemuKind : lxcKind;
+      const driver = isVmBackup(volume) ? qemuDriver : lxcDriver;
       return withBackup(storage, volume, (source) =>
-        guestLock(services, kind.type, vmid, task, () => restoreConfig(services, kind, vmid, source, task)),
+        guestLock(services, driver.type, vmid, task, () =>
+          restoreConfig(services, driver, vmid, source, task),
+        ),
       );
     },
   });

@@ -6,12 +6,8 @@ import { msg } from '@ryokan/api/text.ts';
 import { bandwidthLimit, type CopyOperation, type LimitFor } from '../../../guests/core/copy/bandwidth.ts';
 import type { ClonePlan } from '../../../guests/core/copy/clone.ts';
 import type { MoveRequest } from '../../../guests/core/copy/move.ts';
-import {
-  planReassign,
-  type ReassignOperations,
-  type ReassignRequest,
-} from '../../../guests/core/copy/reassign.ts';
-import type { GuestKind } from '../../../guests/core/guest-kind.ts';
+import { planReassign, type ReassignRequest } from '../../../guests/core/copy/reassign.ts';
+import type { GuestDriver } from '../../../guests/core/driver.ts';
 import { claimGuest, type GuestType, readGuest } from '../../../guests/core/guest-store.ts';
 import { storagesIn } from '../../../guests/core/owned-volumes.ts';
 import type { Services } from '../../../guests/core/services.ts';
@@ -79,12 +75,12 @@ export function bandwidthLimitFor(
 /** Returns the source and target storages of the guest's local volumes in a migration. */
 export function migrationStorages(
   { store, storage, settings }: Services,
-  kind: GuestKind,
+  driver: GuestDriver,
   vmid: number,
   targets: ReadonlyMap<string, string>,
 ): string[] {
-  const { properties } = readGuest(store, kind.type, settings.node, vmid).file;
-  return storagesIn(properties, kind)
+  const { properties } = readGuest(store, driver.type, settings.node, vmid).file;
+  return storagesIn(properties, driver)
     .filter((storageId) => !isShared(storage.config(storageId)))
     .flatMap((storageId) => [storageId, targets.get(storageId) ?? targets.get('*') ?? storageId]);
 }
@@ -136,14 +132,14 @@ export function parseDiskMoveRequest(params: MoveParams): DiskMoveRequest {
  */
 export async function checkMove(
   services: Services,
-  operations: ReassignOperations,
+  driver: GuestDriver,
   moveRequest: DiskMoveRequest,
   call: Call,
   planMove: (request: MoveRequest) => Promise<unknown>,
 ): Promise<void> {
   if (moveRequest.kind === 'reassign') {
     call.authorize(`/vms/${moveRequest.targetVmid}`, ['VM.Config.Disk']);
-    const { volid } = await planReassign(services, operations, moveRequest);
+    const { volid } = await planReassign(services, driver, moveRequest);
     call.authorize(`/storage/${parseVolumeId(volid).storage}`, ['Datastore.AllocateSpace']);
   } else {
     call.authorize(`/storage/${moveRequest.storage}`, ['Datastore.AllocateSpace']);

@@ -10,7 +10,7 @@ import {
   salvageConfigFile,
 } from '../../../guests/core/config/config-file.ts';
 import { type GuestType, salvageGuest, writeGuest } from '../../../guests/core/guest-store.ts';
-import { kindOf } from '../../../guests/guest-kinds.ts';
+import { guestDriver } from '../../../guests/drivers.ts';
 import { keepHardware } from '../../../guests/qemu/command-line/hardware-version.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
@@ -48,7 +48,7 @@ function handlersOf(table: HandlerTable, services: DaemonServices, type: GuestTy
           'state',
           msg(
             'guest.notDamaged',
-          )`The configuration of ${kindOf(services, vmid).label} ${vmid} is not damaged. Change its options instead (PUT …/config)`,
+          )`The configuration of ${guestDriver(services, vmid).label} ${vmid} is not damaged. Change its options instead (PUT …/config)`,
         );
       }
       const file = readRepaired(text);

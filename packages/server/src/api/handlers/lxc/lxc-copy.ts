@@ -2,6 +2,7 @@
  * Tasks for cloning containers and moving their volumes. The daemon runs the checks, and a worker does the
  * work.
  */
+
 import type { ParamsOf } from '@ryokan/api/method.ts';
 import { lxcClone, lxcMoveVolume, lxcTemplate } from '@ryokan/api/methods/lxc/lxc-copy.ts';
 import { lxcNetKeys } from '@ryokan/api/schema/lxc-config.ts';
@@ -12,8 +13,7 @@ import { makeTemplate } from '../../../guests/core/copy/template.ts';
 import type { Services } from '../../../guests/core/services.ts';
 import { cloneContainer, planContainerClone } from '../../../guests/lxc/copy/clone.ts';
 import { moveContainerVolume, planContainerMove } from '../../../guests/lxc/copy/move-volume.ts';
-import { containerReassign } from '../../../guests/lxc/copy/reassign.ts';
-import { lxcKind } from '../../../guests/lxc/kind.ts';
+import { lxcDriver } from '../../../guests/lxc/driver.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 import { withUndo } from '../../inline-change.ts';
@@ -43,13 +43,12 @@ export function lxcCopyHandlers(table: HandlerTable, services: Services): void {
     parseDiskMoveRequest({ ...params, disk: volume, targetDisk: params['target-volume'] });
   table.onTask(lxcMoveVolume, {
     check: (params, call) =>
-      checkMove(services, containerReassign, moveRequestOf(params), call, (request) =>
+      checkMove(services, lxcDriver, moveRequestOf(params), call, (request) =>
         planContainerMove(services, request),
       ),
     async run(params, task) {
       const moveRequest = moveRequestOf(params);
-      if (moveRequest.kind === 'reassign')
-        return reassignDisk(services, containerReassign, moveRequest, task);
+      if (moveRequest.kind === 'reassign') return reassignDisk(services, lxcDriver, moveRequest, task);
       const limitFor = bandwidthLimitFor(services, task.user, 'move', params.bwlimit);
       await moveContainerVolume(services, moveRequest, limitFor, task);
     },
@@ -63,7 +62,7 @@ export function lxcCopyHandlers(table: HandlerTable, services: Services): void {
 export function lxcTemplateHandler(table: HandlerTable, services: DaemonServices): void {
   table.on(lxcTemplate, async ({ vmid }, call) => {
     await withUndo(services, call, (context) =>
-      makeTemplate(services, lxcKind, vmid, undefined, call.user, context),
+      makeTemplate(services, lxcDriver, vmid, undefined, call.user, context),
     );
     return null;
   });

@@ -8,7 +8,7 @@ import {
 } from '@ryokan/api/methods/migration/lxc-migration.ts';
 import { assertGuestUnlocked, readGuest } from '../../../guests/core/guest-store.ts';
 import type { Services } from '../../../guests/core/services.ts';
-import { lxcKind } from '../../../guests/lxc/kind.ts';
+import { lxcDriver } from '../../../guests/lxc/driver.ts';
 import type { ContainerOffer } from '../../../migration/lxc/offer.ts';
 import { type ContainerMigrationRequest, planContainerMigration } from '../../../migration/lxc/plan.ts';
 import { receiveContainer } from '../../../migration/lxc/receive.ts';
@@ -43,7 +43,7 @@ export function lxcMigrationHandlers(table: HandlerTable, services: Services): v
     },
     async run(params, task) {
       const targets = storagePairs(params['target-storage']);
-      const storages = migrationStorages(services, lxcKind, params.vmid, targets);
+      const storages = migrationStorages(services, lxcDriver, params.vmid, targets);
       const options = {
         ...(await requestOf(services, params)),
         replication: await replicationFor(services, 'lxc', params, task),

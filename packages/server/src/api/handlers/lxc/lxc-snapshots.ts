@@ -1,4 +1,5 @@
 /** Handlers for container snapshots. */
+
 import {
   lxcSnapshotConfig,
   lxcSnapshotDescribe,
@@ -14,11 +15,10 @@ import { removeSnapshot } from '../../../guests/core/snapshots/removal.ts';
 import { assertCanRollBack, rollbackGuest } from '../../../guests/core/snapshots/rollback.ts';
 import { sectionOf, snapshotRows } from '../../../guests/core/snapshots/section.ts';
 import { assertCanSnapshot } from '../../../guests/core/snapshots/snapshot.ts';
-import { lxcKind } from '../../../guests/lxc/kind.ts';
+import { lxcDriver } from '../../../guests/lxc/driver.ts';
 import { containerLock } from '../../../guests/lxc/lifecycle/power.ts';
 import { isRunning } from '../../../guests/lxc/lifecycle/process.ts';
 import { startContainer } from '../../../guests/lxc/lifecycle/start.ts';
-import { containerSnapshots } from '../../../guests/lxc/snapshot/operations.ts';
 import { takeContainerSnapshot } from '../../../guests/lxc/snapshot/snapshot.ts';
 import { childrenOf } from '../../directory.ts';
 import type { HandlerTable } from '../../handler-table.ts';
@@ -44,19 +44,19 @@ function queryHandlers(table: HandlerTable, services: Services): void {
 
 function taskHandlers(table: HandlerTable, services: Services): void {
   table.onTask(lxcSnapshotTake, {
-    check: ({ vmid, snapname }) => assertCanSnapshot(services, containerSnapshots, vmid, snapname),
+    check: ({ vmid, snapname }) => assertCanSnapshot(services, lxcDriver, vmid, snapname),
     run: ({ vmid, snapname, description }, task) =>
       takeContainerSnapshot(services, vmid, { name: snapname, description }, task),
   });
   table.onTask(lxcSnapshotRemove, {
     check: (params) => assertSnapshotRemovable(services, 'lxc', params),
     run: ({ vmid, snapname, force }, task) =>
-      removeSnapshot(services, containerSnapshots, vmid, { name: snapname, force: force === true }, task),
+      removeSnapshot(services, lxcDriver, vmid, { name: snapname, force: force === true }, task),
   });
   table.onTask(lxcSnapshotRollback, {
-    check: ({ vmid, snapname }) => assertCanRollBack(services, lxcKind, vmid, snapname),
+    check: ({ vmid, snapname }) => assertCanRollBack(services, lxcDriver, vmid, snapname),
     async run({ vmid, snapname, start }, task) {
-      await rollbackGuest(services, containerSnapshots, vmid, snapname, task);
+      await rollbackGuest(services, lxcDriver, vmid, snapname, task);
       if (!start) return;
       await containerLock(services, vmid, task, () => startContainer(services, vmid, {}, task));
     },

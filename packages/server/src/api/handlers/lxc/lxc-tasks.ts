@@ -23,7 +23,7 @@ import { claimGuest } from '../../../guests/core/guest-store.ts';
 import type { Services } from '../../../guests/core/services.ts';
 import { assertNotRunningElsewhere } from '../../../guests/core/start-without-quorum.ts';
 import { changeOf } from '../../../guests/lxc/config-change.ts';
-import { lxcKind } from '../../../guests/lxc/kind.ts';
+import { lxcDriver } from '../../../guests/lxc/driver.ts';
 import {
   assertContainerTemplate,
   createContainer,
@@ -199,7 +199,12 @@ function powerHandlers(table: HandlerTable, services: Services): void {
     async check(params, call) {
       authorizeSkiplock(call, params.skiplock);
       assertContainerStartable(services, params.vmid, params.skiplock === true);
-      await assertNotRunningElsewhere(services, lxcKind, params.vmid, params['without-quorum'] === true);
+      await assertNotRunningElsewhere(
+        services,
+        lxcDriver.config,
+        params.vmid,
+        params['without-quorum'] === true,
+      );
     },
     run: ({ vmid, skiplock, debug, 'without-quorum': withoutQuorum }, task) =>
       containerLock(services, vmid, task, () =>

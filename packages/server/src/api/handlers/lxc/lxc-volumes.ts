@@ -2,7 +2,7 @@
 import { lxcCheck, lxcMount, lxcRescan, lxcTrim, lxcUnmount } from '@ryokan/api/methods/lxc/lxc-volumes.ts';
 import { readGuest } from '../../../guests/core/guest-store.ts';
 import type { Services } from '../../../guests/core/services.ts';
-import { lxcKind } from '../../../guests/lxc/kind.ts';
+import { lxcDriver } from '../../../guests/lxc/driver.ts';
 import { assertContainerUnlocked } from '../../../guests/lxc/lifecycle/power.ts';
 import {
   assertContainerMountable,
@@ -25,7 +25,7 @@ export function lxcVolumeHandlers(table: HandlerTable, services: Services): void
     run: (params, task) => {
       const administers = (storage: string) =>
         services.access.privileges(task.user, `/storage/${storage}`).has('Datastore.Allocate');
-      return rescanDisks(lxcKind, services, { ...params, administers }, task);
+      return rescanDisks(lxcDriver, services, { ...params, administers }, task);
     },
   });
   table.onTask(lxcTrim, {

@@ -13,12 +13,12 @@ import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { unixTarget } from '../../../console/sessions.ts';
 import type { ConfigProperties } from '../../../guests/core/config/config-file.ts';
-import type { GuestKind } from '../../../guests/core/guest-kind.ts';
+import type { GuestDriver } from '../../../guests/core/driver.ts';
 import { assertGuestUnlocked, claimGuest, readGuest } from '../../../guests/core/guest-store.ts';
 import { storagesIn } from '../../../guests/core/owned-volumes.ts';
 import type { Services } from '../../../guests/core/services.ts';
-import { lxcKind } from '../../../guests/lxc/kind.ts';
-import { qemuKind } from '../../../guests/qemu/kind.ts';
+import { lxcDriver } from '../../../guests/lxc/driver.ts';
+import { qemuDriver } from '../../../guests/qemu/driver.ts';
 import { parseEndpoint } from '../../../migration/remote/endpoint.ts';
 import {
   receiveFromCluster,
@@ -48,51 +48,57 @@ const ticketPath = (socket: string): string => `/socket/${socket}`;
 
 export function remoteMigrationTaskHandlers(table: HandlerTable, services: Services): void {
   const outgoingMigration = (
-    kind: GuestKind,
+    driver: GuestDriver,
     params: RemoteParams,
     user: string,
     restartWithin?: number,
   ) => ({
     check() {
-      const guest = readGuest(services.store, kind.type, services.settings.node, params.vmid);
-      assertGuestUnlocked(guest.file.properties, kind.type);
-      assertRemotelyMigratable(services, kind, optionsOf(services, kind, params, user, restartWithin));
+      const guest = readGuest(services.store, driver.type, services.settings.node, params.vmid);
+      assertGuestUnlocked(guest.file.properties, driver.type);
+      assertRemotelyMigratable(services, driver, optionsOf(services, driver, params, user, restartWithin));
     },
   });
   table.onTask(qemuRemoteMigrate, {
-    check: (params, call) => outgoingMigration(qemuKind, params, call.user).check(),
+    check: (params, call) => outgoingMigration(qemuDriver, params, call.user).check(),
     run: (params, task) =>
-      migrateToCluster(services, qemuKind, optionsOf(services, qemuKind, params, task.user), task),
+      migrateToCluster(services, qemuDriver, optionsOf(services, qemuDriver, params, task.user), task),
   });
   const restartOf = ({ restart, timeout = defaultTimeout }: ParamsOf<typeof lxcRemoteMigrate>) =>
     restart ? timeout : undefined;
   table.onTask(lxcRemoteMigrate, {
-    check: (params, call) => outgoingMigration(lxcKind, params, call.user, restartOf(params)).check(),
+    check: (params, call) => outgoingMigration(lxcDriver, params, call.user, restartOf(params)).check(),
     run: (params, task) =>
       migrateToCluster(
         services,
-        lxcKind,
-        optionsOf(services, lxcKind, params, task.user, restartOf(params)),
+        lxcDriver,
+        optionsOf(services, lxcDriver, params, task.user, restartOf(params)),
         task,
       ),
   });
-  for (const [method, kind] of [
-    [qemuTunnel, qemuKind],
-    [lxcTunnel, lxcKind],
+  for (const [method, driver] of [
+    [qemuTunnel, qemuDriver],
+    [lxcTunnel, lxcDriver],
   ] as const)
     table.onTask(method, {
       async check({ vmid, storages = '' }, call) {
         call.authorize('/', ['Sys.Incoming']);
         for (const storage of splitList(storages)) {
           call.authorize(`/storage/${storage}`, ['Datastore.AllocateSpace']);
-          services.storage.assertContentAllowed(storage, kind.content);
+          services.storage.assertContentAllowed(storage, driver.volumes.content);
         }
         await authorizeVmidUse(services, call, vmid);
-        await claimGuest(services.store, kind.type, services.settings.node, vmid, call.user);
+        await claimGuest(services.store, driver.type, services.settings.node, vmid, call.user);
         return [{ name: 'guest.remove-claim', args: { vmid } }];
       },
       run: ({ vmid }, task) =>
-        receiveFromCluster(services, kind, vmid, tunnelPermissionsOf(services, kind, vmid, task.user), task),
+        receiveFromCluster(
+          services,
+          driver,
+          vmid,
+          tunnelPermissionsOf(services, driver, vmid, task.user),
+          task,
+        ),
       async buildResponse(upid, { vmid }, call) {
         await waitForTunnelSocket(services.paths, vmid);
         const socket = tunnelSocket(services.paths, vmid);
@@ -117,12 +123,12 @@ type RemoteParams = ParamsOf<typeof qemuRemoteMigrate>;
 
 function optionsOf(
   services: Services,
-  kind: GuestKind,
+  driver: GuestDriver,
   params: RemoteParams,
   user: string,
   restartWithin?: number,
 ): RemoteMigration {
-  const { properties } = readGuest(services.store, kind.type, services.settings.node, params.vmid).file;
+  const { properties } = readGuest(services.store, driver.type, services.settings.node, params.vmid).file;
   return {
     vmid: params.vmid,
     endpoint: parseEndpoint(params['target-endpoint']),
@@ -133,14 +139,14 @@ function optionsOf(
     remove: params.delete === true,
     online: params.online === true,
     restartWithin,
-    rateLimit: bandwidthLimitFor(services, user, 'migration', params.bwlimit)(storagesIn(properties, kind)),
+    rateLimit: bandwidthLimitFor(services, user, 'migration', params.bwlimit)(storagesIn(properties, driver)),
   };
 }
 
 /** Returns checks that authorize each incoming volume and config against the caller's permissions. */
 function tunnelPermissionsOf(
   services: Services,
-  kind: GuestKind,
+  driver: GuestDriver,
   vmid: number,
   user: string,
 ): TunnelPermissions {
@@ -152,7 +158,7 @@ function tunnelPermissionsOf(
       // Exclude generated metadata, which users do not set and which needs no privilege.
       const { meta: _meta, vmgenid: _vmgenid, 'hardware-version': _hardware, ...set } = properties;
       const change = { set, delete: [], revert: [], force: false };
-      if (kind.type === 'lxc') authorizeLxcCreate(call, { vmid }, change);
+      if (driver.type === 'lxc') authorizeLxcCreate(call, { vmid }, change);
       else authorizeVmCreate(call, { vmid }, change);
     },
     ticketFor: (socket) => services.access.consoleTicket(user, ticketPath(socket), noPort),

@@ -24,8 +24,7 @@ import type { Services } from '../../../guests/core/services.ts';
 import { cloneVm, planVmClone } from '../../../guests/qemu/copy/clone.ts';
 import { disksOf } from '../../../guests/qemu/copy/guest-disks.ts';
 import { moveDisk, planMove } from '../../../guests/qemu/copy/move-disk.ts';
-import { vmReassign } from '../../../guests/qemu/copy/reassign.ts';
-import { qemuKind } from '../../../guests/qemu/kind.ts';
+import { qemuDriver } from '../../../guests/qemu/driver.ts';
 import { qemuVersion } from '../../../guests/qemu/qemu-facts.ts';
 import { canSnapshot } from '../../../guests/qemu/snapshot/disks.ts';
 import { rescanDisks } from '../../../guests/rescan.ts';
@@ -44,9 +43,9 @@ export function qemuCopyHandlers(table: HandlerTable, services: Services): void 
   moveHandler(table, services);
   table.onTask(qemuTemplate, {
     async check({ vmid, disk }) {
-      await planTemplateConversion(services, qemuKind, vmid, disk);
+      await planTemplateConversion(services, qemuDriver, vmid, disk);
     },
-    run: ({ vmid, disk }, task) => makeTemplate(services, qemuKind, vmid, disk, task.user, task),
+    run: ({ vmid, disk }, task) => makeTemplate(services, qemuDriver, vmid, disk, task.user, task),
   });
   table.onTask(qemuRescan, {
     check({ vmid }, call) {
@@ -56,7 +55,7 @@ export function qemuCopyHandlers(table: HandlerTable, services: Services): void 
     run: (params, task) => {
       const administers = (storage: string) =>
         services.access.privileges(task.user, `/storage/${storage}`).has('Datastore.Allocate');
-      return rescanDisks(qemuKind, services, { ...params, administers }, task);
+      return rescanDisks(qemuDriver, services, { ...params, administers }, task);
     },
   });
   table.on(qemuFeature, async ({ vmid, feature, snapname }) => ({
@@ -100,10 +99,10 @@ function moveHandler(table: HandlerTable, services: Services): void {
     parseDiskMoveRequest({ ...params, targetDisk: params['target-disk'] });
   table.onTask(qemuMoveDisk, {
     check: (params, call) =>
-      checkMove(services, vmReassign, moveRequestOf(params), call, (request) => planMove(services, request)),
+      checkMove(services, qemuDriver, moveRequestOf(params), call, (request) => planMove(services, request)),
     async run(params, task) {
       const moveRequest = moveRequestOf(params);
-      if (moveRequest.kind === 'reassign') return reassignDisk(services, vmReassign, moveRequest, task);
+      if (moveRequest.kind === 'reassign') return reassignDisk(services, qemuDriver, moveRequest, task);
       await moveDisk(
         services,
         moveRequest,
@@ -130,7 +129,7 @@ async function hasFeature(
   if (feature === 'snapshot') return canSnapshot(services, vmid, properties);
   for (const disk of disksOf(properties)) {
     if (feature === 'clone') {
-      if (!(await isLinkable(services, qemuKind, disk, snapname))) return false;
+      if (!(await isLinkable(services, qemuDriver, disk, snapname))) return false;
       continue;
     }
     if (snapname === undefined) continue;

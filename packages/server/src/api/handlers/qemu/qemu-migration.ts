@@ -15,7 +15,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { datacenterOption } from '../../../config-store/documents/datacenter-options.ts';
 import { assertGuestUnlocked, type GuestType, readGuest } from '../../../guests/core/guest-store.ts';
 import type { Services } from '../../../guests/core/services.ts';
-import { qemuKind } from '../../../guests/qemu/kind.ts';
+import { qemuDriver } from '../../../guests/qemu/driver.ts';
 import { assertTargetCompatible } from '../../../migration/preflight.ts';
 import type { Offer } from '../../../migration/qemu/offer.ts';
 import { type MigrationRequest, planMigration } from '../../../migration/qemu/plan.ts';
@@ -68,7 +68,12 @@ export function qemuMigrationHandlers(table: HandlerTable, services: Services): 
     async run(params, task) {
       const chosen = migrationSettings(services);
       const { properties } = readGuest(services.store, 'qemu', services.settings.node, params.vmid).file;
-      const storages = migrationStorages(services, qemuKind, params.vmid, storagePairs(params.targetstorage));
+      const storages = migrationStorages(
+        services,
+        qemuDriver,
+        params.vmid,
+        storagePairs(params.targetstorage),
+      );
       const limitFor = bandwidthLimitFor(services, task.user, 'migration', params.bwlimit);
       const downtime = Number(properties.migrate_downtime ?? 0) * 1000;
       const replication = await replicationFor(services, 'qemu', params, task);

@@ -1,4 +1,5 @@
 /** Handlers for VM snapshots. */
+
 import {
   qemuSnapshotConfig,
   qemuSnapshotCreate,
@@ -15,12 +16,11 @@ import { assertCanRollBack, rollbackGuest } from '../../../guests/core/snapshots
 import { sectionOf, snapshotRows } from '../../../guests/core/snapshots/section.ts';
 import { assertCanSnapshot } from '../../../guests/core/snapshots/snapshot.ts';
 import { shownValue } from '../../../guests/qemu/config-change.ts';
-import { qemuKind } from '../../../guests/qemu/kind.ts';
+import { qemuDriver } from '../../../guests/qemu/driver.ts';
 import { withVmLock } from '../../../guests/qemu/lifecycle/power.ts';
 import { isRunning } from '../../../guests/qemu/lifecycle/process.ts';
 import { startVm } from '../../../guests/qemu/lifecycle/start.ts';
 import { savedStateOf } from '../../../guests/qemu/saved-state/load.ts';
-import { vmSnapshots } from '../../../guests/qemu/snapshot/operations.ts';
 import { takeVmSnapshot } from '../../../guests/qemu/snapshot/snapshot.ts';
 import { childrenOf } from '../../directory.ts';
 import type { HandlerTable } from '../../handler-table.ts';
@@ -47,19 +47,19 @@ function queryHandlers(table: HandlerTable, services: Services): void {
 
 function taskHandlers(table: HandlerTable, services: Services): void {
   table.onTask(qemuSnapshotCreate, {
-    check: ({ vmid, snapname }) => assertCanSnapshot(services, vmSnapshots, vmid, snapname),
+    check: ({ vmid, snapname }) => assertCanSnapshot(services, qemuDriver, vmid, snapname),
     run: ({ vmid, snapname, description, vmstate }, task) =>
       takeVmSnapshot(services, vmid, { name: snapname, description, vmstate }, task),
   });
   table.onTask(qemuSnapshotRemove, {
     check: (params) => assertSnapshotRemovable(services, 'qemu', params),
     run: ({ vmid, snapname, force }, task) =>
-      removeSnapshot(services, vmSnapshots, vmid, { name: snapname, force: force === true }, task),
+      removeSnapshot(services, qemuDriver, vmid, { name: snapname, force: force === true }, task),
   });
   table.onTask(qemuSnapshotRollback, {
-    check: ({ vmid, snapname }) => assertCanRollBack(services, qemuKind, vmid, snapname),
+    check: ({ vmid, snapname }) => assertCanRollBack(services, qemuDriver, vmid, snapname),
     async run({ vmid, snapname, start }, task) {
-      await rollbackGuest(services, vmSnapshots, vmid, snapname, task);
+      await rollbackGuest(services, qemuDriver, vmid, snapname, task);
       const { file } = readGuest(services.store, 'qemu', services.settings.node, vmid);
       // If the snapshot includes memory state, always resume the VM from that state.
       const state = savedStateOf(sectionOf(file, snapname));

@@ -30,7 +30,7 @@ import { claimGuest, guestOwner, readGuest } from '../../../guests/core/guest-st
 import type { Services } from '../../../guests/core/services.ts';
 import { assertNotRunningElsewhere } from '../../../guests/core/start-without-quorum.ts';
 import { type ConfigChange, isVolumeKey, parseVmConfigChange } from '../../../guests/qemu/config-change.ts';
-import { qemuKind } from '../../../guests/qemu/kind.ts';
+import { qemuDriver } from '../../../guests/qemu/driver.ts';
 import { createVm, planVmCreation } from '../../../guests/qemu/lifecycle/create.ts';
 import { assertVmRemovable, destroyVm, planDestroy } from '../../../guests/qemu/lifecycle/destroy.ts';
 import {
@@ -250,7 +250,12 @@ function powerHandlers(table: HandlerTable, services: Services): void {
       authorizeSkiplock(call, params.skiplock);
       assertNoMigrationParams(call, params);
       assertVmStartable(services, params.vmid, params.skiplock === true);
-      await assertNotRunningElsewhere(services, qemuKind, params.vmid, params['without-quorum'] === true);
+      await assertNotRunningElsewhere(
+        services,
+        qemuDriver.config,
+        params.vmid,
+        params['without-quorum'] === true,
+      );
     },
     run: (params, task) =>
       withVmLock(services, params.vmid, task, () => {

@@ -62,6 +62,7 @@ export class Testbed {
     const store = new MemoryStore();
     const log = createLogger('test', 'silent');
     this.services = {
+      beforeStart: async () => {},
       settings: {
         node: 'pve1',
         listen: '127.0.0.1',

@@ -4,7 +4,8 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId, tryParseVolumeName } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ConfigProperties } from '../config/config-file.ts';
-import type { GuestKind } from '../guest-kind.ts';
+import type { ConfigRules } from '../driver.ts';
+import { guestLabel } from '../guest-store.ts';
 
 export function isBaseVolume(volid: string): boolean {
   const name = tryParseVolumeName(parseVolumeId(volid).name);
@@ -26,11 +27,11 @@ export function baseVolumeOf(volid: string): string {
  * Throws if an interrupted template conversion left the guest with a base image. Base images are read-only,
  * so the guest must not start.
  */
-export function assertNoBaseVolume(kind: GuestKind, vmid: number, properties: ConfigProperties): void {
-  const { type, label, unusedKeys } = kind;
+export function assertNoBaseVolume(rules: ConfigRules, vmid: number, properties: ConfigProperties): void {
+  const { type, unusedKeys } = rules;
   const base = Object.keys(properties).find((key) => {
-    if (!kind.isVolumeKey(key) || unusedKeys.includes(key)) return false;
-    const volid = kind.volumeOf(key, properties[key] ?? '');
+    if (!rules.isVolumeKey(key) || unusedKeys.includes(key)) return false;
+    const volid = rules.volumeOf(key, properties[key] ?? '');
     return volid !== undefined && isBaseVolume(volid);
   });
   if (base === undefined) return;
@@ -39,6 +40,6 @@ export function assertNoBaseVolume(kind: GuestKind, vmid: number, properties: Co
     'state',
     msg(
       'guest.templateUnfinished',
-    )`'${base}' of ${label} ${vmid} is already a base image, because the conversion to a template was interrupted. Complete it with '${command} template ${vmid}', then start a clone`,
+    )`'${base}' of ${guestLabel(type)} ${vmid} is already a base image, because the conversion to a template was interrupted. Complete it with '${command} template ${vmid}', then start a clone`,
   );
 }

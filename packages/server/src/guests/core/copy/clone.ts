@@ -10,7 +10,7 @@ import { guestFirewall } from '../../../network/firewall/documents.ts';
 import { stagedFileUndo } from '../../../storage/uploads/undos.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import type { ConfigProperties, GuestConfigFile } from '../config/config-file.ts';
-import type { GuestDisk, GuestKind } from '../guest-kind.ts';
+import type { GuestDisk, GuestDriver } from '../driver.ts';
 import { guestLock } from '../guest-lock.ts';
 import type { GuestServices } from '../guest-services.ts';
 import { assertGuestUnlocked, readGuest } from '../guest-store.ts';
@@ -47,16 +47,16 @@ export interface ClonePlan {
 /** Validates a clone request and returns the plan. Throws if the guest cannot be cloned as requested. */
 export async function planClone(
   services: GuestServices,
-  kind: GuestKind,
+  driver: GuestDriver,
   request: CloneRequest,
 ): Promise<ClonePlan> {
   const { vmid, snapname, storage, format } = request;
-  const { file } = readGuest(services.store, kind.type, services.settings.node, vmid);
-  assertGuestUnlocked(file.properties, kind.type);
+  const { file } = readGuest(services.store, driver.type, services.settings.node, vmid);
+  assertGuestUnlocked(file.properties, driver.type);
   const properties = snapname === undefined ? file.properties : snapshotProperties(file, snapname);
   const template = file.properties.template === '1';
   const full = request.full ?? !template;
-  const disks = kind.disksOf(properties);
+  const disks = driver.config.disksOf(properties);
   if (!full) {
     for (const option of ['storage', 'format'] as const) {
       if (request[option] !== undefined) {
@@ -68,12 +68,12 @@ export async function planClone(
         );
       }
     }
-    for (const disk of disks) await assertLinkable(services, kind, disk, snapname);
+    for (const disk of disks) await assertLinkable(services, driver, disk, snapname);
     return { properties, template, full, disks, copies: [] };
   }
   const copies: CopyPlan[] = [];
   for (const disk of disks) {
-    copies.push(await planCopy(services, kind, disk, { storage, format, snapshot: snapname }));
+    copies.push(await planCopy(services, driver, disk, { storage, format, snapshot: snapname }));
   }
   await assertSpaceForCopies(services, copies);
   return { properties, template, full, disks, copies };
@@ -95,23 +95,23 @@ function snapshotProperties(file: GuestConfigFile, snapname: string): ConfigProp
 /** Returns whether the disk can back a linked clone. */
 export async function isLinkable(
   services: GuestServices,
-  kind: GuestKind,
+  driver: GuestDriver,
   { volid }: GuestDisk,
   snapname?: string,
 ): Promise<boolean> {
   const { format } = await services.storage.info(volid);
   const { capabilities } = await services.storage.driver(parseVolumeId(volid).storage);
-  if (snapname !== undefined) return kind.isLinkable(capabilities, format, 'snapshot');
-  return isBaseVolume(volid) && kind.isLinkable(capabilities, format, 'base');
+  if (snapname !== undefined) return driver.volumes.isLinkable(capabilities, format, 'snapshot');
+  return isBaseVolume(volid) && driver.volumes.isLinkable(capabilities, format, 'base');
 }
 
 export async function assertLinkable(
   services: GuestServices,
-  kind: GuestKind,
+  driver: GuestDriver,
   disk: GuestDisk,
   snapname?: string,
 ): Promise<void> {
-  if (await isLinkable(services, kind, disk, snapname)) return;
+  if (await isLinkable(services, driver, disk, snapname)) return;
   throw new RyokanError(
     'unsupported',
     msg(
@@ -127,7 +127,7 @@ export async function assertLinkable(
  */
 export async function withCloneLock(
   services: GuestServices,
-  { type }: GuestKind,
+  { type }: GuestDriver,
   vmid: number,
   task: TaskContext,
   work: () => Promise<void>,
@@ -207,7 +207,7 @@ export async function allocateCloneTargets(
  */
 export async function fillTargets(
   services: GuestServices,
-  kind: GuestKind,
+  driver: GuestDriver,
   newid: number,
   copies: readonly DiskCopy[],
   options: { readonly rateLimit: number | undefined; readonly inUse: boolean },
@@ -217,7 +217,7 @@ export async function fillTargets(
   let done = 0;
   for (const { plan, target } of copies) {
     const { size } = plan;
-    await kind.fill(services, newid, plan, target, {
+    await driver.volumes.fill(services, newid, plan, target, {
       ...options,
       signal: task.signal,
       onProgress: (fraction) =>

@@ -23,6 +23,7 @@ beforeEach(async () => {
   const store = new MemoryStore();
   const log = createLogger('test', 'silent');
   services = {
+    beforeStart: async () => {},
     settings: { node: 'test1', port: 8006, controlGroup: 'ryokan-test' },
     paths,
     store,

@@ -1,10 +1,10 @@
 /** Undo handlers that clean up after a disk copy task fails or is killed. See tasks/undo.ts. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { textArg, type UndoArgs, type UndoContext, type UndoTable } from '../../../tasks/undo.ts';
-import { kindOf } from '../../guest-kinds.ts';
-import type { GuestKind } from '../guest-kind.ts';
+import { guestDrivers } from '../../drivers.ts';
+import type { GuestDriver } from '../driver.ts';
 import type { GuestServices } from '../guest-services.ts';
-import { readGuest, type StoredGuest, writeGuest } from '../guest-store.ts';
+import { guestOwner, readGuest, type StoredGuest, writeGuest } from '../guest-store.ts';
 import { volumeExists } from '../owned-volumes.ts';
 import { removeUnusedVolume } from '../undo-volume.ts';
 import { baseVolumeOf } from './base-volume.ts';
@@ -18,67 +18,68 @@ const lockTimeoutMs = 60_000;
 export function withGuestLockForUndo(
   services: GuestServices,
   vmid: number,
-  work: (kind: GuestKind) => Promise<void>,
+  work: (driver: GuestDriver) => Promise<void>,
 ): Promise<void> {
-  const kind = kindOf(services, vmid);
-  return services.locks.with(`${kind.type}-${vmid}`, () => work(kind), { timeout: lockTimeoutMs });
+  const driver = guestDrivers[guestOwner(services.store, vmid)?.type ?? 'qemu'];
+  return services.locks.with(`${driver.type}-${vmid}`, () => work(driver), { timeout: lockTimeoutMs });
 }
 
 export function copyUndos(undos: UndoTable, services: GuestServices): void {
   const on = (
     name: string,
-    settle: (kind: GuestKind, vmid: number, args: UndoArgs, context: UndoContext) => Promise<void>,
+    settle: (driver: GuestDriver, vmid: number, args: UndoArgs, context: UndoContext) => Promise<void>,
   ) =>
     undos.on(name, (args, context) => {
       const vmid = Number(args.vmid);
-      return withGuestLockForUndo(services, vmid, (kind) => settle(kind, vmid, args, context));
+      return withGuestLockForUndo(services, vmid, (driver) => settle(driver, vmid, args, context));
     });
   on(settleCopyUndo, (_kind, _vmid, args, context) =>
     removeUnusedVolume(services, textArg(args, 'volid'), context),
   );
-  on(settleBaseUndo, (kind, vmid, args) => settleBase(services, kind, vmid, textArg(args, 'volid')));
-  on(dropMissingVolumeUndo, (kind, vmid, args) =>
-    dropMissingVolume(services, kind, vmid, textArg(args, 'volid')),
+  on(settleBaseUndo, (driver, vmid, args) => settleBase(services, driver, vmid, textArg(args, 'volid')));
+  on(dropMissingVolumeUndo, (driver, vmid, args) =>
+    dropMissingVolume(services, driver, vmid, textArg(args, 'volid')),
   );
-  on(settleRenameUndo, (kind, vmid, args, context) => settleRename(services, kind, vmid, args, context));
+  on(settleRenameUndo, (driver, vmid, args, context) => settleRename(services, driver, vmid, args, context));
 }
 
 async function settleBase(
   services: GuestServices,
-  kind: GuestKind,
+  driver: GuestDriver,
   vmid: number,
   volid: string,
 ): Promise<void> {
-  const guest = tryReadGuest(services, kind, vmid);
+  const guest = tryReadGuest(services, driver, vmid);
   const base = baseVolumeOf(volid);
   if (!guest || !(await volumeExists(services, base))) return;
   // The image briefly has both names during conversion. If it still does, finish the conversion.
   if (await volumeExists(services, volid)) await services.storage.makeBase(volid);
-  await writeGuest(services.store, guest, replaceVolume(kind, guest.file, volid, base), 'undo');
+  await writeGuest(services.store, guest, replaceVolume(driver, guest.file, volid, base), 'undo');
 }
 
 async function dropMissingVolume(
   services: GuestServices,
-  kind: GuestKind,
+  driver: GuestDriver,
   vmid: number,
   volid: string,
 ): Promise<void> {
-  const guest = tryReadGuest(services, kind, vmid);
+  const guest = tryReadGuest(services, driver, vmid);
   if (!guest || (await volumeExists(services, volid))) return;
-  await writeGuest(services.store, guest, dropVolume(kind, guest.file, volid), 'undo');
+  await writeGuest(services.store, guest, dropVolume(driver, guest.file, volid), 'undo');
 }
 
 /** Reverts a volume rename if the original owner's config still references the old name. */
 async function settleRename(
   services: GuestServices,
-  kind: GuestKind,
+  driver: GuestDriver,
   vmid: number,
   args: UndoArgs,
   context: UndoContext,
 ): Promise<void> {
   const [from, to] = [textArg(args, 'from'), textArg(args, 'to')];
-  const owner = tryReadGuest(services, kind, vmid);
-  if (!owner || !kind.referencesVolume(owner.file, from) || !(await volumeExists(services, to))) return;
+  const owner = tryReadGuest(services, driver, vmid);
+  if (!owner || !driver.config.referencesVolume(owner.file, from) || !(await volumeExists(services, to)))
+    return;
   if (await volumeExists(services, from)) {
     // The rename was interrupted while the image had both names.
     await removeUnusedVolume(services, to, context);
@@ -91,7 +92,7 @@ async function settleRename(
 
 export function tryReadGuest(
   services: GuestServices,
-  { type }: GuestKind,
+  { type }: GuestDriver,
   vmid: number,
 ): StoredGuest | undefined {
   try {

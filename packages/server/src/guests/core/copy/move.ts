@@ -5,7 +5,7 @@ import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { formatSize } from '../config/disk-size.ts';
-import type { GuestDisk, GuestKind } from '../guest-kind.ts';
+import type { GuestDisk, GuestDriver } from '../driver.ts';
 import { guestLock } from '../guest-lock.ts';
 import type { GuestServices } from '../guest-services.ts';
 import { assertGuestUnlocked, readGuest, type StoredGuest, writeGuest } from '../guest-store.ts';
@@ -34,7 +34,7 @@ export interface MoveRequest {
 /** Reads the guest that owns the disk. Throws if the guest is locked or the digest does not match. */
 export function readForMove(
   services: GuestServices,
-  { type }: GuestKind,
+  { type }: GuestDriver,
   { vmid, digest }: Pick<MoveRequest, 'vmid' | 'digest'>,
 ): StoredGuest {
   const guest = readGuest(services.store, type, services.settings.node, vmid);
@@ -49,20 +49,20 @@ export function readForMove(
  */
 export async function planVolumeMove(
   services: GuestServices,
-  kind: GuestKind,
+  driver: GuestDriver,
   guest: StoredGuest,
   disk: GuestDisk,
   request: MoveRequest,
 ): Promise<CopyPlan> {
   const { storage, format } = request;
-  const copy = await planCopy(services, kind, disk, { storage, format });
+  const copy = await planCopy(services, driver, disk, { storage, format });
   if (parseVolumeId(disk.volid).storage === storage && copy.format === copy.source.format) {
     throw new RyokanError(
       'parameter',
       msg('guest.sameStorage')`you can't move to the same storage with same format ('${disk.key}')`,
     );
   }
-  if (request.delete && kind.inSnapshot(guest.file, disk.volid)) {
+  if (request.delete && driver.config.inSnapshot(guest.file, disk.volid)) {
     throw new RyokanError(
       'state',
       msg(
@@ -83,13 +83,13 @@ export type MoveWork = (copy: CopyPlan, rateLimit: number | undefined) => Promis
  */
 export async function moveVolume(
   services: GuestServices,
-  kind: GuestKind,
+  driver: GuestDriver,
   request: MoveRequest,
   steps: { readonly plan: () => Promise<CopyPlan>; readonly move: MoveWork; readonly limitFor: LimitFor },
   task: TaskContext,
 ): Promise<void> {
   const { vmid } = request;
-  await guestLock(services, kind.type, vmid, task, async () => {
+  await guestLock(services, driver.type, vmid, task, async () => {
     const copy = await steps.plan();
     const source = copy.source.volid;
     await steps.move(copy, steps.limitFor([parseVolumeId(source).storage, copy.storage]));
@@ -98,8 +98,8 @@ export async function moveVolume(
     if (!request.delete) return;
     task.undo(dropMissingVolumeUndo, { vmid, volid: source });
     await services.storage.remove(source);
-    const guest = readGuest(services.store, kind.type, services.settings.node, vmid);
-    await writeGuest(services.store, guest, dropVolume(kind, guest.file, source), task.user);
+    const guest = readGuest(services.store, driver.type, services.settings.node, vmid);
+    await writeGuest(services.store, guest, dropVolume(driver, guest.file, source), task.user);
     task.log(msg('storage.volumeRemoved')`removed volume '${source}'`);
   });
 }
@@ -107,7 +107,7 @@ export async function moveVolume(
 /** Moves a disk of a stopped guest. */
 export async function moveStopped(
   services: GuestServices,
-  kind: GuestKind,
+  driver: GuestDriver,
   vmid: number,
   copy: CopyPlan,
   rateLimit: number | undefined,
@@ -115,25 +115,25 @@ export async function moveStopped(
 ): Promise<void> {
   const undo = (volid: string) => task.undo(settleCopyUndo, { vmid, volid });
   const target = await allocateCopyTarget(services, copy, vmid, task, undo);
-  await kind.fill(services, vmid, copy, target, {
+  await driver.volumes.fill(services, vmid, copy, target, {
     rateLimit,
     signal: task.signal,
     onProgress: (fraction) => task.progress(fraction, msg('storage.copying')`copying ${copy.key}`),
   });
-  await switchConfig(services, kind, vmid, copy, target, task.user);
+  await switchConfig(services, driver, vmid, copy, target, task.user);
 }
 
 /** Updates the config to reference the new volume. */
 export async function switchConfig(
   services: GuestServices,
-  kind: GuestKind,
+  driver: GuestDriver,
   vmid: number,
   { source }: CopyPlan,
   target: NewVolume,
   author: string,
 ): Promise<void> {
-  const guest = readGuest(services.store, kind.type, services.settings.node, vmid);
+  const guest = readGuest(services.store, driver.type, services.settings.node, vmid);
   const size = target.size > 0 ? formatSize(target.size) : undefined;
-  const file = moveToVolume(kind, guest.file, source.volid, target.volid, size);
+  const file = moveToVolume(driver, guest.file, source.volid, target.volid, size);
   await writeGuest(services.store, guest, file, author);
 }

@@ -6,10 +6,9 @@
 import { digestMismatch, RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
-import type { GuestConfigFile } from '../config/config-file.ts';
 import { formatSize } from '../config/disk-size.ts';
-import { type HotplugProblems, warnHotplugProblems } from '../config/hotplug-result.ts';
-import type { GuestKind } from '../guest-kind.ts';
+import { warnHotplugProblems } from '../config/hotplug-result.ts';
+import type { GuestDriver, Reassignment } from '../driver.ts';
 import { lockTwoGuests } from '../guest-lock.ts';
 import type { GuestServices } from '../guest-services.ts';
 import { assertGuestUnlocked, guestOwner, readGuest, type StoredGuest, writeGuests } from '../guest-store.ts';
@@ -28,74 +27,46 @@ export interface ReassignRequest {
   readonly targetDigest?: string | undefined;
 }
 
-/** A validated disk reassignment, with both guests and their config keys. */
-export interface Reassignment {
-  readonly source: StoredGuest;
-  readonly target: StoredGuest;
-  readonly disk: string;
-  readonly targetDisk: string;
-  readonly volid: string;
-}
-
 export interface ReassignPlan extends Reassignment {
   /** Config value for the target guest. It still contains the old volume name. */
   readonly text: string;
 }
 
-/** Steps of a reassignment that depend on the guest type. */
-export interface ReassignOperations {
-  readonly kind: GuestKind;
-  /** Returns the key's volume. Throws if the key cannot be reassigned. */
-  requireOwnVolume(key: string, text: string): string;
-  /**
-   * Returns the config value for the target key, with the given size. Throws if the disk is incompatible with
-   * that key.
-   */
-  textFor(services: GuestServices, disk: Reassignment, size: string): string;
-  /** Cleans up the source config after all references to the disk's volume have been removed. */
-  without(file: GuestConfigFile, disk: string): GuestConfigFile;
-  /** Adds the disk to the target config. For a running guest, it is added as a pending change. */
-  with(file: GuestConfigFile, key: string, text: string, running: boolean): GuestConfigFile;
-  /** Tries to hotplug the disk into the running guest. Resolves to the changes that could not be applied. */
-  hotplug(services: GuestServices, vmid: number, key: string, task: TaskContext): Promise<HotplugProblems>;
-}
-
 /** Validates a reassignment and returns the plan. Throws if the disk cannot be reassigned. */
 export async function planReassign(
   services: GuestServices,
-  operations: ReassignOperations,
+  driver: GuestDriver,
   request: ReassignRequest,
 ): Promise<ReassignPlan> {
-  const { kind } = operations;
   const { vmid, disk, targetVmid, targetDisk = disk } = request;
-  const source = readGuestForReassign(services, kind, vmid, request.digest);
-  assertSameNode(services, kind, targetVmid);
-  const target = readGuestForReassign(services, kind, targetVmid, request.targetDigest);
+  const source = readGuestForReassign(services, driver, vmid, request.digest);
+  assertSameNode(services, driver, targetVmid);
+  const target = readGuestForReassign(services, driver, targetVmid, request.targetDigest);
   const text = source.file.properties[disk];
   if (text === undefined) {
     throw new RyokanError(
       'not-found',
-      msg('guest.noDisk')`Disk '${disk}' for ${kind.label} '${vmid}' does not exist`,
+      msg('guest.noDisk')`Disk '${disk}' for ${driver.label} '${vmid}' does not exist`,
     );
   }
-  const volid = operations.requireOwnVolume(disk, text);
-  assertMovable(services, kind, source, disk, volid);
+  const volid = driver.volumes.requireReassignable(disk, text);
+  assertMovable(services, driver, source, disk, volid);
   if (target.file.properties[targetDisk] !== undefined || targetDisk in target.file.pending.properties) {
     throw new RyokanError(
       'exists',
       msg(
         'guest.targetDiskTaken',
-      )`Target disk key '${targetDisk}' is already in use for ${kind.label} '${targetVmid}': choose another one`,
+      )`Target disk key '${targetDisk}' is already in use for ${driver.label} '${targetVmid}': choose another one`,
     );
   }
   const { size } = await services.storage.info(volid);
   const plan = { source, target, disk, targetDisk, volid };
-  return { ...plan, text: operations.textFor(services, plan, formatSize(size)) };
+  return { ...plan, text: driver.volumes.reassignedValue(plan, formatSize(size)) };
 }
 
 function readGuestForReassign(
   services: GuestServices,
-  { type, label }: GuestKind,
+  { type, label }: GuestDriver,
   vmid: number,
   digest: string | undefined,
 ): StoredGuest {
@@ -116,9 +87,9 @@ function readGuestForReassign(
   return guest;
 }
 
-function assertSameNode({ store, settings }: GuestServices, kind: GuestKind, vmid: number): void {
+function assertSameNode({ store, settings }: GuestServices, driver: GuestDriver, vmid: number): void {
   const owner = guestOwner(store, vmid);
-  if (owner && owner.type !== kind.type) {
+  if (owner && owner.type !== driver.type) {
     throw new RyokanError(
       'parameter',
       owner.type === 'lxc'
@@ -135,20 +106,20 @@ function assertSameNode({ store, settings }: GuestServices, kind: GuestKind, vmi
       'unsupported',
       msg(
         'guest.reassignOtherNode',
-      )`Both ${kind.label}s need to be on the same node (${settings.node} != ${owner.node}): migrate one of them first`,
+      )`Both ${driver.label}s need to be on the same node (${settings.node} != ${owner.node}): migrate one of them first`,
     );
   }
 }
 
 function assertMovable(
   services: GuestServices,
-  kind: GuestKind,
+  driver: GuestDriver,
   { vmid, file }: StoredGuest,
   disk: string,
   volid: string,
 ): void {
-  const { label } = kind;
-  if (kind.inSnapshot(file, volid)) {
+  const { label } = driver;
+  if (driver.config.inSnapshot(file, volid)) {
     throw new RyokanError(
       'state',
       msg(
@@ -162,7 +133,7 @@ function assertMovable(
       msg('guest.reassignBase')`'${disk}' is the base image of linked clones. Clone the guest instead`,
     );
   }
-  if (!disk.startsWith('unused') && kind.isRunning(services.paths, vmid)) {
+  if (!disk.startsWith('unused') && driver.lifecycle.isRunning(services.paths, vmid)) {
     throw new RyokanError(
       'state',
       msg(
@@ -175,28 +146,23 @@ function assertMovable(
 /** Reassigns a disk. Renames the volume first, then updates both configs atomically. */
 export async function reassignDisk(
   services: GuestServices,
-  operations: ReassignOperations,
+  driver: GuestDriver,
   request: ReassignRequest,
   task: TaskContext,
 ): Promise<void> {
-  const { kind } = operations;
   const { vmid, targetVmid } = request;
-  await lockTwoGuests(services, kind.type, [vmid, targetVmid], task, async () => {
-    const { source, target, disk, targetDisk, volid, text } = await planReassign(
-      services,
-      operations,
-      request,
-    );
+  await lockTwoGuests(services, driver.type, [vmid, targetVmid], task, async () => {
+    const { source, target, disk, targetDisk, volid, text } = await planReassign(services, driver, request);
     const renamed = await services.storage.rename(volid, targetVmid, {
       onPlaced: (to) => task.undo(settleRenameUndo, { from: volid, to, vmid }),
     });
     task.log(msg('storage.volumeRenamed')`renamed volume '${volid}' to '${renamed}'`);
-    const running = kind.isRunning(services.paths, targetVmid);
-    const sourceFile = operations.without(dropVolume(kind, source.file, volid), disk);
-    const targetFile = operations.with(
+    const running = driver.lifecycle.isRunning(services.paths, targetVmid);
+    const sourceFile = driver.volumes.afterDetach(dropVolume(driver, source.file, volid), disk);
+    const targetFile = driver.volumes.attach(
       target.file,
       targetDisk,
-      kind.withVolume(targetDisk, text, renamed),
+      driver.config.withVolume(targetDisk, text, renamed),
       running,
     );
     await writeGuests(
@@ -208,8 +174,9 @@ export async function reassignDisk(
       task.user,
     );
     task.keep();
-    const [from, to] = [`${kind.label} ${vmid}`, `${kind.label} ${targetVmid}`];
+    const [from, to] = [`${driver.label} ${vmid}`, `${driver.label} ${targetVmid}`];
     task.log(msg('guest.diskReassigned')`reassigned '${disk}' of ${from} to '${targetDisk}' of ${to}`);
-    if (running) warnHotplugProblems(await operations.hotplug(services, targetVmid, targetDisk, task), task);
+    if (running)
+      warnHotplugProblems(await driver.volumes.hotplug(services, targetVmid, targetDisk, task), task);
   });
 }

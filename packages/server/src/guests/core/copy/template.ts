@@ -5,7 +5,7 @@ import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import { textArg, type UndoTable } from '../../../tasks/undo.ts';
-import type { GuestDisk, GuestKind } from '../guest-kind.ts';
+import type { GuestDisk, GuestDriver } from '../driver.ts';
 import { guestLock } from '../guest-lock.ts';
 import type { ChangeContext, GuestServices } from '../guest-services.ts';
 import { assertGuestUnlocked, readGuest, type StoredGuest, writeGuest } from '../guest-store.ts';
@@ -20,14 +20,14 @@ import { replaceVolume } from './volume-switch.ts';
  */
 export async function planTemplateConversion(
   services: GuestServices,
-  kind: GuestKind,
+  driver: GuestDriver,
   vmid: number,
   disk?: string,
 ): Promise<{ guest: StoredGuest; disks: readonly GuestDisk[] }> {
-  const guest = readGuest(services.store, kind.type, services.settings.node, vmid);
+  const guest = readGuest(services.store, driver.type, services.settings.node, vmid);
   const { properties, snapshots, pending } = guest.file;
-  const name = `${kind.label} ${vmid}`;
-  assertGuestUnlocked(properties, kind.type);
+  const name = `${driver.label} ${vmid}`;
+  assertGuestUnlocked(properties, driver.type);
   if (Object.keys(snapshots).length > 0) {
     throw new RyokanError(
       'state',
@@ -42,7 +42,7 @@ export async function planTemplateConversion(
       msg('guest.alreadyTemplate')`you can't convert a template to a template: ${name} is already a template`,
     );
   }
-  if (kind.isRunning(services.paths, vmid)) {
+  if (driver.lifecycle.isRunning(services.paths, vmid)) {
     throw new RyokanError(
       'state',
       msg(
@@ -58,7 +58,9 @@ export async function planTemplateConversion(
       )`${name} has pending changes, which never apply to a template. Revert them, or start and stop the guest once`,
     );
   }
-  const disks = kind.disksOf(properties).filter((candidate) => disk === undefined || candidate.key === disk);
+  const disks = driver.config
+    .disksOf(properties)
+    .filter((candidate) => disk === undefined || candidate.key === disk);
   if (disk !== undefined && disks.length === 0) {
     throw new RyokanError('not-found', msg('guest.diskMissing')`disk '${disk}' does not exist`);
   }
@@ -89,37 +91,39 @@ const finishTemplateUndo = 'copy.finish-template';
 export function templateUndos(undos: UndoTable, services: GuestServices): void {
   undos.on(finishTemplateUndo, (args) => {
     const vmid = Number(args.vmid);
-    return withGuestLockForUndo(services, vmid, (kind) =>
-      finishTemplate(services, kind, vmid, textArg(args, 'disk') || undefined),
+    return withGuestLockForUndo(services, vmid, (driver) =>
+      finishTemplate(services, driver, vmid, textArg(args, 'disk') || undefined),
     );
   });
 }
 
 async function finishTemplate(
   services: GuestServices,
-  kind: GuestKind,
+  driver: GuestDriver,
   vmid: number,
   disk: string | undefined,
 ): Promise<void> {
-  const guest = tryReadGuest(services, kind, vmid);
+  const guest = tryReadGuest(services, driver, vmid);
   if (!guest || guest.file.properties.template === '1') return;
-  const disks = kind.disksOf(guest.file.properties).filter(({ key }) => disk === undefined || key === disk);
+  const disks = driver.config
+    .disksOf(guest.file.properties)
+    .filter(({ key }) => disk === undefined || key === disk);
   if (!disks.some(({ volid }) => isBaseVolume(volid))) return;
-  await convert(services, kind, { guest, disks }, 'undo', { log: () => {}, undo: () => {} });
+  await convert(services, driver, { guest, disks }, 'undo', { log: () => {}, undo: () => {} });
 }
 
 export async function makeTemplate(
   services: GuestServices,
-  kind: GuestKind,
+  driver: GuestDriver,
   vmid: number,
   disk: string | undefined,
   author: string,
   context: ChangeContext,
 ): Promise<void> {
-  await guestLock(services, kind.type, vmid, context, async () => {
-    const plan = await planTemplateConversion(services, kind, vmid, disk);
+  await guestLock(services, driver.type, vmid, context, async () => {
+    const plan = await planTemplateConversion(services, driver, vmid, disk);
     context.undo(finishTemplateUndo, { vmid, disk: disk ?? '' });
-    await convert(services, kind, plan, author, context);
+    await convert(services, driver, plan, author, context);
   });
 }
 
@@ -129,7 +133,7 @@ export async function makeTemplate(
  */
 async function convert(
   services: GuestServices,
-  kind: GuestKind,
+  driver: GuestDriver,
   { guest, disks }: { readonly guest: StoredGuest; readonly disks: readonly GuestDisk[] },
   author: string,
   context: Pick<ChangeContext, 'log' | 'undo'>,
@@ -141,7 +145,7 @@ async function convert(
     const base = skipInDryRun(`converts '${volid}' ('${key}') to a base image`)
       ? baseVolumeOf(volid)
       : await services.storage.makeBase(volid);
-    const file = replaceVolume(kind, stored.file, volid, base);
+    const file = replaceVolume(driver, stored.file, volid, base);
     stored = await writeGuest(services.store, stored, file, author);
     context.log(msg('guest.baseMade')`converted '${key}' to the base image '${base}'`);
   }

@@ -12,7 +12,7 @@ import { noSpace } from '../../../storage/images/image-names.ts';
 import { fillImage } from '../../../storage/images/qemu-img.ts';
 import type { Volume } from '../../../storage/manager.ts';
 import { stagedFileUndo } from '../../../storage/uploads/undos.ts';
-import type { GuestDisk, GuestKind } from '../guest-kind.ts';
+import type { GuestDisk, GuestDriver } from '../driver.ts';
 import type { ChangeContext, GuestServices } from '../guest-services.ts';
 
 /** Source, target and format of one disk copy. */
@@ -35,7 +35,7 @@ export interface CopyPlan {
  */
 export async function planCopy(
   services: GuestServices,
-  kind: GuestKind,
+  driver: GuestDriver,
   disk: GuestDisk,
   request: {
     readonly storage?: string | undefined;
@@ -46,18 +46,19 @@ export async function planCopy(
   const { key, volid } = disk;
   const source = await services.storage.info(volid);
   const storage = request.storage ?? parseVolumeId(volid).storage;
-  services.storage.assertContentAllowed(storage, kind.content);
+  services.storage.assertContentAllowed(storage, driver.volumes.content);
   const { capabilities } = await services.storage.driver(storage);
-  const format = kind.copyFormat({ key, format: source.format }, capabilities, request.format);
+  const format = driver.volumes.copyFormat({ key, format: source.format }, capabilities, request.format);
   if (!format) {
     throw new RyokanError(
       'unsupported',
       msg(
         'guest.noFormat',
-      )`Storage '${storage}' does not support a disk format that a ${kind.label} on this node can use. Choose another storage`,
+      )`Storage '${storage}' does not support a disk format that a ${driver.label} on this node can use. Choose another storage`,
     );
   }
-  const size = source.size || (format === 'subvol' ? 0 : await kind.requiredImageSize(services, volid));
+  const size =
+    source.size || (format === 'subvol' ? 0 : await driver.volumes.requiredImageSize(services, volid));
   return { key, source, snapshot: request.snapshot, storage, format, size };
 }
 

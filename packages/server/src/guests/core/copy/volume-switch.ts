@@ -3,14 +3,14 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ConfigProperties, GuestConfigFile } from '../config/config-file.ts';
-import type { GuestKind } from '../guest-kind.ts';
+import type { GuestDriver } from '../driver.ts';
 
 /**
  * Replaces volume `from` with `to` in the current and pending config. `size` uses the config format, such as
  * `32G`. If omitted, the size is unchanged.
  */
 export function replaceVolume(
-  kind: GuestKind,
+  driver: GuestDriver,
   file: GuestConfigFile,
   from: string,
   to: string,
@@ -20,7 +20,7 @@ export function replaceVolume(
     Object.fromEntries(
       Object.entries(properties).map(([key, text]) => [
         key,
-        referencesVolume(kind, key, text, from) ? kind.withVolume(key, text, to, size) : text,
+        referencesVolume(driver, key, text, from) ? driver.config.withVolume(key, text, to, size) : text,
       ]),
     );
   return {
@@ -35,16 +35,16 @@ export function replaceVolume(
  * node.
  */
 export function renameVolumes(
-  kind: GuestKind,
+  driver: GuestDriver,
   file: GuestConfigFile,
   nameOf: (volid: string) => string,
 ): GuestConfigFile {
   const renamed = (properties: ConfigProperties) =>
     Object.fromEntries(
       Object.entries(properties).map(([key, text]) => {
-        const volid = kind.isVolumeKey(key) ? kind.volumeOf(key, text) : undefined;
+        const volid = driver.config.isVolumeKey(key) ? driver.config.volumeOf(key, text) : undefined;
         const name = volid === undefined ? undefined : nameOf(volid);
-        return [key, name === undefined || name === volid ? text : kind.withVolume(key, text, name)];
+        return [key, name === undefined || name === volid ? text : driver.config.withVolume(key, text, name)];
       }),
     );
   return {
@@ -61,19 +61,19 @@ export function renameVolumes(
  * Points a disk at its new volume. The old volume is kept as an unused disk, unless a snapshot references it.
  */
 export function moveToVolume(
-  kind: GuestKind,
+  driver: GuestDriver,
   file: GuestConfigFile,
   from: string,
   to: string,
   size?: string,
 ): GuestConfigFile {
-  const moved = replaceVolume(kind, file, from, to, size);
-  return kind.referencesVolume(moved, from) ? moved : addUnused(kind, moved, from);
+  const moved = replaceVolume(driver, file, from, to, size);
+  return driver.config.referencesVolume(moved, from) ? moved : addUnused(driver, moved, from);
 }
 
 /** Adds a volume as an unused disk. Throws 'failed' if all `unusedN` keys are taken. */
 export function addUnused(
-  { unusedKeys }: Pick<GuestKind, 'unusedKeys'>,
+  { config: { unusedKeys } }: GuestDriver,
   file: GuestConfigFile,
   volid: string,
 ): GuestConfigFile {
@@ -87,13 +87,13 @@ export function addUnused(
 }
 
 /** Removes all references to a volume from the current and pending config. */
-export function dropVolume(kind: GuestKind, file: GuestConfigFile, volid: string): GuestConfigFile {
+export function dropVolume(driver: GuestDriver, file: GuestConfigFile, volid: string): GuestConfigFile {
   const without = (properties: ConfigProperties) =>
     Object.fromEntries(
-      Object.entries(properties).filter(([key, text]) => !referencesVolume(kind, key, text, volid)),
+      Object.entries(properties).filter(([key, text]) => !referencesVolume(driver, key, text, volid)),
     );
   const removals = Object.entries(file.pending.delete).filter(
-    ([key]) => !referencesVolume(kind, key, file.properties[key], volid),
+    ([key]) => !referencesVolume(driver, key, file.properties[key], volid),
   );
   return {
     ...file,
@@ -102,5 +102,10 @@ export function dropVolume(kind: GuestKind, file: GuestConfigFile, volid: string
   };
 }
 
-const referencesVolume = (kind: GuestKind, key: string, text: string | undefined, volid: string): boolean =>
-  text !== undefined && kind.isVolumeKey(key) && kind.volumeOf(key, text) === volid;
+const referencesVolume = (
+  driver: GuestDriver,
+  key: string,
+  text: string | undefined,
+  volid: string,
+): boolean =>
+  text !== undefined && driver.config.isVolumeKey(key) && driver.config.volumeOf(key, text) === volid;

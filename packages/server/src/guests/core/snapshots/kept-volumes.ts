@@ -4,16 +4,17 @@
  */
 import type { GuestConfigFile } from '../config/config-file.ts';
 import { addUnused } from '../copy/volume-switch.ts';
-import type { GuestDisk, GuestKind } from '../guest-kind.ts';
+import type { GuestDisk, GuestDriver } from '../driver.ts';
 
 /** Adds the volumes that are no longer referenced to the config as unusedN. */
 export function keepUnreferencedAsUnused(
-  kind: GuestKind,
+  driver: GuestDriver,
   disks: readonly GuestDisk[],
   file: GuestConfigFile,
 ): GuestConfigFile {
   return disks.reduce(
-    (kept, { volid }) => (kind.referencesVolume(kept, volid) ? kept : addUnused(kind, kept, volid)),
+    (kept, { volid }) =>
+      driver.config.referencesVolume(kept, volid) ? kept : addUnused(driver, kept, volid),
     file,
   );
 }

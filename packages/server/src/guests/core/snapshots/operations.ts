@@ -1,47 +1,11 @@
-/** Guest-type-specific operations for creating, removing and rolling back snapshots. */
+/** Storage helpers for creating, removing and rolling back snapshots. */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
-import type { StorageDriver } from '../../../storage/driver.ts';
-import type { TaskContext } from '../../../tasks/task.ts';
-import type { ConfigProperties } from '../config/config-file.ts';
-import type { GuestDisk, GuestKind } from '../guest-kind.ts';
+import type { StorageDriver, VolumeFormat } from '../../../storage/driver.ts';
+import type { GuestDisk } from '../driver.ts';
 import type { GuestServices } from '../guest-services.ts';
-
-/** Snapshot operations on individual disks. They work on both running and stopped guests. */
-export interface DiskOperations {
-  /** Removes the snapshot from a disk. Succeeds if the snapshot does not exist. */
-  remove(disk: GuestDisk, snapshot: string): Promise<void>;
-  /** Undoes the creation of a disk snapshot, whichever stage it had reached. */
-  abandon(disk: GuestDisk, snapshot: string): Promise<void>;
-  /**
-   * Cleans up after an interrupted removal so that the running guest and the storage are consistent. The
-   * snapshot may still exist afterward.
-   */
-  settleRemoval(disk: GuestDisk, snapshot: string): Promise<void>;
-}
-
-export interface SnapshotOperations {
-  readonly kind: GuestKind;
-  /**
-   * Throws 'unsupported', naming the responsible disk, if the guest cannot be snapshotted in its current
-   * state.
-   */
-  assertSnapshotsSupported(
-    services: GuestServices,
-    vmid: number,
-    properties: ConfigProperties,
-  ): Promise<void>;
-  withDisks<T>(
-    services: GuestServices,
-    vmid: number,
-    signal: AbortSignal | undefined,
-    work: (operations: DiskOperations) => Promise<T>,
-  ): Promise<T>;
-  /** Stops the guest immediately. Succeeds if the guest is not running. Acquires the guest lock. */
-  stop(services: GuestServices, vmid: number, task: TaskContext): Promise<void>;
-}
 
 /** Returns the storage driver for a volume and the volume's name within that storage. */
 export async function driverOf(
@@ -57,7 +21,7 @@ export async function driverOf(
  */
 export async function assertSnapshotFormat(
   services: Pick<GuestServices, 'storage'>,
-  kind: GuestKind,
+  formats: readonly VolumeFormat[],
   { key, volid }: GuestDisk,
 ): Promise<void> {
   const { driver, name } = await driverOf(services, volid);
@@ -65,7 +29,7 @@ export async function assertSnapshotFormat(
   const { snapshot } = driver.capabilities;
   if (snapshot.includes(format)) return;
   const storage = parseVolumeId(volid).storage;
-  const possible = snapshot.filter((candidate) => kind.formats.includes(candidate));
+  const possible = snapshot.filter((candidate) => formats.includes(candidate));
   const help =
     possible.length > 0
       ? msg(

@@ -4,13 +4,13 @@ import { textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import type { ConfigProperties, GuestConfigFile } from '../config/config-file.ts';
-import type { GuestDisk, GuestKind } from '../guest-kind.ts';
+import type { GuestDisk, GuestDriver } from '../driver.ts';
 import { guestLock } from '../guest-lock.ts';
 import type { GuestServices } from '../guest-services.ts';
 import { assertGuestUnlocked, readGuest, updateGuestConfigFile, withoutConfigLock } from '../guest-store.ts';
 import { removeVolumeIfExists, volumeExists } from '../owned-volumes.ts';
 import { keepUnreferencedAsUnused } from './kept-volumes.ts';
-import { hasSnapshot, type SnapshotOperations } from './operations.ts';
+import { hasSnapshot } from './operations.ts';
 import { sectionOf, withoutSnapshot, withSection } from './section.ts';
 
 /**
@@ -20,25 +20,25 @@ import { sectionOf, withoutSnapshot, withSection } from './section.ts';
  */
 export async function removeSnapshot(
   services: GuestServices,
-  operations: SnapshotOperations,
+  driver: GuestDriver,
   vmid: number,
   { name, force }: { readonly name: string; readonly force: boolean },
   task: TaskContext,
 ): Promise<void> {
-  const { kind } = operations;
-  await guestLock(services, kind.type, vmid, task, async () => {
-    const { file } = readGuest(services.store, kind.type, services.settings.node, vmid);
-    assertGuestUnlocked(file.properties, kind.type);
-    const disks = kind.disksOf(sectionOf(file, name));
+  await guestLock(services, driver.type, vmid, task, async () => {
+    const { file } = readGuest(services.store, driver.type, services.settings.node, vmid);
+    assertGuestUnlocked(file.properties, driver.type);
+    const disks = driver.config.disksOf(sectionOf(file, name));
     // If the snapshot is already incomplete, use -1 so that the undo step never marks it as complete.
-    const parts = sectionOf(file, name).snapstate === undefined ? countSnapshotVolumes(kind, file, name) : -1;
+    const parts =
+      sectionOf(file, name).snapstate === undefined ? countSnapshotVolumes(driver, file, name) : -1;
     task.undo('snapshot.end-removal', { vmid, name, parts });
     await updateGuestConfigFile(services, vmid, task.user, (now) => {
       const marked = withSection(now, name, { snapstate: 'delete' });
       return { ...marked, properties: { ...marked.properties, lock: 'snapshot-delete' } };
     });
-    await operations.withDisks(services, vmid, task.signal, async ({ remove }) => {
-      for (const disk of currentKeys(kind, file, disks)) {
+    await driver.snapshots.withDisks(services, vmid, task.signal, async ({ remove }) => {
+      for (const disk of currentKeys(driver, file, disks)) {
         task.signal.throwIfAborted();
         await remove(disk.now, name).catch((error: unknown) => {
           if (!force) throw error;
@@ -47,7 +47,7 @@ export async function removeSnapshot(
           );
         });
         await updateGuestConfigFile(services, vmid, task.user, (now) =>
-          withoutParts(kind, now, name, [disk.then.key]),
+          withoutParts(driver, now, name, [disk.then.key]),
         );
       }
     });
@@ -69,21 +69,20 @@ export async function removeSnapshot(
  */
 export async function recoverSnapshotRemoval(
   services: GuestServices,
-  operations: SnapshotOperations,
+  driver: GuestDriver,
   vmid: number,
   { name, parts }: { readonly name: string; readonly parts: number },
 ): Promise<void> {
-  const { kind } = operations;
-  await services.locks.with(`${kind.type}-${vmid}`, async () => {
-    const { file } = readGuest(services.store, kind.type, services.settings.node, vmid);
+  await services.locks.with(`${driver.type}-${vmid}`, async () => {
+    const { file } = readGuest(services.store, driver.type, services.settings.node, vmid);
     if (file.properties.lock !== 'snapshot-delete') return;
-    await operations.withDisks(services, vmid, undefined, async ({ settleRemoval }) => {
-      for (const disk of kind.disksOf(file.properties)) await settleRemoval(disk, name);
+    await driver.snapshots.withDisks(services, vmid, undefined, async ({ settleRemoval }) => {
+      for (const disk of driver.config.disksOf(file.properties)) await settleRemoval(disk, name);
     });
-    const gone = await removedParts(services, kind, sectionOf(file, name), name);
+    const gone = await removedParts(services, driver, sectionOf(file, name), name);
     await updateGuestConfigFile(services, vmid, 'undo', (now) => {
-      const rest = withoutParts(kind, now, name, gone);
-      const left = countSnapshotVolumes(kind, rest, name);
+      const rest = withoutParts(driver, now, name, gone);
+      const left = countSnapshotVolumes(driver, rest, name);
       if (left === parts) return withoutConfigLock(withSection(rest, name, { snapstate: undefined }));
       return withoutConfigLock(left === 0 ? withoutSnapshot(rest, name) : rest);
     });
@@ -91,9 +90,9 @@ export async function recoverSnapshotRemoval(
 }
 
 /** Returns the number of volumes in a snapshot, including the memory state. */
-function countSnapshotVolumes(kind: GuestKind, file: GuestConfigFile, name: string): number {
+function countSnapshotVolumes(driver: GuestDriver, file: GuestConfigFile, name: string): number {
   const section = sectionOf(file, name);
-  return kind.disksOf(section).length + (section.vmstate === undefined ? 0 : 1);
+  return driver.config.disksOf(section).length + (section.vmstate === undefined ? 0 : 1);
 }
 
 /**
@@ -102,12 +101,12 @@ function countSnapshotVolumes(kind: GuestKind, file: GuestConfigFile, name: stri
  */
 async function removedParts(
   services: GuestServices,
-  kind: GuestKind,
+  driver: GuestDriver,
   section: ConfigProperties,
   name: string,
 ): Promise<string[]> {
   const gone: string[] = [];
-  for (const { key, volid } of kind.disksOf(section)) {
+  for (const { key, volid } of driver.config.disksOf(section)) {
     if (!(await hasSnapshot(services, volid, name))) gone.push(key);
   }
   if (section.vmstate !== undefined && !(await volumeExists(services, section.vmstate))) gone.push('vmstate');
@@ -116,15 +115,15 @@ async function removedParts(
 
 /** Removes the given keys from a snapshot section. The guest keeps the volumes of the removed disks. */
 function withoutParts(
-  kind: GuestKind,
+  driver: GuestDriver,
   file: GuestConfigFile,
   name: string,
   keys: readonly string[],
 ): GuestConfigFile {
   const section = sectionOf(file, name);
-  const disks = kind.disksOf(section).filter(({ key }) => keys.includes(key));
+  const disks = driver.config.disksOf(section).filter(({ key }) => keys.includes(key));
   const without = Object.fromEntries(keys.map((key) => [key, undefined]));
-  return keepUnreferencedAsUnused(kind, disks, withSection(file, name, without));
+  return keepUnreferencedAsUnused(driver, disks, withSection(file, name, without));
 }
 
 /**
@@ -132,11 +131,11 @@ function withoutParts(
  * disk. Since the snapshot was taken, the disk may have been attached under another key or detached.
  */
 function currentKeys(
-  kind: GuestKind,
+  driver: GuestDriver,
   file: GuestConfigFile,
   disks: readonly GuestDisk[],
 ): { then: GuestDisk; now: GuestDisk }[] {
-  const present = kind.disksOf(file.properties);
+  const present = driver.config.disksOf(file.properties);
   return disks.map((then) => {
     const now = present.find((disk) => disk.volid === then.volid);
     return { then, now: now ?? { key: 'unused', volid: then.volid } };

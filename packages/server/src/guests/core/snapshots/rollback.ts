@@ -5,19 +5,19 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { assertNewestSnapshot } from '../../../storage/volumes.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
-import type { GuestKind } from '../guest-kind.ts';
+import type { GuestDriver } from '../driver.ts';
 import { guestLock } from '../guest-lock.ts';
 import type { GuestServices } from '../guest-services.ts';
 import { assertGuestUnlocked, readGuest, updateGuestConfigFile, withoutConfigLock } from '../guest-store.ts';
 import { volumeExists } from '../owned-volumes.ts';
 import { keepUnreferencedAsUnused } from './kept-volumes.ts';
-import { driverOf, hasSnapshot, type SnapshotOperations } from './operations.ts';
+import { driverOf, hasSnapshot } from './operations.ts';
 import { rolledBack, sectionOf } from './section.ts';
 
 /** Throws if the guest cannot be rolled back. Runs before the task is created. */
 export async function assertCanRollBack(
   services: GuestServices,
-  { type, disksOf }: GuestKind,
+  { type, config: { disksOf } }: GuestDriver,
   vmid: number,
   name: string,
 ): Promise<void> {
@@ -42,8 +42,8 @@ export async function assertCanRollBack(
   }
   for (const { key, volid } of disksOf(section)) {
     if (await hasSnapshot(services, volid, name)) {
-      const { driver, name: volume } = await driverOf(services, volid);
-      await assertNewestSnapshot(driver, volume, name);
+      const { driver: storageDriver, name: volume } = await driverOf(services, volid);
+      await assertNewestSnapshot(storageDriver, volume, name);
       continue;
     }
     throw new RyokanError(
@@ -56,16 +56,15 @@ export async function assertCanRollBack(
 /** Stops the guest and restores its disks and config from the snapshot. */
 export async function rollbackGuest(
   services: GuestServices,
-  operations: SnapshotOperations,
+  driver: GuestDriver,
   vmid: number,
   name: string,
   task: TaskContext,
 ): Promise<void> {
-  const { kind } = operations;
-  await assertCanRollBack(services, kind, vmid, name);
-  await operations.stop(services, vmid, task);
-  await guestLock(services, kind.type, vmid, task, async () => {
-    await assertCanRollBack(services, kind, vmid, name);
+  await assertCanRollBack(services, driver, vmid, name);
+  await guestLock(services, driver.type, vmid, task, () => driver.lifecycle.stop(services, vmid, task));
+  await guestLock(services, driver.type, vmid, task, async () => {
+    await assertCanRollBack(services, driver, vmid, name);
     task.signal.throwIfAborted();
     // Rolling back a disk discards its current state, so from here on the undo step can only finish the
     // rollback.
@@ -74,7 +73,7 @@ export async function rollbackGuest(
       ...file,
       properties: { ...file.properties, lock: 'rollback' },
     }));
-    await applyRollback(services, kind, vmid, name, task.user);
+    await applyRollback(services, driver, vmid, name, task.user);
     task.keep();
   });
 }
@@ -82,37 +81,40 @@ export async function rollbackGuest(
 /** Undo step that completes an interrupted rollback. Idempotent. */
 export async function finishRollback(
   services: GuestServices,
-  kind: GuestKind,
+  driver: GuestDriver,
   vmid: number,
   name: string,
 ): Promise<void> {
-  await services.locks.with(`${kind.type}-${vmid}`, async () => {
-    const { file } = readGuest(services.store, kind.type, services.settings.node, vmid);
-    if (file.properties.lock === 'rollback') await applyRollback(services, kind, vmid, name, 'undo');
+  await services.locks.with(`${driver.type}-${vmid}`, async () => {
+    const { file } = readGuest(services.store, driver.type, services.settings.node, vmid);
+    if (file.properties.lock === 'rollback') await applyRollback(services, driver, vmid, name, 'undo');
   });
 }
 
 async function applyRollback(
   services: GuestServices,
-  kind: GuestKind,
+  driver: GuestDriver,
   vmid: number,
   name: string,
   author: string,
 ): Promise<void> {
-  const { file } = readGuest(services.store, kind.type, services.settings.node, vmid);
-  for (const { volid } of kind.disksOf(sectionOf(file, name))) {
-    const { driver, name: volume } = await driverOf(services, volid);
-    await driver.snapshotRollback(volume, name);
+  const { file } = readGuest(services.store, driver.type, services.settings.node, vmid);
+  for (const { volid } of driver.config.disksOf(sectionOf(file, name))) {
+    const { driver: storageDriver, name: volume } = await driverOf(services, volid);
+    await storageDriver.snapshotRollback(volume, name);
   }
-  const before = [...kind.disksOf(file.properties), ...kind.disksOf(file.pending.properties)];
-  const unused = kind.unusedKeys.flatMap((key) => {
+  const before = [
+    ...driver.config.disksOf(file.properties),
+    ...driver.config.disksOf(file.pending.properties),
+  ];
+  const unused = driver.config.unusedKeys.flatMap((key) => {
     const text = file.properties[key];
-    const volid = text === undefined ? undefined : kind.volumeOf(key, text);
+    const volid = text === undefined ? undefined : driver.config.volumeOf(key, text);
     return volid === undefined ? [] : [{ key, volid }];
   });
   await updateGuestConfigFile(services, vmid, author, (now) =>
     keepUnreferencedAsUnused(
-      kind,
+      driver,
       [...before, ...unused],
       withoutConfigLock(rolledBack(now, name, randomUUID())),
     ),

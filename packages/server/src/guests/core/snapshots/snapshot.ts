@@ -4,11 +4,10 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import type { ConfigProperties } from '../config/config-file.ts';
-import type { GuestDisk } from '../guest-kind.ts';
+import type { GuestDisk, GuestDriver } from '../driver.ts';
 import { guestLock } from '../guest-lock.ts';
 import type { GuestServices } from '../guest-services.ts';
 import { assertGuestUnlocked, readGuest, updateGuestConfigFile, withoutConfigLock } from '../guest-store.ts';
-import type { SnapshotOperations } from './operations.ts';
 import { assertSnapshotNameAvailable, withFinished, withoutSnapshot, withPrepared } from './section.ts';
 
 export interface SnapshotRequest {
@@ -19,18 +18,18 @@ export interface SnapshotRequest {
 /** Throws if the snapshot cannot be taken. Runs before the task is created. */
 export async function assertCanSnapshot(
   services: GuestServices,
-  operations: SnapshotOperations,
+  driver: GuestDriver,
   vmid: number,
   name: string,
 ): Promise<void> {
-  const { type } = operations.kind;
+  const { type } = driver;
   const { file } = readGuest(services.store, type, services.settings.node, vmid);
   assertGuestUnlocked(file.properties, type);
   if (file.properties.template === '1') {
     throw new RyokanError('state', msg('snapshot.ofTemplate')`you can't take a snapshot if it's a template`);
   }
   assertSnapshotNameAvailable(file, name);
-  await operations.assertSnapshotsSupported(services, vmid, file.properties);
+  await driver.snapshots.assertSnapshotsSupported(services, vmid, file.properties);
 }
 
 /**
@@ -40,18 +39,17 @@ export async function assertCanSnapshot(
  */
 export async function takeSnapshot(
   services: GuestServices,
-  operations: SnapshotOperations,
+  driver: GuestDriver,
   vmid: number,
   request: SnapshotRequest,
   take: (disks: readonly GuestDisk[], enter: (memory: ConfigProperties) => Promise<void>) => Promise<void>,
   task: TaskContext,
 ): Promise<void> {
-  const { kind } = operations;
   const { name } = request;
-  await guestLock(services, kind.type, vmid, task, async () => {
-    await assertCanSnapshot(services, operations, vmid, name);
-    const { file } = readGuest(services.store, kind.type, services.settings.node, vmid);
-    const disks = kind.disksOf(file.properties);
+  await guestLock(services, driver.type, vmid, task, async () => {
+    await assertCanSnapshot(services, driver, vmid, name);
+    const { file } = readGuest(services.store, driver.type, services.settings.node, vmid);
+    const disks = driver.config.disksOf(file.properties);
     task.undo('snapshot.abandon', { vmid, name });
     await take(disks, async (memory) => {
       const snapshot = { ...request, time: Math.floor(Date.now() / 1000) };
@@ -68,16 +66,19 @@ export async function takeSnapshot(
 /** Undo step that removes an unfinished snapshot. Idempotent. */
 export async function abandonSnapshot(
   services: GuestServices,
-  operations: SnapshotOperations,
+  driver: GuestDriver,
   vmid: number,
   name: string,
 ): Promise<void> {
-  const { type, disksOf } = operations.kind;
+  const {
+    type,
+    config: { disksOf },
+  } = driver;
   await services.locks.with(`${type}-${vmid}`, async () => {
     const { file } = readGuest(services.store, type, services.settings.node, vmid);
     const section = file.snapshots[name];
     if (section?.snapstate !== 'prepare') return;
-    await operations.withDisks(services, vmid, undefined, async ({ abandon }) => {
+    await driver.snapshots.withDisks(services, vmid, undefined, async ({ abandon }) => {
       for (const disk of disksOf(section)) await abandon(disk, name);
     });
     await updateGuestConfigFile(services, vmid, 'undo', (now) =>

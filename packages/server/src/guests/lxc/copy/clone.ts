@@ -24,8 +24,9 @@ import type { NewVolume } from '../../core/copy/volume-copy.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { readGuest, writeGuest } from '../../core/guest-store.ts';
 import { requireLxcConfig } from '../config.ts';
+import { containerConfigRules } from '../config-rules.ts';
+import { lxcDriver } from '../driver.ts';
 import { idRanges } from '../ids.ts';
-import { lxcKind } from '../kind.ts';
 import { isRunning } from '../lifecycle/process.ts';
 import { runContainerSetup } from '../lifecycle/run-setup.ts';
 import { completeNetDevice, parseNetDevice } from '../net-device.ts';
@@ -42,7 +43,7 @@ export interface ContainerCloneRequest extends CloneRequest {
  * requested.
  */
 export async function planContainerClone(services: GuestServices, request: CloneRequest): Promise<ClonePlan> {
-  const plan = await planClone(services, lxcKind, request);
+  const plan = await planClone(services, lxcDriver, request);
   const { vmid, snapname } = request;
   if (plan.full && snapname === undefined) await assertContainerCopyable(services, vmid, plan.properties);
   return plan;
@@ -77,7 +78,7 @@ export async function cloneContainer(
   task: TaskContext,
 ): Promise<void> {
   const { vmid, newid } = request;
-  await withCloneLock(services, lxcKind, vmid, task, async () => {
+  await withCloneLock(services, lxcDriver, vmid, task, async () => {
     const plan = await planContainerClone(services, request);
     const volumes = plan.full
       ? await fullCopies(services, request, plan, limitFor, task)
@@ -88,7 +89,7 @@ export async function cloneContainer(
       if (!volume) continue;
       // A directory without a size limit has no `size` property.
       const size = volume.size > 0 ? formatSize(volume.size) : undefined;
-      values[key] = lxcKind.withVolume(key, plan.properties[key] ?? '', volume.volid, size);
+      values[key] = containerConfigRules.withVolume(key, plan.properties[key] ?? '', volume.volid, size);
     }
     await resetIdentity(services, newid, values, task);
     const claimed = readGuest(services.store, 'lxc', services.settings.node, newid);
@@ -139,7 +140,7 @@ async function fullCopies(
   const inUse = isRunning(services.paths, vmid);
   const copy = (snapshot: string | undefined) => {
     const fromSnapshot = copies.map((diskCopy) => ({ ...diskCopy, plan: { ...diskCopy.plan, snapshot } }));
-    return fillTargets(services, lxcKind, newid, fromSnapshot, { rateLimit, inUse }, task);
+    return fillTargets(services, lxcDriver, newid, fromSnapshot, { rateLimit, inUse }, task);
   };
   if (inUse && snapname === undefined)
     await withPointInTime(services, vmid, `clone-${newid}`, plan.disks, task, copy);

@@ -14,17 +14,18 @@ import {
 } from '../../core/copy/move.ts';
 import type { CopyPlan } from '../../core/copy/volume-copy.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
-import { lxcKind } from '../kind.ts';
+import { containerConfigRules } from '../config-rules.ts';
+import { lxcDriver } from '../driver.ts';
 import { isRunning } from '../lifecycle/process.ts';
 
 /** Plans the copy for a volume move. Throws if the volume cannot be moved. */
 export async function planContainerMove(services: GuestServices, request: MoveRequest): Promise<CopyPlan> {
   const { vmid, disk } = request;
-  const guest = readForMove(services, lxcKind, request);
+  const guest = readForMove(services, lxcDriver, request);
   const text = guest.file.properties[disk];
   if (text === undefined)
     throw new RyokanError('not-found', msg('lxc.noVolume')`CT ${vmid} has no volume '${disk}'.`);
-  const volid = lxcKind.volumeOf(disk, text);
+  const volid = containerConfigRules.volumeOf(disk, text);
   if (volid === undefined) {
     throw new RyokanError(
       'unsupported',
@@ -39,7 +40,7 @@ export async function planContainerMove(services: GuestServices, request: MoveRe
       msg('lxc.moveRunning')`Volumes of a running container cannot be moved. Stop CT ${vmid} first.`,
     );
   }
-  return planVolumeMove(services, lxcKind, guest, { key: disk, volid }, request);
+  return planVolumeMove(services, lxcDriver, guest, { key: disk, volid }, request);
 }
 
 export async function moveContainerVolume(
@@ -50,6 +51,6 @@ export async function moveContainerVolume(
 ): Promise<void> {
   const plan = () => planContainerMove(services, request);
   const move: MoveWork = (copy, rateLimit) =>
-    moveStopped(services, lxcKind, request.vmid, copy, rateLimit, task);
-  await moveVolume(services, lxcKind, request, { plan, move, limitFor }, task);
+    moveStopped(services, lxcDriver, request.vmid, copy, rateLimit, task);
+  await moveVolume(services, lxcDriver, request, { plan, move, limitFor }, task);
 }

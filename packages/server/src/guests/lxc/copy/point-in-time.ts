@@ -2,11 +2,13 @@
  * Temporary storage snapshots that provide a point-in-time view of a running container's volumes during a
  * clone or backup. They are not recorded in the config and are removed afterward.
  */
+
 import type { TaskContext } from '../../../tasks/task.ts';
 import { tryReadGuest } from '../../core/copy/copy-undos.ts';
-import type { GuestDisk } from '../../core/guest-kind.ts';
+import type { GuestDisk } from '../../core/driver.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
-import { lxcKind } from '../kind.ts';
+import { containerConfigRules } from '../config-rules.ts';
+import { lxcDriver } from '../driver.ts';
 import { withContainerFrozen } from '../snapshot/hold.ts';
 import { containerSnapshots } from '../snapshot/operations.ts';
 import { snapshotVolumes } from '../snapshot/snapshot.ts';
@@ -34,8 +36,8 @@ export async function withPointInTime(
 
 /** Removes the temporary snapshots as an undo. Does nothing if they do not exist. */
 export async function dropPointInTime(services: GuestServices, vmid: number, name: string): Promise<void> {
-  const guest = tryReadGuest(services, lxcKind, vmid);
-  if (guest) await drop(services, vmid, lxcKind.disksOf(guest.file.properties), name);
+  const guest = tryReadGuest(services, lxcDriver, vmid);
+  if (guest) await drop(services, vmid, containerConfigRules.disksOf(guest.file.properties), name);
 }
 
 const drop = (services: GuestServices, vmid: number, disks: readonly GuestDisk[], name: string) =>

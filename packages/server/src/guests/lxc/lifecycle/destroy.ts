@@ -6,7 +6,7 @@ import type { GuestServices } from '../../core/guest-services.ts';
 import { assertGuestUnlocked, salvageGuest } from '../../core/guest-store.ts';
 import { volumesOfGuest } from '../../core/owned-volumes.ts';
 import { removeWithVolumes } from '../../core/removal.ts';
-import { lxcKind } from '../kind.ts';
+import { lxcDriver } from '../driver.ts';
 import { ownVolumes } from '../volumes/owned-volumes.ts';
 import { containerLock, kill } from './power.ts';
 import { isRunning } from './process.ts';
@@ -57,8 +57,8 @@ export async function destroyContainer(
     }
     const volumes = new Set(ownVolumes(vmid, file));
     if (options.unreferenced) {
-      for (const { volid } of await volumesOfGuest(services, lxcKind, vmid, task)) volumes.add(volid);
+      for (const { volid } of await volumesOfGuest(services, lxcDriver, vmid, task)) volumes.add(volid);
     }
-    await removeWithVolumes(services, lxcKind, vmid, volumes, task);
+    await removeWithVolumes(services, lxcDriver, vmid, volumes, task);
   });
 }

@@ -1,18 +1,20 @@
 /** Stops and shuts down containers. */
+
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { run } from '../../../host/process/exec.ts';
 import type { ProcessId } from '../../../host/process/pidfile.ts';
 import { signalProcess, waitForExit } from '../../../host/process/terminate.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
+import type { ShutdownOptions } from '../../core/driver.ts';
 import { guestLock } from '../../core/guest-lock.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { assertGuestUnlocked, salvageGuest } from '../../core/guest-store.ts';
 import { preStop } from '../../core/hookscript.ts';
 import { handleGuestExit } from '../../core/on-exit.ts';
 import { containerCgroup } from '../cgroup.ts';
-import { lxcKind } from '../kind.ts';
 import { initProcess, isRunning, monitorProcess } from './process.ts';
+import { containerRuntime } from './runtime.ts';
 
 /** Timeout for a killed container to exit. */
 const killTimeoutMs = 15_000;
@@ -54,14 +56,16 @@ export function assertContainerUnlocked(services: GuestServices, vmid: number, s
 
 /** Kills all processes of the container. Succeeds if it is not running. */
 export async function stopContainer(services: GuestServices, vmid: number, task: TaskContext): Promise<void> {
-  await containerLock(services, vmid, task, async () => {
-    if (!isRunning(services.paths, vmid)) {
-      task.log(msg('lxc.isNotRunning')`CT ${vmid} is not running`);
-      return;
-    }
-    await preStop(services, vmid, task);
-    await kill(services, vmid, task);
-  });
+  await containerLock(services, vmid, task, () => stopLocked(services, vmid, task));
+}
+
+export async function stopLocked(services: GuestServices, vmid: number, task: TaskContext): Promise<void> {
+  if (!isRunning(services.paths, vmid)) {
+    task.log(msg('lxc.isNotRunning')`CT ${vmid} is not running`);
+    return;
+  }
+  await preStop(services, vmid, task);
+  await kill(services, vmid, task);
 }
 
 /** Kills the container and cleans up after it. The caller must hold the guest lock. */
@@ -95,13 +99,7 @@ export async function kill(
       );
     }
   }
-  await handleGuestExit(services, lxcKind, vmid, task);
-}
-
-export interface ShutdownOptions {
-  /** Timeout in seconds. */
-  readonly timeout?: number | undefined;
-  readonly forceStop?: boolean | undefined;
+  await handleGuestExit(services, containerRuntime, vmid, task);
 }
 
 /** Shuts the container down by sending its init the appropriate signal. */
@@ -139,7 +137,7 @@ export async function shutDown(
     timeout: killTimeoutMs,
   });
   if (await waitForExit(monitor, timeout * 1000, task.signal))
-    return handleGuestExit(services, lxcKind, vmid, task);
+    return handleGuestExit(services, containerRuntime, vmid, task);
   if (options.forceStop) {
     task.log(
       msg('lxc.stoppingAfterTimeout')`the container did not shut down within ${timeout} s; stopping it`,

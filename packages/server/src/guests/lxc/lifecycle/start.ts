@@ -2,13 +2,14 @@
  * Starts a container: mounts its volumes in a private namespace, runs the setup in its root file system, and
  * launches LXC in that namespace.
  */
+
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { readTextIfPresent } from '../../../host/files.ts';
 import { claimPidFile } from '../../../host/process/pidfile.ts';
-import { promoteReplica } from '../../../replication/target/promote.ts';
 import { assertNoBaseVolume } from '../../core/copy/base-volume.ts';
+import type { StartOptions } from '../../core/driver.ts';
 import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
 import { assertGuestUnlocked, readGuest } from '../../core/guest-store.ts';
 import { containerStartGroup, guardedStart, haGuests, removeStartGroup } from '../../core/ha-start.ts';
@@ -17,10 +18,10 @@ import { handleGuestExit } from '../../core/on-exit.ts';
 import { assertNotRunningElsewhere, storeForStart } from '../../core/start-without-quorum.ts';
 import { featuresOf, type LxcConfig, requireLxcConfig } from '../config.ts';
 import { applyPending, droppedVolumes, referencesVolume } from '../config-change.ts';
+import { containerConfigRules } from '../config-rules.ts';
 import { startDhcpClients } from '../dhcp-client.ts';
 import type { LxcHost } from '../host-input.ts';
 import { allowIds, idRanges } from '../ids.ts';
-import { lxcKind } from '../kind.ts';
 import { logSize, rotateLog } from '../log.ts';
 import { lxcText } from '../lxc-config.ts';
 import { ensureLxcfs } from '../lxcfs.ts';
@@ -30,31 +31,26 @@ import { MountNamespace } from '../volumes/mount-namespace.ts';
 import { removeVolumes } from '../volumes/owned-volumes.ts';
 import { hasLeftovers, isRunning, lxcLogErrors } from './process.ts';
 import { runContainerSetup } from './run-setup.ts';
+import { containerRuntime } from './runtime.ts';
 import { type ContainerStart, mountRoot, prepareLxcHost } from './start-host.ts';
 
-export interface StartOptions {
-  readonly skiplock?: boolean | undefined;
+export interface ContainerStartOptions extends StartOptions {
   readonly debug?: boolean | undefined;
-  /**
-   * The user has confirmed that the container is not running on another node. See
-   * guests/core/start-without-quorum.ts.
-   */
-  readonly withoutQuorum?: boolean | undefined;
 }
 
 /** Starts the container. Rejects if it is already running. The caller must hold the container's lock. */
 export async function startContainer(
   services: GuestServices,
   vmid: number,
-  options: StartOptions,
+  options: ContainerStartOptions,
   context: ChangeContext,
 ): Promise<void> {
   assertContainerStartable(services, vmid, options.skiplock === true);
-  await assertNotRunningElsewhere(services, lxcKind, vmid, options.withoutQuorum === true);
-  await promoteReplica(services, vmid, context);
+  await assertNotRunningElsewhere(services, containerConfigRules, vmid, options.withoutQuorum === true);
+  await services.beforeStart(vmid, context);
   const config = await configForStart(services, vmid, options, context);
   // Clean up after an earlier run that ended while the machine or the daemon was down.
-  if (hasLeftovers(services.paths, vmid)) await handleGuestExit(services, lxcKind, vmid, context);
+  if (hasLeftovers(services.paths, vmid)) await handleGuestExit(services, containerRuntime, vmid, context);
   await preStart(services, vmid, context);
   context.undo('lxc.clean-up', { vmid });
   const ids = idRanges(config);
@@ -63,7 +59,7 @@ export async function startContainer(
   const run = lxcRunPaths(services.paths, vmid);
   mkdirSync(run.folder, { recursive: true, mode: 0o700 });
   const groups = haGuests(services.store).has(vmid) ? containerStartGroup(services, vmid) : [];
-  const guard = await guardedStart(services, lxcKind, vmid, groups);
+  const guard = await guardedStart(services, containerConfigRules, vmid, groups);
   const command = lxcCommand(services, vmid, config);
   const namespace = await MountNamespace.open(command, services.paths.lxcRun, guard);
   try {
@@ -95,7 +91,7 @@ export function assertContainerStartable(services: GuestServices, vmid: number, 
       )`you can't start a CT if it's a template. Clone CT ${vmid} and start the clone.`,
     );
   }
-  assertNoBaseVolume(lxcKind, vmid, file.properties);
+  assertNoBaseVolume(containerConfigRules, vmid, file.properties);
   if (!skiplock) assertGuestUnlocked(file.properties, 'lxc');
   if (isRunning(services.paths, vmid) && !isBeingStopped(services, vmid))
     throw new RyokanError('state', msg('lxc.alreadyRunning')`CT ${vmid} already running`);
@@ -113,7 +109,7 @@ function isBeingStopped(services: GuestServices, vmid: number): boolean {
 async function configForStart(
   services: GuestServices,
   vmid: number,
-  options: StartOptions,
+  options: ContainerStartOptions,
   context: ChangeContext,
 ): Promise<LxcConfig> {
   const { store, settings } = services;

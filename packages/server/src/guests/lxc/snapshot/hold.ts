@@ -4,6 +4,7 @@
  * clean. Subvolumes of the storage's own file system need no freezing, because a snapshot there flushes dirty
  * data itself.
  */
+
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { readMounts } from '../../../host/mount-table.ts';
@@ -11,8 +12,8 @@ import type { TaskContext } from '../../../tasks/task.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { readGuest } from '../../core/guest-store.ts';
 import { type ContainerCgroup, containerCgroup } from '../cgroup.ts';
+import { containerConfigRules } from '../config-rules.ts';
 import { stagingDir } from '../host-input.ts';
-import { lxcKind } from '../kind.ts';
 import { monitorProcess } from '../lifecycle/process.ts';
 import { FreezeHolder } from './holder.ts';
 
@@ -111,7 +112,7 @@ async function imageMounts(services: GuestServices, vmid: number, monitor: numbe
   const mounted = (await readMounts(monitor).catch(() => [])).map(({ point }) => point);
   const { file } = readGuest(services.store, 'lxc', services.settings.node, vmid);
   const paths: string[] = [];
-  for (const { key, volid } of lxcKind.disksOf(file.properties)) {
+  for (const { key, volid } of containerConfigRules.disksOf(file.properties)) {
     const path = `${stagingDir}/${key === 'rootfs' ? 'root' : key}`;
     if (mounted.includes(path) && (await services.storage.info(volid)).format === 'raw') paths.push(path);
   }

@@ -1,25 +1,22 @@
 /** Container-specific steps of the shared snapshot operations. */
+
 import type { ConfigProperties } from '../../core/config/config-file.ts';
+import type { SnapshotOperations } from '../../core/driver.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
-import {
-  assertSnapshotFormat,
-  driverOf,
-  hasSnapshot,
-  type SnapshotOperations,
-} from '../../core/snapshots/operations.ts';
-import { lxcKind } from '../kind.ts';
-import { stopContainer } from '../lifecycle/power.ts';
+import { assertSnapshotFormat, driverOf, hasSnapshot } from '../../core/snapshots/operations.ts';
+import { containerConfigRules } from '../config-rules.ts';
+import { containerFormats } from '../volumes/volume-value.ts';
 
 /** Throws 'unsupported', naming the volume, if any of the container's volumes does not support snapshots. */
 export async function assertContainerSupportsSnapshots(
   services: GuestServices,
   properties: ConfigProperties,
 ): Promise<void> {
-  for (const disk of lxcKind.disksOf(properties)) await assertSnapshotFormat(services, lxcKind, disk);
+  for (const disk of containerConfigRules.disksOf(properties))
+    await assertSnapshotFormat(services, containerFormats, disk);
 }
 
 export const containerSnapshots: SnapshotOperations = {
-  kind: lxcKind,
   assertSnapshotsSupported: (services, _vmid, properties) =>
     assertContainerSupportsSnapshots(services, properties),
   withDisks(services, _vmid, _signal, work) {
@@ -31,5 +28,4 @@ export const containerSnapshots: SnapshotOperations = {
     };
     return work({ remove, abandon: remove, settleRemoval: async () => {} });
   },
-  stop: stopContainer,
 };

@@ -1,11 +1,12 @@
 /** Takes a container snapshot that captures all volumes at the same point in time. */
+
 import type { TaskContext } from '../../../tasks/task.ts';
-import type { GuestDisk } from '../../core/guest-kind.ts';
+import type { GuestDisk } from '../../core/driver.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { driverOf } from '../../core/snapshots/operations.ts';
 import { type SnapshotRequest, takeSnapshot } from '../../core/snapshots/snapshot.ts';
+import { lxcDriver } from '../driver.ts';
 import { withContainerFrozen } from './hold.ts';
-import { containerSnapshots } from './operations.ts';
 
 export async function takeContainerSnapshot(
   services: GuestServices,
@@ -15,7 +16,7 @@ export async function takeContainerSnapshot(
 ): Promise<void> {
   await takeSnapshot(
     services,
-    containerSnapshots,
+    lxcDriver,
     vmid,
     request,
     async (disks, enter) => {

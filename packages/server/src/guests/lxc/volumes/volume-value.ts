@@ -7,6 +7,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import type { MountPoint } from '@ryokan/api/schema/lxc-config.ts';
 import { formatPropertyString, readPropertyString } from '@ryokan/api/schema/property-string.ts';
 import { msg } from '@ryokan/api/text.ts';
+import type { VolumeFormat } from '../../../storage/driver.ts';
 import { fieldsOf } from '../config.ts';
 
 /** `mp` is undefined for the root file system and for unused volumes. */
@@ -62,3 +63,6 @@ export function newVolumeRequest({
   const match = /^([a-zA-Z][a-zA-Z0-9\-_.]*[a-zA-Z0-9]):(\d+(?:\.\d+)?)$/.exec(volume);
   return match ? { storage: match[1] as string, gib: Number(match[2]) } : undefined;
 }
+
+/** Volume formats that a container can use. */
+export const containerFormats: readonly VolumeFormat[] = ['raw', 'subvol'];

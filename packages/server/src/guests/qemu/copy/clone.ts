@@ -1,4 +1,5 @@
 /** Clones VMs and templates. The source VM may be running. */
+
 import { randomUUID } from 'node:crypto';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
@@ -21,8 +22,9 @@ import type { NewVolume } from '../../core/copy/volume-copy.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { readGuest, writeGuest } from '../../core/guest-store.ts';
 import { createCloudInitDrive } from '../cloud-init/drive.ts';
+import { vmConfigRules } from '../config-rules.ts';
 import { formatDrive } from '../drive-value.ts';
-import { qemuKind } from '../kind.ts';
+import { qemuDriver } from '../driver.ts';
 import { withNewMac } from '../lifecycle/create.ts';
 import { isRunning } from '../lifecycle/process.ts';
 import { cloneProperties } from './clone-config.ts';
@@ -35,7 +37,7 @@ export interface VmCloneRequest extends CloneRequest {
 
 /** Plans the clone. Throws if the VM cannot be cloned. */
 export async function planVmClone(services: GuestServices, request: CloneRequest): Promise<ClonePlan> {
-  const plan = await planClone(services, qemuKind, request);
+  const plan = await planClone(services, qemuDriver, request);
   const { vmid, snapname } = request;
   const copiesTpm = plan.full && plan.disks.some((disk) => disk.key === 'tpmstate0');
   if (copiesTpm && snapname === undefined && isRunning(services.paths, vmid)) {
@@ -58,7 +60,7 @@ export async function cloneVm(
   task: TaskContext,
 ): Promise<void> {
   const { vmid, newid } = request;
-  await withCloneLock(services, qemuKind, vmid, task, async () => {
+  await withCloneLock(services, qemuDriver, vmid, task, async () => {
     const plan = await planVmClone(services, request);
     const volumes = plan.full
       ? await fullCopies(services, request, plan, options.limitFor, task)
@@ -75,7 +77,7 @@ export async function cloneVm(
       const volume = volumes[i];
       if (!volume) continue;
       const size = formatSize(volume.size);
-      values[key] = qemuKind.withVolume(key, plan.properties[key] ?? '', volume.volid, size);
+      values[key] = vmConfigRules.withVolume(key, plan.properties[key] ?? '', volume.volid, size);
     }
     await newCloudInit(services, request, values, task);
     const claimed = readGuest(services.store, 'qemu', services.settings.node, newid);
@@ -95,7 +97,7 @@ async function fullCopies(
   const live = isRunning(services.paths, vmid);
   const { copies, rateLimit } = await allocateCloneTargets(services, request, plan, limitFor, task);
   if (live && snapname === undefined) await copyLive(services, vmid, copies, rateLimit, task);
-  else await fillTargets(services, qemuKind, newid, copies, { rateLimit, inUse: live }, task);
+  else await fillTargets(services, qemuDriver, newid, copies, { rateLimit, inUse: live }, task);
   return copies.map(({ target }) => target);
 }
 

@@ -20,7 +20,7 @@ import { configuredDrives } from '../command-line/drive-options.ts';
 import { setLimits } from '../command-line/throttle-group.ts';
 import { requireQemuConfig } from '../config.ts';
 import { referencesVolume } from '../config-change.ts';
-import { qemuKind } from '../kind.ts';
+import { qemuDriver } from '../driver.ts';
 import { withQmp } from '../lifecycle/power.ts';
 import { isRunning } from '../lifecycle/process.ts';
 import { driveGraph } from '../qmp/block-graph.ts';
@@ -73,7 +73,7 @@ async function settleMove(services: GuestServices, args: UndoArgs, context: Undo
     (await withQmp(services, vmid, (qmp) => settleMirror(qmp, textArg(args, 'disk'), mirrorFromArgs(args))));
   if (switched) context.remember({ switched: 1 });
   await context.catchUp();
-  const guest = tryReadGuest(services, qemuKind, vmid);
+  const guest = tryReadGuest(services, qemuDriver, vmid);
   if (!guest || !switched || referencesVolume(guest.file, volid)) {
     // The VM switched to the new volume and stopped while this undo was deferred.
     if (!switched && args.switched === 1)
@@ -84,7 +84,7 @@ async function settleMove(services: GuestServices, args: UndoArgs, context: Undo
       );
     return removeUnusedVolume(services, volid, context);
   }
-  await writeGuest(services.store, guest, moveToVolume(qemuKind, guest.file, from, volid), 'undo');
+  await writeGuest(services.store, guest, moveToVolume(qemuDriver, guest.file, from, volid), 'undo');
   await restoreIoLimits(services, guest, textArg(args, 'disk'));
 }
 

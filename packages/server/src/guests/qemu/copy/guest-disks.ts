@@ -3,7 +3,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { qemuVolumeKeys } from '@ryokan/api/schema/qemu-config.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ConfigProperties } from '../../core/config/config-file.ts';
-import type { GuestDisk } from '../../core/guest-kind.ts';
+import type { GuestDisk } from '../../core/driver.ts';
 import { type DriveValue, isCdrom, isCloudInit, parseDrive, refersToVolume } from '../drive-value.ts';
 
 /**

@@ -21,7 +21,7 @@ import { addUnlimitedThrottleGroup, setLimits } from '../command-line/throttle-g
 import { requireQemuConfig } from '../config.ts';
 import { addDiskKey } from '../disk-key.ts';
 import { isCdrom, parseDrive, refersToVolume } from '../drive-value.ts';
-import { qemuKind } from '../kind.ts';
+import { qemuDriver } from '../driver.ts';
 import { whilePaused } from '../lifecycle/pause.ts';
 import { withQmp } from '../lifecycle/power.ts';
 import { isRunning } from '../lifecycle/process.ts';
@@ -36,7 +36,7 @@ import { resumeUndo, settleMoveUndo } from './copy-undos.ts';
 /** Plans the move. Throws if the disk cannot be moved. */
 export async function planMove(services: GuestServices, request: MoveRequest): Promise<CopyPlan> {
   const { vmid, disk } = request;
-  const guest = readForMove(services, qemuKind, request);
+  const guest = readForMove(services, qemuDriver, request);
   if (/^unused/.test(disk)) {
     throw new RyokanError(
       'unsupported',
@@ -57,7 +57,7 @@ export async function planMove(services: GuestServices, request: MoveRequest): P
       msg('qemu.moveRunning')`cannot move '${disk}' while VM ${vmid} is running: stop it first`,
     );
   }
-  return planVolumeMove(services, qemuKind, guest, { key: disk, volid: drive.file }, request);
+  return planVolumeMove(services, qemuDriver, guest, { key: disk, volid: drive.file }, request);
 }
 
 export async function moveDisk(
@@ -71,8 +71,8 @@ export async function moveDisk(
   const move: MoveWork = (copy, rateLimit) =>
     isRunning(services.paths, vmid)
       ? moveLive(services, vmid, copy, rateLimit, task)
-      : moveStopped(services, qemuKind, vmid, copy, rateLimit, task);
-  await moveVolume(services, qemuKind, request, { plan, move, limitFor }, task);
+      : moveStopped(services, qemuDriver, vmid, copy, rateLimit, task);
+  await moveVolume(services, qemuDriver, request, { plan, move, limitFor }, task);
 }
 
 /**
@@ -117,7 +117,7 @@ async function moveLive(
       async () => {
         await switchOver(qmp, mirror);
         await setLimits(qmp, key, drive.options);
-        await switchConfig(services, qemuKind, vmid, copy, target, task.user);
+        await switchConfig(services, qemuDriver, vmid, copy, target, task.user);
       },
     );
     await closeUnused(qmp, key);

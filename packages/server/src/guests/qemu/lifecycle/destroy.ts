@@ -11,7 +11,7 @@ import { volumesOfGuest } from '../../core/owned-volumes.ts';
 import { removeWithVolumes } from '../../core/removal.ts';
 import { allProperties, isVolumeKey } from '../config-change.ts';
 import { ownVolumes } from '../disks.ts';
-import { qemuKind } from '../kind.ts';
+import { qemuDriver } from '../driver.ts';
 import { withVmLock } from './power.ts';
 import { isRunning } from './process.ts';
 
@@ -57,7 +57,7 @@ export async function destroyVm(
       );
     }
     const volumes = await volumesToRemove(services, vmid, file, options.unreferenced, task);
-    await removeWithVolumes(services, qemuKind, vmid, volumes, task);
+    await removeWithVolumes(services, qemuDriver, vmid, volumes, task);
   });
 }
 
@@ -89,6 +89,6 @@ async function volumesToRemove(
   const states = allProperties(file).flatMap(({ vmstate }) => (vmstate === undefined ? [] : [vmstate]));
   const volumes = new Set([...ownVolumes(vmid, drives).map((volume) => volume.volid), ...states]);
   if (unreferenced)
-    for (const { volid } of await volumesOfGuest(services, qemuKind, vmid, task)) volumes.add(volid);
+    for (const { volid } of await volumesOfGuest(services, qemuDriver, vmid, task)) volumes.add(volid);
   return volumes;
 }

@@ -12,11 +12,11 @@ import { assertGuestUnlocked, salvageGuest } from '../../core/guest-store.ts';
 import { preStop } from '../../core/hookscript.ts';
 import { handleGuestExit } from '../../core/on-exit.ts';
 import { optionOf, readQemuConfig } from '../config.ts';
-import { qemuKind } from '../kind.ts';
 import { qemuUnresponsiveError } from '../monitor/guest-warning.ts';
 import { connectQmp, type QmpClient } from '../qmp/client.ts';
 import { qemuRunPaths } from '../run-paths.ts';
 import { isRunning, signalProcess, vmProcess, waitForExit } from './process.ts';
+import { vmRuntime } from './runtime.ts';
 
 /**
  * Time that QEMU gets to exit after the `quit` command, and after the SIGTERM that is sent if it does not
@@ -63,15 +63,17 @@ export function withQmpIfRunning<T>(
 
 /** Stops the VM immediately. Does nothing if it is not running. */
 export async function stopVm(services: GuestServices, vmid: number, task: TaskContext): Promise<void> {
-  await withVmLock(services, vmid, task, async () => {
-    const process = vmProcess(services.paths, vmid);
-    if (!process) {
-      task.log(msg('qemu.isNotRunning')`VM ${vmid} is not running`);
-      return;
-    }
-    await preStop(services, vmid, task);
-    await endProcess(services, vmid, process, task);
-  });
+  await withVmLock(services, vmid, task, () => stopLocked(services, vmid, task));
+}
+
+export async function stopLocked(services: GuestServices, vmid: number, task: TaskContext): Promise<void> {
+  const process = vmProcess(services.paths, vmid);
+  if (!process) {
+    task.log(msg('qemu.isNotRunning')`VM ${vmid} is not running`);
+    return;
+  }
+  await preStop(services, vmid, task);
+  await endProcess(services, vmid, process, task);
 }
 
 /**
@@ -96,7 +98,7 @@ export async function endProcess(
       );
     }
   }
-  await handleGuestExit(services, qemuKind, vmid, task);
+  await handleGuestExit(services, vmRuntime, vmid, task);
 }
 
 /** Asks QEMU to exit and returns how long to wait for the exit, in ms. */

@@ -4,25 +4,20 @@ import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ProcessId } from '../../../host/process/pidfile.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
+import type { ShutdownOptions } from '../../core/driver.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { preStop } from '../../core/hookscript.ts';
 import { handleGuestExit } from '../../core/on-exit.ts';
 import { withGuestAgent } from '../agent/agent.ts';
-import { qemuKind } from '../kind.ts';
 import type { QmpClient } from '../qmp/client.ts';
 import { endProcess, hasAgent, withQmp, withVmLock } from './power.ts';
 import { vmProcess, waitForExit } from './process.ts';
+import { vmRuntime } from './runtime.ts';
 
 /** Default time that a guest gets to shut down. */
 const defaultTimeoutSeconds = 180;
 /** Timeout for gaining access to the guest agent, and for the agent's response. */
 const agentTimeoutMs = 5_000;
-
-export interface ShutdownOptions {
-  /** Timeout in seconds. */
-  readonly timeout?: number | undefined;
-  readonly forceStop?: boolean | undefined;
-}
 
 /**
  * Asks the guest to shut down, through the guest agent if there is one and otherwise with the ACPI power
@@ -58,7 +53,7 @@ export async function shutDown(
     task,
   );
   if (problem === undefined) {
-    await handleGuestExit(services, qemuKind, vmid, task);
+    await handleGuestExit(services, vmRuntime, vmid, task);
   } else if (options.forceStop) {
     task.log(msg('qemu.stoppingInstead')`${textOf(problem)}; stopping it`);
     await endProcess(services, vmid, process, task);

@@ -14,8 +14,8 @@ import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { guestCgroup } from '../../../host/process/cgroup.ts';
 import { claimPidFile } from '../../../host/process/pidfile.ts';
 import { processStat } from '../../../host/process/procfs.ts';
-import { promoteReplica } from '../../../replication/target/promote.ts';
 import { assertNoBaseVolume } from '../../core/copy/base-volume.ts';
+import type { StartOptions } from '../../core/driver.ts';
 import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
 import { assertGuestUnlocked, readGuest } from '../../core/guest-store.ts';
 import { guardedStart } from '../../core/ha-start.ts';
@@ -28,32 +28,28 @@ import { withHardware } from '../command-line/hardware-version.ts';
 import { keyIdOf, type QemuHost } from '../command-line/host-input.ts';
 import { requireQemuConfig } from '../config.ts';
 import { applyPending, droppedVolumes, referencesVolume } from '../config-change.ts';
+import { vmConfigRules } from '../config-rules.ts';
 import { openDiskKey } from '../disk-key.ts';
 import { removeVolumes } from '../disks.ts';
 import { assertFirmwareInstalled } from '../efi-disk.ts';
 import { guestAccount } from '../guest-account.ts';
-import { qemuKind } from '../kind.ts';
 import { qemuProgram } from '../qemu-facts.ts';
 import { connectQmp, type QmpClient } from '../qmp/client.ts';
 import { qemuRunPaths } from '../run-paths.ts';
 import { loadState, type StateToLoad } from '../saved-state/load.ts';
 import { isSuspended, suspendedState, wakeUp } from '../saved-state/wake.ts';
 import { isRunning, logSize, rotateLog } from './process.ts';
+import { vmRuntime } from './runtime.ts';
 import { startCommands } from './start-commands.ts';
 import { startFailure } from './start-failure.ts';
 import { prepareQemuHost } from './start-host.ts';
 
-export interface StartOptions {
-  readonly skiplock?: boolean | undefined;
+export interface VmStartOptions extends StartOptions {
   /** Timeout in ms for QEMU to respond. */
   readonly timeout?: number | undefined;
   readonly machine?: string | undefined;
   /** Saved state to restore instead of booting. A suspended VM's own state is restored automatically. */
   readonly state?: StateToLoad | undefined;
-  /**
-   * The user has confirmed that the VM is not running anywhere else. See guests/core/start-without-quorum.ts.
-   */
-  readonly withoutQuorum?: boolean | undefined;
   /** Leaves the VM paused before its first instruction, so that the caller can resume it later. */
   readonly paused?: boolean;
   /** Set if the VM is being migrated from another node. */
@@ -78,13 +74,14 @@ const defaultStartTimeoutMs = 30_000;
 export async function startVm(
   services: GuestServices,
   vmid: number,
-  options: StartOptions,
+  options: VmStartOptions,
   context: ChangeContext,
 ): Promise<void> {
   assertVmStartable(services, vmid, options.skiplock === true);
   const { arrival } = options;
-  if (!arrival) await assertNotRunningElsewhere(services, qemuKind, vmid, options.withoutQuorum === true);
-  if (!arrival) await promoteReplica(services, vmid, context);
+  if (!arrival)
+    await assertNotRunningElsewhere(services, vmConfigRules, vmid, options.withoutQuorum === true);
+  if (!arrival) await services.beforeStart(vmid, context);
   const state = arrival ? undefined : (options.state ?? suspendedState(services, vmid));
   const hardware = (arrival ?? state)?.hardware;
   const config = hardware
@@ -94,7 +91,7 @@ export async function startVm(
   assertFirmwareInstalled(config);
   const user = guestAccount();
   // Clean up anything that a previous QEMU of this VM left behind when the host or the daemon went down.
-  await handleGuestExit(services, qemuKind, vmid, context);
+  await handleGuestExit(services, vmRuntime, vmid, context);
   if (!arrival) await preStart(services, vmid, context);
   context.undo('guest.clean-up', { vmid });
   const gathered = await prepareQemuHost({
@@ -112,7 +109,7 @@ export async function startVm(
   for (const warning of cgroup.apply(config)) context.warn(warning);
   rotateLog(services.paths, vmid);
   const logStart = logSize(services.paths, vmid);
-  const guard = await guardedStart(services, qemuKind, vmid, cgroup.folders, arrival !== undefined);
+  const guard = await guardedStart(services, vmConfigRules, vmid, cgroup.folders, arrival !== undefined);
   const key = keyIdOf(host) === undefined ? undefined : await openDiskKey(services, vmid, user);
   const qemu = launch(services, vmid, args, user, { guard, key, locksMemory: host.locksMemory === true });
   const pid = await startedPid(qemu);
@@ -154,7 +151,7 @@ export function assertVmStartable(services: GuestServices, vmid: number, skiploc
       )`you can't start a vm if it's a template: make a clone of VM ${vmid} and start that`,
     );
   }
-  assertNoBaseVolume(qemuKind, vmid, file.properties);
+  assertNoBaseVolume(vmConfigRules, vmid, file.properties);
   if (!skiplock && !isSuspended(file.properties)) assertGuestUnlocked(file.properties);
   if (isRunning(services.paths, vmid) && !isBeingStopped(services, vmid))
     throw new RyokanError('state', msg('qemu.alreadyRunning')`VM ${vmid} already running`);
@@ -172,7 +169,7 @@ function isBeingStopped(services: GuestServices, vmid: number): boolean {
 async function configForStart(
   services: GuestServices,
   vmid: number,
-  options: StartOptions,
+  options: VmStartOptions,
   context: ChangeContext,
 ): Promise<QemuConfig> {
   const { store, settings } = services;

@@ -13,7 +13,6 @@ import { assertNotDryRun } from '../../../config-store/dry-run.ts';
 import type { ProcessId } from '../../../host/process/pidfile.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { handleExitOutsideTask } from '../../core/on-exit.ts';
-import { qemuKind } from '../kind.ts';
 import { requireRunningVm } from '../lifecycle/power.ts';
 import {
   isRunning,
@@ -24,6 +23,7 @@ import {
   vmProcess,
   waitForExit,
 } from '../lifecycle/process.ts';
+import { vmRuntime } from '../lifecycle/runtime.ts';
 import { connectQmp, type QmpClient } from '../qmp/client.ts';
 import { watchHelpers } from '../resources/helper-watch.ts';
 import { qemuRunPaths } from '../run-paths.ts';
@@ -282,7 +282,7 @@ export class QemuMonitor {
    */
   private async cleanUp(vmid: number): Promise<void> {
     try {
-      await handleExitOutsideTask(this.services, qemuKind, vmid, 600_000);
+      await handleExitOutsideTask(this.services, vmRuntime, vmid, 600_000);
       this.onChange(vmid);
       // Reattach in case only the connection was lost or the VM has been restarted since.
       await this.attach(vmid);

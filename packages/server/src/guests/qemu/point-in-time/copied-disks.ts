@@ -9,13 +9,13 @@ import { msg } from '@ryokan/api/text.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import type { DiskCopy } from '../../core/copy/clone.ts';
 import { allocateCopyTarget, assertSpaceForCopies, planCopy } from '../../core/copy/volume-copy.ts';
-import type { GuestDisk } from '../../core/guest-kind.ts';
+import type { GuestDisk } from '../../core/driver.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { readGuest } from '../../core/guest-store.ts';
 import { configuredDrives } from '../command-line/drive-options.ts';
 import { requireQemuConfig } from '../config.ts';
 import { copyLive } from '../copy/live-clone.ts';
-import { qemuKind } from '../kind.ts';
+import { qemuDriver } from '../driver.ts';
 
 /** Returns whether any disk of the VM uses an I/O thread. */
 export function hasIoThreads(services: GuestServices, vmid: number): boolean {
@@ -36,7 +36,7 @@ export async function withCopiedDisks(
   work: (copies: ReadonlyMap<string, string>) => Promise<void>,
 ): Promise<void> {
   const plans = [];
-  for (const disk of disks) plans.push(await planCopy(services, qemuKind, disk, { storage }));
+  for (const disk of disks) plans.push(await planCopy(services, qemuDriver, disk, { storage }));
   await assertSpaceForCopies(services, plans);
   const copies: DiskCopy[] = [];
   try {

@@ -19,7 +19,7 @@ import { NbdClient } from '../../../storage/nbd/client.ts';
 import { stagingPath } from '../../../storage/uploads/staging.ts';
 import { stagedFileUndo } from '../../../storage/uploads/undos.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
-import type { GuestDisk } from '../../core/guest-kind.ts';
+import type { GuestDisk } from '../../core/driver.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { readGuest } from '../../core/guest-store.ts';
 import { whileFrozen } from '../agent/fsfreeze.ts';

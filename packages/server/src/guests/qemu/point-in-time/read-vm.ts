@@ -10,7 +10,7 @@ import { guestFirewall } from '../../../network/firewall/documents.ts';
 import { withImage } from '../../../storage/images/image-server.ts';
 import type { NbdClient } from '../../../storage/nbd/client.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
-import type { GuestDisk } from '../../core/guest-kind.ts';
+import type { GuestDisk } from '../../core/driver.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { readGuest } from '../../core/guest-store.ts';
 import { resumeUndo } from '../copy/copy-undos.ts';

@@ -8,9 +8,9 @@ import type { ChangeContext, GuestServices } from '../../core/guest-services.ts'
 import { readGuest, salvageGuest, updateGuestConfigFile, withoutConfigLock } from '../../core/guest-store.ts';
 import { handleGuestExit } from '../../core/on-exit.ts';
 import { removeUnusedVolume } from '../../core/undo-volume.ts';
-import { qemuKind } from '../kind.ts';
 import { withQmpIfRunning } from '../lifecycle/power.ts';
 import { signalProcess, vmProcess, waitForExit } from '../lifecycle/process.ts';
+import { vmRuntime } from '../lifecycle/runtime.ts';
 import type { QmpClient } from '../qmp/client.ts';
 import { type StateToLoad, savedStateOf } from './load.ts';
 import { removeState } from './volume.ts';
@@ -80,7 +80,7 @@ export async function settleWake(
         signalProcess(process, 'SIGKILL');
         await waitForExit(process, 5000);
       }
-      await handleGuestExit(services, qemuKind, vmid, log);
+      await handleGuestExit(services, vmRuntime, vmid, log);
       return;
     }
     await withQmpIfRunning(services, vmid, async (qmp) => {

@@ -1,4 +1,5 @@
 /** Checks whether a VM's disks currently support snapshots. */
+
 import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
@@ -10,8 +11,7 @@ import {
   snapshotsUnsupportedError,
 } from '../../core/snapshots/operations.ts';
 import { disksOf } from '../copy/guest-disks.ts';
-import { parseDrive } from '../drive-value.ts';
-import { qemuKind } from '../kind.ts';
+import { parseDrive, vmFormats } from '../drive-value.ts';
 import { isRunning } from '../lifecycle/process.ts';
 import { qemuVersion } from '../qemu-facts.ts';
 
@@ -23,7 +23,7 @@ export async function assertVmSnapshotSupported(
 ): Promise<void> {
   const running = isRunning(services.paths, vmid);
   for (const disk of disksOf(properties)) {
-    await assertSnapshotFormat(services, qemuKind, disk);
+    await assertSnapshotFormat(services, vmFormats, disk);
     if (!running) continue;
     const { driver } = await driverOf(services, disk.volid);
     if (driver.capabilities.liveSnapshot !== 'layers') continue;

@@ -3,7 +3,7 @@
  * QEMU, by the storage driver or by both.
  */
 import type { LayeredSnapshots, StorageDriver } from '../../../storage/driver.ts';
-import type { GuestDisk } from '../../core/guest-kind.ts';
+import type { GuestDisk } from '../../core/driver.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { driverOf, hasSnapshot } from '../../core/snapshots/operations.ts';
 import { whilePaused } from '../lifecycle/pause.ts';

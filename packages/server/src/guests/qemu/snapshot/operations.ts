@@ -1,12 +1,10 @@
 /** QEMU-specific operations for the snapshot logic that all guest types share. */
-import type { SnapshotOperations } from '../../core/snapshots/operations.ts';
-import { qemuKind } from '../kind.ts';
-import { stopVm, withQmpIfRunning } from '../lifecycle/power.ts';
+import type { SnapshotOperations } from '../../core/driver.ts';
+import { withQmpIfRunning } from '../lifecycle/power.ts';
 import { assertVmSnapshotSupported } from './disks.ts';
 import { abortDiskSnapshot, removeFromDisk, settleRemoval } from './live.ts';
 
 export const vmSnapshots: SnapshotOperations = {
-  kind: qemuKind,
   assertSnapshotsSupported: assertVmSnapshotSupported,
   withDisks: (services, vmid, signal, work) =>
     withQmpIfRunning(services, vmid, (qmp) => {
@@ -17,5 +15,4 @@ export const vmSnapshots: SnapshotOperations = {
         settleRemoval: (disk, snapshot) => settleRemoval(guest, disk, snapshot),
       });
     }),
-  stop: stopVm,
 };

@@ -1,7 +1,7 @@
 /** Describes how to open the images of a running VM's disk, with the same drive options as at start. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { GuestDisk } from '../../core/guest-kind.ts';
+import type { GuestDisk } from '../../core/driver.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { readGuest } from '../../core/guest-store.ts';
 import { fileNode, imageNodes } from '../command-line/devices/block.ts';

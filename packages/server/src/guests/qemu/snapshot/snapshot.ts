@@ -9,12 +9,12 @@ import { type SnapshotRequest, takeSnapshot } from '../../core/snapshots/snapsho
 import { removeUnusedVolume } from '../../core/undo-volume.ts';
 import { whileFrozen } from '../agent/fsfreeze.ts';
 import { resumeUndo } from '../copy/copy-undos.ts';
+import { qemuDriver } from '../driver.ts';
 import { withQmpIfRunning } from '../lifecycle/power.ts';
 import type { QmpClient } from '../qmp/client.ts';
 import { endStateSave, runningHardware, saveState } from '../saved-state/save.ts';
 import { createStateVolume, stateStorage } from '../saved-state/volume.ts';
 import { prepareSnapshot } from './live.ts';
-import { vmSnapshots } from './operations.ts';
 
 export interface VmSnapshotRequest extends SnapshotRequest {
   /** If true and the VM is running, its memory is included. */
@@ -30,7 +30,7 @@ export async function takeVmSnapshot(
   const { name, description, vmstate } = request;
   await takeSnapshot(
     services,
-    vmSnapshots,
+    qemuDriver,
     vmid,
     { name, description },
     (disks, enter) =>

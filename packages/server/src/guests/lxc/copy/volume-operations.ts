@@ -1,25 +1,39 @@
-/** Container-specific steps for reassigning a volume to another container. */
+/** `VolumeOperations` for containers. */
+
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { ReassignOperations } from '../../core/copy/reassign.ts';
+import type { VolumeOperations } from '../../core/driver.ts';
 import type { StoredGuest } from '../../core/guest-store.ts';
 import { requireLxcConfig } from '../config.ts';
 import { mergeChange } from '../config-change.ts';
+import { containerConfigRules } from '../config-rules.ts';
 import { applyToRunning } from '../hotplug/apply.ts';
 import { idRanges } from '../ids.ts';
-import { lxcKind } from '../kind.ts';
-import { formatVolume, parseVolume } from '../volumes/volume-value.ts';
+import { containerFormats, formatVolume, parseVolume } from '../volumes/volume-value.ts';
+import { containerFormat } from '../volumes/volumes.ts';
+import { fillVolume, imageSizeForDirectory } from './fill-volume.ts';
 
-export const containerReassign: ReassignOperations = {
-  kind: lxcKind,
-  requireOwnVolume(key, text) {
+export const containerVolumes: VolumeOperations = {
+  content: 'rootdir',
+  formats: containerFormats,
+  // A storage without volume snapshots creates linked clones in a different format, which containers cannot
+  // mount.
+  isLinkable: ({ linkedClone, snapshotClone, snapshot }, format, of) =>
+    of === 'snapshot'
+      ? snapshotClone.includes(format)
+      : linkedClone.includes(format) && snapshot.includes(format),
+  // Use the same format as for a new volume, regardless of the source format.
+  copyFormat: (_disk, capabilities) => containerFormat(capabilities),
+  requiredImageSize: imageSizeForDirectory,
+  fill: fillVolume,
+  requireReassignable(key, text) {
     if (key === 'rootfs') {
       throw new RyokanError(
         'unsupported',
         msg('lxc.reassignRootfs')`The root file system cannot be reassigned. Clone the container instead.`,
       );
     }
-    const volid = lxcKind.volumeOf(key, text);
+    const volid = containerConfigRules.volumeOf(key, text);
     if (volid !== undefined) return volid;
     throw new RyokanError(
       'unsupported',
@@ -28,7 +42,7 @@ export const containerReassign: ReassignOperations = {
       )`'${key}' is a directory or device of the node and does not belong to a guest.`,
     );
   },
-  textFor(_services, { source, target, disk, targetDisk, volid }, size) {
+  reassignedValue({ source, target, disk, targetDisk, volid }, size) {
     assertSameIdMapping(source, target);
     if (targetDisk.startsWith('unused')) return formatVolume(targetDisk, { volume: volid });
     const value = parseVolume(disk, source.file.properties[disk] ?? '');
@@ -41,8 +55,8 @@ export const containerReassign: ReassignOperations = {
     }
     return formatVolume(targetDisk, { ...value, size });
   },
-  without: (file) => file,
-  with: (file, key, text, running) =>
+  afterDetach: (file) => file,
+  attach: (file, key, text, running) =>
     mergeChange(file, { set: { [key]: text }, delete: [], revert: [], force: false }, running),
   hotplug: (services, vmid, key, task) => applyToRunning(services, vmid, [key], task.user, task),
 };

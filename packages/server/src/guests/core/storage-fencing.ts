@@ -2,25 +2,26 @@
  * Implements storage fencing. Before a guest starts on another node, processes on the failed node lose access
  * to its disks.
  */
+
 import { messageOf } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
-import type { GuestServices } from './core/guest-services.ts';
-import { type GuestType, readGuest } from './core/guest-store.ts';
-import { kindOf } from './guest-kinds.ts';
+import type { ConfigRules } from './driver.ts';
+import type { GuestServices } from './guest-services.ts';
+import { readGuest } from './guest-store.ts';
 
 /**
  * Fences a guest's disks. Call this only after a transaction has decided the guest's start or new owner, so
  * that no other node is entitled to have the disks open. For storages without fencing, safety relies on the
  * watchdog timeout alone.
  */
-export async function fenceDisks(services: GuestServices, type: GuestType, vmid: number): Promise<void> {
+export async function fenceDisks(services: GuestServices, rules: ConfigRules, vmid: number): Promise<void> {
   const { store, settings, storage, log } = services;
-  const { properties } = readGuest(store, type, settings.node, vmid).file;
+  const { properties } = readGuest(store, rules.type, settings.node, vmid).file;
   const fence = async (volid: string) => {
     const { storage: storageId, name } = parseVolumeId(volid);
     await (await storage.driver(storageId)).seize?.(name);
   };
-  const disks = kindOf(services, vmid).disksOf(properties);
+  const disks = rules.disksOf(properties);
   await Promise.all(
     disks.map(({ volid }) =>
       fence(volid).catch((error: unknown) =>

@@ -1,18 +1,35 @@
-/** QEMU-specific steps for reassigning a disk to another VM. */
+/** `VolumeOperations` for VMs. */
+
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { ReassignOperations } from '../../core/copy/reassign.ts';
+import { fillImageVolume } from '../../core/copy/volume-copy.ts';
+import type { VolumeOperations } from '../../core/driver.ts';
 import { recordChanges } from '../cloud-init/changes.ts';
 import { withoutBootDevice } from '../command-line/boot-order.ts';
 import { applyPending, mergeChange } from '../config-change.ts';
 import { assertDistinctVolumes } from '../disks.ts';
-import { formatDrive, isCdrom, parseDrive, refersToVolume } from '../drive-value.ts';
+import { formatDrive, isCdrom, parseDrive, refersToVolume, vmFormats } from '../drive-value.ts';
 import { hotplugPendingChanges } from '../hotplug/apply.ts';
-import { qemuKind } from '../kind.ts';
 
-export const vmReassign: ReassignOperations = {
-  kind: qemuKind,
-  requireOwnVolume(disk, text) {
+export const vmVolumes: VolumeOperations = {
+  content: 'images',
+  formats: vmFormats,
+  isLinkable: ({ linkedClone, snapshotClone }, format, of) =>
+    (of === 'snapshot' ? snapshotClone : linkedClone).includes(format),
+  // Clients request a format without checking that the storage supports it, so fall back to one that it does.
+  // TPM state is always raw.
+  copyFormat({ key, format }, { imageFormats }, wanted) {
+    const preferred = key === 'tpmstate0' ? 'raw' : (wanted ?? format);
+    // An encrypted disk never falls back to an unencrypted format.
+    if (preferred === 'luks') return imageFormats.find((candidate) => candidate === preferred);
+    return (
+      imageFormats.find((candidate) => candidate === preferred) ??
+      imageFormats.find((candidate) => vmFormats.includes(candidate))
+    );
+  },
+  requiredImageSize: async () => 0,
+  fill: (services, _vmid, plan, target, options) => fillImageVolume(services, plan, target, options),
+  requireReassignable(disk, text) {
     const drive = parseDrive(disk, text);
     if (!refersToVolume(drive)) {
       throw new RyokanError(
@@ -29,7 +46,7 @@ export const vmReassign: ReassignOperations = {
     return drive.file;
   },
   /** Rejects options that the target bus does not support, such as `iothread` on an IDE disk. */
-  textFor(_services, { source, disk, targetDisk, volid }, size) {
+  reassignedValue({ source, disk, targetDisk, volid }, size) {
     if (targetDisk.startsWith('unused')) return formatDrive(targetDisk, { file: volid });
     const drive = parseDrive(disk, source.file.properties[disk] ?? '');
     const text = formatDrive(targetDisk, { ...drive, size });
@@ -45,9 +62,9 @@ export const vmReassign: ReassignOperations = {
       );
     }
   },
-  without: (file, disk) => ({ ...file, properties: withoutBootDevice(file.properties, disk) }),
+  afterDetach: (file, disk) => ({ ...file, properties: withoutBootDevice(file.properties, disk) }),
   /** An unused disk is not attached in QEMU, so adding one is never a pending change. */
-  with(file, key, text, running) {
+  attach(file, key, text, running) {
     const change = { set: { [key]: text }, delete: [], revert: [], force: false };
     const changed = recordChanges(file, mergeChange(file, change, running && !key.startsWith('unused')));
     assertDistinctVolumes(applyPending(changed).properties);
