@@ -4,7 +4,7 @@ import type { GuestConfigFile } from './core/config/config-file.ts';
 import type { GuestDisk, GuestDriver, ShutdownOptions, StartOptions } from './core/driver.ts';
 import { guestLock } from './core/guest-lock.ts';
 import type { GuestServices } from './core/guest-services.ts';
-import { readGuest, requireGuestOwner } from './core/guest-store.ts';
+import { type GuestType, readGuest, requireGuestOwner } from './core/guest-store.ts';
 import { guestDriver, guestDrivers } from './drivers.ts';
 
 export interface Guest {
@@ -28,6 +28,24 @@ export interface LockedGuest extends Guest {
 /** Reads a guest of any node. Throws 'not-found' if there is no such guest, and 'failed' if its config is damaged. */
 export function loadGuest(services: Pick<GuestServices, 'store' | 'paths'>, vmid: number): Guest {
   const { type, node } = requireGuestOwner(services.store, vmid);
+  return guestOnNode(services, type, node, vmid);
+}
+
+/** Like `loadGuest`, but also throws 'not-found' if the guest is on another node or has another type. */
+export function loadLocalGuest(
+  services: Pick<GuestServices, 'store' | 'paths' | 'settings'>,
+  type: GuestType,
+  vmid: number,
+): Guest {
+  return guestOnNode(services, type, services.settings.node, vmid);
+}
+
+function guestOnNode(
+  services: Pick<GuestServices, 'store' | 'paths'>,
+  type: GuestType,
+  node: string,
+  vmid: number,
+): Guest {
   const driver = guestDrivers[type];
   const config = readGuest(services.store, type, node, vmid).file;
   return {

@@ -19,9 +19,9 @@ import { qemuDriver } from '../../../guests/qemu/driver.ts';
 import { authorizeVolumeRead } from '../../../storage/volume-access.ts';
 import { RateLimit } from '../../../util/rate-limit.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
+import { bandwidthLimitFor } from '../../policy/bandwidth-limit.ts';
 import { authorizeVmDevices } from '../../policy/qemu-permissions.ts';
 import { checkRestore } from '../../policy/restore-access.ts';
-import { bandwidthLimitFor } from '../guests/guest-copy.ts';
 import { authorizeLxcNetDevices } from '../lxc/lxc-tasks.ts';
 
 export function restorePartHandlers(table: HandlerTable, services: Services): void {

@@ -3,7 +3,6 @@
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { bandwidthLimit, type CopyOperation, type LimitFor } from '../../../guests/core/copy/bandwidth.ts';
 import type { ClonePlan } from '../../../guests/core/copy/clone.ts';
 import type { MoveRequest } from '../../../guests/core/copy/move.ts';
 import { planReassign, type ReassignRequest } from '../../../guests/core/copy/reassign.ts';
@@ -53,23 +52,6 @@ export async function checkClone(
 /** Returns the storages that will hold a clone's volumes. */
 export function storagesOf({ full, copies, disks }: ClonePlan): string[] {
   return full ? copies.map((copy) => copy.storage) : disks.map((disk) => parseVolumeId(disk.volid).storage);
-}
-
-/**
- * Returns a function that computes the bandwidth limit for a set of storages. Administrators of those
- * storages may exceed the configured limits.
- */
-export function bandwidthLimitFor(
-  services: Services,
-  user: string,
-  operation: CopyOperation,
-  wanted: number | undefined,
-): LimitFor {
-  return (storages) => {
-    const paths = storages.length > 0 ? storages.map((storage) => `/storage/${storage}`) : ['/storage'];
-    const mayExceed = paths.every((path) => services.access.privileges(user, path).has('Datastore.Allocate'));
-    return bandwidthLimit(services, { operation, storages, requestedKib: wanted, mayExceed });
-  };
 }
 
 /** Returns the source and target storages of the guest's local volumes in a migration. */

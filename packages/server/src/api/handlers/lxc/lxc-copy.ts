@@ -17,14 +17,9 @@ import { lxcDriver } from '../../../guests/lxc/driver.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 import { withUndo } from '../../inline-change.ts';
+import { bandwidthLimitFor } from '../../policy/bandwidth-limit.ts';
 import { authorizeLxcNetDevice } from '../../policy/lxc-permissions.ts';
-import {
-  bandwidthLimitFor,
-  checkClone,
-  checkMove,
-  parseDiskMoveRequest,
-  storagesOf,
-} from '../guests/guest-copy.ts';
+import { checkClone, checkMove, parseDiskMoveRequest, storagesOf } from '../guests/guest-copy.ts';
 
 export function lxcCopyHandlers(table: HandlerTable, services: Services): void {
   table.onTask(lxcClone, {

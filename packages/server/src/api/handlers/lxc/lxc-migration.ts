@@ -16,7 +16,8 @@ import { migrateContainer } from '../../../migration/lxc/send.ts';
 import { assertTargetCompatible } from '../../../migration/preflight.ts';
 import { markSent, pollTargetEndpoint } from '../../../transfer/endpoint-file.ts';
 import type { HandlerTable } from '../../handler-table.ts';
-import { bandwidthLimitFor, migrationStorages } from '../guests/guest-copy.ts';
+import { bandwidthLimitFor } from '../../policy/bandwidth-limit.ts';
+import { migrationStorages } from '../guests/guest-copy.ts';
 import {
   assertMigrationTarget,
   copiesFor,

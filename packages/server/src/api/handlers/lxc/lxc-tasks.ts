@@ -51,12 +51,12 @@ import { authorizeVolumeRead } from '../../../storage/volume-access.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { RateLimit } from '../../../util/rate-limit.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
+import { bandwidthLimitFor } from '../../policy/bandwidth-limit.ts';
 import { authorizeLxcCreate, authorizeLxcNetDevice } from '../../policy/lxc-permissions.ts';
 import { authorizePoolUse } from '../../policy/pool-access.ts';
 import { authorizeSkiplock, authorizeTagChange } from '../../policy/qemu-permissions.ts';
 import { checkRestore, restoreTargetStorages } from '../../policy/restore-access.ts';
 import { authorizeVmidUse } from '../../policy/vmid-access.ts';
-import { bandwidthLimitFor } from '../guests/guest-copy.ts';
 
 export function lxcTaskHandlers(table: HandlerTable, services: Services): void {
   lifecycleHandlers(table, services);

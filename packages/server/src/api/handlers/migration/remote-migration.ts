@@ -33,11 +33,11 @@ import { createCall } from '../../call.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { RelayReply } from '../../dispatcher.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
+import { bandwidthLimitFor } from '../../policy/bandwidth-limit.ts';
 import { authorizeLxcCreate } from '../../policy/lxc-permissions.ts';
 import { authorizeVmCreate } from '../../policy/qemu-permissions.ts';
 import { urlReach } from '../../policy/url-policy.ts';
 import { authorizeVmidUse } from '../../policy/vmid-access.ts';
-import { bandwidthLimitFor } from '../guests/guest-copy.ts';
 import { storagePairs } from '../qemu/qemu-migration.ts';
 
 /** Default shutdown timeout in seconds, the same as in Proxmox VE. */

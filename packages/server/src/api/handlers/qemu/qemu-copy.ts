@@ -29,14 +29,9 @@ import { qemuVersion } from '../../../guests/qemu/qemu-facts.ts';
 import { canSnapshot } from '../../../guests/qemu/snapshot/disks.ts';
 import { rescanDisks } from '../../../guests/rescan.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
+import { bandwidthLimitFor } from '../../policy/bandwidth-limit.ts';
 import { authorizeVmDevices } from '../../policy/qemu-permissions.ts';
-import {
-  bandwidthLimitFor,
-  checkClone,
-  checkMove,
-  parseDiskMoveRequest,
-  storagesOf,
-} from '../guests/guest-copy.ts';
+import { checkClone, checkMove, parseDiskMoveRequest, storagesOf } from '../guests/guest-copy.ts';
 
 export function qemuCopyHandlers(table: HandlerTable, services: Services): void {
   cloneHandler(table, services);

@@ -30,7 +30,8 @@ import { replicatedGuest } from '../../../replication/source/volumes.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { markSent, pollTargetEndpoint } from '../../../transfer/endpoint-file.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
-import { bandwidthLimitFor, migrationStorages } from '../guests/guest-copy.ts';
+import { bandwidthLimitFor } from '../../policy/bandwidth-limit.ts';
+import { migrationStorages } from '../guests/guest-copy.ts';
 
 type MigrateParams = ParamsOf<typeof qemuMigrate>;
 

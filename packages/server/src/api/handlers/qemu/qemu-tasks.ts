@@ -55,6 +55,7 @@ import { mayStopTask } from '../../../status/task-access.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { RateLimit } from '../../../util/rate-limit.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
+import { bandwidthLimitFor } from '../../policy/bandwidth-limit.ts';
 import { authorizePoolUse } from '../../policy/pool-access.ts';
 import {
   authorizeAllocateSpace,
@@ -66,7 +67,6 @@ import {
 } from '../../policy/qemu-permissions.ts';
 import { checkRestore, restoreTargetStorages } from '../../policy/restore-access.ts';
 import { authorizeVmidUse } from '../../policy/vmid-access.ts';
-import { bandwidthLimitFor } from '../guests/guest-copy.ts';
 
 export function qemuTaskHandlers(table: HandlerTable, services: Services): void {
   lifecycleHandlers(table, services);

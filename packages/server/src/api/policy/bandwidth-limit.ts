@@ -1,0 +1,20 @@
+/** Decides which bandwidth limit applies to the copies of a user. */
+import { bandwidthLimit, type CopyOperation, type LimitFor } from '../../guests/core/copy/bandwidth.ts';
+import type { Services } from '../../guests/core/services.ts';
+
+/**
+ * Returns a function that computes the bandwidth limit for a set of storages. Administrators of those
+ * storages may exceed the configured limits.
+ */
+export function bandwidthLimitFor(
+  services: Services,
+  user: string,
+  operation: CopyOperation,
+  wanted: number | undefined,
+): LimitFor {
+  return (storages) => {
+    const paths = storages.length > 0 ? storages.map((storage) => `/storage/${storage}`) : ['/storage'];
+    const mayExceed = paths.every((path) => services.access.privileges(user, path).has('Datastore.Allocate'));
+    return bandwidthLimit(services, { operation, storages, requestedKib: wanted, mayExceed });
+  };
+}
