@@ -6,9 +6,9 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { Duplex } from 'node:stream';
-import { fileURLToPath } from 'node:url';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { installedPath } from '../host/install-layout.ts';
 import type { Logger } from '../host/log.ts';
 import { sandboxed } from '../host/process/sandbox.ts';
 import {
@@ -21,8 +21,7 @@ import { fontPath } from './screen/font.ts';
 import type { ConsoleTarget } from './sessions.ts';
 import { relayTerminal, TerminalParser } from './term-protocol.ts';
 
-/** The renderer bundle is in the same directory as the daemon bundle. */
-const script = fileURLToPath(new URL('./vnc-console.js', import.meta.url));
+const script = installedPath('vnc-console.js');
 
 /** Maximum number of characters of the renderer's stderr to log. */
 const maxStderrLength = 2000;

@@ -4,6 +4,7 @@
  */
 import { chmod, copyFile, mkdir, readdir, rm } from 'node:fs/promises';
 import { dirname, join, relative } from 'node:path';
+import { installedPath } from '../host/install-layout.ts';
 
 export interface GatewayFiles {
   /** Path of the script that Node.js runs. */
@@ -17,15 +18,15 @@ export interface GatewayFiles {
  * world-readable and writable only by root, regardless of the umask. Rebuilding the checkout while the node
  * is running does not affect them, so a restarted gateway stays compatible with its daemon.
  */
-export async function installGatewayFiles(dist: string, folder: string): Promise<GatewayFiles> {
+export async function installGatewayFiles(folder: string): Promise<GatewayFiles> {
   // The .mjs extension marks the file as an ES module, because the package.json that does this for dist/ is
   // not copied.
   const placed = { program: join(folder, 'gateway.mjs'), webRoot: join(folder, 'web') };
   await rm(folder, { recursive: true, force: true });
   await makeFolder(folder);
-  await copy(join(dist, 'gateway.js'), placed.program);
+  await copy(installedPath('gateway.js'), placed.program);
   await makeFolder(placed.webRoot);
-  const source = join(dist, 'web');
+  const source = installedPath('web');
   for (const path of await listFilesRecursively(source)) {
     const target = join(placed.webRoot, relative(source, path));
     await makeFolder(dirname(target));

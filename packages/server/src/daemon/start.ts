@@ -2,9 +2,8 @@
 
 import { chmodSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { readdir, rm } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { fileURLToPath } from 'node:url';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { nodeReplicationRun } from '@ryokan/api/methods/migration/replication.ts';
 import { nodeStartall } from '@ryokan/api/methods/node/nodes.ts';
@@ -47,6 +46,7 @@ import { recordExistingUses } from '../guests/legacy-approvals.ts';
 import { keepHaArmed } from '../ha/pause.ts';
 import { createHighAvailability } from '../ha/service.ts';
 import { readTextIfPresent } from '../host/files.ts';
+import { installedPath } from '../host/install-layout.ts';
 import { createLogger } from '../host/log.ts';
 import { readSettings } from '../host/node-settings.ts';
 import { dataPaths } from '../host/paths.ts';
@@ -81,8 +81,6 @@ import { createLiveState, type LiveState } from './live-state.ts';
 export interface RunningNode {
   stop(): Promise<void>;
 }
-
-const moduleDir = dirname(fileURLToPath(import.meta.url));
 
 export async function startNode(dataDir: string): Promise<RunningNode> {
   const paths = dataPaths(dataDir);
@@ -194,7 +192,7 @@ export async function startNode(dataDir: string): Promise<RunningNode> {
     settings,
     paths,
     certificate,
-    files: await installGatewayFiles(moduleDir, paths.gatewayFiles),
+    files: await installGatewayFiles(paths.gatewayFiles),
     dynamicSettings: () => {
       const hsts = datacenterOption(store, 'hsts');
       return hsts === undefined ? {} : { hsts: Number(hsts) };
@@ -215,7 +213,7 @@ export async function startNode(dataDir: string): Promise<RunningNode> {
   });
   const outbox = new Outbox(store, paths.root, log);
   const hideConfigFiles = showConfigFiles({
-    program: join(moduleDir, 'config-files.js'),
+    program: installedPath('config-files.js'),
     data: paths.root,
     folder: settings.configFolder,
     log,
@@ -266,7 +264,7 @@ export async function startNode(dataDir: string): Promise<RunningNode> {
 
 /** Returns a string that identifies this build of Ryokan. */
 const buildName = (): string =>
-  `${apiVersion.product} ${readTextIfPresent(join(moduleDir, '.server-stamp')) ?? ''}`.trim();
+  `${apiVersion.product} ${readTextIfPresent(installedPath('.server-stamp')) ?? ''}`.trim();
 
 async function openCore(dataDir: string, events: EventHub): Promise<{ core: Core; tasks: TaskManager }> {
   let tasks: TaskManager | undefined;
@@ -311,7 +309,7 @@ function createTaskManager(parts: TaskParts, dataDir: string, events: EventHub):
     db,
     logFolder: paths.taskLogs,
     socket: paths.workerSocket,
-    workerCommand: [process.execPath, ...workerFlags, join(moduleDir, 'worker.js'), dataDir],
+    workerCommand: [process.execPath, ...workerFlags, installedPath('worker.js'), dataDir],
     undos,
     log,
     onBeginOrEnd: (row) => clusterLog.addTask(row),

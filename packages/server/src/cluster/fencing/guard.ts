@@ -5,17 +5,16 @@
 import { spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { connect } from 'node:net';
-import { dirname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { installedPath } from '../../host/install-layout.ts';
 import type { DataPaths } from '../../host/paths.ts';
 import { cgroupMounts } from '../../host/process/cgroup.ts';
 import { claimPidFile, readPidFile, removePidFile } from '../../host/process/pidfile.ts';
 import { limits } from './keys.ts';
 
-const here = dirname(fileURLToPath(import.meta.url));
-const program = join(here, 'ryokan-guard');
+const program = installedPath('ryokan-guard');
 /** Response timeouts. The `end` request gets longer because it waits for the cluster. */
 const responseTimeoutMs = 3000;
 const endTimeoutMs = 8000;
@@ -63,7 +62,7 @@ export function startGuard(paths: DataPaths, controlGroup: string, watchdog: str
         'ha.noGuard',
       )`This node cannot protect HA guests: ${parents.length === 0 ? 'it has no control groups' : `${program} is missing`}`,
     );
-  const heartbeat = [process.execPath, '--max-semi-space-size=2', join(here, 'heartbeat.js'), paths.root];
+  const heartbeat = [process.execPath, '--max-semi-space-size=2', installedPath('heartbeat.js'), paths.root];
   const child = spawn(
     program,
     [

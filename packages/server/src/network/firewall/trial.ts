@@ -10,10 +10,10 @@ import { spawn } from 'node:child_process';
 import { existsSync, mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { fileURLToPath } from 'node:url';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { readTextIfPresent, writeFileAtomic } from '../../host/files.ts';
+import { installedPath } from '../../host/install-layout.ts';
 import { run } from '../../host/process/exec.ts';
 import { claimPidFile, releasePidFile } from '../../host/process/pidfile.ts';
 import { uptime } from '../../host/process/procfs.ts';
@@ -124,7 +124,7 @@ async function begin(host: FirewallHost, found: TrialState | undefined): Promise
   const documents = found?.documents ?? documentsOf(host);
   const state: TrialState = { boot: bootId(), deadline: uptime() + firewallTrialSeconds, documents };
   await writeState(host, state);
-  const script = fileURLToPath(new URL('./network-trial.js', import.meta.url));
+  const script = installedPath('network-trial.js');
   const child = spawn(process.execPath, [script, '--firewall', folder], {
     cwd: '/',
     detached: true,

@@ -2,10 +2,10 @@
  * Client for the parser process, which reads archives and descriptors in a sandbox (see import-parser.ts).
  * Each request gets a new process, so that one untrusted file cannot affect the next.
  */
-import { fileURLToPath } from 'node:url';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { type ImportableFormat, importableFormats, isPlainFileName } from '@ryokan/api/schema/volume-id.ts';
 import { type AnyText, msg, textFromWire, type WireText } from '@ryokan/api/text.ts';
+import { installedPath } from '../../host/install-layout.ts';
 import { ExecError, run } from '../../host/process/exec.ts';
 import { sandboxed } from '../../host/process/sandbox.ts';
 import type { ByteRange } from '../images/untrusted-image.ts';
@@ -36,8 +36,7 @@ export interface ParserOptions {
   readonly onProgress?: (fraction: number) => void;
 }
 
-/** The parser bundle is next to the daemon and worker bundles. */
-const script = fileURLToPath(new URL('./import-parser.js', import.meta.url));
+const script = installedPath('import-parser.js');
 
 /**
  * Runs the parser and returns its response, which the caller must validate. Rejects with the problem that the

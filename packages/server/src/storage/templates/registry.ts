@@ -4,10 +4,10 @@
  */
 import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { formatVolumeId, uploadFileName } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { installedPath } from '../../host/install-layout.ts';
 import { assertEgressAllowed, type EgressPolicy } from '../../host/net/egress-policy.ts';
 import { proxySocket, withEgressProxy } from '../../host/net/egress-proxy.ts';
 import type { DataPaths } from '../../host/paths.ts';
@@ -110,8 +110,7 @@ export async function pullImage(
 /** Host files that a registry client needs for name resolution, certificates and registry settings. */
 const systemFiles = ['/etc/resolv.conf', '/etc/hosts', '/etc/nsswitch.conf', '/etc/ssl', '/etc/containers'];
 
-/** The relay bundle is in the same directory as the daemon and worker bundles. */
-const relay = fileURLToPath(new URL('./egress-relay.js', import.meta.url));
+const relay = installedPath('egress-relay.js');
 
 interface SkopeoSandbox {
   readonly write?: Readonly<Record<string, string>>;

@@ -2,10 +2,10 @@
 import { spawn } from 'node:child_process';
 import { closeSync, openSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { fileURLToPath } from 'node:url';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { type AnyText, msg, Text } from '@ryokan/api/text.ts';
 import { writeFileAtomic } from '../../../host/files.ts';
+import { installedPath } from '../../../host/install-layout.ts';
 import type { FirewallHost } from '../../firewall/guard.ts';
 import { InterfacesFile } from '../../interfaces-file.ts';
 import { assertNewConnection } from '../../new-connection.ts';
@@ -33,7 +33,7 @@ interface TrialHost {
   readonly paths: { readonly root: string };
 }
 
-const script = fileURLToPath(new URL('./network-trial.js', import.meta.url));
+const script = installedPath('network-trial.js');
 
 /** Returns the trial in progress, or undefined if there is none. */
 export function activeTrial(host: TrialHost): TrialState | undefined {

@@ -3,9 +3,9 @@
  * calls.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
-import { fileURLToPath } from 'node:url';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { installedPath } from '../../../host/install-layout.ts';
 import { RemoteCalls } from '../../../host/ipc/remote-calls.ts';
 import { storageTimeoutFactor } from '../../../util/timeout-factor.ts';
 import type { LayeredSnapshots, StorageConfig, StorageDriver } from '../../driver.ts';
@@ -53,12 +53,8 @@ const idleTimeoutMs = 60_000;
 /** After a timeout, calls fail immediately for this long, in ms. */
 const offlineBackoffMs = 10_000;
 
-/**
- * Returns the path of the helper bundle, which is next to the daemon's bundle. Tests that run from source
- * override it.
- */
-const program = (): string =>
-  process.env.RYOKAN_NETWORK_STORAGE ?? fileURLToPath(new URL('./network-storage.js', import.meta.url));
+/** Returns the path of the helper bundle. Tests that bundle this module themselves override it. */
+const program = (): string => process.env.RYOKAN_NETWORK_STORAGE ?? installedPath('network-storage.js');
 
 interface Running {
   readonly child: ChildProcess;

@@ -1,0 +1,50 @@
+/**
+ * Locates the built programs and their assets. They share one folder, which is dist/ in a checkout and can be
+ * copied elsewhere, such as /usr/lib/ryokan. A copy needs only the native npm modules in addition.
+ */
+import { existsSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+
+/** The entries of the installation folder that the product uses at run time. */
+export type InstalledFile =
+  | 'ryokan'
+  | 'ryokan-guard'
+  | 'cli.cjs'
+  | 'config-files.js'
+  | 'daemon.js'
+  | 'egress-relay.js'
+  | 'gateway.js'
+  | 'heartbeat.js'
+  | 'import-parser.js'
+  | 'lab-relay.js'
+  | 'lab-watchdog.js'
+  | 'network-storage.js'
+  | 'network-trial.js'
+  | 'vnc-console.js'
+  | 'witness.js'
+  | 'worker.js'
+  | `systemd/${string}.service`
+  | 'web'
+  | '.server-stamp';
+
+/** Returns the absolute path of a built program or asset. */
+export const installedPath = (name: InstalledFile): string => join(installFolder(), name);
+
+/**
+ * Returns the checkout's bin/ folder, which has a link for each command name. Returns undefined in a copy of
+ * the built files, where the package that installed the copy provides the commands.
+ */
+export function checkoutCommandsFolder(): string | undefined {
+  const parent = dirname(installFolder());
+  return existsSync(join(parent, 'packages', 'admin')) ? join(parent, 'bin') : undefined;
+}
+
+function installFolder(): string {
+  const file = fileURLToPath(import.meta.url);
+  const folder = dirname(file);
+  // Tests load this module from its source file.
+  if (file.endsWith('.ts')) return join(folder, '../../../../dist');
+  // The development commands and the benchmarks are bundled into dist/scripts/.
+  return basename(folder) === 'scripts' ? dirname(folder) : folder;
+}
