@@ -12,10 +12,10 @@ import {
   terminalDescriptor,
 } from '../console/screen/console-link.ts';
 import { Font } from '../console/screen/font.ts';
-import { ByteReader, EndOfStream } from '../console/screen/rfb/byte-reader.ts';
 import { RfbError } from '../console/screen/rfb/rfb-error.ts';
 import { RfbSession } from '../console/screen/rfb/rfb-session.ts';
 import { TerminalScreen } from '../console/screen/terminal-screen.ts';
+import { ByteReader, EndOfStream } from '../util/byte-reader.ts';
 
 const client = new Socket({ fd: clientDescriptor });
 const terminal = new Socket({ fd: terminalDescriptor });
@@ -33,7 +33,8 @@ function end(error: unknown): never {
 }
 
 async function feed(screen: TerminalScreen, output: ByteReader): Promise<never> {
-  for (;;) await screen.write(await output.readSome());
+  for await (const chunk of output.rest()) await screen.write(chunk);
+  throw new EndOfStream();
 }
 
 const output = new ByteReader(terminal);

@@ -65,8 +65,7 @@ function head(kind: number, disk: number, offset: number, length: number): Buffe
  */
 export async function* readRecords(input: ByteReader): AsyncGenerator<IncrementPart> {
   for (;;) {
-    const bytes = await input.read(headerBytes);
-    if (bytes.length < headerBytes) throw streamTruncatedError();
+    const bytes = await input.readExactly(headerBytes, streamTruncatedError);
     const kind = bytes.readUInt8(0);
     if (kind === kinds.end) return;
     const length = bytes.readUInt32BE(11);
@@ -77,8 +76,7 @@ export async function* readRecords(input: ByteReader): AsyncGenerator<IncrementP
     }
     if ((kind !== kinds.data && kind !== kinds.mark) || length > maxRecordBytes)
       throw new Error('the increment is damaged');
-    const data = await input.read(length);
-    if (data.length < length) throw streamTruncatedError();
+    const data = await input.readExactly(length, streamTruncatedError);
     yield kind === kinds.mark ? (JSON.parse(data.toString('utf8')) as SnapshotMark) : { ...place, data };
   }
 }

@@ -8,8 +8,7 @@ const maxLineBytes = 1024 ** 2;
 export async function readLine(input: ByteReader): Promise<string> {
   const bytes: number[] = [];
   while (bytes.length < maxLineBytes) {
-    const next = (await input.read(1))[0];
-    if (next === undefined) throw streamTruncatedError();
+    const next = (await input.readExactly(1, streamTruncatedError)).readUInt8();
     if (next === 10) return Buffer.from(bytes).toString('utf8');
     bytes.push(next);
   }

@@ -1,4 +1,16 @@
-/** Reads exact byte counts from a stream, buffering only the most recent chunk. */
+/**
+ * Reads exact byte counts from a stream. Only the most recent chunk is buffered, and the next one is pulled on
+ * demand, which applies backpressure.
+ */
+
+/** The default error for a stream that ends before the requested bytes have arrived. */
+export class EndOfStream extends Error {
+  constructor() {
+    super('the stream has ended');
+  }
+}
+
+const endOfStream = (): Error => new EndOfStream();
 
 export class ByteReader {
   private readonly chunks: AsyncIterator<Buffer>;
@@ -30,6 +42,25 @@ export class ByteReader {
   async read(length: number): Promise<Buffer> {
     const target = Buffer.allocUnsafe(length);
     return target.subarray(0, await this.fill(target));
+  }
+
+  /** Fills `target` completely. Throws `truncated()` if the stream ends first. */
+  async fillExactly(target: Buffer, truncated = endOfStream): Promise<void> {
+    if ((await this.fill(target)) < target.length) throw truncated();
+  }
+
+  /** Returns the next `length` bytes. Throws `truncated()` if the stream ends first. */
+  async readExactly(length: number, truncated = endOfStream): Promise<Buffer> {
+    const target = Buffer.allocUnsafe(length);
+    if ((await this.fill(target)) < length) throw truncated();
+    return target;
+  }
+
+  /** Discards the next `length` bytes without buffering them. Throws `truncated()` if the stream ends first. */
+  async skip(length: number, truncated = endOfStream): Promise<void> {
+    let skipped = 0;
+    for await (const piece of this.pieces(length)) skipped += piece.length;
+    if (skipped < length) throw truncated();
   }
 
   /** Yields the next `length` bytes in chunks without copying. Stops early at the end of the stream. */

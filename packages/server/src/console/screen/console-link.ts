@@ -1,6 +1,6 @@
 /** Protocol between the daemon and the process that renders a console. See api/console/vnc-console.ts. */
 
-import type { ByteReader } from './rfb/byte-reader.ts';
+import type { ByteReader } from '../../util/byte-reader.ts';
 
 /** File descriptors on which the rendering process talks to the VNC client and to the terminal. */
 export const clientDescriptor = 3;
@@ -30,8 +30,8 @@ export function encodeSettings(settings: ConsoleSettings): Buffer {
 
 /** Reads settings encoded by `encodeSettings`. */
 export async function readSettings(reader: ByteReader): Promise<ConsoleSettings> {
-  const length = (await reader.read(4)).readUInt32BE();
-  return JSON.parse((await reader.read(length)).toString()) as ConsoleSettings;
+  const length = (await reader.readExactly(4)).readUInt32BE();
+  return JSON.parse((await reader.readExactly(length)).toString()) as ConsoleSettings;
 }
 
 /** Maximum payload of one input message, in bytes. */

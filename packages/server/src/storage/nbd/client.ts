@@ -127,7 +127,7 @@ export class NbdClient {
   }
 
   private async negotiate(name: string): Promise<void> {
-    const greeting = await this.readExactly(18);
+    const greeting = await this.bytes.readExactly(18, truncatedReply);
     if (greeting.toString('latin1', 0, 16) !== magics.server + magics.option)
       throw new Error('this is no NBD server that knows options');
     const noZeroes = greeting.readUInt16BE(16) & 2;
@@ -151,12 +151,12 @@ export class NbdClient {
   private async option(option: number, data: Buffer): Promise<boolean> {
     this.socket.write(Buffer.concat([Buffer.from(magics.option), encodeUint32s(option, data.length), data]));
     for (let contexts = 0; ; ) {
-      const head = await this.readExactly(20);
+      const head = await this.bytes.readExactly(20, truncatedReply);
       if (head.readBigUInt64BE(0) !== optionReply)
         throw new Error('the NBD server does not keep to the protocol');
       const [type, length] = [head.readUInt32BE(12), head.readUInt32BE(16)];
       if (length > maxMessageBytes) throw new Error('the NBD server does not keep to the protocol');
-      const payload = await this.readExactly(length);
+      const payload = await this.bytes.readExactly(length, truncatedReply);
       if (type === optionReplies.metaContext) contexts++;
       else if (type === optionReplies.info && payload.readUInt16BE(0) === 0)
         this.size = Number(payload.readBigUInt64BE(2));
@@ -210,25 +210,26 @@ export class NbdClient {
   }
 
   private async readSimpleReply(): Promise<void> {
-    const head = await this.readExactly(12);
+    const head = await this.bytes.readExactly(12, truncatedReply);
     const [error, cookie] = [head.readUInt32BE(0), head.readBigUInt64BE(4)];
     const pending = this.pendingRequest(cookie);
     if (error !== 0) pending.problem = problemOf(error);
-    else if (pending.target) await this.readInto(pending.target);
+    else if (pending.target) await this.bytes.fillExactly(pending.target, truncatedReply);
     this.settle(cookie);
   }
 
   private async readStructuredChunk(): Promise<void> {
-    const head = await this.readExactly(16);
+    const head = await this.bytes.readExactly(16, truncatedReply);
     const [flags, type, cookie] = [head.readUInt16BE(0), head.readUInt16BE(2), head.readBigUInt64BE(4)];
     const length = head.readUInt32BE(12);
     const pending = this.pendingRequest(cookie);
     if (type === chunkTypes.data) {
-      const begin = Number((await this.readExactly(8)).readBigUInt64BE(0)) - pending.offset;
-      await this.readInto(this.partOf(pending, begin, length - 8));
+      const begin =
+        Number((await this.bytes.readExactly(8, truncatedReply)).readBigUInt64BE(0)) - pending.offset;
+      await this.bytes.fillExactly(this.partOf(pending, begin, length - 8), truncatedReply);
     } else {
       if (length > maxMessageBytes) throw new Error('an answer is too long');
-      const data = await this.readExactly(length);
+      const data = await this.bytes.readExactly(length, truncatedReply);
       if (type === chunkTypes.hole) {
         const begin = Number(data.readBigUInt64BE(0)) - pending.offset;
         this.partOf(pending, begin, data.readUInt32BE(8)).fill(0);
@@ -268,18 +269,9 @@ export class NbdClient {
     if (pending.problem === undefined) pending.resolve();
     else pending.reject(new Error(pending.problem));
   }
-
-  private async readInto(target: Buffer): Promise<void> {
-    if ((await this.bytes.fill(target)) < target.length)
-      throw new Error('it ended in the middle of an answer');
-  }
-
-  private async readExactly(length: number): Promise<Buffer> {
-    const data = Buffer.alloc(length);
-    await this.readInto(data);
-    return data;
-  }
 }
+
+const truncatedReply = () => new Error('it ended in the middle of an answer');
 
 function encodeRequest(command: number, cookie: bigint, offset: number, length: number): Buffer {
   const head = Buffer.alloc(28);

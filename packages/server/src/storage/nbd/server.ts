@@ -84,11 +84,11 @@ class Connection {
   async serve(): Promise<void> {
     // Handshake flags: fixed newstyle negotiation, with no zero padding after the options.
     this.socket.write(Buffer.concat([Buffer.from(`NBDMAGIC${optionMagic}`), Buffer.from([0, 3])]));
-    await this.readExactly(4);
+    await this.bytes.readExactly(4);
     const disk = await this.negotiate();
     if (!disk) return void this.socket.end();
     for (;;) {
-      const head = await this.readExactly(28);
+      const head = await this.bytes.readExactly(28);
       if (head.readUInt32BE(0) !== requestMagic) throw new Error('no request');
       const request = {
         type: head.readUInt16BE(6),
@@ -107,11 +107,11 @@ class Connection {
   /** Negotiates options and returns the disk that the client selects, or undefined if the client aborts. */
   private async negotiate(): Promise<ServedDisk | undefined> {
     for (;;) {
-      const head = await this.readExactly(16);
+      const head = await this.bytes.readExactly(16);
       if (head.toString('latin1', 0, 8) !== optionMagic) throw new Error('no option');
       const [option, length] = [head.readUInt32BE(8), head.readUInt32BE(12)];
       if (length > 64 * 1024) throw new Error('an option is too long');
-      const data = await this.readExactly(length);
+      const data = await this.bytes.readExactly(length);
       const sendOptionReply = (type: number, text: Buffer = Buffer.alloc(0)) => {
         const header = Buffer.alloc(20);
         header.writeBigUInt64BE(optionReply, 0);
@@ -188,12 +188,6 @@ class Connection {
     this.socket.cork();
     for (const part of [head, ...payload]) this.socket.write(part);
     this.socket.uncork();
-  }
-
-  private async readExactly(length: number): Promise<Buffer> {
-    const data = Buffer.alloc(length);
-    if ((await this.bytes.fill(data)) < length) throw new Error('the client has gone');
-    return data;
   }
 }
 

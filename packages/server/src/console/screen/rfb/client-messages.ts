@@ -2,8 +2,9 @@
  * Parses the messages that an RFB client sends after the handshake (RFC 6143, 7.5), plus the registered
  * SetDesktopSize extension.
  */
+
+import type { ByteReader } from '../../../util/byte-reader.ts';
 import type { Area } from '../framebuffer.ts';
-import type { ByteReader } from './byte-reader.ts';
 import { type PixelFormat, pixelFormatLength, readPixelFormat } from './pixel-format.ts';
 import { RfbError } from './rfb-error.ts';
 
@@ -32,26 +33,26 @@ type Reader = (reader: ByteReader) => Promise<ClientMessage>;
 
 const readers: Readonly<Record<number, Reader>> = {
   0: async (reader) => {
-    const bytes = await reader.read(3 + pixelFormatLength);
+    const bytes = await reader.readExactly(3 + pixelFormatLength);
     return { type: 'pixel-format', format: readPixelFormat(bytes.subarray(3)) };
   },
   2: async (reader) => {
-    const count = (await reader.read(3)).readUInt16BE(1);
-    const bytes = await reader.read(4 * count);
+    const count = (await reader.readExactly(3)).readUInt16BE(1);
+    const bytes = await reader.readExactly(4 * count);
     const encodings = Array.from({ length: count }, (_, index) => bytes.readInt32BE(4 * index));
     return { type: 'encodings', encodings };
   },
   3: async (reader) => {
-    const bytes = await reader.read(9);
+    const bytes = await reader.readExactly(9);
     const [x, y, width, height] = [1, 3, 5, 7].map((at) => bytes.readUInt16BE(at)) as Quad;
     return { type: 'update-request', incremental: bytes[0] !== 0, area: { x, y, width, height } };
   },
   4: async (reader) => {
-    const bytes = await reader.read(7);
+    const bytes = await reader.readExactly(7);
     return { type: 'key', down: bytes[0] !== 0, keysym: bytes.readUInt32BE(3) };
   },
   5: async (reader) => {
-    const bytes = await reader.read(5);
+    const bytes = await reader.readExactly(5);
     return {
       type: 'pointer',
       buttons: bytes.readUInt8(0),
@@ -61,7 +62,7 @@ const readers: Readonly<Record<number, Reader>> = {
   },
   6: readCutText,
   251: async (reader) => {
-    const bytes = await reader.read(7);
+    const bytes = await reader.readExactly(7);
     const screens = bytes.readUInt8(5);
     await reader.skip(16 * screens);
     return {
@@ -80,12 +81,12 @@ type Quad = [number, number, number, number];
  * may use only if the server has offered it.
  */
 async function readCutText(reader: ByteReader): Promise<ClientMessage> {
-  const length = Math.abs((await reader.read(7)).readInt32BE(3));
+  const length = Math.abs((await reader.readExactly(7)).readInt32BE(3));
   if (length > maxCutTextBytes) {
     await reader.skip(length);
     return { type: 'cut-text', text: undefined };
   }
-  return { type: 'cut-text', text: (await reader.read(length)).toString('latin1') };
+  return { type: 'cut-text', text: (await reader.readExactly(length)).toString('latin1') };
 }
 
 /**
@@ -93,7 +94,7 @@ async function readCutText(reader: ByteReader): Promise<ClientMessage> {
  * stream ends.
  */
 export async function readClientMessage(reader: ByteReader): Promise<ClientMessage> {
-  const type = (await reader.read(1)).readUInt8(0);
+  const type = (await reader.readExactly(1)).readUInt8(0);
   const read = readers[type];
   if (!read) throw new RfbError(`unknown message type ${type}`);
   return read(reader);

@@ -4,7 +4,7 @@
  */
 import { createCipheriv, randomBytes, timingSafeEqual } from 'node:crypto';
 import type { Writable } from 'node:stream';
-import type { ByteReader } from './byte-reader.ts';
+import type { ByteReader } from '../../../util/byte-reader.ts';
 import { serverPixelFormat, writePixelFormat } from './pixel-format.ts';
 import { RfbError } from './rfb-error.ts';
 
@@ -31,18 +31,18 @@ export async function performHandshake(
   options: HandshakeOptions,
 ): Promise<void> {
   output.write('RFB 003.008\n');
-  const minor = minorVersion((await reader.read(12)).toString('latin1'));
+  const minor = minorVersion((await reader.readExactly(12)).toString('latin1'));
   await chooseSecurity(reader, output, minor);
   const challenge = randomBytes(16);
   output.write(challenge);
-  const response = await reader.read(16);
+  const response = await reader.readExactly(16);
   if (!timingSafeEqual(response, vncResponse(options.password, challenge))) {
     output.write(Buffer.concat([uint32(1), minor >= 8 ? text('wrong password') : Buffer.alloc(0)]));
     throw new RfbError('wrong password');
   }
   output.write(uint32(0));
   // Ignore the shared flag in ClientInit, because each client has its own terminal.
-  await reader.read(1);
+  await reader.readExactly(1);
   output.write(serverInit(options));
 }
 
@@ -62,7 +62,7 @@ async function chooseSecurity(reader: ByteReader, output: Writable, minor: numbe
     return;
   }
   output.write(Buffer.from([1, vncAuthentication]));
-  const chosen = (await reader.read(1)).readUInt8(0);
+  const chosen = (await reader.readExactly(1)).readUInt8(0);
   if (chosen !== vncAuthentication) throw new RfbError(`security type ${chosen} was not offered`);
 }
 

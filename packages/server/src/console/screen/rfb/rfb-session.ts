@@ -1,7 +1,7 @@
 /** Serves one VNC client. Forwards the client's input to the screen and sends screen updates on request. */
 import type { Duplex } from 'node:stream';
+import { ByteReader } from '../../../util/byte-reader.ts';
 import type { Area, Framebuffer } from '../framebuffer.ts';
-import { ByteReader } from './byte-reader.ts';
 import { type ClientMessage, readClientMessage } from './client-messages.ts';
 import { cursorRectangle, desktopSizeRectangle, encoding, rawRectangle, ZrleEncoder } from './encodings.ts';
 import { performHandshake } from './handshake.ts';

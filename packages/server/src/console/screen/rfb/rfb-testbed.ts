@@ -1,7 +1,7 @@
 /** A VNC client for tests. It decodes updates into its own framebuffer according to RFC 6143. */
 import { Duplex } from 'node:stream';
 import { constants, createInflate, type Inflate } from 'node:zlib';
-import { ByteReader } from './byte-reader.ts';
+import { ByteReader } from '../../../util/byte-reader.ts';
 import { vncResponse } from './handshake.ts';
 
 /** Returns the two ends of an in-memory connection. */
@@ -49,20 +49,20 @@ export class TestClient {
    */
   async logIn(password: string, version = 'RFB 003.008\n'): Promise<string> {
     const { reader, stream } = this;
-    await reader.read(12);
+    await reader.readExactly(12);
     stream.write(version);
-    if (version.includes('003.003')) await reader.read(4);
+    if (version.includes('003.003')) await reader.readExactly(4);
     else {
-      await reader.read(2);
+      await reader.readExactly(2);
       stream.write(Buffer.of(2));
     }
-    stream.write(vncResponse(password, await reader.read(16)));
-    const result = (await reader.read(4)).readUInt32BE();
+    stream.write(vncResponse(password, await reader.readExactly(16)));
+    const result = (await reader.readExactly(4)).readUInt32BE();
     if (result !== 0) throw new Error(await this.#text());
     stream.write(Buffer.of(1));
-    const size = await reader.read(4);
+    const size = await reader.readExactly(4);
     this.#resize(size.readUInt16BE(0), size.readUInt16BE(2));
-    await reader.read(16);
+    await reader.readExactly(16);
     return this.#text();
   }
 
@@ -86,11 +86,11 @@ export class TestClient {
 
   /** Reads the next update, applies it to the framebuffer and returns its rectangles. */
   async update(): Promise<Update[]> {
-    const head = await this.reader.read(4);
+    const head = await this.reader.readExactly(4);
     if (head[0] !== 0) throw new Error(`message ${head[0]} is no update`);
     const updates: Update[] = [];
     for (let left = head.readUInt16BE(2); left > 0; left--) {
-      const bytes = await this.reader.read(12);
+      const bytes = await this.reader.readExactly(12);
       const [x, y, width, height] = [0, 2, 4, 6].map((at) => bytes.readUInt16BE(at)) as [
         number,
         number,
@@ -106,14 +106,14 @@ export class TestClient {
 
   async #take(update: Update): Promise<void> {
     const { encoding, width, height } = update;
-    if (encoding === 0) return this.#fill(update, await this.reader.read(width * height * 4));
+    if (encoding === 0) return this.#fill(update, await this.reader.readExactly(width * height * 4));
     if (encoding === 16) return this.#fillTiles(update);
     if (encoding === -308) {
-      await this.reader.read(4 + 16);
+      await this.reader.readExactly(4 + 16);
       return this.#resize(width, height);
     }
     if (encoding === -239) {
-      await this.reader.read(width * height * 4 + Math.ceil(width / 8) * height);
+      await this.reader.readExactly(width * height * 4 + Math.ceil(width / 8) * height);
       return;
     }
     throw new Error(`encoding ${encoding} was not asked for`);
@@ -131,7 +131,7 @@ export class TestClient {
   }
 
   async #fillTiles(update: Update): Promise<void> {
-    const data = await this.reader.read((await this.reader.read(4)).readUInt32BE());
+    const data = await this.reader.readExactly((await this.reader.readExactly(4)).readUInt32BE());
     const plain = await this.#inflated(data);
     let at = 0;
     const color = () => {
@@ -184,6 +184,6 @@ export class TestClient {
   }
 
   async #text(): Promise<string> {
-    return (await this.reader.read((await this.reader.read(4)).readUInt32BE())).toString();
+    return (await this.reader.readExactly((await this.reader.readExactly(4)).readUInt32BE())).toString();
   }
 }
