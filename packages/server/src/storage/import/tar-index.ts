@@ -7,6 +7,15 @@ import type { FileHandle } from 'node:fs/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { isPlainFileName } from '@ryokan/api/schema/volume-id.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
+import {
+  decodePaxRecords,
+  decodeTarHeader,
+  decodeTarString,
+  isTarEndBlock,
+  tarBlockBytes,
+  tarChecksum,
+  tarPaddingBytes,
+} from '../../util/tar.ts';
 
 export interface TarMember {
   /** Plain file name. If all members share one top-level directory, it is stripped. */
@@ -16,7 +25,6 @@ export interface TarMember {
   readonly size: number;
 }
 
-const block = 512;
 /** Maximum number of members. An OVA has only a descriptor, a manifest and a few disks. */
 const maxMembers = 500;
 /** Maximum size of a pax or GNU tar extended header, in bytes. */
@@ -30,18 +38,19 @@ export async function readTarIndex(file: FileHandle, size: number): Promise<TarM
   const members: TarMember[] = [];
   let extra: Extra = {};
   let position = 0;
-  for (let headers = 0; position + block <= size; headers++) {
+  for (let headers = 0; position + tarBlockBytes <= size; headers++) {
     if (headers > 3 * maxMembers) throw notOva(tooManyFiles);
-    const header = await readAt(file, position, block);
-    if (header.every((byte) => byte === 0)) return complete(members);
-    if (!isChecksumValid(header))
+    const block = await readAt(file, position, tarBlockBytes);
+    if (isTarEndBlock(block)) return complete(members);
+    const header = decodeTarHeader(block);
+    if (validNumber(header.checksum) !== tarChecksum(block))
       throw notOva(
         members.length === 0
           ? msg('import.notTar')`it is not a tar archive`
           : msg('import.corruptedArchive')`it is corrupted`,
       );
-    const start = position + block;
-    const length = extra.size ?? readNumber(header, 124, 12);
+    const start = position + tarBlockBytes;
+    const length = extra.size ?? validNumber(header.size);
     if (start + length > size) {
       throw notOva(
         msg(
@@ -49,8 +58,8 @@ export async function readTarIndex(file: FileHandle, size: number): Promise<TarM
         )`the file is truncated: it ends at offset ${size}, but its data extends to offset ${start + length}. Copy it again`,
       );
     }
-    position = start + Math.ceil(length / block) * block;
-    const type = String.fromCharCode(header[156] ?? 0);
+    position = start + length + tarPaddingBytes(length);
+    const { type } = header;
     if ('xgLK'.includes(type)) {
       if (length > maxExtendedHeaderBytes)
         throw notOva(msg('import.longHeader')`it has a header that is too long`);
@@ -58,7 +67,7 @@ export async function readTarIndex(file: FileHandle, size: number): Promise<TarM
       if (type !== 'g') extra = { ...extra, ...readExtra(type, await readAt(file, start, length)) };
       continue;
     }
-    const name = (extra.name ?? ustarName(header)).replace(/^(?:\.\/)+/, '');
+    const name = (extra.name ?? header.name).replace(/^(?:\.\/)+/, '');
     extra = {};
     if (type === '5' || isMacMetadata(name)) continue;
     if (type !== '0' && type !== '\0')
@@ -91,68 +100,27 @@ async function readAt(file: FileHandle, position: number, length: number): Promi
   return buffer;
 }
 
-/**
- * Verifies the header checksum, which is the sum of all header bytes with the checksum field counted as
- * spaces.
- */
-function isChecksumValid(header: Buffer): boolean {
-  let sum = 8 * 0x20;
-  for (let at = 0; at < block; at++) if (at < 148 || at >= 156) sum += header[at] ?? 0;
-  return sum === readNumber(header, 148, 8);
-}
-
-/**
- * Parses an octal header field. GNU tar writes large numbers in binary instead, marked by the highest bit.
- */
-function readNumber(header: Buffer, at: number, length: number): number {
-  const field = header.subarray(at, at + length);
-  let value: number;
-  if ((field[0] ?? 0) & 0x80) {
-    value = field.subarray(1).reduce((sum, byte) => sum * 256 + byte, (field[0] ?? 0) & 0x7f);
-  } else {
-    const digits = field.toString('latin1').replace(/\0.*$/s, '').trim();
-    value = /^[0-7]*$/.test(digits) ? Number.parseInt(digits || '0', 8) : Number.NaN;
-  }
-  if (!Number.isSafeInteger(value)) throw notOva(invalidSize);
+function validNumber(value: number): number {
+  if (!Number.isSafeInteger(value) || value < 0) throw notOva(invalidSize);
   return value;
-}
-
-const text = (bytes: Buffer): string => bytes.toString('utf8').replace(/\0.*$/s, '');
-
-function ustarName(header: Buffer): string {
-  const name = text(header.subarray(0, 100));
-  const isPosix = header.toString('latin1', 257, 263) === 'ustar\0';
-  const prefix = isPosix ? text(header.subarray(345, 500)) : '';
-  return prefix === '' ? name : `${prefix}/${name}`;
 }
 
 /**
  * Parses an extended header. Type `L` holds the next member's long name (GNU tar), `K` holds a long link
- * target, and `x` holds newline-terminated pax records of the form `<length> <key>=<value>`.
+ * target, and `x` holds pax records.
  */
 function readExtra(type: string, body: Buffer): Extra {
-  if (type === 'L') return { name: text(body) };
+  if (type === 'L') return { name: decodeTarString(body) };
   if (type === 'K') return {};
-  const extra: { name?: string; size?: number } = {};
-  for (let at = 0; at < body.length; ) {
-    const space = body.indexOf(0x20, at);
-    const length = Number(body.toString('latin1', at, Math.max(space, at)));
-    if (space < 0 || !Number.isInteger(length) || length < 5 || at + length > body.length) {
-      throw notOva(msg('import.corruptedHeader')`it has a corrupted header`);
-    }
-    const record = body.toString('utf8', space + 1, at + length - 1);
-    const equals = record.indexOf('=');
-    const [key, value] = [record.slice(0, equals), record.slice(equals + 1)];
-    if (key === 'path') extra.name = value;
-    if (key === 'size') extra.size = Number(value);
-    if (key.startsWith('GNU.sparse'))
-      throw notOva(msg('import.sparseFiles')`it contains sparse files. Create it without --sparse`);
-    at += length;
-  }
-  if (extra.size !== undefined && !(Number.isSafeInteger(extra.size) && extra.size >= 0)) {
-    throw notOva(invalidSize);
-  }
-  return extra;
+  const records = decodePaxRecords(body);
+  if (!records) throw notOva(msg('import.corruptedHeader')`it has a corrupted header`);
+  if ([...records.keys()].some((key) => key.startsWith('GNU.sparse')))
+    throw notOva(msg('import.sparseFiles')`it contains sparse files. Create it without --sparse`);
+  const [name, size] = [records.get('path'), records.get('size')];
+  return {
+    ...(name && { name: name.toString() }),
+    ...(size && { size: validNumber(Number(size.toString())) }),
+  };
 }
 
 /**

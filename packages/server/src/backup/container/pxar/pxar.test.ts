@@ -9,11 +9,12 @@ import { FolderDatastore } from '../../../storage/datastore/folder-datastore.ts'
 import { StoredStream } from '../../../storage/datastore/stored-stream.ts';
 import { StreamWriter } from '../../../storage/datastore/stream.ts';
 import { ByteReader } from '../../../util/byte-reader.ts';
+import { tarEnd, tarPadding } from '../../../util/tar.ts';
 import { Catalog } from './catalog.ts';
 import type { FileEntry } from './file-entry.ts';
 import { asTree, modeTypes, nameHash, numbers, record } from './format.ts';
 import { pxarAsTar } from './reader.ts';
-import { tarEnd, tarHeader, tarPadding } from './tar-writer.ts';
+import { tarHeader } from './tar-writer.ts';
 import { writePxar } from './writer.ts';
 
 let folder: string;

@@ -3,10 +3,11 @@
  * that the rest of the container code consumes.
  */
 import type { StoredStream } from '../../../storage/datastore/stored-stream.ts';
+import { tarEnd, tarPadding } from '../../../util/tar.ts';
 import { AclReader } from './acl.ts';
 import type { FileEntry, FileType } from './file-entry.ts';
 import { modeTypes, type RecordType, recordHeader, recordTypes } from './format.ts';
-import { tarEnd, tarHeader, tarPadding } from './tar-writer.ts';
+import { tarHeader } from './tar-writer.ts';
 
 /** Maximum size of a record other than a file payload. */
 const maxRecordBytes = 16 * 1024 ** 2;

@@ -1,8 +1,16 @@
 /** Reads archives written by GNU tar with `--format=posix`, including sparse files. */
 import type { ByteReader } from '../../../util/byte-reader.ts';
+import {
+  decodePaxRecords,
+  decodePaxTime,
+  decodeTarHeader,
+  isTarEndBlock,
+  type TarHeader,
+  tarBlockBytes,
+  tarPaddingBytes,
+} from '../../../util/tar.ts';
 import type { DataRange, FileEntry, FileType } from './file-entry.ts';
 
-const block = 512;
 /** Maximum size of a file's extended header, which includes its attributes. */
 const maxHeaderBytes = 16 * 1024 ** 2;
 
@@ -22,32 +30,36 @@ export interface TarMember {
   readonly entry: FileEntry;
   /** Data ranges of the file, in order. */
   readonly ranges: readonly DataRange[];
-  /** Concatenated data of all ranges. Data that the consumer does not read is skipped. */
-  readonly data: AsyncIterable<Buffer>;
+  /**
+   * Yields the next `length` bytes of the concatenated ranges, or fewer if the archive is truncated. Data that
+   * the consumer does not read is skipped.
+   */
+  readonly data: (length: number) => AsyncIterable<Buffer>;
 }
+
+const truncated = () => new Error('the archive ends too early');
 
 export async function* readTar(bytes: ByteReader): AsyncGenerator<TarMember> {
   let records = new Map<string, Buffer>();
   for (;;) {
-    const header = await bytes.read(block);
-    // A tar archive ends with two blocks of zeros.
-    if (header.length < block || header.every((byte) => byte === 0)) return;
-    const kind = header.toString('latin1', 156, 157);
-    const size = numberIn(header, 124, 12);
-    if (kind === 'x' || kind === 'g') {
-      if (size > maxHeaderBytes) throw new Error('a header is too long');
-      const found = recordsIn(await readExactly(bytes, size));
-      if (kind === 'x') records = found;
-      await skip(bytes, padding(size));
+    const block = await bytes.read(tarBlockBytes);
+    if (block.length < tarBlockBytes || isTarEndBlock(block)) return;
+    const header = decodeTarHeader(block);
+    if (header.type === 'x' || header.type === 'g') {
+      if (header.size > maxHeaderBytes) throw new Error('a header is too long');
+      const found = decodePaxRecords(await bytes.readExactly(header.size, truncated));
+      if (!found) throw new Error('a header is damaged');
+      if (header.type === 'x') records = found;
+      await bytes.skip(tarPaddingBytes(header.size), truncated);
       continue;
     }
-    const type = types[kind];
-    if (type === undefined) throw new Error(`a file has the unknown type '${kind}'`);
-    const end = bytes.position + memberSize(records, size);
+    const type = types[header.type];
+    if (type === undefined) throw new Error(`a file has the unknown type '${header.type}'`);
+    const end = bytes.position + memberSize(records, header.size);
+    if (Number.isNaN(end)) throw new Error('a header is damaged');
     const { entry, ranges } = await describe(bytes, header, type, records, end - bytes.position);
-    yield { entry, ranges, data: bytes.pieces(end - bytes.position) };
-    await skip(bytes, end - bytes.position);
-    await skip(bytes, padding(end));
+    yield { entry, ranges, data: (length) => bytes.pieces(Math.min(length, end - bytes.position)) };
+    await bytes.skip(end - bytes.position + tarPaddingBytes(end), truncated);
     records = new Map();
   }
 }
@@ -57,29 +69,25 @@ const memberSize = (records: ReadonlyMap<string, Buffer>, size: number): number 
 
 async function describe(
   bytes: ByteReader,
-  header: Buffer,
+  header: TarHeader,
   type: FileType,
   records: ReadonlyMap<string, Buffer>,
   stored: number,
 ): Promise<Pick<TarMember, 'entry' | 'ranges'>> {
   const text = (key: string) => records.get(key)?.toString('utf8');
-  const number = (key: string, place: number, length: number) =>
-    Number(text(key) ?? numberIn(header, place, length));
-  const prefix = textIn(header, 345, 155);
-  const short = `${prefix === '' ? '' : `${prefix}/`}${textIn(header, 0, 100)}`;
   const isSparse = text('GNU.sparse.major') === '1';
   const ranges = isSparse ? await readMap(bytes) : stored > 0 ? [{ offset: 0, length: stored }] : [];
   const [acl, defaultAcl] = [text('SCHILY.acl.access'), text('SCHILY.acl.default')];
   const entry: FileEntry = {
-    path: plainPath(text('GNU.sparse.name') ?? text('path') ?? short),
+    path: plainPath(text('GNU.sparse.name') ?? text('path') ?? header.name),
     type,
-    mode: numberIn(header, 100, 8) & 0o7777,
-    uid: number('uid', 108, 8),
-    gid: number('gid', 116, 8),
-    time: timeOf(text('mtime') ?? String(numberIn(header, 136, 12))),
+    mode: header.mode & 0o7777,
+    uid: Number(text('uid') ?? header.uid),
+    gid: Number(text('gid') ?? header.gid),
+    time: decodePaxTime(text('mtime') ?? String(header.mtime)),
     size: type !== 'file' ? 0 : isSparse ? Number(text('GNU.sparse.realsize')) : stored,
-    link: linkOf(type, text('linkpath') ?? textIn(header, 157, 100)),
-    device: { major: numberIn(header, 329, 8), minor: numberIn(header, 337, 8) },
+    link: linkOf(type, text('linkpath') ?? header.link),
+    device: { major: header.deviceMajor, minor: header.deviceMinor },
     xattrs: xattrsIn(records),
     ...(acl === undefined ? {} : { acl }),
     ...(defaultAcl === undefined ? {} : { defaultAcl }),
@@ -113,7 +121,7 @@ async function readMap(bytes: ByteReader): Promise<DataRange[]> {
   let text = '';
   const isWhole = () => numbers.length > 0 && numbers.length > 2 * (numbers[0] as number);
   while (!isWhole()) {
-    text += (await readExactly(bytes, block)).toString('latin1');
+    text += (await bytes.readExactly(tarBlockBytes, truncated)).toString('latin1');
     for (let end = text.indexOf('\n'); end >= 0 && !isWhole(); end = text.indexOf('\n')) {
       numbers.push(Number(text.slice(0, end)));
       text = text.slice(end + 1);
@@ -123,62 +131,4 @@ async function readMap(bytes: ByteReader): Promise<DataRange[]> {
   for (let place = 1; place < numbers.length; place += 2)
     ranges.push({ offset: numbers[place] as number, length: numbers[place + 1] as number });
   return ranges.filter(({ length }) => length > 0);
-}
-
-/**
- * Parses pax records such as `27 mtime=1700000000.123456`, each ending in a newline. The length covers the
- * entire record. Values may contain arbitrary bytes.
- */
-function recordsIn(data: Buffer): Map<string, Buffer> {
-  const found = new Map<string, Buffer>();
-  for (let place = 0; place < data.length; ) {
-    const space = data.indexOf(0x20, place);
-    const length = Number(data.toString('latin1', place, space));
-    const equals = data.indexOf(0x3d, space);
-    if (space < 0 || equals < 0 || !(length > 0)) throw new Error('a header is damaged');
-    found.set(data.toString('utf8', space + 1, equals), data.subarray(equals + 1, place + length - 1));
-    place += length;
-  }
-  return found;
-}
-
-/**
- * Parses a pax timestamp. Nanoseconds are never negative, so `-1.25` becomes -2 seconds plus 0.75 seconds.
- */
-export function timeOf(text: string): FileEntry['time'] {
-  const [, sign = '', whole = '0', part = ''] = /^(-?)(\d+)(?:\.(\d+))?/.exec(text) ?? [];
-  const nanoseconds = Number(part.padEnd(9, '0').slice(0, 9));
-  if (sign === '') return { seconds: Number(whole), nanoseconds };
-  return nanoseconds === 0
-    ? { seconds: -Number(whole), nanoseconds }
-    : { seconds: -Number(whole) - 1, nanoseconds: 1_000_000_000 - nanoseconds };
-}
-
-const textIn = (header: Buffer, place: number, length: number): string => {
-  const field = header.subarray(place, place + length);
-  const end = field.indexOf(0);
-  return field.toString('utf8', 0, end < 0 ? length : end);
-};
-
-/** Parses a numeric header field, which is octal, or base-256 if the top bit of the first byte is set. */
-function numberIn(header: Buffer, place: number, length: number): number {
-  const first = header[place] ?? 0;
-  if (!(first & 0x80)) return Number.parseInt(textIn(header, place, length).trim() || '0', 8);
-  let value = first & 0x7f;
-  for (let byte = 1; byte < length; byte++) value = value * 256 + (header[place + byte] ?? 0);
-  return value;
-}
-
-const padding = (length: number): number => (block - (length % block)) % block;
-
-async function readExactly(bytes: ByteReader, length: number): Promise<Buffer> {
-  const data = await bytes.read(length);
-  if (data.length < length) throw new Error('the archive ends too early');
-  return data;
-}
-
-async function skip(bytes: ByteReader, length: number): Promise<void> {
-  let skipped = 0;
-  for await (const piece of bytes.pieces(length)) skipped += piece.length;
-  if (skipped < length) throw new Error('the archive ends too early');
 }

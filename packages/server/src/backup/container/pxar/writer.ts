@@ -150,22 +150,15 @@ class PxarWriter {
 
   private async fill(size: number, ranges: TarMember['ranges'], data: TarMember['data']): Promise<void> {
     await this.output.write(recordStart('payload', size));
-    const pieces = data[Symbol.asyncIterator]();
-    let rest: Buffer = Buffer.alloc(0);
     let place = 0;
     for (const { offset, length } of ranges) {
       if (offset > place) await this.output.zeros(offset - place);
-      for (let left = length; left > 0; ) {
-        if (rest.length === 0) {
-          const { done, value } = await pieces.next();
-          if (done) throw new Error('the archive ends in a file');
-          rest = value;
-        }
-        const piece = rest.subarray(0, left);
-        rest = rest.subarray(piece.length);
-        left -= piece.length;
+      let written = 0;
+      for await (const piece of data(length)) {
+        written += piece.length;
         await this.output.write(piece);
       }
+      if (written < length) throw new Error('the archive ends in a file');
       place = offset + length;
     }
     if (size > place) await this.output.zeros(size - place);

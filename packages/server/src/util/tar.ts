@@ -1,0 +1,173 @@
+/**
+ * Encodes and decodes tar headers: ustar and pax (POSIX.1-2017, "pax"), and the base-256 numbers of GNU tar.
+ * Callers decide which entry types and sizes they accept.
+ */
+
+export const tarBlockBytes = 512;
+/** The two blocks of zeros that end an archive. */
+export const tarEnd = Buffer.alloc(2 * tarBlockBytes);
+
+/** When decoded, a numeric field is NaN if it is malformed or too large for a safe integer. */
+export interface TarHeader {
+  readonly name: string;
+  /** The type flag, such as `0` for a regular file or `x` for a pax extended header. */
+  readonly type: string;
+  readonly mode: number;
+  readonly uid: number;
+  readonly gid: number;
+  readonly size: number;
+  /** Modification time in seconds since the epoch. */
+  readonly mtime: number;
+  readonly link: string;
+  readonly deviceMajor: number;
+  readonly deviceMinor: number;
+}
+
+type Field = readonly [offset: number, length: number];
+
+const fields = {
+  name: [0, 100],
+  mode: [100, 8],
+  uid: [108, 8],
+  gid: [116, 8],
+  size: [124, 12],
+  mtime: [136, 12],
+  checksum: [148, 8],
+  type: [156, 1],
+  link: [157, 100],
+  magic: [257, 8],
+  deviceMajor: [329, 8],
+  deviceMinor: [337, 8],
+  prefix: [345, 155],
+} as const satisfies Record<string, Field>;
+
+const numericFields = ['mode', 'uid', 'gid', 'size', 'mtime', 'deviceMajor', 'deviceMinor'] as const;
+
+const bytesOf = (block: Buffer, [offset, length]: Field): Buffer => block.subarray(offset, offset + length);
+
+/** Returns the number of zero bytes that pad `length` bytes to whole blocks. */
+export const tarPaddingBytes = (length: number): number =>
+  (tarBlockBytes - (length % tarBlockBytes)) % tarBlockBytes;
+
+export const tarPadding = (length: number): Buffer => Buffer.alloc(tarPaddingBytes(length));
+
+export const isTarEndBlock = (block: Buffer): boolean => block.every((byte) => byte === 0);
+
+/** Decodes a header block. `checksum` is the stored value, to be compared with `tarChecksum`. */
+export function decodeTarHeader(block: Buffer): TarHeader & { readonly checksum: number } {
+  const text = (field: Field) => decodeTarString(bytesOf(block, field));
+  const number = (field: Field) => decodeNumber(bytesOf(block, field));
+  // The GNU format has a different magic and stores timestamps in place of the prefix.
+  const prefix = text(fields.magic) === 'ustar' ? text(fields.prefix) : '';
+  return {
+    name: prefix === '' ? text(fields.name) : `${prefix}/${text(fields.name)}`,
+    type: bytesOf(block, fields.type).toString('latin1'),
+    mode: number(fields.mode),
+    uid: number(fields.uid),
+    gid: number(fields.gid),
+    size: number(fields.size),
+    mtime: number(fields.mtime),
+    link: text(fields.link),
+    deviceMajor: number(fields.deviceMajor),
+    deviceMinor: number(fields.deviceMinor),
+    checksum: number(fields.checksum),
+  };
+}
+
+/**
+ * Encodes a ustar header block. Omitted fields are zero. A value that does not fit its field is truncated or
+ * clamped, so the caller must also put it in a pax record.
+ */
+export function encodeTarHeader(header: Pick<TarHeader, 'name' | 'type'> & Partial<TarHeader>): Buffer {
+  const block = Buffer.alloc(tarBlockBytes);
+  const write = ([offset, length]: Field, text: string) => block.write(text, offset, length);
+  write(fields.name, header.name);
+  write(fields.type, header.type);
+  write(fields.link, header.link ?? '');
+  write(fields.magic, 'ustar\x0000');
+  for (const name of numericFields) {
+    const digits = fields[name][1] - 1;
+    write(fields[name], octal(Math.min(header[name] ?? 0, 8 ** digits - 1), digits));
+  }
+  write(fields.checksum, `${octal(tarChecksum(block), 6)}\0 `);
+  return block;
+}
+
+/** Returns the sum of all bytes of a header block, with the checksum field counted as spaces. */
+export function tarChecksum(block: Buffer): number {
+  const sum = (bytes: Buffer) => bytes.reduce((total, byte) => total + byte, 0);
+  const stored = bytesOf(block, fields.checksum);
+  return sum(block) - sum(stored) + stored.length * 0x20;
+}
+
+/** Decodes a NUL-terminated string, such as a header field or the body of a GNU long name entry. */
+export function decodeTarString(bytes: Buffer): string {
+  const end = bytes.indexOf(0);
+  return bytes.toString('utf8', 0, end < 0 ? bytes.length : end);
+}
+
+const octal = (value: number, digits: number): string => value.toString(8).padStart(digits, '0');
+
+/** Decodes a numeric field, which is octal, or base-256 if the top bit of the first byte is set. */
+function decodeNumber(field: Buffer): number {
+  const first = field[0] ?? 0;
+  if (first & 0x80) {
+    const value = field.subarray(1).reduce((sum, byte) => sum * 256 + byte, first & 0x7f);
+    return Number.isSafeInteger(value) ? value : Number.NaN;
+  }
+  const digits = decodeTarString(field).trim();
+  return /^[0-7]*$/.test(digits) ? Number.parseInt(digits || '0', 8) : Number.NaN;
+}
+
+/**
+ * Decodes the body of a pax extended header, or returns undefined if it is malformed. A record such as
+ * `27 mtime=1700000000.123456` ends in a newline, and its length covers the entire record. Values may contain
+ * arbitrary bytes.
+ */
+export function decodePaxRecords(body: Buffer): Map<string, Buffer> | undefined {
+  const records = new Map<string, Buffer>();
+  for (let start = 0; start < body.length; ) {
+    const space = body.indexOf(0x20, start);
+    if (space < 0) return undefined;
+    const end = start + Number(body.toString('latin1', start, space));
+    const equals = body.indexOf(0x3d, space);
+    if (!Number.isInteger(end) || end > body.length || equals < 0 || equals >= end - 1) return undefined;
+    records.set(body.toString('utf8', space + 1, equals), body.subarray(equals + 1, end - 1));
+    start = end;
+  }
+  return records;
+}
+
+export type PaxRecord = readonly [key: string, value: string | Buffer];
+
+export const encodePaxRecords = (records: readonly PaxRecord[]): Buffer =>
+  Buffer.concat(records.map(encodePaxRecord));
+
+function encodePaxRecord([key, value]: PaxRecord): Buffer {
+  const content = Buffer.concat([Buffer.from(` ${key}=`), Buffer.from(value), Buffer.from('\n')]);
+  // The length counts its own digits.
+  let length = content.length + 1;
+  while (String(length).length + content.length !== length) length = String(length).length + content.length;
+  return Buffer.concat([Buffer.from(String(length)), content]);
+}
+
+/** Nanoseconds are never negative, so the pax timestamp `-1.25` is -2 seconds plus 0.75 seconds. */
+export interface PaxTime {
+  readonly seconds: number;
+  readonly nanoseconds: number;
+}
+
+export function decodePaxTime(text: string): PaxTime {
+  const [, sign = '', whole = '0', fraction = ''] = /^(-?)(\d+)(?:\.(\d+))?/.exec(text) ?? [];
+  const nanoseconds = Number(fraction.padEnd(9, '0').slice(0, 9));
+  if (sign === '') return { seconds: Number(whole), nanoseconds };
+  return nanoseconds === 0
+    ? { seconds: -Number(whole), nanoseconds }
+    : { seconds: -Number(whole) - 1, nanoseconds: 1_000_000_000 - nanoseconds };
+}
+
+export function encodePaxTime({ seconds, nanoseconds }: PaxTime): string {
+  const fraction = (value: number) => String(value).padStart(9, '0');
+  if (seconds >= 0) return `${seconds}.${fraction(nanoseconds)}`;
+  return nanoseconds === 0 ? String(seconds) : `-${-seconds - 1}.${fraction(1_000_000_000 - nanoseconds)}`;
+}
