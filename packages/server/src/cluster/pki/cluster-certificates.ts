@@ -5,20 +5,19 @@
  */
 import { createHash, X509Certificate } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
-import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { readFile, rm } from 'node:fs/promises';
 import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 import { isIpv4, isIpv6 } from '@ryokan/api/schema/formats.ts';
 import type { EtcdTls } from '../../config-store/etcd/client.ts';
 import { ensureDir, readTextIfPresent, writeFileAtomic } from '../../host/files.ts';
 import { clusterFiles, type DataPaths } from '../../host/paths.ts';
-import { run } from '../../host/process/exec.ts';
+import { createAuthority, createKey, expiresWithin, issueCertificate } from './issuing.ts';
 
 const authorityDays = 7300;
 const nodeDays = 3650;
 /** A certificate is renewed if it expires within this time. */
 const renewBeforeMs = 365 * 24 * 3600 * 1000;
-const newKey = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes'];
 
 /** Returns this node's TLS credentials for etcd, or undefined if it is not in a cluster. */
 export function clusterTls(paths: DataPaths): EtcdTls | undefined {
@@ -57,30 +56,23 @@ export async function makeIdentity(
   const files = clusterFiles(paths);
   await createNodeCa(paths, node);
   await writeSecret(files.ca, await readFile(files.authority));
-  await withTempDir(paths, async (at) => {
-    await run('openssl', ['req', ...newKey, '-subj', subject(node), '-keyout', at('key'), '-out', at('csr')]);
-    await writeSecret(files.key, await readFile(at('key')));
-  });
+  await writeSecret(files.key, createKey());
   await issueNodeCertificate(paths, node, addresses, files.cert);
   return readIdentity(paths);
 }
 
-const subject = (node: string): string => `/O=Ryokan/CN=${node.slice(0, 64)}`;
 const writeSecret = (path: string, data: string | Uint8Array) => writeFileAtomic(path, data, { mode: 0o600 });
 
 async function createNodeCa(paths: DataPaths, node: string): Promise<void> {
   const files = clusterFiles(paths);
-  await withTempDir(paths, async (at) => {
-    await run('openssl', [
-      ...['req', '-x509', ...newKey, '-days', String(authorityDays)],
-      // The timestamp makes the subject unique, because trusted CAs are looked up by subject name.
-      ...['-subj', `/O=Ryokan/CN=${node.slice(0, 40)} authority ${Date.now()}`],
-      ...['-addext', 'basicConstraints=critical,CA:TRUE,pathlen:0'],
-      ...['-addext', 'keyUsage=critical,keyCertSign,cRLSign', '-keyout', at('key'), '-out', at('cert')],
-    ]);
-    await writeSecret(files.authorityKey, await readFile(at('key')));
-    await writeSecret(files.authority, await readFile(at('cert')));
+  const { cert, key } = await createAuthority(paths.pki, {
+    // The timestamp makes the subject unique, because trusted CAs are looked up by subject name.
+    commonName: `${node.slice(0, 40)} authority ${Date.now()}`,
+    days: authorityDays,
+    pathLength: 0,
   });
+  await writeSecret(files.authorityKey, key);
+  await writeSecret(files.authority, cert);
 }
 
 /**
@@ -119,7 +111,7 @@ export async function refreshCertificate(
   const covers = addresses.every(
     (address) => !(isIpv4(address) || isIpv6(address)) || cert.checkIP(address) !== undefined,
   );
-  if (!covers || Date.parse(cert.validTo) - Date.now() < renewBeforeMs)
+  if (!covers || expiresWithin(cert, renewBeforeMs))
     await issueNodeCertificate(paths, node, addresses, files.cert);
 }
 
@@ -137,19 +129,18 @@ export async function issueNodeCertificate(
   const names = [...new Set(addresses)].map((address) =>
     isIpv4(address) || isIpv6(address) ? `IP:${address}` : `DNS:${address}`,
   );
-  await withTempDir(paths, async (at) => {
-    await writeFile(
-      at('ext'),
-      `subjectAltName=${[`DNS:${node}`, ...names].join(',')}\nbasicConstraints=CA:FALSE\nextendedKeyUsage=serverAuth,clientAuth\nkeyUsage=digitalSignature\n`,
-    );
-    await run('openssl', ['req', '-new', '-key', files.key, '-subj', subject(node), '-out', at('csr')]);
-    await run('openssl', [
-      ...['x509', '-req', '-in', at('csr'), '-CA', files.authority, '-CAkey', files.authorityKey],
-      ...['-CAcreateserial', '-CAserial', at('serial'), '-days', String(nodeDays)],
-      ...['-extfile', at('ext'), '-out', at('cert')],
-    ]);
-    await writeSecret(target, await readFile(at('cert')));
+  const authority = {
+    cert: await readFile(files.authority, 'utf8'),
+    key: await readFile(files.authorityKey, 'utf8'),
+  };
+  const cert = await issueCertificate(paths.pki, authority, {
+    commonName: node,
+    days: nodeDays,
+    key: await readFile(files.key, 'utf8'),
+    altNames: [`DNS:${node}`, ...names],
+    usages: ['serverAuth', 'clientAuth'],
   });
+  await writeSecret(target, cert);
 }
 
 /** Writes the bundle of trusted CAs. Returns true if it changed. */
@@ -162,19 +153,3 @@ export async function storeTrusted(paths: DataPaths, authorities: string): Promi
 
 export const removeIdentity = (paths: DataPaths): Promise<void> =>
   rm(join(paths.pki, 'cluster'), { recursive: true, force: true });
-
-/**
- * Runs `work` with a root-only temporary directory and deletes the directory afterward. `at` returns a path
- * inside it.
- */
-async function withTempDir<Result>(
-  paths: DataPaths,
-  work: (at: (name: string) => string) => Promise<Result>,
-): Promise<Result> {
-  const folder = await mkdtemp(join(paths.pki, 'new-'));
-  try {
-    return await work((name) => join(folder, name));
-  } finally {
-    await rm(folder, { recursive: true, force: true });
-  }
-}

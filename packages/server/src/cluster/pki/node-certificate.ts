@@ -3,12 +3,12 @@
  * each other, and a server certificate for this host's names and addresses. Keys are readable only by root.
  */
 import { createPrivateKey, X509Certificate } from 'node:crypto';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { rename, writeFile } from 'node:fs/promises';
-import { hostname, networkInterfaces } from 'node:os';
+import { readFileSync } from 'node:fs';
+import { hostname } from 'node:os';
 import { join } from 'node:path';
-import { ensureDir } from '../../host/files.ts';
-import { run } from '../../host/process/exec.ts';
+import { ensureDir, writeFileAtomic } from '../../host/files.ts';
+import { ownAddresses } from './cluster-certificates.ts';
+import { createAuthority, createKey, expiresWithin, issueCertificate } from './issuing.ts';
 
 export interface NodeCertificate {
   /** PEM chain of the node's certificate followed by the CA certificate. */
@@ -73,56 +73,27 @@ function isPair(cert: string, key: string): boolean {
   }
 }
 
-function expiresSoon(path: string): boolean {
-  const { validTo } = new X509Certificate(readFileSync(path));
-  return Date.parse(validTo) - Date.now() < renewBeforeMs;
-}
-
-const curve = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes'];
+const expiresSoon = (path: string): boolean =>
+  expiresWithin(new X509Certificate(readFileSync(path)), renewBeforeMs);
 
 async function makeAuthority(folder: string, files: Files): Promise<void> {
-  await withTempDir(folder, async (at) => {
-    await run('openssl', [
-      'req', '-x509', ...curve, '-days', String(caDays), '-subj', '/O=Ryokan/CN=Ryokan node authority',
-      '-addext', 'basicConstraints=critical,CA:TRUE', '-addext', 'keyUsage=critical,keyCertSign,cRLSign',
-      '-keyout', at('key'), '-out', at('cert'),
-    ]); // biome-ignore format: arguments in pairs
-    await rename(at('key'), files.caKey);
-    await rename(at('cert'), files.ca);
-  });
+  const { cert, key } = await createAuthority(folder, { commonName: 'Ryokan node authority', days: caDays });
+  await writeFileAtomic(files.caKey, key, { mode: 0o600 });
+  await writeFileAtomic(files.ca, cert, { mode: 0o644 });
 }
 
 async function makeServer(folder: string, files: Files, node: string): Promise<void> {
-  await withTempDir(folder, async (at) => {
-    await writeFile(
-      at('ext'),
-      `subjectAltName=${subjectAltNames(node).join(',')}\nbasicConstraints=CA:FALSE\nextendedKeyUsage=serverAuth\nkeyUsage=digitalSignature\n`,
-    );
-    const subject = `/O=Ryokan/CN=${node.slice(0, 64)}`;
-    await run('openssl', ['req', ...curve, '-subj', subject, '-keyout', at('key'), '-out', at('csr')]);
-    await run('openssl', [
-      'x509', '-req', '-in', at('csr'), '-CA', files.ca, '-CAkey', files.caKey, '-CAcreateserial', '-CAserial', at('serial'),
-      '-days', String(serverDays), '-extfile', at('ext'), '-out', at('cert'),
-    ]); // biome-ignore format: arguments in pairs
-    await rename(at('key'), files.key);
-    await rename(at('cert'), files.cert);
+  const authority = { cert: readFileSync(files.ca, 'utf8'), key: readFileSync(files.caKey, 'utf8') };
+  const key = createKey();
+  const cert = await issueCertificate(folder, authority, {
+    commonName: node,
+    days: serverDays,
+    key,
+    altNames: subjectAltNames(node),
+    usages: ['serverAuth'],
   });
-}
-
-/**
- * Runs `work` with a temporary directory inside `folder` and deletes it afterward. `at` returns a path in
- * that directory.
- */
-async function withTempDir(
-  folder: string,
-  work: (at: (name: string) => string) => Promise<void>,
-): Promise<void> {
-  const tempDir = mkdtempSync(join(folder, 'new-'));
-  try {
-    await work((name) => join(tempDir, name));
-  } finally {
-    rmSync(tempDir, { recursive: true, force: true });
-  }
+  await writeFileAtomic(files.key, key, { mode: 0o600 });
+  await writeFileAtomic(files.cert, cert, { mode: 0o644 });
 }
 
 /**
@@ -130,10 +101,7 @@ async function withTempDir(
  * host.
  */
 function subjectAltNames(node: string): string[] {
-  const addresses = Object.values(networkInterfaces())
-    .flatMap((list) => list ?? [])
-    .filter((info) => !info.address.startsWith('fe80:'))
-    .map((info) => `IP:${info.address}`);
+  const addresses = ownAddresses().map((address) => `IP:${address}`);
   const dns = [node, hostname(), 'localhost'].map((name) => `DNS:${name}`);
   return [...new Set([...dns, ...addresses, 'IP:127.0.0.1', 'IP:::1'])];
 }
