@@ -13,6 +13,7 @@ export * from './access-tfa.ts';
 export * from './access-users.ts';
 
 // Defined last, so that the API reference lists these after the permissions that they explain.
+
 export * from './access-explain.ts';
 
 const Optional = Type.Optional;
