@@ -14,7 +14,7 @@ import type { Balancer } from '../guests/qemu/balloon/balancer.ts';
 import type { QemuMonitor } from '../guests/qemu/monitor/monitor.ts';
 import type { HighAvailability } from '../ha/service.ts';
 import type { AcceleratorResult, AcceleratorSetting } from '../host/hardware/accelerator.ts';
-import type { NodeSpace } from '../host/space-reserve.ts';
+import type { HealthCheck } from '../host/health-check.ts';
 import type { Sampler } from '../metrics/sampler.ts';
 import type { EventHub } from '../status/events.ts';
 import type { Peers } from '../status/peers.ts';
@@ -42,8 +42,8 @@ export interface DaemonServices extends Services {
   /** Rolls back a change made inside the daemon. See tasks/undo.ts. */
   readonly runUndos: (undos: readonly UndoRecord[]) => Promise<void>;
   readonly accelerator: () => AcceleratorResult;
-  /** Returns the free space in the data directory. */
-  readonly space: () => NodeSpace;
+  readonly qemuVersion: () => Promise<string>;
+  readonly healthChecks: readonly HealthCheck[];
   /** Saves the node's accelerator setting and probes the accelerator again. */
   readonly setAccelerator: (setting: AcceleratorSetting) => Promise<AcceleratorResult>;
   /** The node's certificate in PEM format and its SHA-256 fingerprint. */

@@ -1,6 +1,6 @@
 /**
- * Entry point of the daemon, the only place that wires all layers of a node together. `./ryokan up` or
- * systemd starts it as `node dist/daemon.js --data DIR`, after DATA and its settings have been created.
+ * Entry point of the daemon. `./ryokan up` or systemd starts it as `node dist/daemon.js --data DIR`, after DATA
+ * and its settings have been created.
  */
 import { parseArgs } from 'node:util';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -17,7 +17,7 @@ const log = createLogger('daemon');
 // An uncaught exception from a single console, guest or timer must not take down the node for all users.
 keepServing();
 
-const node = await startNode(values.data).catch((error: unknown) => {
+const stopNode = await startNode(values.data).catch((error: unknown) => {
   // A RyokanError message tells the user what to do. Other errors need a stack trace to be diagnosed.
   if (error instanceof RyokanError) log.fatal(`the node cannot start: ${error.message}`);
   else log.fatal({ err: error }, 'the node cannot start');
@@ -31,6 +31,6 @@ for (const signal of ['SIGTERM', 'SIGINT'] as const) {
   process.on(signal, () => {
     if (stopping) return;
     stopping = true;
-    void node.stop().finally(() => process.exit(0));
+    void stopNode().finally(() => process.exit(0));
   });
 }

@@ -28,7 +28,6 @@ export interface GatewayOptions {
 }
 
 export interface GatewayProcess {
-  readonly url: string;
   /** Sends the current dynamic settings to the gateway. */
   update(): void;
   stop(): Promise<void>;
@@ -36,6 +35,9 @@ export interface GatewayProcess {
 
 /** Delay before a crashed gateway is restarted, in ms. */
 const restartDelayMs = 500;
+
+export const gatewayUrl = (settings: NodeSettings): string =>
+  `https://${urlHost(nodeAddress(settings))}:${settings.port}/`;
 
 export async function startGateway(options: GatewayOptions): Promise<GatewayProcess> {
   let stopped = false;
@@ -60,7 +62,6 @@ export async function startGateway(options: GatewayOptions): Promise<GatewayProc
   };
   restartOnExit();
   return {
-    url: `https://${urlHost(nodeAddress(options.settings))}:${options.settings.port}/`,
     update: () => sendToGateway(child, options.dynamicSettings()),
     stop: () =>
       new Promise((resolve) => {

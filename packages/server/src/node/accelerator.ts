@@ -4,13 +4,13 @@
 import { join } from 'node:path';
 import { textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { defaultKvmCpu } from '../guests/qemu/command-line/devices/cpu.ts';
-import { guestAccount } from '../guests/qemu/guest-account.ts';
 import {
   type AcceleratorResult,
   type AcceleratorSetting,
   loadAccelerator,
+  type TestOptions,
 } from '../host/hardware/accelerator.ts';
+import { finding, type HealthCheck } from '../host/health-check.ts';
 import { changeSettings } from '../host/node-settings.ts';
 import type { DataPaths } from '../host/paths.ts';
 
@@ -23,6 +23,8 @@ export class NodeAccelerator {
 
   constructor(
     private readonly paths: DataPaths,
+    /** Returns the CPU model and the account of real VMs, so that the self-test runs as they do. */
+    private readonly vmSettings: () => Pick<TestOptions, 'cpu' | 'uid' | 'gid'>,
     private readonly onChange: (result: AcceleratorResult) => void,
   ) {}
 
@@ -49,7 +51,7 @@ export class NodeAccelerator {
   private async find(setting: AcceleratorSetting, force: boolean): Promise<AcceleratorResult> {
     try {
       const stateFile = join(this.paths.run, 'accelerator.json');
-      return await loadAccelerator({ stateFile, setting, force, cpu: defaultKvmCpu, ...guestAccount() });
+      return await loadAccelerator({ stateFile, setting, force, ...this.vmSettings() });
     } catch (error) {
       return {
         accelerator: 'tcg',
@@ -59,3 +61,15 @@ export class NodeAccelerator {
     }
   }
 }
+
+export const acceleratorCheck = (node: NodeAccelerator): HealthCheck => ({
+  id: 'accelerator',
+  run() {
+    const { accelerator, reason } = node.current;
+    if (accelerator !== 'tcg') return [];
+    const text = msg(
+      'node.noKvm',
+    )`KVM is not available: guests are emulated (TCG) and run many times slower. ${reason}`;
+    return [finding('no-kvm', 'warning', text)];
+  },
+});

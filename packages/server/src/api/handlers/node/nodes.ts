@@ -1,7 +1,6 @@
 /** Query handlers for this node. */
 import { existsSync } from 'node:fs';
 import { version as kernelVersion, release } from 'node:os';
-import { join } from 'node:path';
 import {
   nodeAcceleratorSet,
   nodeIndex,
@@ -14,16 +13,14 @@ import {
   nodeWarnings,
 } from '@ryokan/api/methods/node/nodes.ts';
 import { withTexts } from '@ryokan/api/text.ts';
-import { hasInitialPassword } from '../../../access/auth/initial-password.ts';
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import { usesToReview } from '../../../guests/legacy-approvals.ts';
-import { qemuVersion } from '../../../guests/qemu/qemu-facts.ts';
 import { readTextIfPresent } from '../../../host/files.ts';
 import { cpuInfo, loadAverage, uptime } from '../../../host/process/procfs.ts';
 import { apiVersion } from '../../../host/version.ts';
 import { isBridge } from '../../../network/bridge.ts';
 import { natBridge, natLeases } from '../../../network/nat-bridge.ts';
-import { initialPasswordWarning, nodeWarningsOf } from '../../../node/health/warnings.ts';
+import { runHealthChecks } from '../../../node/health/run-checks.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { childrenOf } from '../../directory.ts';
 import type { HandlerTable } from '../../handler-table.ts';
@@ -34,7 +31,7 @@ export function nodeHandlers(table: HandlerTable, services: DaemonServices): voi
 }
 
 function stateHandlers(table: HandlerTable, services: DaemonServices): void {
-  const { paths, resources, sampler, settings } = services;
+  const { resources, sampler, settings } = services;
   table.on(nodesList, (_params, call) => {
     resources.updateNode();
     return resources.list('node').map((row) => {
@@ -87,7 +84,7 @@ function stateHandlers(table: HandlerTable, services: DaemonServices): void {
       'current-kernel': { sysname: 'Linux', release: release(), version: kernelVersion(), machine: 'x86_64' },
       'boot-info': { mode: existsSync('/sys/firmware/efi') ? ('efi' as const) : ('legacy-bios' as const) },
       pveversion: `pve-manager/${apiVersion.version}/${apiVersion.repoid}`,
-      qemuversion: await qemuVersion(join(paths.run, 'qemu-version')),
+      qemuversion: await services.qemuVersion(),
       accelerator: { name: accelerator, ...withTexts({ reason }) },
     };
   });
@@ -107,10 +104,7 @@ function stateHandlers(table: HandlerTable, services: DaemonServices): void {
       readTextIfPresent('/etc/timezone')?.trim() || Intl.DateTimeFormat().resolvedOptions().timeZone || 'UTC';
     return { time, localtime: time - new Date().getTimezoneOffset() * 60, timezone };
   });
-  table.on(nodeWarnings, async () => [
-    ...((await hasInitialPassword(services.store, services.paths)) ? [initialPasswordWarning] : []),
-    ...(await nodeWarningsOf(services)),
-  ]);
+  table.on(nodeWarnings, () => runHealthChecks(services.healthChecks, services.log));
   table.on(nodeReviews, async () =>
     (await usesToReview(services)).map((review) => ({ ...review, paths: [...review.paths] })),
   );

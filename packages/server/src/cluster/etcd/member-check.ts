@@ -1,0 +1,42 @@
+/** Health check for this node's etcd member: its disk latency, its quota and its certificate. */
+import { msg } from '@ryokan/api/text.ts';
+import { type Finding, finding, type HealthCheck } from '../../host/health-check.ts';
+import { readableSize } from '../../util/readable-size.ts';
+import type { MemberHealth } from './health.ts';
+
+/** Fsync latency in ms above which a warning is shown. This is one tenth of the etcd election timeout. */
+const slowFsyncMs = 100;
+
+const monthSeconds = 30 * 24 * 3600;
+
+/** `member` returns the result of the last poll, or undefined if this node has no etcd member. */
+export const etcdMemberCheck = (member: () => MemberHealth | undefined): HealthCheck => ({
+  id: 'etcd-member',
+  run: () => storeWarnings(member()),
+});
+
+function storeWarnings(member: MemberHealth | undefined): Finding[] {
+  if (!member?.state) return [];
+  const { fsync = 0, used, quota, certificateExpiry = Number.POSITIVE_INFINITY } = member.state;
+  const warnings: Finding[] = [];
+  if (fsync > slowFsyncMs) {
+    const text = msg(
+      'node.slowClusterDisk',
+    )`The disk of the configuration store is slow: writes take up to ${Math.round(fsync)} ms. Above 1000 ms the cluster refuses changes. Move the data folder to an SSD that guests do not use.`;
+    warnings.push(finding('cluster-disk-slow', 'warning', text));
+  }
+  if (used > quota / 2) {
+    const text = msg(
+      'node.clusterStoreFull',
+    )`The configuration store of the cluster uses ${readableSize(used)} of ${readableSize(quota)}. When it is full, nothing can be changed. Delete large notes, snippets and guests that are no longer needed.`;
+    warnings.push(finding('cluster-store-full', used > quota * 0.8 ? 'danger' : 'warning', text));
+  }
+  const left = certificateExpiry - Date.now() / 1000;
+  if (left < monthSeconds) {
+    const text = msg(
+      'node.clusterCertificate',
+    )`The cluster certificate of this node expires in ${Math.max(0, Math.floor(left / 86_400))} days. After that, the node loses its connection to the cluster.`;
+    warnings.push(finding('cluster-certificate', left < monthSeconds / 4 ? 'danger' : 'warning', text));
+  }
+  return warnings;
+}

@@ -1,0 +1,159 @@
+/** Opens the databases and creates the components of the daemon. start.ts starts them. */
+import { join } from 'node:path';
+import { AuditLog } from '../access/audit/audit-log.ts';
+import { initializeAccess } from '../access/initialize.ts';
+import type { DaemonServices } from '../api/daemon-services.ts';
+import { daemonHandlers } from '../api/handlers/index.ts';
+import { EtcdMaintenance } from '../cluster/etcd/maintenance.ts';
+import { clusterTls } from '../cluster/pki/cluster-certificates.ts';
+import { loadCertificate, type NodeCertificate } from '../cluster/pki/node-certificate.ts';
+import { QuorumWatch } from '../cluster/quorum.ts';
+import { ForwardingTokens } from '../cluster/rpc/forwarding-token.ts';
+import { ConsoleSessions } from '../console/sessions.ts';
+import { defaultKvmCpu } from '../guests/qemu/command-line/devices/cpu.ts';
+import { guestAccount } from '../guests/qemu/guest-account.ts';
+import { qemuVersion } from '../guests/qemu/qemu-facts.ts';
+import { createHighAvailability } from '../ha/service.ts';
+import { installedPath } from '../host/install-layout.ts';
+import { workerFlags } from '../host/process/heap-tuning.ts';
+import { SpaceWatch } from '../host/space-reserve.ts';
+import { FirewallWatch } from '../network/firewall/watch.ts';
+import { NodeAccelerator } from '../node/accelerator.ts';
+import { EventHub, taskEvent } from '../status/events.ts';
+import { loadOf } from '../status/ha-load.ts';
+import { Peers } from '../status/peers.ts';
+import { maySeeTask } from '../status/task-access.ts';
+import { migrateToRelativePaths } from '../storage/relative-paths.ts';
+import { TaskManager } from '../tasks/task-manager.ts';
+import { type Core, createCore, type TaskParts } from './composition.ts';
+import { healthChecksOf } from './health-checks.ts';
+import { createLiveState, type LiveState } from './live-state.ts';
+
+export interface Daemon {
+  readonly core: Core;
+  readonly services: DaemonServices;
+  readonly live: LiveState;
+  readonly accelerator: NodeAccelerator;
+  readonly space: SpaceWatch;
+  readonly firewall: FirewallWatch;
+  readonly certificate: NodeCertificate;
+  readonly forwardingTokens: ForwardingTokens;
+}
+
+export async function assembleDaemon(dataDir: string): Promise<Daemon> {
+  const events = new EventHub();
+  const { core, tasks } = await openCore(dataDir, events);
+  const { paths, settings, log, store } = core.services;
+  const warningsChanged = () => events.publish({ type: 'warning', dataFor: () => ({}) });
+  const vmSettings = () => ({ cpu: defaultKvmCpu, ...guestAccount() });
+  const accelerator = new NodeAccelerator(paths, vmSettings, (result) => {
+    log.info(result, 'accelerator');
+    warningsChanged();
+  });
+  const space = new SpaceWatch(paths.root, paths.reserve, warningsChanged);
+  const live = createLiveState(core.services, events);
+  const firewall = new FirewallWatch(core.services, log, warningsChanged);
+  const certificate = await loadCertificate(paths.pki, settings.node);
+  const audit = await AuditLog.open({ folder: paths.auditLog, store, node: settings.node, log });
+  const forwardingTokens = new ForwardingTokens(store, paths, settings.node);
+  const etcdMaintenance = new EtcdMaintenance({
+    node: settings.node,
+    members: () => core.services.membership.etcdAddresses,
+    tls: () => clusterTls(paths),
+    verify: () => core.services.membership.verify(),
+    log,
+  });
+  const peers = new Peers({
+    membership: core.services.membership,
+    forwardingTokens,
+    resources: live.resources,
+    events,
+    node: settings.node,
+    identity: certificate,
+    log,
+  });
+  const quorum = new QuorumWatch({
+    membership: core.services.membership,
+    paths,
+    log,
+    missing: () => peers.offline(),
+  });
+  const ha = createHighAvailability(core.services, {
+    load: () => loadOf(live.resources),
+    onStates: (states) => live.resources.setHaStates(states),
+    isOnline: (node) => peers.isOnline(node),
+    hasQuorum: () => quorum.hadQuorum,
+  });
+  const services: DaemonServices = {
+    ...core.services,
+    quorum,
+    ha,
+    guests: live.guests,
+    monitor: live.monitor,
+    containers: live.containers,
+    sampler: live.sampler,
+    resources: live.resources,
+    etcdMaintenance,
+    peers,
+    balancer: live.balancer,
+    tasks,
+    events,
+    audit,
+    consoles: new ConsoleSessions(core.services.access),
+    runUndos: (undos) => tasks.rollBack(undos),
+    accelerator: () => accelerator.current,
+    qemuVersion: () => qemuVersion(join(paths.run, 'qemu-version')),
+    healthChecks: healthChecksOf(core.services, { live, accelerator, space, etcdMaintenance, ha }),
+    setAccelerator: (setting) => accelerator.set(setting),
+    certificate: { pem: certificate.cert, fingerprint: certificate.fingerprint },
+  };
+  daemonHandlers(core.table, services);
+  return { core, services, live, accelerator, space, firewall, certificate, forwardingTokens };
+}
+
+async function openCore(dataDir: string, events: EventHub): Promise<{ core: Core; tasks: TaskManager }> {
+  let tasks: TaskManager | undefined;
+  const core = await createCore({
+    dataDir,
+    role: 'daemon',
+    lockOwner: () => 'daemon',
+    listsSessions: true,
+    async prepare(store, paths) {
+      await migrateToRelativePaths(store, paths);
+      await initializeAccess(store, paths);
+    },
+    tasks: (parts) => {
+      tasks = createTaskManager(parts, dataDir, events);
+      return tasks;
+    },
+  });
+  if (!tasks) throw new Error('no task manager');
+  return { core, tasks };
+}
+
+function createTaskManager(parts: TaskParts, dataDir: string, events: EventHub): TaskManager {
+  const { db, clusterLog, undos, paths, settings, log } = parts;
+  return new TaskManager({
+    node: settings.node,
+    db,
+    logFolder: paths.taskLogs,
+    socket: paths.workerSocket,
+    workerCommand: [process.execPath, ...workerFlags, installedPath('worker.js'), dataDir],
+    undos,
+    log,
+    onBeginOrEnd: (row) => clusterLog.addTask(row),
+    onTask(row) {
+      if (!events.active) return;
+      events.publish({ ...taskEvent(row), task: row });
+    },
+    onLog(row, line) {
+      if (!events.active) return;
+      const data = { upid: row.upid, lines: [line] };
+      events.publish({
+        type: 'log',
+        dataFor: (call) => (maySeeTask(call, row) ? data : undefined),
+        upid: row.upid,
+      });
+    },
+  });
+}

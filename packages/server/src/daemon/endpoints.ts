@@ -1,0 +1,100 @@
+/** The ways in which clients reach the daemon, and the announcement that they can. */
+import { chmodSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { hasInitialPassword } from '../access/auth/initial-password.ts';
+import { loadTicketKeys } from '../access/auth/keys.ts';
+import { AuditTrail } from '../api/audit-trail.ts';
+import type { DaemonServices } from '../api/daemon-services.ts';
+import { Dispatcher } from '../api/dispatcher.ts';
+import { Forwarder } from '../api/forward.ts';
+import { haRedirection } from '../api/ha-redirect.ts';
+import { spiceTunnel } from '../api/handlers/qemu/spice.ts';
+import { IdempotentCalls } from '../api/idempotency.ts';
+import { serveGateway, serveLocal } from '../api/servers.ts';
+import { datacenterOption, datacenterOptionsPath } from '../config-store/documents/datacenter-options.ts';
+import type { Daemon } from './assemble.ts';
+import { type BackgroundService, fromStarter, type Stop } from './background-service.ts';
+import { installGatewayFiles } from './gateway-files.ts';
+import { gatewayUrl, startGateway } from './gateway-process.ts';
+import { sweepSpool } from './recovery.ts';
+
+export function createDispatcher({ core, services, certificate, forwardingTokens }: Daemon): Dispatcher {
+  const forwarder = new Forwarder({
+    membership: services.membership,
+    forwardingTokens,
+    node: services.settings.node,
+    identity: certificate,
+    isOnline: (node) => services.peers.isOnline(node),
+  });
+  return new Dispatcher(core.table, services, {
+    tunnel: spiceTunnel(services),
+    audit: new AuditTrail((event) => services.audit.add(event), loadTicketKeys(services.paths).secret),
+    idempotentCalls: new IdempotentCalls(core.db.idempotency),
+    forwardingTokens,
+    forwarder,
+    redirect: (method, params) => haRedirection(services, method, params),
+  });
+}
+
+/** Listens on the sockets for the CLI, the gateway and console connections. */
+export function socketServices(
+  { paths, consoles }: DaemonServices,
+  dispatcher: Dispatcher,
+): BackgroundService[] {
+  return [
+    fromStarter(
+      'CLI socket',
+      async () => (await serveLocal(paths.daemonSocket, dispatcher, paths.spool)).close,
+    ),
+    fromStarter('gateway socket', async () => (await serveGateway(paths.gatewaySocket, dispatcher)).close),
+    {
+      name: 'console socket',
+      start: () => consoles.listen(join(paths.run, 'relay.sock')),
+      stop: () => consoles.close(),
+    },
+  ];
+}
+
+/** Starts the gateway process and keeps its settings in sync with the datacenter options. */
+export async function runGateway({ core, services, certificate }: Daemon): Promise<Stop> {
+  const { settings, paths, store, log } = services;
+  const gateway = await startGateway({
+    settings,
+    paths,
+    certificate,
+    files: await installGatewayFiles(paths.gatewayFiles),
+    dynamicSettings: () => {
+      const hsts = datacenterOption(store, 'hsts');
+      return hsts === undefined ? {} : { hsts: Number(hsts) };
+    },
+    cleanUp: () => sweepSpool(core, paths.spool),
+    log,
+  });
+  const stopUpdates = store.watch(datacenterOptionsPath, () => gateway.update());
+  return () => {
+    stopUpdates();
+    return gateway.stop();
+  };
+}
+
+/** Writes DATA/run/ready. Returns a function that removes it. */
+export function markReady({ paths, settings }: DaemonServices): Stop {
+  // Write a temporary file and rename it, so that a process waiting for the file never reads partial content.
+  const next = `${paths.ready}.new`;
+  writeFileSync(next, JSON.stringify({ url: gatewayUrl(settings), pid: process.pid, node: settings.node }));
+  // The URL of the node is not secret, so the file is world-readable.
+  chmodSync(next, 0o644);
+  renameSync(next, paths.ready);
+  return () => rmSync(paths.ready, { force: true });
+}
+
+/** Prints the URL and login instructions when running on a terminal. */
+export async function printLoginHelp({ paths, settings, store }: DaemonServices): Promise<void> {
+  if (!process.stdout.isTTY && process.env.RYOKAN_ANNOUNCE !== '1') return;
+  const password = (await hasInitialPassword(store, paths))
+    ? `in the file ${paths.initialPassword}`
+    : 'the one you have set';
+  process.stdout.write(
+    `\nRyokan runs on node ${settings.node}.\nURL:      ${gatewayUrl(settings)}\nUser:     admin@pve (or root@pam with the password of root on this machine)\nPassword: ${password}\n\n`,
+  );
+}

@@ -1,0 +1,44 @@
+/** Lists the health checks of a node. */
+import { initialPasswordCheck } from '../access/health.ts';
+import type { EtcdMaintenance } from '../cluster/etcd/maintenance.ts';
+import { etcdMemberCheck } from '../cluster/etcd/member-check.ts';
+import type { Services } from '../guests/core/services.ts';
+import { guestConfigCheck, pendingReviewsCheck } from '../guests/health.ts';
+import { haProtectionCheck } from '../ha/health.ts';
+import type { HighAvailability } from '../ha/service.ts';
+import { diskSpaceCheck, unexpectedErrorsCheck } from '../host/health.ts';
+import type { HealthCheck } from '../host/health-check.ts';
+import type { SpaceWatch } from '../host/space-reserve.ts';
+import { bridgeCheck, firewallCheck } from '../network/health.ts';
+import { acceleratorCheck, type NodeAccelerator } from '../node/accelerator.ts';
+import { storageUsageCheck } from '../storage/health.ts';
+import type { LiveState } from './live-state.ts';
+
+interface CheckedParts {
+  readonly live: LiveState;
+  readonly accelerator: NodeAccelerator;
+  readonly space: SpaceWatch;
+  readonly etcdMaintenance: EtcdMaintenance;
+  readonly ha: HighAvailability;
+}
+
+/** The API returns the warnings in the order of this list. */
+export function healthChecksOf(
+  services: Services,
+  { live, accelerator, space, etcdMaintenance, ha }: CheckedParts,
+): HealthCheck[] {
+  const { store, paths, settings, storage } = services;
+  return [
+    initialPasswordCheck(store, paths),
+    acceleratorCheck(accelerator),
+    bridgeCheck,
+    guestConfigCheck(live.guests),
+    pendingReviewsCheck(services),
+    diskSpaceCheck(() => space.current, paths.root),
+    storageUsageCheck(storage, (name, timeframe) => live.sampler.storage(name).read(timeframe)),
+    etcdMemberCheck(() => etcdMaintenance.current.find(({ name }) => name === settings.node)),
+    haProtectionCheck(ha),
+    unexpectedErrorsCheck,
+    firewallCheck(paths),
+  ];
+}

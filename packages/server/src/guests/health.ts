@@ -1,0 +1,37 @@
+/** Health checks for guest configs and for the host resources that guests use. */
+import { msg } from '@ryokan/api/text.ts';
+import { type Finding, finding, type HealthCheck } from '../host/health-check.ts';
+import type { GuestServices } from './core/guest-services.ts';
+import type { GuestIndex } from './guest-index.ts';
+import { type UseToReview, usesToReview } from './legacy-approvals.ts';
+
+export const guestConfigCheck = (guests: Pick<GuestIndex, 'all'>): HealthCheck => ({
+  id: 'guest-configs',
+  run: () =>
+    [...guests.all()].flatMap(({ vmid, error }) =>
+      error ? [finding(`guest-${vmid}`, 'danger', error)] : [],
+    ),
+});
+
+export const pendingReviewsCheck = (services: GuestServices): HealthCheck => ({
+  id: 'pending-reviews',
+  run: async () => (await usesToReview(services)).map(reviewWarning),
+});
+
+function reviewWarning({ kind, id, paths, approve }: UseToReview): Finding {
+  const text = {
+    storage: () =>
+      msg(
+        'approval.reviewStorage',
+      )`Storage '${id}' uses ${paths.join(', ')}, which is outside the permitted folders. It still works. Review it, then approve it as root on the node: ${approve}`,
+    mapping: () =>
+      msg(
+        'approval.reviewMapping',
+      )`Directory mapping '${id}' gives guests access to ${paths.join(', ')}, which is outside the permitted folders. It still works. Review it, then approve it as root on the node: ${approve}`,
+    hookscript: () =>
+      msg(
+        'approval.reviewHookscript',
+      )`The hook script '${id}' runs as root, but root@pam has not approved it yet. Review it, then approve it as root on the node: ${approve}`,
+  }[kind]();
+  return finding(`review-${kind}-${id}`, 'warning', text);
+}

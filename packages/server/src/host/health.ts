@@ -1,0 +1,36 @@
+/** Health checks for the data folder and the current process. */
+import { msg } from '@ryokan/api/text.ts';
+import { readableSize } from '../util/readable-size.ts';
+import { type Finding, finding, type HealthCheck } from './health-check.ts';
+import { lowSpaceBytes, type NodeSpace } from './space-reserve.ts';
+import { unexpectedErrors } from './unexpected-errors.ts';
+
+export const diskSpaceCheck = (space: () => NodeSpace, folder: string): HealthCheck => ({
+  id: 'disk-space',
+  run: () => spaceWarnings(space(), folder),
+});
+
+export const unexpectedErrorsCheck: HealthCheck = { id: 'unexpected-errors', run: unexpectedWarnings };
+
+function spaceWarnings({ free, onReserve }: NodeSpace, folder: string): Finding[] {
+  if (onReserve) {
+    const text = msg(
+      'node.diskFull',
+    )`The file system of ${folder} is full (${readableSize(free)} free). Guests whose disks grow are paused, and changes may fail. Delete ISO images, templates or unused disks, or enlarge the file system.`;
+    return [finding('disk-full', 'danger', text)];
+  }
+  if (free >= lowSpaceBytes) return [];
+  const text = msg(
+    'node.diskNearlyFull',
+  )`The file system of ${folder} has only ${readableSize(free)} free. Delete ISO images, templates or unused disks, or enlarge the file system.`;
+  return [finding('disk-nearly-full', 'warning', text)];
+}
+
+function unexpectedWarnings(): Finding[] {
+  const { count, last } = unexpectedErrors();
+  if (!last) return [];
+  const text = msg(
+    'node.unexpectedErrors',
+  )`Unexpected errors since the start of the node: ${count}. The last one: ${last.message} (${last.where}). Each ended only its own operation; the daemon's log has the details.`;
+  return [finding('unexpected-errors', 'warning', text)];
+}

@@ -1,0 +1,20 @@
+/** Runs the health checks that the modules export. daemon/health-checks.ts lists them. */
+import type { Finding, HealthCheck } from '../../host/health-check.ts';
+import type { Logger } from '../../host/log.ts';
+
+/**
+ * Returns the findings in the order of `checks`. Rejects if a check throws, because a list without that
+ * check's findings would look like a healthy result.
+ */
+export async function runHealthChecks(checks: readonly HealthCheck[], log: Logger): Promise<Finding[]> {
+  const findings: Finding[] = [];
+  for (const check of checks) {
+    try {
+      findings.push(...(await check.run()));
+    } catch (error) {
+      log.warn({ check: check.id, err: error }, 'a health check failed');
+      throw error;
+    }
+  }
+  return findings;
+}

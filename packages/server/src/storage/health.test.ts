@@ -1,0 +1,28 @@
+import { expect, test } from 'vitest';
+import { Series } from '../metrics/series.ts';
+import { storageUsageCheck } from './health.ts';
+
+const day = 24 * 3600;
+
+test('warns from 80 % of storage or thin pool metadata usage and estimates when it will be full', async () => {
+  const day0 = 1_800_000_000;
+  const warningsAfter = async (values: readonly Record<string, number>[]) => {
+    const series = new Series();
+    values.forEach((value, i) => void series.add(day0 + i * day, { total: 100, ...value }));
+    const configs = () => [
+      { storage: 'fast', type: 'lvmthin', properties: { vgname: 'pve', thinpool: 'data' } },
+    ];
+    const check = storageUsageCheck({ configs }, (_storage, timeframe) => series.read(timeframe));
+    return (await check.run()).map(({ severity, text }) => `${severity}: ${text}`);
+  };
+  expect(await warningsAfter([{ used: 79, metadata: 0.79 }])).toEqual([]);
+  expect(await warningsAfter([{ used: 80 }])).toEqual([expect.stringMatching(/^warning: .* is 80 % full\./)]);
+  const growing = Array.from({ length: 11 }, (_, i) => ({ used: 80 + i }));
+  expect(await warningsAfter(growing)).toEqual([
+    expect.stringMatching(/90 % full and will be full in about 10 days/),
+  ]);
+  expect(await warningsAfter([{ used: 96, metadata: 0.85 }])).toEqual([
+    expect.stringMatching(/^danger: /),
+    expect.stringMatching(/^warning: .*used 85 % of its metadata.*--poolmetadatasize \+1G pve\/data$/),
+  ]);
+});
