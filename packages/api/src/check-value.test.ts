@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { inEnglish } from './errors.ts';
-import { checkFormat, isIpv6 } from './schema/formats.ts';
+import { checkFormat } from './schema/formats.ts';
 import {
   formatPropertyString,
   PropertyString,
@@ -102,14 +102,6 @@ describe('property strings', () => {
 });
 
 describe('formats', () => {
-  test.each(['::', '::1', '2001:db8::1', '1:2:3:4:5:6:7:8', '::ffff:192.0.2.1', 'fe80::a'])(
-    'accepts %s as an IPv6 address',
-    (text) => expect(isIpv6(text)).toBe(true),
-  );
-  test.each(['1', ':', ':::', '1::2::3', '1:2:3:4:5:6:7', '1:2:3:4:5:6:7:8:9', '12345::', '::1.2.3', 'g::'])(
-    'rejects %s as an IPv6 address',
-    (text) => expect(isIpv6(text)).toBe(false),
-  );
   test.each([
     ['CIDR', '10.0.0.1/24', true],
     ['CIDR', '10.0.0.1/33', false],

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { seededRandom } from './random.fixture.ts';
 import { markBackups, type Retention, type RetentionCandidate, simulateRetention } from './retention.ts';
 
 /** Creates backups of one guest at the given local times, such as `2026-01-31 23:59`. */
@@ -66,15 +67,6 @@ describe('markBackups', () => {
     ]);
   });
 });
-
-/** Returns a seeded pseudo-random generator, so that every run tests the same cases. */
-function seededRandom(seed: number): () => number {
-  let state = seed;
-  return () => {
-    state = (state * 48_271) % 2_147_483_647;
-    return state / 2_147_483_647;
-  };
-}
 
 const keys = [
   'keep-last',

@@ -1,11 +1,13 @@
 /** Schemas shared by the firewall methods at the datacenter, node and guest levels. */
+
+import { isCidr, isIp } from '../ip-syntax.ts';
 import { msg } from '../text.ts';
-import { defineFormat, isCidr, isIpv4, isIpv6, notValid } from './formats.ts';
+import { defineFormat, notValid } from './formats.ts';
 import { Bit, Digest, Enum, Format, Texts, Type } from './types.ts';
 
 const Optional = Type.Optional;
 
-const isAddress = (text: string): boolean => isIpv4(text) || isIpv6(text) || isCidr(text);
+const isAddress = (text: string): boolean => isIp(text) || isCidr(text);
 const namePattern = '[A-Za-z][A-Za-z0-9\\-_]+';
 const aliasPattern = new RegExp(`^(dc/|guest/)?${namePattern}$`);
 

@@ -4,6 +4,7 @@
  * and `-opt` allows an empty value.
  */
 
+import { isCidr, isIp, isIpv4, isIpv4Netmask, isIpv6 } from '../ip-syntax.ts';
 import { type AnyText, msg, type Text } from '../text.ts';
 
 type Check = (text: string) => AnyText | undefined;
@@ -18,44 +19,10 @@ const patternCheck = (what: Text, pattern: RegExp): Check => {
 
 const dnsLabel = '(?:[a-zA-Z0-9](?:[a-zA-Z0-9-]*[a-zA-Z0-9])?)';
 const dnsName = new RegExp(`^${dnsLabel}(?:\\.${dnsLabel})*$`);
-const octet = '(?:25[0-5]|2[0-4]\\d|1\\d\\d|[1-9]?\\d)';
-const ipv4 = new RegExp(`^${octet}(?:\\.${octet}){3}$`);
-
-/**
- * Checks for an IPv6 address in RFC 4291 text form, without a zone. Allows groups of up to four hex digits,
- * at most one `::`, and a trailing IPv4 address.
- */
-export function isIpv6(text: string): boolean {
-  const halves = text.split('::');
-  if (halves.length > 2) return false;
-  const count = (half: string): number => {
-    if (half === '') return 0;
-    const groups = half.split(':');
-    const last = groups[groups.length - 1] as string;
-    const tail = last.includes('.') && ipv4.test(last) ? 2 : /^[0-9a-fA-F]{1,4}$/.test(last) ? 1 : Number.NaN;
-    return groups.slice(0, -1).every((group) => /^[0-9a-fA-F]{1,4}$/.test(group))
-      ? groups.length - 1 + tail
-      : Number.NaN;
-  };
-  const groups = halves.map(count).reduce((sum, groupCount) => sum + groupCount, 0);
-  return halves.length === 2 ? groups <= 7 : groups === 8;
-}
-
-export const isIpv4 = (text: string): boolean => ipv4.test(text);
-
-export const isCidr = (text: string, version?: 4 | 6): boolean => {
-  const match = /^(.+)\/(\d{1,3})$/.exec(text);
-  if (!match) return false;
-  const [, address, bits] = match as unknown as [string, string, string];
-  if (version !== 6 && isIpv4(address)) return Number(bits) <= 32;
-  return version !== 4 && isIpv6(address) && Number(bits) <= 128;
-};
 
 const predicateCheck = (what: Text, ok: (text: string) => boolean): Check => {
   return (text) => (ok(text) ? undefined : notValid(what));
 };
-
-const binaryOctet = (octet: string): string => Number(octet).toString(2).padStart(8, '0');
 
 const vmid: Check = (text) =>
   /^[1-9][0-9]{2,8}$/.test(text) ? undefined : notValid(msg('format.vmId')`VM ID`);
@@ -180,14 +147,12 @@ const formats = new Map<string, Check>([
   ],
   ['ipv4', predicateCheck(msg('format.ipv4Address')`IPv4 address`, isIpv4)],
   ['ipv6', predicateCheck(msg('format.ipv6Address')`IPv6 address`, isIpv6)],
-  ['ip', predicateCheck(msg('format.ipAddress')`IP address`, (text) => isIpv4(text) || isIpv6(text))],
+  ['ip', predicateCheck(msg('format.ipAddress')`IP address`, isIp)],
   [
     'ipv4mask',
     predicateCheck(
       msg('format.netmask')`netmask`,
-      (text) =>
-        /^([12]?\d|3[0-2])$/.test(text) ||
-        (isIpv4(text) && /^1*0*$/.test(text.split('.').map(binaryOctet).join(''))),
+      (text) => /^([12]?\d|3[0-2])$/.test(text) || isIpv4Netmask(text),
     ),
   ],
   [
@@ -197,13 +162,7 @@ const formats = new Map<string, Check>([
       return Number(from) >= 1 && Number(from) <= Number(to) && Number(to) <= 4094;
     }),
   ],
-  [
-    'address',
-    predicateCheck(
-      msg('format.address')`address`,
-      (text) => isIpv4(text) || isIpv6(text) || dnsName.test(text),
-    ),
-  ],
+  ['address', predicateCheck(msg('format.address')`address`, (text) => isIp(text) || dnsName.test(text))],
   ['CIDR', predicateCheck(msg('format.cidrNetwork')`CIDR network`, (text) => isCidr(text))],
   ['CIDRv4', predicateCheck(msg('format.cidrNetwork')`CIDR network`, (text) => isCidr(text, 4))],
   ['CIDRv6', predicateCheck(msg('format.cidrNetwork')`CIDR network`, (text) => isCidr(text, 6))],

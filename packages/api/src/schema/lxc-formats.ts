@@ -1,7 +1,8 @@
 /** Formats that are specific to container configs. Importing this module registers them. */
 import { msg } from '../text.ts';
-import { checkFormat, defineFormat, isIpv4, isIpv6, notValid, splitList } from './formats.ts';
+import { checkFormat, defineFormat, notValid, splitList } from './formats.ts';
 import './qemu-formats.ts';
+import { isIp, isIpv6 } from '../ip-syntax.ts';
 
 defineFormat('pve-lxc-mp-string', (text) => {
   // With `..`, a mount could escape the container, or a bind mount could escape an allowed directory.
@@ -21,7 +22,7 @@ defineFormat('lxc-ip-with-ll-iface', (text) => {
     return isIpv6(address) && /^fe80:/i.test(address) && /^[\w.-]{1,15}$/.test(zone)
       ? undefined
       : msg('format.zone')`only a link-local IPv6 address can name an interface`;
-  return isIpv4(address) || isIpv6(address) ? undefined : notValid(msg('format.ipAddress')`IP address`);
+  return isIp(address) ? undefined : notValid(msg('format.ipAddress')`IP address`);
 });
 defineFormat('lxc-ip-with-ll-iface-list', (text) => {
   if (text === 'host') return undefined;

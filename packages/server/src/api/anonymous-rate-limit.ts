@@ -4,6 +4,7 @@
  * refused, so logged-in users cannot be locked out. Loopback addresses are exempt, because all clients behind
  * a proxy on this node would share one limit.
  */
+import { formatRange, isLoopback, networkOf, parsePeerIp, withoutZone } from '@ryokan/api/ip-address.ts';
 
 /** Token bucket size and refill rate, in requests. */
 const burst = 300;
@@ -27,7 +28,7 @@ export class AnonymousRateLimiter {
    * retry.
    */
   take(address: string): number {
-    const name = networkOf(address);
+    const name = bucketKey(address);
     if (name === undefined) return 0;
     const now = this.clock();
     const known = this.buckets.get(name);
@@ -49,17 +50,9 @@ export class AnonymousRateLimiter {
  * Returns the rate limit key for an address, or undefined for a local one. IPv6 addresses are grouped by /64,
  * because a single client controls the whole prefix.
  */
-function networkOf(address: string): string | undefined {
-  const plain = address.replace(/^::ffff:(?=\d+\.)/i, '').replace(/%.*$/, '');
-  if (plain === '::1' || plain.startsWith('127.') || !/[.:]/.test(plain)) return undefined;
-  if (!plain.includes(':')) return plain;
-  const [head = '', tail] = plain.split('::');
-  const start = head === '' ? [] : head.split(':');
-  const end = tail === undefined || tail === '' ? [] : tail.split(':');
-  const zeros = tail === undefined ? 0 : 8 - start.length - end.length;
-  const groups = [...start, ...Array.from({ length: Math.max(0, zeros) }, () => '0'), ...end];
-  return groups
-    .slice(0, 4)
-    .map((group) => group.replace(/^0+(?=.)/, '').toLowerCase())
-    .join(':');
+function bucketKey(address: string): string | undefined {
+  const ip = parsePeerIp(withoutZone(address));
+  // Only a caller on the Unix socket has no IP address.
+  if (!ip || isLoopback(ip)) return undefined;
+  return formatRange(networkOf(ip, ip.family === 4 ? 32 : 64));
 }

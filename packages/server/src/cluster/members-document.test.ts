@@ -1,16 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { hostOf, isNextVoter, type Member, type Members, votersOf } from './members-document.ts';
-
-describe('hostOf', () => {
-  it.each([
-    ['192.0.2.1', 8006, '192.0.2.1'],
-    ['192.0.2.1', 8007, '192.0.2.1:8007'],
-    ['2001:db8::1', 8006, '2001:db8::1'],
-    ['2001:db8::1', 8007, '[2001:db8::1]:8007'],
-  ])('formats address %s with port %i', (address, port, host) => {
-    expect(hostOf({ address, port })).toBe(host);
-  });
-});
+import { isNextVoter, type Member, type Members, votersOf } from './members-document.ts';
 
 describe('etcd voters', () => {
   const member = (id: number): Member => ({

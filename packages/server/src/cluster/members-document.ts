@@ -2,7 +2,8 @@
  * `cluster.json` lists the cluster's nodes and their addresses. etcd membership is derived from it, so any
  * daemon that reads it can complete an interrupted join or removal.
  */
-import { isIpv6 } from '@ryokan/api/schema/formats.ts';
+
+import { urlHost } from '@ryokan/api/host-port.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 
 export const membersPath = 'cluster.json';
@@ -110,17 +111,10 @@ export function isNextVoter(
     .every((name) => etcd.some((etcdMember) => etcdMember.name === name));
 }
 
-/** Formats a node's API address for display, omitting the default port. */
-export function hostOf({ address, port }: Pick<Member, 'address' | 'port'>): string {
-  if (port === 8006) return address;
-  return `${isIpv6(address) ? `[${address}]` : address}:${port}`;
-}
-
 export const clientPort = 2379;
 export const peerPort = 2380;
 
-const url = (address: string, port: number): string =>
-  `https://${isIpv6(address) ? `[${address}]` : address}:${port}`;
+const url = (address: string, port: number): string => `https://${urlHost(address)}:${port}`;
 
 /** Returns a member's addresses, `link0` first. */
 export const addressesOf = ({ address, address1 }: Pick<Member, 'address' | 'address1'>): string[] =>

@@ -68,6 +68,3 @@ export function nodeAddress({ listen }: Pick<NodeSettings, 'listen'>): string {
     .find((entry) => !entry.internal && entry.family === 'IPv4')?.address;
   return own ?? '127.0.0.1';
 }
-
-/** Formats a host for use in a URL, adding brackets around IPv6 addresses. */
-export const urlHost = (host: string): string => (host.includes(':') ? `[${host}]` : host);

@@ -1,8 +1,8 @@
 /** Target-side helpers that track the source node's config lock and choose the address to listen on. */
-import { BlockList } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
+import { contains, parseIp, parseNetwork } from '@ryokan/api/ip-address.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { readMembers } from '../cluster/members-document.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
@@ -57,11 +57,12 @@ export async function watchSourceLock(
 /** Returns this node's address in the migration network, or its cluster address if no network is given. */
 export function migrationAddress({ store, settings }: GuestServices, network: string | undefined): string {
   if (network === undefined) return readMembers(store)?.nodes[settings.node]?.address ?? '127.0.0.1';
-  const wanted = new BlockList();
-  const [net = '', prefix] = network.split('/');
-  wanted.addSubnet(net, Number(prefix), net.includes(':') ? 'ipv6' : 'ipv4');
+  const wanted = parseNetwork(network);
   const own = Object.values(networkInterfaces()).flatMap((list) => list ?? []);
-  const found = own.find(({ address, family }) => wanted.check(address, family === 'IPv6' ? 'ipv6' : 'ipv4'));
+  const found = own.find(({ address }) => {
+    const ip = parseIp(address);
+    return wanted && ip && contains(wanted, ip);
+  });
   if (found) return found.address;
   throw new RyokanError(
     'state',

@@ -6,6 +6,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
+import { netmaskOf } from '@ryokan/api/ip-address.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { readTextIfPresent } from '../host/files.ts';
 import { ExecError, run } from '../host/process/exec.ts';
@@ -75,7 +76,7 @@ function dnsmasqArguments(server: DhcpServer): string[] {
     `--interface=${server.bridge}`,
     '--except-interface=lo',
     '--bind-interfaces',
-    `--dhcp-range=${server.start},${server.end},${netmask(server.prefix)},12h`,
+    `--dhcp-range=${server.start},${server.end},${netmaskOf(4, server.prefix)},12h`,
     `--dhcp-leasefile=${server.leaseFile}`,
     '--dhcp-authoritative',
     // The address conflict check would delay a guest's first boot by 3 s.
@@ -122,8 +123,4 @@ export function readLeases(leaseFile: string): Lease[] {
       ...(hostname && hostname !== '*' ? { hostname } : {}),
       expires: Number(expires),
     }));
-}
-
-function netmask(prefix: number): string {
-  return [0, 1, 2, 3].map((byte) => 256 - 2 ** (8 - Math.min(8, Math.max(0, prefix - byte * 8)))).join('.');
 }

@@ -9,6 +9,7 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
+import { formatIp, type IpNetwork, overlaps, parseNetwork } from '@ryokan/api/ip-address.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { readTextIfPresent, writeFileAtomic } from '../host/files.ts';
 import type { DataPaths } from '../host/paths.ts';
@@ -17,7 +18,6 @@ import type { TaskContext } from '../tasks/task.ts';
 import type { UndoTable } from '../tasks/undo.ts';
 import { bridgePorts, interfaceExists, routes } from './bridge.ts';
 import { type DhcpServer, dhcpServer, type Lease, readLeases, startDhcp, stopDhcp } from './dhcp-server.ts';
-import { formatIpv4, overlap, parseNetwork, size } from './ipv4.ts';
 import * as nat from './nat-rules.ts';
 
 export interface NatBridge {
@@ -285,8 +285,8 @@ type Subnet = Pick<NatBridge, 'address' | 'prefix' | 'dhcpStart' | 'dhcpEnd'>;
 async function freeSubnet(): Promise<Subnet> {
   const used = await usedNetworks();
   for (let third = 0; third < 256; third++) {
-    const network = { base: (10 * 256 + 77) * 65_536 + third * 256, prefix: 24 };
-    if (!used.some((other) => overlap(other, network))) return subnet(network.base + 1, network);
+    const network = parseNetwork(`10.77.${third}.1/24`);
+    if (network && !used.some((other) => overlaps(other, network))) return subnet(network);
   }
   throw new RyokanError(
     'failed',
@@ -296,7 +296,7 @@ async function freeSubnet(): Promise<Subnet> {
 
 async function checkSubnet(cidr: string): Promise<Subnet> {
   const network = parseNetwork(cidr);
-  if (!network || network.prefix < 16 || network.prefix > 29) {
+  if (network?.family !== 4 || network.prefix < 16 || network.prefix > 29) {
     throw new RyokanError(
       'parameter',
       msg(
@@ -304,8 +304,7 @@ async function checkSubnet(cidr: string): Promise<Subnet> {
       )`'${cidr}' is not a valid subnet for a NAT bridge. Specify an address with a prefix length from 16 to 29. Example: 10.77.0.1/24`,
     );
   }
-  const last = network.base + size(network.prefix) - 1;
-  if (network.address === network.base || network.address === last) {
+  if (network.address === network.first || network.address === network.last) {
     throw new RyokanError(
       'parameter',
       msg(
@@ -313,44 +312,45 @@ async function checkSubnet(cidr: string): Promise<Subnet> {
       )`'${cidr}' is the network or broadcast address of the subnet. Specify the address of the bridge.`,
     );
   }
-  const clash = (await usedNetworks()).find((other) => overlap(other, network));
+  const clash = (await usedNetworks()).find((other) => overlaps(other, network));
   if (clash) {
-    const taken = `${formatIpv4(clash.base)}/${clash.prefix}`;
+    const taken = `${formatIpv4(clash.first)}/${clash.prefix}`;
     throw new RyokanError(
       'parameter',
       msg('network.subnetInUse')`The subnet ${cidr} overlaps with ${taken}, which this node already uses.`,
     );
   }
-  return subnet(network.address, network);
+  return subnet(network);
 }
 
 /** Returns the destination networks of all routes except the default route. */
-async function usedNetworks() {
+async function usedNetworks(): Promise<IpNetwork[]> {
   return (await routes())
-    .map((route) => parseNetwork(route.destination))
-    .filter((network) => network !== undefined && network.prefix > 0)
-    .map((network) => network as NonNullable<typeof network>);
+    .flatMap((route) => parseNetwork(route.destination) ?? [])
+    .filter(({ prefix }) => prefix > 0);
 }
 
 /**
  * Computes the DHCP range, which starts after the reserved static addresses. In a small subnet it covers all
  * host addresses.
  */
-function subnet(address: number, network: { base: number; prefix: number }): Subnet {
-  const last = network.base + size(network.prefix) - 2;
-  const first = network.base + (size(network.prefix) >= 4 * staticAddressCount ? staticAddressCount : 1);
+function subnet({ address, prefix, first, last }: IpNetwork): Subnet {
+  const size = Number(last - first) + 1;
+  const reserved = size >= 4 * staticAddressCount ? staticAddressCount : 1;
   // The range may include the bridge's address, because dnsmasq never leases its own address.
   return {
     address: formatIpv4(address),
-    prefix: network.prefix,
-    dhcpStart: formatIpv4(first),
-    dhcpEnd: formatIpv4(last),
+    prefix,
+    dhcpStart: formatIpv4(first + BigInt(reserved)),
+    dhcpEnd: formatIpv4(last - 1n),
   };
 }
 
 function subnetBase(bridge: NatBridge): string {
-  return formatIpv4(parseNetwork(`${bridge.address}/${bridge.prefix}`)?.base ?? 0);
+  return formatIpv4(parseNetwork(`${bridge.address}/${bridge.prefix}`)?.first ?? 0n);
 }
+
+const formatIpv4 = (value: bigint): string => formatIp({ family: 4, value });
 
 /** Returns a random locally administered unicast MAC address. */
 function randomMac(): string {

@@ -8,7 +8,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { readFile, rm } from 'node:fs/promises';
 import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
-import { isIpv4, isIpv6 } from '@ryokan/api/schema/formats.ts';
+import { isIp } from '@ryokan/api/ip-syntax.ts';
 import type { EtcdTls } from '../../config-store/etcd/client.ts';
 import { ensureDir, readTextIfPresent, writeFileAtomic } from '../../host/files.ts';
 import { clusterFiles, type DataPaths } from '../../host/paths.ts';
@@ -88,8 +88,7 @@ export function ownAddresses(): string[] {
 
 /** Returns whether the address currently belongs to this host. Always true for a host name. */
 export function isOwnAddress(address: string): boolean {
-  const isNumeric = isIpv4(address) || isIpv6(address);
-  return !isNumeric || address.startsWith('127.') || ownAddresses().includes(address);
+  return !isIp(address) || address.startsWith('127.') || ownAddresses().includes(address);
 }
 
 /**
@@ -108,9 +107,7 @@ export async function refreshCertificate(
   }
   if (existsSync(files.next)) return;
   const cert = new X509Certificate(readFileSync(files.cert));
-  const covers = addresses.every(
-    (address) => !(isIpv4(address) || isIpv6(address)) || cert.checkIP(address) !== undefined,
-  );
+  const covers = addresses.every((address) => !isIp(address) || cert.checkIP(address) !== undefined);
   if (!covers || expiresWithin(cert, renewBeforeMs))
     await issueNodeCertificate(paths, node, addresses, files.cert);
 }
@@ -127,7 +124,7 @@ export async function issueNodeCertificate(
 ): Promise<void> {
   const files = clusterFiles(paths);
   const names = [...new Set(addresses)].map((address) =>
-    isIpv4(address) || isIpv6(address) ? `IP:${address}` : `DNS:${address}`,
+    isIp(address) ? `IP:${address}` : `DNS:${address}`,
   );
   const authority = {
     cert: await readFile(files.authority, 'utf8'),

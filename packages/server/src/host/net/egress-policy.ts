@@ -5,8 +5,9 @@
  * actually used.
  */
 import { lookup } from 'node:dns';
-import { BlockList, isIP, type LookupFunction } from 'node:net';
+import { isIP, type LookupFunction } from 'node:net';
 import { RyokanError } from '@ryokan/api/errors.ts';
+import { embeddedIpv4, networkMatcher, parseIp, withoutZone } from '@ryokan/api/ip-address.ts';
 import { msg } from '@ryokan/api/text.ts';
 
 /**
@@ -16,15 +17,6 @@ import { msg } from '@ryokan/api/text.ts';
  * - `public`: also blocks private networks (RFC 1918, RFC 6598, RFC 4193).
  */
 export type EgressPolicy = 'any' | 'network' | 'public';
-
-function listOf(ranges: readonly string[]): BlockList {
-  const list = new BlockList();
-  for (const range of ranges) {
-    const [address = '', length] = range.split('/');
-    list.addSubnet(address, Number(length), isIP(address) === 6 ? 'ipv6' : 'ipv4');
-  }
-  return list;
-}
 
 const localRanges = [
   '0.0.0.0/8',
@@ -43,10 +35,11 @@ const privateRanges = [
   'fc00::/7',
   'fec0::/10',
 ];
-const blockLists: Readonly<Record<Exclude<EgressPolicy, 'any'>, BlockList>> = {
-  network: listOf(localRanges),
-  public: listOf([...localRanges, ...privateRanges]),
+const isBlocked = {
+  network: networkMatcher(...localRanges),
+  public: networkMatcher(...localRanges, ...privateRanges),
 };
+const isMappedOrNat64 = networkMatcher('::ffff:0:0/96', '64:ff9b::/96');
 
 /**
  * Returns true if the policy allows connections to this IP address. IPv4-mapped and NAT64 addresses are
@@ -54,22 +47,8 @@ const blockLists: Readonly<Record<Exclude<EgressPolicy, 'any'>, BlockList>> = {
  */
 export function isEgressAllowed(address: string, reach: EgressPolicy): boolean {
   if (reach === 'any') return true;
-  const [plain = ''] = address.split('%');
-  const ipv4 = embeddedIpv4(plain);
-  if (ipv4 !== undefined) return isEgressAllowed(ipv4, reach);
-  const family = isIP(plain);
-  return family !== 0 && !blockLists[reach].check(plain, family === 6 ? 'ipv6' : 'ipv4');
-}
-
-/** Extracts the IPv4 address from any notation of ::ffff:a.b.c.d or 64:ff9b::a.b.c.d. */
-function embeddedIpv4(address: string): string | undefined {
-  if (isIP(address) !== 6) return undefined;
-  // The URL parser normalizes IPv6 addresses to their shortest form, with hexadecimal groups only.
-  const shortest = new URL(`http://[${address}]/`).hostname.slice(1, -1);
-  const match = /^(?:::ffff:|64:ff9b::)([0-9a-f]{1,4}):([0-9a-f]{1,4})$/.exec(shortest);
-  if (!match) return undefined;
-  const [high, low] = [Number.parseInt(match[1] as string, 16), Number.parseInt(match[2] as string, 16)];
-  return [high >> 8, high & 255, low >> 8, low & 255].join('.');
+  const ip = parseIp(withoutZone(address));
+  return ip !== undefined && !isBlocked[reach](isMappedOrNat64(ip) ? embeddedIpv4(ip) : ip);
 }
 
 /**

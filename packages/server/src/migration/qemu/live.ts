@@ -1,5 +1,6 @@
 /** Source side of a live migration, up to the exit of the local QEMU. */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { urlHost } from '@ryokan/api/host-port.ts';
 import { guestOwner, type StoredGuest } from '../../guests/core/guest-store.ts';
 import type { JsonObject, QmpClient } from '../../guests/qemu/qmp/client.ts';
 import { targetMustWait } from '../../transfer/target-space.ts';
@@ -51,7 +52,7 @@ export async function sendRunning(
     });
   const mirrored = copied.filter(({ key }) => !differences.has(key));
   const sizes = new Map(mirrored.map(({ key, size }) => [key, size]));
-  const host = endpoint.host.includes(':') ? `[${endpoint.host}]` : endpoint.host;
+  const host = urlHost(endpoint.host);
   const destination: Destination = {
     uri: `tcp:${host}:${endpoint.port}`,
     disk: (key, name) => diskTarget(endpoint, { key, size: sizes.get(key) ?? 0 }, name),

@@ -3,6 +3,7 @@
  * takes ownership of the guest.
  */
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
+import { urlHost } from '@ryokan/api/host-port.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestConfigFile } from '../../guests/core/config/config-file.ts';
@@ -253,7 +254,7 @@ async function listen(
     qmp.execute('migrate-set-capabilities', { capabilities: [{ capability: 'events', state: true }] }),
     key === undefined ? undefined : qmp.execute('migrate-set-parameters', { 'tls-creds': credentials }),
   ]);
-  await qmp.execute('migrate-incoming', { uri: `tcp:${host.includes(':') ? `[${host}]` : host}:${port}` });
+  await qmp.execute('migrate-incoming', { uri: `tcp:${urlHost(host)}:${port}` });
   const disks = volumes.filter(isWritten);
   const own = { host, port, ...(key === undefined ? {} : { key }) };
   if (disks.length === 0) return own;

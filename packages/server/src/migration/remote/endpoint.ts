@@ -6,6 +6,7 @@ import { lookup } from 'node:dns/promises';
 import { isIP } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { RyokanError } from '@ryokan/api/errors.ts';
+import { urlHost } from '@ryokan/api/host-port.ts';
 import { msg } from '@ryokan/api/text.ts';
 import WebSocket, { createWebSocketStream } from 'ws';
 import { fetchTrustedFingerprint } from '../../cluster/join-client.ts';
@@ -94,7 +95,7 @@ export class RemoteCluster {
   /** Opens a byte stream to a socket in the remote cluster. */
   async connect(path: string, params: Readonly<Record<string, string>>): Promise<Duplex> {
     const { address, port } = this.node;
-    const host = isIP(address) === 6 ? `[${address}]` : address;
+    const host = urlHost(address);
     const url = `wss://${host}:${port}/api2/json${path}?${new URLSearchParams(params)}`;
     const socket = new WebSocket(url, 'binary', {
       agent: new PeerHttpsAgent(this.node, { connectTimeout: connectTimeoutMs }),

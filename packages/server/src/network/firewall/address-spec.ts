@@ -2,8 +2,8 @@
  * Parses the source and destination fields of firewall rules, which contain addresses, aliases or IP sets.
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
+import { type IpRange, parseRange } from '@ryokan/api/ip-address.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { type AddressRange, parseAddress } from './address.ts';
 
 /**
  * Where a name is defined: `dc` is the datacenter's firewall config and `guest` the guest's. An unscoped name
@@ -12,7 +12,7 @@ import { type AddressRange, parseAddress } from './address.ts';
 export type Scope = 'dc' | 'guest';
 
 export type AddressPart =
-  | { readonly kind: 'range'; readonly range: AddressRange }
+  | { readonly kind: 'range'; readonly range: IpRange }
   | { readonly kind: 'alias' | 'ipset'; readonly scope: Scope | undefined; readonly name: string };
 
 const namePattern = /^(?:(dc|guest)\/)?([A-Za-z][\w-]+)$/;
@@ -35,7 +35,7 @@ export function splitAddresses(text: string): AddressPart[] {
 }
 
 function parsePart(text: string): AddressPart {
-  const range = parseAddress(text);
+  const range = parseRange(text);
   if (range) return { kind: 'range', range };
   const isSet = text.startsWith('+');
   const [, scope, name] = namePattern.exec(isSet ? text.slice(1) : text) ?? [];

@@ -1,47 +1,10 @@
+import { formatRange, parseRange } from '@ryokan/api/ip-address.ts';
 import { expect, test } from 'vitest';
-import { effectiveRanges, formatRange, linkLocalAddress, parseAddress, type SetEntry } from './address.ts';
-
-const format = (text: string): string | undefined => {
-  const range = parseAddress(text);
-  return range && formatRange(range);
-};
-
-test.each([
-  ['192.0.2.1', '192.0.2.1'],
-  ['192.0.2.77/24', '192.0.2.0/24'],
-  ['0.0.0.0/0', '0.0.0.0/0'],
-  ['192.0.2.1-192.0.2.9', '192.0.2.1-192.0.2.9'],
-  ['192.0.2.0-192.0.2.255', '192.0.2.0/24'],
-  ['2001:0db8:0:0:1:0:0:1', '2001:db8::1:0:0:1'],
-  ['2001:db8:0:1:1:1:1:1', '2001:db8:0:1:1:1:1:1'],
-  ['::', '::'],
-  ['::1', '::1'],
-  ['fe80::/10', 'fe80::/10'],
-  ['1::', '1::'],
-  ['::ffff:192.0.2.1', '::ffff:c000:201'],
-  ['::/0', '::/0'],
-  ['ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff', 'ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff'],
-])('normalizes %s to %s', (text, expected) => {
-  expect(format(text)).toBe(expected);
-});
-
-test.each([
-  '',
-  '192.0.2',
-  '192.0.2.1/33',
-  '::/129',
-  '192.0.2.2-192.0.2.1',
-  '192.0.2.1-::1',
-  'a-b',
-  '1/2/3',
-  ':::',
-])('rejects %j as an address', (text) => {
-  expect(parseAddress(text)).toBeUndefined();
-});
+import { effectiveRanges, linkLocalAddress, type SetEntry } from './address.ts';
 
 const set = (...texts: string[]): SetEntry[] =>
   texts.map((text) => {
-    const range = parseAddress(text.replace('!', ''));
+    const range = parseRange(text.replace('!', ''));
     if (!range) throw new Error(`bad test: ${text}`);
     return { range, nomatch: text.startsWith('!') };
   });

@@ -5,7 +5,10 @@
  * order: anti-spoofing, DHCP, neighbor discovery, ARP, established connections, the datacenter's blacklist,
  * the guest's rules and its policy.
  */
-import { effectiveRanges, type Family, formatRange, linkLocalAddress, parseAddress } from './address.ts';
+
+import { formatRange, parseRange } from '@ryokan/api/ip-address.ts';
+import type { IpFamily } from '@ryokan/api/ip-syntax.ts';
+import { effectiveRanges, linkLocalAddress } from './address.ts';
 import {
   type ChainContext,
   type ChainInput,
@@ -149,9 +152,9 @@ function ipFilter(
   const set = `ipfilter-${netDevice.key}`;
   const hasSet = names.guest !== undefined && sections(names.guest, 'ipset', set).length > 0;
   if (!hasSet && !isOn(options.ipfilter, false)) return [];
-  const allowedSources = (family: Family, ...implied: string[]): string => {
+  const allowedSources = (family: IpFamily, ...implied: string[]): string => {
     const own = [...(netDevice.addresses ?? []), ...implied].flatMap((text) => {
-      const range = parseAddress(text);
+      const range = parseRange(text);
       return range ? [{ range, nomatch: false }] : [];
     });
     const listed = hasSet ? setRanges(names, 'guest', set, family) : [];

@@ -4,9 +4,12 @@
  * To prevent lockouts, established connections are always accepted. The management ports (API, SSH, consoles)
  * are open to the node's local networks and the `management` IP set, unless an earlier rule blocks them.
  */
+
+import { type IpRange, parseRange } from '@ryokan/api/ip-address.ts';
+import type { IpFamily } from '@ryokan/api/ip-syntax.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { clientPort, peerPort } from '../../cluster/members-document.ts';
-import { type AddressRange, effectiveRanges, type Family, parseAddress } from './address.ts';
+import { effectiveRanges } from './address.ts';
 import {
   type ChainContext,
   type ChainInput,
@@ -73,11 +76,11 @@ export const managementPorts = (apiPort: number): string[] => [
 function localRanges(
   cluster: FirewallDocument,
   node: Pick<FirewallNode, 'localNetworks'>,
-  family: Family,
-): AddressRange[] {
+  family: IpFamily,
+): IpRange[] {
   const alias = entries(cluster, 'aliases').find((entry) => entry.name.toLowerCase() === 'local_network');
   const local = (alias ? [alias.cidr] : node.localNetworks).flatMap((text) => {
-    const range = parseAddress(text);
+    const range = parseRange(text);
     return range ? [{ range, nomatch: false }] : [];
   });
   return effectiveRanges(local, family);
@@ -90,9 +93,9 @@ function localRanges(
 export function managementRanges(
   cluster: FirewallDocument,
   node: Pick<FirewallNode, 'localNetworks'>,
-  family: Family,
+  family: IpFamily,
   report?: ChainInput['report'],
-): AddressRange[] {
+): IpRange[] {
   const listed =
     sections(cluster, 'ipset', 'management').length === 0
       ? []
@@ -238,11 +241,11 @@ const neighborDiscovery = (options: Record<string, string>): string[] =>
 function clusterTraffic(node: FirewallNode, direction: 'in' | 'out'): string[] {
   const { peers = [], apiPort, migrationNetwork } = node;
   const field = direction === 'in' ? 'saddr' : 'daddr';
-  const migration = parseAddress(migrationNetwork ?? '');
+  const migration = parseRange(migrationNetwork ?? '');
   const fromMigration = migration && addressMatch(field, [migration]);
   const toPeers = ([4, 6] as const).flatMap((family) => {
-    const familyPeers = peers.filter(({ address }) => parseAddress(address)?.family === family);
-    const ranges = familyPeers.flatMap(({ address }) => parseAddress(address) ?? []);
+    const familyPeers = peers.filter(({ address }) => parseRange(address)?.family === family);
+    const ranges = familyPeers.flatMap(({ address }) => parseRange(address) ?? []);
     const match = addressMatch(field, ranges);
     if (familyPeers.length === 0 || match === undefined) return [];
     const apiPorts =

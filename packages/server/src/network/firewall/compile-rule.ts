@@ -1,14 +1,9 @@
 /** Pure functions that compile a single rule into nft match expressions. */
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
+import { formatRange, type IpRange, parseRange } from '@ryokan/api/ip-address.ts';
+import type { IpFamily } from '@ryokan/api/ip-syntax.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
-import {
-  type AddressRange,
-  effectiveRanges,
-  type Family,
-  formatRange,
-  parseAddress,
-  type SetEntry,
-} from './address.ts';
+import { effectiveRanges, type SetEntry } from './address.ts';
 import { type AddressPart, parseSetAddress, type Scope, splitAddresses } from './address-spec.ts';
 import { entries, type FirewallDocument, sections } from './document.ts';
 import { findMacro, type MacroPart } from './macros.ts';
@@ -28,12 +23,12 @@ export interface FirewallNameScope {
 }
 
 /** Resolves an alias to its address range. Throws if the alias does not exist. */
-function aliasRange(names: FirewallNameScope, scope: Scope | undefined, name: string): AddressRange {
+function aliasRange(names: FirewallNameScope, scope: Scope | undefined, name: string): IpRange {
   for (const document of documentsOf(names, scope)) {
     const alias = entries(document, 'aliases').find(
       (entry) => entry.name.toLowerCase() === name.toLowerCase(),
     );
-    const range = alias && parseAddress(alias.cidr);
+    const range = alias && parseRange(alias.cidr);
     if (range) return range;
   }
   throw new RyokanError(
@@ -50,8 +45,8 @@ export function setRanges(
   names: FirewallNameScope,
   scope: Scope | undefined,
   name: string,
-  family: Family,
-): AddressRange[] {
+  family: IpFamily,
+): IpRange[] {
   const document = documentsOf(names, scope).find(
     (candidate) => sections(candidate, 'ipset', name).length > 0,
   );
@@ -76,13 +71,13 @@ function documentsOf({ dc, guest }: FirewallNameScope, scope: Scope | undefined)
   return scope === 'guest' ? own : [...own, dc];
 }
 
-function rangeOf(names: FirewallNameScope, part: AddressPart): AddressRange {
+function rangeOf(names: FirewallNameScope, part: AddressPart): IpRange {
   if (part.kind === 'range') return part.range;
   return aliasRange(names, part.scope, part.name);
 }
 
 /** Resolves a rule's source or destination to its address ranges in one family. The result may be empty. */
-export function addressRanges(names: FirewallNameScope, text: string, family: Family): AddressRange[] {
+export function addressRanges(names: FirewallNameScope, text: string, family: IpFamily): IpRange[] {
   const parts = splitAddresses(text);
   const [first] = parts;
   if (first?.kind === 'ipset') return setRanges(names, first.scope, first.name, family);
@@ -110,7 +105,7 @@ export function blacklistStatements({ cluster: dc, report }: BlacklistInput): st
  * Returns a match for packets from (`saddr`) or to (`daddr`) the given ranges, which must be of one family.
  * Returns undefined if `ranges` is empty.
  */
-export function addressMatch(field: 'saddr' | 'daddr', ranges: readonly AddressRange[]): string | undefined {
+export function addressMatch(field: 'saddr' | 'daddr', ranges: readonly IpRange[]): string | undefined {
   const [first] = ranges;
   if (!first) return undefined;
   const ip = first.family === 4 ? 'ip' : 'ip6';
@@ -157,7 +152,7 @@ const ownPart = (rule: Rule): Partial<MacroPart> => ({
 function addressFamilies(
   rule: Rule,
   names: FirewallNameScope,
-): { family: Family | undefined; match: string }[] {
+): { family: IpFamily | undefined; match: string }[] {
   const fields = (['source', 'dest'] as const).filter((field) => rule[field] !== undefined);
   if (fields.length === 0) return [{ family: undefined, match: '' }];
   return ([4, 6] as const).flatMap((family) => {
@@ -175,7 +170,7 @@ function addressFamilies(
 function protocolMatch(
   part: Partial<MacroPart>,
   rule: Rule,
-): { family?: Family; prefix: string; match: string } {
+): { family?: IpFamily; prefix: string; match: string } {
   if (part.proto === undefined) return { prefix: '', match: '' };
   const protocol = protocolNumber(part.proto);
   if (protocol === undefined)
@@ -204,7 +199,7 @@ function protocolMatch(
   };
 }
 
-function icmpMatch(family: Family, match: string, part: Partial<MacroPart>): string {
+function icmpMatch(family: IpFamily, match: string, part: Partial<MacroPart>): string {
   const name = part.icmpType ?? part.dport;
   if (name === undefined) return match;
   const found = icmpType(family, name);

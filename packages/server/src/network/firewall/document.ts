@@ -6,8 +6,8 @@
 
 import { createHash } from 'node:crypto';
 import { textOf } from '@ryokan/api/errors.ts';
+import { parseRange } from '@ryokan/api/ip-address.ts';
 import { type AnyText, joinTexts, msg } from '@ryokan/api/text.ts';
-import { parseAddress } from './address.ts';
 import { parseSetAddress } from './address-spec.ts';
 import { formatRule, invalid, parseRule, type Rule, ruleProblems } from './rule.ts';
 
@@ -82,7 +82,7 @@ const parsers: { readonly [K in SectionKind]: (text: string) => Entries[K] } = {
     const [, name, cidr] = /^([A-Za-z][\w-]+)\s+(\S+)$/.exec(body) ?? [];
     if (name === undefined || cidr === undefined)
       throw invalid(msg('firewall.aliasSyntax')`an alias has the form 'name address'`);
-    if (!parseAddress(cidr))
+    if (!parseRange(cidr))
       throw invalid(msg('firewall.notAddress')`'${cidr}' is not an address or a network`);
     return { name, cidr, ...(comment ? { comment } : {}) };
   },

@@ -3,8 +3,8 @@
  * before the change is stored, because a lockout from a remote machine cannot be undone from there.
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
+import { contains, type IpAddress, type IpRange, isLoopback, parsePeerIp } from '@ryokan/api/ip-address.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { type AddressRange, parseAddress } from './address.ts';
 import { isOn, optionsOf } from './compile-chain.ts';
 import { type FirewallNode, isNodeEnabled, managementRanges } from './compile-host.ts';
 import { addressRanges, setRanges } from './compile-rule.ts';
@@ -21,7 +21,7 @@ const icmpv6 = 58;
  * loopback) always pass, so the command line can make any change.
  */
 export function assertNoLockout(cluster: FirewallDocument, node: FirewallNode, remote: string): void {
-  const source = parseAddress(remote.replace(/^::ffff:(?=\d+\.)/i, ''));
+  const source = parsePeerIp(remote);
   if (!source || isLoopback(source)) return;
   if (source.family === 6 && isNodeEnabled(cluster, node.document) && !allowsNeighborDiscovery(cluster, node))
     throw new RyokanError(
@@ -40,9 +40,6 @@ export function assertNoLockout(cluster: FirewallDocument, node: FirewallNode, r
     { context: { remote, port: node.apiPort } },
   );
 }
-
-const isLoopback = ({ family, first }: AddressRange): boolean =>
-  family === 4 ? first >> 24n === 127n : first === 1n;
 
 /**
  * Returns true if the rules allow neighbor discovery. Without it, new connections keep working for a few
@@ -64,17 +61,17 @@ function allowsNeighborDiscovery(cluster: FirewallDocument, node: FirewallNode):
  * Returns true if `source` can reach the API. Evaluates the rules in the same order as the node's input
  * chain.
  */
-function admits(cluster: FirewallDocument, node: FirewallNode, source: AddressRange): boolean {
+function admits(cluster: FirewallDocument, node: FirewallNode, source: IpAddress): boolean {
   if (!isNodeEnabled(cluster, node.document)) return true;
   if (sections(cluster, 'ipset', 'blacklist').length > 0) {
     const bad = setRanges({ dc: cluster }, 'dc', 'blacklist', source.family);
-    if (contains(bad, source)) return false;
+    if (anyContains(bad, source)) return false;
   }
   for (const rule of [...validEntries(node.document, 'rules'), ...validEntries(cluster, 'rules')]) {
     const verdict = verdictOf(cluster, rule, node.apiPort, source);
     if (verdict !== undefined) return verdict;
   }
-  if (contains(managementRanges(cluster, node, source.family), source)) return true;
+  if (anyContains(managementRanges(cluster, node, source.family), source)) return true;
   return optionsOf(cluster).policy_in === 'ACCEPT';
 }
 
@@ -85,7 +82,7 @@ function verdictOf(
   cluster: FirewallDocument,
   rule: Rule,
   port: number,
-  source: AddressRange,
+  source: IpAddress,
 ): boolean | undefined {
   if (!rule.enable) return undefined;
   if (rule.type === 'group') {
@@ -107,7 +104,7 @@ function verdictOf(
  * Returns true if the rule matches. An invalid rule, such as one with an unknown alias, never matches because
  * the compiler skips it.
  */
-function matches(cluster: FirewallDocument, rule: Rule, port: number, source: AddressRange): boolean {
+function matches(cluster: FirewallDocument, rule: Rule, port: number, source: IpAddress): boolean {
   try {
     return matchesConnection(cluster, rule, port, source);
   } catch {
@@ -115,12 +112,7 @@ function matches(cluster: FirewallDocument, rule: Rule, port: number, source: Ad
   }
 }
 
-function matchesConnection(
-  cluster: FirewallDocument,
-  rule: Rule,
-  port: number,
-  source: AddressRange,
-): boolean {
+function matchesConnection(cluster: FirewallDocument, rule: Rule, port: number, source: IpAddress): boolean {
   const parts = rule.macro === undefined ? [rule] : (findMacro(rule.macro)?.parts ?? []);
   const hit = parts.some(
     ({ proto, dport }) =>
@@ -128,7 +120,8 @@ function matchesConnection(
   );
   if (!hit) return false;
   return (
-    rule.source === undefined || contains(addressRanges({ dc: cluster }, rule.source, source.family), source)
+    rule.source === undefined ||
+    anyContains(addressRanges({ dc: cluster }, rule.source, source.family), source)
   );
 }
 
@@ -138,5 +131,5 @@ const covers = (ports: string, port: number): boolean =>
     return Number(from) <= port && port <= Number(to);
   });
 
-const contains = (ranges: readonly AddressRange[], { first, last }: AddressRange): boolean =>
-  ranges.some((range) => range.first <= first && last <= range.last);
+const anyContains = (ranges: readonly IpRange[], address: IpAddress): boolean =>
+  ranges.some((range) => contains(range, address));

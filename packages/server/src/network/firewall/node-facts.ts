@@ -1,11 +1,11 @@
 /** Collects the networks, bridges and ports that the node's rules depend on. */
 import { readdirSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
+import { formatRange, isIpv6LinkLocal, parseIp, parseRange } from '@ryokan/api/ip-address.ts';
 import { addressesOf, allMembers, readMembers } from '../../cluster/members-document.ts';
 import { datacenterOption } from '../../config-store/documents/datacenter-options.ts';
 import { isBridge, routes } from '../bridge.ts';
 import { natBridge } from '../nat-bridge.ts';
-import { formatRange, parseAddress } from './address.ts';
 import type { FirewallNode, Peer } from './compile-host.ts';
 import type { FirewallHost } from './guard.ts';
 
@@ -46,7 +46,7 @@ async function localNetworks(nat: string | undefined): Promise<string[]> {
     return counts ? addresses.filter((info) => !info.internal && !isLinkLocal(info.address)) : [];
   });
   const known = networks.flatMap(({ cidr }) => {
-    const range = cidr === null ? undefined : parseAddress(cidr);
+    const range = cidr === null ? undefined : parseRange(cidr);
     return range ? [formatRange(range)] : [];
   });
   // Sort IPv4 first, because the local_network alias uses only the first network.
@@ -57,4 +57,7 @@ async function localNetworks(nat: string | undefined): Promise<string[]> {
  * Link-local addresses exist on every interface, including guest taps, so they do not indicate a trusted
  * network.
  */
-const isLinkLocal = (address: string): boolean => /^fe[89ab]/i.test(address);
+function isLinkLocal(text: string): boolean {
+  const address = parseIp(text);
+  return address !== undefined && isIpv6LinkLocal(address);
+}

@@ -2,7 +2,8 @@
  * Converts the interface definitions in /etc/network/interfaces to their API representation. See edit.ts for
  * writing.
  */
-import { isIpv4 } from '@ryokan/api/schema/formats.ts';
+
+import { prefixOf } from '@ryokan/api/ip-address.ts';
 import {
   type AddressMethod,
   addressMethods,
@@ -164,16 +165,6 @@ function withPrefix(
   const prefix = netmask === undefined ? (which === 'inet' ? 32 : 64) : prefixOf(netmask);
   return `${address}/${prefix}`;
 }
-
-/** Returns the prefix length for a netmask given as `255.255.255.0` or `24`. */
-export function prefixOf(netmask: string): number {
-  if (!isIpv4(netmask)) return Number(netmask);
-  return netmask
-    .split('.')
-    .reduce((sum, part) => sum + [...Number(part).toString(2)].filter(isOne).length, 0);
-}
-
-const isOne = (digit: string): boolean => digit === '1';
 
 interface Vlan {
   readonly id: number;

@@ -3,6 +3,7 @@
  * are preserved as written.
  */
 import { ParameterError } from '@ryokan/api/errors.ts';
+import { prefixOf } from '@ryokan/api/ip-address.ts';
 import type { ParamsOf } from '@ryokan/api/method.ts';
 import type { nodeNetworkCreate } from '@ryokan/api/methods/network/node-network.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
@@ -16,7 +17,6 @@ import {
   type OptionField,
   optionKeys,
   portsOf,
-  prefixOf,
   stanzasOf,
 } from './definition.ts';
 

@@ -2,9 +2,9 @@
  * Validates a network config before it is applied. All functions are pure and take facts about the node as
  * input.
  */
-import { isIpv4 } from '@ryokan/api/schema/formats.ts';
+
+import { contains, type IpNetwork, isIpv6LinkLocal, parseIp, parseNetwork } from '@ryokan/api/ip-address.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
-import { type AddressRange, parseAddress } from '../firewall/address.ts';
 import { type InterfaceDefinition, portsOf } from './definition.ts';
 import { suggestInterfaceOption } from './option-names.ts';
 
@@ -175,16 +175,16 @@ function addressProblems(definition: InterfaceDefinition, report: Report): void 
     [definition.cidr, definition.gateway],
     [definition.cidr6, definition.gateway6],
   ] as const) {
-    const network = cidr === undefined ? undefined : parseAddress(cidr);
+    const network = cidr === undefined ? undefined : parseNetwork(cidr);
     if (cidr !== undefined && !network)
       report(
         'error',
         msg('network.badAddress')`${definition.iface}: '${cidr}' is not an address.`,
         definition.iface,
       );
-    const target = gateway === undefined ? undefined : parseAddress(gateway);
+    const target = gateway === undefined ? undefined : parseIp(gateway);
     if (gateway === undefined || !network) continue;
-    if (!target || (!contains(network, target) && !isLinkLocal(gateway)))
+    if (!target || (!contains(network, target) && !isIpv6LinkLocal(target)))
       report(
         'error',
         msg(
@@ -192,8 +192,7 @@ function addressProblems(definition: InterfaceDefinition, report: Report): void 
         )`${definition.iface}: the gateway ${gateway} is not in the network of ${cidr ?? ''}.`,
         definition.iface,
       );
-    const own = parseAddress(cidr?.split('/')[0] ?? '');
-    if (target && own?.first === target.first)
+    if (target?.value === network.address)
       report(
         'error',
         msg(
@@ -201,7 +200,7 @@ function addressProblems(definition: InterfaceDefinition, report: Report): void 
         )`${definition.iface}: the gateway ${gateway} is the address of the interface itself.`,
         definition.iface,
       );
-    if (cidr !== undefined && isNetworkAddress(cidr, network))
+    if (cidr !== undefined && isNetworkOrBroadcast(network))
       report(
         'error',
         msg(
@@ -226,17 +225,8 @@ function addressProblems(definition: InterfaceDefinition, report: Report): void 
     );
 }
 
-const contains = (network: AddressRange, { first, family }: AddressRange): boolean =>
-  network.family === family && network.first <= first && first <= network.last;
-
-const isLinkLocal = (address: string): boolean => /^fe[89ab]/i.test(address);
-
-function isNetworkAddress(cidr: string, network: AddressRange): boolean {
-  const [address = '', prefix] = cidr.split('/');
-  const own = parseAddress(address);
-  if (!isIpv4(address) || !own || Number(prefix) > 30) return false;
-  return own.first === network.first || own.first === network.last;
-}
+const isNetworkOrBroadcast = ({ family, prefix, address, first, last }: IpNetwork): boolean =>
+  family === 4 && prefix <= 30 && (address === first || address === last);
 
 function vlanProblems(
   all: readonly InterfaceDefinition[],

@@ -1,5 +1,6 @@
 /** Parses the settings of ldap and ad realms and applies the Proxmox VE defaults. */
 import { RyokanError } from '@ryokan/api/errors.ts';
+import { urlHost } from '@ryokan/api/host-port.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { EgressPolicy } from '../../../host/net/egress-policy.ts';
@@ -120,6 +121,6 @@ export function readAttributes(realm: string, text = ''): ReadonlyMap<SyncedProp
 
 /** Returns a server URL such as `ldaps://ldap.example:636`. */
 export function serverUrl({ mode, port }: DirectorySettings, server: string): string {
-  const host = server.includes(':') ? `[${server}]` : server;
+  const host = urlHost(server);
   return `${mode === 'ldaps' ? 'ldaps' : 'ldap'}://${host}:${port}`;
 }

@@ -4,6 +4,7 @@
  */
 import { createHash } from 'node:crypto';
 import { RyokanError } from '@ryokan/api/errors.ts';
+import { joinHostPort, urlHost } from '@ryokan/api/host-port.ts';
 import type { ParamsOf, ResultOf } from '@ryokan/api/method.ts';
 import {
   clusterAddNode,
@@ -28,14 +29,13 @@ import { renewSharedKeys } from '../../../access/auth/cluster-keys.ts';
 import { assertValidJoinToken, makeJoinToken } from '../../../cluster/join-token.ts';
 import {
   clientPort,
-  hostOf,
   type Members,
   membersPath,
   peerPort,
   votersOf,
 } from '../../../cluster/members-document.ts';
 import { quorumLoss } from '../../../cluster/quorum.ts';
-import { nodeAddress, urlHost } from '../../../host/node-settings.ts';
+import { nodeAddress } from '../../../host/node-settings.ts';
 import { apiVersion as productVersion } from '../../../host/version.ts';
 import { probePort } from '../../../node/join/port-probe.ts';
 import { joinApiVersion } from '../../../node/join/preflight.ts';
@@ -98,7 +98,7 @@ export function clusterConfigHandlers(table: HandlerTable, services: DaemonServi
   });
   table.on(clusterJoinToken, async () => {
     requireMembers(membership.members);
-    const hostname = hostOf({ address: nodeAddress(settings), port: settings.port });
+    const hostname = joinHostPort({ address: nodeAddress(settings), port: settings.port });
     return { token: await makeJoinToken(store), hostname, fingerprint: certificate.fingerprint };
   });
   table.on(clusterAddNode, (params) => admit(services, params));

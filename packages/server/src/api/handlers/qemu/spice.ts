@@ -3,6 +3,7 @@
 import { randomBytes, X509Certificate } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { RyokanError } from '@ryokan/api/errors.ts';
+import { urlHost } from '@ryokan/api/host-port.ts';
 import type { ParamsOf } from '@ryokan/api/method.ts';
 import { qemuSpiceproxy } from '@ryokan/api/methods/qemu/spice.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -11,7 +12,7 @@ import { spicePort } from '../../../console/spice-tickets.ts';
 import { readGuest } from '../../../guests/core/guest-store.ts';
 import { requireRunningVm } from '../../../guests/qemu/lifecycle/power.ts';
 import { qemuRunPaths } from '../../../guests/qemu/run-paths.ts';
-import { nodeAddress, urlHost } from '../../../host/node-settings.ts';
+import { nodeAddress } from '../../../host/node-settings.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 

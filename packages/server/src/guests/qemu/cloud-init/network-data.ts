@@ -3,6 +3,8 @@
  * "Network data" in the documentation of the OpenStack metadata service. cloud-init prefers this file to the
  * interfaces(5) file, from which it reads neither DNS settings nor a second address on the same device.
  */
+
+import { netmaskOf } from '@ryokan/api/ip-address.ts';
 import { type CloudInitNetDevice, type CloudInitSettings, splitIpv4Cidr, splitIpv6Cidr } from './settings.ts';
 
 interface Network {
@@ -70,12 +72,8 @@ function network6({ ip6, gateway6 }: CloudInitNetDevice): Network[] {
 const defaultRoute = (any: string, gateway: string | undefined): Pick<Network, 'gateway' | 'routes'> =>
   gateway === undefined ? { routes: [] } : { gateway, routes: [{ network: any, netmask: any, gateway }] };
 
-/** Converts a prefix length to an IPv6 netmask, for example 64 to `ffff:ffff:ffff:ffff::`. */
-function netmask6(prefix: number): string {
-  const groups = Array.from({ length: 8 }, (_, index) => {
-    const bits = Math.min(16, Math.max(0, prefix - 16 * index));
-    return (0xffff << (16 - bits)) & 0xffff;
-  });
-  const used = groups.filter((group) => group !== 0).map((group) => group.toString(16));
-  return used.length === 8 ? used.join(':') : `${used.join(':')}::`;
-}
+/**
+ * Converts a prefix length to an IPv6 netmask, for example 64 to `ffff:ffff:ffff:ffff::`. Even a single zero
+ * group is written as `::`, because a change of the network data would change the instance ID.
+ */
+const netmask6 = (prefix: number): string => netmaskOf(6, prefix).replace(/:0$/, '::');

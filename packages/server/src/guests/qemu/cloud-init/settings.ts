@@ -2,6 +2,8 @@
  * Extracts format-independent cloud-init settings from a VM config. A separate module renders them in each
  * format.
  */
+
+import { netmaskOf } from '@ryokan/api/ip-address.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { parsePropertyString } from '@ryokan/api/schema/property-string.ts';
 import { type QemuConfig, qemuNetKeys } from '@ryokan/api/schema/qemu-config.ts';
@@ -112,9 +114,8 @@ function netDevices(config: QemuConfig): CloudInitNetDevice[] {
 
 /** Splits an IPv4 CIDR such as `192.0.2.5/24` into address and netmask. */
 export function splitIpv4Cidr(cidr: string): { address: string; netmask: string } {
-  const [address = '', bits = ''] = cidr.split('/');
-  const mask = bits === '0' ? 0 : (0xffffffff << (32 - Number(bits))) >>> 0;
-  return { address, netmask: [24, 16, 8, 0].map((shift) => (mask >>> shift) & 255).join('.') };
+  const [address = '', prefix = '32'] = cidr.split('/');
+  return { address, netmask: netmaskOf(4, Number(prefix)) };
 }
 
 /** Splits an IPv6 CIDR such as `2001:db8::5/64` into address and prefix length. */

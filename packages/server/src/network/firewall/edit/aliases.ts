@@ -1,7 +1,7 @@
 /** Edits a document's aliases. Names are case-insensitive. */
 import { ParameterError } from '@ryokan/api/errors.ts';
+import { parseRange } from '@ryokan/api/ip-address.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { parseAddress } from '../address.ts';
 import {
   type Alias,
   addEntry,
@@ -31,7 +31,7 @@ export function listAliases(document: FirewallDocument): AliasRow[] {
   const digest = digestOf(lines);
   return lines
     .flatMap(({ entry }) => entry ?? [])
-    .map((entry) => ({ ...entry, ipversion: parseAddress(entry.cidr)?.family ?? 4, digest }));
+    .map((entry) => ({ ...entry, ipversion: parseRange(entry.cidr)?.family ?? 4, digest }));
 }
 
 export function requireAlias(document: FirewallDocument, name: string): AliasRow {

@@ -1,7 +1,7 @@
 /** Edits a document's IP sets and their members. */
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
+import { formatRange, parseRange } from '@ryokan/api/ip-address.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { formatRange, parseAddress } from '../address.ts';
 import {
   addEntry,
   addSection,
@@ -117,7 +117,7 @@ const noSuchMember = () => new ParameterError({ cidr: msg('firewall.noMember')`n
 
 /** Returns the canonical form of an address, or the lowercase name of an alias. */
 function normalizeMember(cidr: string): string {
-  const range = parseAddress(cidr);
+  const range = parseRange(cidr);
   return range ? formatRange(range) : cidr.toLowerCase();
 }
 

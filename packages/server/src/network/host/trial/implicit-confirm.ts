@@ -4,6 +4,7 @@
  * which is the purpose of the confirmation.
  */
 
+import { isLoopback, parsePeerIp } from '@ryokan/api/ip-address.ts';
 import type { FirewallHost } from '../../firewall/guard.ts';
 import { isNewConnection } from '../../new-connection.ts';
 import { trialFolder, writeTrialDecision } from './state.ts';
@@ -32,7 +33,8 @@ export class ImplicitConfirmation {
   async recordPoll({ user, remote, connectedAt }: PollingClient): Promise<boolean> {
     const trial = activeTrial(this.host);
     if (trial?.phase !== 'waiting' || trial.code !== undefined) return false;
-    if (user !== trial.user || remote === 'local' || /^(127\.|::1$|::ffff:127\.)/.test(remote)) return false;
+    const peer = parsePeerIp(remote);
+    if (user !== trial.user || remote === 'local' || (peer && isLoopback(peer))) return false;
     if (!(await isNewConnection(this.host, connectedAt, trial.loadedAt))) return true;
     if (trial.deadline !== this.deadline) [this.polls, this.deadline] = [0, trial.deadline];
     if (++this.polls >= requiredPolls) writeTrialDecision(trialFolder(this.host), 'keep');

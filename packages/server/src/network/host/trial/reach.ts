@@ -4,7 +4,7 @@
 import { createSocket } from 'node:dgram';
 import { connect } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { isIpv6 } from '@ryokan/api/schema/formats.ts';
+import { isIpv6 } from '@ryokan/api/ip-syntax.ts';
 import { errorCode, readTextIfPresent } from '../../../host/files.ts';
 import { run } from '../../../host/process/exec.ts';
 

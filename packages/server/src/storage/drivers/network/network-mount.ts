@@ -6,6 +6,7 @@ import { mkdir, rmdir } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
+import { urlHost } from '@ryokan/api/host-port.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { ensureDir, writeFileAtomic } from '../../../host/files.ts';
@@ -47,7 +48,7 @@ export function nfsMount(config: StorageConfig): NetworkMount {
   // Use a hard mount for disks, because a guest treats an I/O error as a disk failure. For content such as
   // ISO images, an error is better than blocking forever.
   const retryOptions = holdsDisks(config) ? ['hard'] : ['soft', 'timeo=100'];
-  const host = server.includes(':') ? `[${server}]` : server;
+  const host = urlHost(server);
   return new NetworkMount({
     storage: config.storage,
     server,

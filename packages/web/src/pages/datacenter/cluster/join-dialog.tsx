@@ -1,3 +1,4 @@
+import { joinHostPort } from '@ryokan/api/host-port.ts';
 import type { ResultOf } from '@ryokan/api/method.ts';
 import { clusterJoin, clusterJoinCheck } from '@ryokan/api/methods/cluster/cluster-config.ts';
 import { useState } from 'react';
@@ -9,7 +10,7 @@ import { AreaField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog, stayOpen } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { JoinCheck } from './join-check.tsx';
-import { decodeJoinInfo, joinHost } from './join-info.ts';
+import { decodeJoinInfo } from './join-info.ts';
 
 const fingerprintPattern = /^([A-Fa-f0-9]{2}:){31}[A-Fa-f0-9]{2}$/;
 
@@ -32,7 +33,7 @@ export function JoinClusterDialog({ onClose }: { onClose: () => void }) {
   const byInfo = joinMethod === 'info';
   const badFingerprint = fingerprint.trim() !== '' && !fingerprintPattern.test(fingerprint.trim());
   const login = byInfo
-    ? info && { hostname: joinHost(info), fingerprint: info.fingerprint, 'join-token': info.token }
+    ? info && { hostname: joinHostPort(info), fingerprint: info.fingerprint, 'join-token': info.token }
     : address.trim() !== '' &&
       fingerprint.trim() !== '' &&
       !badFingerprint &&
@@ -105,7 +106,7 @@ export function JoinClusterDialog({ onClose }: { onClose: () => void }) {
                 [
                   t('cluster.address'),
                   <span key="a" className="ry-id">
-                    {joinHost(info)}
+                    {joinHostPort(info)}
                   </span>,
                 ],
                 [

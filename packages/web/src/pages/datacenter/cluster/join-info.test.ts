@@ -1,6 +1,5 @@
-import { splitHostPort } from '@ryokan/api/host-port.ts';
 import { describe, expect, it } from 'vitest';
-import { decodeJoinInfo, encodeJoinInfo, joinHost } from './join-info.ts';
+import { decodeJoinInfo, encodeJoinInfo } from './join-info.ts';
 
 const info = { address: '192.0.2.1', port: 8006, fingerprint: 'AB:CD', token: 'secret' };
 
@@ -23,17 +22,5 @@ describe('join information', () => {
     encodeJoinInfo(info).slice(0, -8),
   ])('rejects the invalid input %j', (text) => {
     expect(decodeJoinInfo(text)).toBeUndefined();
-  });
-});
-
-describe('node host and port', () => {
-  it.each([
-    ['pve1.example', 'pve1.example', 8006],
-    ['192.0.2.1:8007', '192.0.2.1', 8007],
-    ['2001:db8::1', '2001:db8::1', 8006],
-    ['[2001:db8::1]:8007', '2001:db8::1', 8007],
-  ])('parses and formats %s', (host, address, port) => {
-    expect(splitHostPort(host)).toEqual({ address, port });
-    expect(joinHost({ address, port })).toBe(host);
   });
 });

@@ -13,13 +13,6 @@ export interface JoinInfo {
   readonly token: string;
 }
 
-const defaultPort = 8006;
-
-export function joinHost({ address, port }: Pick<JoinInfo, 'address' | 'port'>): string {
-  if (port === defaultPort) return address;
-  return `${address.includes(':') ? `[${address}]` : address}:${port}`;
-}
-
 export const encodeJoinInfo = ({ address, port, fingerprint, token }: JoinInfo): string =>
   btoa(JSON.stringify({ address, port, fingerprint, token }));
 

@@ -1,7 +1,8 @@
 /**
  * Converts a network device's `ip`, `gw`, `ip6` and `gw6` into a form shared by all network config formats.
  */
-import { BlockList } from 'node:net';
+
+import { contains, isIpv6LinkLocal, parseIp, parseNetwork } from '@ryokan/api/ip-address.ts';
 import type { ContainerNet } from '../setup.ts';
 
 export interface AddressPlan {
@@ -33,23 +34,9 @@ function planOf(family: AddressPlan['family'], text: string, gateway: string | u
   const [address = '', bits = ''] = text.split('/');
   const prefix = bits === '' ? (family === 'inet' ? 32 : 128) : Number(bits);
   if (gateway === undefined) return { family, method: 'static', address, prefix };
-  const kind = family === 'inet' ? 'ipv4' : 'ipv6';
-  const network = new BlockList();
-  network.addSubnet(address, prefix, kind);
+  const network = parseNetwork(text);
+  const target = parseIp(gateway);
   // The link-local network is reachable from every device.
-  if (kind === 'ipv6') network.addSubnet('fe80::', 10, kind);
-  return {
-    family,
-    method: 'static',
-    address,
-    prefix,
-    gateway,
-    gatewayOutside: !network.check(gateway, kind),
-  };
-}
-
-/** Converts a prefix length to a netmask, such as 24 to 255.255.255.0. */
-export function netmask(prefix: number): string {
-  const mask = prefix === 0 ? 0 : (0xffffffff << (32 - prefix)) >>> 0;
-  return [24, 16, 8, 0].map((shift) => (mask >>> shift) & 255).join('.');
+  const isOnLink = network && target && (contains(network, target) || isIpv6LinkLocal(target));
+  return { family, method: 'static', address, prefix, gateway, gatewayOutside: !isOnLink };
 }

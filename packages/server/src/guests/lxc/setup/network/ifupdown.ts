@@ -3,10 +3,12 @@
  * devices go into the managed section. Options that the user added to their stanzas, such as `post-up`, are
  * carried over, and everything else stays in place.
  */
+
+import { netmaskOf } from '@ryokan/api/ip-address.ts';
 import { aroundSection, section, withSection } from '../marked-section.ts';
 import type { ContainerNet } from '../setup.ts';
 import type { Step } from '../step.ts';
-import { type AddressPlan, addressPlans, netmask } from './families.ts';
+import { type AddressPlan, addressPlans } from './families.ts';
 
 export const ifupdown: Step = ({ files, config, ostype, first }) => {
   files.edit('/etc/network/interfaces', (text) => interfacesText(text, config.nets, ostype === 'alpine'));
@@ -158,7 +160,7 @@ function optionsOf(
   { family, address, prefix, gateway, gatewayOutside }: AddressPlan,
 ): string[] {
   if (address === undefined || prefix === undefined) return [];
-  const lines = [`address ${address}`, `netmask ${family === 'inet' ? netmask(prefix) : prefix}`];
+  const lines = [`address ${address}`, `netmask ${family === 'inet' ? netmaskOf(4, prefix) : prefix}`];
   if (gateway !== undefined && !gatewayOutside) lines.push(`gateway ${gateway}`);
   if (gateway !== undefined && gatewayOutside) {
     lines.push(...gatewayRoutes(family === 'inet' ? 'ip route' : 'ip -6 route', gateway, netDevice));
