@@ -2,6 +2,7 @@
  * Records task completion times from the node's event stream, because polling would distort the measurements.
  */
 import { request } from 'node:https';
+import { type ServerEvent, ServerEventParser } from '@ryokan/api/server-events.ts';
 import type { ApiSession } from '../../test/support/node/api-session.ts';
 
 interface TaskEvent {
@@ -38,13 +39,10 @@ export class TaskEnds {
         rejectUnauthorized: false,
         headers: { ...session.headers },
       });
-      let rest = '';
       stream.on('response', (response) => {
-        response.setEncoding('utf8');
-        response.on('data', (text: string) => {
-          const blocks = (rest + text).split('\n\n');
-          rest = blocks.pop() ?? '';
-          for (const block of blocks) ends.#receive(block, resolve);
+        const parser = new ServerEventParser();
+        response.on('data', (chunk: Buffer) => {
+          for (const event of parser.push(chunk)) ends.#receive(event, resolve);
         });
         response.on('error', () => {});
       });
@@ -75,11 +73,10 @@ export class TaskEnds {
     this.#close();
   }
 
-  #receive(block: string, hello: () => void): void {
-    const type = /^event: (.*)$/m.exec(block)?.[1];
+  #receive({ type, data }: ServerEvent, hello: () => void): void {
     if (type === 'hello') return hello();
     if (type !== 'task') return;
-    const { upid, endtime, status } = JSON.parse(/^data: (.*)$/m.exec(block)?.[1] ?? '{}') as TaskEvent;
+    const { upid, endtime, status } = JSON.parse(data) as TaskEvent;
     if (upid === undefined || endtime === undefined || status === undefined) return;
     const end = { at: performance.now(), status };
     this.#ends.set(upid, end);

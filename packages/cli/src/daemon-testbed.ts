@@ -6,6 +6,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { formatServerEvent } from '@ryokan/api/server-events.ts';
 import { afterAll, afterEach, beforeEach } from 'vitest';
 
 export interface ReceivedRequest {
@@ -89,7 +90,7 @@ export class FakeDaemon {
   }
 
   publish(type: string, data: unknown): void {
-    for (const stream of this.streams) stream.write(`event: ${type}\ndata: ${JSON.stringify(data)}\n\n`);
+    for (const stream of this.streams) stream.write(formatServerEvent(type, data));
   }
 
   private async handleRequest(request: IncomingMessage, response: ServerResponse): Promise<void> {
@@ -108,7 +109,7 @@ export class FakeDaemon {
 
   private stream(response: ServerResponse): void {
     response.writeHead(200, { 'Content-Type': 'text/event-stream' });
-    response.write('event: hello\ndata: {}\n\n');
+    response.write(formatServerEvent('hello', {}));
     this.streams.add(response);
     response.on('close', () => this.streams.delete(response));
   }

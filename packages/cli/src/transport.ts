@@ -4,10 +4,10 @@
  */
 import type { IncomingMessage } from 'node:http';
 import { loginHeader } from '@ryokan/api/method.ts';
+import { readServerEvents, type ServerEvent } from '@ryokan/api/server-events.ts';
 import type { ParamValues } from './arguments.ts';
 import { ApiError, LocalError } from './errors.ts';
 import type { Verb } from './manifest.ts';
-import { readServerEvents, type ServerEvent } from './server-events.ts';
 
 /** Envelope of an API response. */
 export interface Envelope {

@@ -6,6 +6,7 @@
 import { createReadStream, existsSync, statSync } from 'node:fs';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import { extname, join, normalize } from 'node:path';
+import { formatServerEvent } from '@ryokan/api/server-events.ts';
 import { createMockData, type MockData } from './mock-data.ts';
 import { handleMockRequest } from './mock-routes.ts';
 
@@ -98,8 +99,7 @@ function serveEvents(
   task: string | null,
 ): void {
   response.writeHead(200, { 'content-type': 'text/event-stream', 'cache-control': 'no-store' });
-  const send = (event: string, value: unknown) =>
-    response.write(`event: ${event}\ndata: ${JSON.stringify(value)}\n\n`);
+  const send = (event: string, value: unknown) => response.write(formatServerEvent(event, value));
   send('hello', {});
   const stop = data.subscribe((event, value) => {
     if (event !== 'log' || (value as { upid: string }).upid === task) send(event, value);

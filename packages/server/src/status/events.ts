@@ -3,6 +3,7 @@
  * stream.
  */
 
+import { formatServerEvent, keepAliveComment } from '@ryokan/api/server-events.ts';
 import type { Caller } from '../access/caller.ts';
 import type { StreamSource } from '../host/ipc/stream-source.ts';
 import { guarded } from '../host/unexpected-errors.ts';
@@ -63,8 +64,7 @@ export class EventHub {
     return (send, signal) =>
       new Promise<void>((resolve) => {
         if (signal.aborted) return resolve();
-        const write = (type: string, data: unknown) =>
-          send(`event: ${type}\ndata: ${JSON.stringify(data)}\n\n`);
+        const write = (type: string, data: unknown) => send(formatServerEvent(type, data));
         let stopFollowingLog: (() => void) | undefined;
         const end = () => {
           stopFollowingLog?.();
@@ -81,11 +81,10 @@ export class EventHub {
         };
         // An error in one listener must not affect the publisher or the other listeners.
         const unsubscribe = this.subscribe(guarded('an event stream', deliver, () => end()));
-        // Proxies and browsers drop idle connections, so send an SSE comment line as a keepalive.
         const keepAlive = setInterval(
           guarded(
             'an event stream',
-            () => (caller.isLoggedIn() ? send(': alive\n\n') : end()),
+            () => (caller.isLoggedIn() ? send(keepAliveComment) : end()),
             () => end(),
           ),
           keepAliveIntervalMs,

@@ -5,6 +5,7 @@
  * others.
  */
 
+import { formatServerEvent } from '@ryokan/api/server-events.ts';
 import type { StreamSource } from '../host/ipc/stream-source.ts';
 import { guarded } from '../host/unexpected-errors.ts';
 import type { TaskRow } from '../tasks/tasks.ts';
@@ -100,4 +101,4 @@ export class NodeFeed {
   }
 }
 
-const messageOf = (update: PeerUpdate): string => `data: ${JSON.stringify(update)}\n\n`;
+const messageOf = (update: PeerUpdate): string => formatServerEvent(undefined, update);

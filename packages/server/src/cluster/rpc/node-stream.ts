@@ -1,5 +1,6 @@
 /** Reads server-sent events (text/event-stream) from another node. */
 import { request } from 'node:https';
+import { ServerEventParser } from '@ryokan/api/server-events.ts';
 import { type NodeAddress, type NodeIdentity, PeerHttpsAgent } from '../../host/net/peer-https-agent.ts';
 import { nodeConnectTimeoutMs } from './node-request.ts';
 
@@ -13,11 +14,7 @@ export interface NodeStreamRequest {
   readonly silence: number;
 }
 
-/** `type` is empty if the message has no event type. */
 export type OnMessage = (type: string, data: string) => void;
-
-/** Maximum message length in characters. Ryokan never sends longer messages. */
-const maxMessageLength = 256 * 1024 * 1024;
 
 /** Never resolves. Rejects when the stream ends for any reason or when `signal` aborts. */
 export function readNodeStream(
@@ -50,13 +47,12 @@ export function readNodeStream(
         return void httpRequest.destroy(
           new Error(`it answered ${response.statusCode} ${response.statusMessage}`),
         );
-      response.setEncoding('utf8');
       response.on('error', reject);
-      const read = messageReader(onMessage);
-      response.on('data', (chunk: string) => {
+      const parser = new ServerEventParser();
+      response.on('data', (chunk: Buffer) => {
         resetIdleTimer();
         try {
-          read(chunk);
+          for (const { type, data } of parser.push(chunk)) onMessage(type, data);
         } catch (error) {
           httpRequest.destroy(error instanceof Error ? error : new Error(String(error)));
         }
@@ -64,36 +60,4 @@ export function readNodeStream(
     });
     httpRequest.end();
   });
-}
-
-/** Returns an incremental parser for the stream. A message may span any number of chunks. */
-export function messageReader(onMessage: OnMessage): (chunk: string) => void {
-  // Collect the pieces and join them once, because a long message can have thousands of them.
-  let pieces: string[] = [];
-  let length = 0;
-  return (chunk) => {
-    // The separator between messages may itself be split across chunks.
-    const last = pieces.at(-1);
-    const text = last?.endsWith('\n') ? `${pieces.pop()}${chunk}` : chunk;
-    const messages = text.split('\n\n');
-    const rest = messages.pop() ?? '';
-    for (const message of messages) {
-      parseMessage(pieces.join('') + message, onMessage);
-      pieces = [];
-      length = 0;
-    }
-    if (rest !== '') pieces.push(rest);
-    length += rest.length;
-    if (length > maxMessageLength) throw new Error('a message is too long');
-  };
-}
-
-function parseMessage(text: string, onMessage: OnMessage): void {
-  let type = '';
-  let data: string | undefined;
-  for (const line of text.split('\n')) {
-    if (line.startsWith('event: ')) type = line.slice('event: '.length);
-    else if (line.startsWith('data: ')) data = line.slice('data: '.length);
-  }
-  if (data !== undefined) onMessage(type, data);
 }
