@@ -7,12 +7,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { configDigest } from '../config-store/digest.ts';
 import { type ConfigStore, ConflictError } from '../config-store/store.ts';
-import {
-  configDigest,
-  type GuestConfigFile,
-  serializeConfigFile,
-} from '../guests/core/config/config-file.ts';
+import { type GuestConfigFile, serializeConfigFile } from '../guests/core/config/config-file.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import {
   assertGuestUnlocked,

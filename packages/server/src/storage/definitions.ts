@@ -5,6 +5,7 @@ import { splitList } from '@ryokan/api/schema/formats.ts';
 import { allStorageOptions, storageTypeInfo } from '@ryokan/api/schema/storage-types.ts';
 import type { TSchema } from '@ryokan/api/schema/types.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { configDigest } from '../config-store/digest.ts';
 import { skipInDryRun } from '../config-store/dry-run.ts';
 import { type ConfigStore, update } from '../config-store/store.ts';
 import { grantStorageFolders } from './allowed-directories.ts';
@@ -20,7 +21,6 @@ import {
   isOn,
   mountsItself,
   parseStorageConfigStrict,
-  storageConfigDigest,
   storageConfigPath,
 } from './storage-config.ts';
 
@@ -50,7 +50,7 @@ export function listDefinitions(context: Pick<DefinitionContext, 'store' | 'path
   const text = currentText(context);
   return {
     definitions: [...readStorageConfig(context.store, context.paths).storages],
-    digest: storageConfigDigest(text),
+    digest: configDigest(text),
   };
 }
 
@@ -177,7 +177,7 @@ export async function updateDefinition(
   await saveSecrets(context.store, storage, secrets, context.author);
   let changed = wanted;
   await change(context, (configs, text) => {
-    if (digest !== undefined && digest !== storageConfigDigest(text)) {
+    if (digest !== undefined && digest !== configDigest(text)) {
       throw digestMismatch();
     }
     changed = apply(find(configs, storage));

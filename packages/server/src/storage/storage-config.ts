@@ -8,12 +8,19 @@
  *
  * A property without a value is a boolean set to true. Unknown properties are preserved.
  */
+
 import { createHash } from 'node:crypto';
 import { basename } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { storageTypeInfo } from '@ryokan/api/schema/storage-types.ts';
 import { msg } from '@ryokan/api/text.ts';
+import {
+  formatSections,
+  type Section,
+  type SectionSyntax,
+  scanSections,
+} from '../config-store/documents/section-document.ts';
 import type { ContentType, StorageConfig } from './driver.ts';
 
 export const storageConfigPath = 'storage.cfg';
@@ -25,42 +32,49 @@ export interface StorageDocument {
   readonly problems: readonly string[];
 }
 
+/** Strict, so that the properties after a damaged header are not added to the previous storage. */
+const syntax: SectionSyntax = {
+  header: /^([a-z][a-z0-9]*):\s+([a-zA-Z][a-zA-Z0-9\-_.]*[a-zA-Z0-9])\s*$/,
+  property: /^\s+([a-zA-Z][a-zA-Z0-9_-]*)(?:\s(.*))?$/,
+  isStrict: true,
+};
+
 /** Parses storage.cfg. Never throws, so that one bad section does not make the other storages unavailable. */
 export function parseStorageConfig(text: string): StorageDocument {
+  const { sections, invalidLines } = scanSections(text, syntax);
   const storages = new Map<string, StorageConfig>();
-  const problems: string[] = [];
-  let section: Record<string, string> | undefined;
-  for (const [index, line] of text.split('\n').entries()) {
-    const problem = (what: string) => problems.push(`storage.cfg line ${index + 1}: ${what}`);
-    if (/^\s*(#.*)?$/.test(line)) {
-      if (line.trim() === '') section = undefined;
-      continue;
-    }
-    const head = /^([a-z][a-z0-9]*):\s+([a-zA-Z][a-zA-Z0-9\-_.]*[a-zA-Z0-9])\s*$/.exec(line);
-    if (head) {
-      const [, type, storage] = head as unknown as [string, string, string];
-      section = Object.create(null) as Record<string, string>;
-      if (storages.has(storage)) problem(`storage '${storage}' is defined twice; the first one counts`);
-      else storages.set(storage, { storage, type, properties: section });
-      continue;
-    }
-    const property = /^\s+([a-zA-Z][a-zA-Z0-9_-]*)(?:\s(.*))?$/.exec(line.trimEnd());
-    if (!property || !section) {
-      problem('neither `type: storage` nor an indented property');
-      if (!property) section = undefined;
-    } else section[property[1] as string] = property[2]?.trimStart() ?? '1';
+  const problems = invalidLines.map((line) => ({
+    line,
+    what: 'neither `type: storage` nor an indented property',
+  }));
+  for (const { section, line } of sections) {
+    if (storages.has(section.id))
+      problems.push({ line, what: `storage '${section.id}' is defined twice; the first one counts` });
+    else storages.set(section.id, storageFrom(section));
   }
-  return { storages: [...storages.values()], problems };
+  return {
+    storages: [...storages.values()],
+    problems: problems
+      .sort((a, b) => a.line - b.line)
+      .map(({ line, what }) => `storage.cfg line ${line}: ${what}`),
+  };
+}
+
+function storageFrom({ type = '', id, lines }: Section): StorageConfig {
+  const properties = Object.create(null) as Record<string, string>;
+  for (const [key, value] of lines) properties[key] = value || '1';
+  return { storage: id, type, properties };
 }
 
 /** Formats storage.cfg. This is the inverse of `parseStorageConfig`. */
 export function formatStorageConfig(storages: readonly StorageConfig[]): string {
-  return storages
-    .map(({ storage, type, properties }) => {
-      const lines = Object.entries(properties).map(([key, value]) => `\t${key} ${value}\n`);
-      return `${type}: ${storage}\n${lines.join('')}`;
-    })
-    .join('\n');
+  return formatSections(
+    storages.map(({ storage, type, properties }) => ({
+      type,
+      id: storage,
+      lines: Object.entries(properties),
+    })),
+  );
 }
 
 /**
@@ -78,11 +92,6 @@ export function parseStorageConfigStrict(text: string): StorageConfig[] {
     );
   }
   return [...storages];
-}
-
-/** Returns the SHA-1 of the file, which clients send back as `digest`. */
-export function storageConfigDigest(text: string): string {
-  return createHash('sha1').update(text).digest('hex');
 }
 
 /** Returns the storage.cfg of a new node, with a single storage `local` in the node's data directory. */

@@ -2,9 +2,9 @@
  * Reads and writes option documents (datacenter.cfg and each node's config), which have one `key: value` per
  * line. Long text values are URL-encoded.
  */
-import { createHash } from 'node:crypto';
 import { digestMismatch } from '@ryokan/api/errors.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
+import { configDigest } from '../digest.ts';
 import { type ConfigStore, update } from '../store.ts';
 
 export type Options = Readonly<Record<string, string>>;
@@ -14,7 +14,7 @@ export function readOptions(
   path: string,
 ): { options: Options; digest: string } {
   const text = store.get(path)?.text ?? '';
-  return { options: parseOptions(text), digest: digestOf(text) };
+  return { options: parseOptions(text), digest: configDigest(text) };
 }
 
 export interface OptionsChange {
@@ -35,7 +35,7 @@ export async function changeOptions(
     store,
     path,
     (text = '') => {
-      if (change.digest !== undefined && change.digest !== digestOf(text)) {
+      if (change.digest !== undefined && change.digest !== configDigest(text)) {
         throw digestMismatch();
       }
       const options: Record<string, string> = { ...parseOptions(text) };
@@ -49,8 +49,6 @@ export async function changeOptions(
 }
 
 const longTexts: ReadonlySet<string> = new Set(['description', 'consent-text']);
-
-const digestOf = (text: string): string => createHash('sha1').update(text).digest('hex');
 
 function parseOptions(text: string): Options {
   const options: Record<string, string> = {};

@@ -3,8 +3,8 @@
  * document has only one kind of section, followed by indented `key value` lines. Keys may repeat, and unknown
  * keys are preserved.
  */
-import { createHash } from 'node:crypto';
 import { digestMismatch } from '@ryokan/api/errors.ts';
+import { configDigest } from '../digest.ts';
 import { type ConfigStore, update } from '../store.ts';
 
 export interface Section {
@@ -15,20 +15,57 @@ export interface Section {
   readonly lines: readonly (readonly [key: string, value: string])[];
 }
 
+export interface SectionSyntax {
+  /** Matches a header and captures its type, if any, and its ID. */
+  readonly header: RegExp;
+  /** Matches an indented property and captures its key and its value, if any. */
+  readonly property: RegExp;
+  /**
+   * If true, `#` starts a comment line, and a blank or invalid line ends the section. Otherwise a section
+   * continues until the next header.
+   */
+  readonly isStrict: boolean;
+}
+
+const defaultSyntax: SectionSyntax = {
+  header: /^(?:([a-z][a-z0-9-]*):\s*(?=\w)|(?=[A-Za-z]))([A-Za-z0-9][A-Za-z0-9_.-]*)\s*$/,
+  property: /^\s+(\S+)(.*)$/,
+  isStrict: false,
+};
+
+export interface SectionScan {
+  /** `line` is the line number of the header. Line numbers start at 1. */
+  readonly sections: readonly { readonly section: Section; readonly line: number }[];
+  /** Numbers of the lines that are neither a header nor a property within a section. */
+  readonly invalidLines: readonly number[];
+}
+
+/** Parses a document and records line numbers for error messages. Never throws. */
+export function scanSections(text: string, syntax: SectionSyntax): SectionScan {
+  const sections: { section: Section; line: number }[] = [];
+  const invalidLines: number[] = [];
+  let properties: [string, string][] | undefined;
+  for (const [index, line] of text.split('\n').entries()) {
+    if (syntax.isStrict && /^\s*#.*$/.test(line)) continue;
+    const [, type, id] = syntax.header.exec(line) ?? [];
+    const [, key, value = ''] = syntax.property.exec(line.trimEnd()) ?? [];
+    if (id !== undefined) {
+      properties = [];
+      const section = { ...(type === undefined ? {} : { type }), id, lines: properties };
+      sections.push({ section, line: index + 1 });
+    } else if (key !== undefined && properties) {
+      properties.push([key, value.trimStart()]);
+    } else {
+      if (line.trim() !== '') invalidLines.push(index + 1);
+      if (syntax.isStrict) properties = undefined;
+    }
+  }
+  return { sections, invalidLines };
+}
+
 /** Parses a document. Lines that do not belong to a section are ignored. */
 export function parseSections(text: string): Section[] {
-  const sections: { type?: string; id: string; lines: [string, string][] }[] = [];
-  for (const line of text.split('\n')) {
-    const head = /^(?:([a-z][a-z0-9-]*):\s*(?=\w)|(?=[A-Za-z]))([A-Za-z0-9][A-Za-z0-9_.-]*)\s*$/.exec(line);
-    if (head) {
-      const [, type, id] = head as unknown as [string, string | undefined, string];
-      sections.push({ ...(type === undefined ? {} : { type }), id, lines: [] });
-      continue;
-    }
-    const option = /^\s+(\S+)(.*)$/.exec(line.trimEnd());
-    if (option?.[1]) sections.at(-1)?.lines.push([option[1], (option[2] ?? '').trimStart()]);
-  }
-  return sections;
+  return scanSections(text, defaultSyntax).sections.map(({ section }) => section);
 }
 
 export function formatSections(sections: readonly Section[]): string {
@@ -73,7 +110,7 @@ export function withValues(
 
 /** Returns the document's SHA-1, which clients send back as `digest`. */
 export function sectionsDigest(store: ConfigStore, path: string): string {
-  return digestOf(store.get(path)?.text);
+  return configDigest(store.get(path)?.text ?? '');
 }
 
 export interface SectionEdit {
@@ -91,14 +128,12 @@ export async function changeSections(
   await update(
     store,
     path,
-    (text) => {
-      if (digest !== undefined && digest !== digestOf(text)) {
+    (text = '') => {
+      if (digest !== undefined && digest !== configDigest(text)) {
         throw digestMismatch();
       }
-      return formatSections(edit(parseSections(text ?? '')));
+      return formatSections(edit(parseSections(text)));
     },
     { author },
   );
 }
-
-const digestOf = (text = ''): string => createHash('sha1').update(text).digest('hex');

@@ -2,12 +2,12 @@
 
 import { digestMismatch, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { configDigest } from '../../config-store/digest.ts';
 import { type ConfigStore, ConflictError } from '../../config-store/store.ts';
 import { guestFirewall } from '../../network/firewall/documents.ts';
 import {
   type ConfigProblem,
   type ConfigProperties,
-  configDigest,
   type GuestConfigFile,
   newConfigFile,
   parseConfigFile,

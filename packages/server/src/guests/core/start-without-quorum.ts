@@ -7,6 +7,7 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { quorumLoss } from '../../cluster/quorum.ts';
+import { parseSections } from '../../config-store/documents/section-document.ts';
 import type { GuestConfigFile } from './config/config-file.ts';
 import type { ConfigRules } from './driver.ts';
 import type { GuestServices } from './guest-services.ts';
@@ -41,11 +42,10 @@ async function riskOf(
   vmid: number,
 ): Promise<Text | undefined> {
   const { properties } = readGuest(store, rules.type, settings.node, vmid).file;
-  const hasSection = (path: string, head: string) =>
-    (store.get(path)?.text ?? '').split('\n').some((line) => new RegExp(`^\\w+: *${head}\\s*$`).test(line));
-  if (hasSection('ha/resources.cfg', String(vmid)))
+  const sectionIds = (path: string) => parseSections(store.get(path)?.text ?? '').map(({ id }) => id);
+  if (sectionIds('ha/resources.cfg').includes(String(vmid)))
     return msg('guest.riskHa')`it is managed by high availability`;
-  if (hasSection('replication.cfg', `${vmid}-\\d+`))
+  if (sectionIds('replication.cfg').some((id) => id.startsWith(`${vmid}-`)))
     return msg('guest.riskReplica')`it is replicated to another node`;
   const storages = new Set(rules.disksOf(properties).map(({ volid }) => volid.split(':')[0] ?? ''));
   for (const name of storages) {

@@ -8,6 +8,7 @@ import { keys, put, unchanged } from '../../cluster/fencing/keys.ts';
 import { PeerLiveness } from '../../cluster/fencing/peer-liveness.ts';
 import { clusterTls } from '../../cluster/pki/cluster-certificates.ts';
 import { datacenterOption } from '../../config-store/documents/datacenter-options.ts';
+import { parseSections } from '../../config-store/documents/section-document.ts';
 import { EtcdClient } from '../../config-store/etcd/client.ts';
 import type { TransactionResponse } from '../../config-store/etcd/wire.ts';
 import type { Write } from '../../config-store/store.ts';
@@ -17,7 +18,7 @@ import { handOver } from '../../guests/core/ownership.ts';
 import type { Services } from '../../guests/core/services.ts';
 import { isGuestRunning } from '../../guests/drivers.ts';
 import { notify } from '../../notifications/outbox.ts';
-import { type Configuration, haPaths, readConfiguration, vmidOf } from '../configuration.ts';
+import { type Configuration, haPaths, readConfiguration, sidOf, vmidOf } from '../configuration.ts';
 import type { Ending, Env, NodeLiveness, Outcome, Revised, Sid, Work } from '../env.ts';
 import { ManagerLock } from '../manager/manager-lock.ts';
 import type { Load } from '../placement/load.ts';
@@ -127,9 +128,7 @@ export class ClusterEnv implements Env {
       ha: datacenterOption(store, 'ha'),
     };
     const nodeOf = (sid: string) => guestOwner(store, vmidOf(sid))?.node;
-    const sids = [...(documents.resources ?? '').matchAll(/^(?:vm|ct): *\d+/gm)].map(([head]) =>
-      head.replace(/ /g, ''),
-    );
+    const sids = parseSections(documents.resources ?? '').flatMap((section) => sidOf(section) ?? []);
     const key = JSON.stringify([documents, sids.map(nodeOf)]);
     if (this.cachedConfiguration?.key !== key)
       this.cachedConfiguration = { key, value: readConfiguration(documents, nodeOf) };

@@ -1,7 +1,11 @@
 /** Reads scenario directories in the format of the Proxmox VE HA simulator. */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { parseSections, type Section } from '../../config-store/documents/section-document.ts';
+import {
+  formatSections,
+  parseSections,
+  type Section,
+} from '../../config-store/documents/section-document.ts';
 import {
   type Configuration,
   readScheduling,
@@ -138,13 +142,15 @@ function commandGroups(value: unknown): string[][] {
  */
 function rulesText(text = ''): string {
   if (!text.trimStart().startsWith('{')) return text;
-  return Object.entries(objectOf(parseJson('rules_config', text)))
-    .map(([id, rule]) => {
-      const { type, ...values } = objectOf(rule);
-      const lines = Object.entries(values).map(([key, value]) => `\t${key} ${String(value)}\n`);
-      return `${String(type)}: ${id}\n${lines.join('')}`;
-    })
-    .join('\n');
+  const rules = Object.entries(objectOf(parseJson('rules_config', text))).map(([id, rule]): Section => {
+    const { type, ...values } = objectOf(rule);
+    return {
+      type: String(type),
+      id,
+      lines: Object.entries(values).map(([key, value]) => [key, String(value)]),
+    };
+  });
+  return formatSections(rules);
 }
 
 /** Parses the datacenter options from JSON or from the `datacenter.cfg` format, such as `crs: ha=static`. */

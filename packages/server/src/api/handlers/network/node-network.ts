@@ -2,7 +2,6 @@
  * Handlers for the host's network interfaces, DNS servers and /etc/hosts. Interface changes are written to a
  * draft, which network/host applies.
  */
-import { createHash } from 'node:crypto';
 import { digestMismatch, ParameterError } from '@ryokan/api/errors.ts';
 import type { ParamsOf } from '@ryokan/api/method.ts';
 import {
@@ -20,6 +19,7 @@ import {
 } from '@ryokan/api/methods/network/node-network.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { readUserConfig } from '../../../access/access-documents.ts';
+import { configDigest } from '../../../config-store/digest.ts';
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import type { ConfigStore } from '../../../config-store/store.ts';
 import { readTextIfPresent } from '../../../host/files.ts';
@@ -128,8 +128,6 @@ function seesBridge(store: ConfigStore, call: Call, bridge: string): boolean {
   );
 }
 
-const digestOf = (text: string): string => createHash('sha1').update(text).digest('hex');
-
 function nameHandlers(table: HandlerTable): void {
   table.on(nodeDns, () => {
     const text = readTextIfPresent(systemFile('resolv.conf')) ?? '';
@@ -152,13 +150,13 @@ function nameHandlers(table: HandlerTable): void {
   );
   table.on(nodeHosts, () => {
     const data = readTextIfPresent(systemFile('hosts')) ?? '';
-    return { data, digest: digestOf(data) };
+    return { data, digest: configDigest(data) };
   });
   table.on(
     nodeHostsSet,
     async ({ data, digest }) => {
       const path = systemFile('hosts');
-      const present = digestOf(readTextIfPresent(path) ?? '');
+      const present = configDigest(readTextIfPresent(path) ?? '');
       if (digest !== undefined && digest !== present) throw digestMismatch();
       await writeSystemFile(path, data === '' || data.endsWith('\n') ? data : `${data}\n`);
       return null;

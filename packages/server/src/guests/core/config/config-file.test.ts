@@ -1,6 +1,5 @@
 import { describe, expect, it } from 'vitest';
 import {
-  configDigest,
   emptyPending,
   type GuestConfigFile,
   newConfigFile,
@@ -125,11 +124,6 @@ describe('serializeConfigFile', () => {
       expect(serializeConfigFile(parse(text))).toBe(text);
     }
   }, 30_000);
-});
-
-it('configDigest is the SHA-1 of the text', () => {
-  // printf 'cores: 2\n' | sha1sum
-  expect(configDigest('cores: 2\n')).toBe('53c98c066cdc5ebe7a5b770edca1a3a6ad673583');
 });
 
 /** Returns a small seeded random number generator (mulberry32), so that failures are reproducible. */

@@ -24,7 +24,6 @@
  * preserved.
  */
 
-import { createHash } from 'node:crypto';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 
@@ -51,11 +50,6 @@ export const emptyPending: PendingSection = { properties: {}, delete: {} };
 /** Returns a config that contains only these properties. */
 export function newConfigFile(properties: ConfigProperties): GuestConfigFile {
   return { properties, pending: emptyPending, snapshots: {}, special: {} };
-}
-
-/** Returns the hex SHA-1 of the text. Clients send it back as `digest` to detect concurrent modifications. */
-export function configDigest(text: string): string {
-  return createHash('sha1').update(text).digest('hex');
 }
 
 const keyPattern = /^[a-z][a-z0-9_-]*$/i;

@@ -6,9 +6,10 @@
 import { availableParallelism, totalmem } from 'node:os';
 import { join } from 'node:path';
 import { setImmediate as turn } from 'node:timers/promises';
+import { configDigest } from '../../../config-store/digest.ts';
 import { readAccelerator } from '../../../host/hardware/accelerator.ts';
 import { guestCgroup } from '../../../host/process/cgroup.ts';
-import { configDigest, parseConfigFile, serializeConfigFile } from '../../core/config/config-file.ts';
+import { parseConfigFile, serializeConfigFile } from '../../core/config/config-file.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { qemuCommandLine } from '../command-line/command-line.ts';
 import { requireQemuConfig } from '../config.ts';
