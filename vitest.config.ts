@@ -1,12 +1,26 @@
 import { defineConfig } from 'vitest/config';
+import { LongestFirstSequencer } from './scripts/test/sequencer.ts';
+import { labGuestFolder, safetyTag, suites } from './scripts/test/suites.ts';
 
-/** Unit and golden tests stand beside the code; suites that need root or real components live in test/. */
+/** One project for each suite in scripts/test/suites.ts. `./ryokan test` selects the projects and files. */
 export default defineConfig({
   test: {
-    include: ['packages/*/src/**/*.test.ts', 'packages/*/src/**/*.test.tsx', 'scripts/**/*.test.ts'],
-    pool: 'forks',
+    // Integration tests mostly wait for emulated guests, and their timeouts allow for one other file at most.
     maxWorkers: 2,
-    // Half of the time goes into loading the same modules for each file. A test leaves no state in them behind.
-    isolate: false,
+    sequence: { sequencer: LongestFirstSequencer },
+    projects: suites.map(({ name, include, needsRoot, env }) => ({
+      test: {
+        name,
+        include: include.flatMap((path) => (path.endsWith('/') ? `${path}**/*.test.{ts,tsx}` : path)),
+        exclude: ['**/node_modules/**', `${labGuestFolder}**`],
+        env: { ...env },
+        tags: [{ name: safetyTag }],
+        pool: 'forks',
+        ...(needsRoot
+          ? { testTimeout: 300_000, hookTimeout: 300_000, setupFiles: ['scripts/test/set-log-folder.ts'] }
+          : // Loading the same modules for each file would double the time. Unit tests must not leave state behind.
+            { isolate: false }),
+      },
+    })),
   },
 });

@@ -1,63 +1,77 @@
 /**
- * A vitest reporter that writes the results for the summary of `./ryokan test`. The built-in JSON reporter is
- * not used because it omits the reasons for skipped tests.
+ * A vitest reporter that writes the results for the summary of `./ryokan test`, and the logs of failed files.
+ * The built-in JSON reporter is not used because it omits the reasons for skipped tests.
  */
-import { writeFileSync } from 'node:fs';
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type { UserConsoleLog } from 'vitest';
 import type { Reporter, TestModule } from 'vitest/node';
-
-export interface FileResult {
-  /** Path relative to the checkout, or undefined for errors that are not tied to a file. */
-  readonly file?: string;
-  readonly passed: number;
-  /** Test names, or `<file>: <message>` for a file that could not be loaded. */
-  readonly failed: readonly string[];
-  readonly skipped: ReadonlyArray<{ readonly name: string; readonly reason: string }>;
-}
-
-/** Environment variable with the path of the result file. Set by run-tests.ts. */
-export const resultFileVariable = 'RYOKAN_TEST_RESULT';
+import { safetyTag } from './suites.ts';
+import { logFolderOf } from './test-logs.ts';
+import { type FileResult, resultFileVariable, type SkippedTest } from './test-results.ts';
 
 export default class SummaryReporter implements Reporter {
-  onTestRunEnd(modules: readonly TestModule[], unhandledErrors: readonly { message: string }[]): void {
-    const file = process.env[resultFileVariable];
-    if (file) writeFileSync(file, JSON.stringify(summarize(modules, unhandledErrors)));
-  }
-}
+  readonly #output: UserConsoleLog[] = [];
 
-export function summarize(
-  modules: readonly TestModule[],
-  unhandledErrors: readonly { message: string }[],
-): FileResult[] {
-  const stray = unhandledErrors.map((error) => `error outside of a test: ${firstLine(error.message)}`);
-  return [
-    ...modules.map(fileResult),
-    ...(stray.length > 0 ? [{ passed: 0, failed: stray, skipped: [] }] : []),
-  ];
+  onUserConsoleLog(log: UserConsoleLog): void {
+    this.#output.push(log);
+  }
+
+  onTestRunEnd(modules: readonly TestModule[], unhandledErrors: readonly { message: string }[]): void {
+    const results: FileResult[] = modules.map((module) => ({
+      ...fileResult(module),
+      logFolder: this.#saveLog(module),
+    }));
+    const failed = unhandledErrors.map((error) => `error outside of a test: ${firstLine(error.message)}`);
+    if (failed.length > 0) results.push({ passed: [], failed, skipped: [] });
+    const file = process.env[resultFileVariable];
+    if (file) writeFileSync(file, JSON.stringify(results));
+  }
+
+  /** Writes the errors and console output of a failed file and returns the folder. Deletes other logs. */
+  #saveLog(module: TestModule): string | undefined {
+    const folder = logFolderOf(module.relativeModuleId);
+    if (!folder) return undefined;
+    if (module.ok()) {
+      rmSync(folder, { recursive: true, force: true });
+      return undefined;
+    }
+    const tests = [...module.children.allTests()];
+    const ids = new Set([module, ...module.children.allSuites(), ...tests].map(({ id }) => id));
+    const output = this.#output.filter(({ taskId }) => ids.has(taskId ?? '')).map(({ content }) => content);
+    const errors = [
+      ...errorsOutsideTests(module).map((error) => ({ name: module.relativeModuleId, error })),
+      ...tests.flatMap((test) =>
+        (test.result().errors ?? []).map((error) => ({ name: test.fullName, error })),
+      ),
+    ].map(({ name, error }) => `FAIL ${name}\n${error.stack ?? error.message}\n${error.diff ?? ''}\n`);
+    mkdirSync(folder, { recursive: true });
+    writeFileSync(join(folder, 'test.log'), [...output, ...errors].join('\n'));
+    return folder;
+  }
 }
 
 function fileResult(module: TestModule): FileResult {
+  const file = module.relativeModuleId;
+  const tests = [...module.children.allTests()];
+  const passed: string[] = [];
   const failed: string[] = [];
-  const skipped: Array<{ name: string; reason: string }> = [];
-  let passed = 0;
-  for (const test of module.children.allTests()) {
-    const name = `${module.relativeModuleId} > ${test.fullName}`;
+  const skipped: SkippedTest[] = [];
+  for (const test of tests) {
+    const name = `${file} > ${test.fullName}`;
     const result = test.result();
-    if (result.state === 'passed') passed++;
+    if (result.state === 'passed') passed.push(name);
     else if (result.state === 'failed') failed.push(name);
     else skipped.push({ name, reason: (result.state === 'skipped' && result.note) || 'no reason given' });
   }
-  // vitest attributes a failed hook or import to the file or suite instead of to a test.
-  if (!module.ok() && failed.length === 0) failed.push(...moduleFailures(module));
-  return { file: module.relativeModuleId, passed, failed, skipped };
+  if (!module.ok() && failed.length === 0)
+    failed.push(`${file}: ${firstLine(errorsOutsideTests(module)[0]?.message ?? 'failed')}`);
+  return { file, passed, failed, skipped, isSafety: tests.some((test) => test.tags.includes(safetyTag)) };
 }
 
-function moduleFailures(module: TestModule): string[] {
-  const errors = [
-    ...module.errors(),
-    ...[...module.children.allSuites()].flatMap((suite) => [...suite.errors()]),
-  ];
-  return [`${module.relativeModuleId}: ${firstLine(errors[0]?.message ?? 'failed')}`];
-}
+/** Vitest attributes a failed hook or import to the file or suite instead of to a test. */
+const errorsOutsideTests = (module: TestModule) =>
+  [module, ...module.children.allSuites()].flatMap((group) => group.errors());
 
 function firstLine(text: string): string {
   return text.split('\n', 1)[0] ?? '';

@@ -1,35 +1,63 @@
-import { expect, test } from 'vitest';
-import { mergeRetryResults } from './test-results.ts';
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
+import { type FinalResult, mergeRetry, printTestSummary } from './test-results.ts';
 
-const file = (name: string, passed: number, failed: string[] = []) => ({
-  file: name,
-  passed,
-  failed,
-  skipped: [{ name: `${name} > away`, reason: 'no such hardware' }],
+const result = (parts: Partial<FinalResult>): FinalResult => ({
+  passed: [],
+  failed: [],
+  skipped: [],
+  ...parts,
 });
+const skipped = [{ name: 'x', reason: 'no device mapper' }];
 
-test('totals the results of all files', () => {
-  expect(mergeRetryResults([file('a', 3), file('b', 1, ['b > x'])], [])).toMatchObject({
-    passed: 4,
-    failed: ['b > x'],
-    unsteady: [],
-    skipped: [{ name: 'a > away' }, { name: 'b > away' }],
+describe('mergeRetry', () => {
+  test('counts a test that fails only on the second try as failed', () => {
+    const merged = mergeRetry(
+      result({ passed: ['y'], failed: ['x'] }),
+      result({ passed: ['x'], failed: ['y'] }),
+    );
+    expect(merged).toMatchObject({ passed: [], failed: ['y'], flaky: ['x'] });
+  });
+
+  test('keeps the failure of a test that the second try skips', () => {
+    const merged = mergeRetry(result({ failed: ['x'] }), result({ skipped }));
+    expect(merged).toMatchObject({ failed: ['x'], skipped: [], flaky: [] });
+  });
+
+  test('reports a cleanup hook that failed only on the first try as flaky', () => {
+    const merged = mergeRetry(result({ passed: ['x'], failed: ['file: busy'] }), result({ passed: ['x'] }));
+    expect(merged).toMatchObject({ passed: ['x'], failed: [], flaky: ['file: busy'] });
   });
 });
 
-test('counts a retried file once and reports tests that failed only at first as flaky', () => {
-  const first = [file('a', 3), file('b', 1, ['b > x', 'b > y'])];
-  expect(mergeRetryResults(first, [file('b', 2, ['b > y'])])).toMatchObject({
-    passed: 5,
-    failed: ['b > y'],
-    unsteady: ['b > x'],
-    skipped: [{ name: 'a > away' }, { name: 'b > away' }],
+describe('printTestSummary', () => {
+  let output = '';
+  beforeEach(() => {
+    output = '';
+    vi.spyOn(process.stdout, 'write').mockImplementation((text) => {
+      output += text;
+      return true;
+    });
   });
-});
+  afterEach(() => vi.restoreAllMocks());
 
-test('counts new failures in the retry and errors outside any file as failures', () => {
-  const stray = { passed: 0, failed: ['error outside of a test: x'], skipped: [] };
-  const result = mergeRetryResults([file('a', 1, ['a > x']), stray], [file('a', 1, ['a > z'])]);
-  expect(result.failed).toEqual(['error outside of a test: x', 'a > z']);
-  expect(result.unsteady).toEqual(['a > x']);
+  test('totals the files and lists skipped tests with their reasons', () => {
+    expect(printTestSummary([result({ passed: ['a', 'b'], skipped }), result({ passed: ['c'] })])).toBe(0);
+    expect(output).toMatch(/x: no device mapper\n\n3 passed, 0 failed, 1 skipped\n$/);
+  });
+
+  test('returns exit code 1 and lists the failed tests', () => {
+    expect(printTestSummary([result({ passed: ['a'], failed: ['x > y'] })])).toBe(1);
+    expect(output).toMatch(/x > y\n\n1 passed, 1 failed, 0 skipped\n$/);
+  });
+
+  test('counts flaky tests above the last line without failing the run', () => {
+    expect(printTestSummary([result({ passed: ['a'], flaky: ['x > y'], logFolder: '/logs' })])).toBe(0);
+    expect(output).toMatch(/x > y.*\/logs\n\n1 flaky\n1 passed, 0 failed, 0 skipped\n$/s);
+  });
+
+  test('fails a run in which no test ran or all were skipped', () => {
+    expect(printTestSummary([])).toBe(1);
+    expect(printTestSummary([result({ skipped })])).toBe(1);
+    expect(output).toContain('No test ran.');
+  });
 });

@@ -1,24 +1,70 @@
-/** Combines the results of test files into the result of a suite. */
-import type { FileResult } from './test-reporter.ts';
+/** Combines the results of test files and their retries, and prints the summary of a run. */
+import { printLine } from '@ryokan/admin/terminal.ts';
 
-export interface SuiteResult {
-  readonly passed: number;
-  /** Test names, or `<file>: <message>` for a file that could not be loaded. */
-  readonly failed: readonly string[];
-  /** Flaky tests, which failed at first and passed when their file was retried. */
-  readonly unsteady: readonly string[];
-  readonly skipped: ReadonlyArray<{ readonly name: string; readonly reason: string }>;
+/** Environment variable with the path of the file in which test-reporter.ts stores the `FileResult` list. */
+export const resultFileVariable = 'RYOKAN_TEST_RESULT';
+
+export interface SkippedTest {
+  readonly name: string;
+  readonly reason: string;
 }
 
-/** Totals a run. For a file that was retried, the result of the retry counts. */
-export function mergeRetryResults(first: readonly FileResult[], retried: readonly FileResult[]): SuiteResult {
-  const later = new Set(retried.map(({ file }) => file));
-  const last = [...first.filter(({ file }) => file === undefined || !later.has(file)), ...retried];
-  const failed = last.flatMap((result) => result.failed);
+export interface FileResult {
+  /** Path relative to the checkout, or undefined for errors that are not tied to a file. */
+  readonly file?: string;
+  readonly passed: readonly string[];
+  /** Test names, or `<file>: <message>` for a failed import or hook. */
+  readonly failed: readonly string[];
+  readonly skipped: readonly SkippedTest[];
+  /** The file tests a safety invariant and must not be retried. */
+  readonly isSafety?: boolean;
+  /** Folder with the logs of a failed file. */
+  readonly logFolder?: string;
+}
+
+export interface FinalResult extends FileResult {
+  /** Tests that passed only on the second try. They count neither as passed nor as failed. */
+  readonly flaky?: readonly string[];
+}
+
+/** Combines both tries of a file. `logFolder` of the result refers to the first try. */
+export function mergeRetry(first: FileResult, retry: FileResult): FinalResult {
+  const wasSkipped = ({ skipped }: FileResult, test: string) => skipped.some(({ name }) => name === test);
+  // A failed `beforeAll` hook skips the tests, so they too pass only on the second try.
+  const isFlaky = (name: string) => first.failed.includes(name) || wasSkipped(first, name);
+  const failed = [...retry.failed, ...first.failed.filter((name) => wasSkipped(retry, name))];
+  const flaky = retry.passed.filter(isFlaky);
   return {
-    passed: last.reduce((sum, result) => sum + result.passed, 0),
+    ...first,
+    passed: retry.passed.filter((name) => !isFlaky(name)),
     failed,
-    unsteady: first.flatMap((result) => result.failed).filter((name) => !failed.includes(name)),
-    skipped: last.flatMap((result) => result.skipped),
+    skipped: retry.skipped.filter(({ name }) => !failed.includes(name)),
+    // If no test accounts for the first failure, an `afterAll` hook caused it.
+    flaky: failed.length + flaky.length === 0 ? first.failed : flaky,
   };
+}
+
+/** Prints the summary and returns the exit code. A run in which no test ran counts as a failure. */
+export function printTestSummary(results: readonly FinalResult[]): number {
+  const passed = results.flatMap((result) => result.passed).length;
+  const failed = results.flatMap((result) => result.failed);
+  const flaky = results.flatMap((result) => result.flaky ?? []);
+  const skipped = results.flatMap((result) => result.skipped).map(({ name, reason }) => `${name}: ${reason}`);
+  printList('Skipped', skipped);
+  printList('Flaky (passed only on the second try)', flaky);
+  printList('Failed', failed);
+  printList(
+    'Logs of the first try',
+    results.flatMap((result) => result.logFolder ?? []),
+  );
+  const anyRan = passed + failed.length + flaky.length > 0;
+  printLine(anyRan ? '' : '\nNo test ran.\n');
+  if (flaky.length > 0) printLine(`${flaky.length} flaky`);
+  printLine(`${passed} passed, ${failed.length} failed, ${skipped.length} skipped`);
+  return anyRan && failed.length === 0 ? 0 : 1;
+}
+
+function printList(title: string, lines: readonly string[]): void {
+  if (lines.length > 0) printLine(`\n${title}:`);
+  for (const line of lines) printLine(`  ${line}`);
 }

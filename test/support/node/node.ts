@@ -4,9 +4,9 @@
  */
 import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { copyFile, mkdir, readdir, readFile, rename, rm } from 'node:fs/promises';
+import { copyFile, mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { type AddressInfo, createServer } from 'node:net';
-import { join, resolve } from 'node:path';
+import { basename, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { ExecError, type RunResult, run } from '../../../packages/server/src/host/process/exec.ts';
 import { testCacheDir } from '../images/asset-cache.ts';
@@ -187,6 +187,7 @@ export class TestNode {
     if (existsSync(this.dataDir)) {
       await this.down().catch((error: unknown) => console.warn(`ryokan down: ${String(error)}`));
       await this.#killGuests();
+      await this.#saveDaemonLog();
       await saveAcceleratorCache(this.dataDir);
     }
     await this.#parts.relay?.close();
@@ -198,6 +199,17 @@ export class TestNode {
     // removed.
     if (this.#parts.ownData)
       await rm(this.dataDir, { recursive: true, force: true, maxRetries: 10, retryDelay: 200 });
+  }
+
+  /** Copies the daemon's log to the log folder of the test file, which the runner keeps if the file fails. */
+  async #saveDaemonLog(): Promise<void> {
+    const folder = process.env.RYOKAN_TEST_LOGS;
+    if (!folder) return;
+    await mkdir(folder, { recursive: true });
+    await writeFile(
+      join(folder, `daemon-${this.name}-${basename(this.dataDir)}.log`),
+      await this.daemonLog(),
+    );
   }
 
   /**
