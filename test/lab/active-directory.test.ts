@@ -70,11 +70,11 @@ describe.skipIf(activeDirectorySkipReason !== '')(title, () => {
         'check-connection': true,
         ...values,
       });
-    expect((await tryAddRealm({ mode: 'ldap' })).reason).toContain('set mode to ldaps or ldap+starttls');
+    expect((await tryAddRealm({ mode: 'ldap' })).reason).toContain('Set mode to ldaps or ldap+starttls');
     expect((await tryAddRealm({ capath: '/etc/ssl/certs' })).reason).toContain(
-      'authority that is not known here',
+      'certificate from an unknown authority',
     );
-    expect((await tryAddRealm({ password: 'wrong' })).reason).toContain('check bind_dn and password');
+    expect((await tryAddRealm({ password: 'wrong' })).reason).toContain('Check bind_dn and password');
     expect((await tryAddRealm({ mode: 'ldap+starttls' })).status).toBe(200);
     await admin.call('PUT', '/access/domains/corp', { mode: 'ldaps', 'check-connection': true });
   });

@@ -1,6 +1,6 @@
 /** Tests volume export, import and copy using the stream formats that are common to all storages. */
 import { createReadStream } from 'node:fs';
-import { mkdir, mkdtemp, open, rm, stat } from 'node:fs/promises';
+import { mkdir, mkdtemp, open, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
@@ -69,7 +69,7 @@ it('converts a disk to another format and keeps it sparse', async () => {
   expect((await stat(await storage.path(copy))).blocks * 512).toBeLessThan(5 * mib);
 });
 
-it('transfers the snapshots of a qcow2 image and rejects an image with a backing file', async () => {
+it('transfers the snapshots of a qcow2 image', async () => {
   const { storage } = services;
   const volid = await storage.allocate('one', { vmid: 101, format: 'qcow2', size: 8 * mib });
   const driver = await storage.driver('one');
@@ -85,26 +85,21 @@ it('transfers the snapshots of a qcow2 image and rejects an image with a backing
     task,
   );
   expect(await (await storage.driver('two')).snapshotList(copy.replace('two:', ''))).toEqual(['before']);
+});
 
+it('rejects a received qcow2 image that has a backing file', async () => {
+  const { storage } = services;
+  const outside = join(folder, 'outside.raw');
+  await writeFile(outside, Buffer.alloc(mib));
+  const volid = await storage.allocate('one', { vmid: 102, format: 'qcow2', size: 8 * mib });
   const path = await storage.path(volid);
-  await run('qemu-img', [
-    'create',
-    '-q',
-    '-f',
-    'qcow2',
-    '-u',
-    '-b',
-    '/etc/hostname',
-    '-F',
-    'raw',
-    path,
-    '8M',
-  ]);
-  const hostile = await exportToFile('one:101/vm-101-disk-0.qcow2', 'qcow2+size').catch(() => undefined);
-  if (hostile) {
-    const work = receiveVolume(services, { ...request, vmid: 102 }, createReadStream(hostile), task);
-    await expect(work).rejects.toMatchObject({ code: 'failed' });
-  }
+  await run('qemu-img', ['create', '-q', '-f', 'qcow2', '-b', outside, '-F', 'raw', path, '8M']);
+  const stream = createReadStream(await exportToFile(volid, 'qcow2+size'));
+  const request = { storage: 'two', vmid: 102, format: 'qcow2+size', volume: 'qcow2' } as const;
+  await expect(receiveVolume(services, request, stream, task)).rejects.toMatchObject({
+    code: 'failed',
+    message: expect.stringContaining('refers to other files'),
+  });
 });
 
 it('transfers files and leaves no volume behind when the stream is truncated', async () => {

@@ -330,5 +330,7 @@ test('applies 20 concurrent updates, but accepts only one of 20 that share a dig
   );
   expect(answers.filter((answer) => answer.status === 200).length).toBe(1);
   expect(answers.filter((answer) => /detected modified configuration/.test(answer.reason)).length).toBe(19);
-  expect(keys.filter((key) => config[key] !== undefined).length).toBe(20);
+  const updated = await current(330);
+  const deleted = keys.filter((_, index) => answers[index]?.status === 200);
+  expect(keys.filter((key) => updated[key] === undefined)).toEqual(deleted);
 });
