@@ -11,7 +11,7 @@ import { runTestsInUserMode } from '../support/lab/user-mode-lab.ts';
 import { projectRoot } from '../support/node/node.ts';
 
 const disks = [8, 4, 4, 4];
-const allPassed = /[1-9]\d* passed, 0 failed$/;
+const allPassed = /[1-9]\d* passed, 0 failed, \d+ skipped$/;
 
 beforeAll(() => run(join(projectRoot, 'ryokan'), ['build'], { timeout: 600_000 }), 600_000);
 

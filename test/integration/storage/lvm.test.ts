@@ -8,5 +8,5 @@ import { runTestsOnHostRoot } from '../../support/lab/user-mode-lab.ts';
 
 it('stores disks, snapshots and clones in a volume group', async () => {
   const output = await runTestsOnHostRoot(testCacheDir(), 'storage-lvm', { disks: [2], timeout: 150 });
-  expect(output.trim()).toMatch(/3 passed, 0 failed$/);
+  expect(output.trim()).toMatch(/3 passed, 0 failed, 0 skipped$/);
 }, 180_000);

@@ -15,6 +15,17 @@ import {
 } from '@vitest/expect';
 
 type Work = () => unknown;
+type TestBody = (context: typeof testContext) => unknown;
+
+/** Thrown by `skip` to end the test. The message is the reason. */
+class Skipped extends Error {}
+
+const testContext = {
+  skip(...args: [reason: string] | [condition: boolean, reason: string]): void {
+    if (args.length === 1) throw new Skipped(args[0]);
+    if (args[0]) throw new Skipped(args[1]);
+  },
+};
 
 class Group {
   readonly hooks = {
@@ -41,16 +52,18 @@ export function describe(name: string, define: Work): void {
   current = group.parent ?? root;
 }
 
-export const it = Object.assign(
-  (name: string, work: Work) => void current.children.push({ name: `${current.name} ${name}`, work }),
-  {
-    each:
-      <Value>(values: readonly Value[]) =>
-      (name: string, work: (value: Value) => unknown) => {
-        for (const value of values) it(name.replace(/%\w/, String(value)), () => work(value));
-      },
-  },
-);
+function addTest(name: string, body: TestBody): void {
+  current.children.push({ name: `${current.name} ${name}`, work: () => body(testContext) });
+}
+
+const addTestForEach =
+  <Value>(values: readonly Value[]) =>
+  (name: string, body: (value: Value, context: typeof testContext) => unknown) => {
+    for (const value of values)
+      addTest(name.replace(/%\w/, String(value)), (context) => body(value, context));
+  };
+
+export const it = Object.assign(addTest, { each: addTestForEach, for: addTestForEach });
 export const test = it;
 export const beforeAll = (work: Work) => void current.hooks.beforeAll.push(work);
 export const beforeEach = (work: Work) => void current.hooks.beforeEach.push(work);
@@ -67,11 +80,16 @@ export const expect = Object.assign(
 setState({ ...getState(expect as never), assertionCalls: 0 }, expect as never);
 globals[GLOBAL_EXPECT] = expect;
 
-/** Only tests whose full name matches this pattern are run. */
-const nameFilter = new RegExp(process.argv[2] ?? '');
-const isWanted = (entry: Group | { readonly name: string }): boolean =>
-  entry instanceof Group ? entry.children.some(isWanted) : nameFilter.test(entry.name);
-const outcome = { passed: 0, failed: 0 };
+type Entry = Group | { readonly name: string };
+
+/** Regular expressions, separated by `|` in the argument. A test runs if its full name matches one of them. */
+const selectors = (process.argv[2] ?? '').split('|').map((pattern) => new RegExp(pattern));
+const matches = (entry: Entry, selector: RegExp): boolean =>
+  entry instanceof Group
+    ? entry.children.some((child) => matches(child, selector))
+    : selector.test(entry.name);
+const isWanted = (entry: Entry): boolean => selectors.some((selector) => matches(entry, selector));
+const outcome = { passed: 0, failed: 0, skipped: 0 };
 
 async function runGroup(group: Group, before: readonly Work[], after: readonly Work[]): Promise<void> {
   if (!isWanted(group)) return;
@@ -90,12 +108,19 @@ async function runGroup(group: Group, before: readonly Work[], after: readonly W
 async function runTest(name: string, steps: readonly Work[], after: readonly Work[]): Promise<void> {
   const begin = performance.now();
   const problems: unknown[] = [];
+  let skipReason: string | undefined;
   try {
     for (const step of steps) await step();
   } catch (error) {
-    problems.push(error);
+    if (error instanceof Skipped) skipReason = error.message;
+    else problems.push(error);
   }
   for (const hook of after) await Promise.resolve(hook()).catch((error: unknown) => problems.push(error));
+  if (skipReason !== undefined && problems.length === 0) {
+    outcome.skipped++;
+    console.log(`skip ${name}: ${skipReason}`);
+    return;
+  }
   const seconds = ((performance.now() - begin) / 1000).toFixed(1);
   outcome[problems.length === 0 ? 'passed' : 'failed']++;
   console.log(`${problems.length === 0 ? 'ok  ' : 'FAIL'} ${name} (${seconds} s)`);
@@ -104,11 +129,14 @@ async function runTest(name: string, steps: readonly Work[], after: readonly Wor
 
 setImmediate(async () => {
   try {
+    // Without this check, renaming a test would silently remove it from the run.
+    const unmatched = selectors.find((selector) => !matches(root, selector));
+    if (unmatched) throw new Error(`no test title matches ${unmatched}`);
     await runGroup(root, [], []);
   } catch (error) {
     outcome.failed++;
     console.log(error);
   }
-  console.log(`${outcome.passed} passed, ${outcome.failed} failed`);
-  process.exit(outcome.failed === 0 ? 0 : 1);
+  console.log(`${outcome.passed} passed, ${outcome.failed} failed, ${outcome.skipped} skipped`);
+  process.exit(outcome.failed === 0 && outcome.passed > 0 ? 0 : 1);
 });

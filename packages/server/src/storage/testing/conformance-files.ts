@@ -8,8 +8,9 @@ import { type Bench, expectErrorCode, fileNames, MiB } from './conformance-bench
 /** `getBench` returns the storage for the current test. */
 export function fileChecks(getBench: () => Bench): void {
   describe('files', () => {
-    it('adopts, lists and removes a file of each supported content type', async () => {
+    it('adopts, lists and removes a file of each supported content type', async ({ skip }) => {
       const bench = getBench();
+      skip(bench.contents().length === 0, 'the driver stores no files');
       for (const content of bench.contents()) {
         const path = await bench.source('12345');
         const volume = await bench.driver.adopt(content, fileNames[content], path);
@@ -32,8 +33,9 @@ export function fileChecks(getBench: () => Bench): void {
       }
     });
 
-    it('does not overwrite an existing file', async () => {
+    it('does not overwrite an existing file', async ({ skip }) => {
       const bench = getBench();
+      skip(bench.contents().length === 0, 'the driver stores no files');
       for (const content of bench.contents()) {
         const volume = await bench.adopt(content);
         const path = await bench.source('other content');
@@ -43,10 +45,10 @@ export function fileChecks(getBench: () => Bench): void {
       }
     });
 
-    it('accepts only one of two concurrent files with the same name', async () => {
+    it('accepts only one of two concurrent files with the same name', async ({ skip }) => {
       const bench = getBench();
       const content = bench.contents()[0];
-      if (!content) return;
+      if (!content) return skip('the driver stores no files');
       const paths = [await bench.source('a'), await bench.source('bb')];
       const results = await Promise.allSettled([
         bench.driver.adopt(content, fileNames[content], paths[0] as string),
@@ -56,7 +58,7 @@ export function fileChecks(getBench: () => Bench): void {
       expect(await bench.driver.list({ content })).toHaveLength(1);
     });
 
-    it('rejects path traversal and other invalid file names', async () => {
+    it('rejects path traversal and other invalid file names', async ({ skip }) => {
       const bench = getBench();
       const names = [
         '../x.iso',
@@ -74,6 +76,7 @@ export function fileChecks(getBench: () => Bench): void {
         `${'x'.repeat(260)}.iso`,
         '',
       ];
+      skip(bench.contents().length === 0, 'the driver stores no files');
       for (const content of bench.contents()) {
         const path = await bench.source();
         for (const bad of names) await expectErrorCode('parameter', bench.driver.adopt(content, bad, path));
@@ -82,18 +85,19 @@ export function fileChecks(getBench: () => Bench): void {
       }
     });
 
-    it('fails if the source file does not exist', async () => {
+    it('fails if the source file does not exist', async ({ skip }) => {
       const bench = getBench();
       const content = bench.contents()[0];
-      if (!content) return;
+      if (!content) return skip('the driver stores no files');
       await expect(
         bench.driver.adopt(content, fileNames[content], join(bench.folder, 'missing')),
       ).rejects.toThrow();
       expect(await bench.driver.list({ content })).toEqual([]);
     });
 
-    it('rejects resizing a file, snapshotting it or converting it to a base image', async () => {
+    it('rejects resizing a file, snapshotting it or converting it to a base image', async ({ skip }) => {
       const bench = getBench();
+      skip(bench.contents().length === 0, 'the driver stores no files');
       for (const content of bench.contents()) {
         const volume = await bench.adopt(content);
         await expectErrorCode('unsupported', bench.driver.resize(volume, MiB));
@@ -102,8 +106,9 @@ export function fileChecks(getBench: () => Bench): void {
       }
     });
 
-    it('stores notes and protection for content types that support them', async () => {
+    it('stores notes and protection for content types that support them', async ({ skip }) => {
       const bench = getBench();
+      skip(bench.contents().length === 0, 'the driver stores no files');
       for (const content of bench.contents()) {
         const volume = await bench.adopt(content);
         if (!bench.driver.capabilities.attributes.includes(content)) {
@@ -126,9 +131,9 @@ export function fileChecks(getBench: () => Bench): void {
       }
     });
 
-    it('reports the VMID and creation time of a backup', async () => {
+    it('reports the VMID and creation time of a backup', async ({ skip }) => {
       const bench = getBench();
-      if (!bench.driver.capabilities.content.includes('backup')) return;
+      skip(!bench.driver.capabilities.content.includes('backup'), 'the driver stores no backups');
       const volume = await bench.adopt('backup');
       expect(await bench.driver.info(volume)).toMatchObject({
         vmid: 104,

@@ -85,11 +85,11 @@ export function imageChecks(getBench: () => Bench): void {
       expect(size % 1024).toBe(0);
     });
 
-    it.each([0, -1, 1.5, Number.NaN, Number.POSITIVE_INFINITY, 2 ** 60])(
+    it.for([0, -1, 1.5, Number.NaN, Number.POSITIVE_INFINITY, 2 ** 60])(
       'rejects the size %d',
-      async (size) => {
+      async (size, { skip }) => {
         const bench = getBench();
-        if (size === 0 && bench.defaultFormat() === 'subvol') return;
+        skip(size === 0 && bench.defaultFormat() === 'subvol', 'size 0 means an unlimited subvolume');
         await expectErrorCode(
           ['parameter', 'no-space'],
           bench.driver.allocate({ vmid: 100, format: bench.defaultFormat(), size }),
@@ -98,9 +98,9 @@ export function imageChecks(getBench: () => Bench): void {
       },
     );
 
-    it('allocates a subvolume without a size limit and can set a limit later', async () => {
+    it('allocates a subvolume without a size limit and can set a limit later', async ({ skip }) => {
       const bench = getBench();
-      if (!bench.driver.capabilities.imageFormats.includes('subvol')) return;
+      skip(!bench.driver.capabilities.imageFormats.includes('subvol'), 'the driver has no subvolumes');
       const volume = await bench.driver.allocate({ vmid: 100, format: 'subvol', size: 0 });
       expect(await bench.driver.info(volume)).toMatchObject({ format: 'subvol', size: 0 });
       await bench.driver.resize(volume, 8 * MiB);
@@ -225,10 +225,10 @@ export function imageChecks(getBench: () => Bench): void {
       await expectErrorCode('not-found', bench.driver.rename(renamed, 300));
     });
 
-    it('keeps a linked clone attached to its base and refuses to rename a base image', async () => {
+    it('keeps a linked clone attached to its base and refuses to rename a base image', async ({ skip }) => {
       const bench = getBench();
       const format = bench.driver.capabilities.linkedClone[0];
-      if (!format) return;
+      if (!format) return skip('the driver has no linked clones');
       const volume = await bench.allocate(100, format);
       await bench.subject.poke(volume, 0, 0x42);
       const base = await bench.driver.makeBase(volume);
@@ -255,10 +255,11 @@ export function imageChecks(getBench: () => Bench): void {
   });
 
   describe('snapshot clones', () => {
-    it('clones a snapshot without a base image, or reports it as unsupported', async () => {
+    it('clones a snapshot without a base image, or reports it as unsupported', async ({ skip }) => {
       const bench = getBench();
       const { snapshot, snapshotClone } = bench.driver.capabilities;
       for (const format of snapshotClone) expect(snapshot).toContain(format);
+      skip(snapshot.length === 0, 'the driver has no snapshots');
       for (const format of distinctFormats(snapshot)) {
         const volume = await bench.allocate(100, format);
         await bench.subject.poke(volume, 0, 1);
@@ -276,8 +277,9 @@ export function imageChecks(getBench: () => Bench): void {
       }
     });
 
-    it('exposes a snapshot to QEMU if QEMU can open the volume', async () => {
+    it('exposes a snapshot to QEMU if QEMU can open the volume', async ({ skip }) => {
       const bench = getBench();
+      skip(bench.driver.capabilities.snapshot.length === 0, 'the driver has no snapshots');
       for (const format of distinctFormats(bench.driver.capabilities.snapshot)) {
         const volume = await bench.allocate(100, format);
         await bench.driver.snapshotCreate(volume, 'one');
@@ -311,11 +313,12 @@ export function imageChecks(getBench: () => Bench): void {
       expect((await bench.driver.info(volume)).size).toBe(8 * MiB);
     });
 
-    it('grows an image that a running guest has open', async () => {
+    it('grows an image that a running guest has open', async ({ skip }) => {
       const bench = getBench();
       const { driver, subject } = bench;
+      if (!subject.growOpen) return skip('the test setup cannot open images in QEMU');
       for (const format of driver.capabilities.imageFormats) {
-        if (!subject.growOpen || format === 'subvol' || format === 'vmdk') continue;
+        if (format === 'subvol' || format === 'vmdk') continue;
         const volume = await bench.allocate(100, format);
         await subject.poke(volume, 0, 0x11);
         expect([format, await subject.growOpen(volume, 8 * MiB)]).toEqual([format, 8 * MiB]);

@@ -43,10 +43,12 @@ async function peekAll(bench: Bench, volume: string): Promise<number[]> {
 /** `getBench` returns the storage for the current test. */
 export function snapshotChecks(getBench: () => Bench): void {
   describe('snapshots', () => {
-    it('rejects snapshot operations on formats without snapshot support', async () => {
+    it('rejects snapshot operations on formats without snapshot support', async ({ skip }) => {
       const bench = getBench();
-      for (const format of bench.driver.capabilities.imageFormats) {
-        if (bench.driver.capabilities.snapshot.includes(format)) continue;
+      const { imageFormats, snapshot } = bench.driver.capabilities;
+      const formats = imageFormats.filter((format) => !snapshot.includes(format));
+      skip(formats.length === 0, 'all formats of the driver support snapshots');
+      for (const format of formats) {
         const volume = await bench.allocate(100, format);
         await expectErrorCode('unsupported', bench.driver.snapshotCreate(volume, 'before'));
         await expectErrorCode('unsupported', bench.driver.snapshotDelete(volume, 'before'));
@@ -55,8 +57,9 @@ export function snapshotChecks(getBench: () => Bench): void {
       }
     });
 
-    it('creates, rolls back to and deletes snapshots', async () => {
+    it('creates, rolls back to and deletes snapshots', async ({ skip }) => {
       const bench = getBench();
+      skip(bench.driver.capabilities.snapshot.length === 0, 'the driver has no snapshots');
       for (const format of distinctFormats(bench.driver.capabilities.snapshot)) {
         const volume = await bench.allocate(100, format);
         expect(await bench.driver.snapshotList(volume)).toEqual([]);
@@ -86,11 +89,12 @@ export function snapshotChecks(getBench: () => Bench): void {
       }
     });
 
-    it.each(Object.keys(tree))(
+    it.for(Object.keys(tree))(
       'deletes %s from a snapshot tree without affecting the other snapshots',
-      async (deleted) => {
+      async (deleted, { skip }) => {
         const bench = getBench();
-        if (bench.driver.capabilities.rollbackToNewestOnly) return;
+        skip(bench.driver.capabilities.rollbackToNewestOnly === true, 'the driver has no snapshot trees');
+        skip(bench.driver.capabilities.snapshot.length === 0, 'the driver has no snapshots');
         for (const format of distinctFormats(bench.driver.capabilities.snapshot)) {
           const volume = await makeTree(bench, format);
           await bench.driver.snapshotDelete(volume, deleted);
@@ -107,9 +111,10 @@ export function snapshotChecks(getBench: () => Bench): void {
       },
     );
 
-    it('keeps the current data when all snapshots are deleted one by one', async () => {
+    it('keeps the current data when all snapshots are deleted one by one', async ({ skip }) => {
       const bench = getBench();
-      if (bench.driver.capabilities.rollbackToNewestOnly) return;
+      skip(bench.driver.capabilities.rollbackToNewestOnly === true, 'the driver has no snapshot trees');
+      skip(bench.driver.capabilities.snapshot.length === 0, 'the driver has no snapshots');
       for (const format of distinctFormats(bench.driver.capabilities.snapshot)) {
         const volume = await makeTree(bench, format);
         for (const name of ['root', 'right', 'left', 'left-2', 'right-2']) {
@@ -121,13 +126,13 @@ export function snapshotChecks(getBench: () => Bench): void {
       }
     });
 
-    it('keeps a linked clone attached to its base across snapshot operations', async () => {
+    it('keeps a linked clone attached to its base across snapshot operations', async ({ skip }) => {
       const bench = getBench();
       const { snapshot, linkedClone, independentClones } = bench.driver.capabilities;
       const format = snapshot.find(
         (candidate) => linkedClone.includes(candidate) && !independentClones.includes(candidate),
       );
-      if (!format) return;
+      if (!format) return skip('the driver has no format with both snapshots and dependent clones');
       const base = await bench.driver.makeBase(await bench.allocate(100, format));
       const clone = await bench.driver.linkedClone(base, 101);
       await bench.driver.snapshotCreate(clone, 'one');
@@ -146,10 +151,11 @@ export function snapshotChecks(getBench: () => Bench): void {
       expect(layers !== undefined).toBe(capabilities.liveSnapshot === 'layers');
     });
 
-    it('restores the previous image size on rollback', async () => {
+    it('restores the previous image size on rollback', async ({ skip }) => {
       const bench = getBench();
       const format = bench.driver.capabilities.snapshot[0];
-      if (!format || !bench.driver.capabilities.resize) return;
+      if (!format) return skip('the driver has no snapshots');
+      skip(!bench.driver.capabilities.resize, 'the driver cannot resize images');
       const volume = await bench.allocate(100, format);
       await bench.driver.snapshotCreate(volume, 'small');
       await bench.driver.resize(volume, 8 * MiB);
@@ -157,10 +163,10 @@ export function snapshotChecks(getBench: () => Bench): void {
       expect((await bench.driver.info(volume)).size).toBe(4 * MiB);
     });
 
-    it('rejects invalid snapshot names and missing volumes', async () => {
+    it('rejects invalid snapshot names and missing volumes', async ({ skip }) => {
       const bench = getBench();
       const format = bench.driver.capabilities.snapshot[0];
-      if (!format) return;
+      if (!format) return skip('the driver has no snapshots');
       const volume = await bench.allocate(100, format);
       for (const bad of ['', '1', '-d', 'a b', 'a/b', 'x'.repeat(41), 'ü']) {
         await expectErrorCode('parameter', bench.driver.snapshotCreate(volume, bad));
@@ -173,10 +179,12 @@ export function snapshotChecks(getBench: () => Bench): void {
   });
 
   describe('linked clones', () => {
-    it('rejects formats without linked clone support', async () => {
+    it('rejects formats without linked clone support', async ({ skip }) => {
       const bench = getBench();
-      for (const format of bench.driver.capabilities.imageFormats) {
-        if (bench.driver.capabilities.linkedClone.includes(format)) continue;
+      const { imageFormats, linkedClone } = bench.driver.capabilities;
+      const formats = imageFormats.filter((format) => !linkedClone.includes(format));
+      skip(formats.length === 0, 'all formats of the driver support linked clones');
+      for (const format of formats) {
         const volume = await bench.allocate(100, format);
         await expectErrorCode('unsupported', bench.driver.makeBase(volume));
         await expectErrorCode('unsupported', bench.driver.linkedClone(volume, 101));
@@ -184,8 +192,9 @@ export function snapshotChecks(getBench: () => Bench): void {
       }
     });
 
-    it('clones a base image and blocks its removal while clones depend on it', async () => {
+    it('clones a base image and blocks its removal while clones depend on it', async ({ skip }) => {
       const bench = getBench();
+      skip(bench.driver.capabilities.linkedClone.length === 0, 'the driver has no linked clones');
       for (const format of distinctFormats(bench.driver.capabilities.linkedClone)) {
         const volume = await bench.allocate(100, format);
         await bench.subject.poke(volume, 0, 7);
@@ -223,18 +232,18 @@ export function snapshotChecks(getBench: () => Bench): void {
       }
     });
 
-    it('does not reuse the disk number of a base image', async () => {
+    it('does not reuse the disk number of a base image', async ({ skip }) => {
       const bench = getBench();
       const format = bench.driver.capabilities.linkedClone[0];
-      if (!format) return;
+      if (!format) return skip('the driver has no linked clones');
       await bench.driver.makeBase(await bench.allocate(100, format));
       expect(diskNumber(await bench.allocate(100, format))).toBe(1);
     });
 
-    it('fails if the base image does not exist', async () => {
+    it('fails if the base image does not exist', async ({ skip }) => {
       const bench = getBench();
       const format = bench.driver.capabilities.linkedClone[0];
-      if (!format) return;
+      if (!format) return skip('the driver has no linked clones');
       const base = await bench.driver.makeBase(await bench.allocate(100, format));
       await bench.driver.remove(base);
       await expectErrorCode('not-found', bench.driver.linkedClone(base, 101));
