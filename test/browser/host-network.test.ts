@@ -1,6 +1,8 @@
 /**
  * Tests changing a node's network and firewall in a browser that runs on the surrounding network, from the
  * user's point of view.
+ *
+ * @module-tag safety
  */
 import { existsSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';

@@ -4,6 +4,8 @@
  *
  * A normal test run covers one power loss. `./ryokan test cluster` runs 20 failovers across all kinds of
  * faults. RYOKAN_FAILOVERS sets the number of failovers.
+ *
+ * @module-tag safety
  */
 import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';

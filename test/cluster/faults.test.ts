@@ -7,6 +7,8 @@
  * - RYOKAN_CLUSTER_SEED reproduces the random choices of an earlier run.
  * - RYOKAN_CLUSTER_SECONDS sets the duration.
  * - RYOKAN_CLUSTER_FAULTS is a regular expression that selects faults by name.
+ *
+ * @module-tag safety
  */
 import { copyFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

@@ -1,4 +1,8 @@
-/** The last node of a cluster leaves by force and recovers a guest from its replica. */
+/**
+ * The last node of a cluster leaves by force and recovers a guest from its replica.
+ *
+ * @module-tag safety
+ */
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { LabCluster, type LabNode } from '@ryokan/admin/lab/lab-cluster.ts';

@@ -1,6 +1,8 @@
 /**
  * Each of three nodes, including the etcd leader, leaves the cluster in turn. The other two must keep
  * working, and the node must be able to rejoin.
+ *
+ * @module-tag safety
  */
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

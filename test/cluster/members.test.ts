@@ -2,6 +2,8 @@
  * Tests membership events: certificate renewal, address change, failure of one of two networks, booting
  * without quorum, removal while powered off, and rejoining. The cluster must keep working, and each node must
  * end up as a full member.
+ *
+ * @module-tag safety
  */
 import { cpSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,6 +1,8 @@
 /**
  * Tests guests that leave a node through bulk actions, maintenance mode, HA rules or backups, and guests that
  * recover from their replicas.
+ *
+ * @module-tag safety
  */
 import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

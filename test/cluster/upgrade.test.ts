@@ -1,4 +1,8 @@
-/** Tests a rolling upgrade. Nodes of two releases share one cluster, which stays in use through all nodes. */
+/**
+ * Tests a rolling upgrade. Nodes of two releases share one cluster, which stays in use through all nodes.
+ *
+ * @module-tag safety
+ */
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { ownFeatures } from '../../packages/server/src/cluster/features.ts';

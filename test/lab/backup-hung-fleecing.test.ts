@@ -1,6 +1,8 @@
 /**
  * Tests a fleecing storage that stops responding during a backup. The guest must block for at most 45 s and
  * then continue, while the backup fails.
+ *
+ * @module-tag safety
  */
 import { chmod, copyFile, mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { join } from 'node:path';

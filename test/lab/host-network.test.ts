@@ -1,6 +1,8 @@
 /**
  * Tests trial changes to the host network on kernels that support VLANs, bonds and Open vSwitch. The tests
  * run in lab guests that use this machine's files.
+ *
+ * @module-tag safety
  */
 import { mkdtemp, readdir, rm, symlink, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -1,6 +1,8 @@
 /**
  * Injects every kind of fault at every step of snapshots, rollbacks and suspend to disk. About 170 steps with
  * six faults each take half an hour, so this runs only with `./ryokan test lab`.
+ *
+ * @module-tag safety
  */
 import { afterAll, beforeAll, test } from 'vitest';
 import { type Faults, faultActions, prepareFaults } from '../support/node/faults.ts';

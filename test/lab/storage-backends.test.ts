@@ -1,6 +1,8 @@
 /**
  * Tests storage types that need kernel support for device mapper, ZFS or network file systems, in a lab guest
  * with such a kernel. To test a single driver, run `./ryokan test lab storage-backends -t lvmthin`.
+ *
+ * @module-tag safety
  */
 import { join } from 'node:path';
 import { beforeAll, expect, test } from 'vitest';

@@ -2,6 +2,8 @@
  * Tests the storage types that the host's own kernel supports. Kills a process in the middle of each
  * operation and copies disks between every pair of storages. See storage-backends.test.ts for the other
  * types.
+ *
+ * @module-tag safety
  */
 import { mkdir, mkdtemp, rm, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

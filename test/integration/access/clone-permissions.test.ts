@@ -1,6 +1,8 @@
 /**
  * Tests the permissions required for cloning, reassigning a disk and using snippets, in addition to those on
  * the guest itself.
+ *
+ * @module-tag safety
  */
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -1,4 +1,8 @@
-/** Tests users with limited permissions who attempt operations that those permissions do not cover. */
+/**
+ * Tests users with limited permissions who attempt operations that those permissions do not cover.
+ *
+ * @module-tag safety
+ */
 import { request as httpsRequest } from 'node:https';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { type ApiSession, logIn, tokenSession } from '../../support/node/api-session.ts';

@@ -6,6 +6,8 @@
  *
  * Permissions are granted without propagation, so a rule is only satisfied on its own path. Requests that
  * should be allowed are sent as dry runs. Requests that should be denied are sent for real.
+ *
+ * @module-tag safety
  */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { allMethods, type Method } from '../../../packages/api/src/method.ts';

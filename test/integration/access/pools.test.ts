@@ -1,6 +1,8 @@
 /**
  * Tests pools on a running node: members, pool-based permissions, the lists that show pools, and cleanup when
  * a guest is deleted.
+ *
+ * @module-tag safety
  */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { type ApiSession, CallError, logIn } from '../../support/node/api-session.ts';

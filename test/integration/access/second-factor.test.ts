@@ -1,4 +1,8 @@
-/** Tests second factors and sessions on a running node, through the REST API and the CLI as root. */
+/**
+ * Tests second factors and sessions on a running node, through the REST API and the CLI as root.
+ *
+ * @module-tag safety
+ */
 import { TOTP } from 'otpauth';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { ApiSession, CallError, logIn, tokenSession } from '../../support/node/api-session.ts';

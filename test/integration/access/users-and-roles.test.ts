@@ -1,6 +1,8 @@
 /**
  * Tests users, groups, roles, tokens and ACLs through the API and the CLI, including the explanations of why
  * access is granted or denied.
+ *
+ * @module-tag safety
  */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { type ApiSession, logIn, tokenSession } from '../../support/node/api-session.ts';

@@ -1,4 +1,8 @@
-/** Tests VM backups through the API: their contents, the cleanup afterwards and restores. */
+/**
+ * Tests VM backups through the API: their contents, the cleanup afterwards and restores.
+ *
+ * @module-tag safety
+ */
 import { chmod, mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';

@@ -1,6 +1,8 @@
 /**
  * Tests container backup and restore in all modes, on a storage with snapshots (btrfs) and on one without.
  * The first container is restored from an archive in the format of Proxmox VE.
+ *
+ * @module-tag safety
  */
 import { createHash } from 'node:crypto';
 import { chmod, copyFile, mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';

@@ -1,6 +1,8 @@
 /**
  * Tests deduplicated backups: incremental backups of a running VM, stored chunks, restores, corruption and a
  * killed worker.
+ *
+ * @module-tag safety
  */
 import { chmod, copyFile, mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -1,6 +1,8 @@
 /**
  * Tests failures during a backup. The guest must keep running, nothing may be left behind, and the error
  * message must say what to do.
+ *
+ * @module-tag safety
  */
 import { copyFile, mkdir, mkdtemp, readdir, readFile, rm, truncate } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -1,3 +1,4 @@
+/** @module-tag safety */
 import { existsSync, mkdtempSync, rmdirSync, rmSync } from 'node:fs';
 import { readFile, rename, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

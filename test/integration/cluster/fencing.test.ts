@@ -2,6 +2,8 @@
  * Tests fencing with two nodes that run guard and heartbeat processes against a real etcd, with short
  * timeouts and without daemons or real guests. The partitioned node must kill its guests before the other
  * node fences it, and must rejoin afterwards.
+ *
+ * @module-tag safety
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, rmdirSync, rmSync, writeFileSync } from 'node:fs';

@@ -1,6 +1,8 @@
 /**
  * Tests the HA guard (packages/guard) with real cgroups and processes. The test controls the heartbeat
  * process, and a socket replaces the watchdog, as in `./ryokan lab`.
+ *
+ * @module-tag safety
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import {

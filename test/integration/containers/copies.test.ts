@@ -1,6 +1,8 @@
 /**
  * Tests container clones, volume moves, templates and snapshot rollback. Uses a dir storage, whose volumes
  * are images, and a btrfs storage, whose volumes are directories that support snapshots.
+ *
+ * @module-tag safety
  */
 import { mkdir, mkdtemp, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -1,6 +1,8 @@
 /**
  * Tests that templates are unpacked as untrusted input. No crafted archive may touch anything outside the
  * container's root file system.
+ *
+ * @module-tag safety
  */
 import { randomBytes } from 'node:crypto';
 import {

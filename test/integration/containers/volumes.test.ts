@@ -1,6 +1,8 @@
 /**
  * Tests container volumes: subvolumes on a real btrfs, including quotas and removal, and maintenance of raw
  * volumes with ext4 and XFS.
+ *
+ * @module-tag safety
  */
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import { copyFile, mkdir, mkdtemp, rm, symlink, truncate, writeFile } from 'node:fs/promises';

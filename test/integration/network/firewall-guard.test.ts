@@ -1,6 +1,8 @@
 /**
  * Tests guest firewall rules in the kernel. They are loaded, stay in effect when a config has errors, and are
  * removed with the last guest.
+ *
+ * @module-tag safety
  */
 import { readFileSync } from 'node:fs';
 import { parsePacket } from '@ryokan/server/network/firewall/packet-log.ts';

@@ -1,5 +1,7 @@
 /**
  * Tests the firewall of a running guest. Rules are configured through the API and verified with real traffic.
+ *
+ * @module-tag safety
  */
 import { copyFile, mkdir } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -1,6 +1,8 @@
 /**
  * Tests trial changes to the host network with real traffic. After any configuration mistake, the node must
  * become reachable again and its guests must stay connected.
+ *
+ * @module-tag safety
  */
 import { once } from 'node:events';
 import { readFile, writeFile } from 'node:fs/promises';

@@ -1,6 +1,8 @@
 /**
  * Tests upgrading a data directory from release 01b17fb (test/fixtures/old-data). No data may be lost, and
  * everything created with that release must still work.
+ *
+ * @module-tag safety
  */
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -1,6 +1,8 @@
 /**
  * Tests a node with a full disk and a node that has lost its config. Users must be able to log in, see the
  * cause and recover.
+ *
+ * @module-tag safety
  */
 import { existsSync, statfsSync } from 'node:fs';
 import { mkdtemp, readdir, rm, rmdir, writeFile } from 'node:fs/promises';

@@ -1,6 +1,8 @@
 /**
  * Tests upgrading a node to a new build while guests are running. The guests must keep running and support
  * all the same operations.
+ *
+ * @module-tag safety
  */
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -1,4 +1,8 @@
-/** Runs the storage driver conformance suite against the `btrfs` driver on a loop-mounted file system. */
+/**
+ * Runs the storage driver conformance suite against the `btrfs` driver on a loop-mounted file system.
+ *
+ * @module-tag safety
+ */
 import { mkdir, mkdtemp, open, readFile, rm, truncate, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -1,6 +1,8 @@
 /**
  * Tests the `rbd` storage type against a real Ceph cluster through librbd. The full conformance suite runs in
  * test/lab.
+ *
+ * @module-tag safety
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';

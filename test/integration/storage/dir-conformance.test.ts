@@ -1,4 +1,8 @@
-/** Runs the storage driver conformance suite against the `dir` driver, using the real qemu-img. */
+/**
+ * Runs the storage driver conformance suite against the `dir` driver, using the real qemu-img.
+ *
+ * @module-tag safety
+ */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -1,6 +1,8 @@
 /**
  * Tests the `dir` driver in situations that need a real host: separate file systems, full disks, other users
  * and concurrent processes.
+ *
+ * @module-tag safety
  */
 import { spawn, spawnSync } from 'node:child_process';
 import { mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';

@@ -1,6 +1,8 @@
 /**
  * Tests encrypted disks: the data on the storage, which keys can open it, and that a running guest does not
  * expose its key.
+ *
+ * @module-tag safety
  */
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

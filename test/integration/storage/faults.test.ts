@@ -1,6 +1,8 @@
 /**
  * Tests storage failures under guest disks: a full storage, a storage that disappears, and images that cannot
  * be opened.
+ *
+ * @module-tag safety
  */
 import { spawn } from 'node:child_process';
 import { chmod, chown, copyFile, mkdir, open, readFile, rename, rm, writeFile } from 'node:fs/promises';

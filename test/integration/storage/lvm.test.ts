@@ -1,6 +1,8 @@
 /**
  * Tests the `lvmthin` and `lvm` storage types on a kernel with device mapper support. The full conformance
  * suite runs in test/lab.
+ *
+ * @module-tag safety
  */
 import { expect, it } from 'vitest';
 import { testCacheDir } from '../../support/images/asset-cache.ts';

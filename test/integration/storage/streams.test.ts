@@ -1,4 +1,8 @@
-/** Tests volume export, import and copy using the stream formats that are common to all storages. */
+/**
+ * Tests volume export, import and copy using the stream formats that are common to all storages.
+ *
+ * @module-tag safety
+ */
 import { createReadStream } from 'node:fs';
 import { mkdir, mkdtemp, open, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

@@ -2,6 +2,8 @@
  * Tests disk copies that are interrupted at any point by a killed worker or a stopped task while the guest is
  * writing. The guest must keep running without data loss, nothing of the copy may remain, and the config must
  * match QEMU's state.
+ *
+ * @module-tag safety
  */
 import { createHash } from 'node:crypto';
 import { copyFile, mkdir, readdir, readFile, rm } from 'node:fs/promises';

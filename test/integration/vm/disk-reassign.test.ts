@@ -1,4 +1,8 @@
-/** Tests reassigning disks to another guest, and finding volumes with a storage rescan. */
+/**
+ * Tests reassigning disks to another guest, and finding volumes with a storage rescan.
+ *
+ * @module-tag safety
+ */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';

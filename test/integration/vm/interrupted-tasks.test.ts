@@ -1,4 +1,8 @@
-/** Tests that interrupted or hung operations leave nothing behind and do not block other operations. */
+/**
+ * Tests that interrupted or hung operations leave nothing behind and do not block other operations.
+ *
+ * @module-tag safety
+ */
 import { spawn } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';

@@ -4,6 +4,8 @@
  * behind.
  *
  * This file covers the most important steps. test/lab/snapshot-faults.test.ts covers all of them.
+ *
+ * @module-tag safety
  */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type FaultAction, type Faults, prepareFaults } from '../../support/node/faults.ts';

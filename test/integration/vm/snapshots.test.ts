@@ -2,6 +2,8 @@
  * Tests snapshots of real guests through the API. QEMU writes to the disks of the running guest, and the
  * tests read the data back. The suite runs once with internal qcow2 snapshots and once with snapshots as a
  * volume chain.
+ *
+ * @module-tag safety
  */
 import { chmod, mkdtemp, readdir, rm } from 'node:fs/promises';
 import { join, parse } from 'node:path';

@@ -5,6 +5,8 @@
  *
  * By default it sends 2,000 requests with a seed that changes daily. `./ryokan test fuzz` sends 20,000. Set
  * RYOKAN_FUZZ_SEED to reproduce a run and RYOKAN_FUZZ_CALLS to change the number of requests.
+ *
+ * @module-tag safety
  */
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -5,6 +5,8 @@
  *
  * A normal test run takes two minutes, and `./ryokan test soak` runs for half an hour. Set RYOKAN_SOAK_SEED
  * to repeat the same random decisions and RYOKAN_SOAK_SECONDS to set the duration.
+ *
+ * @module-tag safety
  */
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
