@@ -1,14 +1,20 @@
 /** Copies deduplicated backups to a second storage, such as another disk, another site or a backup server. */
+
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { keepsAll } from '@ryokan/api/retention.ts';
 import { formatVolumeId, isDeduplicated, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { copyBackup } from '../storage/datastore/copy.ts';
+import { keyOf } from '../storage/datastore/data-key.ts';
 import type { Datastore, StoredBackup } from '../storage/datastore/datastore.ts';
 import { collectStorageGarbage } from '../storage/datastore/free-space.ts';
+import { NodeFolder } from '../storage/datastore/node-folder.ts';
+import { BucketDatastore } from '../storage/datastore/s3/bucket-datastore.ts';
 import { parseSnapshotName, type SnapshotInfo } from '../storage/datastore/snapshots.ts';
+import { driverHost } from '../storage/driver-host.ts';
 import type { Volume } from '../storage/manager.ts';
+import type { StreamAddress } from '../storage/streams/node-stream.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import { readableSize } from '../util/readable-size.ts';
 import { retentionOf } from './options.ts';
@@ -84,7 +90,7 @@ export async function copyBackups(
  * Copies the missing backups, oldest first. If a backup fails, the others are still copied and the function
  * rejects at the end.
  */
-export async function copyFrom(
+async function copyFrom(
   services: GuestServices,
   source: CopySource,
   { from, to, vmids }: BackupCopyRequest,
@@ -158,4 +164,20 @@ async function copyOne(
   } finally {
     stored.close();
   }
+}
+
+/** Copies backups from a storage of another node, which serves them at `address`. See send-backups.ts. */
+export async function fetchBackups(
+  services: GuestServices,
+  address: StreamAddress,
+  request: BackupCopyRequest,
+  task: TaskContext,
+): Promise<void> {
+  const { store, paths, settings } = services;
+  const folder = new NodeFolder(address, task.signal);
+  // All nodes of a cluster share the storage keys, so the local key also works for the other node's backups.
+  const key = keyOf(driverHost({ store, paths, node: settings.node }, request.from));
+  const exclusive = () => Promise.reject(new Error('the other node writes there'));
+  const source = new BucketDatastore(folder, request.from, { prefix: '', key, exclusive });
+  await copyFrom(services, source, request, task).finally(() => folder.close());
 }

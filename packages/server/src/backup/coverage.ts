@@ -1,8 +1,15 @@
-/** Reports which disks of a guest are included in its backups, to show what a job covers. */
+/** Reports which guests and disks the backup jobs cover, and what is wrong with the backups of a guest. */
+import type { ResultOf } from '@ryokan/api/method.ts';
+import type { guestsNotBackedUp } from '@ryokan/api/methods/backup/backup-jobs.ts';
+import type { guestBackupStates } from '@ryokan/api/methods/backup/backup-verification.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import { type GuestType, salvageGuest } from '../guests/core/guest-store.ts';
 import { disksInBackup } from '../guests/qemu/point-in-time/read-vm.ts';
+import { jobs } from '../tasks/jobs.ts';
 import { volumesInBackup } from './container/archive-container.ts';
+import { type BackupState, backupState } from './guest-state.ts';
+import { type Candidate, guestsInJobs, selectionIn, selectionOf } from './job-selection.ts';
+import { jobSectionType } from './jobs.ts';
 
 export interface CoveredDisk {
   /** Config key, such as `scsi0` or `rootfs`. */
@@ -29,4 +36,44 @@ function containerDisks({ included, excluded }: ReturnType<typeof volumesInBacku
   const disksOf = (volumes: typeof included) =>
     volumes.map(({ key, value }) => ({ key, volid: value.volume }));
   return { included: disksOf(included), excluded: disksOf(excluded) };
+}
+
+type CoverageGap = ResultOf<typeof guestsNotBackedUp>[number];
+
+interface ListedGuest extends Candidate {
+  readonly type: GuestType;
+  readonly name?: string | undefined;
+}
+
+/** Returns the guests that are not fully backed up, each with the most important reason. */
+export function coverageGaps(store: ConfigStore, guests: readonly ListedGuest[]): CoverageGap[] {
+  const backupJobs = jobs(store, jobSectionType);
+  const inEnabledJob = guestsInJobs(backupJobs, guests);
+  const selections = backupJobs.map((job) => selectionOf(selectionIn(job)));
+  return guests.flatMap((guest): CoverageGap[] => {
+    const { vmid, type, node, name } = guest;
+    const row = { vmid, type, ...(name === undefined ? {} : { name }) };
+    if (!inEnabledJob.has(vmid)) {
+      const reason = selections.some((isSelected) => isSelected(guest)) ? 'job-disabled' : 'no-job';
+      return [{ ...row, reason }];
+    }
+    if (backupState(store, vmid).backup?.problem !== undefined) return [{ ...row, reason: 'backup-failed' }];
+    const disks = coveredDisks(store, type, node, vmid).filter(({ included }) => !included);
+    if (disks.length === 0) return [];
+    return [{ ...row, reason: 'disks-excluded', disks: disks.map(({ key }) => key) }];
+  });
+}
+
+type Findings = ResultOf<typeof guestBackupStates>[number]['findings'];
+
+/** Returns the problems with a guest's backups, most important first. */
+export function findingsOf({ backup, test, sameDisk }: BackupState, gap: CoverageGap['reason']): Findings {
+  const found: Findings = [];
+  if (backup === undefined) found.push('no-backup');
+  else if (backup.problem !== undefined) found.push('backup-failed');
+  if (gap !== undefined && gap !== 'backup-failed') found.push(gap);
+  if (backup?.volume !== undefined && sameDisk) found.push('same-disk');
+  if (test?.problem !== undefined) found.push('test-failed');
+  else if (test === undefined && backup?.volume !== undefined) found.push('never-tested');
+  return found;
 }

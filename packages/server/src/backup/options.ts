@@ -46,6 +46,18 @@ export interface BackupSettings {
   readonly scratch: string | undefined;
 }
 
+/** The values of the options that a request omits. */
+export const defaultOptions = {
+  mode: 'snapshot',
+  compress: 'zstd',
+  storage: 'local',
+  zstd: 0,
+  ionice: 7,
+  lockwait: 180,
+  stopwait: 10,
+  bwlimit: 0,
+} as const;
+
 /** Enough workers to keep two CPUs busy. */
 const defaultWorkers = 6;
 /** Each worker uses about 10 MB of memory. */
@@ -61,7 +73,7 @@ const compressionNames: Readonly<Record<string, Compression>> = {
 
 /** Validates the options and applies the defaults. Throws if an option is invalid or unsupported. */
 export function backupSettings(options: BackupOptions, storages: StorageManager): BackupSettings {
-  const { storage = 'local', 'notes-template': notes, bwlimit } = options;
+  const { storage = defaultOptions.storage, 'notes-template': notes, bwlimit } = options;
   if (options.dumpdir !== undefined) {
     const text = msg(
       'backup.noDumpdir',
@@ -79,14 +91,14 @@ export function backupSettings(options: BackupOptions, storages: StorageManager)
   if (fleecing.storage !== undefined) storages.assertContentAllowed(fleecing.storage, 'images');
   return {
     storage,
-    mode: options.mode ?? 'snapshot',
-    compression: compressionNames[options.compress ?? 'zstd'] ?? 'zstd',
-    threads: options.zstd ?? 0,
-    ionice: options.ionice ?? 7,
+    mode: options.mode ?? defaultOptions.mode,
+    compression: compressionNames[options.compress ?? defaultOptions.compress] ?? 'zstd',
+    threads: options.zstd ?? defaultOptions.zstd,
+    ionice: options.ionice ?? defaultOptions.ionice,
     workers: Math.min(performance['max-workers'] ?? defaultWorkers, maxWorkers),
     rate: bwlimit ? bwlimit * 1024 : undefined,
-    lockWait: options.lockwait ?? 180,
-    stopWait: options.stopwait ?? 10,
+    lockWait: options.lockwait ?? defaultOptions.lockwait,
+    stopWait: options.stopwait ?? defaultOptions.stopwait,
     notes,
     protected: options.protected ?? false,
     retention: retentionOf(storages, storage, options['prune-backups']),

@@ -1,16 +1,17 @@
 /** Runs boot tests at the end of a backup run, either on all its backups or on a random one. */
+
 import { randomInt } from 'node:crypto';
 import { messageOf, RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { isDeduplicated, isVmBackup } from '@ryokan/api/schema/volume-id.ts';
 import { msg, withTexts } from '@ryokan/api/text.ts';
 import type { Services } from '../../guests/core/services.ts';
 import { hasAgent } from '../../guests/qemu/lifecycle/power.ts';
-import { verifyBackup } from '../../storage/datastore/verify.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { updateBackupState } from '../guest-state.ts';
 import { type GuestResult, reportRun } from '../report.ts';
-import { withBackup, withStoredBackup } from '../restore/source.ts';
+import { withBackup } from '../restore/source.ts';
 import type { BackupGuest } from '../run.ts';
+import { findDamagedParts } from '../verify.ts';
 import { bootTest } from './boot-test.ts';
 
 /** Maximum time that a guest may take to boot. */
@@ -91,15 +92,11 @@ async function verifyResult(
 ): Promise<GuestResult> {
   const { volid = '', vmid } = result;
   if (!isDeduplicated(volid)) return result;
-  const { upid, signal } = task;
-  const onProgress = (part: number) => task.progress(part, volid);
-  const problem = await withStoredBackup(services.storage, volid, (backup) =>
-    verifyBackup(backup, { upid, signal, onProgress }),
-  ).then(
+  const problem = await findDamagedParts(services.storage, volid, task, volid).then(
     (damaged) =>
       damaged.length === 0 ? undefined : msg('backup.damagedParts')`damaged: ${damaged.join(', ')}`,
     (error: unknown) => {
-      signal.throwIfAborted();
+      task.signal.throwIfAborted();
       return textOf(error);
     },
   );

@@ -2,11 +2,13 @@
  * Stores the node's config and all its keys next to its backups, so that a single backup target is enough to
  * rebuild the node. The copy can only be decrypted with the recovery key, which the node does not have.
  */
+
 import { access, copyFile, mkdir, readFile, rename, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
+import { update } from '../../config-store/store.ts';
 import type { Services } from '../../guests/core/services.ts';
 import { syncFolder } from '../../host/files.ts';
 import { run } from '../../host/process/exec.ts';
@@ -16,10 +18,10 @@ import type { Datastore } from '../../storage/datastore/datastore.ts';
 import { stagingPath } from '../../storage/uploads/staging.ts';
 import { stagedFileUndo } from '../../storage/uploads/undos.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import { sealFile } from './sealed-file.ts';
+import { newRecoveryKey, sealFile } from './sealed-file.ts';
 
 /** Path of the JSON document `{ "publicKey": "<hexadecimal>", "created": <seconds since the epoch> }`. */
-export const recoveryKeyPath = 'recovery-key.json';
+const recoveryKeyPath = 'recovery-key.json';
 
 export interface KnownKey {
   readonly publicKey: string;
@@ -135,3 +137,11 @@ const exists = (path: string): Promise<boolean> =>
     () => true,
     () => false,
   );
+
+/** Creates a recovery key and returns it. Only its public part is stored. */
+export async function createRecoveryKey(store: ConfigStore, author: string): Promise<string> {
+  const { text, publicKey } = newRecoveryKey();
+  const known: KnownKey = { publicKey, created: Math.floor(Date.now() / 1000) };
+  await update(store, recoveryKeyPath, () => `${JSON.stringify(known)}\n`, { author });
+  return text;
+}

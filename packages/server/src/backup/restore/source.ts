@@ -2,18 +2,36 @@
  * A backup to read from: either the path of an archive or a deduplicated backup in a local or remote
  * datastore.
  */
+
 import { RyokanError } from '@ryokan/api/errors.ts';
-import { isDeduplicated, isVmBackup, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
+import { isDeduplicated, isVmBackup, parseVolumeId, parseVolumeName } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { StoredBackup } from '../../storage/datastore/datastore.ts';
 import { FixedIndex } from '../../storage/datastore/index-file.ts';
 import { StoredDisk } from '../../storage/datastore/stored-disk.ts';
 import type { StorageManager } from '../../storage/manager.ts';
+import { volumeIdOf } from '../../storage/volume-requests.ts';
 
 export type BackupSource = string | StoredBackup;
 
 export const isOfVm = (source: BackupSource): boolean =>
   isVmBackup(typeof source === 'string' ? source : source.name);
+
+export const notBackupError = (volume: string): RyokanError =>
+  new RyokanError('parameter', msg('backup.notBackup')`'${volume}' is not a backup`);
+
+/** Parses the volume ID of a backup. Throws unless its name identifies the guest that was backed up. */
+export function parseBackupVolume(volume: string): {
+  readonly volid: string;
+  readonly storage: string;
+  readonly vmid: number;
+} {
+  const { volid, storage } = volumeIdOf({ volume });
+  const file = parseVolumeName(parseVolumeId(volid).name);
+  if (file.kind !== 'file' || file.content !== 'backup' || file.vmid === undefined)
+    throw notBackupError(volume);
+  return { volid, storage, vmid: file.vmid };
+}
 
 /** Opens a backup and passes it to `work`. `archive` is a volume ID or the path of an archive. */
 export async function withBackup<T>(

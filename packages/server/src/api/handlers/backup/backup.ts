@@ -1,6 +1,6 @@
-/** Handlers for running backups, reading the guest config from a backup, and pruning. */
+/** Handlers for running, inspecting, testing, copying and pruning backups. */
+
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
-import type { ParamsOf } from '@ryokan/api/method.ts';
 import {
   backupConfig,
   backupDefaults,
@@ -19,30 +19,25 @@ import { isDeduplicated, isVmBackup, parseVolumeId, parseVolumeName } from '@ryo
 import { msg } from '@ryokan/api/text.ts';
 import { bootTest } from '../../../backup/boot-test/boot-test.ts';
 import { assertTesseractInstalled } from '../../../backup/boot-test/screen-text.ts';
-import { assertBackupsCopyable, copyBackups, copyFrom } from '../../../backup/copy-backups.ts';
+import { assertBackupsCopyable, copyBackups, fetchBackups } from '../../../backup/copy-backups.ts';
 import { vmidsIn } from '../../../backup/job-selection.ts';
-import { backupSettings, retentionOf } from '../../../backup/options.ts';
+import { backupSettings, defaultOptions, retentionOf } from '../../../backup/options.ts';
 import { markedBackups, pruneBackups } from '../../../backup/prune.ts';
 import { readContainerConfig, readVmConfig } from '../../../backup/restore/read-config.ts';
-import { isOfVm, withBackup, withStoredBackup } from '../../../backup/restore/source.ts';
+import { isOfVm, notBackupError, parseBackupVolume, withBackup } from '../../../backup/restore/source.ts';
 import { guestsToBackUp, runBackup } from '../../../backup/run.ts';
+import { assertBackupIntact } from '../../../backup/verify.ts';
 import { unpackDisk } from '../../../backup/vm/unpacked-disk.ts';
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import { approveScript } from '../../../guests/core/hookscript.ts';
 import type { Services } from '../../../guests/core/services.ts';
 import { mayStopTask } from '../../../status/task-access.ts';
-import { keyOf } from '../../../storage/datastore/data-key.ts';
 import { collectStorageGarbage } from '../../../storage/datastore/free-space.ts';
-import { NodeFolder } from '../../../storage/datastore/node-folder.ts';
-import { BucketDatastore } from '../../../storage/datastore/s3/bucket-datastore.ts';
-import { verifyBackup } from '../../../storage/datastore/verify.ts';
-import { driverHost } from '../../../storage/driver-host.ts';
 import { assertBelowProtectedBackupLimit } from '../../../storage/protection-limit.ts';
 import { authorizeVolumeRead } from '../../../storage/volume-access.ts';
 import { volumeIdOf } from '../../../storage/volume-requests.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
-
-type RunParams = ParamsOf<typeof backupRun>;
+import { authorizeBackup, authorizePrune, requireReadableBackup } from '../../policy/backup-access.ts';
 
 export function backupHandlers(table: HandlerTable, services: Services): void {
   const { storage } = services;
@@ -78,14 +73,8 @@ export function backupHandlers(table: HandlerTable, services: Services): void {
       call.authorize(`/storage/${name}`, ['Datastore.Audit', 'Datastore.AllocateSpace'], true);
     const retention = name === undefined ? undefined : storage.config(name).properties['prune-backups'];
     return {
-      mode: 'snapshot',
-      compress: 'zstd',
-      storage: name ?? 'local',
-      zstd: 0,
-      ionice: 7,
-      lockwait: 180,
-      stopwait: 10,
-      bwlimit: 0,
+      ...defaultOptions,
+      storage: name ?? defaultOptions.storage,
       ...(retention === undefined ? {} : { 'prune-backups': retention }),
     };
   });
@@ -98,8 +87,7 @@ export function backupHandlers(table: HandlerTable, services: Services): void {
     const owner = file.vmid === undefined ? {} : { vmid: file.vmid };
     authorizeVolumeRead(call, { storage: name, content, ...owner });
     await storage.info(volid);
-    if (content !== 'backup')
-      throw new RyokanError('parameter', msg('backup.notBackup')`'${volume}' is not a backup`);
+    if (content !== 'backup') throw notBackupError(volume);
     return withBackup(storage, volid, async (source) =>
       isOfVm(source)
         ? readVmConfig(source, call.signal)
@@ -115,7 +103,7 @@ export function backupHandlers(table: HandlerTable, services: Services): void {
         );
       if (targetStorage !== undefined)
         call.authorize(`/storage/${targetStorage}`, ['Datastore.AllocateSpace']);
-      const { vmid } = await requireBackupVolume(services, volume, call);
+      const vmid = await requireReadableBackup(storage, volume, call);
       call.authorize(`/vms/${vmid}`, ['VM.Backup']);
       if (onScreen !== undefined) await assertTesseractInstalled();
       if (script !== undefined && !skipInDryRun(`approves the hook script '${script}'`))
@@ -123,7 +111,8 @@ export function backupHandlers(table: HandlerTable, services: Services): void {
     },
     plan: ({ volume }) => void skipInDryRun(`boots a temporary guest from '${volume}' and removes it`),
     async run({ volume, 'target-storage': targetStorage, marker, script, timeout = 600, ...params }, task) {
-      const { vmid } = await requireBackupVolume(services, volume);
+      const { volid, vmid } = parseBackupVolume(volume);
+      await storage.info(volid);
       const bootCheck = { marker, screenMarker: params['screen-marker'], script };
       await withBackup(storage, volume, (source) =>
         bootTest(services, { volume, source, vmid, storage: targetStorage, ...bootCheck, timeout }, task),
@@ -132,7 +121,7 @@ export function backupHandlers(table: HandlerTable, services: Services): void {
   });
   table.onTask(backupVerify, {
     async check({ volume }, call) {
-      await requireBackupVolume(services, volume, call);
+      await requireReadableBackup(storage, volume, call);
       if (isDeduplicated(volume)) return;
       throw new RyokanError(
         'unsupported',
@@ -140,24 +129,11 @@ export function backupHandlers(table: HandlerTable, services: Services): void {
       );
     },
     plan: ({ volume }) => void skipInDryRun(`reads '${volume}'`),
-    async run({ volume }, task) {
-      const onProgress = (fraction: number) => task.progress(fraction);
-      const { upid, signal } = task;
-      const damaged = await withStoredBackup(storage, volume, (backup) =>
-        verifyBackup(backup, { upid, signal, onProgress }),
-      );
-      if (damaged.length === 0) return task.log(msg('backup.complete')`'${volume}' is complete`);
-      throw new RyokanError(
-        'failed',
-        msg(
-          'backup.verifyFailed',
-        )`the backup '${volume}' is damaged (${damaged.join(', ')}). Use another one, and back the guest up again`,
-      );
-    },
+    run: ({ volume }, task) => assertBackupIntact(storage, volume, task),
   });
   table.onTask(backupUnpackDisk, {
     async check({ volume }, call) {
-      await requireBackupVolume(services, volume, call);
+      await requireReadableBackup(storage, volume, call);
       if (isVmBackup(volume) && !isDeduplicated(volume)) return;
       throw new RyokanError(
         'parameter',
@@ -186,37 +162,15 @@ export function backupHandlers(table: HandlerTable, services: Services): void {
   });
   table.onTask(backupFetch, {
     check: ({ storage: to }) => storage.assertContentAllowed(to, 'backup'),
-    async run({ storage: to, from, vmids, ...address }, task) {
-      const folder = new NodeFolder(address, task.signal);
-      // All nodes of a cluster share the storage keys, so the local key also works for the other node's
-      // backups.
-      const { store, paths, settings } = services;
-      const key = keyOf(driverHost({ store, paths, node: settings.node }, from));
-      const exclusive = () => Promise.reject(new Error('the other node writes there'));
-      const source = new BucketDatastore(folder, from, { prefix: '', key, exclusive });
-      const copyRequest = { from, to, vmids: vmids === undefined ? undefined : vmidsIn(vmids) };
-      await copyFrom(services, source, copyRequest, task).finally(() => folder.close());
-    },
+    run: ({ storage: to, from, vmids, ...address }, task) =>
+      fetchBackups(
+        services,
+        address,
+        { from, to, vmids: vmids === undefined ? undefined : vmidsIn(vmids) },
+        task,
+      ),
   });
   pruneHandlers(table, services);
-}
-
-/**
- * Checks that the volume is an existing backup and returns the VMID that it belongs to. If `call` is given,
- * also checks that the caller may read it.
- */
-async function requireBackupVolume(
-  { storage }: Services,
-  volume: string,
-  call?: Call,
-): Promise<{ readonly vmid: number }> {
-  const { volid, storage: name } = volumeIdOf({ volume });
-  const file = parseVolumeName(parseVolumeId(volid).name);
-  if (file.kind !== 'file' || file.content !== 'backup' || file.vmid === undefined)
-    throw new RyokanError('parameter', msg('backup.notBackup')`'${volume}' is not a backup`);
-  if (call) authorizeVolumeRead(call, { storage: name, content: 'backup', vmid: file.vmid });
-  await storage.info(volid);
-  return { vmid: file.vmid };
 }
 
 function pruneHandlers(table: HandlerTable, { storage }: Services): void {
@@ -247,39 +201,6 @@ function pruneHandlers(table: HandlerTable, { storage }: Services): void {
       await collectStorageGarbage(storage, name, task);
     },
   });
-}
-
-/**
- * Allows storage administrators to prune. If a single guest is specified, also allows users who may back up
- * that guest.
- */
-function authorizePrune(call: Call, storage: string, vmid: number | undefined): void {
-  if (vmid === undefined || call.can(`/storage/${storage}`, ['Datastore.Allocate']))
-    return call.authorize(`/storage/${storage}`, ['Datastore.Allocate']);
-  call.authorize(`/storage/${storage}`, ['Datastore.AllocateSpace']);
-  call.authorize(`/vms/${vmid}`, ['VM.Backup']);
-}
-
-/**
- * Checks the permissions that the public API requires for a backup. When all guests or a pool are selected,
- * guests that the caller may not back up are skipped instead of causing an error.
- */
-export function authorizeBackup(call: Call, params: Omit<RunParams, 'node'>): void {
-  for (const key of ['tmpdir', 'dumpdir', 'script', 'job-id'] as const) {
-    if (params[key] !== undefined && !call.isRoot)
-      throw new RyokanError('forbidden', msg('access.rootParameter')`only root may use this option: ${key}`);
-  }
-  for (const key of ['bwlimit', 'ionice', 'performance'] as const)
-    if (params[key] !== undefined) call.authorize('/', ['Sys.Modify']);
-  const storage = `/storage/${params.storage ?? 'local'}`;
-  call.authorize(storage, ['Datastore.AllocateSpace']);
-  if (params['copy-to'] !== undefined)
-    call.authorize(`/storage/${params['copy-to']}`, ['Datastore.Allocate']);
-  if (params['prune-backups'] !== undefined) call.authorize(storage, ['Datastore.Allocate']);
-  const scratch = /(?:^|,)storage=([^,]+)/.exec(params.fleecing ?? '')?.[1];
-  if (scratch !== undefined) call.authorize(`/storage/${scratch}`, ['Datastore.AllocateSpace']);
-  if (params.pool !== undefined) call.authorize(`/pool/${params.pool}`, ['VM.Backup']);
-  else for (const vmid of vmidsIn(params.vmid)) call.authorize(`/vms/${vmid}`, ['VM.Backup']);
 }
 
 /** Maximum time in ms to wait for stopped backup tasks to exit. */

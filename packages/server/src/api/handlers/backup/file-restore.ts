@@ -1,6 +1,6 @@
 /** Handlers for restoring single files from backups. Permission to read a backup includes its files. */
 
-import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
+import { ParameterError } from '@ryokan/api/errors.ts';
 import { fileRestoreDownload, fileRestoreList } from '@ryokan/api/methods/backup/file-restore.ts';
 import { parseVolumeId, parseVolumeName } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -10,7 +10,7 @@ import {
   type PathInBackup,
   saveBackupPath,
 } from '../../../backup/files/backup-files.ts';
-import { withBackup } from '../../../backup/restore/source.ts';
+import { notBackupError, withBackup } from '../../../backup/restore/source.ts';
 import { authorizeVolumeRead } from '../../../storage/volume-access.ts';
 import { volumeIdOf } from '../../../storage/volume-requests.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
@@ -50,8 +50,7 @@ export function fileRestoreHandlers(table: HandlerTable, services: DaemonService
   ): Promise<T> {
     const { volid, storage } = volumeIdOf(params);
     const file = parseVolumeName(parseVolumeId(volid).name);
-    if (file.kind !== 'file' || file.content !== 'backup')
-      throw new RyokanError('parameter', msg('backup.notBackup')`'${volid}' is not a backup`);
+    if (file.kind !== 'file' || file.content !== 'backup') throw notBackupError(volid);
     const owner = file.vmid === undefined ? {} : { vmid: file.vmid };
     authorizeVolumeRead(call, { storage, content: 'backup', ...owner });
     await manager.info(volid);

@@ -1,0 +1,67 @@
+/** Permission checks for creating, reading and pruning backups. */
+import { RyokanError } from '@ryokan/api/errors.ts';
+import type { ParamsOf } from '@ryokan/api/method.ts';
+import type { backupRun } from '@ryokan/api/methods/backup/backup.ts';
+import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { vmidsIn } from '../../backup/job-selection.ts';
+import { notBackupError, parseBackupVolume } from '../../backup/restore/source.ts';
+import type { StorageManager } from '../../storage/manager.ts';
+import { authorizeVolumeRead } from '../../storage/volume-access.ts';
+import type { Call } from '../handler-table.ts';
+
+/**
+ * Allows storage administrators to prune. If a single guest is specified, also allows users who may back up
+ * that guest.
+ */
+export function authorizePrune(call: Call, storage: string, vmid: number | undefined): void {
+  if (vmid === undefined || call.can(`/storage/${storage}`, ['Datastore.Allocate']))
+    return call.authorize(`/storage/${storage}`, ['Datastore.Allocate']);
+  call.authorize(`/storage/${storage}`, ['Datastore.AllocateSpace']);
+  call.authorize(`/vms/${vmid}`, ['VM.Backup']);
+}
+
+/**
+ * Checks the permissions that the public API requires for a backup. When all guests or a pool are selected,
+ * guests that the caller may not back up are skipped instead of causing an error.
+ */
+export function authorizeBackup(call: Call, params: Omit<ParamsOf<typeof backupRun>, 'node'>): void {
+  for (const key of ['tmpdir', 'dumpdir', 'script', 'job-id'] as const) {
+    if (params[key] !== undefined && !call.isRoot)
+      throw new RyokanError('forbidden', msg('access.rootParameter')`only root may use this option: ${key}`);
+  }
+  for (const key of ['bwlimit', 'ionice', 'performance'] as const)
+    if (params[key] !== undefined) call.authorize('/', ['Sys.Modify']);
+  const storage = `/storage/${params.storage ?? 'local'}`;
+  call.authorize(storage, ['Datastore.AllocateSpace']);
+  if (params['copy-to'] !== undefined)
+    call.authorize(`/storage/${params['copy-to']}`, ['Datastore.Allocate']);
+  if (params['prune-backups'] !== undefined) call.authorize(storage, ['Datastore.Allocate']);
+  const scratch = /(?:^|,)storage=([^,]+)/.exec(params.fleecing ?? '')?.[1];
+  if (scratch !== undefined) call.authorize(`/storage/${scratch}`, ['Datastore.AllocateSpace']);
+  if (params.pool !== undefined) call.authorize(`/pool/${params.pool}`, ['VM.Backup']);
+  else for (const vmid of vmidsIn(params.vmid)) call.authorize(`/vms/${vmid}`, ['VM.Backup']);
+}
+
+/** Throws unless the volume is an existing backup of a known guest that the caller may read. Returns that guest's VMID. */
+export async function requireReadableBackup(
+  storages: StorageManager,
+  volume: string,
+  call: Call,
+): Promise<number> {
+  const { volid, storage, vmid } = parseBackupVolume(volume);
+  authorizeVolumeRead(call, { storage, content: 'backup', vmid });
+  await storages.info(volid);
+  return vmid;
+}
+
+/** Throws unless the volume exists, the caller may read it, and it is a backup. Accepts renamed backups too. */
+export async function authorizeBackupRead(
+  storages: StorageManager,
+  volid: string,
+  call: Call,
+): Promise<void> {
+  const volume = await storages.info(volid);
+  authorizeVolumeRead(call, { ...volume, storage: parseVolumeId(volid).storage });
+  if (volume.content !== 'backup') throw notBackupError(volid);
+}

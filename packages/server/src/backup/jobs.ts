@@ -1,0 +1,120 @@
+/** Creates and changes backup jobs in `jobs.cfg`, and starts them when they are due. */
+import { ParameterError } from '@ryokan/api/errors.ts';
+import type { ParamsOf } from '@ryokan/api/method.ts';
+import { backupRun } from '@ryokan/api/methods/backup/backup.ts';
+import type { backupJobCreate } from '@ryokan/api/methods/backup/backup-jobs.ts';
+import { backupOptions } from '@ryokan/api/schema/backup-options.ts';
+import { splitList } from '@ryokan/api/schema/formats.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { requireValid } from '@ryokan/api/validate.ts';
+import {
+  type Section,
+  sectionValue,
+  sectionValues,
+  withValues,
+} from '../config-store/documents/section-document.ts';
+import type { ConfigStore } from '../config-store/store.ts';
+import type { Services } from '../guests/core/services.ts';
+import type { JobType } from '../tasks/job-scheduler.ts';
+import { changeJob, claimRun, createJob } from '../tasks/jobs.ts';
+import { reportMissed } from './report.ts';
+import { guestsToBackUp } from './run.ts';
+
+/** Section type of a backup job in `jobs.cfg`. */
+export const jobSectionType = 'vzdump';
+
+export type JobSettings = Omit<ParamsOf<typeof backupJobCreate>, 'id'>;
+
+export async function createBackupJob(
+  services: Services,
+  id: string,
+  settings: JobSettings,
+  author: string,
+): Promise<void> {
+  const { store } = services;
+  const job = withSettings({ type: jobSectionType, id, lines: [] }, settings);
+  assertJobComplete(job);
+  await createJob(store, job, author);
+  // Record the creation time as the last run on every node. Runs missed while a node is down are counted
+  // from this time.
+  const nodes = Object.keys(services.membership.members?.nodes ?? { [services.settings.node]: true });
+  for (const node of nodes) await claimRun(store, job, Date.now(), node);
+}
+
+/** Removes the options in `removedKeys` from a job, and then applies `settings`. */
+export async function updateBackupJob(
+  store: ConfigStore,
+  id: string,
+  settings: JobSettings,
+  removedKeys: readonly string[],
+  author: string,
+): Promise<void> {
+  const removed = Object.fromEntries(removedKeys.map((key) => [key, undefined]));
+  const edit = (job: Section) => {
+    const changed = withSettings(withValues(job, removed), settings);
+    assertJobComplete(changed);
+    return changed;
+  };
+  await changeJob(store, jobSectionType, id, edit, author);
+}
+
+function assertJobComplete(job: Section): void {
+  const has = (key: string) => sectionValue(job, key) !== undefined;
+  if (!has('schedule'))
+    throw new ParameterError({ schedule: msg('backup.noSchedule')`a job needs a schedule, such as 'daily'` });
+  if (['vmid', 'pool', 'tags', 'exclude'].some(has) || sectionValue(job, 'all') === '1') return;
+  throw new ParameterError({
+    vmid: msg('backup.jobWithoutGuests')`select guests by ID, a pool, tags, or all`,
+  });
+}
+
+function withSettings(job: Section, settings: JobSettings): Section {
+  const { starttime, dow, stop: _stop, ...rest } = settings;
+  if (starttime !== undefined && rest.schedule !== undefined)
+    throw new ParameterError({ starttime: msg('backup.twoSchedules')`specify either schedule or starttime` });
+  const schedule =
+    starttime === undefined ? rest.schedule : `${dow ? `${splitList(dow).join(',')} ` : ''}${starttime}`;
+  const text = (value: unknown) => (typeof value === 'boolean' ? (value ? '1' : '0') : String(value));
+  const given = Object.entries({ ...rest, schedule }).filter(([, value]) => value !== undefined);
+  // A new guest selection mode replaces the previous one.
+  const selectionModes = ['vmid', 'pool', 'tags', 'all'] as const;
+  const selectionMode = selectionModes.find((key) => settings[key]);
+  const others = selectionMode === undefined ? [] : selectionModes.filter((key) => key !== selectionMode);
+  return withValues(job, {
+    ...Object.fromEntries(others.map((key) => [key, undefined])),
+    ...Object.fromEntries(
+      given
+        .filter(([key]) => !(others as readonly string[]).includes(key))
+        .map(([key, value]) => [key, Array.isArray(value) ? value.map(text) : [text(value)]]),
+    ),
+  });
+}
+
+/** Returns the scheduler job type for backups. Each node runs the job for its own guests. */
+export function backupJobType(services: Services): JobType {
+  const { settings, tasks } = services;
+  return {
+    type: jobSectionType,
+    node: settings.node,
+    async start(job) {
+      if ((sectionValue(job, 'node') ?? settings.node) !== settings.node) return;
+      const options = optionsOf(job);
+      if (guestsToBackUp(services, options).length === 0) return;
+      const params = { ...options, node: settings.node, 'job-id': job.id };
+      await tasks.start(backupRun, params, 'root@pam');
+    },
+    async missed(job, due) {
+      if (guestsToBackUp(services, optionsOf(job)).length > 0) await reportMissed(services, job, due);
+    },
+  };
+}
+
+/** Converts a job's options to the parameters of a backup call. */
+function optionsOf(job: Section): ParamsOf<typeof backupRun> {
+  const given: Record<string, string | string[]> = { node: 'local' };
+  for (const key of Object.keys(backupOptions)) {
+    const values = sectionValues(job, key);
+    if (values.length > 0) given[key] = key === 'exclude-path' ? values : (values[0] ?? '');
+  }
+  return requireValid(backupRun.params, given);
+}
