@@ -4,12 +4,12 @@
  * before the node is running.
  */
 
-import { closeSync, existsSync, openSync, readdirSync, readSync, statSync } from 'node:fs';
+import { closeSync, existsSync, openSync, readSync, statSync } from 'node:fs';
 import { copyFile, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
-import { syncFolder, writeFileAtomic } from '../host/files.ts';
+import { readDirOrEmpty, syncFolder, writeFileAtomic } from '../host/files.ts';
 import type { DataPaths } from '../host/paths.ts';
 
 export interface ConfigBackup {
@@ -27,7 +27,7 @@ export const backupName = (time: Date, reason: string): string =>
 
 /** Lists the backups, newest first. Returns an empty list if the directory does not exist. */
 export function configBackups(folder: string): ConfigBackup[] {
-  return listFolder(folder)
+  return readDirOrEmpty(folder)
     .flatMap((name) => {
       const [, year, month, day, hour, minute, second, reason = ''] = namePattern.exec(name) ?? [];
       if (year === undefined) return [];
@@ -73,7 +73,7 @@ function priorUseEvidence(paths: DataPaths): AnyText | undefined {
   if (configBackups(paths.configBackups).length > 0) return msg('config.hasBackups')`there are backups of it`;
   if ((statSync(paths.nodeDb, { throwIfNoEntry: false })?.size ?? 0) > 0)
     return msg('config.hasRun')`a node has already used this folder`;
-  const images = listFolder(join(paths.storage, 'images'));
+  const images = readDirOrEmpty(join(paths.storage, 'images'));
   return images.length > 0 ? msg('config.hasDisks')`there are disk images of guests` : undefined;
 }
 
@@ -141,13 +141,5 @@ function isSqliteFile(path: string): boolean {
     return buffer.toString('latin1') === sqliteHeader;
   } finally {
     closeSync(file);
-  }
-}
-
-function listFolder(path: string): string[] {
-  try {
-    return readdirSync(path);
-  } catch {
-    return [];
   }
 }

@@ -1,5 +1,5 @@
 /** File system helpers for atomic writes and for directories with a given mode and owner. */
-import { chownSync, existsSync, mkdirSync, readFileSync, rmSync, statSync } from 'node:fs';
+import { chownSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { chmod, open, rename, unlink } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 
@@ -85,6 +85,18 @@ export function readTextIfPresent(path: string): string | undefined {
   } catch (error) {
     if (errorCode(error) === 'ENOENT' || errorCode(error) === 'ENOTDIR') return undefined;
     throw error;
+  }
+}
+
+/**
+ * Returns the names in a directory, or none if it cannot be read for any reason. An empty result therefore
+ * does not prove that the directory is empty.
+ */
+export function readDirOrEmpty(path: string): string[] {
+  try {
+    return readdirSync(path);
+  } catch {
+    return [];
   }
 }
 

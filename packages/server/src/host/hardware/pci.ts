@@ -2,9 +2,10 @@
  * Reads PCI devices from sysfs (see Documentation/ABI/testing/sysfs-bus-pci and vfio-mediated-device). Tests
  * pass a different sysfs root as `sys`.
  */
-import { existsSync, readdirSync, readlinkSync } from 'node:fs';
+
+import { existsSync, readlinkSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { readTextIfPresent } from '../files.ts';
+import { readDirOrEmpty, readTextIfPresent } from '../files.ts';
 
 export interface PciDevice {
   /** Full PCI address, such as `0000:01:00.0`. */
@@ -32,7 +33,7 @@ export interface MediatedType {
 const defaultSys = '/sys';
 
 export function pciDevices(sys = defaultSys): PciDevice[] {
-  return listDirectory(join(sys, 'bus/pci/devices'))
+  return readDirOrEmpty(join(sys, 'bus/pci/devices'))
     .sort()
     .map((address) => pciDevice(address, sys))
     .filter((device) => device !== undefined);
@@ -73,21 +74,21 @@ export function fullAddress(address: string): string {
 export function pciFunctions(address: string, sys = defaultSys): string[] {
   const full = fullAddress(address);
   if (/\.[0-9a-f]$/.test(full)) return [full];
-  return listDirectory(join(sys, 'bus/pci/devices'))
+  return readDirOrEmpty(join(sys, 'bus/pci/devices'))
     .filter((name) => name.startsWith(`${full}.`))
     .sort();
 }
 
 /** Returns the devices in an IOMMU group, excluding bridges. They can only be passed through together. */
 export function groupMembers(group: number, sys = defaultSys): string[] {
-  return listDirectory(join(sys, 'kernel/iommu_groups', String(group), 'devices'))
+  return readDirOrEmpty(join(sys, 'kernel/iommu_groups', String(group), 'devices'))
     .filter((address) => !pciDevice(address, sys)?.class.startsWith('0x06'))
     .sort();
 }
 
 export function mediatedTypes(address: string, sys = defaultSys): MediatedType[] {
   const folder = join(deviceFolder(address, sys), 'mdev_supported_types');
-  return listDirectory(folder).map((type) => {
+  return readDirOrEmpty(folder).map((type) => {
     const read = (name: string) => readTextIfPresent(join(folder, type, name))?.trim();
     const name = read('name');
     return {
@@ -101,14 +102,6 @@ export function mediatedTypes(address: string, sys = defaultSys): MediatedType[]
 
 export function deviceFolder(address: string, sys = defaultSys): string {
   return join(sys, 'bus/pci/devices', address);
-}
-
-function listDirectory(folder: string): string[] {
-  try {
-    return readdirSync(folder);
-  } catch {
-    return [];
-  }
 }
 
 /** Returns the base name of a symlink's target. */

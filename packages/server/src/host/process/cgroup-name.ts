@@ -2,10 +2,10 @@
  * Chooses the name of the cgroup that holds a node's guests. Nodes on the same machine can have the same name
  * (for example in two labs), so a node with a non-default data directory appends a hash of its path.
  */
+
 import { createHash } from 'node:crypto';
-import { readdirSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { readTextIfPresent, writeFileAtomic } from '../files.ts';
+import { readDirOrEmpty, readTextIfPresent, writeFileAtomic } from '../files.ts';
 import type { DataPaths } from '../paths.ts';
 import { readPidFile } from './pidfile.ts';
 
@@ -39,13 +39,5 @@ export async function chooseControlGroup(paths: DataPaths, node: string): Promis
 }
 
 function hasRunningGuests(folder: string): boolean {
-  return namesIn(folder).some((name) => /^\d+\.pid$/.test(name) && readPidFile(join(folder, name)));
-}
-
-function namesIn(folder: string): string[] {
-  try {
-    return readdirSync(folder);
-  } catch {
-    return [];
-  }
+  return readDirOrEmpty(folder).some((name) => /^\d+\.pid$/.test(name) && readPidFile(join(folder, name)));
 }

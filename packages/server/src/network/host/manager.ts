@@ -1,9 +1,10 @@
 /** Detects which program manages the host's network. Ryokan changes the network only if it is ifupdown2. */
-import { accessSync, constants, existsSync, readdirSync } from 'node:fs';
+
+import { accessSync, constants, existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
-import { readTextIfPresent } from '../../host/files.ts';
+import { readDirOrEmpty, readTextIfPresent } from '../../host/files.ts';
 import { systemFile } from '../../host/system-files.ts';
 import { draftPath, interfacesPath } from './draft.ts';
 
@@ -61,7 +62,7 @@ export type NetworkManager = 'NetworkManager' | 'netplan' | 'systemd-networkd';
  * if ifupdown2 or nothing manages the network.
  */
 export function otherManager(): NetworkManager | undefined {
-  if (filesIn(systemFile('netplan')).some((name) => name.endsWith('.yaml'))) return 'netplan';
+  if (readDirOrEmpty(systemFile('netplan')).some((name) => name.endsWith('.yaml'))) return 'netplan';
   if (manages('/run/NetworkManager/devices', /^managed=true$/m)) return 'NetworkManager';
   if (manages('/run/systemd/netif/links', /^ADMIN_STATE=(configured|configuring|degraded)$/m))
     return 'systemd-networkd';
@@ -73,10 +74,10 @@ export function otherManager(): NetworkManager | undefined {
  * interface index. Guest and loopback interfaces are ignored.
  */
 const manages = (folder: string, pattern: RegExp): boolean => {
-  const physical = filesIn('/sys/class/net')
+  const physical = readDirOrEmpty('/sys/class/net')
     .filter((name) => existsSync(`/sys/class/net/${name}/device`) || isNodeVeth(name))
     .map((name) => attribute(name, 'ifindex'));
-  return filesIn(folder).some(
+  return readDirOrEmpty(folder).some(
     (name) => physical.includes(name) && pattern.test(readTextIfPresent(join(folder, name)) ?? ''),
   );
 };
@@ -96,11 +97,3 @@ const isNodeVeth = (name: string): boolean =>
   attribute(name, 'type') === ethernet &&
   !attribute(name, 'uevent')?.includes('DEVTYPE=') &&
   !existsSync(`/sys/class/net/${name}/tun_flags`);
-
-function filesIn(folder: string): string[] {
-  try {
-    return readdirSync(folder);
-  } catch {
-    return [];
-  }
-}

@@ -2,6 +2,7 @@
  * Driver for the `rbd` storage type, which stores images in a Ceph pool. QEMU accesses them through librbd.
  * With `krbd`, the kernel maps them as block devices, which containers require.
  */
+
 import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
@@ -11,6 +12,7 @@ import { ExecError } from '../../host/process/exec.ts';
 import { runTool } from '../../host/process/tools.ts';
 import { findUser, guestUser } from '../../host/process/users.ts';
 import type { DriverHost, QemuBlockSource, StorageConfig, StorageDriver, StorageStatus } from '../driver.ts';
+import { imageInUseError } from '../errors.ts';
 import { isOn } from '../storage-config.ts';
 import {
   createFlatDriver,
@@ -276,11 +278,7 @@ class CephPool implements FlatBackend {
       );
     }
     if (/has watchers|image still has|is busy/i.test(error.stderr)) {
-      return new RyokanError(
-        'state',
-        msg('storage.imageInUse')`the image is in use by a running guest or another program`,
-        { cause: error },
-      );
+      return imageInUseError(error);
     }
     return error;
   }

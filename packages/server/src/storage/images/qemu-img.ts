@@ -2,11 +2,13 @@
  * Wraps qemu-img to create, inspect, resize and snapshot images. The format is always passed explicitly and
  * never probed from the content.
  */
+
 import { RyokanError } from '@ryokan/api/errors.ts';
 import type { ImageFormat } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { ExecError, type RunOptions, type RunResult, run } from '../../host/process/exec.ts';
 import type { ImageSource, KeyFile } from '../driver.ts';
+import { imageInUseError } from '../errors.ts';
 
 export type Preallocation = 'off' | 'metadata' | 'falloc' | 'full';
 
@@ -35,13 +37,7 @@ async function qemuImg(args: readonly string[], options: RunOptions = {}): Promi
 
 function translateError(error: ExecError): unknown {
   if (/Failed to get .* lock/i.test(error.stderr)) {
-    return new RyokanError(
-      'state',
-      msg('storage.imageInUse')`the image is in use by a running guest or another program`,
-      {
-        cause: error,
-      },
-    );
+    return imageInUseError(error);
   }
   if (/No space left on device/i.test(error.stderr)) {
     return new RyokanError(

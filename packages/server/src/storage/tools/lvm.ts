@@ -1,9 +1,11 @@
 /** Runs LVM commands, parses their reports into rows and translates their errors. */
+
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { ExecError } from '../../host/process/exec.ts';
 import { runTool, type Tool } from '../../host/process/tools.ts';
 import { cachedInOperation, clearOperationCache } from '../../util/operation-cache.ts';
+import { imageInUseError } from '../errors.ts';
 
 /**
  * LVM configuration overrides. The filter skips guest disk devices, whose volume groups do not belong to the
@@ -40,11 +42,7 @@ function translateError(error: ExecError): unknown {
     );
   }
   if (/in use|is used by another device/i.test(stderr)) {
-    return new RyokanError(
-      'state',
-      msg('storage.imageInUse')`the image is in use by a running guest or another program`,
-      { cause: error },
-    );
+    return imageInUseError(error);
   }
   if (/insufficient free space|insufficient suitable/i.test(stderr)) {
     return new RyokanError(

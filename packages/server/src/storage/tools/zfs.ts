@@ -1,10 +1,12 @@
 /** Runs ZFS commands, parses their tables into rows and translates their errors. */
+
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { ExecError } from '../../host/process/exec.ts';
 import { runTool } from '../../host/process/tools.ts';
 import { cachedInOperation, clearOperationCache } from '../../util/operation-cache.ts';
 import { storageTimeoutFactor } from '../../util/timeout-factor.ts';
+import { imageInUseError } from '../errors.ts';
 
 /** Runs `zfs` or `zpool`. Rejects with RyokanError for errors that the user can fix. */
 export async function zfs(
@@ -34,11 +36,7 @@ function translateError(error: ExecError): unknown {
     );
   }
   if (/is busy/i.test(stderr)) {
-    return new RyokanError(
-      'state',
-      msg('storage.imageInUse')`the image is in use by a running guest or another program`,
-      { cause: error },
-    );
+    return imageInUseError(error);
   }
   if (/out of space|no space left/i.test(stderr)) {
     return new RyokanError('no-space', msg('storage.fullWith')`the storage is full: ${stderr.trim()}`, {

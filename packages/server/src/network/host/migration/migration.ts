@@ -4,11 +4,12 @@
  * stopped and started, so a reboot reverts them. They are enabled or disabled only when the trial is
  * confirmed.
  */
-import { lstatSync, readdirSync, readlinkSync, renameSync, rmSync, symlinkSync } from 'node:fs';
+
+import { lstatSync, readlinkSync, renameSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { readTextIfPresent } from '../../../host/files.ts';
+import { readDirOrEmpty, readTextIfPresent } from '../../../host/files.ts';
 import { run } from '../../../host/process/exec.ts';
 import { systemFile, writeSystemFile } from '../../../host/system-files.ts';
 import { interfaceExists } from '../../bridge.ts';
@@ -201,16 +202,8 @@ const upstreamServers = (): string | undefined => readTextIfPresent('/run/system
 
 function renameNetplan(from: string, to: string): void {
   const folder = systemFile('netplan');
-  for (const name of namesIn(folder).filter((entry) => entry.endsWith(from)))
+  for (const name of readDirOrEmpty(folder).filter((entry) => entry.endsWith(from)))
     renameSync(join(folder, name), join(folder, `${name.slice(0, -from.length)}${to}`));
-}
-
-function namesIn(folder: string): string[] {
-  try {
-    return readdirSync(folder);
-  } catch {
-    return [];
-  }
 }
 
 const linkAt = (path: string): string | undefined =>

@@ -2,10 +2,11 @@
  * Mounts and unmounts network storages, builds their mount options, and write-protects mount points while
  * nothing is mounted.
  */
+
 import { mkdir, rmdir } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { join } from 'node:path';
-import { RyokanError, textOf } from '@ryokan/api/errors.ts';
+import { RyokanError } from '@ryokan/api/errors.ts';
 import { urlHost } from '@ryokan/api/host-port.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -16,6 +17,7 @@ import { runTool } from '../../../host/process/tools.ts';
 import { findUser, guestUser } from '../../../host/process/users.ts';
 import { storageTimeoutFactor } from '../../../util/timeout-factor.ts';
 import type { DriverHost, StorageConfig } from '../../driver.ts';
+import { serverUnreachableError } from '../../errors.ts';
 import { mountPointOf } from '../../storage-config.ts';
 
 /** Timeouts for connecting to the server and for mounting, in ms. */
@@ -192,13 +194,7 @@ export class NetworkMount {
     try {
       await canConnect(server, port);
     } catch (cause) {
-      throw new RyokanError(
-        'state',
-        msg(
-          'storage.serverUnreachable',
-        )`storage '${storage}' is offline: no connection to ${server}, port ${port} (${textOf(cause)})`,
-        { cause },
-      );
+      throw serverUnreachableError({ storage, server, port }, cause);
     }
   }
 

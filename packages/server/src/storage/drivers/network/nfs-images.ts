@@ -3,11 +3,12 @@
  * QEMU accesses with its built-in NFS client. Names and layout match the mounted variant, so both kinds of
  * nodes can share a storage.
  */
+
 import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { release } from 'node:os';
 import { posix } from 'node:path';
-import { RyokanError, textOf } from '@ryokan/api/errors.ts';
+import { RyokanError } from '@ryokan/api/errors.ts';
 import {
   formatImageName,
   type ImageFormat,
@@ -29,6 +30,7 @@ import type {
   StorageStatus,
   VolumeInfo,
 } from '../../driver.ts';
+import { serverUnreachableError } from '../../errors.ts';
 import { readImageHeaderOf } from '../../images/image-header.ts';
 import { freeDiskNumber } from '../../images/image-names.ts';
 import { diskSizeIn, volumeSizeFor } from '../../images/luks.ts';
@@ -297,13 +299,7 @@ class NfsImages implements StorageDriver {
           cause: error,
         });
       if (error instanceof NfsError) throw error;
-      throw new RyokanError(
-        'state',
-        msg(
-          'storage.serverUnreachable',
-        )`storage '${this.storage}' is offline: no connection to ${this.server}, port ${111} (${textOf(error)})`,
-        { cause: error },
-      );
+      throw serverUnreachableError({ storage: this.storage, server: this.server, port: 111 }, error);
     }
   }
 }

@@ -1,0 +1,23 @@
+/** Errors that several storage drivers and tools report in the same words. */
+import { RyokanError, textOf } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+
+export const imageInUseError = (cause: unknown): RyokanError =>
+  new RyokanError(
+    'state',
+    msg('storage.imageInUse')`the image is in use by a running guest or another program`,
+    { cause },
+  );
+
+export function serverUnreachableError(
+  { storage, server, port }: { readonly storage: string; readonly server: string; readonly port: number },
+  cause: unknown,
+): RyokanError {
+  return new RyokanError(
+    'state',
+    msg(
+      'storage.serverUnreachable',
+    )`storage '${storage}' is offline: no connection to ${server}, port ${port} (${textOf(cause)})`,
+    { cause },
+  );
+}
