@@ -62,7 +62,14 @@ const webSources = [
   'packages/web/vite.config.ts',
   'package-lock.json',
 ];
-const guardSources = ['packages/guard'];
+
+/** C programs in dist/, with their source folders and linker flags. */
+const nativePrograms = [
+  // Linked statically, so that it does not have to read any file while the rest of the system hangs.
+  { name: 'guard', folder: 'packages/guard', linkFlags: ['-static'] },
+  // Linked dynamically, so that security updates of the host's crypt(3) apply.
+  { name: 'helper', folder: 'packages/native-helper', linkFlags: ['-lcrypt'] },
+] as const;
 
 /** Native modules and esbuild itself are loaded from node_modules at run time. Everything else is bundled. */
 const external = ['@photostructure/sqlite', '@lydell/node-pty', 'koffi', 'esbuild'];
@@ -80,7 +87,7 @@ const commonJsBanner = [
 export interface BuildRequest {
   /** Builds even when nothing changed. */
   readonly force?: boolean;
-  /** Resolves when the Debian packages are installed. Building the guard requires their compiler. */
+  /** Resolves when the Debian packages are installed. The C programs require their compiler. */
   readonly packages?: Promise<unknown>;
 }
 
@@ -90,7 +97,11 @@ export async function build(request: BuildRequest = {}): Promise<string[]> {
     { name: 'server', sources: serverSources, make: buildPrograms },
     { name: 'cli', sources: cliSources, make: buildClient },
     { name: 'web', sources: webSources, make: buildWeb },
-    { name: 'guard', sources: guardSources, make: () => buildGuard(request.packages) },
+    ...nativePrograms.map((program) => ({
+      name: program.name,
+      sources: [program.folder],
+      make: () => buildNative(program, request.packages),
+    })),
   ];
   const built = await Promise.all(
     parts.map(async ({ name, sources, make }) => {
@@ -204,20 +215,22 @@ async function describeFailure(error: unknown): Promise<never> {
   throw new Problem(`the sources do not build:\n${texts.join('')}${texts.length ? '' : String(error)}`);
 }
 
-/**
- * Links the guard statically, so that it does not have to read any file while the rest of the system hangs.
- */
-async function buildGuard(packages: Promise<unknown> = Promise.resolve()): Promise<void> {
+async function buildNative(
+  { name, folder, linkFlags }: (typeof nativePrograms)[number],
+  packages: Promise<unknown> = Promise.resolve(),
+): Promise<void> {
   await packages;
-  const target = inProject('dist', 'ryokan-guard');
+  const target = inProject('dist', `ryokan-${name}`);
   const fresh = `${target}.${process.pid}`;
-  const sources = filesBelow(inProject('packages/guard')).filter((path) => path.endsWith('.c'));
+  const sources = filesBelow(inProject(folder)).filter((path) => path.endsWith('.c'));
   try {
-    await run('gcc', ['-O2', '-Wall', '-Wextra', '-static', '-o', fresh, ...sources]);
+    await run('gcc', ['-O2', '-Wall', '-Wextra', '-o', fresh, ...sources, ...linkFlags]);
     renameSync(fresh, target);
   } catch (error) {
     const text = error instanceof ExecError ? error.stderr.trim() || error.message : String(error);
-    throw new Problem(`the guard does not build (it needs the packages gcc and libc6-dev):\n${text}`);
+    throw new Problem(
+      `the ${name} does not build (it needs the packages gcc, libc6-dev and libcrypt-dev):\n${text}`,
+    );
   }
 }
 

@@ -10,6 +10,7 @@ import { fileURLToPath } from 'node:url';
 export type InstalledFile =
   | 'ryokan'
   | 'ryokan-guard'
+  | 'ryokan-helper'
   | 'cli.cjs'
   | 'config-files.js'
   | 'daemon.js'

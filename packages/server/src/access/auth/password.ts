@@ -6,7 +6,7 @@
 import { randomInt, scrypt, timingSafeEqual } from 'node:crypto';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { run } from '../../host/process/exec.ts';
+import { systemCrypt } from '../../host/native/helper.ts';
 import { ConcurrencyLimit } from '../../util/concurrency-limit.ts';
 
 /** Alphabet of the crypt(3) base64 variant, which encodes the least significant bits first. */
@@ -107,18 +107,6 @@ function encodeBytes(bytes: Buffer): string {
     }
   }
   return text;
-}
-
-/**
- * Calls the host's crypt(3) through perl (perl-base is an essential Debian package). The password and hash
- * are passed on stdin with a length prefix, so the password may contain any byte.
- */
-async function systemCrypt(password: string, hash: string): Promise<string> {
-  const script =
-    'binmode STDIN; local $/; my ($n, $rest) = split /\\n/, <STDIN>, 2;' +
-    ' print crypt(substr($rest, 0, $n), substr($rest, $n)) // "*";';
-  const input = `${Buffer.byteLength(password)}\n${password}${hash}`;
-  return (await run('/usr/bin/perl', ['-e', script], { input, timeout: 10_000 })).stdout;
 }
 
 function timingSafeStringEqual(a: string, b: string): boolean {

@@ -1,60 +1,24 @@
 /**
  * DHCP for network devices with `host-managed=1` and `ip=dhcp`. An application container has no DHCP client
  * of its own, so the host runs busybox's udhcpc in the container's network namespace. The client runs as long
- * as the container and calls a script for each lease.
+ * as the container and calls packages/native-helper/dhcp-lease.c for each lease.
  */
 import { spawn } from 'node:child_process';
-import { existsSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { lxcNetKeys } from '@ryokan/api/schema/lxc-config.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
+import { installDhcpLeaseProgram } from '../../host/native/helper.ts';
 import type { DataPaths } from '../../host/paths.ts';
 import { claimPidFile, readPidFile } from '../../host/process/pidfile.ts';
 import { signalProcess } from '../../host/process/terminate.ts';
 import type { ChangeContext, GuestServices } from '../core/guest-services.ts';
 import type { LxcConfig } from './config.ts';
-import { systemCalls } from './hotplug/move-mount.ts';
 import { initProcess } from './lifecycle/process.ts';
 import { parseNetDevice } from './net-device.ts';
 import { lxcRunPaths } from './run-paths.ts';
 
 const busybox = '/usr/bin/busybox';
-
-/**
- * Script that applies a lease's address, gateway and DNS servers. It runs in the container's network
- * namespace but sees the host's file system. To write /etc/resolv.conf, it enters the container as the
- * container's root user, so that a symlink there cannot point at a host file.
- */
-const leaseScript = String.raw`#!/usr/bin/perl
-use strict;
-use Fcntl;
-my ($event) = @ARGV;
-my $device = $ENV{interface};
-sub ip { system('ip', '-4', @_) }
-if ($event eq 'deconfig') { ip('address', 'flush', 'dev', $device, 'scope', 'global'); exit }
-exit unless $event eq 'bound' || $event eq 'renew';
-ip('address', 'replace', "$ENV{ip}/$ENV{mask}", 'dev', $device);
-my ($gateway) = split ' ', $ENV{router} // '';
-ip('route', 'replace', 'default', 'via', $gateway, 'dev', $device, 'onlink') if $gateway;
-my @servers = grep { /^[\d.]+$/ } split ' ', $ENV{dns} // '';
-my ($init, $setns) = ($ENV{RYOKAN_INIT}, $ENV{RYOKAN_SETNS});
-exit unless @servers && $init;
-my $search = $ENV{search} // $ENV{domain} // '';
-my $text = join '', ($search =~ /^[\w.-]+(?: [\w.-]+)*$/ ? "search $search\n" : ()), map { "nameserver $_\n" } @servers;
-sub inode { (stat "/proc/$_[0]/ns/$_[1]")[1] }
-exit unless inode($init, 'net') == inode('self', 'net');
-my $other_users = inode($init, 'user') != inode('self', 'user');
-open(my $mounts, '<', "/proc/$init/ns/mnt") or exit;
-open(my $users, '<', "/proc/$init/ns/user") or exit;
-$setns += 0;
-syscall($setns, fileno($mounts), 0x20000) == 0 or exit;
-if ($other_users) {
-  syscall($setns, fileno($users), 0x10000000) == 0 or exit;
-  ($), $>) = ('0 0', 0);
-}
-sysopen(my $file, '/etc/resolv.conf', O_WRONLY | O_CREAT | O_TRUNC | O_NONBLOCK, 0644) or exit;
-print $file $text;
-`;
 
 const pidFile = (paths: DataPaths, vmid: number, key: string): string =>
   join(lxcRunPaths(paths, vmid).folder, `dhcp-${key}.pid`);
@@ -96,8 +60,7 @@ export function startDhcpClient(
     context.warn(noClient(key));
     return;
   }
-  const script = join(lxcRunPaths(paths, vmid).folder, 'dhcp-lease');
-  writeFileSync(script, leaseScript, { mode: 0o700 });
+  const script = installDhcpLeaseProgram(lxcRunPaths(paths, vmid).folder);
   const options = config.hostname === undefined ? [] : ['-x', `hostname:${config.hostname}`];
   const client = [busybox, 'udhcpc', '-f', '-i', name, '-s', script, '-T', '2', '-A', '5', ...options];
   const child = spawn('nsenter', ['--target', String(init.pid), '--net', ...client], {
@@ -106,7 +69,6 @@ export function startDhcpClient(
     stdio: 'ignore',
     env: {
       PATH: '/usr/sbin:/usr/bin:/sbin:/bin',
-      RYOKAN_SETNS: String(systemCalls().setns),
       // DNS servers in the config take precedence over those in the lease.
       ...(config.nameserver === undefined ? { RYOKAN_INIT: String(init.pid) } : {}),
     },

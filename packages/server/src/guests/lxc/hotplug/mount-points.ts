@@ -8,7 +8,8 @@ import { mkdirSync } from 'node:fs';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { readTextIfPresent } from '../../../host/files.ts';
-import { run } from '../../../host/process/exec.ts';
+import { moveMount, unmountInNamespace } from '../../../host/native/helper.ts';
+import { ExecError, run } from '../../../host/process/exec.ts';
 import { type HotplugOutcome, staysPending, withRollback } from '../../core/config/hotplug-result.ts';
 import { stagingDir } from '../host-input.ts';
 import { idRanges } from '../ids.ts';
@@ -19,7 +20,6 @@ import { makeReadOnly, mountInNamespace } from '../volumes/mount-namespace.ts';
 import { parseVolume, type VolumeValue } from '../volumes/volume-value.ts';
 import { keepAttributes, mountArguments } from '../volumes/volumes.ts';
 import { type ContainerHotplugChange, containerInTransitionReason } from './apply.ts';
-import { moveIntoNamespace, unmountInNamespace } from './move-mount.ts';
 
 interface Processes {
   /** PID of the LXC monitor, which sees the host's mounts and the staging directory. */
@@ -85,7 +85,7 @@ async function plugMount(
       );
     }
     if (value.ro) await makeReadOnly(monitor, source);
-    await moveIntoNamespace({ from: monitor, source, to: init, target });
+    await moveMount({ from: monitor, source, to: init, target }).catch(throwMountError);
   } catch (error) {
     await unmountStaging(monitor, source);
     throw error;
@@ -99,7 +99,7 @@ async function unplugMount({ monitor, init }: Processes, key: string, value: Vol
   // Symlinks in the container may have redirected the mount, or a process inside may already have unmounted
   // it.
   const mounted = matching.find(({ path }) => path === value.mp) ?? matching.at(-1);
-  if (mounted && !(await unmountInNamespace(init, mounted.path))) {
+  if (mounted && !(await unmountInNamespace(init, mounted.path).catch(throwMountError))) {
     throw new RyokanError(
       'state',
       msg(
@@ -136,3 +136,12 @@ function mountsOf(pid: number): Mounted[] {
 /** Returns the identifier of the topmost mount at a path, or undefined if nothing is mounted there. */
 const mountedAt = (pid: number, path: string): string | undefined =>
   mountsOf(pid).findLast((mount) => mount.path === path)?.id;
+
+function throwMountError(cause: unknown): never {
+  const reason = cause instanceof ExecError ? cause.stderr.trim() : '';
+  throw new RyokanError(
+    'failed',
+    reason || msg('lxc.mountChangeFailed')`The mount points of the container could not be changed.`,
+    { cause },
+  );
+}

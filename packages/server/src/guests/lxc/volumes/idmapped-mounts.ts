@@ -1,11 +1,11 @@
 /**
  * ID-mapped mounts for the `idmap` option of a mount point. The mount translates on-disk IDs, so that several
- * containers, or a container and the host, can each own the same files. Calls mount_setattr(2) directly,
- * because no Debian 12 tool exposes it.
+ * containers, or a container and the host, can each own the same files.
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { ExecError, run } from '../../../host/process/exec.ts';
+import { idmapMount } from '../../../host/native/helper.ts';
+import { ExecError } from '../../../host/process/exec.ts';
 import {
   hostId,
   type IdKind,
@@ -13,7 +13,6 @@ import {
   rangesOf,
   withUserNamespace,
 } from '../../../host/process/user-namespace.ts';
-import { systemCalls } from '../hotplug/move-mount.ts';
 
 /**
  * Returns the mapping from on-disk IDs to host IDs, given the container's ID ranges `ids`. `idmap` is either
@@ -83,30 +82,6 @@ function applyExceptions(range: IdRange, exceptions: readonly Exception[], kind:
   });
 }
 
-const openTree = 428;
-const moveMount = 429;
-const mountSetattr = 442;
-
-/**
- * Perl script that replaces a mount with an ID-mapped clone, because the kernel can only ID-map a mount that
- * is not attached yet. Arguments: the setns and umount2 system call numbers, a PID in the mount namespace,
- * and the path. File descriptor 3 is the user namespace.
- */
-const idmapScript = String.raw`
-use strict;
-my ($setns, $umount2, $pid, $path) = @ARGV;
-$_ += 0 for ($setns, $umount2);
-my ($here, $recursive, $empty_path, $clone, $cloexec) = (-100, 0x8000, 0x1000, 1, 0x80000);
-open(my $ns, '<', "/proc/$pid/ns/mnt") or die "$!\n";
-syscall($setns, fileno($ns), 0x20000) == 0 or die "setns: $!\n";
-my $tree = syscall(${openTree}, $here, $path, $clone | $cloexec | $recursive);
-die "open_tree: $!\n" if $tree < 0;
-my ($none, $attributes) = ('', pack('Q4', 0x100000, 0, 0, 3));
-syscall(${mountSetattr}, $tree, $none, $empty_path | $recursive, $attributes, length $attributes) == 0 or die "mount_setattr: $!\n";
-syscall($umount2, $path, 2) == 0 or die "umount: $!\n";
-syscall(${moveMount}, $tree, $none, $here, $path, 4) == 0 or die "move_mount: $!\n";
-`;
-
 /** Applies the `idmap` option to the mount at `path` in the mount namespace of `pid`. */
 export async function translateOwners(
   { pid, path, key }: { readonly pid: number; readonly path: string; readonly key: string },
@@ -115,12 +90,8 @@ export async function translateOwners(
 ): Promise<void> {
   // A privileged container uses host IDs, so there is nothing to translate.
   if (idmap === undefined || ids.length === 0) return;
-  const { setns, umount2 } = systemCalls();
-  const args = ['-e', idmapScript, '--', ...[setns, umount2, pid].map(String), path];
   try {
-    await withUserNamespace(mountIds(ids, idmap), (namespace) =>
-      run('/usr/bin/perl', args, { files: [namespace], timeout: 30_000 }),
-    );
+    await withUserNamespace(mountIds(ids, idmap), (namespace) => idmapMount(pid, path, namespace));
   } catch (cause) {
     const reason = cause instanceof ExecError ? cause.stderr.trim() : String(cause);
     throw new RyokanError(

@@ -34,7 +34,6 @@ export const lxc = {
   'lxc.mountPointTaken': 'コンテナの「{0}」にはすでに別のものがマウントされています。',
   'lxc.mountPointBusy':
     '「{0}」はコンテナ内で使用中です。使用しているプロセスを終了するか、コンテナを再起動してください。',
-  'lxc.mountArchUnsupported': '{0} では、実行中のコンテナのマウントポイントを変更できません。',
   'lxc.lineBreak': '{0}: 値に改行は使用できません。',
   'lxc.checkSubvolume':
     '{0} はサブボリュームなので単独では検査できません。ストレージのファイルシステム全体を「btrfs scrub」で検査してください。',

@@ -1,0 +1,56 @@
+/**
+ * Runs ryokan-helper (packages/native-helper), which makes the native calls that need a process of their own
+ * and therefore cannot go through ffi.ts. Every function rejects with `ExecError`, whose stderr has the reason.
+ */
+import { copyFileSync, renameSync } from 'node:fs';
+import { constants } from 'node:os';
+import { join } from 'node:path';
+import { installedPath } from '../install-layout.ts';
+import { run } from '../process/exec.ts';
+
+const program = installedPath('ryokan-helper');
+const mountTimeoutMs = 30_000;
+/** A hash specifies its own cost, which can be arbitrarily high. */
+const cryptTimeoutMs = 10_000;
+
+export interface MountMove {
+  /** PID of a process that sees the mount at `source`. */
+  readonly from: number;
+  readonly source: string;
+  /** PID of a process whose namespace receives the mount at `target`. */
+  readonly to: number;
+  readonly target: string;
+}
+
+/** Attaches a clone of a mount in another mount namespace, and creates the target directory if necessary. */
+export async function moveMount({ from, source, to, target }: MountMove): Promise<void> {
+  await run(program, ['move-mount', String(from), source, String(to), target], { timeout: mountTimeoutMs });
+}
+
+/** Unmounts a path in the mount namespace of `pid`. Returns false if the mount is busy. */
+export async function unmountInNamespace(pid: number, path: string): Promise<boolean> {
+  const options = { okCodes: [0, constants.errno.EBUSY], timeout: mountTimeoutMs };
+  return (await run(program, ['unmount', String(pid), path], options)).code === 0;
+}
+
+/** ID-maps a mount in the mount namespace of `pid`. `userNamespace` is a file descriptor. */
+export async function idmapMount(pid: number, path: string, userNamespace: number): Promise<void> {
+  await run(program, ['idmap-mount', String(pid), path], { files: [userNamespace], timeout: mountTimeoutMs });
+}
+
+/** Returns the result of the host's crypt(3), or `*` if it rejects the input. Neither string may contain NUL. */
+export async function systemCrypt(password: string, setting: string): Promise<string> {
+  const input = `${password}\0${setting}\0`;
+  return (await run(program, ['crypt'], { input, timeout: cryptTimeoutMs })).stdout;
+}
+
+/**
+ * Installs the program that udhcpc calls for each lease in `folder` and returns its path. It is a copy, because
+ * the DHCP client may outlive this installation. It is replaced atomically, because it may be running.
+ */
+export function installDhcpLeaseProgram(folder: string): string {
+  const path = join(folder, 'dhcp-lease');
+  copyFileSync(program, `${path}.new`);
+  renameSync(`${path}.new`, path);
+  return path;
+}
