@@ -2,15 +2,16 @@
  * Backs up one guest. Locks the guest, writes the backup, sets its notes and protection, and then prunes
  * older backups.
  */
+
 import { hostname } from 'node:os';
 import { messageOf, RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { keepsAll } from '@ryokan/api/retention.ts';
 import { isDeduplicated, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
-import { readGuest } from '../guests/core/guest-store.ts';
 import type { Services } from '../guests/core/services.ts';
 import { guestDrivers } from '../guests/drivers.ts';
+import { loadLocalGuest } from '../guests/guest.ts';
 import { writeFileAtomic } from '../host/files.ts';
 import { backupLogOf } from '../storage/backup-log.ts';
 import { assertBelowProtectedBackupLimit } from '../storage/protection-limit.ts';
@@ -24,7 +25,9 @@ import { markedBackups, pruneBackups } from './prune.ts';
 import type { GuestResult } from './report.ts';
 import { restartAfterBackup, restartAfterBackupUndo } from './restart-guest.ts';
 import type { BackupGuest } from './run.ts';
-import { type GuestBackupRequest, padTwoDigits, writeArchive, writeSnapshot } from './write-backup.ts';
+import { backupStrategies } from './strategies.ts';
+import type { WriteRequest } from './strategy.ts';
+import { padTwoDigits, writeArchive, writeSnapshot } from './write-backup.ts';
 
 export async function backupGuest(
   services: Services,
@@ -38,8 +41,8 @@ export async function backupGuest(
   const begin = new Date();
   const own = new GuestLog(guestLogFolder(services.paths), type, vmid);
   const log = own.wrapTask(task);
-  const { properties } = readGuest(services.store, type, services.settings.node, vmid).file;
-  const name = (type === 'qemu' ? properties.name : properties.hostname) ?? `${label}${vmid}`;
+  const { properties } = loadLocalGuest(services, type, vmid).config;
+  const name = properties[backupStrategies[type].nameKey] ?? `${label}${vmid}`;
   const facts = { type, vmid, name };
   log.log(msg('backup.guestStarts')`Starting Backup of ${label} ${vmid} (${type})`);
   log.log(msg('backup.guestName')`${label} Name: ${name}`);
@@ -89,24 +92,23 @@ async function makeBackup(
   begin: Date,
   task: TaskContext,
 ): Promise<string> {
-  const { type, vmid } = guest;
+  const { vmid } = guest;
   const { mode } = settings;
   const { datastore } = await services.storage.driver(settings.storage);
-  const { isRunning, shutdown } = guestDrivers[type].lifecycle;
   let hasStopped = false;
   try {
     const lockTimeoutMs = Math.max(minLockTimeoutMs, settings.lockWait * 60_000);
-    return await whileLocked(services, guest, lockTimeoutMs, task, async () => {
-      const isUp = isRunning(services.paths, vmid);
+    return await whileLocked(services, guest, lockTimeoutMs, task, async (locked) => {
+      const isUp = locked.isRunning();
       task.log(msg('backup.guestStatus')`status = ${isUp ? 'running' : 'stopped'}`);
       task.log(msg('backup.mode')`backup mode: ${mode}`);
       if (isUp && mode === 'stop') {
         await hook('pre-stop', facts);
         task.undo(restartAfterBackupUndo, { vmid });
         hasStopped = true;
-        await shutdown(services, vmid, { timeout: settings.stopWait * 60 }, task);
+        await locked.shutdown({ timeout: settings.stopWait * 60 });
       }
-      const request: GuestBackupRequest = { guest, settings, begin, restart: hasStopped };
+      const request: WriteRequest = { guest: locked, settings, begin, restart: hasStopped };
       return datastore?.isTarget
         ? writeSnapshot(services, datastore, request, task)
         : writeArchive(services, request, task);

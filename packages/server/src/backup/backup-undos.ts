@@ -1,14 +1,14 @@
 /** Undo steps that revert a backup's changes to a guest if its task fails or dies. See tasks/undo.ts. */
+
 import type { AnyText } from '@ryokan/api/text.ts';
-import { withGuestLockForUndo } from '../guests/core/copy/copy-undos.ts';
 import { guestOwner } from '../guests/core/guest-store.ts';
 import type { Services } from '../guests/core/services.ts';
-import { stopFleecing, stopFleecingUndo } from '../guests/qemu/point-in-time/fleecing.ts';
 import { dropUnfinished } from '../storage/datastore/snapshots.ts';
 import type { UndoTable } from '../tasks/undo.ts';
 import { releaseGuest, unlockUndo } from './guest-lock.ts';
 import { restartAfterBackup, restartAfterBackupUndo } from './restart-guest.ts';
 import { dropGuest, dropGuestUndo } from './restore/temporary-guest.ts';
+import { backupStrategies } from './strategies.ts';
 import { snapshotUndo } from './write-backup.ts';
 
 export function backupUndos(undos: UndoTable, services: Services): void {
@@ -20,10 +20,6 @@ export function backupUndos(undos: UndoTable, services: Services): void {
   undos.on(unlockUndo, async (args) => {
     const vmid = Number(args.vmid);
     if (guestOwner(store, vmid)) await releaseGuest(services, vmid);
-  });
-  undos.onLocal(stopFleecingUndo, (args) => {
-    const vmid = Number(args.vmid);
-    return withGuestLockForUndo(services, vmid, () => stopFleecing(services, vmid, toLog(vmid)));
   });
   undos.on(dropGuestUndo, (args, context) =>
     dropGuest(services, Number(args.vmid), toLog(Number(args.vmid)), context),
@@ -37,4 +33,5 @@ export function backupUndos(undos: UndoTable, services: Services): void {
   undos.on(restartAfterBackupUndo, (args) =>
     restartAfterBackup(services, Number(args.vmid), toLog(Number(args.vmid))),
   );
+  for (const strategy of Object.values(backupStrategies)) strategy.registerUndos?.(undos, services, toLog);
 }

@@ -1,15 +1,15 @@
 /** Reports which guests and disks the backup jobs cover, and what is wrong with the backups of a guest. */
+
 import type { ResultOf } from '@ryokan/api/method.ts';
 import type { guestsNotBackedUp } from '@ryokan/api/methods/backup/backup-jobs.ts';
 import type { guestBackupStates } from '@ryokan/api/methods/backup/backup-verification.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import { type GuestType, salvageGuest } from '../guests/core/guest-store.ts';
-import { disksInBackup } from '../guests/qemu/point-in-time/read-vm.ts';
 import { jobs } from '../tasks/jobs.ts';
-import { volumesInBackup } from './container/archive-container.ts';
 import { type BackupState, backupState } from './guest-state.ts';
 import { type Candidate, guestsInJobs, selectionIn, selectionOf } from './job-selection.ts';
 import { jobSectionType } from './jobs.ts';
+import { backupStrategies } from './strategies.ts';
 
 export interface CoveredDisk {
   /** Config key, such as `scsi0` or `rootfs`. */
@@ -22,20 +22,13 @@ export interface CoveredDisk {
 export function coveredDisks(store: ConfigStore, type: GuestType, node: string, vmid: number): CoveredDisk[] {
   try {
     const { properties } = salvageGuest(store, type, node, vmid).file;
-    const { included, excluded } =
-      type === 'qemu' ? disksInBackup(properties) : containerDisks(volumesInBackup(properties));
+    const { included, excluded } = backupStrategies[type].writer.coverage(properties);
     const rows = (disks: typeof included, isIncluded: boolean) =>
       disks.map(({ key, volid }) => ({ key, volume: volid, included: isIncluded }));
     return [...rows(included, true), ...rows(excluded, false)];
   } catch {
     return [];
   }
-}
-
-function containerDisks({ included, excluded }: ReturnType<typeof volumesInBackup>) {
-  const disksOf = (volumes: typeof included) =>
-    volumes.map(({ key, value }) => ({ key, volid: value.volume }));
-  return { included: disksOf(included), excluded: disksOf(excluded) };
 }
 
 type CoverageGap = ResultOf<typeof guestsNotBackedUp>[number];

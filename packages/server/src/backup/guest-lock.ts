@@ -4,14 +4,10 @@
  */
 
 import { msg } from '@ryokan/api/text.ts';
-import { guestLock } from '../guests/core/guest-lock.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
-import {
-  assertGuestUnlocked,
-  readGuest,
-  updateGuestConfigFile,
-  withoutConfigLock,
-} from '../guests/core/guest-store.ts';
+import { assertGuestUnlocked, updateGuestConfigFile, withoutConfigLock } from '../guests/core/guest-store.ts';
+import type { LockedGuest } from '../guests/guest.ts';
+import { loadLocalGuest, withLockedGuest } from '../guests/guest.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import type { BackupGuest } from './run.ts';
 
@@ -27,25 +23,25 @@ export async function whileLocked<T>(
   { type, vmid }: BackupGuest,
   lockTimeoutMs: number,
   task: TaskContext,
-  work: () => Promise<T>,
+  work: (guest: LockedGuest) => Promise<T>,
 ): Promise<T> {
-  const { file } = readGuest(services.store, type, services.settings.node, vmid);
-  assertGuestUnlocked(file.properties, type);
+  assertGuestUnlocked(loadLocalGuest(services, type, vmid).config.properties, type);
   const holder = services.locks.holder(`${type}-${vmid}`);
   if (holder !== undefined)
     task.log(msg('backup.waitsForTask')`waiting for another task of the guest to end (${holder})`);
-  return guestLock(services, type, vmid, { signal: task.signal, lockTimeoutMs }, async () => {
+  const withConfigLock = async (guest: LockedGuest) => {
     task.undo(unlockUndo, { vmid });
     await updateGuestConfigFile(services, vmid, task.user, (present) => {
       assertGuestUnlocked(present.properties, type);
       return { ...present, properties: { ...present.properties, lock: 'backup' } };
     });
     try {
-      return await work();
+      return await work(guest);
     } finally {
       await releaseGuest(services, vmid);
     }
-  });
+  };
+  return withLockedGuest(services, vmid, task, withConfigLock, { lockTimeoutMs });
 }
 
 /** Removes the `backup` lock. Does nothing if the guest is unlocked or has a different lock. */

@@ -2,7 +2,9 @@
  * Runs the hook script of a backup job with the arguments `<phase> [<mode> <vmid>]`. Further details are
  * passed in environment variables.
  */
+
 import type { GuestServices } from '../guests/core/guest-services.ts';
+import type { GuestType } from '../guests/core/guest-store.ts';
 import { runApprovedScript } from '../guests/core/hookscript.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import type { BackupSettings } from './options.ts';
@@ -16,7 +18,7 @@ export type HookPhase =
   | 'log-end';
 
 export interface HookGuest {
-  readonly type: 'qemu' | 'lxc';
+  readonly type: GuestType;
   readonly vmid: number;
   readonly name: string;
   /** Path of the archive, once it is known. */

@@ -9,11 +9,12 @@ import { type BackupOptions, Fleecing, Performance } from '@ryokan/api/schema/ba
 import { parsePropertyString } from '@ryokan/api/schema/property-string.ts';
 import { PruneBackups } from '@ryokan/api/schema/storage-options.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { BackupMode } from '../guests/qemu/point-in-time/read-vm.ts';
 import type { StorageManager } from '../storage/manager.ts';
 import type { Compression } from './compress.ts';
 import { standardExcludes } from './container/excludes.ts';
 import { assertValidNotesTemplate } from './notes.ts';
+
+export type BackupMode = 'snapshot' | 'suspend' | 'stop';
 
 export interface BackupSettings {
   readonly storage: string;

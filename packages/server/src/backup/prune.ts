@@ -1,11 +1,13 @@
 /** Applies retention rules to the backups on a storage and removes the expired ones. */
+
 import { textOf } from '@ryokan/api/errors.ts';
 import { type Mark, markBackups, type Retention, type RetentionCandidate } from '@ryokan/api/retention.ts';
-import { isDeduplicated, isVmBackup, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
+import { isDeduplicated, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestType } from '../guests/core/guest-store.ts';
 import type { StorageManager, Volume } from '../storage/manager.ts';
 import type { TaskContext } from '../tasks/task.ts';
+import { guestTypeOf } from './restore/source.ts';
 
 export interface PruneFilter {
   readonly type?: GuestType | undefined;
@@ -70,7 +72,7 @@ export function backupOf({
   const isProtected = volume.protected || immutableUntil * 1000 > Date.now();
   const { name } = parseVolumeId(volid);
   const named = /^backup\/vzdump-(qemu|lxc)-/.exec(name)?.[1] as GuestType | undefined;
-  const type = isDeduplicated(name) ? (isVmBackup(name) ? 'qemu' : 'lxc') : named;
+  const type = isDeduplicated(name) ? guestTypeOf(name) : named;
   return vmid === undefined || type === undefined
     ? { volid, ctime, protected: isProtected }
     : { volid, type, vmid, ctime, protected: isProtected };

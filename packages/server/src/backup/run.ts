@@ -1,4 +1,5 @@
 /** Runs a backup job, backing up the selected guests of this node one after another. */
+
 import { messageOf, RyokanError, textOf } from '@ryokan/api/errors.ts';
 import type { BackupOptions } from '@ryokan/api/schema/backup-options.ts';
 import { type AnyText, msg, withTexts } from '@ryokan/api/text.ts';
@@ -7,6 +8,7 @@ import { poolOf } from '../access/pools.ts';
 import { callNode } from '../cluster/rpc/node-calls.ts';
 import { type GuestType, guestOwner, salvageGuest, usedVmids } from '../guests/core/guest-store.ts';
 import type { Services } from '../guests/core/services.ts';
+import { guestDrivers } from '../guests/drivers.ts';
 import { collectStorageGarbage } from '../storage/datastore/free-space.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import { backupGuest } from './backup-guest.ts';
@@ -94,7 +96,7 @@ export async function runBackup(
     const waiting = [...guests];
     const triedAgain = new Set<BackupGuest>();
     for await (const guest of dequeueGuests(services, waiting, settings.lockWait * 60_000, task)) {
-      const label = `${guest.type === 'qemu' ? 'VM' : 'CT'} ${guest.vmid}`;
+      const label = `${guestDrivers[guest.type].label} ${guest.vmid}`;
       const part = withScaledProgress(task, guests.length - waiting.length - 1, guests.length);
       const begin = performance.now();
       const { vmid } = guest;

@@ -2,10 +2,11 @@
  * Returns whether the backup storage is on the same disk as the guest, in which case a disk failure would
  * destroy both.
  */
+
 import { stat } from 'node:fs/promises';
 import type { GuestServices } from '../guests/core/guest-services.ts';
-import { guestOwner, readGuest } from '../guests/core/guest-store.ts';
-import { guestDriver } from '../guests/drivers.ts';
+import { guestOwner } from '../guests/core/guest-store.ts';
+import { loadLocalGuest } from '../guests/guest.ts';
 import { backupFolder } from '../storage/backup-folder.ts';
 
 export async function isOnDiskOf(services: GuestServices, vmid: number, storage: string): Promise<boolean> {
@@ -13,8 +14,7 @@ export async function isOnDiskOf(services: GuestServices, vmid: number, storage:
   const folder = backupFolder(await services.storage.driver(storage));
   if (!owner || folder === undefined) return false;
   const { dev } = await stat(folder);
-  const { properties } = readGuest(services.store, owner.type, services.settings.node, vmid).file;
-  for (const { volid } of guestDriver(services, vmid).config.disksOf(properties)) {
+  for (const { volid } of loadLocalGuest(services, owner.type, vmid).disks()) {
     const image = await stat(await services.storage.path(volid)).catch(() => undefined);
     if (image?.dev === dev && !image.isBlockDevice()) return true;
   }

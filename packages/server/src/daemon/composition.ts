@@ -6,7 +6,6 @@ import { createAccessService } from '../access/access-service.ts';
 import { HandlerTable } from '../api/handler-table.ts';
 import { accessHandlers } from '../api/handlers/access/access.ts';
 import { backupHandlers } from '../api/handlers/backup/backup.ts';
-import { restorePartHandlers } from '../api/handlers/backup/restore-parts.ts';
 import { clusterTaskHandlers } from '../api/handlers/cluster/cluster-change.ts';
 import { bulkActionHandlers } from '../api/handlers/guests/bulk-action.ts';
 import { haRequestHandlers } from '../api/handlers/ha/ha-requests.ts';
@@ -18,6 +17,7 @@ import { lxcVolumeHandlers } from '../api/handlers/lxc/lxc-volumes.ts';
 import { remoteMigrationTaskHandlers } from '../api/handlers/migration/remote-migration.ts';
 import { replicationTaskHandlers } from '../api/handlers/migration/replication.ts';
 import { nodeTaskHandlers } from '../api/handlers/node/node-tasks.ts';
+import { backupDiskHandlers } from '../api/handlers/qemu/backup-disks.ts';
 import { qemuCopyHandlers } from '../api/handlers/qemu/qemu-copy.ts';
 import { qemuMigrationHandlers } from '../api/handlers/qemu/qemu-migration.ts';
 import { qemuSnapshotHandlers } from '../api/handlers/qemu/qemu-snapshots.ts';
@@ -175,7 +175,7 @@ export function sharedHandlers(table: HandlerTable, services: Services): void {
   lxcVolumeHandlers(table, services);
   nodeTaskHandlers(table, services);
   backupHandlers(table, services);
-  restorePartHandlers(table, services);
+  backupDiskHandlers(table, services);
   haRequestHandlers(table, services);
   bulkActionHandlers(table, services);
 }

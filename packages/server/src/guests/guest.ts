@@ -1,7 +1,9 @@
 /** A VM or container, for code that treats both alike. */
+
 import type { TaskContext } from '../tasks/task.ts';
 import type { GuestConfigFile } from './core/config/config-file.ts';
 import type { GuestDisk, GuestDriver, ShutdownOptions, StartOptions } from './core/driver.ts';
+import type { GuestLockOptions } from './core/guest-lock.ts';
 import { guestLock } from './core/guest-lock.ts';
 import type { GuestServices } from './core/guest-services.ts';
 import { type GuestType, readGuest, requireGuestOwner } from './core/guest-store.ts';
@@ -69,6 +71,7 @@ export async function withLockedGuest<T>(
   vmid: number,
   task: TaskContext,
   work: (guest: LockedGuest) => Promise<T>,
+  options: Pick<GuestLockOptions, 'lockTimeoutMs'> = {},
 ): Promise<T> {
   const driver = guestDriver(services, vmid);
   const { type, lifecycle } = driver;
@@ -86,5 +89,5 @@ export async function withLockedGuest<T>(
     shutdown: (options) => lifecycle.shutdown(services, vmid, options, task),
     stop: () => lifecycle.stop(services, vmid, task),
   };
-  return guestLock(services, type, vmid, task, () => work(guest));
+  return guestLock(services, type, vmid, { signal: task.signal, ...options }, () => work(guest));
 }

@@ -1,11 +1,12 @@
 /** Imports a guest config file from Proxmox VE. */
+
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { type ConfigProperties, parseConfigFile } from '../guests/core/config/config-file.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { type GuestType, registerGuest } from '../guests/core/guest-store.ts';
 import { approveScript } from '../guests/core/hookscript.ts';
-import { isVolumeKey as isContainerVolume, volumeOf } from '../guests/lxc/config-change.ts';
+import { guestDrivers } from '../guests/drivers.ts';
 import { markImportedConfig } from '../guests/qemu/command-line/hardware-version.ts';
 import { allProperties, isVolumeKey } from '../guests/qemu/config-change.ts';
 import { parseDrive, refersToVolume } from '../guests/qemu/drive-value.ts';
@@ -15,6 +16,17 @@ export interface MissingVolume {
   readonly key: string;
   readonly volid: string;
 }
+
+interface ImportRules {
+  /** Returns the volume that a key references, including ISO images and saved memory. */
+  volumeOf(key: string, text: string): string | undefined;
+  textToStore(text: string): string;
+}
+
+const importRules: Readonly<Record<GuestType, ImportRules>> = {
+  qemu: { volumeOf: volumeOfVm, textToStore: markImportedConfig },
+  lxc: { volumeOf: volumeOfContainer, textToStore: (text) => text },
+};
 
 /**
  * Registers a guest from config text and returns the referenced volumes that do not exist yet. Unknown keys
@@ -30,7 +42,7 @@ export async function importConfig(
 ): Promise<MissingVolume[]> {
   // An editor may have prepended a byte order mark.
   const text = rawText.replace(/^\ufeff/, '');
-  const file = parseConfigFile(text, `given for ${type === 'qemu' ? 'VM' : 'CT'} ${vmid}`);
+  const file = parseConfigFile(text, `given for ${guestDrivers[type].label} ${vmid}`);
   assertGuestType(type, file.properties, vmid);
   // A config without settings indicates a failed copy or unusual line endings.
   if (Object.keys(file.properties).every((key) => key === 'description')) {
@@ -44,11 +56,11 @@ export async function importConfig(
   const referenced = new Map<string, MissingVolume>();
   for (const properties of allProperties(file)) {
     for (const [key, value] of Object.entries(properties)) {
-      const volid = type === 'qemu' ? volumeOfVm(key, value) : volumeOfContainer(key, value);
+      const volid = importRules[type].volumeOf(key, value);
       if (volid !== undefined && !referenced.has(volid)) referenced.set(volid, { key, volid });
     }
   }
-  const stored = type === 'qemu' ? markImportedConfig(text) : text;
+  const stored = importRules[type].textToStore(text);
   await registerGuest(services.store, type, services.settings.node, vmid, stored, author);
   const { hookscript } = file.properties;
   // Only root@pam can import configs, so the script counts as approved. If the script does not exist yet,
@@ -96,5 +108,7 @@ function volumeOfVm(key: string, text: string): string | undefined {
   }
 }
 
-const volumeOfContainer = (key: string, text: string): string | undefined =>
-  isContainerVolume(key) ? volumeOf(key, text) : undefined;
+function volumeOfContainer(key: string, text: string): string | undefined {
+  const { config } = guestDrivers.lxc;
+  return config.isVolumeKey(key) ? config.volumeOf(key, text) : undefined;
+}

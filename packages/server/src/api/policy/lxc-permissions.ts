@@ -130,3 +130,9 @@ function authorizeFeatures(text: string, unprivileged: boolean): void {
 
 export const authorizeLxcNetDevice = (call: Call, key: string, text: string): void =>
   authorizeBridgeUse(call, parseNetDevice(key, text));
+
+/** Checks that the caller may use the bridges of a restored container. */
+export function authorizeLxcNetDevices(call: Call, properties: Readonly<Record<string, string>>): void {
+  for (const [key, text] of Object.entries(properties))
+    if (/^net\d+$/.test(key)) authorizeLxcNetDevice(call, key, text);
+}

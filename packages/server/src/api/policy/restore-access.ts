@@ -2,31 +2,24 @@
  * Checks for restores: whether the caller may create a guest from a backup, and whether an existing guest may
  * be replaced.
  */
+
 import { stat } from 'node:fs/promises';
-import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
-import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
+import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { readContainerConfig, readVmConfig } from '../../backup/restore/read-config.ts';
-import { type BackupSource, isOfVm, withBackup } from '../../backup/restore/source.ts';
-import { configFromBackup } from '../../backup/vm/disk-map.ts';
+import { assertReplaceable, assertStoragesExist, configToRestore } from '../../backup/restore/preflight.ts';
+import { withBackup } from '../../backup/restore/source.ts';
 import { skipInDryRun } from '../../config-store/dry-run.ts';
-import { type ConfigProperties, salvageConfigFile } from '../../guests/core/config/config-file.ts';
-import {
-  assertGuestUnlocked,
-  claimGuest,
-  type GuestType,
-  guestOwner,
-  salvageGuest,
-} from '../../guests/core/guest-store.ts';
+import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
+import { claimGuest, type GuestType, guestOwner } from '../../guests/core/guest-store.ts';
 import { storagesIn } from '../../guests/core/owned-volumes.ts';
 import type { Services } from '../../guests/core/services.ts';
-import { lxcDriver } from '../../guests/lxc/driver.ts';
-import { qemuDriver } from '../../guests/qemu/driver.ts';
-import { authorizeVolumeRead } from '../../storage/volume-access.ts';
+import { guestDrivers } from '../../guests/drivers.ts';
 import type { UndoRecord } from '../../tasks/node-db.ts';
 import type { Call } from '../handler-table.ts';
+import { authorizeBackupRead } from './backup-access.ts';
+import { authorizeLxcNetDevices } from './lxc-permissions.ts';
 import { authorizePoolUse } from './pool-access.ts';
-import { authorizeAllocateSpace, authorizeOnGuest } from './qemu-permissions.ts';
+import { authorizeAllocateSpace, authorizeOnGuest, authorizeVmDevices } from './qemu-permissions.ts';
 import { authorizeVmidUse } from './vmid-access.ts';
 
 export interface RestoreParams {
@@ -38,16 +31,18 @@ export interface RestoreParams {
   readonly force?: boolean | undefined;
 }
 
-/**
- * Validates a restore, then either reserves the VMID or checks that the existing guest may be replaced.
- * `authorizeConfig` checks the permissions needed for the config in the backup.
- */
+/** Checks the permissions for the networks and host devices in the config of a backup. */
+const authorizeDevices: Readonly<Record<GuestType, (call: Call, properties: ConfigProperties) => void>> = {
+  qemu: authorizeVmDevices,
+  lxc: authorizeLxcNetDevices,
+};
+
+/** Authorizes and validates a restore, then either reserves the VMID or checks that the existing guest may be replaced. */
 export async function checkRestore(
   services: Services,
   type: GuestType,
   params: RestoreParams,
   call: Call,
-  authorizeConfig: (properties: ConfigProperties) => void,
 ): Promise<UndoRecord[]> {
   const { vmid, archive, storage, pool, force } = params;
   const { store, settings } = services;
@@ -59,9 +54,11 @@ export async function checkRestore(
   }
   authorizePoolUse(services, call, pool);
   await authorizeArchive(services, archive, call);
-  const properties = await withBackup(services.storage, archive, (source) => configIn(source, type, call));
-  authorizeConfig(properties);
-  const driver = type === 'qemu' ? qemuDriver : lxcDriver;
+  const properties = await withBackup(services.storage, archive, (source) =>
+    configToRestore(source, type, call.signal),
+  );
+  authorizeDevices[type](call, properties);
+  const driver = guestDrivers[type];
   const storageIds = storage === undefined ? storagesIn(properties, driver) : [storage];
   if (storage === undefined) assertStoragesExist(services, storageIds);
   authorizeAllocateSpace(call, ...storageIds);
@@ -79,11 +76,7 @@ export async function checkRestore(
 }
 
 /** Throws unless the backup exists and the caller may read it. */
-async function authorizeArchive(
-  { storage }: Services,
-  archive: string,
-  call: Pick<Call, 'isRoot' | 'can' | 'authorize'>,
-): Promise<void> {
+async function authorizeArchive({ storage }: Services, archive: string, call: Call): Promise<void> {
   if (archive === '-') {
     throw new RyokanError(
       'unsupported',
@@ -99,92 +92,5 @@ async function authorizeArchive(
       throw new RyokanError('not-found', msg('backup.noFile')`The backup '${archive}' does not exist`);
     return;
   }
-  const volume = await storage.info(archive);
-  authorizeVolumeRead(call, { ...volume, storage: parseVolumeId(archive).storage });
-  if (volume.content !== 'backup')
-    throw new RyokanError('parameter', msg('backup.notBackup')`'${archive}' is not a backup`);
-}
-
-async function configIn(
-  source: BackupSource,
-  type: GuestType,
-  call: Pick<Call, 'signal'>,
-): Promise<ConfigProperties> {
-  const isVm = isOfVm(source);
-  if (isVm !== (type === 'qemu')) {
-    throw new RyokanError(
-      'parameter',
-      isVm
-        ? msg('backup.ofVm')`This is the backup of a VM. Restore it with qmrestore`
-        : msg('backup.ofContainer')`This is the backup of a container. Restore it with pct restore`,
-    );
-  }
-  if (isVm) return configFromBackup(await readVmConfig(source, call.signal)).properties;
-  const text = (await readContainerConfig(source, 'pct.conf', call.signal)) ?? '';
-  return salvageConfigFile(text).file.properties;
-}
-
-/**
- * Throws if one of the original storages does not exist, which can happen with a backup from another cluster.
- */
-function assertStoragesExist({ storage }: Services, storageIds: readonly string[]): void {
-  const known = new Set(storage.configs().map((config) => config.storage));
-  const missing = storageIds.find((storageId) => !known.has(storageId));
-  if (missing === undefined) return;
-  throw new ParameterError({
-    storage: msg(
-      'backup.originalStorageMissing',
-    )`the disks in the backup were on storage '${missing}', which does not exist here. Choose a storage for them`,
-  });
-}
-
-/**
- * Returns the storages that a restore writes to: the chosen storage, or else the original storages of the
- * guest's disks.
- */
-export async function restoreTargetStorages(
-  source: BackupSource,
-  type: GuestType,
-  chosen: string | undefined,
-  task: Pick<Call, 'signal'>,
-): Promise<string[]> {
-  if (chosen !== undefined) return [chosen];
-  return storagesIn(await configIn(source, type, task), type === 'qemu' ? qemuDriver : lxcDriver);
-}
-
-function assertReplaceable(
-  services: Services,
-  type: GuestType,
-  vmid: number,
-  owner: { readonly type: GuestType; readonly node: string },
-): void {
-  const { store, settings, paths } = services;
-  const label = type === 'qemu' ? 'VM' : 'CT';
-  const refuse = (text: ReturnType<ReturnType<typeof msg>>) => new RyokanError('state', text);
-  if (owner.type !== type || owner.node !== settings.node) {
-    throw refuse(
-      msg(
-        'backup.otherGuest',
-      )`unable to restore ${label} ${vmid}: the ID belongs to another type of guest or to a guest of another node. Choose another ID`,
-    );
-  }
-  const { properties } = salvageGuest(store, type, settings.node, vmid).file;
-  assertGuestUnlocked(properties, type);
-  const driver = type === 'qemu' ? qemuDriver : lxcDriver;
-  if (driver.lifecycle.isRunning(paths, vmid))
-    throw refuse(
-      msg(
-        'backup.replaceRunning',
-      )`unable to restore ${label} ${vmid} - ${label} ${vmid} is running. Stop it first`,
-    );
-  if (properties.protection === '1')
-    throw refuse(
-      msg(
-        'backup.replaceProtected',
-      )`unable to restore ${label} ${vmid} - protection mode enabled. Remove the protection first`,
-    );
-  if (properties.template === '1')
-    throw refuse(
-      msg('backup.replaceTemplate')`unable to restore ${label} ${vmid} - it is a template. Choose another ID`,
-    );
+  await authorizeBackupRead(storage, archive, call);
 }

@@ -2,15 +2,15 @@
 
 import { randomInt } from 'node:crypto';
 import { messageOf, RyokanError, textOf } from '@ryokan/api/errors.ts';
-import { isDeduplicated, isVmBackup } from '@ryokan/api/schema/volume-id.ts';
+import { isDeduplicated } from '@ryokan/api/schema/volume-id.ts';
 import { msg, withTexts } from '@ryokan/api/text.ts';
 import type { Services } from '../../guests/core/services.ts';
-import { hasAgent } from '../../guests/qemu/lifecycle/power.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { updateBackupState } from '../guest-state.ts';
 import { type GuestResult, reportRun } from '../report.ts';
 import { withBackup } from '../restore/source.ts';
 import type { BackupGuest } from '../run.ts';
+import { strategyFor } from '../strategies.ts';
 import { findDamagedParts } from '../verify.ts';
 import { bootTest } from './boot-test.ts';
 
@@ -27,9 +27,8 @@ export async function testBackups(
   results: readonly GuestResult[],
   task: TaskContext,
 ): Promise<GuestResult[]> {
-  // Without a guest agent, there is no way to detect that a VM has booted.
   const isTestable = ({ vmid, volid }: GuestResult) =>
-    volid !== undefined && (!isVmBackup(volid) || hasAgent(services, vmid));
+    volid !== undefined && strategyFor(volid).bootTester.canDetectBoot(services, vmid);
   const testable = results.filter(isTestable);
   if (testable.length === 0) {
     task.log(

@@ -2,6 +2,7 @@
  * Backs up a container as a tar archive that contains the config as `./etc/vzdump/pct.conf`, followed by the
  * container's files.
  */
+
 import { chown, mkdir, readdir, rm, statfs, utimes, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
@@ -12,7 +13,7 @@ import {
   serializeConfigFile,
 } from '../../guests/core/config/config-file.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
-import { readGuest } from '../../guests/core/guest-store.ts';
+import { loadLocalGuest } from '../../guests/guest.ts';
 import { containerCgroup } from '../../guests/lxc/cgroup.ts';
 import { requireLxcConfig } from '../../guests/lxc/config.ts';
 import { mountOf } from '../../guests/lxc/copy/fill-volume.ts';
@@ -31,7 +32,6 @@ import {
   unmountAll,
 } from '../../guests/lxc/volumes/task-mount.ts';
 import type { VolumeOwner } from '../../guests/lxc/volumes/volumes.ts';
-import type { BackupMode } from '../../guests/qemu/point-in-time/read-vm.ts';
 import { readMounts } from '../../host/mount-table.ts';
 import { ExecError } from '../../host/process/exec.ts';
 import { rootOwner } from '../../host/process/user-namespace.ts';
@@ -40,6 +40,7 @@ import { stagingPath } from '../../storage/uploads/staging.ts';
 import { stagedFileUndo } from '../../storage/uploads/undos.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import type { RateLimit } from '../../util/rate-limit.ts';
+import type { BackupMode } from '../options.ts';
 import { namesFile } from './changes/last-archive.ts';
 import { type CopiedTree, withCopiedTree } from './copied-tree.ts';
 import { excludeOptions } from './excludes.ts';
@@ -103,7 +104,7 @@ export async function archiveContainer(
   options: ArchiveContainerOptions,
   task: TaskContext,
 ): Promise<void> {
-  const { properties } = readGuest(services.store, 'lxc', services.settings.node, vmid).file;
+  const { properties } = loadLocalGuest(services, 'lxc', vmid).config;
   const { included, excluded } = volumesInBackup(properties);
   for (const { key, value } of included)
     task.log(msg('backup.mountIncluded')`including mount point ${key} ('${value.mp ?? '/'}') in backup`);
@@ -301,15 +302,15 @@ const omittedConfigKeys: ReadonlySet<string> = new Set(['lock', 'parent', 'snapt
 
 /** Returns the config as it is stored in a backup, plus the firewall rules if there are any. */
 export function containerDocuments(
-  { store, settings }: GuestServices,
+  services: GuestServices,
   vmid: number,
 ): { readonly name: 'pct.conf' | 'pct.fw'; readonly text: string }[] {
-  const { properties } = readGuest(store, 'lxc', settings.node, vmid).file;
+  const { properties } = loadLocalGuest(services, 'lxc', vmid).config;
   const kept = Object.entries(properties).filter(
     ([key]) => !omittedConfigKeys.has(key) && !key.startsWith('unused'),
   );
   const text = serializeConfigFile(newConfigFile(Object.fromEntries(kept)), 'lxc');
-  const firewall = store.get(guestFirewall(vmid))?.text;
+  const firewall = services.store.get(guestFirewall(vmid))?.text;
   return [
     { name: 'pct.conf', text },
     ...(firewall === undefined ? [] : [{ name: 'pct.fw' as const, text: firewall }]),

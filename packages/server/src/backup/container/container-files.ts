@@ -1,6 +1,7 @@
 /**
  * Reads files from a container backup by running tar in a sandbox. Every request scans the entire archive.
  */
+
 import { chmod, open } from 'node:fs/promises';
 import { compressionOf, tarDecompressOptions } from '../../host/archive-compression.ts';
 import { type RunOptions, run } from '../../host/process/exec.ts';
@@ -9,6 +10,7 @@ import { withStreamPipe } from '../../host/process/stream-pipe.ts';
 import { stagingPath } from '../../storage/uploads/staging.ts';
 import type { FoundFile } from '../files/file-system.ts';
 import type { BackupSource } from '../restore/source.ts';
+import type { ExtractTarget, FileBrowser, PathInBackup } from '../strategy.ts';
 import { storedFiles } from './restore-container.ts';
 
 const memoryLimitBytes = 2 * 1024 ** 3;
@@ -16,13 +18,10 @@ const memoryLimitBytes = 2 * 1024 ** 3;
 /** Directory in the archive that holds the config. It is not part of the container's files. */
 const hiddenConfigDir = 'etc/vzdump';
 
-/** Lists a directory of the container, such as `etc/ssh`, or '' for the root. */
-export async function listContainerFolder(
-  backup: BackupSource,
-  scratch: string,
-  folder: string,
-  signal: AbortSignal,
-): Promise<FoundFile[]> {
+/** A path in a container backup is the path in the container, such as `etc/motd`. */
+export const containerFiles: FileBrowser = { list, extract, extractedPath: (place) => place };
+
+async function list(scratch: string, { backup, place: folder, signal }: PathInBackup): Promise<FoundFile[]> {
   const found = new Map<string, FoundFile>();
   const onLine = (line: string, stream: 'stdout' | 'stderr') => {
     const entry = stream === 'stdout' ? parseTarLine(line) : undefined;
@@ -37,18 +36,12 @@ export async function listContainerFolder(
   return [...found.values()];
 }
 
-/**
- * Writes a file's content to the file descriptor `target.file`, or extracts a directory recursively into
- * `target.folder`.
- */
-export async function extractFromContainer(
-  backup: BackupSource,
+async function extract(
   scratch: string,
-  path: string,
-  target: { readonly file: number } | { readonly folder: string },
-  signal: AbortSignal,
+  { backup, place, signal }: PathInBackup,
+  target: ExtractTarget,
 ): Promise<void> {
-  const member = ['--no-wildcards', `./${path}`];
+  const member = ['--no-wildcards', `./${place}`];
   if ('file' in target) {
     await runTar(backup, scratch, ['--extract', '--to-stdout', ...member], { signal, stdout: target.file });
     return;

@@ -1,4 +1,5 @@
-/** Restores a container from a backup, using the same code that creates containers from templates. */
+/** Creates the volumes and the config of a container from its backup, using the code that unpacks templates. */
+
 import { lxcMountKeys, lxcNetFields, lxcNetKeys } from '@ryokan/api/schema/lxc-config.ts';
 import { formatPropertyString } from '@ryokan/api/schema/property-string.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
@@ -10,9 +11,9 @@ import {
 } from '../../guests/core/config/config-file.ts';
 import { parseSize } from '../../guests/core/config/disk-size.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
-import { readGuest, writeGuest } from '../../guests/core/guest-store.ts';
+import { loadLocalGuest } from '../../guests/guest.ts';
 import { lxcDriver } from '../../guests/lxc/driver.ts';
-import { type CreateOptions, provisionContainer } from '../../guests/lxc/lifecycle/create.ts';
+import { provisionContainer } from '../../guests/lxc/lifecycle/create.ts';
 import { completeNetDevice, parseNetDevice } from '../../guests/lxc/net-device.ts';
 import {
   formatVolume,
@@ -20,56 +21,48 @@ import {
   salvageVolume,
   volumeKind,
 } from '../../guests/lxc/volumes/volume-value.ts';
-import { guestFirewall } from '../../network/firewall/documents.ts';
 import type { StoredBackup } from '../../storage/datastore/datastore.ts';
 import { DynamicIndex } from '../../storage/datastore/index-file.ts';
 import { StoredStream } from '../../storage/datastore/stored-stream.ts';
 import { readStream } from '../../storage/datastore/stream.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import { isolatedContainerConfig } from '../boot-test/isolated-config.ts';
-import { noConfig, readContainerConfig } from '../restore/read-config.ts';
-import { keepOldVolumes, removeOldVolumes } from '../restore/replaced-guest.ts';
 import { isOwnedBy, volumesIn } from '../restore/replaced-volumes.ts';
-import type { BackupSource } from '../restore/source.ts';
+import { noConfig } from '../restore/source.ts';
+import type { BackupRestorer, RestoredGuest, RestoreOptions } from '../strategy.ts';
 import { volumesInBackup } from './archive-container.ts';
+import { isolatedContainerConfig } from './isolated-config.ts';
 import { pxarAsTar } from './pxar/reader.ts';
+import { readContainerConfig } from './read-config.ts';
 
-export interface RestoreContainerOptions extends Pick<CreateOptions, 'pace' | 'ignoresErrors'> {
-  readonly source: BackupSource;
-  /** Target storage for all volumes. If undefined, each volume is restored to its original storage. */
-  readonly storage: string | undefined;
-  /** Generates new MAC addresses, so that the restored container can run alongside the original. */
-  readonly unique: boolean;
-  /** Config options that override the values in the backup. */
-  readonly changes: ConfigProperties;
-  /** Restores only what a temporary guest may have; see isolated-config.ts. */
-  readonly isolated?: boolean;
-  /** Number of days to keep the volumes of the replaced container. */
-  readonly keepReplaced?: number | undefined;
-}
+export const containerRestorer: BackupRestorer = {
+  readConfig: (source, signal) => readContainerConfig(source, 'pct.conf', signal),
+  parseConfig: (text) => salvageConfigFile(text).file.properties,
+  restoreVolumes,
+  replacesVolume(key, current, saved) {
+    if (key === 'rootfs') return true;
+    const mount = salvageVolume(key, current);
+    return mount?.backup === true && mount.mp === salvageVolume(key, saved)?.mp;
+  },
+};
 
 /** Size of a volume in GiB if the backup does not specify one. */
 const defaultSizeGib = 8;
 
-/**
- * Restores into a VMID that is either reserved or belongs to a stopped container, which is replaced. The old
- * volumes are removed only after the new ones are complete. The caller must hold the guest lock.
- */
-export async function restoreContainer(
+async function restoreVolumes(
   services: GuestServices,
   vmid: number,
-  options: RestoreContainerOptions,
+  options: RestoreOptions,
   task: TaskContext,
-): Promise<void> {
-  const { source, storage, changes, pace, ignoresErrors } = options;
+): Promise<RestoredGuest> {
+  const { source, storage, changes, limit, ignoresErrors } = options;
   const text = await readContainerConfig(source, 'pct.conf', task.signal);
   if (text === undefined) throw noConfig();
   const { file, problems } = salvageConfigFile(text);
   for (const { line, problem } of problems)
     task.warn(msg('backup.configLineProblem')`configuration in the backup: line ${line}: ${problem}`);
   const properties = options.isolated ? isolatedContainerConfig(file.properties) : file.properties;
-  const read = () => readGuest(services.store, 'lxc', services.settings.node, vmid);
-  const retained = retainedMounts(vmid, read().file.properties, properties, changes);
+  const current = loadLocalGuest(services, 'lxc', vmid);
+  const retained = retainedMounts(vmid, current.config.properties, properties, changes);
   for (const key of Object.keys(retained))
     task.log(
       msg(
@@ -87,7 +80,7 @@ export async function restoreContainer(
       change,
       restores: true,
       storage,
-      pace,
+      pace: limit.rate === undefined ? undefined : (bytes) => limit.throttle(bytes, task.signal),
       ignoresErrors,
       ...(typeof source === 'string'
         ? { archive: source }
@@ -95,25 +88,14 @@ export async function restoreContainer(
     },
     task,
   );
-  const present = read();
   const backedUp = Object.fromEntries(
     volumesInBackup(properties).included.map(({ key, value }) => [key, formatVolume(key, value)]),
   );
-  const replacement = { before: present.file, restored: newConfigFile({ ...values, ...retained }), backedUp };
-  const { kept, old } = await keepOldVolumes(
-    services,
-    lxcDriver,
-    vmid,
-    replacement,
-    options.keepReplaced,
-    task,
-  );
-  await writeGuest(services.store, present, kept, task.user);
-  const firewall = await readContainerConfig(source, 'pct.fw', task.signal);
-  if (firewall !== undefined)
-    await services.store.commit([], [{ path: guestFirewall(vmid), text: firewall }], { author: task.user });
-  task.keep();
-  await removeOldVolumes(services, old, task);
+  return {
+    config: newConfigFile({ ...values, ...retained }),
+    backedUp,
+    readFirewall: () => readContainerConfig(source, 'pct.fw', task.signal),
+  };
 }
 
 /**
@@ -159,7 +141,7 @@ const omittedKeyPattern = /^(?:lock|parent|snaptime|snapstate|unused\d+)$/;
 function newValues(
   { store }: GuestServices,
   properties: ConfigProperties,
-  { storage, unique }: RestoreContainerOptions,
+  { storage, unique }: RestoreOptions,
   task: TaskContext,
 ): Record<string, string> {
   const values: Record<string, string> = {};

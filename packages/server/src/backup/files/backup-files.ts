@@ -1,7 +1,5 @@
-/**
- * Lists and extracts individual files from backups. A path has the form `drive-scsi0/1/etc/motd` for a VM
- * (disk, partition or logical volume, file) and `etc/motd` for a container.
- */
+/** Lists the files in a backup and prepares them for download. */
+
 import { chown, mkdir, open, rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -10,63 +8,17 @@ import { spooledName } from '../../host/ipc/spooled-file.ts';
 import { run } from '../../host/process/exec.ts';
 import { sandboxed } from '../../host/process/sandbox.ts';
 import { findUser, gatewayUser } from '../../host/process/users.ts';
-import type { ServedDisk } from '../../storage/nbd/server.ts';
 import { stagingPath } from '../../storage/uploads/staging.ts';
-import { extractFromContainer, listContainerFolder } from '../container/container-files.ts';
-import { type BackupSource, diskIn, isOfVm } from '../restore/source.ts';
-import { withUnpackedDisk } from '../vm/unpacked-disk.ts';
-import { withVmSource } from '../vm/vm-source.ts';
-import { extract, type FoundFile, listFolder } from './file-system.ts';
-import { partsOf } from './partitions.ts';
-import { withServedFile } from './served-file.ts';
-
-export interface PathInBackup {
-  readonly backup: BackupSource;
-  /** Path inside the backup, or '' for the top level. */
-  readonly place: string;
-  readonly signal: AbortSignal;
-}
+import { strategyFor } from '../strategies.ts';
+import type { BackupEntry, PathInBackup } from '../strategy.ts';
 
 export interface NodeFolders {
   readonly run: string;
   readonly spool: string;
 }
 
-export interface BackupEntry extends Omit<FoundFile, 'type'> {
-  /** The type `disk` covers disks, partitions and logical volumes. */
-  readonly type: FoundFile['type'] | 'disk';
-}
-
-export async function listBackupPath(
-  { run: folder }: NodeFolders,
-  { backup, place, signal }: PathInBackup,
-): Promise<BackupEntry[]> {
-  if (!isOfVm(backup)) return listContainerFolder(backup, folder, place, signal);
-  const { disk, part, path } = splitBackupPath(place);
-  if (disk === undefined)
-    return withVmSource(backup, signal, async ({ sizes }) =>
-      [...sizes].map(([name, size]) => ({ name, type: 'disk', size })),
-    );
-  return withDisk(folder, backup, disk, async (image) => {
-    if (part === undefined)
-      return (await partsOf(image)).map((partition) => ({
-        name: partition.name,
-        type: 'disk',
-        size: partition.disk.size,
-      }));
-    return withServedFile(folder, await requirePart(image, part), signal, (served) =>
-      listFolder(served, path, signal),
-    );
-  });
-}
-
-const withDisk = async <T>(
-  run: string,
-  backup: BackupSource,
-  name: string,
-  work: (disk: ServedDisk) => Promise<T>,
-): Promise<T> =>
-  typeof backup === 'string' ? withUnpackedDisk(run, backup, name, work) : work(await diskIn(backup, name));
+export const listBackupPath = (folders: NodeFolders, location: PathInBackup): Promise<BackupEntry[]> =>
+  strategyFor(location.backup).files.list(folders.run, location);
 
 /**
  * Extracts a file, or a directory as an archive, into the spool directory. Returns its name in the spool and
@@ -93,7 +45,7 @@ export async function saveBackupPath(
     }
     const output = await open(target, 'wx', 0o600);
     try {
-      await extractBackupPath(folders, { backup, place, signal }, { file: output.fd });
+      await strategyFor(backup).files.extract(folders.run, { backup, place, signal }, { file: output.fd });
     } finally {
       await output.close();
     }
@@ -119,8 +71,9 @@ async function packFolder(
   const out = join(scratch, 'out');
   await mkdir(out, { recursive: true, mode: 0o700 });
   try {
-    await extractBackupPath(folders, location, { folder: out });
-    const parent = parentOf(splitBackupPath(location.place, !isOfVm(location.backup)).path);
+    const { files } = strategyFor(location.backup);
+    await files.extract(folders.run, location, { folder: out });
+    const parent = parentOf(files.extractedPath(location.place));
     const args = asTar
       ? ['--create', '--file=/pack/archive', `--directory=/files/${parent}`, basename(location.place)]
       : [
@@ -144,40 +97,6 @@ async function packFolder(
   } finally {
     await rm(scratch, { recursive: true, force: true });
   }
-}
-
-async function extractBackupPath(
-  { run: folder }: NodeFolders,
-  { backup, place, signal }: PathInBackup,
-  target: { readonly file: number } | { readonly folder: string },
-): Promise<void> {
-  if (!isOfVm(backup)) return extractFromContainer(backup, folder, place, target, signal);
-  const { disk = '', part = '', path } = splitBackupPath(place);
-  await withDisk(folder, backup, disk, async (image) =>
-    withServedFile(folder, await requirePart(image, part), signal, (served) =>
-      extract(served, path, target, signal),
-    ),
-  );
-}
-
-async function requirePart(disk: ServedDisk, name: string): Promise<ServedDisk> {
-  const found = (await partsOf(disk)).find((part) => part.name === name);
-  if (found) return found.disk;
-  throw new RyokanError('not-found', msg('backup.noSuchFile')`'${name}' is no file or folder in the backup`);
-}
-
-/** Splits a path into disk, partition and file path. For a container, the entire path is the file path. */
-function splitBackupPath(
-  place: string,
-  isContainer = false,
-): { readonly disk?: string; readonly part?: string; readonly path: string } {
-  if (isContainer) return { path: place };
-  const [disk, part, ...path] = place.split('/').filter(Boolean);
-  return {
-    ...(disk === undefined ? {} : { disk }),
-    ...(part === undefined ? {} : { part }),
-    path: path.join('/'),
-  };
 }
 
 const parentOf = (place: string): string => place.split('/').slice(0, -1).join('/');

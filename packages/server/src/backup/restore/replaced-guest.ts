@@ -1,18 +1,19 @@
 /** Handles the existing disks of a guest when a backup is restored over it. */
+
 import { messageOf, textOf } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import type { GuestConfigFile } from '../../guests/core/config/config-file.ts';
 import { addUnused, dropVolume } from '../../guests/core/copy/volume-switch.ts';
-import type { GuestDriver } from '../../guests/core/driver.ts';
 import { guestLock } from '../../guests/core/guest-lock.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
-import { guestOwner, readGuest, updateGuestConfigFile, usedVmids } from '../../guests/core/guest-store.ts';
+import { guestOwner, updateGuestConfigFile, usedVmids } from '../../guests/core/guest-store.ts';
 import type { Services } from '../../guests/core/services.ts';
-import { lxcDriver } from '../../guests/lxc/driver.ts';
-import { qemuDriver } from '../../guests/qemu/driver.ts';
+import { guestDrivers } from '../../guests/drivers.ts';
+import { loadLocalGuest } from '../../guests/guest.ts';
 import { guarded } from '../../host/unexpected-errors.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { type BackupState, backupState, updateBackupState } from '../guest-state.ts';
+import type { BackupStrategy } from '../strategy.ts';
 import { classifyOldVolumes, type Replacement } from './replaced-volumes.ts';
 
 /**
@@ -21,13 +22,14 @@ import { classifyOldVolumes, type Replacement } from './replaced-volumes.ts';
  */
 export async function keepOldVolumes(
   { store }: Pick<GuestServices, 'store'>,
-  driver: GuestDriver,
+  strategy: BackupStrategy,
   vmid: number,
   replacement: Replacement,
   days: number | undefined,
   task: Pick<TaskContext, 'log'>,
 ): Promise<{ readonly kept: GuestConfigFile; readonly old: readonly string[] }> {
-  const { replaced, savedStates, preserved } = classifyOldVolumes(driver, vmid, replacement);
+  const { driver } = strategy;
+  const { replaced, savedStates, preserved } = classifyOldVolumes(strategy, vmid, replacement);
   const expiring = days ? replaced : [];
   const kept = [...preserved, ...expiring].reduce(
     (file, volid) => addUnused(driver, file, volid),
@@ -93,12 +95,12 @@ async function removeExpired(services: GuestServices, log: Pick<TaskContext, 'lo
     const { replaced = [] } = backupState(store, vmid);
     const owner = replaced.length > 0 ? guestOwner(store, vmid) : undefined;
     if (owner?.node !== settings.node) continue;
-    const driver = owner.type === 'qemu' ? qemuDriver : lxcDriver;
+    const driver = guestDrivers[owner.type];
     const unusedIn = ({ properties }: Pick<GuestConfigFile, 'properties'>) =>
       driver.config.unusedKeys.map((key) => properties[key]);
     const sort = () => {
-      const { file } = readGuest(store, owner.type, settings.node, vmid);
-      return partitionReplacedDisks(replaced, unusedIn(file), Date.now() / 1000);
+      const { config } = loadLocalGuest(services, owner.type, vmid);
+      return partitionReplacedDisks(replaced, unusedIn(config), Date.now() / 1000);
     };
     const context = { ...log, undo: () => {}, signal: new AbortController().signal, user: 'backup' };
     const work = async () => {

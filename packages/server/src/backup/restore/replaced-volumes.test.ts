@@ -4,18 +4,17 @@ import {
   type GuestConfigFile,
   newConfigFile,
 } from '../../guests/core/config/config-file.ts';
-import type { GuestDriver } from '../../guests/core/driver.ts';
-import { lxcDriver } from '../../guests/lxc/driver.ts';
-import { qemuDriver } from '../../guests/qemu/driver.ts';
+import type { GuestType } from '../../guests/core/guest-store.ts';
+import { backupStrategies } from '../strategies.ts';
 import { classifyOldVolumes } from './replaced-volumes.ts';
 
 const disk = (index: number) => `local:100/vm-100-disk-${index}.raw`;
 
 /** The restored guest has a new volume under every key of the old one, so keys alone decide nothing. */
-function classify(driver: GuestDriver, before: GuestConfigFile, backedUp: ConfigProperties) {
+function classify(type: GuestType, before: GuestConfigFile, backedUp: ConfigProperties) {
   const keys = Object.keys(before.properties);
   const restored = newConfigFile(Object.fromEntries(keys.map((key, index) => [key, disk(50 + index)])));
-  return classifyOldVolumes(driver, 100, { before, restored, backedUp });
+  return classifyOldVolumes(backupStrategies[type], 100, { before, restored, backedUp });
 }
 
 test('a restore replaces only the attached VM disks that the backup contains', () => {
@@ -31,7 +30,7 @@ test('a restore replaces only the attached VM disks that the backup contains', (
     pending: { properties: { scsi0: disk(4) }, delete: {} },
     snapshots: { old: { scsi0: disk(5), scsi1: disk(1), vmstate: state } },
   };
-  expect(classify(qemuDriver, before, { scsi0: disk(0), scsi1: disk(1), scsi3: disk(9) })).toEqual({
+  expect(classify('qemu', before, { scsi0: disk(0), scsi1: disk(1), scsi3: disk(9) })).toEqual({
     replaced: [disk(0)],
     savedStates: [state],
     preserved: [1, 2, 3, 4, 5].map(disk),
@@ -40,7 +39,7 @@ test('a restore replaces only the attached VM disks that the backup contains', (
 
 test('a restore preserves a disk that took over the key of a backed-up disk', () => {
   const before = newConfigFile({ scsi0: disk(1), unused0: disk(0) });
-  expect(classify(qemuDriver, before, { scsi0: disk(0) }).replaced).toEqual([]);
+  expect(classify('qemu', before, { scsi0: disk(0) }).replaced).toEqual([]);
 });
 
 test('a restore preserves mount points that are excluded, new or mounted at another path', () => {
@@ -56,7 +55,7 @@ test('a restore preserves mount points that are excluded, new or mounted at anot
     mp3: `${disk(4)},mp=/new,backup=1`,
     mp4: '/srv,mp=/bind',
   });
-  expect(classify(lxcDriver, before, backedUp)).toEqual({
+  expect(classify('lxc', before, backedUp)).toEqual({
     replaced: [0, 1].map(disk),
     savedStates: [],
     preserved: [2, 3, 4].map(disk),

@@ -1,10 +1,10 @@
 /** Decides which volumes of an existing guest a forced restore replaces, for VMs and containers alike. */
+
 import { parseVolumeId, tryParseVolumeName } from '@ryokan/api/schema/volume-id.ts';
 import { allProperties } from '../../guests/core/config/config-change.ts';
 import type { ConfigProperties, GuestConfigFile } from '../../guests/core/config/config-file.ts';
 import type { GuestDriver } from '../../guests/core/driver.ts';
-import { salvageVolume } from '../../guests/lxc/volumes/volume-value.ts';
-import { salvageDrive } from '../../guests/qemu/drive-value.ts';
+import type { BackupStrategy } from '../strategy.ts';
 
 export interface Replacement {
   /** The configuration of the guest that is being replaced. */
@@ -29,7 +29,12 @@ export function isOwnedBy(volid: string, vmid: number): boolean {
 }
 
 /** Classifies the guest's own volumes that the restored configuration no longer references. */
-export function classifyOldVolumes(driver: GuestDriver, vmid: number, replacement: Replacement): OldVolumes {
+export function classifyOldVolumes(
+  strategy: BackupStrategy,
+  vmid: number,
+  replacement: Replacement,
+): OldVolumes {
+  const { driver } = strategy;
   const { before, restored } = replacement;
   const isOld = (volid: string) => isOwnedBy(volid, vmid) && !driver.config.referencesVolume(restored, volid);
   const sections = allProperties(before);
@@ -39,7 +44,7 @@ export function classifyOldVolumes(driver: GuestDriver, vmid: number, replacemen
   const current = volumesIn(driver, before.properties);
   const isReplaced = (volid: string) => {
     const uses = current.filter((use) => use.volid === volid);
-    return uses.length > 0 && uses.every(({ key }) => backupReplaces(driver, key, replacement));
+    return uses.length > 0 && uses.every(({ key }) => backupReplaces(strategy, key, replacement));
   };
   const old = [...volumes].filter(isOld);
   return {
@@ -50,18 +55,18 @@ export function classifyOldVolumes(driver: GuestDriver, vmid: number, replacemen
 }
 
 /** A matching key is not enough: the key may have been given to another disk since the backup. */
-function backupReplaces(driver: GuestDriver, key: string, { before, backedUp }: Replacement): boolean {
+function backupReplaces(
+  { driver, restorer }: BackupStrategy,
+  key: string,
+  { before, backedUp }: Replacement,
+): boolean {
   const [current, saved] = [before.properties[key], backedUp[key]];
   if (current === undefined || saved === undefined) return false;
   const original = driver.config.volumeOf(key, saved);
   const originalHasMoved = volumesIn(driver, before.properties).some(
     (use) => use.volid === original && use.key !== key,
   );
-  if (originalHasMoved) return false;
-  if (driver.type === 'qemu') return salvageDrive(key, current)?.backup !== false;
-  if (key === 'rootfs') return true;
-  const mount = salvageVolume(key, current);
-  return mount?.backup === true && mount.mp === salvageVolume(key, saved)?.mp;
+  return !originalHasMoved && restorer.replacesVolume(key, current, saved);
 }
 
 export function volumesIn(

@@ -6,16 +6,22 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { isDeduplicated, isVmBackup, parseVolumeId, parseVolumeName } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
+import type { GuestType } from '../../guests/core/guest-store.ts';
 import type { StoredBackup } from '../../storage/datastore/datastore.ts';
-import { FixedIndex } from '../../storage/datastore/index-file.ts';
-import { StoredDisk } from '../../storage/datastore/stored-disk.ts';
 import type { StorageManager } from '../../storage/manager.ts';
 import { volumeIdOf } from '../../storage/volume-requests.ts';
 
 export type BackupSource = string | StoredBackup;
 
-export const isOfVm = (source: BackupSource): boolean =>
-  isVmBackup(typeof source === 'string' ? source : source.name);
+/** Returns the type of guest that a backup contains. It is derived from the name, so a volume ID works too. */
+export const guestTypeOf = (source: BackupSource): GuestType =>
+  isVmBackup(typeof source === 'string' ? source : source.name) ? 'qemu' : 'lxc';
+
+export const noConfig = (): RyokanError =>
+  new RyokanError(
+    'unsupported',
+    msg('backup.noConfig')`The file contains no guest configuration, so it is not a backup`,
+  );
 
 export const notBackupError = (volume: string): RyokanError =>
   new RyokanError('parameter', msg('backup.notBackup')`'${volume}' is not a backup`);
@@ -64,20 +70,3 @@ export async function withStoredBackup<T>(
     backup.close();
   }
 }
-
-const ending = '.img.fidx';
-
-/** Returns the size in bytes of each disk in a backup, keyed by device name such as `drive-scsi0`. */
-export const disksIn = ({ files }: StoredBackup): ReadonlyMap<string, number> =>
-  new Map(
-    files
-      .filter(({ filename }) => filename.endsWith(ending))
-      .map(({ filename, size }) => [filename.slice(0, -ending.length), size]),
-  );
-
-export const indexIn = async (backup: StoredBackup, device: string): Promise<FixedIndex> =>
-  FixedIndex.decode(await backup.index(device + ending));
-
-/** Opens a disk of a backup for random access. */
-export const diskIn = async (backup: StoredBackup, device: string): Promise<StoredDisk> =>
-  new StoredDisk(backup, await indexIn(backup, device));

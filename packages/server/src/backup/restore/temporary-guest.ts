@@ -1,5 +1,5 @@
 /** Removes guests that exist only for the duration of a task, such as boot tests and incomplete restores. */
-import type { AnyText } from '@ryokan/api/text.ts';
+
 import { allProperties } from '../../guests/core/config/config-change.ts';
 import { guestLock } from '../../guests/core/guest-lock.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
@@ -7,40 +7,43 @@ import { guestOwner, salvageGuest } from '../../guests/core/guest-store.ts';
 import { volumeExists } from '../../guests/core/owned-volumes.ts';
 import { removeWithVolumes } from '../../guests/core/removal.ts';
 import { assertUnused } from '../../guests/core/undo-volume.ts';
-import { lxcDriver } from '../../guests/lxc/driver.ts';
-import { kill } from '../../guests/lxc/lifecycle/power.ts';
-import { isRunning as isContainerRunning } from '../../guests/lxc/lifecycle/process.ts';
-import { qemuDriver } from '../../guests/qemu/driver.ts';
-import { endProcess } from '../../guests/qemu/lifecycle/power.ts';
-import { vmProcess } from '../../guests/qemu/lifecycle/process.ts';
+import type { TaskContext } from '../../tasks/task.ts';
 import type { UndoContext } from '../../tasks/undo.ts';
+import { backupStrategies } from '../strategies.ts';
+import type { BackupStrategy, RestoredGuest, TaskLog } from '../strategy.ts';
 import { isOwnedBy, volumesIn } from './replaced-volumes.ts';
+import { commitRestore } from './restore-guest.ts';
 
 /** Undo step that stops a temporary guest and removes it with its disks. Arguments: `{ vmid }`. */
 export const dropGuestUndo = 'backup.drop-guest';
 
-interface Log {
-  log(line: AnyText): void;
-  warn(line: AnyText): void;
+/** Stores a restored guest that is removed again unless the task calls `keep`. The caller must hold the guest lock. */
+export async function commitTemporaryGuest(
+  services: GuestServices,
+  strategy: BackupStrategy,
+  vmid: number,
+  restored: RestoredGuest,
+  task: TaskContext,
+): Promise<void> {
+  await commitRestore(services, strategy, vmid, restored, undefined, task);
+  task.undo(dropGuestUndo, { vmid });
 }
 
 /** Stops the guest and removes it with its disks. Does nothing if it no longer exists. */
 export async function dropGuest(
   services: GuestServices,
   vmid: number,
-  log: Log,
+  log: TaskLog,
   undo?: UndoContext,
 ): Promise<void> {
-  const { store, settings, paths } = services;
+  const { store, settings } = services;
   const owner = guestOwner(store, vmid);
   if (owner?.node !== settings.node) return;
   // Use a new signal, because the cleanup must run even if the task was aborted.
   const context = { ...log, undo: () => {}, signal: new AbortController().signal, user: 'root@pam' };
   await guestLock(services, owner.type, vmid, context, async () => {
-    const process = owner.type === 'qemu' ? vmProcess(paths, vmid) : undefined;
-    if (process) await endProcess(services, vmid, process, context);
-    if (owner.type === 'lxc' && isContainerRunning(paths, vmid)) await kill(services, vmid, context);
-    const driver = owner.type === 'qemu' ? qemuDriver : lxcDriver;
+    const { driver, kill } = backupStrategies[owner.type];
+    await kill(services, vmid, context);
     const { file } = salvageGuest(store, owner.type, settings.node, vmid);
     const volumes = allProperties(file)
       .flatMap((properties) => volumesIn(driver, properties).map(({ volid }) => volid))

@@ -1,17 +1,20 @@
 /** Backs up a VM to a VMA archive. */
+
 import { msg } from '@ryokan/api/text.ts';
 import type { VmContent } from '../../guests/qemu/point-in-time/read-vm.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import type { ReadLimits } from '../../util/rate-limit.ts';
 import { readableSize } from '../../util/readable-size.ts';
 import type { CompressedFile } from '../compress.ts';
+import type { VmaFile } from '../vma/layout.ts';
 import { VmaWriter } from '../vma/writer.ts';
 import { archiveDisk } from './archive-disk.ts';
 import { deviceOf } from './disk-map.ts';
 
 export async function archiveVm(
   vmid: number,
-  { disks, open, files }: VmContent,
+  { disks, open }: VmContent,
+  files: readonly VmaFile[],
   output: CompressedFile,
   pace: ReadLimits,
   task: TaskContext,

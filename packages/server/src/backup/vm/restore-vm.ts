@@ -1,4 +1,5 @@
-/** Restores a VM from a backup by filling new disks and then writing the config. */
+/** Creates the disks and the config of a VM from its backup. */
+
 import { randomUUID } from 'node:crypto';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { qemuNetKeys, qemuVolumeKeys } from '@ryokan/api/schema/qemu-config.ts';
@@ -7,7 +8,6 @@ import { msg } from '@ryokan/api/text.ts';
 import { type ConfigProperties, newConfigFile } from '../../guests/core/config/config-file.ts';
 import { formatSize } from '../../guests/core/config/disk-size.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
-import { readGuest, writeGuest } from '../../guests/core/guest-store.ts';
 import { createCloudInitDrive } from '../../guests/qemu/cloud-init/drive.ts';
 import {
   formatDrive,
@@ -18,40 +18,30 @@ import {
 } from '../../guests/qemu/drive-value.ts';
 import { qemuDriver } from '../../guests/qemu/driver.ts';
 import { withMac, withNewMac } from '../../guests/qemu/lifecycle/create.ts';
-import { guestFirewall } from '../../network/firewall/documents.ts';
 import type { VolumeFormat } from '../../storage/driver.ts';
 import { type NewImage, withNewImage } from '../../storage/images/image-server.ts';
 import { stagedFileUndo } from '../../storage/uploads/undos.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import type { RateLimit } from '../../util/rate-limit.ts';
 import { readableSize } from '../../util/readable-size.ts';
-import { isolatedVmConfig } from '../boot-test/isolated-config.ts';
-import { keepOldVolumes, removeOldVolumes } from '../restore/replaced-guest.ts';
-import type { Replacement } from '../restore/replaced-volumes.ts';
-import type { BackupSource } from '../restore/source.ts';
+import type { BackupRestorer, RestoredGuest, RestoreOptions } from '../strategy.ts';
 import { configFromBackup, type MappedDisk } from './disk-map.ts';
+import { isolatedVmConfig } from './isolated-config.ts';
 import { RestoredDisk } from './restore-disk.ts';
-import { type VmSource, withVmSource } from './vm-source.ts';
+import { readVmConfig, type VmSource, withVmSource } from './vm-source.ts';
 
-export interface RestoreDisksOptions {
-  /** Target storage for all disks. If undefined, each disk is restored to its original storage. */
-  readonly storage: string | undefined;
-  readonly limit: RateLimit;
-}
+export const vmRestorer: BackupRestorer = {
+  readConfig: readVmConfig,
+  parseConfig: (text) => configFromBackup(text).properties,
+  restoreVolumes: restoreVmDisks,
+  replacesVolume: (key, current) => salvageDrive(key, current)?.backup !== false,
+};
 
-export interface RestoreVmOptions extends RestoreDisksOptions {
-  readonly source: BackupSource;
-  /** Generates new MAC addresses and identifiers, so that the restored VM can run alongside the original. */
-  readonly unique: boolean;
-  /** Config options that override the values in the backup. */
-  readonly changes: ConfigProperties;
-  /** Restores only what a temporary guest may have; see isolated-config.ts. */
-  readonly isolated?: boolean;
-  /** Number of days to keep the disks of the replaced VM. */
-  readonly keepReplaced?: number | undefined;
+export type RestoreDisksOptions = Pick<RestoreOptions, 'source' | 'storage' | 'limit'>;
+
+interface RestoreVmOptions extends RestoreOptions {
   /**
    * If set, the new disks are not filled. This callback turns each into an overlay on the backup instead. See
-   * live-restore.ts.
+   * overlays.ts.
    */
   readonly layOver?: ((disk: NewDisk) => Promise<void>) | undefined;
 }
@@ -69,17 +59,14 @@ interface Target extends MappedDisk {
   readonly size: number;
 }
 
-/**
- * Restores into a VMID that is either reserved or belongs to a stopped VM, which is replaced. The old disks
- * are removed only after the new ones are complete. The caller must hold the guest lock.
- */
-export async function restoreVm(
+/** Implements `restoreVolumes` for VMs. */
+export function restoreVmDisks(
   services: GuestServices,
   vmid: number,
   options: RestoreVmOptions,
   task: TaskContext,
-): Promise<void> {
-  await withVmSource(options.source, task.signal, async (source) => {
+): Promise<RestoredGuest> {
+  return withVmSource(options.source, task.signal, async (source) => {
     const { properties, disks, problems } = configFromBackup(source.config);
     for (const problem of problems)
       task.warn(msg('backup.configProblem')`configuration in the backup: ${problem}`);
@@ -89,16 +76,9 @@ export async function restoreVm(
     if (options.layOver) for (const target of targets) await options.layOver(target);
     const keys = targets.map(({ key }) => key);
     const wanted = options.isolated ? isolatedVmConfig(properties, keys) : properties;
-    const restored = newConfigFile(await configValues(services, vmid, wanted, targets, options, task));
+    const config = newConfigFile(await configValues(services, vmid, wanted, targets, options, task));
     const backedUp = Object.fromEntries(Object.entries(properties).filter(([key]) => keys.includes(key)));
-    await commitRestoredVm(
-      services,
-      vmid,
-      { restored, backedUp },
-      source.firewall,
-      options.keepReplaced,
-      task,
-    );
+    return { config, backedUp, readFirewall: async () => source.firewall };
   });
 }
 
@@ -262,22 +242,3 @@ async function restoreExcludedDrive(
 /** Returns whether the volume's storage exists here. The backup may come from another cluster. */
 const hasStorageOf = ({ storage }: GuestServices, volid: string): boolean =>
   storage.configs().some((config) => config.storage === parseVolumeId(volid).storage);
-
-async function commitRestoredVm(
-  services: GuestServices,
-  vmid: number,
-  result: Omit<Replacement, 'before'>,
-  firewall: string | undefined,
-  days: number | undefined,
-  task: TaskContext,
-): Promise<void> {
-  const present = readGuest(services.store, 'qemu', services.settings.node, vmid);
-  const replacement = { ...result, before: present.file };
-  const { kept, old } = await keepOldVolumes(services, qemuDriver, vmid, replacement, days, task);
-  await writeGuest(services.store, present, kept, task.user);
-  if (firewall !== undefined)
-    await services.store.commit([], [{ path: guestFirewall(vmid), text: firewall }], { author: task.user });
-  // The VM is complete. A failure while removing the old volumes must not roll it back.
-  task.keep();
-  await removeOldVolumes(services, old, task);
-}

@@ -1,4 +1,5 @@
 /** Backs up a VM to a datastore, reading and storing only the changes since the last backup. */
+
 import { msg } from '@ryokan/api/text.ts';
 import type { VmContent } from '../../guests/qemu/point-in-time/read-vm.ts';
 import type { NewBackup } from '../../storage/datastore/datastore.ts';
@@ -6,6 +7,7 @@ import { FixedIndex } from '../../storage/datastore/index-file.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import type { ReadLimits } from '../../util/rate-limit.ts';
 import { readableSize } from '../../util/readable-size.ts';
+import type { VmaFile } from '../vma/layout.ts';
 import { deviceOf } from './disk-map.ts';
 import { storeDisk } from './store-disk.ts';
 
@@ -35,7 +37,8 @@ export async function lastDisks(
 }
 
 export async function storeVm(
-  { disks, open, files }: VmContent,
+  { disks, open }: VmContent,
+  files: readonly VmaFile[],
   backup: NewBackup,
   last: ReadonlyMap<string, LastDisk>,
   pace: ReadLimits,

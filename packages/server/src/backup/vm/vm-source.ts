@@ -5,9 +5,9 @@ import type { FixedIndex } from '../../storage/datastore/index-file.ts';
 import { withPooledBuffer } from '../../util/buffer-pool.ts';
 import { mapConcurrent } from '../../util/map-concurrent.ts';
 import { withDecompressed } from '../restore/decompress.ts';
-import { noConfig } from '../restore/read-config.ts';
-import { type BackupSource, disksIn, indexIn } from '../restore/source.ts';
+import { type BackupSource, noConfig } from '../restore/source.ts';
 import { readVmaHeader, readVmaPieces } from '../vma/reader.ts';
+import { disksIn, indexIn } from './stored-disks.ts';
 
 /** Receives each range of a disk exactly once, in any order. */
 export interface DiskTarget {
@@ -36,6 +36,18 @@ export interface VmSource {
     targets: ReadonlyMap<string, DiskTarget>,
     onBytes: (length: number, isData: boolean) => Promise<void>,
   ): Promise<void>;
+}
+
+/** Returns the contents of `qemu-server.conf` without reading the disks. */
+export async function readVmConfig(source: BackupSource, signal?: AbortSignal): Promise<string> {
+  const config =
+    typeof source === 'string'
+      ? (await withDecompressed(source, signal, readVmaHeader)).files.find(
+          ({ name }) => name === 'qemu-server.conf',
+        )?.data
+      : await source.blob('qemu-server.conf');
+  if (!config) throw noConfig();
+  return config.toString('utf8');
 }
 
 /** Opens the backup and passes it to `work`. Rejects if it contains no VM config. */

@@ -23,13 +23,13 @@ import { parsePropertyString } from '@ryokan/api/schema/property-string.ts';
 import { PruneBackups } from '@ryokan/api/schema/storage-options.ts';
 import { readUserConfig } from '../../../access/access-documents.ts';
 import { poolOf } from '../../../access/pools.ts';
-import { screenshotPath } from '../../../backup/boot-test/boot-test.ts';
 import { coverageGaps, coveredDisks, findingsOf } from '../../../backup/coverage.ts';
 import { backupState } from '../../../backup/guest-state.ts';
 import { selectionIn, selectionOf } from '../../../backup/job-selection.ts';
 import { createBackupJob, type JobSettings, jobSectionType, updateBackupJob } from '../../../backup/jobs.ts';
 import { createRecoveryKey, knownKey } from '../../../backup/node-config/node-copy.ts';
 import { backupSettings } from '../../../backup/options.ts';
+import { screenshotPath } from '../../../backup/vm/boot-tester.ts';
 import {
   type Section,
   sectionValue,

@@ -1,4 +1,4 @@
-/** Handlers for running, inspecting, testing, copying and pruning backups. */
+/** Handlers for running, inspecting, testing, copying and pruning backups, and for restoring the config in a backup. */
 
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import {
@@ -8,14 +8,14 @@ import {
   pruneBackups as pruneMethod,
   prunePreview,
 } from '@ryokan/api/methods/backup/backup.ts';
+import { backupRestoreConfig } from '@ryokan/api/methods/backup/backup-restore.ts';
 import {
   backupBootTest,
   backupCopy,
   backupFetch,
-  backupUnpackDisk,
   backupVerify,
 } from '@ryokan/api/methods/backup/backup-verification.ts';
-import { isDeduplicated, isVmBackup, parseVolumeId, parseVolumeName } from '@ryokan/api/schema/volume-id.ts';
+import { isDeduplicated, parseVolumeId, parseVolumeName } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { bootTest } from '../../../backup/boot-test/boot-test.ts';
 import { assertTesseractInstalled } from '../../../backup/boot-test/screen-text.ts';
@@ -23,14 +23,20 @@ import { assertBackupsCopyable, copyBackups, fetchBackups } from '../../../backu
 import { vmidsIn } from '../../../backup/job-selection.ts';
 import { backupSettings, defaultOptions, retentionOf } from '../../../backup/options.ts';
 import { markedBackups, pruneBackups } from '../../../backup/prune.ts';
-import { readContainerConfig, readVmConfig } from '../../../backup/restore/read-config.ts';
-import { isOfVm, notBackupError, parseBackupVolume, withBackup } from '../../../backup/restore/source.ts';
+import { restoreConfig } from '../../../backup/restore/restore-config.ts';
+import {
+  guestTypeOf,
+  notBackupError,
+  parseBackupVolume,
+  withBackup,
+} from '../../../backup/restore/source.ts';
 import { guestsToBackUp, runBackup } from '../../../backup/run.ts';
+import { strategyFor } from '../../../backup/strategies.ts';
 import { assertBackupIntact } from '../../../backup/verify.ts';
-import { unpackDisk } from '../../../backup/vm/unpacked-disk.ts';
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import { approveScript } from '../../../guests/core/hookscript.ts';
 import type { Services } from '../../../guests/core/services.ts';
+import { loadLocalGuest, withLockedGuest } from '../../../guests/guest.ts';
 import { mayStopTask } from '../../../status/task-access.ts';
 import { collectStorageGarbage } from '../../../storage/datastore/free-space.ts';
 import { assertBelowProtectedBackupLimit } from '../../../storage/protection-limit.ts';
@@ -38,6 +44,7 @@ import { authorizeVolumeRead } from '../../../storage/volume-access.ts';
 import { volumeIdOf } from '../../../storage/volume-requests.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 import { authorizeBackup, authorizePrune, requireReadableBackup } from '../../policy/backup-access.ts';
+import { checkRestore } from '../../policy/restore-access.ts';
 
 export function backupHandlers(table: HandlerTable, services: Services): void {
   const { storage } = services;
@@ -88,11 +95,10 @@ export function backupHandlers(table: HandlerTable, services: Services): void {
     authorizeVolumeRead(call, { storage: name, content, ...owner });
     await storage.info(volid);
     if (content !== 'backup') throw notBackupError(volume);
-    return withBackup(storage, volid, async (source) =>
-      isOfVm(source)
-        ? readVmConfig(source, call.signal)
-        : ((await readContainerConfig(source, 'pct.conf', call.signal)) ?? ''),
+    const config = await withBackup(storage, volid, (source) =>
+      strategyFor(source).restorer.readConfig(source, call.signal),
     );
+    return config ?? '';
   });
   table.onTask(backupBootTest, {
     async check({ volume, 'target-storage': targetStorage, script, 'screen-marker': onScreen }, call) {
@@ -131,21 +137,16 @@ export function backupHandlers(table: HandlerTable, services: Services): void {
     plan: ({ volume }) => void skipInDryRun(`reads '${volume}'`),
     run: ({ volume }, task) => assertBackupIntact(storage, volume, task),
   });
-  table.onTask(backupUnpackDisk, {
-    async check({ volume }, call) {
-      await requireReadableBackup(storage, volume, call);
-      if (isVmBackup(volume) && !isDeduplicated(volume)) return;
-      throw new RyokanError(
-        'parameter',
-        msg(
-          'backup.nothingToUnpack',
-        )`'${volume}' is not an archive of a VM. Its files can be read as they are`,
-      );
+  table.onTask(backupRestoreConfig, {
+    async check({ volume, vmid }, call) {
+      const type = guestTypeOf(volume);
+      loadLocalGuest(services, type, vmid);
+      await checkRestore(services, type, { vmid, archive: volume, force: true }, call);
     },
-    plan: ({ volume, disk }) => void skipInDryRun(`unpacks '${disk}' of '${volume}' for a while`),
-    async run({ volume, disk }, task) {
-      await unpackDisk(services.paths.run, await storage.path(volume), disk, task);
-    },
+    run: ({ volume, vmid }, task) =>
+      withBackup(storage, volume, (source) =>
+        withLockedGuest(services, vmid, task, (guest) => restoreConfig(services, guest, source, task)),
+      ),
   });
   table.onTask(backupCopy, {
     async check({ storage: from, target }, call) {

@@ -4,13 +4,9 @@ import { ParameterError } from '@ryokan/api/errors.ts';
 import { fileRestoreDownload, fileRestoreList } from '@ryokan/api/methods/backup/file-restore.ts';
 import { parseVolumeId, parseVolumeName } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import {
-  type BackupEntry,
-  listBackupPath,
-  type PathInBackup,
-  saveBackupPath,
-} from '../../../backup/files/backup-files.ts';
+import { listBackupPath, saveBackupPath } from '../../../backup/files/backup-files.ts';
 import { notBackupError, withBackup } from '../../../backup/restore/source.ts';
+import type { BackupEntry, PathInBackup } from '../../../backup/strategy.ts';
 import { authorizeVolumeRead } from '../../../storage/volume-access.ts';
 import { volumeIdOf } from '../../../storage/volume-requests.ts';
 import type { DaemonServices } from '../../daemon-services.ts';

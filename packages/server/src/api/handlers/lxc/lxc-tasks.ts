@@ -17,8 +17,6 @@ import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { forgetGuest } from '../../../access/acl.ts';
 import { addToPool } from '../../../access/pools.ts';
-import { restoreContainer } from '../../../backup/container/restore-container.ts';
-import { withBackup } from '../../../backup/restore/source.ts';
 import { claimGuest } from '../../../guests/core/guest-store.ts';
 import type { Services } from '../../../guests/core/services.ts';
 import { assertNotRunningElsewhere } from '../../../guests/core/start-without-quorum.ts';
@@ -52,11 +50,11 @@ import type { TaskContext } from '../../../tasks/task.ts';
 import { RateLimit } from '../../../util/rate-limit.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 import { bandwidthLimitFor } from '../../policy/bandwidth-limit.ts';
-import { authorizeLxcCreate, authorizeLxcNetDevice } from '../../policy/lxc-permissions.ts';
+import { authorizeLxcCreate } from '../../policy/lxc-permissions.ts';
 import { authorizePoolUse } from '../../policy/pool-access.ts';
 import { authorizeSkiplock, authorizeTagChange } from '../../policy/qemu-permissions.ts';
-import { checkRestore, restoreTargetStorages } from '../../policy/restore-access.ts';
 import { authorizeVmidUse } from '../../policy/vmid-access.ts';
+import { checkContainerRestore, runContainerRestore } from './restore.ts';
 
 export function lxcTaskHandlers(table: HandlerTable, services: Services): void {
   lifecycleHandlers(table, services);
@@ -71,18 +69,7 @@ function lifecycleHandlers(table: HandlerTable, services: Services): void {
       const change = changeOf(params);
       if (params['ha-managed']) call.authorize('/', ['Sys.Console']);
       keysOf(params);
-      if (restore) {
-        const disk = Object.keys(change.set).find((key) => /^(?:rootfs|mp\d+)$/.test(key));
-        if (disk !== undefined)
-          throw new ParameterError({
-            [disk]: msg('backup.noOtherVolume')`volumes come from the backup; resize or add them afterwards`,
-          });
-        if (Object.keys(change.set).length > 0) authorizeLxcCreate(call, params, change);
-        const restoreRequest = { vmid, archive: ostemplate, storage, pool, force };
-        return checkRestore(services, 'lxc', restoreRequest, call, (properties) =>
-          authorizeLxcNetDevices(call, properties),
-        );
-      }
+      if (restore) return checkContainerRestore(services, params, change, call);
       if (force)
         throw new ParameterError({
           force: msg('lxc.forceWithoutRestore')`only a backup can replace a container`,
@@ -103,27 +90,13 @@ function lifecycleHandlers(table: HandlerTable, services: Services): void {
     async run(params, task) {
       const { vmid, ostemplate, storage, password, pool } = params;
       const sshKeys = keysOf(params);
-      const ignoresErrors = params['ignore-unpack-errors'];
-      const unpackingTo = (storageIds: readonly string[]) => ({
-        ignoresErrors,
-        pace: createThrottle(services, params.bwlimit, storageIds, task),
-      });
-      if (params.restore) {
-        const keepReplaced = params['keep-replaced'];
-        const changes = changeOf(params).set;
-        const unique = params.unique === true;
-        const options = { storage, unique, changes, keepReplaced };
-        await withBackup(services.storage, ostemplate, async (source) => {
-          const unpacking = unpackingTo(await restoreTargetStorages(source, 'lxc', storage, task));
-          await containerLock(services, vmid, task, () =>
-            restoreContainer(services, vmid, { ...options, ...unpacking, source }, task),
-          );
-        });
-      } else {
+      if (params.restore) await runContainerRestore(services, params, task);
+      else {
         const archive = await services.storage.path(ostemplate);
         const change = changeOf(params);
-        const unpacking = unpackingTo(storagesOf(change, storage));
-        const options = { change, archive, storage, password, sshKeys, ...unpacking };
+        const ignoresErrors = params['ignore-unpack-errors'];
+        const pace = createThrottle(services, params.bwlimit, storagesOf(change, storage), task);
+        const options = { change, archive, storage, password, sshKeys, ignoresErrors, pace };
         await containerLock(services, vmid, task, () => createContainer(services, vmid, options, task));
       }
       if (pool !== undefined) await addToPool(store, pool, vmid, task.user);
@@ -152,12 +125,6 @@ function lifecycleHandlers(table: HandlerTable, services: Services): void {
       if (params.purge) await purgeResource(store, params.vmid, task.user);
     },
   });
-}
-
-/** Checks that the caller may use the bridges of a restored container. */
-export function authorizeLxcNetDevices(call: Call, properties: Readonly<Record<string, string>>): void {
-  for (const [key, text] of Object.entries(properties))
-    if (/^net\d+$/.test(key)) authorizeLxcNetDevice(call, key, text);
 }
 
 /** Returns the SSH public keys for the container's root user. Throws if a key is invalid. */

@@ -1,8 +1,7 @@
 /** VM tasks. The daemon runs the checks, and a worker does the work. */
 
 import { join } from 'node:path';
-import { ParameterError, RyokanError, textOf } from '@ryokan/api/errors.ts';
-import type { ParamsOf } from '@ryokan/api/method.ts';
+import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import {
   qemuConfigSetAsync,
   qemuCreate,
@@ -19,17 +18,11 @@ import {
 import { msg } from '@ryokan/api/text.ts';
 import { forgetGuest } from '../../../access/acl.ts';
 import { addToPool } from '../../../access/pools.ts';
-import { withBackup } from '../../../backup/restore/source.ts';
-import {
-  assertLiveRestorable as demandStartableBackup,
-  restoreLive,
-} from '../../../backup/vm/live-restore.ts';
-import { restoreVm } from '../../../backup/vm/restore-vm.ts';
 import { warnHotplugProblems } from '../../../guests/core/config/hotplug-result.ts';
-import { claimGuest, guestOwner, readGuest } from '../../../guests/core/guest-store.ts';
+import { claimGuest, readGuest } from '../../../guests/core/guest-store.ts';
 import type { Services } from '../../../guests/core/services.ts';
 import { assertNotRunningElsewhere } from '../../../guests/core/start-without-quorum.ts';
-import { type ConfigChange, isVolumeKey, parseVmConfigChange } from '../../../guests/qemu/config-change.ts';
+import { parseVmConfigChange } from '../../../guests/qemu/config-change.ts';
 import { qemuDriver } from '../../../guests/qemu/driver.ts';
 import { createVm, planVmCreation } from '../../../guests/qemu/lifecycle/create.ts';
 import { assertVmRemovable, destroyVm, planDestroy } from '../../../guests/qemu/lifecycle/destroy.ts';
@@ -53,9 +46,7 @@ import { planUpdate, updateVm } from '../../../guests/qemu/update.ts';
 import { assertNotHaManaged, manageNewGuest, purgeResource } from '../../../ha/documents.ts';
 import { mayStopTask } from '../../../status/task-access.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
-import { RateLimit } from '../../../util/rate-limit.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
-import { bandwidthLimitFor } from '../../policy/bandwidth-limit.ts';
 import { authorizePoolUse } from '../../policy/pool-access.ts';
 import {
   authorizeAllocateSpace,
@@ -63,10 +54,9 @@ import {
   authorizeTagChange,
   authorizeVmConfigChange,
   authorizeVmCreate,
-  authorizeVmDevices,
 } from '../../policy/qemu-permissions.ts';
-import { checkRestore, restoreTargetStorages } from '../../policy/restore-access.ts';
 import { authorizeVmidUse } from '../../policy/vmid-access.ts';
+import { checkVmRestore, runVmRestore } from './restore.ts';
 
 export function qemuTaskHandlers(table: HandlerTable, services: Services): void {
   lifecycleHandlers(table, services);
@@ -79,13 +69,7 @@ function lifecycleHandlers(table: HandlerTable, services: Services): void {
     async check(params, call) {
       const change = parseVmConfigChange(params);
       const { archive } = params;
-      if (archive !== undefined) {
-        authorizeRestoreOverrides(services, call, params, change);
-        if (params['live-restore']) assertLiveRestorePossible(services, { ...params, archive });
-        return checkRestore(services, 'qemu', { ...params, archive }, call, (properties) =>
-          authorizeVmDevices(call, properties),
-        );
-      }
+      if (archive !== undefined) return checkVmRestore(services, { ...params, archive }, change, call);
       authorizeVmCreate(call, params, change);
       if (params['ha-managed']) call.authorize('/', ['Sys.Console']);
       authorizeTagChange(services, call, undefined, change.set.tags);
@@ -104,7 +88,7 @@ function lifecycleHandlers(table: HandlerTable, services: Services): void {
       if (params.archive === undefined) {
         const version = await qemuVersion(join(paths.run, 'qemu-version'));
         await createVm(services, params.vmid, parseVmConfigChange(params), version, task);
-      } else await restore(services, { ...params, archive: params.archive }, task);
+      } else await runVmRestore(services, { ...params, archive: params.archive }, task);
       if (params.pool !== undefined) await addToPool(store, params.pool, params.vmid, task.user);
       task.keep();
       if (params['ha-managed'])
@@ -157,61 +141,6 @@ function lifecycleHandlers(table: HandlerTable, services: Services): void {
       call.authorize(`/storage/${storage}`, ['Datastore.AllocateSpace']);
     },
     run: (params, task) => resizeDisk(services, params.vmid, params, task),
-  });
-}
-
-/**
- * Checks options that override the backup's config. They need the same privileges as in a new VM. Disks
- * cannot be overridden.
- */
-function authorizeRestoreOverrides(
-  services: Services,
-  call: Call,
-  params: { readonly vmid: number; readonly pool?: string },
-  change: ConfigChange,
-): void {
-  const disk = Object.keys(change.set).find(isVolumeKey);
-  if (disk !== undefined)
-    throw new ParameterError({
-      [disk]: msg('backup.noOtherDisk')`disks come from the backup; add others afterwards`,
-    });
-  if (Object.keys(change.set).length === 0) return;
-  authorizeVmCreate(call, params, change);
-  authorizeTagChange(services, call, undefined, change.set.tags);
-}
-
-/**
- * Throws if a live restore is not possible. The VM runs before the restore is complete, so the backup must
- * support random access and cannot replace an existing guest.
- */
-function assertLiveRestorePossible(
-  services: Services,
-  { vmid, archive }: { readonly vmid: number; readonly archive: string },
-): void {
-  demandStartableBackup(archive);
-  if (!guestOwner(services.store, vmid)) return;
-  throw new RyokanError(
-    'parameter',
-    msg('backup.liveReplaces')`live-restore makes a new VM. Choose a VMID that is not in use`,
-  );
-}
-
-async function restore(
-  services: Services,
-  params: ParamsOf<typeof qemuCreate> & { readonly archive: string },
-  task: TaskContext,
-): Promise<void> {
-  const { vmid, archive, storage, unique = false, bwlimit } = params;
-  const limitFor = bandwidthLimitFor(services, task.user, 'restore', bwlimit);
-  const keepReplaced = params['keep-replaced'];
-  const options = { storage, unique, changes: parseVmConfigChange(params).set, keepReplaced };
-  await withBackup(services.storage, archive, async (source) => {
-    const limit = new RateLimit(limitFor(await restoreTargetStorages(source, 'qemu', storage, task)));
-    await withVmLock(services, vmid, task, () =>
-      params['live-restore'] && typeof source !== 'string'
-        ? restoreLive(services, vmid, { ...options, source, limit }, task)
-        : restoreVm(services, vmid, { ...options, source, limit }, task),
-    );
   });
 }
 

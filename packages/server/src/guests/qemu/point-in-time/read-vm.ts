@@ -1,21 +1,10 @@
-/**
- * Opens a VM's disks for a backup to any target. A stopped VM is read directly, and a running VM through a
- * point-in-time view.
- */
-import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { configForBackup, deviceOf } from '../../../backup/vm/disk-map.ts';
-import type { VmaFile } from '../../../backup/vma/layout.ts';
-import { guestFirewall } from '../../../network/firewall/documents.ts';
 import { withImage } from '../../../storage/images/image-server.ts';
 import type { NbdClient } from '../../../storage/nbd/client.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import type { GuestDisk } from '../../core/driver.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
-import { readGuest } from '../../core/guest-store.ts';
 import { resumeUndo } from '../copy/copy-undos.ts';
-import { disksOf } from '../copy/guest-disks.ts';
-import { parseDrive } from '../drive-value.ts';
 import { whilePaused } from '../lifecycle/pause.ts';
 import { isRunning } from '../lifecycle/process.ts';
 import { startVm } from '../lifecycle/start.ts';
@@ -23,10 +12,9 @@ import { hasIoThreads, withCopiedDisks } from './copied-disks.ts';
 import type { Tracking } from './dirty-bitmaps.ts';
 import { type DirectImage, withFleecing } from './fleecing.ts';
 
-export type BackupMode = 'snapshot' | 'suspend' | 'stop';
-
 export interface ReadVmOptions {
-  readonly mode: BackupMode;
+  /** In every mode except `snapshot`, the VM is paused while the point in time is captured. */
+  readonly mode: 'snapshot' | 'suspend' | 'stop';
   /**
    * True if the guest was shut down for this backup. It is restarted as soon as the point in time is
    * captured.
@@ -37,8 +25,9 @@ export interface ReadVmOptions {
   readonly tracking?: Tracking | undefined;
   /** I/O priority of the helper programs that read disks. It does not apply to the VM's QEMU process. */
   readonly ionice?: number;
-  /** Disks to read. Defaults to the disks included in backups. */
-  readonly disks?: readonly GuestDisk[];
+  readonly disks: readonly GuestDisk[];
+  /** Disks with `backup=0`, which are only listed in the task log. */
+  readonly excluded?: readonly GuestDisk[];
 }
 
 /**
@@ -53,21 +42,9 @@ export type OpenDisk = (
 export interface VmContent {
   readonly disks: readonly GuestDisk[];
   readonly open: OpenDisk;
-  /** `qemu-server.conf`, plus the firewall rules if there are any. */
-  readonly files: readonly VmaFile[];
 }
 
-/** Splits a VM's disks into those included in backups and those excluded with backup=0. */
-export function disksInBackup(properties: Readonly<Record<string, string>>): {
-  readonly included: readonly GuestDisk[];
-  readonly excluded: readonly GuestDisk[];
-} {
-  const disks = disksOf(properties);
-  const isIncluded = ({ key }: GuestDisk) => parseDrive(key, properties[key] ?? '').backup !== false;
-  return { included: disks.filter(isIncluded), excluded: disks.filter((disk) => !isIncluded(disk)) };
-}
-
-/** Passes the disks and config files to back up to `work`. The caller must hold the guest lock. */
+/** Makes the disks readable while `work` runs. The caller must hold the guest lock. */
 export async function readVm(
   services: GuestServices,
   vmid: number,
@@ -75,16 +52,11 @@ export async function readVm(
   task: TaskContext,
   work: (content: VmContent) => Promise<void>,
 ): Promise<void> {
-  const { file } = readGuest(services.store, 'qemu', services.settings.node, vmid);
-  const { included, excluded } = options.disks
-    ? { included: options.disks, excluded: [] }
-    : disksInBackup(file.properties);
-  for (const { key, volid } of included)
-    task.log(msg('backup.diskIncluded')`include disk '${key}' '${volid}'`);
+  const { disks, excluded = [] } = options;
+  for (const { key, volid } of disks) task.log(msg('backup.diskIncluded')`include disk '${key}' '${volid}'`);
   for (const { key, volid } of excluded)
     task.log(msg('backup.diskExcluded')`exclude disk '${key}' '${volid}' (backup=no)`);
-  const write = async (open: OpenDisk) =>
-    work({ disks: included, open, files: await filesOf(services, vmid, included) });
+  const write = (open: OpenDisk) => work({ disks, open });
   const fromVolume: OpenDisk = async ({ volid }, work) => {
     const image = await services.storage.imageSource(volid);
     // The image may be in use, because the TPM process writes its state a few times a day.
@@ -101,7 +73,7 @@ export async function readVm(
     await startVm(services, vmid, { skiplock: true, paused: true }, task);
   }
   if (!isRunning(services.paths, vmid)) return write(fromVolume);
-  const held = included.filter(({ key }) => key !== 'tpmstate0');
+  const held = disks.filter(({ key }) => key !== 'tpmstate0');
   if (needsDiskCopies) {
     return withCopiedDisks(services, vmid, held, scratch, task, (volumes) =>
       write((disk, work) => fromVolume({ ...disk, volid: volumes.get(disk.key) ?? disk.volid }, work)),
@@ -125,22 +97,4 @@ export async function readVm(
       }
     }),
   );
-}
-
-async function filesOf(
-  services: GuestServices,
-  vmid: number,
-  disks: readonly GuestDisk[],
-): Promise<VmaFile[]> {
-  const { file } = readGuest(services.store, 'qemu', services.settings.node, vmid);
-  const map = [];
-  for (const { key, volid } of disks) {
-    const { format } = await services.storage.info(volid);
-    map.push({ key, device: deviceOf(key), storage: parseVolumeId(volid).storage, format });
-  }
-  const firewall = services.store.get(guestFirewall(vmid))?.text;
-  return [
-    { name: 'qemu-server.conf', data: Buffer.from(configForBackup(file.properties, map)) },
-    ...(firewall === undefined ? [] : [{ name: 'qemu-server.fw', data: Buffer.from(firewall) }]),
-  ];
 }

@@ -1,11 +1,6 @@
-/**
- * The configuration of a temporary guest that boots from a backup while the original may be running. It is built from allow
- * lists, so an option that is added later cannot give the guest access to the node or to the original's data.
- */
+/** The allow list for the config of a temporary VM. See `isolated` in `RestoreOptions`. */
 import { qemuVolumeKeys } from '@ryokan/api/schema/qemu-config.ts';
 import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
-import { lxcDriver } from '../../guests/lxc/driver.ts';
-import { isUnprivileged } from '../../guests/lxc/ids.ts';
 import {
   formatDrive,
   isCdrom,
@@ -22,12 +17,6 @@ const vmOptions: ReadonlySet<string> = new Set([
   ...['citype', 'cicustom', 'ciuser', 'cipassword', 'ciupgrade', 'sshkeys', 'nameserver', 'searchdomain'],
 ]);
 const numberedVmOptions = /^(?:numa|ipconfig)\d+$/;
-
-const containerOptions: ReadonlySet<string> = new Set([
-  ...['ostype', 'arch', 'unprivileged', 'features', 'entrypoint', 'env', 'debug'],
-  ...['cores', 'cpulimit', 'cpuunits', 'memory', 'swap', 'console', 'tty', 'cmode'],
-  ...['nameserver', 'searchdomain', 'timezone'],
-]);
 
 /** `restoredKeys` are the drives that get a new volume with the data from the backup. */
 export function isolatedVmConfig(
@@ -54,16 +43,4 @@ function isolatedDrive(key: string, text: string): string | undefined {
   if (refersToVolume(drive) && isCloudInit(drive)) return text;
   if (!isCdrom(drive)) return undefined;
   return /^[^:/]+:iso\//.test(drive.file) ? text : formatDrive(key, { file: 'none', media: 'cdrom' });
-}
-
-/** Storage volumes are allowed because the restore creates a new volume for each of them. */
-export function isolatedContainerConfig(properties: ConfigProperties): ConfigProperties {
-  const allowed = Object.fromEntries(
-    Object.entries(properties).filter(
-      ([key, text]) =>
-        containerOptions.has(key) || (/^(?:rootfs|mp\d+)$/.test(key) && lxcDriver.config.volumeOf(key, text)),
-    ),
-  );
-  // Dropping the raw lxc.idmap lines must not make the container privileged.
-  return isUnprivileged(properties) ? { ...allowed, unprivileged: '1' } : allowed;
 }

@@ -1,33 +1,15 @@
-/** Reads the guest config from a backup without reading the disks. */
+/** Reads the config files of a container from its backup. */
 import { open } from 'node:fs/promises';
-import { RyokanError } from '@ryokan/api/errors.ts';
-import { msg } from '@ryokan/api/text.ts';
 import { compressionOf, tarDecompressOptions } from '../../host/archive-compression.ts';
 import { ExecError, run } from '../../host/process/exec.ts';
 import { sandboxed } from '../../host/process/sandbox.ts';
-import { configFolder } from '../container/archive-container.ts';
-import { readVmaHeader } from '../vma/reader.ts';
-import { withDecompressed } from './decompress.ts';
-import type { BackupSource } from './source.ts';
-
-export type ConfigFile = 'pct.conf' | 'pct.fw';
-
-/** Returns the contents of `qemu-server.conf`. */
-export async function readVmConfig(source: BackupSource, signal?: AbortSignal): Promise<string> {
-  const config =
-    typeof source === 'string'
-      ? (await withDecompressed(source, signal, readVmaHeader)).files.find(
-          ({ name }) => name === 'qemu-server.conf',
-        )?.data
-      : await source.blob('qemu-server.conf');
-  if (!config) throw noConfig();
-  return config.toString('utf8');
-}
+import type { BackupSource } from '../restore/source.ts';
+import { configFolder } from './archive-container.ts';
 
 /** Returns a config file from a container backup, or undefined if the backup does not contain it. */
 export async function readContainerConfig(
   source: BackupSource,
-  file: ConfigFile,
+  file: 'pct.conf' | 'pct.fw',
   signal?: AbortSignal,
 ): Promise<string | undefined> {
   if (typeof source !== 'string')
@@ -45,9 +27,3 @@ export async function readContainerConfig(
     throw error;
   }
 }
-
-export const noConfig = () =>
-  new RyokanError(
-    'unsupported',
-    msg('backup.noConfig')`The file contains no guest configuration, so it is not a backup`,
-  );

@@ -1,0 +1,64 @@
+/** Creates a VM from a backup: the part of the create method that handles `archive`. */
+import { ParameterError } from '@ryokan/api/errors.ts';
+import type { ParamsOf } from '@ryokan/api/method.ts';
+import type { qemuCreate } from '@ryokan/api/methods/qemu/qemu.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { type RestoreRequest, restoreGuest } from '../../../backup/restore/restore-guest.ts';
+import { assertLiveRestorable, restoreLive } from '../../../backup/vm/live-restore.ts';
+import type { Services } from '../../../guests/core/services.ts';
+import { type ConfigChange, isVolumeKey, parseVmConfigChange } from '../../../guests/qemu/config-change.ts';
+import type { UndoRecord } from '../../../tasks/node-db.ts';
+import type { TaskContext } from '../../../tasks/task.ts';
+import type { Call } from '../../handler-table.ts';
+import { bandwidthLimitFor } from '../../policy/bandwidth-limit.ts';
+import { authorizeTagChange, authorizeVmCreate } from '../../policy/qemu-permissions.ts';
+import { checkRestore } from '../../policy/restore-access.ts';
+
+type RestoreParams = ParamsOf<typeof qemuCreate> & { readonly archive: string };
+
+export function checkVmRestore(
+  services: Services,
+  params: RestoreParams,
+  change: ConfigChange,
+  call: Call,
+): Promise<UndoRecord[]> {
+  authorizeRestoreOverrides(services, call, params, change);
+  if (params['live-restore']) assertLiveRestorable(services, params.vmid, params.archive);
+  return checkRestore(services, 'qemu', params, call);
+}
+
+export function runVmRestore(services: Services, params: RestoreParams, task: TaskContext): Promise<void> {
+  const request: RestoreRequest = {
+    type: 'qemu',
+    vmid: params.vmid,
+    archive: params.archive,
+    storage: params.storage,
+    unique: params.unique === true,
+    changes: parseVmConfigChange(params).set,
+    keepReplaced: params['keep-replaced'],
+    limitFor: bandwidthLimitFor(services, task.user, 'restore', params.bwlimit),
+  };
+  return params['live-restore']
+    ? restoreLive(services, request, task)
+    : restoreGuest(services, request, task);
+}
+
+/**
+ * Checks options that override the backup's config. They need the same privileges as in a new VM. Disks
+ * cannot be overridden.
+ */
+function authorizeRestoreOverrides(
+  services: Services,
+  call: Call,
+  params: { readonly vmid: number; readonly pool?: string },
+  change: ConfigChange,
+): void {
+  const disk = Object.keys(change.set).find(isVolumeKey);
+  if (disk !== undefined)
+    throw new ParameterError({
+      [disk]: msg('backup.noOtherDisk')`disks come from the backup; add others afterwards`,
+    });
+  if (Object.keys(change.set).length === 0) return;
+  authorizeVmCreate(call, params, change);
+  authorizeTagChange(services, call, undefined, change.set.tags);
+}

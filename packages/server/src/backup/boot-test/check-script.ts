@@ -1,0 +1,29 @@
+/** Runs the script with which the user checks whether a temporary guest has booted. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { msg } from '@ryokan/api/text.ts';
+import { runApprovedScript } from '../../guests/core/hookscript.ts';
+import type { Services } from '../../guests/core/services.ts';
+import type { TaskContext } from '../../tasks/task.ts';
+
+/** Interval in ms for polling a booting guest. */
+export const pollIntervalMs = 1000;
+
+/** Retries the script until it succeeds. */
+export async function waitForScript(
+  services: Services,
+  vmid: number,
+  script: string,
+  signal: AbortSignal,
+  task: TaskContext,
+): Promise<void> {
+  for (;;) {
+    signal.throwIfAborted();
+    const log = { log: () => {}, warn: () => {} };
+    const isUp = await runApprovedScript(services, script, ['boot-test', String(vmid)], {}, log).then(
+      () => true,
+      () => false,
+    );
+    if (isUp) return task.log(msg('backup.scriptPassed')`'${script}' has found the guest in order`);
+    await sleep(pollIntervalMs, undefined, { signal });
+  }
+}

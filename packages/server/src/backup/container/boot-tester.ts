@@ -1,0 +1,42 @@
+/** Boots a temporary container. */
+
+import { setTimeout as sleep } from 'node:timers/promises';
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import type { Services } from '../../guests/core/services.ts';
+import type { LockedGuest } from '../../guests/guest.ts';
+import type { TaskContext } from '../../tasks/task.ts';
+import { withTimeLimit } from '../../util/timeout.ts';
+import { waitForScript } from '../boot-test/check-script.ts';
+import type { BootTester, BootTestOptions } from '../strategy.ts';
+import { containerRestorer } from './restore-container.ts';
+
+export const containerBootTester: BootTester = {
+  canDetectBoot: () => true,
+  withVolumes: async (services, vmid, options, task, work) =>
+    work(await containerRestorer.restoreVolumes(services, vmid, options, task)),
+  boot,
+};
+
+/**
+ * A container counts as booted if its init is still running after a few seconds. An optional script can
+ * perform a stricter check.
+ */
+async function boot(
+  services: Services,
+  guest: LockedGuest,
+  { script, timeout }: BootTestOptions,
+  task: TaskContext,
+): Promise<number> {
+  const begin = performance.now();
+  await guest.start();
+  if (script !== undefined)
+    await waitForScript(services, guest.vmid, script, withTimeLimit(task.signal, timeout * 1000), task);
+  else await sleep(5000, undefined, { signal: task.signal });
+  if (!guest.isRunning())
+    throw new RyokanError(
+      'failed',
+      msg('backup.containerEnded')`the container has ended by itself after its start`,
+    );
+  return Math.round((performance.now() - begin) / 1000);
+}

@@ -1,0 +1,22 @@
+/** The allow list for the config of a temporary container. See `isolated` in `RestoreOptions`. */
+import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
+import { lxcDriver } from '../../guests/lxc/driver.ts';
+import { isUnprivileged } from '../../guests/lxc/ids.ts';
+
+const containerOptions: ReadonlySet<string> = new Set([
+  ...['ostype', 'arch', 'unprivileged', 'features', 'entrypoint', 'env', 'debug'],
+  ...['cores', 'cpulimit', 'cpuunits', 'memory', 'swap', 'console', 'tty', 'cmode'],
+  ...['nameserver', 'searchdomain', 'timezone'],
+]);
+
+/** Storage volumes are allowed because the restore creates a new volume for each of them. */
+export function isolatedContainerConfig(properties: ConfigProperties): ConfigProperties {
+  const allowed = Object.fromEntries(
+    Object.entries(properties).filter(
+      ([key, text]) =>
+        containerOptions.has(key) || (/^(?:rootfs|mp\d+)$/.test(key) && lxcDriver.config.volumeOf(key, text)),
+    ),
+  );
+  // Dropping the raw lxc.idmap lines must not make the container privileged.
+  return isUnprivileged(properties) ? { ...allowed, unprivileged: '1' } : allowed;
+}

@@ -1,0 +1,45 @@
+/** Writes the backup of a container. */
+
+import type { ContainerVolume } from '../../guests/lxc/volumes/task-mount.ts';
+import { RateLimit } from '../../util/rate-limit.ts';
+import type { BackupSettings } from '../options.ts';
+import type { BackupWriter } from '../strategy.ts';
+import { type ArchiveContainerOptions, archiveContainer, volumesInBackup } from './archive-container.ts';
+import { storeContainer } from './store-container.ts';
+
+export const containerWriter: BackupWriter = {
+  archiveExtension: 'tar',
+  datastoreType: 'ct',
+  readsInChildProcesses: true,
+
+  coverage(properties) {
+    const { included, excluded } = volumesInBackup(properties);
+    const asDisk = ({ key, value }: ContainerVolume) => ({ key, volid: value.volume });
+    return { included: included.map(asDisk), excluded: excluded.map(asDisk) };
+  },
+
+  writeArchive: (services, { guest, settings }, output, task) =>
+    archiveContainer(services, guest.vmid, output, archiveOptions(settings), task),
+
+  async writeDeduplicated(services, { settings }, { datastore, backup }, task) {
+    const options = archiveOptions(settings);
+    const { lastName } = backup;
+    const last =
+      settings.findsChanges && lastName !== undefined
+        ? await datastore.open(lastName).catch(() => undefined)
+        : undefined;
+    try {
+      await storeContainer(services, backup, { ...options, last }, task);
+    } finally {
+      last?.close();
+    }
+    await backup.finish();
+  },
+};
+
+const archiveOptions = ({ mode, rate, exclude, tmpdir }: BackupSettings): ArchiveContainerOptions => ({
+  mode,
+  limit: new RateLimit(rate),
+  exclude,
+  scratch: tmpdir,
+});

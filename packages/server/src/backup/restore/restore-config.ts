@@ -1,0 +1,36 @@
+/** Restores the config from a backup into an existing guest. */
+
+import { msg } from '@ryokan/api/text.ts';
+import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
+import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { updateGuestConfigFile } from '../../guests/core/guest-store.ts';
+import type { LockedGuest } from '../../guests/guest.ts';
+import type { TaskContext } from '../../tasks/task.ts';
+import { strategyFor } from '../strategies.ts';
+import { type BackupSource, noConfig } from './source.ts';
+
+/** Restores the config and leaves the disks unchanged. The guest must be stopped. */
+export async function restoreConfig(
+  services: GuestServices,
+  { vmid, driver }: LockedGuest,
+  source: BackupSource,
+  task: TaskContext,
+): Promise<void> {
+  const { restorer } = strategyFor(source);
+  const text = await restorer.readConfig(source, task.signal);
+  if (text === undefined) throw noConfig();
+  const backup = restorer.parseConfig(text);
+  const isDisk = (key: string) => driver.config.isVolumeKey(key) || driver.config.unusedKeys.includes(key);
+  const only = (properties: ConfigProperties, disks: boolean) =>
+    Object.fromEntries(Object.entries(properties).filter(([key]) => isDisk(key) === disks));
+  await updateGuestConfigFile(services, vmid, task.user, (file) => ({
+    ...file,
+    properties: { ...only(backup, false), ...only(file.properties, true) },
+    pending: { ...file.pending, properties: only(file.pending.properties, true), delete: {} },
+  }));
+  task.log(
+    msg(
+      'backup.configRestored',
+    )`${driver.label} ${vmid} has the configuration of its backup; its disks are as they were`,
+  );
+}

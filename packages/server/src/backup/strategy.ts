@@ -1,0 +1,180 @@
+/**
+ * Everything about backups that differs between VMs and containers. A strategy moves data and answers questions
+ * about its formats. Locking, retention, replacing a guest and removing volumes are part of the shared flow, so
+ * that each rule that protects data is implemented once.
+ */
+
+import type { ConfigProperties, GuestConfigFile } from '../guests/core/config/config-file.ts';
+import type { GuestDisk, GuestDriver } from '../guests/core/driver.ts';
+import type { GuestServices } from '../guests/core/guest-services.ts';
+import type { Services } from '../guests/core/services.ts';
+import type { LockedGuest } from '../guests/guest.ts';
+import type { Datastore, NewBackup } from '../storage/datastore/datastore.ts';
+import type { TaskContext } from '../tasks/task.ts';
+import type { UndoTable } from '../tasks/undo.ts';
+import type { RateLimit } from '../util/rate-limit.ts';
+import type { CompressedFile } from './compress.ts';
+import type { FoundFile } from './files/file-system.ts';
+import type { BackupSettings } from './options.ts';
+import type { BackupSource } from './restore/source.ts';
+
+/** Implemented in vm/strategy.ts and container/strategy.ts. */
+export interface BackupStrategy {
+  readonly driver: GuestDriver;
+  /** Config key that holds the guest's name. */
+  readonly nameKey: string;
+  readonly writer: BackupWriter;
+  readonly restorer: BackupRestorer;
+  readonly bootTester: BootTester;
+  readonly files: FileBrowser;
+  /** Stops a running guest immediately, without running its hook script. The caller must hold the guest lock. */
+  kill(services: GuestServices, vmid: number, log: TaskLog): Promise<void>;
+  /** Registers the undo steps that only this guest type records. */
+  registerUndos?(undos: UndoTable, services: GuestServices, logFor: (vmid: number) => TaskLog): void;
+}
+
+export type TaskLog = Pick<TaskContext, 'log' | 'warn'>;
+
+export interface BackupWriter {
+  /** File extension of an archive, without that of the compression. */
+  readonly archiveExtension: string;
+  /** Backup type in a datastore, as Proxmox Backup Server names it. */
+  readonly datastoreType: 'vm' | 'ct';
+  /** True if child processes read the guest's data, so that they need the backup's I/O priority too. */
+  readonly readsInChildProcesses: boolean;
+  coverage(properties: ConfigProperties): DiskCoverage;
+  writeArchive(
+    services: GuestServices,
+    request: WriteRequest,
+    output: CompressedFile,
+    task: TaskContext,
+  ): Promise<void>;
+  /** Fills `backup` and finishes it. */
+  writeDeduplicated(
+    services: GuestServices,
+    request: WriteRequest,
+    target: { readonly datastore: Datastore; readonly backup: NewBackup },
+    task: TaskContext,
+  ): Promise<void>;
+}
+
+/** A guest's disks, split by whether backups contain their data. */
+export interface DiskCoverage {
+  readonly included: readonly GuestDisk[];
+  readonly excluded: readonly GuestDisk[];
+}
+
+export interface WriteRequest {
+  readonly guest: LockedGuest;
+  readonly settings: BackupSettings;
+  readonly begin: Date;
+  /** True if the guest was shut down for this backup. The writer may restart it before the backup is complete. */
+  readonly restart: boolean;
+}
+
+export interface BackupRestorer {
+  /**
+   * Returns the guest's config as it is stored in the backup, without reading the disks. If there is none, the
+   * result is undefined for a container, and the promise rejects for a VM.
+   */
+  readConfig(source: BackupSource, signal: AbortSignal): Promise<string | undefined>;
+  /** Parses the result of `readConfig` and skips invalid lines. */
+  parseConfig(text: string): ConfigProperties;
+  /**
+   * Allocates new volumes and fills them from the backup. Changes neither the guest's config nor its existing
+   * volumes. The caller must hold the guest lock.
+   */
+  restoreVolumes(
+    services: GuestServices,
+    vmid: number,
+    options: RestoreOptions,
+    task: TaskContext,
+  ): Promise<RestoredGuest>;
+  /** Returns whether the volume that is `saved` in a backup can take the place of the `current` one under `key`. */
+  replacesVolume(key: string, current: string, saved: string): boolean;
+}
+
+export interface RestoreOptions {
+  readonly source: BackupSource;
+  /** Target storage for all volumes. If undefined, each volume is restored to its original storage. */
+  readonly storage: string | undefined;
+  readonly limit: RateLimit;
+  /** Generates new MAC addresses and identifiers, so that the restored guest can run alongside the original. */
+  readonly unique: boolean;
+  /** Config options that override the values in the backup. */
+  readonly changes: ConfigProperties;
+  /**
+   * Restores only the options on the strategy's allow list, for a temporary guest that boots while the original may
+   * be running. An option that is added later thus cannot give it access to the node or to the original's data.
+   */
+  readonly isolated?: boolean;
+  /** Number of days to keep the volumes of the replaced guest. */
+  readonly keepReplaced?: number | undefined;
+  /** Continues if some files of a container cannot be unpacked. */
+  readonly ignoresErrors?: boolean | undefined;
+}
+
+/** A guest whose volumes have been restored, but whose config has not been stored yet. */
+export interface RestoredGuest {
+  readonly config: GuestConfigFile;
+  /** The entries of the backup's config whose data the backup contains. */
+  readonly backedUp: ConfigProperties;
+  /** Returns the firewall rules in the backup, if there are any. */
+  readFirewall(): Promise<string | undefined>;
+}
+
+export interface BootTester {
+  /** Returns whether a boot of the guest can be detected without a marker or a script. */
+  canDetectBoot(services: GuestServices, vmid: number): boolean;
+  /** Like `restoreVolumes`, but the volumes only have to be usable until `work` ends. */
+  withVolumes<T>(
+    services: GuestServices,
+    vmid: number,
+    options: RestoreOptions,
+    task: TaskContext,
+    work: (restored: RestoredGuest) => Promise<T>,
+  ): Promise<T>;
+  /** Starts the temporary guest and returns the number of seconds that it took to boot. */
+  boot(services: Services, guest: LockedGuest, options: BootTestOptions, task: TaskContext): Promise<number>;
+}
+
+export interface BootTestOptions {
+  /** Volume ID of the backup. */
+  readonly volume: string;
+  readonly source: BackupSource;
+  /** VMID of the guest that was backed up. */
+  readonly vmid: number;
+  /** Storage for the temporary disks. Defaults to the disks' original storages. */
+  readonly storage: string | undefined;
+  /** Text on the serial console that indicates a successful boot. */
+  readonly marker: string | undefined;
+  /** Text on the screen that indicates a successful boot. */
+  readonly screenMarker: string | undefined;
+  /** Snippet that checks whether the guest is up. It is retried until it succeeds. */
+  readonly script: string | undefined;
+  /** Boot timeout in seconds. */
+  readonly timeout: number;
+}
+
+/** Reads single files from a backup. `scratch` is a directory for temporary files and sockets. */
+export interface FileBrowser {
+  list(scratch: string, location: PathInBackup): Promise<BackupEntry[]>;
+  extract(scratch: string, location: PathInBackup, target: ExtractTarget): Promise<void>;
+  /** Converts a path in the backup to the path at which `extract` creates the entry in a target folder. */
+  extractedPath(place: string): string;
+}
+
+export interface PathInBackup {
+  readonly backup: BackupSource;
+  /** Path inside the backup, or '' for the top level. */
+  readonly place: string;
+  readonly signal: AbortSignal;
+}
+
+export interface BackupEntry extends Omit<FoundFile, 'type'> {
+  /** The type `disk` covers disks, partitions and logical volumes. */
+  readonly type: FoundFile['type'] | 'disk';
+}
+
+/** A file descriptor for the content of a file, or a folder into which a directory is extracted recursively. */
+export type ExtractTarget = { readonly file: number } | { readonly folder: string };

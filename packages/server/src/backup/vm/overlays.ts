@@ -1,0 +1,44 @@
+/**
+ * Lets a VM run directly from a deduplicated backup. Its disks are empty overlays backed by the backup, which this
+ * process serves over NBD. QEMU reads from the backup any block that is not in the overlay yet.
+ */
+
+import { join } from 'node:path';
+import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { run } from '../../host/process/exec.ts';
+import type { StoredBackup } from '../../storage/datastore/datastore.ts';
+import type { StoredDisk } from '../../storage/datastore/stored-disk.ts';
+import { NbdServer } from '../../storage/nbd/server.ts';
+import type { TaskContext } from '../../tasks/task.ts';
+import type { RestoredGuest, RestoreOptions } from '../strategy.ts';
+import { type NewDisk, restoreVmDisks } from './restore-vm.ts';
+import { diskIn, disksIn } from './stored-disks.ts';
+
+/** Creates the overlays and runs `work` while the backup is being served. The caller must hold the guest lock. */
+export async function withOverlays<T>(
+  services: GuestServices,
+  vmid: number,
+  options: RestoreOptions & { readonly source: StoredBackup },
+  task: TaskContext,
+  work: (restored: RestoredGuest, disks: readonly NewDisk[]) => Promise<T>,
+): Promise<T> {
+  const { source } = options;
+  const served = new Map<string, StoredDisk>();
+  for (const device of disksIn(source).keys()) served.set(device, await diskIn(source, device));
+  // Create the socket next to the VM's own sockets, where its QEMU process is allowed to access it.
+  const socket = join(services.paths.qemuRun, `${vmid}.restore`);
+  const server = await NbdServer.listen(socket, served);
+  try {
+    const disks: NewDisk[] = [];
+    const layOver = async (disk: NewDisk) => {
+      const image = await services.storage.path(disk.volid);
+      const nbd = { driver: 'nbd', export: disk.device, server: { type: 'unix', path: socket } };
+      const backing = `json:${JSON.stringify({ driver: 'raw', file: nbd })}`;
+      await run('qemu-img', ['rebase', '-u', '-f', 'qcow2', '-F', 'raw', '-b', backing, image]);
+      disks.push(disk);
+    };
+    return await work(await restoreVmDisks(services, vmid, { ...options, layOver }, task), disks);
+  } finally {
+    server.close();
+  }
+}

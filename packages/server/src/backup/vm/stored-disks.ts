@@ -1,0 +1,21 @@
+/** Finds and opens the disks of a deduplicated VM backup. */
+import type { StoredBackup } from '../../storage/datastore/datastore.ts';
+import { FixedIndex } from '../../storage/datastore/index-file.ts';
+import { StoredDisk } from '../../storage/datastore/stored-disk.ts';
+
+const ending = '.img.fidx';
+
+/** Returns the size in bytes of each disk in a backup, keyed by device name such as `drive-scsi0`. */
+export const disksIn = ({ files }: StoredBackup): ReadonlyMap<string, number> =>
+  new Map(
+    files
+      .filter(({ filename }) => filename.endsWith(ending))
+      .map(({ filename, size }) => [filename.slice(0, -ending.length), size]),
+  );
+
+export const indexIn = async (backup: StoredBackup, device: string): Promise<FixedIndex> =>
+  FixedIndex.decode(await backup.index(device + ending));
+
+/** Opens a disk of a backup for random access. */
+export const diskIn = async (backup: StoredBackup, device: string): Promise<StoredDisk> =>
+  new StoredDisk(backup, await indexIn(backup, device));

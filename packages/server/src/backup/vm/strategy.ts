@@ -1,0 +1,31 @@
+/** Backups of VMs: disk images in a VMA archive or in a datastore. */
+
+import { withGuestLockForUndo } from '../../guests/core/copy/copy-undos.ts';
+import { qemuDriver } from '../../guests/qemu/driver.ts';
+import { endProcess } from '../../guests/qemu/lifecycle/power.ts';
+import { vmProcess } from '../../guests/qemu/lifecycle/process.ts';
+import { stopFleecing, stopFleecingUndo } from '../../guests/qemu/point-in-time/fleecing.ts';
+import type { BackupStrategy } from '../strategy.ts';
+import { vmBootTester } from './boot-tester.ts';
+import { vmRestorer } from './restore-vm.ts';
+import { vmFiles } from './vm-files.ts';
+import { vmWriter } from './writer.ts';
+
+export const vmStrategy: BackupStrategy = {
+  driver: qemuDriver,
+  nameKey: 'name',
+  writer: vmWriter,
+  restorer: vmRestorer,
+  bootTester: vmBootTester,
+  files: vmFiles,
+  async kill(services, vmid, log) {
+    const process = vmProcess(services.paths, vmid);
+    if (process) await endProcess(services, vmid, process, log);
+  },
+  registerUndos(undos, services, logFor) {
+    undos.onLocal(stopFleecingUndo, (args) => {
+      const vmid = Number(args.vmid);
+      return withGuestLockForUndo(services, vmid, () => stopFleecing(services, vmid, logFor(vmid)));
+    });
+  },
+};

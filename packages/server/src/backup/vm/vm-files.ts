@@ -1,0 +1,65 @@
+/**
+ * Reads files from the disks in a VM backup. A path has the form `drive-scsi0/1/etc/motd`: the disk, a partition or
+ * logical volume, and the file.
+ */
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import type { ServedDisk } from '../../storage/nbd/server.ts';
+import { extract, listFolder } from '../files/file-system.ts';
+import { partsOf } from '../files/partitions.ts';
+import { withServedFile } from '../files/served-file.ts';
+import type { BackupSource } from '../restore/source.ts';
+import type { BackupEntry, FileBrowser } from '../strategy.ts';
+import { diskIn } from './stored-disks.ts';
+import { withUnpackedDisk } from './unpacked-disk.ts';
+import { withVmSource } from './vm-source.ts';
+
+export const vmFiles: FileBrowser = {
+  async list(scratch, { backup, place, signal }) {
+    const { disk, part, path } = splitBackupPath(place);
+    if (disk === undefined) {
+      return withVmSource(backup, signal, async ({ sizes }) =>
+        [...sizes].map(([name, size]) => ({ name, type: 'disk', size })),
+      );
+    }
+    return withDisk<BackupEntry[]>(scratch, backup, disk, async (image) => {
+      if (part === undefined)
+        return (await partsOf(image)).map(({ name, disk: { size } }) => ({ name, type: 'disk', size }));
+      return withServedFile(scratch, await requirePart(image, part), signal, (served) =>
+        listFolder(served, path, signal),
+      );
+    });
+  },
+
+  async extract(scratch, { backup, place, signal }, target) {
+    const { disk = '', part = '', path } = splitBackupPath(place);
+    await withDisk(scratch, backup, disk, async (image) =>
+      withServedFile(scratch, await requirePart(image, part), signal, (served) =>
+        extract(served, path, target, signal),
+      ),
+    );
+  },
+
+  extractedPath: (place) => splitBackupPath(place).path,
+};
+
+function splitBackupPath(place: string) {
+  const [disk, part, ...path] = place.split('/').filter(Boolean);
+  return { disk, part, path: path.join('/') };
+}
+
+const withDisk = async <T>(
+  scratch: string,
+  backup: BackupSource,
+  name: string,
+  work: (disk: ServedDisk) => Promise<T>,
+): Promise<T> =>
+  typeof backup === 'string'
+    ? withUnpackedDisk(scratch, backup, name, work)
+    : work(await diskIn(backup, name));
+
+async function requirePart(disk: ServedDisk, name: string): Promise<ServedDisk> {
+  const found = (await partsOf(disk)).find((part) => part.name === name);
+  if (found) return found.disk;
+  throw new RyokanError('not-found', msg('backup.noSuchFile')`'${name}' is no file or folder in the backup`);
+}

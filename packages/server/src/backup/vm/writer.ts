@@ -1,0 +1,92 @@
+/** Writes the backup of a VM: the disks at one point in time, and the config files that describe them. */
+
+import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
+import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
+import type { GuestDisk } from '../../guests/core/driver.ts';
+import type { GuestServices } from '../../guests/core/guest-services.ts';
+import type { Guest } from '../../guests/guest.ts';
+import { disksOf } from '../../guests/qemu/copy/guest-disks.ts';
+import { parseDrive } from '../../guests/qemu/drive-value.ts';
+import { type ReadVmOptions, readVm } from '../../guests/qemu/point-in-time/read-vm.ts';
+import { guestFirewall } from '../../network/firewall/documents.ts';
+import { RateLimit, type ReadLimits } from '../../util/rate-limit.ts';
+import type { BackupSettings } from '../options.ts';
+import type { BackupWriter, DiskCoverage, WriteRequest } from '../strategy.ts';
+import type { VmaFile } from '../vma/layout.ts';
+import { archiveVm } from './archive-vm.ts';
+import { configForBackup, deviceOf } from './disk-map.ts';
+import { lastDisks, storeVm } from './store-vm.ts';
+
+export const vmWriter: BackupWriter = {
+  archiveExtension: 'vma',
+  datastoreType: 'vm',
+  readsInChildProcesses: false,
+  coverage,
+
+  async writeArchive(services, request, output, task) {
+    const { vmid } = request.guest;
+    const pace = readLimitsOf(request.settings);
+    await readVm(services, vmid, readOptions(request), task, async (content) =>
+      archiveVm(vmid, content, await configFiles(services, request.guest, content.disks), output, pace, task),
+    );
+  },
+
+  async writeDeduplicated(services, request, { backup }, task) {
+    const { vmid } = request.guest;
+    const pace = readLimitsOf(request.settings);
+    const options = readOptions(request);
+    const keys = options.disks.map(({ key }) => key);
+    const last = await lastDisks(backup, keys);
+    const since = new Map([...last].map(([key, { uuid }]) => [key, uuid]));
+    const tracking = { storage: request.settings.storage, uuid: backup.uuid, since };
+    await readVm(services, vmid, { ...options, tracking }, task, async (content) => {
+      await storeVm(
+        content,
+        await configFiles(services, request.guest, content.disks),
+        backup,
+        last,
+        pace,
+        task,
+      );
+      await backup.finish();
+    });
+  },
+};
+
+/** A backup includes every disk that does not have `backup=0`. */
+function coverage(properties: ConfigProperties): DiskCoverage {
+  const disks = disksOf(properties);
+  const isIncluded = ({ key }: GuestDisk) => parseDrive(key, properties[key] ?? '').backup !== false;
+  return { included: disks.filter(isIncluded), excluded: disks.filter((disk) => !isIncluded(disk)) };
+}
+
+const readLimitsOf = ({ rate, workers }: BackupSettings): ReadLimits => ({
+  limit: new RateLimit(rate),
+  workers,
+});
+
+function readOptions({ guest, settings, restart }: WriteRequest): ReadVmOptions {
+  const { included, excluded } = coverage(guest.config.properties);
+  // By default, fleecing uses the storage of the first disk. The overwritten data needs the same space on any storage.
+  const [first] = included;
+  const scratch = settings.scratch ?? (first ? parseVolumeId(first.volid).storage : 'local');
+  return { disks: included, excluded, mode: settings.mode, restart, ionice: settings.ionice, scratch };
+}
+
+/** Returns `qemu-server.conf`, plus the firewall rules if there are any. */
+async function configFiles(
+  services: GuestServices,
+  { vmid, config }: Guest,
+  disks: readonly GuestDisk[],
+): Promise<VmaFile[]> {
+  const map = [];
+  for (const { key, volid } of disks) {
+    const { format } = await services.storage.info(volid);
+    map.push({ key, device: deviceOf(key), storage: parseVolumeId(volid).storage, format });
+  }
+  const firewall = services.store.get(guestFirewall(vmid))?.text;
+  return [
+    { name: 'qemu-server.conf', data: Buffer.from(configForBackup(config.properties, map)) },
+    ...(firewall === undefined ? [] : [{ name: 'qemu-server.fw', data: Buffer.from(firewall) }]),
+  ];
+}
