@@ -1,0 +1,108 @@
+/** Connects `Heartbeat` to etcd, to the guard on stdin and stdout, and to the log file. */
+import { appendFile, readFile, stat, truncate } from 'node:fs/promises';
+import { uptime } from 'node:os';
+import { join } from 'node:path';
+import { createInterface } from 'node:readline';
+import { EtcdClient } from '../../config-store/etcd/client.ts';
+import type { DataPaths } from '../../host/paths.ts';
+import { keepServing, reportUnexpected } from '../../host/unexpected-errors.ts';
+import { clusterTls } from '../pki/cluster-certificates.ts';
+import { Heartbeat } from './heartbeat.ts';
+import { PeerLiveness } from './peer-liveness.ts';
+import { type HeartbeatSettings, heartbeatSettings } from './settings.ts';
+
+/** Size in bytes above which the log is truncated. */
+const maxLogBytes = 1024 * 1024;
+const intervalMs = 1000;
+
+const sendToGuard = (line: string): void => void process.stdout.write(`${line}\n`);
+
+/** Returns a logger that does not await its writes, so that a stalled disk cannot delay heartbeats. */
+function createGuardLog(logFile: string): (line: string) => void {
+  let lastLine = '';
+  async function write(line: string): Promise<void> {
+    const { size } = await stat(logFile).catch(() => ({ size: 0 }));
+    if (size > maxLogBytes) await truncate(logFile);
+    await appendFile(logFile, line, { mode: 0o640 });
+  }
+  return (line) => {
+    if (line === lastLine) return;
+    lastLine = line;
+    void write(`${new Date().toISOString()} ${line}\n`).catch(() => {});
+  };
+}
+
+/** Runs until the guard closes stdin, and then exits the process. */
+export async function runHeartbeatProcess(paths: DataPaths): Promise<void> {
+  const log = createGuardLog(join(paths.log, 'guard.log'));
+  reportUnexpected((error, where) => log(`unexpected error in ${where}: ${String(error)}`));
+  keepServing();
+
+  let settings: HeartbeatSettings | undefined;
+  let settingsText = '';
+  /**
+   * Separate clients for heartbeats and the watch, so that one client losing its etcd member does not affect
+   * the other.
+   */
+  let clients: { readonly beat: EtcdClient; readonly watch: EtcdClient } | undefined;
+
+  /**
+   * Reconnects when the daemon has updated the settings file, which it does when members or certificates
+   * change.
+   */
+  async function refresh(): Promise<void> {
+    const text = await readFile(heartbeatSettings(paths), 'utf8').catch(() => '');
+    if (text === settingsText || text === '') return;
+    const next = JSON.parse(text) as HeartbeatSettings;
+    const tls = clusterTls(paths);
+    const previous = clients;
+    clients = { beat: new EtcdClient(next.endpoints, tls), watch: new EtcdClient(next.endpoints, tls) };
+    settings = next;
+    settingsText = text;
+    previous?.beat.close();
+    previous?.watch.close();
+  }
+
+  await refresh();
+  if (!settings) {
+    log(`${heartbeatSettings(paths)} cannot be read`);
+    process.exit(1);
+  }
+
+  const liveness = new PeerLiveness();
+  const heartbeat = new Heartbeat({
+    node: settings.node,
+    beat: settings.beat,
+    client: () => clients?.beat,
+    sight: liveness,
+    clock: () => process.hrtime.bigint(),
+    uptime: () => uptime() * 1000,
+    guard: {
+      sent: (at) => sendToGuard(`sent ${at}`),
+      fenced: (guests) => sendToGuard(['fenced', ...guests].join(' ')),
+      log,
+    },
+  });
+
+  createInterface(process.stdin)
+    .on('line', (line) => {
+      const [command = '', rest = ''] = /^(\w+) ?(.*)$/.exec(line)?.slice(1) ?? [];
+      if (command === 'log') log(rest);
+      else if (command === 'guests') heartbeat.guard(rest);
+      else if (command === 'gone') void heartbeat.rejoin();
+      else if (command === 'end')
+        void heartbeat.end(rest === 'open' ? 'open' : 'fenced').then((isRecorded) => {
+          if (isRecorded) sendToGuard('ended');
+        });
+    })
+    .on('close', () => process.exit(0));
+
+  void liveness.follow(() => clients?.watch);
+  const tick = (): void => {
+    void refresh();
+    void heartbeat.beat();
+    void heartbeat.fenceSilent();
+  };
+  setInterval(tick, intervalMs);
+  tick();
+}

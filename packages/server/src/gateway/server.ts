@@ -1,0 +1,127 @@
+/** Sets up the gateway's servers, which share one port, and its link to the daemon. */
+import type { EventEmitter } from 'node:events';
+import { createServer as createHttpServer, type IncomingMessage, type ServerResponse } from 'node:http';
+import { createServer as createTlsServer, type ServerOptions } from 'node:https';
+import { createServer } from 'node:net';
+import { createInterface } from 'node:readline';
+import { messageOf } from '@ryokan/api/errors.ts';
+import { nodeServerName } from '../host/net/peer-https-agent.ts';
+import { keepServing, reportUnexpected } from '../host/unexpected-errors.ts';
+import { consoleUpgrades } from './console.ts';
+import { DaemonLink } from './daemon-link.ts';
+import { handleRequest, maxHeaderSize, refuseMalformed } from './http.ts';
+import { NodeRelay } from './node-relay.ts';
+import { recordConnectionStart } from './request-head.ts';
+import type { GatewayDynamicSettings, GatewayMessage, GatewaySettings } from './settings.ts';
+import { spiceProxy } from './spice-proxy.ts';
+import { StaticFiles } from './static-files.ts';
+import { tlsRules } from './tls-rules.ts';
+
+/** Timeout for the request headers and for the TLS handshake, in ms. */
+const headerTimeoutMs = 10_000;
+
+/** Sends a one-line JSON message to the daemon, which does the logging. */
+const sendToDaemon = (message: GatewayMessage): void =>
+  void process.stdout.write(`${JSON.stringify(message)}\n`);
+
+/** Reads the settings from stdin, starts serving, and then applies the updates that follow on stdin. */
+export async function runGatewayServer(): Promise<void> {
+  // A write error means that the daemon has exited. This process exits as soon as the daemon link closes.
+  process.stdout.on('error', () => {});
+  keepServing();
+  reportUnexpected((error, where) =>
+    sendToDaemon({
+      unexpected: {
+        where,
+        message: messageOf(error),
+        stack: error instanceof Error ? error.stack : undefined,
+      },
+    }),
+  );
+  const lines = createInterface(process.stdin)[Symbol.asyncIterator]();
+  const settings = JSON.parse((await lines.next()).value ?? '') as GatewaySettings;
+  let dynamicSettings: GatewayDynamicSettings = settings;
+  const link = await DaemonLink.open(settings.socket, () => process.exit(0));
+  const files = new StaticFiles(settings.webRoot);
+  const relay = new NodeRelay(settings);
+  const context = { link, files, relay, spool: settings.spool, node: settings.node };
+  const limits = {
+    maxHeaderSize,
+    headersTimeout: headerTimeoutMs,
+    // Uploads can take hours. Other request bodies have a separate timeout.
+    requestTimeout: 0,
+    connectionsCheckingInterval: 5_000,
+    keepAliveTimeout: 65_000,
+  };
+  const tlsOptions: ServerOptions = {
+    ...limits,
+    cert: settings.cert,
+    key: settings.key,
+    ...tlsRules,
+    ALPNProtocols: ['http/1.1'],
+    handshakeTimeout: headerTimeoutMs,
+  };
+  const serve = (request: IncomingMessage, response: ServerResponse) => {
+    const { hsts } = dynamicSettings;
+    if (hsts !== undefined) response.setHeader('Strict-Transport-Security', `max-age=${hsts}`);
+    handleRequest(context, request, response);
+  };
+  const tls = createTlsServer(tlsOptions, serve);
+  // The daemon identifies the owner of the certificate by its fingerprint.
+  const nodes = createTlsServer({ ...tlsOptions, requestCert: true, rejectUnauthorized: false }, serve);
+  for (const server of [tls, nodes]) {
+    server.maxHeadersCount = 64;
+    server.on('upgrade', consoleUpgrades({ link, relaySocket: settings.relaySocket, nodes: relay }));
+    server.on('tlsClientError', (_error, socket) => socket.destroy());
+    server.on('clientError', refuseMalformed);
+  }
+  const plain = createHttpServer(limits, (request, response) => {
+    const host = request.headers.host ?? `${settings.node}:${settings.port}`;
+    const status = request.method === 'GET' || request.method === 'HEAD' ? 301 : 308;
+    response.writeHead(status, { Location: `https://${host}${request.url}`, Connection: 'close' }).end();
+  });
+  plain.on('connect', spiceProxy({ link, ...settings }));
+  plain.on('clientError', refuseMalformed);
+  listen(settings, { tls, nodes, plain });
+  for await (const line of { [Symbol.asyncIterator]: () => lines })
+    dynamicSettings = JSON.parse(line) as GatewayDynamicSettings;
+}
+
+interface Servers {
+  readonly tls: EventEmitter;
+  readonly nodes: EventEmitter;
+  readonly plain: EventEmitter;
+}
+
+/**
+ * Serves all protocols on one port. A TLS handshake starts with byte 22, and contains `nodeServerName` if the
+ * client is another node. Anything else is plain HTTP, which is either redirected to HTTPS or is a SPICE
+ * viewer's CONNECT request for a TLS tunnel.
+ */
+function listen(settings: GatewaySettings, { tls, nodes, plain }: Servers): void {
+  const front = createServer({ noDelay: true }, (socket) => {
+    socket.on('error', () => socket.destroy());
+    recordConnectionStart(socket);
+    // Close connections that send no data.
+    const timer = setTimeout(() => socket.destroy(), headerTimeoutMs);
+    socket.once('close', () => clearTimeout(timer));
+    socket.once('readable', () => {
+      clearTimeout(timer);
+      const first: Buffer | null = socket.read();
+      if (!first) return;
+      socket.unshift(first);
+      const server = first[0] !== 22 ? plain : first.includes(nodeServerName) ? nodes : tls;
+      server.emit('connection', socket);
+    });
+  });
+  front.on('error', (error: NodeJS.ErrnoException) => {
+    sendToDaemon({ error: error.code ?? error.message });
+    process.exit(1);
+  });
+  front.listen({ port: settings.port, host: settings.listen }, () => {
+    // Node.js enforces headersTimeout only after the 'listening' event. These servers never listen
+    // themselves, so emit the event manually.
+    for (const server of [tls, nodes, plain]) server.emit('listening');
+    sendToDaemon({ listening: true });
+  });
+}

@@ -1,0 +1,37 @@
+/** Answers the queries of the import parser. Runs only in its sandbox, because the input is untrusted. */
+import { readFile } from 'node:fs/promises';
+import { decodeText } from '@ryokan/api/decode-text.ts';
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { withImageBytes } from '../storage/images/untrusted-image.ts';
+import { checkArchive, openArchive } from '../storage/import/archive.ts';
+import { detectTruncation } from '../storage/import/image-end.ts';
+import { type ParserRequest, parserInput } from '../storage/import/parser-process.ts';
+import { parseOvf } from './ovf.ts';
+import { recognizeMachine } from './recognize.ts';
+import { maxDescriptorBytes } from './xml.ts';
+
+export async function handleQuery(
+  query: ParserRequest,
+  onProgress: (fraction: number) => void,
+): Promise<unknown> {
+  switch (query.ask) {
+    case 'archive':
+      return checkArchive(parserInput, { ...query, onProgress });
+    case 'missing-end':
+      return withImageBytes(parserInput, query.range, async (image) => ({
+        end: await detectTruncation(image, query.format),
+      }));
+    case 'ova': {
+      const { members, descriptor, manifest } = await openArchive(parserInput);
+      const machine = recognizeMachine(parseOvf(descriptor));
+      return { machine, files: members.map(({ name }) => name), hasManifest: manifest !== undefined };
+    }
+    case 'ovf': {
+      const text = decodeText(await readFile(parserInput));
+      if (text.length > maxDescriptorBytes)
+        throw new RyokanError('unsupported', msg('import.descriptorTooLong')`the OVF descriptor is too long`);
+      return { machine: recognizeMachine(parseOvf(text)) };
+    }
+  }
+}
