@@ -1,8 +1,8 @@
 /** Reads a disk over NBD into an archive, without reading unallocated ranges. */
 import { maxNbdRangeBytes, type NbdClient } from '../../storage/nbd/client.ts';
 import type { ReadLimits } from '../../util/rate-limit.ts';
-import { clusterSize } from '../vma/layout.ts';
-import type { VmaWriter } from '../vma/writer.ts';
+import { clusterSize } from './vma/layout.ts';
+import type { VmaWriter } from './vma/writer.ts';
 
 /** Size of each read request in bytes. */
 export const readSize = 1024 ** 2;

@@ -6,10 +6,10 @@ import type { TaskContext } from '../../tasks/task.ts';
 import type { ReadLimits } from '../../util/rate-limit.ts';
 import { readableSize } from '../../util/readable-size.ts';
 import type { CompressedFile } from '../compress.ts';
-import type { VmaFile } from '../vma/layout.ts';
-import { VmaWriter } from '../vma/writer.ts';
 import { archiveDisk } from './archive-disk.ts';
 import { deviceOf } from './disk-map.ts';
+import type { VmaFile } from './vma/layout.ts';
+import { VmaWriter } from './vma/writer.ts';
 
 export async function archiveVm(
   vmid: number,

@@ -5,9 +5,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { chunkSize, sha256 } from '../../storage/datastore/index-file.ts';
 import { RateLimit } from '../../util/rate-limit.ts';
-import { VmaWriter } from '../vma/writer.ts';
 import { archiveDisk } from './archive-disk.ts';
 import { storeDisk } from './store-disk.ts';
+import { VmaWriter } from './vma/writer.ts';
 
 const size = 3.5 * chunkSize;
 const filled = (...values: readonly number[]) =>

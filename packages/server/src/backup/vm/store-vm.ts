@@ -7,9 +7,9 @@ import { FixedIndex } from '../../storage/datastore/index-file.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import type { ReadLimits } from '../../util/rate-limit.ts';
 import { readableSize } from '../../util/readable-size.ts';
-import type { VmaFile } from '../vma/layout.ts';
 import { deviceOf } from './disk-map.ts';
 import { storeDisk } from './store-disk.ts';
+import type { VmaFile } from './vma/layout.ts';
 
 export interface LastDisk {
   readonly index: FixedIndex;

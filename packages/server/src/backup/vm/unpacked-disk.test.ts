@@ -3,9 +3,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { TaskContext } from '../../tasks/task.ts';
-import { clusterSize } from '../vma/layout.ts';
-import { VmaWriter } from '../vma/writer.ts';
 import { removeUnpacked, unpackDisk, withUnpackedDisk } from './unpacked-disk.ts';
+import { clusterSize } from './vma/layout.ts';
+import { VmaWriter } from './vma/writer.ts';
 
 let run: string;
 beforeAll(async () => {

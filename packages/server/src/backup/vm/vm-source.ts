@@ -6,8 +6,8 @@ import { withPooledBuffer } from '../../util/buffer-pool.ts';
 import { mapConcurrent } from '../../util/map-concurrent.ts';
 import { withDecompressed } from '../restore/decompress.ts';
 import { type BackupSource, noConfig } from '../restore/source.ts';
-import { readVmaHeader, readVmaPieces } from '../vma/reader.ts';
 import { disksIn, indexIn } from './stored-disks.ts';
+import { readVmaHeader, readVmaPieces } from './vma/reader.ts';
 
 /** Receives each range of a disk exactly once, in any order. */
 export interface DiskTarget {

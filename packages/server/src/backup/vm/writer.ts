@@ -12,10 +12,10 @@ import { guestFirewall } from '../../network/firewall/documents.ts';
 import { RateLimit, type ReadLimits } from '../../util/rate-limit.ts';
 import type { BackupSettings } from '../options.ts';
 import type { BackupWriter, DiskCoverage, WriteRequest } from '../strategy.ts';
-import type { VmaFile } from '../vma/layout.ts';
 import { archiveVm } from './archive-vm.ts';
 import { configForBackup, deviceOf } from './disk-map.ts';
 import { lastDisks, storeVm } from './store-vm.ts';
+import type { VmaFile } from './vma/layout.ts';
 
 export const vmWriter: BackupWriter = {
   archiveExtension: 'vma',

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { Readable } from 'node:stream';
 import { describe, expect, it } from 'vitest';
-import { ByteReader } from '../../util/byte-reader.ts';
+import { ByteReader } from '../../../util/byte-reader.ts';
 import { clusterSize } from './layout.ts';
 import { readVmaHeader, readVmaPieces } from './reader.ts';
 import { VmaWriter } from './writer.ts';

@@ -4,7 +4,7 @@
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
-import type { ByteReader } from '../../util/byte-reader.ts';
+import type { ByteReader } from '../../../util/byte-reader.ts';
 import {
   at,
   blockSize,
