@@ -11,7 +11,6 @@ import { PruneBackups } from '@ryokan/api/schema/storage-options.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { StorageManager } from '../storage/manager.ts';
 import type { Compression } from './compress.ts';
-import { standardExcludes } from './container/excludes.ts';
 import { assertValidNotesTemplate } from './notes.ts';
 
 export type BackupMode = 'snapshot' | 'suspend' | 'stop';
@@ -34,7 +33,10 @@ export interface BackupSettings {
   readonly protected: boolean;
   readonly retention: Retention;
   readonly remove: boolean;
+  /** Patterns of container files to leave out. */
   readonly exclude: readonly string[];
+  /** Whether to leave out a container's temporary files too. */
+  readonly usesStandardExcludes: boolean;
   /** Whether to skip reading container files that have not changed. */
   readonly findsChanges: boolean;
   readonly script: string | undefined;
@@ -85,7 +87,6 @@ export function backupSettings(options: BackupOptions, storages: StorageManager)
     throw new ParameterError({ tmpdir: msg('backup.noTmpdir')`this folder does not exist on the node` });
   storages.assertContentAllowed(storage, 'backup');
   if (notes !== undefined) assertValidNotesTemplate(notes);
-  const excludes = options.stdexcludes === false ? [] : standardExcludes;
   const fleecing = options.fleecing === undefined ? {} : parsePropertyString(Fleecing, options.fleecing);
   const performance =
     options.performance === undefined ? {} : parsePropertyString(Performance, options.performance);
@@ -104,7 +105,8 @@ export function backupSettings(options: BackupOptions, storages: StorageManager)
     protected: options.protected ?? false,
     retention: retentionOf(storages, storage, options['prune-backups']),
     remove: options.remove ?? true,
-    exclude: [...excludes, ...(options['exclude-path'] ?? [])],
+    exclude: options['exclude-path'] ?? [],
+    usesStandardExcludes: options.stdexcludes !== false,
     findsChanges: !['legacy', 'data'].includes(options['pbs-change-detection-mode'] ?? ''),
     script: options.script,
     tmpdir: options.tmpdir,

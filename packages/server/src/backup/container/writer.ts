@@ -5,6 +5,7 @@ import { RateLimit } from '../../util/rate-limit.ts';
 import type { BackupSettings } from '../options.ts';
 import type { BackupWriter } from '../strategy.ts';
 import { type ArchiveContainerOptions, archiveContainer, volumesInBackup } from './archive-container.ts';
+import { standardExcludes } from './excludes.ts';
 import { storeContainer } from './store-container.ts';
 
 export const containerWriter: BackupWriter = {
@@ -37,9 +38,12 @@ export const containerWriter: BackupWriter = {
   },
 };
 
-const archiveOptions = ({ mode, rate, exclude, tmpdir }: BackupSettings): ArchiveContainerOptions => ({
-  mode,
-  limit: new RateLimit(rate),
-  exclude,
-  scratch: tmpdir,
-});
+function archiveOptions(settings: BackupSettings): ArchiveContainerOptions {
+  const { mode, rate, exclude, usesStandardExcludes, tmpdir } = settings;
+  return {
+    mode,
+    limit: new RateLimit(rate),
+    exclude: usesStandardExcludes ? [...standardExcludes, ...exclude] : exclude,
+    scratch: tmpdir,
+  };
+}
