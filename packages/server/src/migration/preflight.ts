@@ -8,15 +8,23 @@ import { readMembers } from '../cluster/members-document.ts';
 import { callNode } from '../cluster/rpc/node-calls.ts';
 import type { ConfigProperties } from '../guests/core/config/config-file.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
-import type { GuestType, StoredGuest } from '../guests/core/guest-store.ts';
 import type { MappingKind } from '../guests/core/mappings.ts';
-import { type CpuRequirements, cpuRequirements } from './qemu/cpu-requirements.ts';
-import { mappedDevices, type NodeDevice, nodeDevices } from './qemu/node-devices.ts';
+import type { Guest } from '../guests/guest.ts';
+import { missingStorages } from './storages.ts';
+import { migrationStrategies } from './strategies.ts';
 
-export interface GuestRequirements {
+export interface HardwareRequirements {
+  /** Host devices that the guest uses through a resource mapping, with their config keys. */
+  readonly mapped: readonly {
+    readonly key: string;
+    readonly mapping: { readonly kind: MappingKind; readonly id: string };
+  }[];
+  /** Undefined if any processor will do. */
+  readonly cpu: { readonly accelerator: string; readonly flags: readonly string[] } | undefined;
+}
+
+interface GuestRequirements extends HardwareRequirements {
   readonly bridges: readonly string[];
-  readonly mapped: readonly Required<NodeDevice>[];
-  readonly cpu: CpuRequirements | undefined;
 }
 
 export interface MissingRequirements {
@@ -27,17 +35,26 @@ export interface MissingRequirements {
   readonly cpuFlags: readonly string[];
 }
 
-export async function guestRequirements(
+/** Returns what each of the nodes lacks for the guest, including shared storages. */
+export async function checkTargetNodes(
   services: GuestServices,
-  type: GuestType,
-  { vmid, file: { properties } }: StoredGuest,
-): Promise<GuestRequirements> {
-  const bridges = bridgesOf(properties);
-  if (type === 'lxc') return { bridges, mapped: [], cpu: undefined };
-  const mapped = mappedDevices(nodeDevices(properties));
-  // If the CPU query fails, an incompatibility still surfaces when QEMU starts on the target.
-  const cpu = await cpuRequirements(services, vmid, properties).catch(() => undefined);
-  return { bridges, mapped, cpu };
+  guest: Guest,
+  nodes: readonly string[],
+): Promise<(MissingRequirements & { readonly node: string; readonly storages: readonly string[] })[]> {
+  const needs = await guestRequirements(services, guest);
+  const volumes = migrationStrategies[guest.driver.type].volumesIn(guest.config);
+  return Promise.all(
+    nodes.map(async (node) => ({
+      ...(await findMissingRequirements(services, needs, node)),
+      node,
+      storages: missingStorages(services, volumes, node),
+    })),
+  );
+}
+
+async function guestRequirements(services: GuestServices, guest: Guest): Promise<GuestRequirements> {
+  const hardware = await migrationStrategies[guest.driver.type].hardwareRequirements(services, guest);
+  return { ...hardware, bridges: bridgesOf(guest.config.properties) };
 }
 
 export function bridgesOf(properties: ConfigProperties): string[] {
@@ -51,7 +68,7 @@ export function bridgesOf(properties: ConfigProperties): string[] {
 type QueryNode = <T>(path: string) => Promise<T | undefined>;
 
 /** Returns what a node lacks for the guest. A node that does not respond is treated as lacking nothing. */
-export async function findMissingRequirements(
+async function findMissingRequirements(
   services: GuestServices,
   needs: GuestRequirements,
   node: string,
@@ -133,11 +150,10 @@ async function missingFlags(query: QueryNode, { cpu }: GuestRequirements): Promi
 /** Throws 'state' if the target lacks something that the guest needs, listing the nodes that have it. */
 export async function assertTargetCompatible(
   services: GuestServices,
-  type: GuestType,
-  guest: StoredGuest,
+  guest: Guest,
   target: string,
 ): Promise<void> {
-  const needs = await guestRequirements(services, type, guest);
+  const needs = await guestRequirements(services, guest);
   const missing = await findMissingRequirements(services, needs, target);
   if (!hasMissingRequirements(missing)) return;
   const members = Object.keys(readMembers(services.store)?.nodes ?? {});
@@ -147,7 +163,7 @@ export async function assertTargetCompatible(
   throw new RyokanError('state', problemOf(target, missing, suitableNodes.join(', ') || '-'));
 }
 
-export const hasMissingRequirements = (missing: MissingRequirements | undefined): boolean =>
+const hasMissingRequirements = (missing: MissingRequirements | undefined): boolean =>
   missing !== undefined && missing.bridges.length + missing.devices.length + missing.cpuFlags.length > 0;
 
 function problemOf(

@@ -1,56 +1,64 @@
 /**
- * Migrates guests that have snapshots on local disks when the storage cannot send those disks as they are. A
- * temporary replication job first seeds the target node with a copy. The job is marked for removal from the
- * start and is removed once the guest is unlocked. By then, either the guest has moved or the copy is no
- * longer needed.
+ * Uses a replica on the target node for a migration, so that only the changes must be sent.
+ *
+ * If a guest has snapshots on local disks that the storage cannot send as they are, a temporary replication
+ * job first seeds the target node with a copy. The job is marked for removal from the start and is removed
+ * once the guest is unlocked. By then, either the guest has moved or the copy is no longer needed.
  */
+import { parseVolumeId, withoutBase } from '@ryokan/api/schema/volume-id.ts';
 import { changeSections } from '../config-store/documents/section-document.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
-import { type GuestType, readGuest } from '../guests/core/guest-store.ts';
-import { lxcDriver } from '../guests/lxc/driver.ts';
-import { isRunning } from '../guests/qemu/lifecycle/process.ts';
-import { type ReplicationJob, replicationCfg, replicationJobs } from '../replication/jobs.ts';
+import type { Guest } from '../guests/guest.ts';
+import {
+  type ReplicationJob,
+  replicationCfg,
+  replicationJobs,
+  replicationState,
+} from '../replication/jobs.ts';
 import { updateForMigration } from '../replication/run.ts';
-import { sendFormats } from '../storage/streams/volume-streams.ts';
-import type { TaskContext } from '../tasks/task.ts';
-import { localTrees } from './lxc/plan.ts';
-import { localVolumes } from './qemu/local-volumes.ts';
+import { replicaContents } from '../replication/source/volumes.ts';
+import { mapName } from './name-mapping.ts';
+import type { MigrationStrategy, OutgoingMigration, ProposedMigration } from './strategy.ts';
 
-export async function needsReplicationSeed(
-  services: GuestServices,
-  type: GuestType,
-  vmid: number,
-): Promise<boolean> {
-  const { file } = readGuest(services.store, type, services.settings.node, vmid);
-  if (type === 'lxc')
-    return localTrees(services, file).some(({ volid }) => lxcDriver.config.inSnapshot(file, volid));
-  const disks = localVolumes(services, file).filter(
-    ({ kind, inSnapshot }) => inSnapshot && (kind === 'disk' || kind === 'unused'),
-  );
-  if (isRunning(services.paths, vmid)) return disks.length > 0;
-  for (const { volid } of disks) {
-    const formats = await sendFormats(services, await services.storage.info(volid), { withSnapshots: true });
-    if (formats.length === 0) return true;
-  }
-  return false;
+export interface TargetReplica {
+  readonly job: ReplicationJob;
+  /** True if the replica does not exist yet. It is created for this migration, and its job ends with it. */
+  readonly isSeed: boolean;
+  /** The replicated volumes, including their snapshots. The IDs omit the base volume of a linked clone. */
+  readonly volids: readonly string[];
 }
 
-/**
- * Returns the temporary job. The first `update` call adds it to the config, by which time the guest is
- * locked.
- */
-export function seedByReplication(
+/** Returns the replica that the target node has or needs, or undefined if there is none. Changes nothing. */
+export async function planReplica(
   services: GuestServices,
-  { vmid, target }: { readonly vmid: number; readonly target: string },
-  task: TaskContext,
-): { readonly job: ReplicationJob; update(): Promise<void> } {
-  const { store, settings } = services;
+  strategy: MigrationStrategy,
+  guest: Guest,
+  target: string,
+): Promise<TargetReplica | undefined> {
+  const synced = syncedJob(services, guest.vmid, target);
+  const isSeed = synced === undefined;
+  if (isSeed && !(await strategy.needsReplicationSeed(services, guest))) return undefined;
+  const { volumes } = await replicaContents(services, guest, isSeed);
+  const job = synced ?? seedJob(services, guest.vmid, target);
+  return { job, isSeed, volids: volumes.map(({ volid }) => volid) };
+}
+
+/** Returns the replication job that has already synced the guest to the target node, if any. */
+const syncedJob = ({ store }: GuestServices, vmid: number, target: string): ReplicationJob | undefined =>
+  replicationJobs(store).find(
+    (job) =>
+      job.vmid === vmid &&
+      job.target === target &&
+      !job.removal &&
+      replicationState(store, job.id).lastSync > 0,
+  );
+
+function seedJob({ store, settings }: GuestServices, vmid: number, target: string): ReplicationJob {
   const taken = new Set(replicationJobs(store).map(({ id }) => id));
   let number = 0;
   while (taken.has(`${vmid}-${number}`)) number++;
-  const id = `${vmid}-${number}`;
-  const job: ReplicationJob = {
-    id,
+  return {
+    id: `${vmid}-${number}`,
     vmid,
     target,
     source: settings.node,
@@ -60,16 +68,38 @@ export function seedByReplication(
     removal: 'full',
     comment: undefined,
   };
-  const lines = Object.entries({ target, source: settings.node, disable: '1', remove_job: 'full' });
-  return {
-    job,
-    async update() {
-      await changeSections(store, replicationCfg, { author: task.user }, (sections) =>
-        sections.some((section) => section.id === id)
-          ? sections
-          : [...sections, { type: 'local', id, lines }],
-      );
-      await updateForMigration(services, job, task);
-    },
-  };
+}
+
+/**
+ * Creates or updates the replica, if the migration uses one. The config must already have the `migrate` lock,
+ * because the scheduler would otherwise remove a temporary job at once.
+ */
+export async function updateReplica({ services, guest, replica, task }: OutgoingMigration): Promise<void> {
+  if (!replica) return;
+  if (replica.isSeed) {
+    const { id, target } = replica.job;
+    const lines = Object.entries({
+      target,
+      source: services.settings.node,
+      disable: '1',
+      remove_job: 'full',
+    });
+    await changeSections(services.store, replicationCfg, { author: task.user }, (sections) =>
+      sections.some((section) => section.id === id) ? sections : [...sections, { type: 'local', id, lines }],
+    );
+  }
+  await updateForMigration(services, guest, replica.job, task);
+}
+
+/**
+ * Returns whether the replica can be used as the volume. This requires that the volume keeps its storage, as
+ * it always does if a snapshot references it.
+ */
+export function hasUsableReplica(
+  { request, replica }: ProposedMigration,
+  { volid, inSnapshot }: { readonly volid: string; readonly inSnapshot: boolean },
+): boolean {
+  const { storage } = parseVolumeId(volid);
+  const keepsStorage = inSnapshot || mapName(request.storages, storage) === storage;
+  return keepsStorage && replica?.volids.includes(withoutBase(volid)) === true;
 }

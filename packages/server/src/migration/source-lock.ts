@@ -1,13 +1,10 @@
-/** Target-side helpers that track the source node's config lock and choose the address to listen on. */
-import { networkInterfaces } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
-import { contains, parseIp, parseNetwork } from '@ryokan/api/ip-address.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { readMembers } from '../cluster/members-document.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { type GuestType, readGuest, type StoredGuest } from '../guests/core/guest-store.ts';
-import type { Offer } from './qemu/offer.ts';
+import { removeTargetEndpoint } from '../transfer/endpoint-file.ts';
+import type { IncomingMigration, MigrationOffer } from './strategy.ts';
 
 /** Timeout for the locked config to reach this node. */
 const configTimeoutMs = 20_000;
@@ -22,7 +19,7 @@ export async function waitForLockedConfig(
   { store }: GuestServices,
   type: GuestType,
   vmid: number,
-  { source, digest }: Pick<Offer, 'source' | 'digest'>,
+  { source, digest }: MigrationOffer,
   signal: AbortSignal,
 ): Promise<StoredGuest> {
   for (const deadline = Date.now() + configTimeoutMs; ; await sleep(5, undefined, { signal })) {
@@ -39,10 +36,27 @@ export async function waitForLockedConfig(
 }
 
 /**
- * Aborts `controller` if the source node changes the config. The source can cancel the migration at any time
- * by removing the lock.
+ * Runs the part of a migration during which this node listens for the source, and withdraws the endpoint
+ * afterward. `signal` also aborts if the source node changes the config, because the source can cancel the
+ * migration at any time by removing the lock.
  */
-export async function watchSourceLock(
+export async function whileSourceLocked<T>(
+  { services, vmid, origin, task }: IncomingMigration,
+  work: (signal: AbortSignal) => Promise<T>,
+): Promise<T> {
+  const controller = new AbortController();
+  const signal = AbortSignal.any([task.signal, controller.signal]);
+  const watching = watchSourceLock(services, origin, controller, signal);
+  try {
+    return await work(signal);
+  } finally {
+    controller.abort();
+    await watching;
+    removeTargetEndpoint(services.paths, vmid);
+  }
+}
+
+async function watchSourceLock(
   { store }: GuestServices,
   { path, revision }: StoredGuest,
   controller: AbortController,
@@ -52,22 +66,4 @@ export async function watchSourceLock(
     await sleep(pollIntervalMs, undefined, { signal }).catch(() => {});
     if (store.get(path)?.revision !== revision) controller.abort();
   }
-}
-
-/** Returns this node's address in the migration network, or its cluster address if no network is given. */
-export function migrationAddress({ store, settings }: GuestServices, network: string | undefined): string {
-  if (network === undefined) return readMembers(store)?.nodes[settings.node]?.address ?? '127.0.0.1';
-  const wanted = parseNetwork(network);
-  const own = Object.values(networkInterfaces()).flatMap((list) => list ?? []);
-  const found = own.find(({ address }) => {
-    const ip = parseIp(address);
-    return wanted && ip && contains(wanted, ip);
-  });
-  if (found) return found.address;
-  throw new RyokanError(
-    'state',
-    msg(
-      'migration.noAddress',
-    )`Node '${settings.node}' has no address in the migration network ${network}. Change the datacenter option 'migration' or the network of the node`,
-  );
 }

@@ -167,7 +167,9 @@ export async function requestReplicaRemoval(store: ConfigStore, vmid: number, au
   const ids = replicationJobs(store).flatMap((job) => (job.vmid === vmid && !job.removal ? job.id : []));
   if (ids.length === 0) return;
   await changeSections(store, replicationCfg, { author }, (sections) =>
-    sections.map((one) => (ids.includes(one.id) ? withValues(one, { remove_job: ['full'] }) : one)),
+    sections.map((section) =>
+      ids.includes(section.id) ? withValues(section, { remove_job: ['full'] }) : section,
+    ),
   );
 }
 

@@ -1,14 +1,11 @@
 /** Runs a replication job once, stores its state for the next run, and reports failures. */
 
 import { messageOf, RyokanError, textOf } from '@ryokan/api/errors.ts';
-import { replicationFields } from '@ryokan/api/schema/cluster-options.ts';
-import { parsePropertyString } from '@ryokan/api/schema/property-string.ts';
 import { msg, withTexts } from '@ryokan/api/text.ts';
 import { callNode } from '../cluster/rpc/node-calls.ts';
-import { datacenterOption } from '../config-store/documents/datacenter-options.ts';
-import { guestLock } from '../guests/core/guest-lock.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
-import { assertGuestUnlocked, type GuestType, guestOwner, readGuest } from '../guests/core/guest-store.ts';
+import { assertGuestUnlocked, guestOwner } from '../guests/core/guest-store.ts';
+import { type LockedGuest, withLockedGuest } from '../guests/guest.ts';
 import { notify } from '../notifications/outbox.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import {
@@ -21,8 +18,7 @@ import {
   reverseJob,
   writeReplicationState,
 } from './jobs.ts';
-import { sendContainer } from './lxc/send.ts';
-import { sendVm } from './qemu/send.ts';
+import { sendReplica } from './source/send.ts';
 import { promoteReplica } from './target/promote.ts';
 
 /**
@@ -43,7 +39,7 @@ export async function runReplication(services: GuestServices, id: string, task: 
         'replication.notHere',
       )`Guest ${job.vmid} of replication job '${id}' is not on node '${nodeSettings.node}'`,
     );
-  if (job.target === nodeSettings.node) return completeFailover(services, job, owner.type, task);
+  if (job.target === nodeSettings.node) return completeFailover(services, job, task);
   const previous = replicationState(store, id);
   const begin = Date.now();
   const { upid } = task;
@@ -54,13 +50,10 @@ export async function runReplication(services: GuestServices, id: string, task: 
     ...(previous.formerNode === undefined ? {} : { formerNode: previous.formerNode }),
   });
   try {
-    const result = await guestLock(services, owner.type, job.vmid, task, async () => {
+    const result = await withLockedGuest(services, job.vmid, task, async (guest) => {
       await promoteReplica(services, job.vmid, task);
-      assertGuestUnlocked(
-        readGuest(store, owner.type, nodeSettings.node, job.vmid).file.properties,
-        owner.type,
-      );
-      return senders[owner.type](services, job, previous, networkOf(services), task);
+      assertGuestUnlocked(guest.config.properties, guest.driver.type);
+      return sendReplica(services, guest, job, previous, task);
     });
     await writeReplicationState(store, id, { ...noState, ...result, ...runInfo() });
   } catch (error) {
@@ -80,10 +73,9 @@ export async function runReplication(services: GuestServices, id: string, task: 
 async function completeFailover(
   services: GuestServices,
   { id, vmid }: ReplicationJob,
-  type: GuestType,
   task: TaskContext,
 ): Promise<void> {
-  await guestLock(services, type, vmid, task, async () => {
+  await withLockedGuest(services, vmid, task, async () => {
     const { store, settings } = services;
     // A migration that held the lock before us may already have reversed the job.
     const job = replicationJobs(store).find((candidate) => candidate.id === id);
@@ -103,30 +95,22 @@ async function completeFailover(
   });
 }
 
-/** VM disks are sent based on QEMU's dirty bitmaps. Container file trees are sent by comparison. */
-const senders: Readonly<Record<GuestType, typeof sendVm>> = { qemu: sendVm, lxc: sendContainer };
-
 /**
  * Updates the replica on the node that a guest is about to migrate to. The replica can no longer be used for
- * failover afterward, because the migration writes to it. The caller must hold the guest lock.
+ * failover afterward, because the migration writes to it.
  */
 export async function updateForMigration(
   services: GuestServices,
+  guest: LockedGuest,
   job: ReplicationJob,
   task: TaskContext,
 ): Promise<void> {
   const { store } = services;
   const state = replicationState(store, job.id);
-  const send = senders[guestOwner(store, job.vmid)?.type ?? 'qemu'];
-  const { volumes } = await send(services, job, state, networkOf(services), task);
+  const { volumes } = await sendReplica(services, guest, job, state, task);
   const { unchanged: _unchanged, ...kept } = state;
   // Reset the timestamps, so that the job runs again immediately if the migration fails.
   await writeReplicationState(store, job.id, { ...kept, volumes, lastSync: 0, lastTry: 0 });
-}
-
-function networkOf({ store }: GuestServices): string | undefined {
-  const text = datacenterOption(store, 'replication') ?? datacenterOption(store, 'migration');
-  return text === undefined ? undefined : parsePropertyString(replicationFields, text).network;
 }
 
 async function removeCopy(services: GuestServices, job: ReplicationJob, task: TaskContext): Promise<void> {

@@ -6,7 +6,7 @@ import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from 'nod
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { DataPaths } from '../host/paths.ts';
-import type { TargetEndpoint } from '../migration/qemu/offer.ts';
+import type { TargetEndpoint } from './endpoint.ts';
 
 const endpointPath = (paths: DataPaths, name: number | string): string =>
   join(paths.qemuRun, `${name}.landing`);

@@ -4,8 +4,8 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { callNode } from '../cluster/rpc/node-calls.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
-import type { TargetEndpoint } from '../migration/qemu/offer.ts';
 import type { TaskContext } from '../tasks/task.ts';
+import type { TargetEndpoint } from './endpoint.ts';
 
 export interface TargetTask {
   readonly services: GuestServices;

@@ -5,15 +5,13 @@
 
 import { messageOf } from '@ryokan/api/errors.ts';
 import { lxcShutdown, lxcStart, lxcStop } from '@ryokan/api/methods/lxc/lxc.ts';
-import { lxcMigrate } from '@ryokan/api/methods/migration/lxc-migration.ts';
-import { qemuMigrate } from '@ryokan/api/methods/migration/qemu-migration.ts';
 import { nodeReplicationRun } from '@ryokan/api/methods/migration/replication.ts';
 import { qemuShutdown, qemuStart, qemuStop } from '@ryokan/api/methods/qemu/qemu.ts';
-import { assertGuestUnlocked, guestOwner } from '../../guests/core/guest-store.ts';
+import { guestOwner } from '../../guests/core/guest-store.ts';
 import { epochOf } from '../../guests/core/ha-start.ts';
-import { handOver } from '../../guests/core/ownership.ts';
 import type { Services } from '../../guests/core/services.ts';
 import { isGuestRunning } from '../../guests/drivers.ts';
+import { startMigration } from '../../migration/migrate.ts';
 import { replicationJobs } from '../../replication/jobs.ts';
 import { vmidOf } from '../configuration.ts';
 import type { Outcome, Work } from '../env.ts';
@@ -98,22 +96,8 @@ export class GuestActions {
         await tasks.start(nodeReplicationRun, { node: settings.node, id: job.id }, author),
       );
     if (runs() && !isOnline && (await this.stop(vmid, undefined)) === 'failed') return 'failed';
-    const from = settings.node;
-    if (!this.isContainer(vmid))
-      return this.waitForTask(
-        await tasks.start(qemuMigrate, { node: from, vmid, target: to, online: runs() }, author),
-      );
-    if (job) return this.waitForTask(await tasks.start(lxcMigrate, { node: from, vmid, target: to }, author));
-    // All volumes must be on shared storage, because the target would otherwise have been rejected.
-    await handOver(store, { type: 'lxc', vmid, from, to }, author, (file) => {
-      assertGuestUnlocked(file.properties, 'lxc');
-      return file;
-    });
-    return 'done';
-  }
-
-  private isContainer(vmid: number): boolean {
-    return guestOwner(this.services.store, vmid)?.type === 'lxc';
+    const upid = await startMigration(this.services, { vmid, target: to }, author);
+    return upid === undefined ? 'done' : this.waitForTask(upid);
   }
 
   private methodsOf(vmid: number) {

@@ -1,16 +1,12 @@
-/** Messages exchanged by the two nodes of a container migration. */
+/** The offer with which the source node starts a container migration. */
+
+import type { MigrationOffer } from '../strategy.ts';
 import type { MovingTree } from './plan.ts';
 
-/** Sent by the source node. */
-export interface ContainerOffer {
-  readonly source: string;
-  /** Digest of the locked config. The target node waits until it sees this version. */
-  readonly digest: string;
+export interface ContainerOffer extends MigrationOffer {
   readonly volumes: readonly MovingTree[];
   /** True if the container is running and must be restarted on the target. */
   readonly restart: boolean;
-  /** CIDR of the migration network. */
-  readonly network?: string;
   /** ID of a replication job to the target node. The replica is brought up to date before the handover. */
   readonly replication?: string;
 }

@@ -3,35 +3,18 @@
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { lxcUnusedKeys, lxcVolumeKeys } from '@ryokan/api/schema/lxc-config.ts';
-import { parseVolumeId, parseVolumeName, withoutBase } from '@ryokan/api/schema/volume-id.ts';
+import { parseVolumeId, parseVolumeName } from '@ryokan/api/schema/volume-id.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import type { GuestConfigFile } from '../../guests/core/config/config-file.ts';
+import type { GuestDisk } from '../../guests/core/driver.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
-import { readGuest } from '../../guests/core/guest-store.ts';
+import type { Guest } from '../../guests/guest.ts';
 import { lxcDriver } from '../../guests/lxc/driver.ts';
-import { isRunning } from '../../guests/lxc/lifecycle/process.ts';
 import { parseVolume, volumeKind } from '../../guests/lxc/volumes/volume-value.ts';
 import type { VolumeFormat } from '../../storage/driver.ts';
-import { isShared } from '../../storage/storage-config.ts';
-import { assertStoragesOnTarget, isOnNode } from '../qemu/local-volumes.ts';
-
-export interface ContainerMigrationRequest {
-  readonly vmid: number;
-  readonly target: string;
-  /** Allow shutting down a running container and restarting it on the target node. */
-  readonly restart: boolean;
-  readonly online: boolean;
-  /**
-   * Maps source storages to target storages. `*` matches all others. Without an entry, the target storage has
-   * the same name.
-   */
-  readonly storages: ReadonlyMap<string, string>;
-  /**
-   * Volumes that are replicated to the target node, including their snapshots. The IDs omit the base volume
-   * of a linked clone.
-   */
-  readonly replicas?: readonly string[];
-}
+import { hasUsableReplica } from '../replica.ts';
+import { assertSharedStoragesOnTarget, onLocalStorage, requireTargetStorage } from '../storages.ts';
+import type { ProposedMigration } from '../strategy.ts';
 
 /** A volume that is copied to the target node. */
 export interface MovingTree {
@@ -56,19 +39,11 @@ export interface ContainerMigrationPlan {
   readonly replicas: readonly string[];
 }
 
-interface UsedVolume {
-  readonly key: string;
-  readonly volid: string;
-}
-
 /** Returns the migration plan. Throws if the container cannot be migrated. */
-export async function planContainerMigration(
-  services: GuestServices,
-  request: ContainerMigrationRequest,
-): Promise<ContainerMigrationPlan> {
-  const { vmid, target } = request;
-  const { file } = readGuest(services.store, 'lxc', services.settings.node, vmid);
-  const running = isRunning(services.paths, vmid);
+export async function planContainerMigration(migration: ProposedMigration): Promise<ContainerMigrationPlan> {
+  const { services, guest, request } = migration;
+  const file = guest.config;
+  const running = guest.isRunning();
   if (running && !request.restart) throwRestartRequired(request.online);
   const bound = boundMounts(file)[0];
   if (bound)
@@ -77,13 +52,13 @@ export async function planContainerMigration(
         'migration.boundMount',
       )`cannot migrate local ${bound.kind} mount point '${bound.key}'. Remove it, or set shared=1 if all nodes have the same content there`,
     );
-  assertStoragesOnTarget(services, vmid, target, (node) => missingStoragesOf(services, file, node));
-  const local = localTrees(services, file);
+  assertSharedStoragesOnTarget(migration, usedVolumes(file));
+  const inSnapshot = (volid: string) => guest.driver.config.inSnapshot(file, volid);
   const placed = await Promise.all(
-    local.map((tree) => planVolume(services, request, tree, lxcDriver.config.inSnapshot(file, tree.volid))),
+    localTrees(services, file).map((tree) => planVolume(migration, tree, inSnapshot(tree.volid))),
   );
-  const isReplica = ({ volid, storage }: MovingTree) =>
-    storage === parseVolumeId(volid).storage && (request.replicas ?? []).includes(withoutBase(volid));
+  const isReplica = ({ volid }: MovingTree) =>
+    hasUsableReplica(migration, { volid, inSnapshot: inSnapshot(volid) });
   for (const volume of placed) assertMovable(file, volume, isReplica(volume));
   return {
     running,
@@ -115,26 +90,19 @@ export function boundMounts(file: GuestConfigFile): { key: string; kind: 'bind' 
   });
 }
 
-/** Returns the shared storages that the container uses and that are not available on `target`. */
-export function missingStoragesOf(
-  services: Pick<GuestServices, 'storage'>,
-  file: GuestConfigFile,
-  target: string,
-): string[] {
-  const shared = usedVolumes(file).filter(({ volid }) => isOnShared(services, volid));
-  const names = new Set(shared.map(({ volid }) => parseVolumeId(volid).storage));
-  return [...names].filter((name) => !isOnNode(services, name, target));
-}
-
 /** Returns the container's volumes that are on local storage. */
-export const localTrees = (services: Pick<GuestServices, 'storage'>, file: GuestConfigFile): UsedVolume[] =>
-  usedVolumes(file).filter(({ volid }) => !isOnShared(services, volid));
+export const localTrees = (services: Pick<GuestServices, 'storage'>, file: GuestConfigFile): GuestDisk[] =>
+  onLocalStorage(services, usedVolumes(file));
 
-const isOnShared = ({ storage }: Pick<GuestServices, 'storage'>, volid: string): boolean =>
-  isShared(storage.config(parseVolumeId(volid).storage));
+/** Returns whether a local volume has snapshots, which rsync cannot transfer by itself. */
+export const needsReplicationSeed = async (
+  services: GuestServices,
+  { config, driver }: Guest,
+): Promise<boolean> =>
+  localTrees(services, config).some(({ volid }) => driver.config.inSnapshot(config, volid));
 
-export function usedVolumes(file: GuestConfigFile): UsedVolume[] {
-  const found = new Map<string, UsedVolume>();
+export function usedVolumes(file: GuestConfigFile): GuestDisk[] {
+  const found = new Map<string, GuestDisk>();
   for (const properties of [file.properties, file.pending.properties]) {
     for (const key of [...lxcVolumeKeys, ...lxcUnusedKeys]) {
       const text = properties[key];
@@ -149,7 +117,7 @@ export function usedVolumes(file: GuestConfigFile): UsedVolume[] {
  * Throws if a local volume cannot be migrated. `isReplica` means that the target node also has the volume's
  * snapshots.
  */
-function assertMovable(file: GuestConfigFile, { volid }: UsedVolume, isReplica: boolean): void {
+function assertMovable(file: GuestConfigFile, { volid }: GuestDisk, isReplica: boolean): void {
   if (!isReplica && lxcDriver.config.inSnapshot(file, volid))
     throw stateError(
       msg(
@@ -166,21 +134,13 @@ function assertMovable(file: GuestConfigFile, { volid }: UsedVolume, isReplica: 
 }
 
 async function planVolume(
-  services: GuestServices,
-  { target, storages }: ContainerMigrationRequest,
-  { key, volid }: UsedVolume,
+  migration: ProposedMigration,
+  { key, volid }: GuestDisk,
   /** True if a snapshot references the volume. */
   inSnapshot: boolean,
 ): Promise<MovingTree> {
-  const from = parseVolumeId(volid).storage;
-  const storage = inSnapshot ? from : (storages.get(from) ?? storages.get('*') ?? from);
-  services.storage.assertContentAllowed(storage, lxcDriver.volumes.content);
-  if (!isOnNode(services, storage, target))
-    throw stateError(
-      msg(
-        'migration.noStorage',
-      )`Storage '${storage}' is not available on node '${target}'. Choose a target storage for '${volid}'`,
-    );
+  const { services } = migration;
+  const storage = requireTargetStorage(migration, volid, inSnapshot);
   const { format, size } = await services.storage.info(volid);
   return {
     key,

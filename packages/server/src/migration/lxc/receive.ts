@@ -9,13 +9,11 @@ import { formatSize } from '../../guests/core/config/disk-size.ts';
 import { settleCopyUndo } from '../../guests/core/copy/undo-names.ts';
 import { allocateCopyTarget } from '../../guests/core/copy/volume-copy.ts';
 import { replaceVolume } from '../../guests/core/copy/volume-switch.ts';
-import { guestLock } from '../../guests/core/guest-lock.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { type StoredGuest, updateGuestConfigFile, withoutConfigLock } from '../../guests/core/guest-store.ts';
 import { removeVolumeIfExists } from '../../guests/core/owned-volumes.ts';
 import { handOver } from '../../guests/core/ownership.ts';
-import { receiveTree } from '../../guests/lxc/copy/rsync.ts';
-import { withMountedTrees } from '../../guests/lxc/copy/tree-transfer.ts';
+import { withTreeReceiver } from '../../guests/lxc/copy/tree-transfer.ts';
 import { lxcDriver } from '../../guests/lxc/driver.ts';
 import { startContainer } from '../../guests/lxc/lifecycle/start.ts';
 import { initEmptyVolume } from '../../guests/lxc/volumes/volumes.ts';
@@ -30,10 +28,12 @@ import { withLocalVolumeIds } from '../../replication/target/snapshots.ts';
 import type { VolumeFormat } from '../../storage/driver.ts';
 import { listenForNode } from '../../storage/streams/node-stream.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import { announceTargetEndpoint, isSent, removeTargetEndpoint } from '../../transfer/endpoint-file.ts';
+import { migrationAddress } from '../../transfer/endpoint.ts';
+import { announceTargetEndpoint, isSent } from '../../transfer/endpoint-file.ts';
 import { takeOver } from '../handover.ts';
-import { migrationAddress, waitForLockedConfig, watchSourceLock } from '../source-lock.ts';
-import { cleanUpMigrationTargetUndo, finishContainerUndo } from '../undo-names.ts';
+import { whileSourceLocked } from '../source-lock.ts';
+import type { IncomingMigration } from '../strategy.ts';
+import { finishContainerUndo } from '../undo-names.ts';
 import type { ContainerOffer } from './offer.ts';
 import type { MovingTree } from './plan.ts';
 
@@ -51,45 +51,30 @@ interface PlacedTree extends MovingTree {
   readonly placedSize: number;
 }
 
-export async function receiveContainer(
-  services: GuestServices,
-  vmid: number,
-  offer: ContainerOffer,
-  task: TaskContext,
-): Promise<void> {
-  await guestLock(services, 'lxc', vmid, task, async () => {
-    const origin = await waitForLockedConfig(services, 'lxc', vmid, offer, task.signal);
-    task.undo(cleanUpMigrationTargetUndo, { vmid });
-    const watchAbort = new AbortController();
-    const signal = AbortSignal.any([task.signal, watchAbort.signal]);
-    const watching = watchSourceLock(services, origin, watchAbort, signal);
-    let trees: readonly PlacedTree[] = [];
-    try {
-      trees = await allocateTrees(services, vmid, offer.volumes, task);
-      await receiveTrees(services, vmid, trees, offer, signal);
-    } finally {
-      watchAbort.abort();
-      await watching;
-      removeTargetEndpoint(services.paths, vmid);
-    }
-    const { replication, restart } = offer;
-    const replica = replication === undefined ? undefined : readReplica(services.paths, replication);
-    const copied = replica?.volumes ?? [];
-    const file = await withLocalVolumeIds(services, lxcDriver, withPlaced(origin.file, trees), copied);
-    if (replication !== undefined) await markReplicaTaken(services.paths, replication);
-    await takeOver(services, 'lxc', origin, file, task.user, task.signal, restart);
-    task.keep();
-    try {
-      if (restart) await startOnTarget(services, offer, origin, trees, task);
-      else if (replication !== undefined) await removeReplicaMetadata(services.paths, replication);
-      // Remove the replicas of volumes that were migrated to a different storage.
-      await removeIfUnreferenced(services, vmid, copied).catch((error: unknown) => task.warn(textOf(error)));
-    } catch (error) {
-      // The source node owns the container again, so the local volumes become its replica again.
-      if (replication !== undefined && replica) await writeReplica(services.paths, replication, replica);
-      throw error;
-    }
+export async function receiveContainer(migration: IncomingMigration, offer: ContainerOffer): Promise<void> {
+  const { services, vmid, origin, task } = migration;
+  const trees = await whileSourceLocked(migration, async (signal) => {
+    const allocated = await allocateTrees(services, vmid, offer.volumes, task);
+    await receiveTrees(services, vmid, allocated, offer, signal);
+    return allocated;
   });
+  const { replication, restart } = offer;
+  const replica = replication === undefined ? undefined : readReplica(services.paths, replication);
+  const copied = replica?.volumes ?? [];
+  const file = await withLocalVolumeIds(services, lxcDriver, withPlaced(origin.file, trees), copied);
+  if (replication !== undefined) await markReplicaTaken(services.paths, replication);
+  await takeOver(services, 'lxc', origin, file, task.user, task.signal, restart);
+  task.keep();
+  try {
+    if (restart) await startOnTarget(services, offer, origin, trees, task);
+    else if (replication !== undefined) await removeReplicaMetadata(services.paths, replication);
+    // Remove the replicas of volumes that were migrated to a different storage.
+    await removeIfUnreferenced(services, vmid, copied).catch((error: unknown) => task.warn(textOf(error)));
+  } catch (error) {
+    // The source node owns the container again, so the local volumes become its replica again.
+    if (replication !== undefined && replica) await writeReplica(services.paths, replication, replica);
+    throw error;
+  }
 }
 
 async function allocateTrees(
@@ -152,21 +137,10 @@ async function receiveTrees(
     format: placedFormat,
   }));
   try {
-    await withMountedTrees(services, incoming, async (placeOf) => {
-      const open = new Set<Promise<void>>();
-      server.on('secureConnection', (connection) => {
-        connection.on('error', () => {});
-        const work = receiveTree(connection, placeOf, signal)
-          .catch((error: unknown) => services.log.warn({ vmid, error }, 'a volume was not received'))
-          .finally(() => {
-            connection.end();
-            open.delete(work);
-          });
-        open.add(work);
-      });
+    await withTreeReceiver(services, server, incoming, signal, async (drain) => {
       announceTargetEndpoint(services.paths, vmid, address);
       while (!isSent(services.paths, vmid)) await sleep(pollIntervalMs, undefined, { signal });
-      await Promise.all(open);
+      await drain();
     });
   } finally {
     server.close();

@@ -3,8 +3,10 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { urlHost } from '@ryokan/api/host-port.ts';
 import { guestOwner, type StoredGuest } from '../../guests/core/guest-store.ts';
 import type { JsonObject, QmpClient } from '../../guests/qemu/qmp/client.ts';
+import type { TargetEndpoint } from '../../transfer/endpoint.ts';
 import { targetMustWait } from '../../transfer/target-space.ts';
 import { waitForTargetEndpoint } from '../../transfer/target-task.ts';
+import { waitForConfigHandover } from '../release.ts';
 import {
   addCredentials,
   credentials,
@@ -14,10 +16,10 @@ import {
   writeKey,
 } from './channel.ts';
 import { protectedAddresses, sendConnections } from './conntrack.ts';
-import { isWritten, type MovingVolume, type Offer, type TargetEndpoint } from './offer.ts';
+import { isWritten, type MovingVolume, type VmOffer } from './offer.ts';
 import { beginDifference, type Difference, endDifferences, sendDifferences } from './replica-difference.ts';
 import { type Destination, prepareSending, sendRunningGuest } from './send-running.ts';
-import { killSourceQemu, migrationJobName, waitForConfigHandover } from './source-cleanup.ts';
+import { killSourceQemu, migrationJobName } from './source-cleanup.ts';
 import type { SourceState } from './source-state.ts';
 
 const uses = ['memory', 'disks'] as const;
@@ -74,7 +76,7 @@ export async function sendRunning(
  * must be transferred.
  */
 async function prepareSource(
-  { services, vmid, offer, options }: SourceState,
+  { services, vmid, request, offer, options }: SourceState,
   qmp: QmpClient,
 ): Promise<readonly string[]> {
   if (offer.key !== undefined) {
@@ -82,12 +84,12 @@ async function prepareSource(
     await addCredentials(qmp, services.paths, vmid, uses);
   }
   await prepareSending(qmp, offer.encrypted ? credentials : undefined, options);
-  return options.withConnections ? protectedAddresses(services, vmid, qmp) : [];
+  return request.withConnections !== false ? protectedAddresses(services, vmid, qmp) : [];
 }
 
 async function beginDifferences(
   qmp: QmpClient,
-  { volumes, replication }: Offer,
+  { volumes, replication }: VmOffer,
   endpoint: TargetEndpoint,
 ): Promise<ReadonlyMap<string, Difference>> {
   const differences = new Map<string, Difference>();

@@ -1,9 +1,10 @@
-/** Messages exchanged by the two nodes of a migration. */
+/** The offer with which the source node starts a VM migration. */
 
 import type { RunningHardware } from '../../guests/qemu/saved-state/save.ts';
 import type { VolumeFormat } from '../../storage/driver.ts';
 import type { StreamFormat } from '../../storage/streams/format.ts';
 import type { StreamAddress } from '../../storage/streams/node-stream.ts';
+import type { MigrationOffer } from '../strategy.ts';
 
 /** A volume that is migrated with the guest. */
 export interface MovingVolume {
@@ -45,11 +46,7 @@ export interface ReversedReplication {
   readonly isOver?: boolean;
 }
 
-/** Sent by the source node. */
-export interface Offer {
-  readonly source: string;
-  /** Digest of the locked config. The target node waits until it sees this version. */
-  readonly digest: string;
+export interface VmOffer extends MigrationOffer {
   readonly volumes: readonly MovingVolume[];
   /** Undefined for a stopped guest. */
   readonly running?: { readonly hardware: RunningHardware; readonly paused: boolean };
@@ -60,20 +57,7 @@ export interface Offer {
    * generates one.
    */
   readonly key?: string;
-  /** CIDR of the migration network. */
-  readonly network?: string;
   readonly replication?: ReversedReplication;
   /** Addresses from which the target node fetches volumes, by volume ID. */
   readonly streams?: Readonly<Record<string, StreamAddress>>;
-}
-
-/** Sent by the target node as soon as it is listening. */
-export interface TargetEndpoint {
-  readonly host: string;
-  /** Port for the memory stream. Undefined for a stopped guest. */
-  readonly port?: number;
-  /** Port of the NBD server, which has one export per disk, named after its config key. */
-  readonly diskPort?: number;
-  /** Hex key. Undefined without encryption. */
-  readonly key?: string;
 }

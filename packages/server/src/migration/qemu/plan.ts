@@ -1,46 +1,19 @@
 /** Determines which volumes a VM migration must copy, and checks that the VM can be migrated. */
 import { RyokanError } from '@ryokan/api/errors.ts';
-import { parseVolumeId, withoutBase } from '@ryokan/api/schema/volume-id.ts';
+import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
-import { readGuest } from '../../guests/core/guest-store.ts';
-import { qemuDriver } from '../../guests/qemu/driver.ts';
-import { isRunning } from '../../guests/qemu/lifecycle/process.ts';
+import type { Guest } from '../../guests/guest.ts';
 import type { StreamFormat } from '../../storage/streams/format.ts';
 import { sendFormats } from '../../storage/streams/volume-streams.ts';
-import {
-  assertStoragesOnTarget,
-  isOnNode,
-  type LocalVolume,
-  localVolumes,
-  missingStorages,
-} from './local-volumes.ts';
+import { hasUsableReplica } from '../replica.ts';
+import { assertSharedStoragesOnTarget, requireTargetStorage } from '../storages.ts';
+import type { ProposedMigration } from '../strategy.ts';
+import { type LocalVolume, localVolumes, volumesIn } from './local-volumes.ts';
 import { liveMigrationBlockers, nodeDevices } from './node-devices.ts';
 import type { MovingVolume } from './offer.ts';
 
-export interface MigrationRequest {
-  readonly vmid: number;
-  readonly target: string;
-  /** Allow live migration. */
-  readonly online: boolean;
-  readonly withLocalDisks: boolean;
-  /** Allow migrating a stopped guest that uses devices that only this node has. */
-  readonly force?: boolean;
-  /**
-   * Maps source storages to target storages. `*` matches all others. Without an entry, the target storage has
-   * the same name.
-   */
-  readonly storages: ReadonlyMap<string, string>;
-  /**
-   * Volumes that are replicated to the target node, including their snapshots. The IDs omit the base volume
-   * of a linked clone.
-   */
-  readonly replicas?: readonly string[];
-  /** True if the replicas do not exist yet and are created just for this migration. */
-  readonly copiesFirst?: boolean;
-}
-
-export interface MigrationPlan {
+export interface VmMigrationPlan {
   readonly running: boolean;
   readonly volumes: readonly MovingVolume[];
 }
@@ -49,36 +22,33 @@ export interface MigrationPlan {
  * Returns the migration plan. Throws if the VM cannot be migrated, reporting problems in the order in which
  * the user can fix them.
  */
-export async function planMigration(
-  services: GuestServices,
-  request: MigrationRequest,
-): Promise<MigrationPlan> {
-  const { vmid, target } = request;
-  const guest = readGuest(services.store, 'qemu', services.settings.node, vmid);
-  const running = isRunning(services.paths, vmid);
+export async function planVmMigration(migration: ProposedMigration): Promise<VmMigrationPlan> {
+  const { services, guest, request, replica } = migration;
+  const { vmid, config } = guest;
+  const running = guest.isRunning();
   if (running && !request.online)
     throw stateError(
       msg('migration.running')`VM ${vmid} is running. Use online migration (--online), or shut it down first`,
     );
-  const bound = liveMigrationBlockers(services.store, guest.file.properties);
+  const bound = liveMigrationBlockers(services.store, config.properties);
   if (running && bound.length > 0)
     throw stateError(
       msg(
         'migration.boundResources',
       )`can't migrate VM which uses local devices: ${bound.join(', ')}. Shut it down first, or detach them`,
     );
-  const unmapped = nodeDevices(guest.file.properties).filter(({ mapping }) => !mapping);
+  const unmapped = nodeDevices(config.properties).filter(({ mapping }) => !mapping);
   if (unmapped.length > 0 && !request.force)
     throw stateError(
       msg(
         'migration.unmappedDevices',
       )`can't migrate VM which uses local devices: ${unmapped.map(({ key }) => key).join(', ')}. Detach them, or use resource mappings with devices of both nodes`,
     );
-  assertStoragesOnTarget(services, vmid, target, (node) => missingStorages(services, guest.file, node));
-  const local = localVolumes(services, guest.file);
-  for (const volume of local) assertMovable(volume, running && !hasUsableReplica(request, volume));
+  assertSharedStoragesOnTarget(migration, volumesIn(config));
+  const local = localVolumes(services, config);
+  for (const volume of local) assertMovable(volume, running && !hasUsableReplica(migration, volume));
   const moving = local.filter(
-    (volume) => volume.kind !== 'cloudinit' && (request.copiesFirst || !hasUsableReplica(request, volume)),
+    (volume) => volume.kind !== 'cloudinit' && (replica?.isSeed || !hasUsableReplica(migration, volume)),
   );
   if (running && moving.length > 0 && !request.withLocalDisks)
     throw stateError(
@@ -88,7 +58,7 @@ export async function planMigration(
     );
   return {
     running,
-    volumes: await Promise.all(local.map((volume) => planVolume(services, request, volume, running))),
+    volumes: await Promise.all(local.map((volume) => planVolume(migration, volume, running))),
   };
 }
 
@@ -107,36 +77,17 @@ function assertMovable({ key, volid, kind, inSnapshot }: LocalVolume, running: b
     );
 }
 
-/** Returns whether the target node has a replica that can be used as the volume. */
-function hasUsableReplica(
-  { replicas, storages }: MigrationRequest,
-  { volid, inSnapshot }: Pick<LocalVolume, 'volid' | 'inSnapshot'>,
-): boolean {
-  const from = parseVolumeId(volid).storage;
-  const wanted = inSnapshot ? from : (storages.get(from) ?? storages.get('*') ?? from);
-  return wanted === from && replicas?.includes(withoutBase(volid)) === true;
-}
-
 async function planVolume(
-  services: GuestServices,
-  request: MigrationRequest,
+  migration: ProposedMigration,
   volume: LocalVolume,
   running: boolean,
 ): Promise<MovingVolume> {
-  const { target, storages } = request;
+  const { services } = migration;
   const { key, volid, kind } = volume;
-  const from = parseVolumeId(volid).storage;
-  const isReplica = hasUsableReplica(request, volume);
+  const isReplica = hasUsableReplica(migration, volume);
   const stream = isReplica ? undefined : await streamOf(services, volume, running);
   // Streamed and replicated volumes keep their storage, because snapshots reference them by ID.
-  const storage = stream || isReplica ? from : (storages.get(from) ?? storages.get('*') ?? from);
-  services.storage.assertContentAllowed(storage, qemuDriver.volumes.content);
-  if (!isOnNode(services, storage, target))
-    throw stateError(
-      msg(
-        'migration.noStorage',
-      )`Storage '${storage}' is not available on node '${target}'. Choose a target storage for '${volid}'`,
-    );
+  const storage = requireTargetStorage(migration, volid, stream !== undefined || isReplica);
   const { format, size } = await services.storage.info(volid);
   const generated = kind === 'cloudinit';
   return {
@@ -173,6 +124,22 @@ async function streamOf(
       'migration.snapshotsStay',
     )`Storage '${parseVolumeId(volid).storage}' cannot send '${volid}' with its snapshots. Delete the snapshots, or move the disk to a shared storage first`,
   );
+}
+
+/**
+ * Returns whether a disk has snapshots that cannot be streamed, either because the VM is running or because
+ * the storage has no format for them.
+ */
+export async function needsReplicationSeed(services: GuestServices, guest: Guest): Promise<boolean> {
+  const disks = localVolumes(services, guest.config).filter(
+    ({ kind, inSnapshot }) => inSnapshot && (kind === 'disk' || kind === 'unused'),
+  );
+  if (guest.isRunning()) return disks.length > 0;
+  for (const { volid } of disks) {
+    const formats = await sendFormats(services, await services.storage.info(volid), { withSnapshots: true });
+    if (formats.length === 0) return true;
+  }
+  return false;
 }
 
 const stateError = (problem: Text): RyokanError => new RyokanError('state', problem);

@@ -10,9 +10,7 @@ import type { GuestConfigFile } from '../../guests/core/config/config-file.ts';
 import { settleCopyUndo } from '../../guests/core/copy/undo-names.ts';
 import { allocateCopyTarget } from '../../guests/core/copy/volume-copy.ts';
 import { replaceVolume } from '../../guests/core/copy/volume-switch.ts';
-import { guestLock } from '../../guests/core/guest-lock.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
-import type { StoredGuest } from '../../guests/core/guest-store.ts';
 import { createCloudInitDrive } from '../../guests/qemu/cloud-init/drive.ts';
 import { writeCloudInit } from '../../guests/qemu/cloud-init/refresh.ts';
 import { vmMemoryMib } from '../../guests/qemu/command-line/context.ts';
@@ -38,10 +36,12 @@ import type { StreamFormat } from '../../storage/streams/format.ts';
 import { openStream, type StreamAddress } from '../../storage/streams/node-stream.ts';
 import { receiveVolume } from '../../storage/streams/volume-streams.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import { announceTargetEndpoint, removeTargetEndpoint } from '../../transfer/endpoint-file.ts';
+import type { TargetEndpoint } from '../../transfer/endpoint.ts';
+import { migrationAddress } from '../../transfer/endpoint.ts';
+import { announceTargetEndpoint } from '../../transfer/endpoint-file.ts';
 import { storeWithIncomingGuest, takeOver } from '../handover.ts';
-import { migrationAddress, waitForLockedConfig, watchSourceLock } from '../source-lock.ts';
-import { cleanUpMigrationTargetUndo } from '../undo-names.ts';
+import { whileSourceLocked } from '../source-lock.ts';
+import type { IncomingMigration } from '../strategy.ts';
 import {
   addCredentials,
   credentials,
@@ -51,59 +51,42 @@ import {
   removeMigrationKey,
   writeKey,
 } from './channel.ts';
-import { isWritten, type MovingVolume, type Offer, type TargetEndpoint } from './offer.ts';
+import { isWritten, type MovingVolume, type VmOffer } from './offer.ts';
 import { receiveImages } from './receive-images.ts';
 import { startReverseDirtyBitmaps } from './replica-difference.ts';
 
-export async function receiveGuest(
-  services: GuestServices,
-  vmid: number,
-  offer: Offer,
-  task: TaskContext,
-): Promise<void> {
-  await guestLock(services, 'qemu', vmid, task, async () => {
-    const origin = await waitForLockedConfig(services, 'qemu', vmid, offer, task.signal);
-    task.undo(cleanUpMigrationTargetUndo, { vmid });
-    const { replication } = offer;
-    if (replication) {
-      await mergeIncrement(services, replication.job, task);
-      await markReplicaTaken(services.paths, replication.job);
-    }
-    const copied = replication ? (readReplica(services.paths, replication.job)?.volumes ?? []) : [];
-    const file = await createTargetVolumes(services, vmid, origin.file, offer, task);
-    const watchAbort = new AbortController();
-    const signal = AbortSignal.any([task.signal, watchAbort.signal]);
-    const watching = watchSourceLock(services, origin, watchAbort, signal);
-    try {
-      const arrival = { services, vmid, offer, origin, file, task: { ...task, signal } };
-      await (offer.running ? receiveRunning(arrival) : receiveStopped(arrival));
+export async function receiveVm(migration: IncomingMigration, offer: VmOffer): Promise<void> {
+  const { services, vmid, origin, task } = migration;
+  const { replication } = offer;
+  if (replication) {
+    await mergeIncrement(services, replication.job, task);
+    await markReplicaTaken(services.paths, replication.job);
+  }
+  const copied = replication ? (readReplica(services.paths, replication.job)?.volumes ?? []) : [];
+  const file = await createTargetVolumes(services, vmid, origin.file, offer, task);
+  try {
+    await whileSourceLocked(migration, async (signal) => {
+      const incoming = { ...migration, offer, file, task: { ...task, signal } };
+      await (offer.running ? receiveRunning(incoming) : receiveStopped(incoming));
       // Remove the replicas of disks that were migrated to a different storage.
       await removeIfUnreferenced(services, vmid, copied).catch((error: unknown) => task.warn(textOf(error)));
-    } finally {
-      watchAbort.abort();
-      await watching;
-      removeTargetEndpoint(services.paths, vmid);
-      removeMigrationKey(services.paths, vmid);
-    }
-  });
+    });
+  } finally {
+    removeMigrationKey(services.paths, vmid);
+  }
 }
 
-interface IncomingGuest {
-  readonly services: GuestServices;
-  readonly vmid: number;
-  readonly offer: Offer;
-  /** The guest as stored on the source node. */
-  readonly origin: StoredGuest;
+interface IncomingVm extends IncomingMigration {
+  readonly offer: VmOffer;
   /** The config, rewritten to use this node's volumes. */
   readonly file: GuestConfigFile;
-  readonly task: TaskContext;
 }
 
 async function createTargetVolumes(
   services: GuestServices,
   vmid: number,
   file: GuestConfigFile,
-  { volumes, streams = {} }: Offer,
+  { volumes, streams = {} }: VmOffer,
   task: TaskContext,
 ): Promise<GuestConfigFile> {
   let placed = file;
@@ -186,9 +169,9 @@ async function placeCloudInit(
   return file;
 }
 
-async function receiveRunning({ services, vmid, offer, origin, file, task }: IncomingGuest): Promise<void> {
+async function receiveRunning({ services, vmid, offer, origin, file, task }: IncomingVm): Promise<void> {
   const { store, settings, paths } = services;
-  const running = offer.running as NonNullable<Offer['running']>;
+  const running = offer.running as NonNullable<VmOffer['running']>;
   assertEnoughMemory(file, vmid, settings.node);
   const host = migrationAddress(services, offer.network);
   const key = offer.encrypted ? (offer.key ?? newKey()) : undefined;
@@ -244,7 +227,7 @@ async function listen(
   qmp: QmpClient,
   paths: GuestServices['paths'],
   vmid: number,
-  { volumes }: Offer,
+  { volumes }: VmOffer,
   host: string,
   key: string | undefined,
 ): Promise<TargetEndpoint> {
@@ -275,7 +258,7 @@ async function listen(
   return { ...own, diskPort };
 }
 
-async function receiveStopped({ services, vmid, offer, origin, file, task }: IncomingGuest): Promise<void> {
+async function receiveStopped({ services, vmid, offer, origin, file, task }: IncomingVm): Promise<void> {
   const images = offer.volumes.filter((volume) => !volume.generated && !volume.isReplica && !volume.stream);
   if (images.length > 0) {
     const volids = new Map(

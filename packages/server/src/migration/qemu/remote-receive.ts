@@ -5,31 +5,22 @@
 import { once } from 'node:events';
 import { rmSync } from 'node:fs';
 import type { Server } from 'node:net';
-import { join } from 'node:path';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { startVm } from '../../guests/qemu/lifecycle/start.ts';
 import { rootNode } from '../../guests/qemu/qmp/block-graph.ts';
 import type { QmpClient } from '../../guests/qemu/qmp/client.ts';
 import { waitForMigrationStatus } from '../../guests/qemu/qmp/migration-job.ts';
 import { savedHardware } from '../../guests/qemu/saved-state/load.ts';
-import type { DataPaths } from '../../host/paths.ts';
 import type { MustWait } from '../../host/process/pause-when-full.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { listenWithBackpressure } from '../remote/backpressure-socket.ts';
+import type { TunnelValues } from '../remote/commands.ts';
+import { incomingVmSockets } from '../remote/sockets.ts';
+import type { LiveReceiver } from '../remote/strategy.ts';
 
-export type Params = Readonly<Record<string, unknown>>;
-
-/**
- * Returns the sockets of the receiving QEMU, each with the name that Proxmox VE expects and its real path.
- */
-export const incomingVmSockets = (paths: DataPaths, vmid: number) => ({
-  memory: { name: `/run/qemu-server/${vmid}.migrate`, path: join(paths.qemuRun, `${vmid}.arrive`) },
-  disks: { name: `/run/qemu-server/${vmid}_nbd.migrate`, path: join(paths.qemuRun, `${vmid}.arrive-nbd`) },
-});
-
-const objectIn = (params: Params, key: string): Params => {
+const objectIn = (params: TunnelValues, key: string): TunnelValues => {
   const value = params[key];
-  return typeof value === 'object' && value !== null ? (value as Params) : {};
+  return typeof value === 'object' && value !== null ? (value as TunnelValues) : {};
 };
 
 /** The source's pending decision on whether to resume the VM. */
@@ -44,7 +35,7 @@ class Decision {
   }
 }
 
-export class IncomingRemoteVm {
+export class IncomingRemoteVm implements LiveReceiver {
   private readonly sockets: ReturnType<typeof incomingVmSockets>;
   /** Socket of QEMU's NBD server, behind the backpressure proxy. */
   private readonly diskSocket: string;
@@ -66,11 +57,7 @@ export class IncomingRemoteVm {
     this.diskSocket = `${this.sockets.disks.path}-qemu`;
   }
 
-  /**
-   * Starts QEMU and resolves once it is ready for the migration. `params` are the parameters of the tunnel
-   * command `start`.
-   */
-  async start(params: Params): Promise<Params> {
+  async start(params: TunnelValues): Promise<TunnelValues> {
     const { services, vmid, task, sockets } = this;
     const { forcemachine, forcecpu, 'nets-host-mtu': mtus } = objectIn(params, 'start_params');
     const keys = Object.keys(objectIn(objectIn(params, 'migrate_opts'), 'nbd'));
@@ -128,19 +115,16 @@ export class IncomingRemoteVm {
       });
   }
 
-  /** Stops the NBD server once the memory has arrived, because the source no longer writes to the disks. */
   async closeDisks(): Promise<void> {
     await this.arrived;
     await this.qmp?.execute('nbd-server-stop');
   }
 
-  /** Resumes the VM or leaves it paused, and resolves when the start has completed. */
   async settle(resume: boolean): Promise<void> {
     this.decision.resolve(resume);
     await this.started;
   }
 
-  /** Aborts anything that is still waiting and removes the sockets. */
   async close(): Promise<void> {
     this.end.abort();
     await this.started?.catch(() => {});

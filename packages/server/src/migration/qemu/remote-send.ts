@@ -11,15 +11,23 @@ import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestConfigFile } from '../../guests/core/config/config-file.ts';
+import type { GuestServices } from '../../guests/core/guest-services.ts';
+import type { LockedGuest } from '../../guests/guest.ts';
 import { guestAccount } from '../../guests/qemu/guest-account.ts';
 import { withQmp } from '../../guests/qemu/lifecycle/power.ts';
 import { type RunningHardware, runningHardware } from '../../guests/qemu/saved-state/save.ts';
+import type { TaskContext } from '../../tasks/task.ts';
 import { type RemoteSendContext, sendVolumes, storageFor } from '../remote/send-volumes.ts';
-import { type Destination, prepareSending, sendRunningGuest } from './send-running.ts';
+import type { RemoteTransfer } from '../remote/strategy.ts';
+import { recoverMigrationSourceUndo } from '../undo-names.ts';
+import {
+  type Destination,
+  defaultDowntimeMs,
+  isVmExecuting,
+  prepareSending,
+  sendRunningGuest,
+} from './send-running.ts';
 import { killSourceQemu, recoverMigrationSource } from './source-cleanup.ts';
-
-/** Target for the final pause of the migration. QEMU can only estimate this in advance. */
-const downtimeLimitMs = 100;
 
 /** A disk that the target cluster has allocated. */
 interface RemoteDisk {
@@ -33,19 +41,32 @@ interface RemoteStartResponse {
   readonly drives?: Readonly<Record<string, { readonly nbd_uri: string }>>;
 }
 
-export interface MovingVm {
-  readonly file: GuestConfigFile;
-  readonly disks: ReadonlyMap<string, RemoteDisk>;
+export async function prepareLiveTransfer(
+  services: GuestServices,
+  { vmid }: LockedGuest,
+  task: TaskContext,
+): Promise<RemoteTransfer> {
+  const wasPaused = !(await withQmp(services, vmid, isVmExecuting));
+  task.undo(recoverMigrationSourceUndo, { vmid, paused: wasPaused ? 1 : 0 });
+  let disks: ReadonlyMap<string, RemoteDisk> = new Map();
+  return {
+    async placeVolumes(sending, file) {
+      const placed = await allocateRemoteDisks(sending, file);
+      disks = placed.disks;
+      return placed.file;
+    },
+    restoreRunState: (sending) => sendRunningVm(sending, disks, wasPaused),
+  };
 }
 
 /**
  * Asks the target cluster to allocate an empty disk of the same size for each disk in use. Unused disks are
  * copied offline.
  */
-export async function allocateRemoteDisks(
+async function allocateRemoteDisks(
   sending: RemoteSendContext,
   file: GuestConfigFile,
-): Promise<MovingVm> {
+): Promise<{ readonly file: GuestConfigFile; readonly disks: ReadonlyMap<string, RemoteDisk> }> {
   const { services, driver, tunnel, options } = sending;
   const inUse = driver.config.disksOf(file.properties);
   const placed = await sendVolumes(
@@ -86,9 +107,9 @@ function busAndIndexOf(key: string): { readonly interface: string; readonly inde
  * Migrates the VM and resolves once it is running on the target. Until then this node owns the VM and resumes
  * it on failure.
  */
-export async function sendVm(
+async function sendRunningVm(
   sending: RemoteSendContext,
-  { disks }: MovingVm,
+  disks: ReadonlyMap<string, RemoteDisk>,
   wasPaused: boolean,
 ): Promise<void> {
   const { services, options, tunnel, task } = sending;
@@ -120,7 +141,7 @@ export async function sendVm(
       }),
     };
     await withQmp(services, vmid, async (qmp) => {
-      const sending = { rateLimit, downtime: downtimeLimitMs };
+      const sending = { rateLimit, downtime: defaultDowntimeMs };
       // No TLS is needed because the tunnel is already encrypted.
       await prepareSending(qmp, undefined, sending);
       await sendRunningGuest(qmp, [...disks.keys()], destination, sending, task);

@@ -21,6 +21,9 @@ import type { MustWait } from '../../host/process/pause-when-full.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { migrationJobName } from './source-cleanup.ts';
 
+/** Default for the final pause of a live migration. QEMU can only estimate this pause in advance. */
+export const defaultDowntimeMs = 100;
+
 export interface Destination {
   /** QMP migration URI on which the target QEMU listens. */
   readonly uri: string;

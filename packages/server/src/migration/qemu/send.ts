@@ -2,18 +2,17 @@
 import { randomBytes } from 'node:crypto';
 import { msg } from '@ryokan/api/text.ts';
 import { callNode } from '../../cluster/rpc/node-calls.ts';
-import { guestLock } from '../../guests/core/guest-lock.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import type { StoredGuest } from '../../guests/core/guest-store.ts';
+import type { Guest } from '../../guests/guest.ts';
 import { withQmp, withQmpIfRunning } from '../../guests/qemu/lifecycle/power.ts';
 import type { QmpClient } from '../../guests/qemu/qmp/client.ts';
 import { runningHardware } from '../../guests/qemu/saved-state/save.ts';
-import { becomeReplica } from '../../replication/target/replica.ts';
 import { fillImage } from '../../storage/images/qemu-img.ts';
 import type { StreamFormat } from '../../storage/streams/format.ts';
 import { offerStream, type StreamOffer } from '../../storage/streams/node-stream.ts';
 import { sendVolume } from '../../storage/streams/volume-streams.ts';
-import type { TaskContext } from '../../tasks/task.ts';
+import { migrationAddress } from '../../transfer/endpoint.ts';
 import { targetMustWait } from '../../transfer/target-space.ts';
 import {
   cancelTargetTask,
@@ -23,7 +22,9 @@ import {
   waitForTargetTask,
 } from '../../transfer/target-task.ts';
 import { beginLock, type PendingMigrationLock } from '../handover.ts';
-import { migrationAddress } from '../source-lock.ts';
+import { releaseSource } from '../release.ts';
+import { type TargetReplica, updateReplica } from '../replica.ts';
+import type { OutgoingMigration } from '../strategy.ts';
 import { recoverMigrationSourceUndo } from '../undo-names.ts';
 import {
   credentialsFor,
@@ -35,73 +36,79 @@ import {
 } from './channel.ts';
 import { removeSourceConntrack } from './conntrack.ts';
 import { killSourceAfterHandover, sendRunning } from './live.ts';
-import type { MovingVolume, Offer } from './offer.ts';
-import { planMigration } from './plan.ts';
-import { isVmExecuting } from './send-running.ts';
-import { removeSourceVolumes, waitForConfigHandover } from './source-cleanup.ts';
-import type { MigrationOptions, SourceState } from './source-state.ts';
+import type { MovingVolume, ReversedReplication, VmOffer } from './offer.ts';
+import { planVmMigration } from './plan.ts';
+import { defaultDowntimeMs, isVmExecuting } from './send-running.ts';
+import type { SourceState } from './source-state.ts';
 
-export async function migrateVm(
-  services: GuestServices,
-  options: MigrationOptions,
-  task: TaskContext,
-): Promise<void> {
-  const { vmid, target } = options;
-  await guestLock(services, 'qemu', vmid, task, async () => {
-    const connected = preconnectToTarget({ services, target });
-    // Query QEMU in parallel with planning.
-    const [state, { running: isRunning, volumes }] = await Promise.all([
-      withQmpIfRunning(services, vmid, async (qmp) =>
-        qmp ? currentRunState(services, vmid, qmp) : undefined,
-      ),
-      planMigration(services, options),
-    ]);
-    const running = isRunning ? state : undefined;
-    task.undo(recoverMigrationSourceUndo, { vmid, paused: running?.paused ? 1 : 0 });
-    const lock = beginLock(services, 'qemu', vmid, task.user);
-    const replication = options.replication && {
-      job: options.replication.job.id,
-      moment: randomBytes(16).toString('hex'),
-      ...(options.replication.job.removal === undefined ? {} : { isOver: true }),
-    };
-    if (options.replication) {
-      await lock.written;
-      await options.replication.update();
-    }
-    const streams = await offerStreams(services, volumes, options.network);
-    const offer: Offer = {
-      source: services.settings.node,
-      digest: lock.digest,
-      volumes,
-      encrypted: options.encrypted,
-      ...(running ? { running } : {}),
-      ...(running && options.encrypted ? { key: newKey() } : {}),
-      ...(options.network === undefined ? {} : { network: options.network }),
-      ...(replication ? { replication } : {}),
-      ...(streams.length > 0 ? { streams: Object.fromEntries(streams.map(addressOfStream)) } : {}),
-    };
-    const path = `/nodes/${target}/qemu/${vmid}/arrival`;
-    const sourceState = { services, vmid, target, offer, options, task, path, connected };
-    const { guest, upid } = await beginWhileLocking(sourceState, lock);
-    task.log(msg('migration.prepares')`node '${target}' is preparing VM ${vmid}: ${upid}`);
-    await sendStreams(sourceState, streams, upid);
-    const addresses = running
-      ? await withQmp(services, vmid, (qmp) => sendRunning(sourceState, qmp, upid))
-      : [];
-    if (!running) await sendStopped(sourceState, upid);
-    const ended = waitForTargetTask(sourceState, upid);
-    if (running) await killSourceAfterHandover(sourceState, guest, ended);
-    await ended;
-    await cleanUpSource(sourceState, guest);
-    await removeSourceConntrack(addresses);
+export async function sendVm(migration: OutgoingMigration): Promise<void> {
+  const { services, request, replica, rateLimit, target, task } = migration;
+  const { vmid, network } = request;
+  const connected = preconnectToTarget(migration);
+  // Query QEMU in parallel with planning.
+  const [state, { running: isRunning, volumes }] = await Promise.all([
+    withQmpIfRunning(services, vmid, async (qmp) => (qmp ? currentRunState(services, vmid, qmp) : undefined)),
+    planVmMigration(migration),
+  ]);
+  const running = isRunning ? state : undefined;
+  const options = { rateLimit, downtime: maxDowntimeMs(migration.guest) };
+  task.undo(recoverMigrationSourceUndo, { vmid, paused: running?.paused ? 1 : 0 });
+  const lock = beginLock(services, 'qemu', vmid, task.user);
+  if (replica) {
+    await lock.written;
+    await updateReplica(migration);
+  }
+  const moment = randomBytes(16).toString('hex');
+  const streams = await offerStreams(services, volumes, network);
+  const encrypted = request.channel !== 'insecure';
+  const offer: VmOffer = {
+    source: services.settings.node,
+    digest: lock.digest,
+    volumes,
+    encrypted,
+    ...(running ? { running } : {}),
+    ...(running && encrypted ? { key: newKey() } : {}),
+    ...(network === undefined ? {} : { network }),
+    ...(replica ? { replication: reversedReplication(replica, moment) } : {}),
+    ...(streams.length > 0 ? { streams: Object.fromEntries(streams.map(addressOfStream)) } : {}),
+  };
+  const sourceState: SourceState = { ...migration, vmid, offer, options, connected };
+  const { guest, upid } = await beginWhileLocking(sourceState, lock);
+  task.log(msg('migration.prepares')`node '${target}' is preparing VM ${vmid}: ${upid}`);
+  await sendStreams(sourceState, streams, upid);
+  const addresses = running
+    ? await withQmp(services, vmid, (qmp) => sendRunning(sourceState, qmp, upid))
+    : [];
+  if (!running) await sendStopped(sourceState, upid);
+  const ended = waitForTargetTask(sourceState, upid);
+  if (running) await killSourceAfterHandover(sourceState, guest, ended);
+  await ended;
+  removeMigrationKey(services.paths, vmid);
+  await releaseSource(migration, guest, {
+    copied: volumes.flatMap(({ volid, isReplica }) => (isReplica ? [] : [volid])),
+    replicated: volumes.flatMap(({ volid, isReplica }) => (isReplica ? [volid] : [])),
+    moment,
   });
+  task.log(msg('migration.moved')`VM ${vmid} is on node '${target}'`);
+  await removeSourceConntrack(addresses);
 }
+
+function maxDowntimeMs({ config }: Guest): number {
+  const configured = Number(config.properties.migrate_downtime ?? 0) * 1000;
+  return configured > 0 ? configured : defaultDowntimeMs;
+}
+
+const reversedReplication = ({ job, isSeed }: TargetReplica, moment: string): ReversedReplication => ({
+  job: job.id,
+  moment,
+  ...(isSeed ? { isOver: true } : {}),
+});
 
 async function currentRunState(
   services: GuestServices,
   vmid: number,
   qmp: QmpClient,
-): Promise<NonNullable<Offer['running']>> {
+): Promise<NonNullable<VmOffer['running']>> {
   const [hardware, executing] = await Promise.all([runningHardware(services, vmid, qmp), isVmExecuting(qmp)]);
   return { hardware, paused: !executing };
 }
@@ -213,25 +220,4 @@ async function sendStopped(sourceState: SourceState, upid: string): Promise<void
     task.log(msg('migration.copied')`copied '${volid}'`);
   }
   await callNode(services, target, { method: 'DELETE', path }, task.signal);
-}
-
-/** Cleans up the source node after the guest has moved. */
-async function cleanUpSource(
-  { services, vmid, target, offer, options, task }: SourceState,
-  guest: StoredGuest,
-): Promise<void> {
-  await waitForConfigHandover(services, guest);
-  task.keep();
-  removeMigrationKey(services.paths, vmid);
-  const [kept, obsolete] = [true, false].map((isReplica) =>
-    offer.volumes.filter((volume) => (volume.isReplica ?? false) === isReplica).map(({ volid }) => volid),
-  ) as [string[], string[]];
-  if (offer.replication?.isOver) obsolete.push(...kept);
-  else if (options.replication && offer.replication)
-    await becomeReplica(services, options.replication.job, offer.replication.moment, {
-      file: guest.file,
-      volids: kept,
-    });
-  await removeSourceVolumes(services, obsolete, task);
-  task.log(msg('migration.moved')`VM ${vmid} is on node '${target}'`);
 }

@@ -1,17 +1,8 @@
-/** Cleans up the source node after a migration, and recovers from interrupted migrations. */
+/** Ends the source QEMU after a migration, and recovers from interrupted migrations. */
 import { rm } from 'node:fs/promises';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { textOf } from '@ryokan/api/errors.ts';
-import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
-import {
-  guestOwner,
-  type StoredGuest,
-  updateGuestConfigFile,
-  withoutConfigLock,
-} from '../../guests/core/guest-store.ts';
+import { guestOwner, updateGuestConfigFile, withoutConfigLock } from '../../guests/core/guest-store.ts';
 import { handleGuestExit } from '../../guests/core/on-exit.ts';
-import { removeVolumeIfExists } from '../../guests/core/owned-volumes.ts';
 import { abortMirror } from '../../guests/qemu/copy/block-jobs.ts';
 import { qemuDriver } from '../../guests/qemu/driver.ts';
 import { endProcess, withQmp } from '../../guests/qemu/lifecycle/power.ts';
@@ -19,39 +10,8 @@ import { signalProcess, vmProcess, waitForExit } from '../../guests/qemu/lifecyc
 import type { QmpClient } from '../../guests/qemu/qmp/client.ts';
 import { endMigration, settledStatus, statusOf } from '../../guests/qemu/qmp/migration-job.ts';
 import { qemuRunPaths } from '../../guests/qemu/run-paths.ts';
-import type { TaskContext } from '../../tasks/task.ts';
 import type { UndoArgs } from '../../tasks/undo.ts';
 import { removeCredentials, removeMigrationKey } from './channel.ts';
-
-/** Removes the source volumes of a guest that has been fully migrated. */
-export async function removeSourceVolumes(
-  services: GuestServices,
-  volids: readonly string[],
-  task: Pick<TaskContext, 'log' | 'warn'>,
-): Promise<void> {
-  for (const volid of volids) {
-    try {
-      await removeVolumeIfExists(services, volid);
-      task.log(msg('migration.removed')`removed '${volid}'`);
-    } catch (error) {
-      task.warn(
-        msg('migration.notRemoved')`'${volid}' is no longer used, but could not be removed: ${textOf(error)}`,
-      );
-    }
-  }
-}
-
-/**
- * Waits until the local config store reflects the takeover. The store update can arrive later than the
- * completion of the target's task.
- */
-export async function waitForConfigHandover(
-  { store }: GuestServices,
-  { path, revision }: StoredGuest,
-): Promise<void> {
-  for (let waited = 0; store.get(path)?.revision === revision && waited < 20_000; waited += 20)
-    await sleep(20);
-}
 
 /** Timeout for QEMU to exit. Freeing the memory of a large guest takes time. */
 const killTimeoutMs = 10_000;

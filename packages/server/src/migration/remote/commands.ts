@@ -8,20 +8,21 @@ import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { writeInTunnelChunks } from './endpoint.ts';
 
-type Values = Readonly<Record<string, unknown>>;
+/** The parameters of a command, or its response. */
+export type TunnelValues = Readonly<Record<string, unknown>>;
 
 /**
  * Serves commands until the connection closes. If `handle` rejects, the error message is sent to the peer.
  */
 export async function serveTunnelCommands(
   connection: Duplex,
-  handle: (command: string, params: Values) => Promise<Values>,
+  handle: (command: string, params: TunnelValues) => Promise<TunnelValues>,
 ): Promise<void> {
-  const reply = (values: Values) =>
+  const reply = (values: TunnelValues) =>
     writeInTunnelChunks(connection, Buffer.from(`${JSON.stringify(values)}\n`));
   for await (const line of createInterface({ input: connection })) {
     try {
-      const { cmd, ...params } = JSON.parse(line) as Values;
+      const { cmd, ...params } = JSON.parse(line) as TunnelValues;
       if (typeof cmd !== 'string') throw new Error("'cmd' missing");
       await reply({ ...(await handle(cmd, params)), success: true });
     } catch (error) {
@@ -43,13 +44,13 @@ export class TunnelCommands {
    * Runs a command after all earlier ones have completed. Rejects with 'failed' if the peer reports an error.
    * After any other error, it is unknown whether the peer executed the command.
    */
-  run<T>(cmd: string, params: Values = {}): Promise<T> {
+  run<T>(cmd: string, params: TunnelValues = {}): Promise<T> {
     const response = this.last.then(() => this.send<T>(cmd, params));
     this.last = response.catch(() => {});
     return response;
   }
 
-  private async send<T>(cmd: string, params: Values): Promise<T> {
+  private async send<T>(cmd: string, params: TunnelValues): Promise<T> {
     await writeInTunnelChunks(this.connection, Buffer.from(`${JSON.stringify({ cmd, ...params })}\n`));
     const { value, done } = await this.lines.next();
     if (done)
@@ -57,7 +58,7 @@ export class TunnelCommands {
         'unavailable',
         msg('remote.tunnelClosed')`The other cluster has closed the tunnel`,
       );
-    const { success, msg: reason, ...response } = JSON.parse(value) as Values;
+    const { success, msg: reason, ...response } = JSON.parse(value) as TunnelValues;
     if (success) return response as T;
     throw new RyokanError(
       'failed',

@@ -3,9 +3,8 @@
  * rolled back until the final command.
  */
 import { once } from 'node:events';
-import { existsSync, rmSync } from 'node:fs';
+import { rmSync } from 'node:fs';
 import { createServer, type Server, type Socket } from 'node:net';
-import { join } from 'node:path';
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
@@ -24,8 +23,6 @@ import {
   withoutConfigLock,
   writeGuest,
 } from '../../guests/core/guest-store.ts';
-import { startContainer } from '../../guests/lxc/lifecycle/start.ts';
-import type { DataPaths } from '../../host/paths.ts';
 import { guestFirewall } from '../../network/firewall/documents.ts';
 import type { VolumeFormat } from '../../storage/driver.ts';
 import { type StreamFormat, streamFormats } from '../../storage/streams/format.ts';
@@ -34,8 +31,11 @@ import { stagedFileUndo } from '../../storage/uploads/undos.ts';
 import { mustWaitFor } from '../../storage/waiting-for-space.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { withTimeLimit } from '../../util/timeout.ts';
-import { IncomingRemoteVm, incomingVmSockets, type Params } from '../qemu/remote-receive.ts';
+import { migrationStrategies } from '../strategies.ts';
+import type { TunnelValues } from './commands.ts';
 import { serveTunnelCommands } from './commands.ts';
+import { importSocket, resolveTunnelSocket, tunnelSocket } from './sockets.ts';
+import type { LiveReceiver } from './strategy.ts';
 
 export interface TunnelPermissions {
   /** Throws 'forbidden' unless the caller may create volumes on the storage. */
@@ -50,24 +50,6 @@ export interface TunnelPermissions {
 const connectTimeoutMs = 60_000;
 /** Protocol version (`api`) and the number of earlier versions that are also supported (`age`). */
 const version = { api: 2, age: 0 };
-
-export const tunnelSocket = (paths: DataPaths, vmid: number): string =>
-  join(paths.qemuRun, `${vmid}.mtunnel`);
-const importSocket = (paths: DataPaths, vmid: number): string => join(paths.qemuRun, `${vmid}.storage`);
-
-/**
- * Resolves the socket name in a ticket to its local path. Returns undefined if the name is not a tunnel
- * socket.
- */
-export function resolveTunnelSocket(paths: DataPaths, vmid: number, name: string): string | undefined {
-  if (name === tunnelSocket(paths, vmid) || name === importSocket(paths, vmid)) return name;
-  return Object.values(incomingVmSockets(paths, vmid)).find((socket) => socket.name === name)?.path;
-}
-
-export async function waitForTunnelSocket(paths: DataPaths, vmid: number, maxAttempts = 500): Promise<void> {
-  for (let left = maxAttempts; left > 0 && !existsSync(tunnelSocket(paths, vmid)); left--)
-    await new Promise((resolve) => setTimeout(resolve, 20));
-}
 
 /** Receives a guest through the tunnel. The VMID must already be reserved with an empty, locked config. */
 export async function receiveFromCluster(
@@ -124,25 +106,25 @@ class IncomingTunnel {
   private isOver = false;
   private isSettled = false;
   private import: Import | undefined;
-  /** Set during the live migration of a VM. */
-  private vm: IncomingRemoteVm | undefined;
+  /** Set during a live migration. */
+  private live: LiveReceiver | undefined;
   private readonly volumes = new Set<string>();
 
   constructor(
     private readonly services: GuestServices,
     private readonly driver: GuestDriver,
     private readonly vmid: number,
-    private readonly rights: TunnelPermissions,
+    private readonly permissions: TunnelPermissions,
     private readonly task: TaskContext,
   ) {}
 
   async close(): Promise<void> {
-    await this.vm?.close();
+    await this.live?.close();
     this.import?.server.close();
     rmSync(importSocket(this.services.paths, this.vmid), { force: true });
   }
 
-  async handle(command: string, params: Params): Promise<Params> {
+  async handle(command: string, params: TunnelValues): Promise<TunnelValues> {
     if (this.isOver) throw new Error(`tunnel is in exit-mode, processing '${command}' cmd not possible`);
     const text = (name: string) => {
       const value = params[name];
@@ -160,17 +142,17 @@ class IncomingTunnel {
         return this.importState();
       case 'ticket': {
         const path = text('path');
-        const isOpen = path === importSocket(this.services.paths, this.vmid) ? this.import : this.vm;
+        const isOpen = path === importSocket(this.services.paths, this.vmid) ? this.import : this.live;
         if (!isOpen || !resolveTunnelSocket(this.services.paths, this.vmid, path))
           throw new Error(`Not allowed to generate ticket for unknown socket '${path}'`);
-        return { ticket: this.rights.ticketFor(path) };
+        return { ticket: this.permissions.ticketFor(path) };
       }
       case 'config':
         return this.storeConfig(text('conf'), params['firewall-config']);
       case 'disk':
         return this.allocateDisk(text('storage'), text('format') as VolumeFormat, params.drive);
       case 'nbdstop':
-        await this.vm?.closeDisks();
+        await this.live?.closeDisks();
         return {};
       case 'resume':
         await this.settle(true);
@@ -178,7 +160,7 @@ class IncomingTunnel {
       case 'fstrim':
         return {};
       case 'stop':
-        await this.vm?.close();
+        await this.live?.close();
         return {};
       case 'unlock':
         // If the source has not sent 'resume' by now, the VM was paused and stays paused.
@@ -187,14 +169,7 @@ class IncomingTunnel {
         this.hasArrived = true;
         return {};
       case 'start':
-        if (this.driver.type === 'qemu') {
-          const storages = [...this.volumes].map((volid) => parseVolumeId(volid).storage);
-          const mustWait = mustWaitFor(this.services.storage, storages);
-          this.vm = new IncomingRemoteVm(this.services, this.vmid, mustWait, this.task);
-          return this.vm.start(params);
-        }
-        await startContainer(this.services, this.vmid, { skiplock: true }, this.task);
-        return {};
+        return this.start(params);
       case 'quit':
         this.isOver = true;
         if (params.cleanup && !this.isSettled) this.hasArrived = false;
@@ -204,10 +179,22 @@ class IncomingTunnel {
     throw new Error(`unknown command '${command}' given`);
   }
 
+  private async start(params: TunnelValues): Promise<TunnelValues> {
+    const { services, driver, vmid, task } = this;
+    const { remote } = migrationStrategies[driver.type];
+    if (!remote.createLiveReceiver) {
+      await driver.lifecycle.start(services, vmid, { skiplock: true }, task);
+      return {};
+    }
+    const storages = [...this.volumes].map((volid) => parseVolumeId(volid).storage);
+    this.live = remote.createLiveReceiver(services, vmid, mustWaitFor(services.storage, storages), task);
+    return this.live.start(params);
+  }
+
   /** Commits a live migration. From here on, the source cluster has given up the VM. */
   private async settle(resume: boolean): Promise<void> {
-    if (!this.vm || this.isSettled) return;
-    await this.vm.settle(resume);
+    if (!this.live || this.isSettled) return;
+    await this.live.settle(resume);
     this.task.keep();
     this.isSettled = true;
     this.hasArrived = true;
@@ -217,10 +204,10 @@ class IncomingTunnel {
    * Allocates an empty volume as the mirror target for a disk in use. `drive` holds the disk's options in the
    * parsed form that Proxmox VE uses internally.
    */
-  private async allocateDisk(storage: string, format: VolumeFormat, drive: unknown): Promise<Params> {
+  private async allocateDisk(storage: string, format: VolumeFormat, drive: unknown): Promise<TunnelValues> {
     const { services, driver, vmid, task } = this;
     this.authorizeTargetStorage(storage);
-    const { size, file: _file, interface: _bus, index: _index, ...options } = drive as Params;
+    const { size, file: _file, interface: _bus, index: _index, ...options } = drive as TunnelValues;
     const { capabilities } = await services.storage.driver(storage);
     const volume = driver.volumes.copyFormat({ key: 'disk', format }, capabilities, undefined);
     if (!volume || typeof size !== 'number') throw new Error(`storage '${storage}' cannot take the disk`);
@@ -238,11 +225,11 @@ class IncomingTunnel {
   }
 
   private authorizeTargetStorage(storage: string): void {
-    this.rights.authorizeStorage(storage);
+    this.permissions.authorizeStorage(storage);
     this.services.storage.assertContentAllowed(storage, this.driver.volumes.content);
   }
 
-  private async beginImport(storage: string, format: VolumeFormat, offered: string): Promise<Params> {
+  private async beginImport(storage: string, format: VolumeFormat, offered: string): Promise<TunnelValues> {
     if (this.import) throw new Error('disk import already running');
     const { services, driver, vmid, task } = this;
     this.authorizeTargetStorage(storage);
@@ -270,7 +257,7 @@ class IncomingTunnel {
     return { socket, format: stream };
   }
 
-  private importState(): Params {
+  private importState(): TunnelValues {
     if (!this.import) throw new Error('no disk import running');
     const { volid, problem, server } = this.import;
     if (volid === undefined && problem === undefined) return { status: 'pending' };
@@ -281,7 +268,7 @@ class IncomingTunnel {
     return { status: 'complete', volid };
   }
 
-  private async storeConfig(text: string, firewall: unknown): Promise<Params> {
+  private async storeConfig(text: string, firewall: unknown): Promise<TunnelValues> {
     const { services, driver, vmid, task } = this;
     const { properties } = parseConfigFile(text, `${vmid}.conf`);
     const { lock: _lock, parent: _parent, digest: _digest, ...own } = properties;
@@ -290,7 +277,7 @@ class IncomingTunnel {
       if (volid !== undefined && !this.volumes.has(volid))
         throw new Error(`failed to handle 'config' command - '${key}': volume '${volid}' was not sent`);
     }
-    this.rights.authorizeConfig(own);
+    this.permissions.authorizeConfig(own);
     const guest = readGuest(services.store, driver.type, services.settings.node, vmid);
     // The lock tells the undo step that the guest is incomplete.
     await writeGuest(services.store, guest, newConfigFile({ ...own, lock: 'create' }), task.user);

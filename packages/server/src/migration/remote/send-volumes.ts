@@ -10,6 +10,7 @@ import type { GuestServices } from '../../guests/core/guest-services.ts';
 import type { EgressPolicy } from '../../host/net/egress-policy.ts';
 import { sendFormats, sendVolume } from '../../storage/streams/volume-streams.ts';
 import type { TaskContext } from '../../tasks/task.ts';
+import type { NameMapping } from '../name-mapping.ts';
 import type { TunnelCommands } from './commands.ts';
 import { type EndpointOptions, type RemoteCluster, writeInTunnelChunks } from './endpoint.ts';
 
@@ -18,12 +19,8 @@ export interface RemoteMigration {
   readonly endpoint: EndpointOptions;
   readonly reach: EgressPolicy;
   readonly targetVmid: number;
-  /**
-   * Maps local names to names on the target. The key `*` matches all other names, and an empty map keeps the
-   * names unchanged.
-   */
-  readonly storages: ReadonlyMap<string, string>;
-  readonly bridges: ReadonlyMap<string, string>;
+  readonly storages: NameMapping;
+  readonly bridges: NameMapping;
   readonly remove: boolean;
   /** Allows live migration of a running VM. */
   readonly online: boolean;

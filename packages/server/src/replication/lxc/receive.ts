@@ -6,14 +6,14 @@ import type { Server, TLSSocket } from 'node:tls';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
-import { receiveTree } from '../../guests/lxc/copy/rsync.ts';
-import { withMountedTrees } from '../../guests/lxc/copy/tree-transfer.ts';
+import { withTreeReceiver } from '../../guests/lxc/copy/tree-transfer.ts';
 import { growUnmounted } from '../../guests/lxc/volumes/file-system.ts';
 import { initEmptyVolume } from '../../guests/lxc/volumes/volumes.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { ByteReader } from '../../util/byte-reader.ts';
 import { readLine } from '../lines.ts';
-import { prepareReplicaVolumes, type ReplicaOffer, type ReplicaVolume } from '../target/receive.ts';
+import type { ReplicaVolume } from '../protocol.ts';
+import type { IncomingReplica } from '../strategy.ts';
 import { mergeIncrement, withPointInTime, writeReplica } from '../target/replica.ts';
 import { type ReplicaSnapshot, takeReplicaSnapshot } from '../target/snapshots.ts';
 import { withSource } from '../target/source-connection.ts';
@@ -33,37 +33,28 @@ export interface TreesGreeting {
  * source announces a snapshot whenever all trees match that snapshot, and finally sends the ID of the point
  * in time that the trees have reached.
  */
-export async function receiveTrees(
-  services: GuestServices,
-  job: string,
-  offer: ReplicaOffer,
-  task: TaskContext,
-): Promise<void> {
-  const work = async () => {
+export async function receiveTrees(incoming: IncomingReplica): Promise<void> {
+  const { services, job, offer, replica, fresh, task } = incoming;
+  for (const { volid } of offer.volumes) await assertCheckpointSupported(services, volid);
+  for (const volume of offer.volumes) await prepareTree(services, volume, fresh.includes(volume.key));
+  const hasCompleteVolume = (replica.unfinished ?? []).length < replica.volumes.length;
+  if (hasCompleteVolume) await createReplicaCheckpoint(services, job, replica.volumes);
+  await writeReplica(services.paths, job, { ...replica, trees: 'syncing' });
+  try {
+    const { volumes, snapshots = [] } = offer;
+    const known = { volumes, snapshots: replica.snapshots ?? [] };
+    const moment = await withSource(incoming, (control, server) =>
+      receiveUpToPointInTime(services, server, control, known, task),
+    );
+    await writeReplica(services.paths, job, {
+      ...withPointInTime(replica, { moment, snapshots }),
+      trees: 'whole',
+    });
+    await removeReplicaCheckpoint(services, job, replica.volumes);
+  } catch (error) {
     await mergeIncrement(services, job, task);
-    const { replica, fresh } = await prepareReplicaVolumes(services, job, offer, task);
-    for (const { volid } of offer.volumes) await assertCheckpointSupported(services, volid);
-    for (const volume of offer.volumes) await prepareTree(services, volume, fresh.includes(volume.key));
-    const hasCompleteVolume = (replica.unfinished ?? []).length < replica.volumes.length;
-    if (hasCompleteVolume) await createReplicaCheckpoint(services, job, replica.volumes);
-    await writeReplica(services.paths, job, { ...replica, trees: 'syncing' });
-    try {
-      const { volumes, snapshots = [], network } = offer;
-      const known = { volumes, snapshots: replica.snapshots ?? [] };
-      const moment = await withSource(services, { job, network }, task, (control, server) =>
-        receiveUpToPointInTime(services, server, control, known, task),
-      );
-      await writeReplica(services.paths, job, {
-        ...withPointInTime(replica, { moment, snapshots }),
-        trees: 'whole',
-      });
-      await removeReplicaCheckpoint(services, job, replica.volumes);
-    } catch (error) {
-      await mergeIncrement(services, job, task);
-      throw error;
-    }
-  };
-  await services.locks.with(`replica-${job}`, work, { signal: task.signal });
+    throw error;
+  }
 }
 
 async function assertCheckpointSupported(services: GuestServices, volid: string): Promise<void> {
@@ -104,25 +95,12 @@ async function receiveUpToPointInTime(
   const greeting: TreesGreeting = { snapshots };
   let response = JSON.stringify(greeting);
   for (;;) {
-    const line = await withMountedTrees(services, volumes, async (placeOf) => {
-      const open = new Set<Promise<void>>();
-      const accept = (connection: TLSSocket) => {
-        connection.on('error', () => {});
-        const work = receiveTree(connection, placeOf, signal)
-          .catch((error: unknown) => services.log.warn({ error }, 'a tree was not received'))
-          .finally(() => {
-            connection.end();
-            open.delete(work);
-          });
-        open.add(work);
-      };
-      server.on('secureConnection', accept);
+    const line = await withTreeReceiver(services, server, volumes, signal, async (drain) => {
       try {
         control.write(`${response}\n`);
         return await readLine(input);
       } finally {
-        server.off('secureConnection', accept);
-        await Promise.all(open);
+        await drain();
       }
     });
     if (!line.startsWith('{')) return line;

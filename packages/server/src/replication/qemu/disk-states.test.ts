@@ -1,11 +1,12 @@
 import { expect, it } from 'vitest';
 import type { IncrementPart, IncrementRecord } from '../increment.ts';
+import type { ReplicaVolume } from '../protocol.ts';
 import { applyParts, type CopyVolumes } from '../target/apply-increment.ts';
-import type { ReplicaVolume, SendMode } from '../target/receive.ts';
 import { hasDisk, type ReplicaSnapshot } from '../target/snapshots.ts';
 import { digestedParts, type ReadDisk } from './compared-disk.ts';
 import { sendStates, sizesFrom } from './disk-states.ts';
 import { IncrementWriter, type SentDisk } from './increment-writer.ts';
+import type { SendMode } from './protocol.ts';
 
 const block = 64 * 1024;
 

@@ -3,7 +3,7 @@
  * by the current state. Only the differences between consecutive states are sent.
  */
 
-import type { ReplicaVolume } from '../target/receive.ts';
+import type { ReplicaVolume } from '../protocol.ts';
 import { hasDisk, type ReplicaSnapshot } from '../target/snapshots.ts';
 import { type ReadDisk, withSize } from './compared-disk.ts';
 import type { IncrementWriter, SentDisk } from './increment-writer.ts';

@@ -5,9 +5,9 @@ import { streamTruncatedError } from '../../storage/streams/format.ts';
 import type { ByteReader } from '../../util/byte-reader.ts';
 import type { RateLimit } from '../../util/rate-limit.ts';
 import { bytesOf, endRecord, type IncrementPart, type IncrementRecord } from '../increment.ts';
-import type { SendMode } from '../target/receive.ts';
 import { digestedParts, digestSize, type ReadDisk } from './compared-disk.ts';
 import { differences, piecesIn, rangesIn } from './disk-difference.ts';
+import type { SendMode } from './protocol.ts';
 
 export interface SentDisk {
   readonly number: number;

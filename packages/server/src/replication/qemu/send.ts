@@ -5,12 +5,10 @@
 import { randomBytes } from 'node:crypto';
 import { stat } from 'node:fs/promises';
 import type { TLSSocket } from 'node:tls';
-import { RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId, withoutBase } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
-import { readGuest } from '../../guests/core/guest-store.ts';
-import { disksOf } from '../../guests/qemu/copy/guest-disks.ts';
+import type { Guest } from '../../guests/guest.ts';
 import { withQmp } from '../../guests/qemu/lifecycle/power.ts';
 import { isRunning } from '../../guests/qemu/lifecycle/process.ts';
 import { hasIoThreads } from '../../guests/qemu/point-in-time/copied-disks.ts';
@@ -19,94 +17,55 @@ import { readVm } from '../../guests/qemu/point-in-time/read-vm.ts';
 import { withImage } from '../../storage/images/image-server.ts';
 import { openStream } from '../../storage/streams/node-stream.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import {
-  startTargetTask,
-  type TargetTask,
-  waitForTargetEndpoint,
-  waitForTargetTask,
-} from '../../transfer/target-task.ts';
 import { ByteReader } from '../../util/byte-reader.ts';
 import { RateLimit } from '../../util/rate-limit.ts';
 import { readableSize } from '../../util/readable-size.ts';
-import type { ReplicationJob, ReplicationState } from '../jobs.ts';
+import type { ReplicationJob } from '../jobs.ts';
 import { readLine } from '../lines.ts';
-import { type ReplicatedGuest, replicatedGuest } from '../source/volumes.ts';
-import type {
-  ReplicaGreeting,
-  ReplicaHead,
-  ReplicaOffer,
-  ReplicaVolume,
-  SendMode,
-} from '../target/receive.ts';
+import { olderNodeError, type ReplicaVolume } from '../protocol.ts';
+import type { OutgoingReplica, ReplicaContents, ReplicaTarget, SyncResult } from '../strategy.ts';
 import { isSameReplicaSnapshot } from '../target/snapshots.ts';
 import type { ReadDisk } from './compared-disk.ts';
 import { type OpenState, sendStates, sizesFrom } from './disk-states.ts';
 import { IncrementWriter, type SentDisk } from './increment-writer.ts';
+import type { ReplicaGreeting, ReplicaHead, SendMode } from './protocol.ts';
 
 /** Number of bytes covered by one bit of QEMU's dirty bitmaps. */
 const granularity = 64 * 1024;
 
-export type SyncResult = Pick<ReplicationState, 'lastSync' | 'volumes' | 'unchanged'>;
-
-/** Replicates a VM. The caller must hold the guest lock. */
-export async function sendVm(
-  services: GuestServices,
-  job: ReplicationJob,
-  state: ReplicationState,
-  network: string | undefined,
-  task: TaskContext,
-): Promise<SyncResult> {
-  const { id, vmid, target } = job;
-  const guest = await replicatedGuest(services, 'qemu', vmid, job.removal !== undefined);
-  const { volumes, snapshots } = guest;
-  const volids = volumes.map(({ volid }) => volid);
-  const unchanged = isRunning(services.paths, vmid) ? undefined : await changeTimes(services, guest);
+export async function sendDisks(outgoing: OutgoingReplica): Promise<SyncResult> {
+  const { services, guest, previous, task } = outgoing;
+  const { vmid } = guest;
+  const unchanged = guest.isRunning() ? undefined : await changeTimes(services, outgoing);
   const lastSync = Math.floor(Date.now() / 1000);
-  if (unchanged !== undefined && unchanged === state.unchanged) {
+  if (unchanged !== undefined && unchanged === previous.unchanged) {
     task.log(msg('replication.unchanged')`VM ${vmid} has not changed since the last run`);
-    return { lastSync, volumes: volids, unchanged };
+    return { lastSync, unchanged };
   }
-  const offer: ReplicaOffer = {
-    vmid,
-    volumes,
-    snapshots,
-    hadGuest: state.formerNode === target,
-    ...(network === undefined ? {} : { network }),
-  };
-  const path = `/nodes/${target}/replication/${id}/arrival`;
-  const targetTask: TargetTask = { services, target, path, task };
-  const upid = await startTargetTask(targetTask, offer);
-  const { host, port = 0, key = '' } = await waitForTargetEndpoint(targetTask, upid);
-  const connection = await openStream({ host, port, key }, task.signal);
-  const waitForTarget = () => waitForTargetTask(targetTask, upid);
+  const target = await outgoing.startTarget();
+  const connection = await openStream(target.address, task.signal);
   try {
-    await sendTo(services, job, guest, connection, waitForTarget, task);
+    await sendIncrement(outgoing, target, connection);
   } catch (error) {
     // Prefer the error of the target's task, which explains why it closed the connection.
-    if (!task.signal.aborted && connection.destroyed) await waitForTarget();
+    if (!task.signal.aborted && connection.destroyed) await target.waitForTask();
     throw error;
   } finally {
     connection.destroy();
   }
-  return { lastSync, volumes: volids, ...(unchanged === undefined ? {} : { unchanged }) };
+  return { lastSync, ...(unchanged === undefined ? {} : { unchanged }) };
 }
 
-async function sendTo(
-  services: GuestServices,
-  job: ReplicationJob,
-  { volumes, snapshots }: ReplicatedGuest,
+async function sendIncrement(
+  { services, guest, job, volumes, writable: disks, snapshots, task }: OutgoingReplica,
+  target: ReplicaTarget,
   connection: TLSSocket,
-  waitForTarget: () => Promise<void>,
-  task: TaskContext,
 ): Promise<void> {
   const { id, vmid, rate } = job;
   const input = new ByteReader(connection);
   const greeting = JSON.parse(await readLine(input)) as ReplicaGreeting;
-  if (!greeting.snapshots) assertOlderTargetCompatible(services, job);
+  if (!greeting.snapshots) assertOlderTargetCompatible(guest, job);
   const series = `replication-${id}`;
-  const { properties } = readGuest(services.store, 'qemu', services.settings.node, vmid).file;
-  const attached = new Set(disksOf(properties).map(({ key }) => key));
-  const disks = volumes.filter(({ key }) => attached.has(key));
   const since = await findSyncPoints(services, vmid, series, disks, greeting);
   const known = greeting.snapshots ?? snapshots;
   const states = {
@@ -127,7 +86,7 @@ async function sendTo(
   };
   await readVm(services, vmid, options, task, async ({ open }) => {
     const openCurrent: OpenState = (volume, _none, work) =>
-      attached.has(volume.key)
+      disks.some(({ key }) => key === volume.key)
         ? open(volume, work)
         : readVolume(services, volume.volid, undefined, task, (disk) => work(disk));
     await writer.write(Buffer.from(`${JSON.stringify(head)}\n`));
@@ -152,7 +111,7 @@ async function sendTo(
     });
     await writer.end();
     // Wait for the target to finish before QEMU discards the dirty bitmaps.
-    await waitForTarget();
+    await target.waitForTask();
   });
 }
 
@@ -160,22 +119,10 @@ async function sendTo(
  * Throws if the job needs features that older nodes lack. They accept neither renamed copies (linked clones)
  * nor snapshots, and a replica for a migration must include the snapshots.
  */
-function assertOlderTargetCompatible(
-  { store, settings }: GuestServices,
-  { vmid, target, removal }: ReplicationJob,
-): void {
-  const { properties } = readGuest(store, 'qemu', settings.node, vmid).file;
-  if (removal === undefined && disksOf(properties).every(({ volid }) => withoutBase(volid) === volid)) return;
+function assertOlderTargetCompatible(guest: Guest, { target, removal }: ReplicationJob): void {
+  if (removal === undefined && guest.disks().every(({ volid }) => withoutBase(volid) === volid)) return;
   throw olderNodeError(target);
 }
-
-export const olderNodeError = (target: string): RyokanError =>
-  new RyokanError(
-    'unsupported',
-    msg(
-      'replication.olderNode',
-    )`Node '${target}' runs an older release, which cannot take linked clones and snapshots. Update it first`,
-  );
 
 /**
  * Chooses the send mode of a volume. A volume that holds a snapshot's memory state never changes, so the
@@ -234,7 +181,7 @@ async function findSyncPoints(
  */
 async function changeTimes(
   { storage }: GuestServices,
-  { volumes, snapshots }: ReplicatedGuest,
+  { volumes, snapshots }: ReplicaContents,
 ): Promise<string | undefined> {
   const times: string[] = [];
   for (const { volid } of volumes) {

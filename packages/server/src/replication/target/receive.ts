@@ -1,30 +1,19 @@
-/** Target side of a replication. Creates volumes that match the source's and receives their changes. */
-import { once } from 'node:events';
-import type { TLSSocket } from 'node:tls';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { guestOwner } from '../../guests/core/guest-store.ts';
 import { volumeExists } from '../../guests/core/owned-volumes.ts';
-import type { VolumeFormat } from '../../storage/driver.ts';
-import type { NbdClient } from '../../storage/nbd/client.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import { ByteReader } from '../../util/byte-reader.ts';
-import { type IncrementPart, isMark, readRecords } from '../increment.ts';
-import { readLine } from '../lines.ts';
-import { digestedParts, withSize } from '../qemu/compared-disk.ts';
-import { IncrementFile } from '../qemu/increment-file.ts';
-import { applyIncrement, fitVolumes } from './apply-increment.ts';
+import { offeredType, type ReplicaOffer, type ReplicaVolume } from '../protocol.ts';
+import { replicationStrategies } from '../strategies.ts';
+import type { IncomingReplica } from '../strategy.ts';
 import { assertNoOrphan } from './orphans.ts';
 import {
-  commitIncrement,
   isReplicaVolumeComplete,
   mergeIncrement,
   type Replica,
   readReplica,
-  replicaPaths,
-  withPointInTime,
   writeReplica,
 } from './replica.ts';
 import {
@@ -34,65 +23,6 @@ import {
   removeReplicaSnapshots,
   volumesIn,
 } from './snapshots.ts';
-import { withSource } from './source-connection.ts';
-
-export interface ReplicaVolume {
-  /**
-   * Config key such as `scsi0`. A volume that exists only in a snapshot has a key such as
-   * `before-update.scsi1`, and a snapshot's memory has `before-update.vmstate`.
-   */
-  readonly key: string;
-  /** Volume ID without the base prefix of a linked clone, because the replica is a standalone copy. */
-  readonly volid: string;
-  readonly format: VolumeFormat;
-  /** Size in bytes. */
-  readonly size: number;
-}
-
-export interface ReplicaOffer {
-  readonly vmid: number;
-  readonly volumes: readonly ReplicaVolume[];
-  /** All snapshots that the replica should have, oldest first. Older nodes omit this. */
-  readonly snapshots?: readonly ReplicaSnapshot[];
-  /** True if the target node previously owned the guest, so that its volumes are older versions of these. */
-  readonly hadGuest: boolean;
-  /** CIDR of the network to use. */
-  readonly network?: string;
-  /** True for a container, which is replicated file by file instead of block by block. */
-  readonly isContainer?: boolean;
-}
-
-/** The first line that the target sends, describing its replica. */
-export interface ReplicaGreeting {
-  readonly moments: readonly string[];
-  /** Keys of the disks for which the target has no data. */
-  readonly fresh: readonly string[];
-  /**
-   * Keys of the disks that do not match any point in time, which are the fresh ones and those left by an
-   * interrupted run. Older nodes omit this and report no `moments` in that case.
-   */
-  readonly unfinished?: readonly string[];
-  /** Omitted by older nodes, which do not replicate snapshots. */
-  readonly snapshots?: readonly ReplicaSnapshot[];
-}
-
-/**
- * How a disk is transferred:
- * - `changes`: only the changes since a point in time that both nodes know.
- * - `compare`: only the parts whose digests differ.
- * - `all`: the whole disk.
- * - `kept`: nothing, because the volume never changes.
- */
-export type SendMode = 'changes' | 'compare' | 'all' | 'kept';
-
-/** The first line that the source sends. */
-export interface ReplicaHead {
-  readonly moment: string;
-  /** Transfer mode of each volume, in the order of the offer. */
-  readonly modes: readonly SendMode[];
-  /** Disk sizes in bytes for the first state that is sent. Defaults to the sizes in the offer. */
-  readonly sizes?: readonly number[];
-}
 
 export async function receiveReplica(
   services: GuestServices,
@@ -100,23 +30,12 @@ export async function receiveReplica(
   offer: ReplicaOffer,
   task: TaskContext,
 ): Promise<void> {
-  await services.locks.with(
-    `replica-${job}`,
-    async () => {
-      await mergeIncrement(services, job, task);
-      const { replica, fresh } = await prepareReplicaVolumes(services, job, offer, task);
-      await withSource(services, { job, network: offer.network }, task, (connection) =>
-        receive(services, job, { offer, replica, fresh }, connection, task),
-      );
-    },
-    { signal: task.signal },
-  );
-}
-
-interface ReceiveState {
-  readonly offer: ReplicaOffer;
-  readonly replica: Replica;
-  readonly fresh: readonly string[];
+  const receive = async () => {
+    await mergeIncrement(services, job, task);
+    const { replica, fresh } = await prepareReplicaVolumes(services, job, offer, task);
+    await replicationStrategies[offeredType(offer)].receive({ services, job, offer, replica, fresh, task });
+  };
+  await services.locks.with(`replica-${job}`, receive, { signal: task.signal });
 }
 
 /** Creates missing volumes, and removes the volumes and snapshots that the guest no longer has. */
@@ -125,7 +44,7 @@ export async function prepareReplicaVolumes(
   job: string,
   offer: ReplicaOffer,
   task: TaskContext,
-): Promise<Omit<ReceiveState, 'offer'>> {
+): Promise<Pick<IncomingReplica, 'replica' | 'fresh'>> {
   const { vmid, volumes, hadGuest } = offer;
   const { storage, store, settings, paths } = services;
   if (guestOwner(store, vmid)?.node === settings.node) throw new Error(`guest ${vmid} belongs to this node`);
@@ -214,88 +133,4 @@ async function createVolume(
     name: name.slice(name.lastIndexOf('/') + 1),
   });
   task.log(msg('storage.volumeCreated')`created volume '${created}'`);
-}
-
-async function receive(
-  services: GuestServices,
-  job: string,
-  { offer, replica, fresh }: ReceiveState,
-  connection: TLSSocket,
-  task: TaskContext,
-): Promise<void> {
-  const { moments, snapshots = [], unfinished = [] } = replica;
-  const volids = offer.volumes.map(({ volid }) => volid);
-  const greeting: ReplicaGreeting = {
-    moments,
-    fresh,
-    snapshots,
-    unfinished: offer.volumes.flatMap(({ key, volid }) => (unfinished.includes(volid) ? [key] : [])),
-  };
-  connection.write(`${JSON.stringify(greeting)}\n`);
-  const input = new ByteReader(connection);
-  const head = JSON.parse(await readLine(input)) as ReplicaHead;
-  const tailRecords = await fitVolumes(services, volids, head.sizes ?? offer.volumes.map(({ size }) => size));
-  // An incomplete volume has no consistent state to protect, so its data is written directly instead of being
-  // staged.
-  const isDirect = (volid: string) => unfinished.includes(volid);
-  const file = volids.every(isDirect)
-    ? undefined
-    : new IncrementFile(replicaPaths(services.paths, job).increment);
-  try {
-    const parts = (async function* () {
-      yield* tailRecords;
-      yield* readRecords(input);
-    })();
-    const direct = directParts(parts, volids, isDirect, file);
-    await applyIncrement(services, volids, direct, task, (disks) => {
-      const comparing = sendDigests(connection, disks, head, task.signal);
-      comparing.catch(() => connection.destroy());
-      return comparing;
-    });
-    await file?.finish();
-  } catch (error) {
-    file?.abandon();
-    throw error;
-  }
-  const result = { moment: head.moment, snapshots: offer.snapshots ?? [] };
-  if (file) {
-    await commitIncrement(services.paths, job, { ...result, volumes: volids });
-    await mergeIncrement(services, job, task);
-  } else await writeReplica(services.paths, job, withPointInTime(replica, result));
-}
-
-/** Yields the parts that are written directly to volumes, and stages all others in `file`. */
-export async function* directParts(
-  parts: AsyncIterable<IncrementPart>,
-  volids: readonly string[],
-  isDirect: (volid: string) => boolean,
-  file: Pick<IncrementFile, 'add'> | undefined,
-): AsyncGenerator<IncrementPart> {
-  for await (const part of parts) {
-    if (!isMark(part)) {
-      if (isDirect(volids[part.disk] ?? '')) yield part;
-      else await file?.add(part);
-      continue;
-    }
-    await file?.add(part);
-    const { snapshot, sizes } = part;
-    const disks = snapshot.disks.filter(({ volid }) => isDirect(volid));
-    const own = sizes.map((size, number) => (isDirect(volids[number] ?? '') ? size : 0));
-    if (disks.length > 0) yield { snapshot: { ...snapshot, disks }, sizes: own };
-  }
-}
-
-/** Sends the digests of the disks in `compare` mode, so that the source can compare them with its own. */
-async function sendDigests(
-  connection: TLSSocket,
-  disks: readonly NbdClient[],
-  { modes, sizes = [] }: ReplicaHead,
-  signal: AbortSignal,
-): Promise<void> {
-  for (const [index, disk] of disks.entries()) {
-    if (modes[index] !== 'compare') continue;
-    for await (const { digest } of digestedParts(withSize(disk, sizes[index] ?? disk.size), signal))
-      if (!connection.write(digest))
-        await Promise.race([once(connection, 'drain'), once(connection, 'close')]);
-  }
 }

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
 import { parseConfigFile } from '../../guests/core/config/config-file.ts';
 import { qemuDriver } from '../../guests/qemu/driver.ts';
+import type { ReplicaOffer } from '../protocol.ts';
 import { lostSnapshots } from './promote.ts';
-import type { ReplicaOffer } from './receive.ts';
 import { replicaFor } from './receive.ts';
 import type { Replica } from './replica.ts';
 import { replicaSnapshots } from './snapshots.ts';

@@ -1,12 +1,11 @@
 /** Accepts the connection over which the source node sends a replica. */
 import { once } from 'node:events';
 import type { Server, TLSSocket } from 'node:tls';
-import type { GuestServices } from '../../guests/core/guest-services.ts';
-import { migrationAddress } from '../../migration/source-lock.ts';
 import { listenForNode } from '../../storage/streams/node-stream.ts';
-import type { TaskContext } from '../../tasks/task.ts';
+import { migrationAddress } from '../../transfer/endpoint.ts';
 import { announceTargetEndpoint, removeTargetEndpoint } from '../../transfer/endpoint-file.ts';
 import { withTimeLimit } from '../../util/timeout.ts';
+import type { IncomingReplica } from '../strategy.ts';
 
 /** Timeout for the source to connect. */
 const connectTimeoutMs = 60_000;
@@ -18,12 +17,10 @@ export const replicaEndpointName = (job: string): string => `replica-${job}`;
  * connections. Aborting the task closes both.
  */
 export async function withSource<T>(
-  services: GuestServices,
-  { job, network }: { readonly job: string; readonly network?: string | undefined },
-  task: TaskContext,
+  { services, job, offer, task }: IncomingReplica,
   work: (connection: TLSSocket, server: Server) => Promise<T>,
 ): Promise<T> {
-  const { server, address } = await listenForNode(migrationAddress(services, network));
+  const { server, address } = await listenForNode(migrationAddress(services, offer.network));
   try {
     announceTargetEndpoint(services.paths, replicaEndpointName(job), address);
     const signal = withTimeLimit(task.signal, connectTimeoutMs);

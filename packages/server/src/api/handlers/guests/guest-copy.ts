@@ -7,10 +7,8 @@ import type { ClonePlan } from '../../../guests/core/copy/clone.ts';
 import type { MoveRequest } from '../../../guests/core/copy/move.ts';
 import { planReassign, type ReassignRequest } from '../../../guests/core/copy/reassign.ts';
 import type { GuestDriver } from '../../../guests/core/driver.ts';
-import { claimGuest, type GuestType, readGuest } from '../../../guests/core/guest-store.ts';
-import { storagesIn } from '../../../guests/core/owned-volumes.ts';
+import { claimGuest, type GuestType } from '../../../guests/core/guest-store.ts';
 import type { Services } from '../../../guests/core/services.ts';
-import { isShared } from '../../../storage/storage-config.ts';
 import type { UndoRecord } from '../../../tasks/node-db.ts';
 import type { Call } from '../../handler-table.ts';
 import { authorizePoolUse } from '../../policy/pool-access.ts';
@@ -52,19 +50,6 @@ export async function checkClone(
 /** Returns the storages that will hold a clone's volumes. */
 export function storagesOf({ full, copies, disks }: ClonePlan): string[] {
   return full ? copies.map((copy) => copy.storage) : disks.map((disk) => parseVolumeId(disk.volid).storage);
-}
-
-/** Returns the source and target storages of the guest's local volumes in a migration. */
-export function migrationStorages(
-  { store, storage, settings }: Services,
-  driver: GuestDriver,
-  vmid: number,
-  targets: ReadonlyMap<string, string>,
-): string[] {
-  const { properties } = readGuest(store, driver.type, settings.node, vmid).file;
-  return storagesIn(properties, driver)
-    .filter((storageId) => !isShared(storage.config(storageId)))
-    .flatMap((storageId) => [storageId, targets.get(storageId) ?? targets.get('*') ?? storageId]);
 }
 
 interface MoveParams {

@@ -2,67 +2,42 @@
 import type { ParamsOf } from '@ryokan/api/method.ts';
 import {
   lxcMigrate,
+  lxcMigratePrecondition,
   lxcTargetEndpoint,
   lxcTargetTask,
   lxcVolumesSent,
 } from '@ryokan/api/methods/migration/lxc-migration.ts';
-import { assertGuestUnlocked, readGuest } from '../../../guests/core/guest-store.ts';
 import type { Services } from '../../../guests/core/services.ts';
-import { lxcDriver } from '../../../guests/lxc/driver.ts';
-import type { ContainerOffer } from '../../../migration/lxc/offer.ts';
-import { type ContainerMigrationRequest, planContainerMigration } from '../../../migration/lxc/plan.ts';
-import { receiveContainer } from '../../../migration/lxc/receive.ts';
-import { migrateContainer } from '../../../migration/lxc/send.ts';
-import { assertTargetCompatible } from '../../../migration/preflight.ts';
+import { loadLocalGuest } from '../../../guests/guest.ts';
+import { migrationTargets } from '../../../ha/migration-targets.ts';
+import { boundMounts, localTrees } from '../../../migration/lxc/plan.ts';
+import { migrateGuest, receiveGuest } from '../../../migration/migrate.ts';
+import { parseNameMapping } from '../../../migration/name-mapping.ts';
+import type { MigrationRequest } from '../../../migration/request.ts';
+import type { MigrationOffer } from '../../../migration/strategy.ts';
+import { streamAddressOf } from '../../../transfer/endpoint.ts';
 import { markSent, pollTargetEndpoint } from '../../../transfer/endpoint-file.ts';
+import type { DaemonServices } from '../../daemon-services.ts';
 import type { HandlerTable } from '../../handler-table.ts';
 import { bandwidthLimitFor } from '../../policy/bandwidth-limit.ts';
-import { migrationStorages } from '../guests/guest-copy.ts';
-import {
-  assertMigrationTarget,
-  copiesFor,
-  migrationSettings,
-  replicationFor,
-  storagePairs,
-} from '../qemu/qemu-migration.ts';
-
-/** Default shutdown timeout in seconds, the same as in Proxmox VE. */
-const defaultTimeout = 180;
+import { authorizeMigration } from '../../policy/migration-access.ts';
 
 export function lxcMigrationHandlers(table: HandlerTable, services: Services): void {
   table.onTask(lxcMigrate, {
-    async check(params, call) {
-      for (const storage of storagePairs(params['target-storage']).values())
-        call.authorize(`/storage/${storage}`, ['Datastore.AllocateSpace']);
-      assertMigrationTarget(services, params.target);
-      const guest = readGuest(services.store, 'lxc', services.settings.node, params.vmid);
-      assertGuestUnlocked(guest.file.properties, 'lxc');
-      const { volumes } = await planContainerMigration(services, await requestOf(services, params));
-      await assertTargetCompatible(services, 'lxc', guest, params.target);
-      for (const storage of new Set(volumes.map((volume) => volume.storage)))
-        call.authorize(`/storage/${storage}`, ['Datastore.AllocateSpace']);
-    },
-    async run(params, task) {
-      const targets = storagePairs(params['target-storage']);
-      const storages = migrationStorages(services, lxcDriver, params.vmid, targets);
-      const options = {
-        ...(await requestOf(services, params)),
-        replication: await replicationFor(services, 'lxc', params, task),
-        timeout: params.timeout ?? defaultTimeout,
-        network: migrationSettings(services).network,
-        rateLimit: bandwidthLimitFor(services, task.user, 'migration', params.bwlimit)(storages),
-      };
-      await migrateContainer(services, options, task);
+    check: (params, call) => authorizeMigration(services, call, requestOf(params)),
+    run(params, task) {
+      const limitFor = bandwidthLimitFor(services, task.user, 'migration', params.bwlimit);
+      return migrateGuest(services, requestOf(params), limitFor, task);
     },
   });
   table.onTask(lxcTargetTask, {
     check: () => {},
     run: ({ vmid, offer }, task) =>
-      receiveContainer(services, vmid, JSON.parse(offer) as ContainerOffer, task),
+      receiveGuest(services, 'lxc', vmid, JSON.parse(offer) as MigrationOffer, task),
   });
   table.on(lxcTargetEndpoint, async ({ vmid }) => {
-    const { host, port = 0, key = '' } = (await pollTargetEndpoint(services.paths, vmid)) ?? {};
-    return host === undefined ? null : { host, port, key };
+    const endpoint = await pollTargetEndpoint(services.paths, vmid);
+    return endpoint ? streamAddressOf(endpoint) : null;
   });
   table.on(lxcVolumesSent, ({ vmid }) => {
     markSent(services.paths, vmid);
@@ -70,16 +45,35 @@ export function lxcMigrationHandlers(table: HandlerTable, services: Services): v
   });
 }
 
-async function requestOf(
-  services: Services,
-  params: ParamsOf<typeof lxcMigrate>,
-): Promise<ContainerMigrationRequest> {
+/** Registers the precondition query. It runs in the daemon, because only the daemon can evaluate HA rules. */
+export function lxcMigrationCheckHandler(table: HandlerTable, services: DaemonServices): void {
+  const { storage } = services;
+  table.on(lxcMigratePrecondition, async ({ vmid, target }) => {
+    const guest = loadLocalGuest(services, 'lxc', vmid);
+    const nodes = await migrationTargets(services, guest, target);
+    const disks = localTrees(services, guest.config).map(async ({ volid }) => ({
+      volid,
+      size: (await storage.info(volid)).size,
+    }));
+    return {
+      running: guest.isRunning(),
+      'allowed-nodes': nodes.allowed,
+      'not-allowed-nodes': nodes.notAllowed,
+      ...nodes.dependent,
+      local_disks: await Promise.all(disks),
+      local_resources: boundMounts(guest.config).map(({ key }) => key),
+    };
+  });
+}
+
+function requestOf(params: ParamsOf<typeof lxcMigrate>): MigrationRequest {
   return {
-    ...(await copiesFor(services, 'lxc', params)),
+    type: 'lxc',
     vmid: params.vmid,
     target: params.target,
-    restart: params.restart === true,
     online: params.online === true,
-    storages: storagePairs(params['target-storage']),
+    storages: parseNameMapping(params['target-storage']),
+    restart: params.restart,
+    shutdownTimeoutSeconds: params.timeout,
   };
 }

@@ -14,21 +14,18 @@ import { msg } from '@ryokan/api/text.ts';
 import { unixTarget } from '../../../console/sessions.ts';
 import type { ConfigProperties } from '../../../guests/core/config/config-file.ts';
 import type { GuestDriver } from '../../../guests/core/driver.ts';
-import { assertGuestUnlocked, claimGuest, readGuest } from '../../../guests/core/guest-store.ts';
+import { assertGuestUnlocked, claimGuest } from '../../../guests/core/guest-store.ts';
 import { storagesIn } from '../../../guests/core/owned-volumes.ts';
 import type { Services } from '../../../guests/core/services.ts';
-import { lxcDriver } from '../../../guests/lxc/driver.ts';
-import { qemuDriver } from '../../../guests/qemu/driver.ts';
+import { guestDrivers } from '../../../guests/drivers.ts';
+import { type Guest, loadLocalGuest } from '../../../guests/guest.ts';
+import { parseNameMapping } from '../../../migration/name-mapping.ts';
 import { parseEndpoint } from '../../../migration/remote/endpoint.ts';
-import {
-  receiveFromCluster,
-  resolveTunnelSocket,
-  type TunnelPermissions,
-  tunnelSocket,
-  waitForTunnelSocket,
-} from '../../../migration/remote/receive.ts';
+import { receiveFromCluster, type TunnelPermissions } from '../../../migration/remote/receive.ts';
 import { assertRemotelyMigratable, migrateToCluster } from '../../../migration/remote/send.ts';
 import type { RemoteMigration } from '../../../migration/remote/send-volumes.ts';
+import { resolveTunnelSocket, tunnelSocket, waitForTunnelSocket } from '../../../migration/remote/sockets.ts';
+import { defaultShutdownTimeoutSeconds } from '../../../migration/request.ts';
 import { createCall } from '../../call.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { RelayReply } from '../../dispatcher.ts';
@@ -38,47 +35,30 @@ import { authorizeLxcCreate } from '../../policy/lxc-permissions.ts';
 import { authorizeVmCreate } from '../../policy/qemu-permissions.ts';
 import { urlReach } from '../../policy/url-policy.ts';
 import { authorizeVmidUse } from '../../policy/vmid-access.ts';
-import { storagePairs } from '../qemu/qemu-migration.ts';
 
-/** Default shutdown timeout in seconds, the same as in Proxmox VE. */
-const defaultTimeout = 180;
 /** Tunnel tickets are bound to a socket path instead of a port. */
 const noPort = 0;
 const ticketPath = (socket: string): string => `/socket/${socket}`;
 
 export function remoteMigrationTaskHandlers(table: HandlerTable, services: Services): void {
-  const outgoingMigration = (
-    driver: GuestDriver,
-    params: RemoteParams,
-    user: string,
-    restartWithin?: number,
-  ) => ({
-    check() {
-      const guest = readGuest(services.store, driver.type, services.settings.node, params.vmid);
-      assertGuestUnlocked(guest.file.properties, driver.type);
-      assertRemotelyMigratable(services, driver, optionsOf(services, driver, params, user, restartWithin));
-    },
-  });
-  table.onTask(qemuRemoteMigrate, {
-    check: (params, call) => outgoingMigration(qemuDriver, params, call.user).check(),
-    run: (params, task) =>
-      migrateToCluster(services, qemuDriver, optionsOf(services, qemuDriver, params, task.user), task),
-  });
-  const restartOf = ({ restart, timeout = defaultTimeout }: ParamsOf<typeof lxcRemoteMigrate>) =>
-    restart ? timeout : undefined;
-  table.onTask(lxcRemoteMigrate, {
-    check: (params, call) => outgoingMigration(lxcDriver, params, call.user, restartOf(params)).check(),
-    run: (params, task) =>
-      migrateToCluster(
-        services,
-        lxcDriver,
-        optionsOf(services, lxcDriver, params, task.user, restartOf(params)),
-        task,
-      ),
-  });
+  for (const [method, type] of [
+    [qemuRemoteMigrate, 'qemu'],
+    [lxcRemoteMigrate, 'lxc'],
+  ] as const)
+    table.onTask(method, {
+      check(params, call) {
+        const guest = loadLocalGuest(services, type, params.vmid);
+        assertGuestUnlocked(guest.config.properties, type);
+        assertRemotelyMigratable(services, guest, optionsOf(services, guest, params, call.user));
+      },
+      run(params, task) {
+        const guest = loadLocalGuest(services, type, params.vmid);
+        return migrateToCluster(services, optionsOf(services, guest, params, task.user), task);
+      },
+    });
   for (const [method, driver] of [
-    [qemuTunnel, qemuDriver],
-    [lxcTunnel, lxcDriver],
+    [qemuTunnel, guestDrivers.qemu],
+    [lxcTunnel, guestDrivers.lxc],
   ] as const)
     table.onTask(method, {
       async check({ vmid, storages = '' }, call) {
@@ -119,29 +99,35 @@ export function tunnelSocketHandlers(table: HandlerTable, services: DaemonServic
     table.on(method, ({ vmid, socket, ticket }, call) => open(vmid, socket, ticket, call));
 }
 
-type RemoteParams = ParamsOf<typeof qemuRemoteMigrate>;
+/** The parameters for a container include those for a VM. */
+type RemoteParams = ParamsOf<typeof lxcRemoteMigrate>;
 
 function optionsOf(
   services: Services,
-  driver: GuestDriver,
+  { config, driver }: Guest,
   params: RemoteParams,
   user: string,
-  restartWithin?: number,
 ): RemoteMigration {
-  const { properties } = readGuest(services.store, driver.type, services.settings.node, params.vmid).file;
   return {
     vmid: params.vmid,
     endpoint: parseEndpoint(params['target-endpoint']),
     reach: urlReach(services, user),
     targetVmid: params['target-vmid'] ?? params.vmid,
-    storages: storagePairs(params['target-storage']),
-    bridges: storagePairs(params['target-bridge']),
+    storages: parseNameMapping(params['target-storage']),
+    bridges: parseNameMapping(params['target-bridge']),
     remove: params.delete === true,
     online: params.online === true,
-    restartWithin,
-    rateLimit: bandwidthLimitFor(services, user, 'migration', params.bwlimit)(storagesIn(properties, driver)),
+    restartWithin: params.restart ? (params.timeout ?? defaultShutdownTimeoutSeconds) : undefined,
+    rateLimit: bandwidthLimitFor(
+      services,
+      user,
+      'migration',
+      params.bwlimit,
+    )(storagesIn(config.properties, driver)),
   };
 }
+
+const authorizeCreate = { qemu: authorizeVmCreate, lxc: authorizeLxcCreate };
 
 /** Returns checks that authorize each incoming volume and config against the caller's permissions. */
 function tunnelPermissionsOf(
@@ -158,8 +144,7 @@ function tunnelPermissionsOf(
       // Exclude generated metadata, which users do not set and which needs no privilege.
       const { meta: _meta, vmgenid: _vmgenid, 'hardware-version': _hardware, ...set } = properties;
       const change = { set, delete: [], revert: [], force: false };
-      if (driver.type === 'lxc') authorizeLxcCreate(call, { vmid }, change);
-      else authorizeVmCreate(call, { vmid }, change);
+      authorizeCreate[driver.type](call, { vmid }, change);
     },
     ticketFor: (socket) => services.access.consoleTicket(user, ticketPath(socket), noPort),
   };

@@ -1,5 +1,3 @@
-/** Handlers for replication jobs and their tasks. */
-import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import type { ResultOf } from '@ryokan/api/method.ts';
 import {
   nodeReplication,
@@ -17,15 +15,15 @@ import {
   replicationUpdate,
 } from '@ryokan/api/methods/migration/replication.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
-import { msg } from '@ryokan/api/text.ts';
-import {
-  changeSections,
-  type Section,
-  sectionsDigest,
-  withValues,
-} from '../../../config-store/documents/section-document.ts';
+import { sectionsDigest } from '../../../config-store/documents/section-document.ts';
 import { guestOwner } from '../../../guests/core/guest-store.ts';
 import type { Services } from '../../../guests/core/services.ts';
+import {
+  createReplicationJob,
+  markJobForRemoval,
+  updateReplicationJob,
+  vmidOfJob,
+} from '../../../replication/job-changes.ts';
 import {
   deleteReplicationJob,
   nextSync,
@@ -35,19 +33,19 @@ import {
   replicationState,
   requireReplicationJob,
 } from '../../../replication/jobs.ts';
-import { receiveTrees } from '../../../replication/lxc/receive.ts';
+import type { ReplicaOffer } from '../../../replication/protocol.ts';
 import { runReplication } from '../../../replication/run.ts';
-import { type ReplicaOffer, receiveReplica } from '../../../replication/target/receive.ts';
+import { receiveReplica } from '../../../replication/target/receive.ts';
 import { removeReplica, removeReplicaMetadata } from '../../../replication/target/replica.ts';
 import { replicaEndpointName } from '../../../replication/target/source-connection.ts';
+import { streamAddressOf } from '../../../transfer/endpoint.ts';
 import { readTargetEndpoint } from '../../../transfer/endpoint-file.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { childrenOf } from '../../directory.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 
-const guestOf = (id: string): number => Number(id.split('-')[0]);
 const authorizeReplication = (call: Call, id: string): void =>
-  call.authorize(`/vms/${guestOf(id)}`, ['VM.Replicate']);
+  call.authorize(`/vms/${vmidOfJob(id)}`, ['VM.Replicate']);
 
 /** Registers the task handlers, which both the daemon and the workers need. */
 export function replicationTaskHandlers(table: HandlerTable, services: Services): void {
@@ -60,10 +58,7 @@ export function replicationTaskHandlers(table: HandlerTable, services: Services)
   });
   table.onTask(replicaPrepareTarget, {
     check: () => {},
-    run({ id, offer }, task) {
-      const arriving = JSON.parse(offer) as ReplicaOffer;
-      return (arriving.isContainer ? receiveTrees : receiveReplica)(services, id, arriving, task);
-    },
+    run: ({ id, offer }, task) => receiveReplica(services, id, JSON.parse(offer) as ReplicaOffer, task),
   });
 }
 
@@ -73,7 +68,7 @@ export function replicationHandlers(table: HandlerTable, services: DaemonService
     replicationJobs(store).filter(({ vmid }) => call.can(`/vms/${vmid}`, ['VM.Audit']));
   table.on(replicationList, (_params, call) => visible(call).map((job) => statusRow(services, job)));
   table.on(replicationRead, ({ id }, call) => {
-    call.authorize(`/vms/${guestOf(id)}`, ['VM.Audit']);
+    call.authorize(`/vms/${vmidOfJob(id)}`, ['VM.Audit']);
     return { ...jobRow(requireReplicationJob(store, id)), digest: sectionsDigest(store, replicationCfg) };
   });
   jobChangeHandlers(table, services);
@@ -84,11 +79,11 @@ export function replicationHandlers(table: HandlerTable, services: DaemonService
   );
   table.on(nodeReplicationIndex, () => childrenOf(nodeReplicationIndex, 'name'));
   table.on(nodeReplicationStatus, ({ id }, call) => {
-    call.authorize(`/vms/${guestOf(id)}`, ['VM.Audit']);
+    call.authorize(`/vms/${vmidOfJob(id)}`, ['VM.Audit']);
     return statusRow(services, requireReplicationJob(store, id));
   });
   table.on(nodeReplicationLog, async ({ id, start = 0, limit = 50 }, call) => {
-    call.authorize(`/vms/${guestOf(id)}`, ['VM.Audit']);
+    call.authorize(`/vms/${vmidOfJob(id)}`, ['VM.Audit']);
     requireReplicationJob(store, id);
     const { upid } = replicationState(store, id);
     if (upid === undefined) return [];
@@ -96,8 +91,8 @@ export function replicationHandlers(table: HandlerTable, services: DaemonService
     return lines.map((t, index) => ({ n: start + index + 1, t }));
   });
   table.on(replicaTargetEndpoint, ({ id }) => {
-    const { host, port = 0, key = '' } = readTargetEndpoint(paths, replicaEndpointName(id)) ?? {};
-    return host === undefined ? null : { host, port, key };
+    const endpoint = readTargetEndpoint(paths, replicaEndpointName(id));
+    return endpoint ? streamAddressOf(endpoint) : null;
   });
   table.on(replicaRemove, async ({ id, keep }) => {
     await (keep ? removeReplicaMetadata(paths, id) : removeReplica(services, id));
@@ -109,58 +104,21 @@ function jobChangeHandlers(table: HandlerTable, services: DaemonServices): void 
   const { store } = services;
   table.on(replicationCreate, async ({ id, type = 'local', target, ...options }, call) => {
     authorizeReplication(call, id);
-    const owner = guestOwner(store, guestOf(id));
-    if (!owner)
-      throw new ParameterError({ id: msg('replication.noGuest')`Guest ${guestOf(id)} does not exist` });
-    if (!services.membership.members?.nodes[target])
-      throw new ParameterError({ target: msg('cluster.noSuchNode')`no such node '${target}'` });
-    if (owner.node === target)
-      throw new ParameterError({ target: msg('replication.sameNode')`The guest is on this node already` });
-    await changeSections(store, replicationCfg, { author: call.user }, (sections) => {
-      if (sections.some((section) => section.id === id))
-        throw new RyokanError('exists', msg('replication.exists')`replication job '${id}' already exists`);
-      const others = replicationJobs(store).filter(({ vmid }) => vmid === guestOf(id));
-      if (others.some((job) => job.target === target))
-        throw new RyokanError(
-          'exists',
-          msg(
-            'replication.targetTaken',
-          )`Guest ${guestOf(id)} already has a replication job to node '${target}'`,
-        );
-      const values = { ...options, target, source: owner.node };
-      return [...sections, withOptions({ type, id, lines: [] }, values)];
-    });
+    await createReplicationJob(services, { id, type, target }, options, call.user);
     return null;
   });
   table.on(replicationUpdate, async ({ id, delete: removed = '', digest, ...options }, call) => {
     authorizeReplication(call, id);
-    requireReplicationJob(store, id);
-    const without = Object.fromEntries(splitList(removed).map((key) => [key, undefined]));
-    await changeSections(store, replicationCfg, { author: call.user, digest }, (sections) =>
-      sections.map((section) =>
-        section.id === id ? withOptions(withValues(section, without), options) : section,
-      ),
-    );
+    await updateReplicationJob(store, id, { options, removed: splitList(removed), digest }, call.user);
     return null;
   });
   table.on(replicationDelete, async ({ id, keep, force }, call) => {
     authorizeReplication(call, id);
     requireReplicationJob(store, id);
     if (force) await deleteReplicationJob(store, id, call.user);
-    else
-      await changeSections(store, replicationCfg, { author: call.user }, (sections) =>
-        sections.map((section) =>
-          section.id === id ? withOptions(section, { remove_job: keep ? 'local' : 'full' }) : section,
-        ),
-      );
+    else await markJobForRemoval(store, id, keep ? 'local' : 'full', call.user);
     return null;
   });
-}
-
-function withOptions(section: Section, options: Readonly<Record<string, unknown>>): Section {
-  const given = Object.entries(options).filter(([, value]) => value !== undefined);
-  const textOf = (value: unknown) => (typeof value === 'boolean' ? (value ? '1' : '0') : String(value));
-  return withValues(section, Object.fromEntries(given.map(([key, value]) => [key, [textOf(value)]])));
 }
 
 function jobRow(job: ReplicationJob): ResultOf<typeof replicationRead> {

@@ -1,22 +1,115 @@
-/** Mounts the target volumes of incoming file trees in a private namespace that only rsync uses. */
+/**
+ * Transfers the file trees of a container between nodes, for migration and replication. Volumes are mounted in
+ * a private namespace that only rsync uses.
+ */
+import type { Server, TLSSocket } from 'node:tls';
+import { openStream, type StreamAddress } from '../../../storage/streams/node-stream.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { MountNamespace } from '../volumes/mount-namespace.ts';
 import { mountOf } from './fill-volume.ts';
-import { flushTree, type TreePlace } from './rsync.ts';
+import {
+  flushTree,
+  receiveTree,
+  type SentTree,
+  type SyncOptions,
+  sendTree,
+  type TreePlace,
+} from './rsync.ts';
 
-export interface IncomingTree {
+export interface TreeVolume {
+  /** Config key that identifies the tree on both nodes. */
   readonly key: string;
   readonly volid: string;
   readonly format: string;
+}
+
+/** Syncs a mounted tree to the node that listens at `address`. */
+export async function sendMountedTree(
+  address: StreamAddress,
+  tree: SentTree,
+  options: SyncOptions,
+): Promise<void> {
+  const connection = await openStream(address, options.signal);
+  try {
+    await sendTree(connection, tree, options);
+  } finally {
+    connection.destroy();
+  }
+}
+
+/**
+ * Mounts one volume after the other and calls `send` for each. The container must not be using the volumes,
+ * unless they are read from `snapshot`.
+ */
+export async function forEachMountedTree<V extends TreeVolume>(
+  { storage, paths }: GuestServices,
+  volumes: readonly V[],
+  snapshot: string | undefined,
+  send: (tree: SentTree, volume: V) => Promise<void>,
+): Promise<void> {
+  if (volumes.length === 0) return;
+  const namespace = await MountNamespace.open([], paths.lxcRun);
+  try {
+    for (const volume of volumes) {
+      const { key, volid, format } = volume;
+      const source =
+        snapshot === undefined
+          ? await storage.path(volid)
+          : String((await storage.imageSource(volid, snapshot)).source.filename);
+      const folder = namespace.folder(key);
+      await namespace.mount([
+        ...(await mountOf(format, source, snapshot === undefined ? 'rw' : 'ro')),
+        folder,
+      ]);
+      try {
+        await send({ namespace: namespace.pid, folder, key, isInUse: false }, volume);
+      } finally {
+        await namespace.unmount(folder);
+      }
+    }
+  } finally {
+    namespace.close();
+  }
+}
+
+/**
+ * Mounts the volumes and receives a tree on each connection to `server` while `work` runs. `work` calls
+ * `drain` to stop accepting connections and wait for the open ones. Resolves once all data is on disk.
+ */
+export function withTreeReceiver<T>(
+  services: GuestServices,
+  server: Server,
+  volumes: readonly TreeVolume[],
+  signal: AbortSignal,
+  work: (drain: () => Promise<void>) => Promise<T>,
+): Promise<T> {
+  return withMountedTrees(services, volumes, (placeOf) => {
+    const open = new Set<Promise<void>>();
+    const accept = (connection: TLSSocket) => {
+      connection.on('error', () => {});
+      const received = receiveTree(connection, placeOf, signal)
+        .catch((error: unknown) => services.log.warn({ volumes, error }, 'a tree was not received'))
+        .finally(() => {
+          connection.end();
+          open.delete(received);
+        });
+      open.add(received);
+    };
+    server.on('secureConnection', accept);
+    return work(async () => {
+      server.off('secureConnection', accept);
+      await Promise.all(open);
+    });
+  });
 }
 
 /**
  * Mounts the trees and runs `work`, which can look up each tree's location by key. Resolves once all written
  * data is on disk.
  */
-export async function withMountedTrees<T>(
+async function withMountedTrees<T>(
   services: GuestServices,
-  trees: readonly IncomingTree[],
+  trees: readonly TreeVolume[],
   work: (placeOf: (key: string) => TreePlace) => Promise<T>,
 ): Promise<T> {
   const namespace = await MountNamespace.open([], services.paths.lxcRun);

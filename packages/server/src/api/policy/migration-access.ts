@@ -1,0 +1,25 @@
+/** Permission checks for migrations within the cluster. */
+import type { Services } from '../../guests/core/services.ts';
+import { assertMigrationTarget, checkMigration } from '../../migration/migrate.ts';
+import type { MigrationRequest } from '../../migration/request.ts';
+import type { Call } from '../handler-table.ts';
+
+/**
+ * Throws unless the migration is possible and the caller may allocate space on its target storages.
+ * `authorizeOptions` checks the options of one guest type.
+ */
+export async function authorizeMigration(
+  services: Services,
+  call: Call,
+  request: MigrationRequest,
+  authorizeOptions?: () => void,
+): Promise<void> {
+  const authorizeStorages = (storages: Iterable<string>) => {
+    for (const storage of storages) call.authorize(`/storage/${storage}`, ['Datastore.AllocateSpace']);
+  };
+  // Authorize the named storages first, because the errors of the plan describe them.
+  authorizeStorages(request.storages.values());
+  assertMigrationTarget(services, request.target);
+  authorizeOptions?.();
+  authorizeStorages(await checkMigration(services, request));
+}

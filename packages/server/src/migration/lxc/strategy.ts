@@ -1,0 +1,20 @@
+/** Containers are migrated by copying their files. A running container is restarted on the target. */
+import { lxcMigrate } from '@ryokan/api/methods/migration/lxc-migration.ts';
+import type { MigrationStrategy } from '../strategy.ts';
+import { needsReplicationSeed, planContainerMigration, usedVolumes } from './plan.ts';
+import { receiveContainer } from './receive.ts';
+import { prepareRestartTransfer } from './remote-send.ts';
+import { sendContainer } from './send.ts';
+
+export const containerMigration: MigrationStrategy = {
+  volumesIn: usedVolumes,
+  hardwareRequirements: async () => ({ mapped: [], cpu: undefined }),
+  needsReplicationSeed,
+  plan: planContainerMigration,
+  send: sendContainer,
+  receive: receiveContainer,
+  startTask: ({ tasks, settings }, vmid, target, user) =>
+    tasks.start(lxcMigrate, { node: settings.node, vmid, target }, user),
+  alwaysNeedsTask: false,
+  remote: { boundDevices: () => [], prepareRunning: prepareRestartTransfer },
+};

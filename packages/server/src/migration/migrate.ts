@@ -1,0 +1,122 @@
+/** Entry points for migrating a VM or container within the cluster. */
+import { ParameterError } from '@ryokan/api/errors.ts';
+import { parsePropertyString } from '@ryokan/api/schema/property-string.ts';
+import { Type } from '@ryokan/api/schema/types.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { datacenterOption } from '../config-store/documents/datacenter-options.ts';
+import type { LimitFor } from '../guests/core/copy/bandwidth.ts';
+import { guestLock } from '../guests/core/guest-lock.ts';
+import type { GuestServices } from '../guests/core/guest-services.ts';
+import { assertGuestUnlocked, type GuestType, requireGuestOwner } from '../guests/core/guest-store.ts';
+import { handOver } from '../guests/core/ownership.ts';
+import type { Services } from '../guests/core/services.ts';
+import { loadLocalGuest, withLockedGuest } from '../guests/guest.ts';
+import { replicationJobs } from '../replication/jobs.ts';
+import type { TaskContext } from '../tasks/task.ts';
+import { assertTargetCompatible } from './preflight.ts';
+import { planReplica } from './replica.ts';
+import type { MigrationRequest } from './request.ts';
+import { waitForLockedConfig } from './source-lock.ts';
+import { involvedStorages } from './storages.ts';
+import { migrationStrategies } from './strategies.ts';
+import type { MigrationOffer } from './strategy.ts';
+import { cleanUpMigrationTargetUndo } from './undo-names.ts';
+
+/** Throws 'parameter' unless `target` is another node of the cluster. */
+export function assertMigrationTarget({ membership, settings: { node } }: Services, target: string): void {
+  if (target === node) throw new ParameterError({ target: msg('migration.sameNode')`target is local node.` });
+  if (!membership.members?.nodes[target])
+    throw new ParameterError({ target: msg('cluster.noSuchNode')`no such node '${target}'` });
+}
+
+/** Throws if the guest cannot be migrated. Returns the storages on the target node that will hold its volumes. */
+export async function checkMigration(
+  services: GuestServices,
+  request: MigrationRequest,
+): Promise<Set<string>> {
+  const { type, vmid, target } = request;
+  const strategy = migrationStrategies[type];
+  const guest = loadLocalGuest(services, type, vmid);
+  assertGuestUnlocked(guest.config.properties, type);
+  const replica = await planReplica(services, strategy, guest, target);
+  const { volumes } = await strategy.plan({ services, guest, request, replica });
+  await assertTargetCompatible(services, guest, target);
+  return new Set(volumes.map(({ storage }) => storage));
+}
+
+/** Runs a migration on the source node, including the replication that must precede it. */
+export async function migrateGuest(
+  services: GuestServices,
+  request: MigrationRequest,
+  limitFor: LimitFor,
+  task: TaskContext,
+): Promise<void> {
+  const { type, vmid, target } = request;
+  const strategy = migrationStrategies[type];
+  const current = loadLocalGuest(services, type, vmid);
+  const replica = await planReplica(services, strategy, current, target);
+  const rateLimit = limitFor(involvedStorages(services, current, request.storages));
+  await withLockedGuest(services, vmid, task, (guest) =>
+    strategy.send({
+      services,
+      guest,
+      request: withDatacenterDefaults(services, request),
+      replica,
+      rateLimit,
+      target,
+      path: `/nodes/${target}/${type}/${vmid}/arrival`,
+      task,
+    }),
+  );
+}
+
+/** Runs a migration on the target node. */
+export async function receiveGuest(
+  services: GuestServices,
+  type: GuestType,
+  vmid: number,
+  offer: MigrationOffer,
+  task: TaskContext,
+): Promise<void> {
+  // `withLockedGuest` does not apply, because the guest still belongs to the source node.
+  await guestLock(services, type, vmid, task, async () => {
+    const origin = await waitForLockedConfig(services, type, vmid, offer, task.signal);
+    task.undo(cleanUpMigrationTargetUndo, { vmid });
+    await migrationStrategies[type].receive({ services, vmid, origin, task }, offer);
+  });
+}
+
+/**
+ * Starts moving a local guest on behalf of HA, which has already checked that the target can run it. Returns
+ * the UPID of the migration task, or undefined if the move needed no task and is complete.
+ */
+export async function startMigration(
+  services: Services,
+  { vmid, target }: Pick<MigrationRequest, 'vmid' | 'target'>,
+  user: string,
+): Promise<string | undefined> {
+  const { store, settings } = services;
+  const { type } = requireGuestOwner(store, vmid);
+  const strategy = migrationStrategies[type];
+  const isReplicated = replicationJobs(store).some((job) => job.vmid === vmid && job.target === target);
+  if (strategy.alwaysNeedsTask || isReplicated) return strategy.startTask(services, vmid, target, user);
+  // Without replication, HA accepts a target only if all volumes are on shared storage.
+  await handOver(store, { type, vmid, from: settings.node, to: target }, user, (file) => {
+    assertGuestUnlocked(file.properties, type);
+    return file;
+  });
+  return undefined;
+}
+
+/** The datacenter option `migration`, such as `type=insecure,network=10.0.0.0/24`. */
+const datacenterFields = Type.Object({
+  type: Type.Optional(Type.String({ defaultKey: true })),
+  network: Type.Optional(Type.String()),
+});
+
+function withDatacenterDefaults({ store }: GuestServices, request: MigrationRequest): MigrationRequest {
+  const text = datacenterOption(store, 'migration');
+  if (text === undefined) return request;
+  const { type, network } = parsePropertyString(datacenterFields, text);
+  return { ...request, channel: request.channel ?? type, network: request.network ?? network };
+}

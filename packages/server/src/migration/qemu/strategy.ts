@@ -1,0 +1,37 @@
+/** VMs are migrated by copying their disks block by block and, while they run, their memory. */
+import { qemuMigrate } from '@ryokan/api/methods/migration/qemu-migration.ts';
+import { isRunning } from '../../guests/qemu/lifecycle/process.ts';
+import type { MigrationStrategy } from '../strategy.ts';
+import { cpuRequirements } from './cpu-requirements.ts';
+import { volumesIn } from './local-volumes.ts';
+import { mappedDevices, nodeDevices } from './node-devices.ts';
+import { needsReplicationSeed, planVmMigration } from './plan.ts';
+import { receiveVm } from './receive.ts';
+import { IncomingRemoteVm } from './remote-receive.ts';
+import { prepareLiveTransfer } from './remote-send.ts';
+import { sendVm } from './send.ts';
+
+export const vmMigration: MigrationStrategy = {
+  volumesIn,
+  hardwareRequirements: async (services, { vmid, config: { properties } }) => ({
+    mapped: mappedDevices(nodeDevices(properties)),
+    // If the CPU query fails, an incompatibility still surfaces when QEMU starts on the target.
+    cpu: await cpuRequirements(services, vmid, properties).catch(() => undefined),
+  }),
+  needsReplicationSeed,
+  plan: planVmMigration,
+  send: sendVm,
+  receive: receiveVm,
+  startTask: ({ tasks, settings, paths }, vmid, target, user) =>
+    tasks.start(qemuMigrate, { node: settings.node, vmid, target, online: isRunning(paths, vmid) }, user),
+  alwaysNeedsTask: true,
+  remote: {
+    boundDevices: (properties) => [
+      ...nodeDevices(properties).map(({ key }) => key),
+      ...(properties.tpmstate0 ? ['tpmstate0'] : []),
+    ],
+    prepareRunning: prepareLiveTransfer,
+    createLiveReceiver: (services, vmid, mustWait, task) =>
+      new IncomingRemoteVm(services, vmid, mustWait, task),
+  },
+};

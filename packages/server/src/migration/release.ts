@@ -1,0 +1,64 @@
+/** Cleans up the source node after the target node has taken over the guest. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { textOf } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import type { GuestServices } from '../guests/core/guest-services.ts';
+import type { StoredGuest } from '../guests/core/guest-store.ts';
+import { removeVolumeIfExists } from '../guests/core/owned-volumes.ts';
+import { becomeReplica } from '../replication/target/replica.ts';
+import type { TaskContext } from '../tasks/task.ts';
+import type { OutgoingMigration } from './strategy.ts';
+
+interface SourceVolumes {
+  /** Volumes that were copied to the target node. */
+  readonly copied: readonly string[];
+  /** Volumes whose replicas the guest uses on the target node. */
+  readonly replicated: readonly string[];
+  /** ID of the replication point at which the guest changed nodes. */
+  readonly moment: string;
+}
+
+/**
+ * Commits the migration and removes the local volumes. If a replication job continues, its volumes stay and
+ * become the replica. `origin` is the locked guest as it was stored on this node.
+ */
+export async function releaseSource(
+  { services, replica, task }: OutgoingMigration,
+  origin: StoredGuest,
+  { copied, replicated, moment }: SourceVolumes,
+): Promise<void> {
+  await waitForConfigHandover(services, origin);
+  task.keep();
+  if (replica && !replica.isSeed)
+    await becomeReplica(services, replica.job, moment, { file: origin.file, volids: replicated });
+  await removeSourceVolumes(services, replica?.isSeed ? [...copied, ...replicated] : copied, task);
+}
+
+async function removeSourceVolumes(
+  services: GuestServices,
+  volids: readonly string[],
+  task: Pick<TaskContext, 'log' | 'warn'>,
+): Promise<void> {
+  for (const volid of volids) {
+    try {
+      await removeVolumeIfExists(services, volid);
+      task.log(msg('migration.removed')`removed '${volid}'`);
+    } catch (error) {
+      task.warn(
+        msg('migration.notRemoved')`'${volid}' is no longer used, but could not be removed: ${textOf(error)}`,
+      );
+    }
+  }
+}
+
+/**
+ * Waits until the local config store reflects the takeover. The store update can arrive later than the
+ * completion of the target's task.
+ */
+export async function waitForConfigHandover(
+  { store }: GuestServices,
+  { path, revision }: StoredGuest,
+): Promise<void> {
+  for (let waited = 0; store.get(path)?.revision === revision && waited < 20_000; waited += 20)
+    await sleep(20);
+}

@@ -1,0 +1,45 @@
+/**
+ * The part of a migration between clusters that depends on the guest type. It concerns only running guests,
+ * because stopped guests are all sent alike.
+ */
+import type { ConfigProperties, GuestConfigFile } from '../../guests/core/config/config-file.ts';
+import type { GuestServices } from '../../guests/core/guest-services.ts';
+import type { LockedGuest } from '../../guests/guest.ts';
+import type { MustWait } from '../../host/process/pause-when-full.ts';
+import type { TaskContext } from '../../tasks/task.ts';
+import type { TunnelValues } from './commands.ts';
+import type { RemoteSendContext } from './send-volumes.ts';
+
+export interface RemoteMigrationStrategy {
+  /** Returns the config keys of the devices that prevent migration while the guest is running. */
+  boundDevices(properties: ConfigProperties): string[];
+  /** Registers the undo that restores the running guest after a failure. Runs before the config is locked. */
+  prepareRunning(services: GuestServices, guest: LockedGuest, task: TaskContext): Promise<RemoteTransfer>;
+  /** Absent if the guest type has no live migration. Such a guest is started like any other. */
+  createLiveReceiver?(
+    services: GuestServices,
+    vmid: number,
+    mustWait: MustWait,
+    task: TaskContext,
+  ): LiveReceiver;
+}
+
+/** The steps on the source before and after the config is sent. */
+export interface RemoteTransfer {
+  /** Sends or allocates the volumes. Returns the config for the target cluster. */
+  placeVolumes(sending: RemoteSendContext, file: GuestConfigFile): Promise<GuestConfigFile>;
+  /** Brings the guest on the target into the run state that it had here. */
+  restoreRunState(sending: RemoteSendContext): Promise<void>;
+}
+
+/** A guest on the target that waits for its memory and disks. */
+export interface LiveReceiver {
+  /** Handles the tunnel command `start`. Resolves to its response once the guest is ready to receive. */
+  start(params: TunnelValues): Promise<TunnelValues>;
+  /** Stops accepting writes to the disks once the memory has arrived. */
+  closeDisks(): Promise<void>;
+  /** Resumes the guest or leaves it paused, and resolves when the start has completed. */
+  settle(resume: boolean): Promise<void>;
+  /** Aborts anything that is still waiting and removes the sockets. */
+  close(): Promise<void>;
+}

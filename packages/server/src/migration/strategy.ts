@@ -1,0 +1,67 @@
+/** The part of a migration that depends on the guest type. It is implemented in qemu/ and lxc/. */
+import type { GuestConfigFile } from '../guests/core/config/config-file.ts';
+import type { GuestDisk } from '../guests/core/driver.ts';
+import type { GuestServices } from '../guests/core/guest-services.ts';
+import type { StoredGuest } from '../guests/core/guest-store.ts';
+import type { Services } from '../guests/core/services.ts';
+import type { Guest, LockedGuest } from '../guests/guest.ts';
+import type { TaskContext } from '../tasks/task.ts';
+import type { TargetTask } from '../transfer/target-task.ts';
+import type { HardwareRequirements } from './preflight.ts';
+import type { RemoteMigrationStrategy } from './remote/strategy.ts';
+import type { TargetReplica } from './replica.ts';
+import type { MigrationRequest } from './request.ts';
+
+export interface MigrationStrategy {
+  /** Returns all volumes that the guest needs on the target node, whether they are local or shared. */
+  volumesIn(file: GuestConfigFile): GuestDisk[];
+  /** Returns the devices and CPU features that the guest needs on the target node. */
+  hardwareRequirements(services: GuestServices, guest: Guest): Promise<HardwareRequirements>;
+  /** Returns whether the guest has snapshots on local volumes that only replication can transfer. */
+  needsReplicationSeed(services: GuestServices, guest: Guest): Promise<boolean>;
+  /** Returns the volumes to transfer, with their target storages. Throws if the guest cannot be migrated. */
+  plan(migration: ProposedMigration): Promise<{ readonly volumes: readonly { readonly storage: string }[] }>;
+  /** Transfers the guest. Resolves once the target node owns it and this node has released it. */
+  send(migration: OutgoingMigration): Promise<void>;
+  /** Receives the guest and takes ownership. `offer` is the one that `send` has made on the source node. */
+  receive(migration: IncomingMigration, offer: MigrationOffer): Promise<void>;
+  /** Starts the migration task with default options, and returns its UPID. */
+  startTask(services: Services, vmid: number, target: string, user: string): Promise<string>;
+  /** False if HA moves a guest that has only shared volumes by transferring its config, without a task. */
+  readonly alwaysNeedsTask: boolean;
+  readonly remote: RemoteMigrationStrategy;
+}
+
+/** A migration that has not started yet. */
+export interface ProposedMigration {
+  readonly services: GuestServices;
+  readonly guest: Guest;
+  readonly request: MigrationRequest;
+  /** Undefined if the target node has no replica and needs none. */
+  readonly replica: TargetReplica | undefined;
+}
+
+/** A migration on the source node. The request includes the defaults from the datacenter options. */
+export interface OutgoingMigration extends ProposedMigration, TargetTask {
+  readonly guest: LockedGuest;
+  /** Rate limit in bytes per second, or undefined if unlimited. */
+  readonly rateLimit: number | undefined;
+}
+
+/** A migration on the target node. */
+export interface IncomingMigration {
+  readonly services: GuestServices;
+  readonly vmid: number;
+  /** The locked guest as stored on the source node. */
+  readonly origin: StoredGuest;
+  readonly task: TaskContext;
+}
+
+/** The fields that the source node sends for both guest types. */
+export interface MigrationOffer {
+  readonly source: string;
+  /** Digest of the locked config. The target node waits until it sees this version. */
+  readonly digest: string;
+  /** CIDR of the migration network. */
+  readonly network?: string;
+}

@@ -1,0 +1,17 @@
+/** Containers are replicated file by file, by comparing their trees with rsync. */
+import { containerVolumes } from '../../guests/lxc/volumes/task-mount.ts';
+import type { ReplicationStrategy } from '../strategy.ts';
+import { receiveTrees } from './receive.ts';
+import { sendTrees } from './send.ts';
+
+export const containerReplication: ReplicationStrategy = {
+  volumesIn: (properties) =>
+    containerVolumes(properties).map(({ key, value }) => ({
+      key,
+      volid: value.volume,
+      isWanted: value.replicate !== false,
+      isWritable: true,
+    })),
+  send: sendTrees,
+  receive: receiveTrees,
+};

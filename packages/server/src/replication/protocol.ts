@@ -1,0 +1,47 @@
+/** The offer with which the source node starts a replication run, for both guest types. */
+
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import type { GuestType } from '../guests/core/guest-store.ts';
+import type { VolumeFormat } from '../storage/driver.ts';
+import type { ReplicaSnapshot } from './target/snapshots.ts';
+
+export interface ReplicaVolume {
+  /**
+   * Config key such as `scsi0`. A volume that exists only in a snapshot has a key such as
+   * `before-update.scsi1`, and a snapshot's memory has `before-update.vmstate`.
+   */
+  readonly key: string;
+  /** Volume ID without the base prefix of a linked clone, because the replica is a standalone copy. */
+  readonly volid: string;
+  readonly format: VolumeFormat;
+  /** Size in bytes. */
+  readonly size: number;
+}
+
+export interface ReplicaOffer {
+  readonly vmid: number;
+  readonly volumes: readonly ReplicaVolume[];
+  /** All snapshots that the replica should have, oldest first. Older nodes omit this. */
+  readonly snapshots?: readonly ReplicaSnapshot[];
+  /** True if the target node previously owned the guest, so that its volumes are older versions of these. */
+  readonly hadGuest: boolean;
+  /** CIDR of the network to use. */
+  readonly network?: string;
+  /** True for a container, which is replicated file by file instead of block by block. */
+  readonly isContainer?: boolean;
+}
+
+export const offeredType = ({ isContainer }: ReplicaOffer): GuestType => (isContainer ? 'lxc' : 'qemu');
+
+/** Returns the field of an offer that names the guest type. */
+export const offerFieldFor = (type: GuestType): Pick<ReplicaOffer, 'isContainer'> =>
+  type === 'lxc' ? { isContainer: true } : {};
+
+export const olderNodeError = (target: string): RyokanError =>
+  new RyokanError(
+    'unsupported',
+    msg(
+      'replication.olderNode',
+    )`Node '${target}' runs an older release, which cannot take linked clones and snapshots. Update it first`,
+  );

@@ -1,0 +1,34 @@
+/** The lines that the two nodes exchange before the disks of a VM are sent. */
+import type { ReplicaSnapshot } from '../target/snapshots.ts';
+
+/** The first line that the target sends, describing its replica. */
+export interface ReplicaGreeting {
+  readonly moments: readonly string[];
+  /** Keys of the disks for which the target has no data. */
+  readonly fresh: readonly string[];
+  /**
+   * Keys of the disks that do not match any point in time, which are the fresh ones and those left by an
+   * interrupted run. Older nodes omit this and report no `moments` in that case.
+   */
+  readonly unfinished?: readonly string[];
+  /** Omitted by older nodes, which do not replicate snapshots. */
+  readonly snapshots?: readonly ReplicaSnapshot[];
+}
+
+/**
+ * How a disk is transferred:
+ * - `changes`: only the changes since a point in time that both nodes know.
+ * - `compare`: only the parts whose digests differ.
+ * - `all`: the whole disk.
+ * - `kept`: nothing, because the volume never changes.
+ */
+export type SendMode = 'changes' | 'compare' | 'all' | 'kept';
+
+/** The first line that the source sends. */
+export interface ReplicaHead {
+  readonly moment: string;
+  /** Transfer mode of each volume, in the order of the offer. */
+  readonly modes: readonly SendMode[];
+  /** Disk sizes in bytes for the first state that is sent. Defaults to the sizes in the offer. */
+  readonly sizes?: readonly number[];
+}

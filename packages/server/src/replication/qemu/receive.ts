@@ -1,0 +1,105 @@
+/** Target side of VM replication. Receives the changed blocks of the disks. */
+import { once } from 'node:events';
+import type { TLSSocket } from 'node:tls';
+import type { NbdClient } from '../../storage/nbd/client.ts';
+import { ByteReader } from '../../util/byte-reader.ts';
+import { type IncrementPart, isMark, readRecords } from '../increment.ts';
+import { readLine } from '../lines.ts';
+import type { IncomingReplica } from '../strategy.ts';
+import { applyIncrement, fitVolumes } from '../target/apply-increment.ts';
+import {
+  commitIncrement,
+  mergeIncrement,
+  replicaPaths,
+  withPointInTime,
+  writeReplica,
+} from '../target/replica.ts';
+import { withSource } from '../target/source-connection.ts';
+import { digestedParts, withSize } from './compared-disk.ts';
+import { IncrementFile } from './increment-file.ts';
+import type { ReplicaGreeting, ReplicaHead } from './protocol.ts';
+
+export function receiveDisks(incoming: IncomingReplica): Promise<void> {
+  return withSource(incoming, (connection) => receiveIncrement(incoming, connection));
+}
+
+async function receiveIncrement(
+  { services, job, offer, replica, fresh, task }: IncomingReplica,
+  connection: TLSSocket,
+): Promise<void> {
+  const { moments, snapshots = [], unfinished = [] } = replica;
+  const volids = offer.volumes.map(({ volid }) => volid);
+  const greeting: ReplicaGreeting = {
+    moments,
+    fresh,
+    snapshots,
+    unfinished: offer.volumes.flatMap(({ key, volid }) => (unfinished.includes(volid) ? [key] : [])),
+  };
+  connection.write(`${JSON.stringify(greeting)}\n`);
+  const input = new ByteReader(connection);
+  const head = JSON.parse(await readLine(input)) as ReplicaHead;
+  const tailRecords = await fitVolumes(services, volids, head.sizes ?? offer.volumes.map(({ size }) => size));
+  // An incomplete volume has no consistent state to protect, so its data is written directly instead of being
+  // staged.
+  const isDirect = (volid: string) => unfinished.includes(volid);
+  const file = volids.every(isDirect)
+    ? undefined
+    : new IncrementFile(replicaPaths(services.paths, job).increment);
+  try {
+    const parts = (async function* () {
+      yield* tailRecords;
+      yield* readRecords(input);
+    })();
+    const direct = directParts(parts, volids, isDirect, file);
+    await applyIncrement(services, volids, direct, task, (disks) => {
+      const comparing = sendDigests(connection, disks, head, task.signal);
+      comparing.catch(() => connection.destroy());
+      return comparing;
+    });
+    await file?.finish();
+  } catch (error) {
+    file?.abandon();
+    throw error;
+  }
+  const result = { moment: head.moment, snapshots: offer.snapshots ?? [] };
+  if (file) {
+    await commitIncrement(services.paths, job, { ...result, volumes: volids });
+    await mergeIncrement(services, job, task);
+  } else await writeReplica(services.paths, job, withPointInTime(replica, result));
+}
+
+/** Yields the parts that are written directly to volumes, and stages all others in `file`. */
+export async function* directParts(
+  parts: AsyncIterable<IncrementPart>,
+  volids: readonly string[],
+  isDirect: (volid: string) => boolean,
+  file: Pick<IncrementFile, 'add'> | undefined,
+): AsyncGenerator<IncrementPart> {
+  for await (const part of parts) {
+    if (!isMark(part)) {
+      if (isDirect(volids[part.disk] ?? '')) yield part;
+      else await file?.add(part);
+      continue;
+    }
+    await file?.add(part);
+    const { snapshot, sizes } = part;
+    const disks = snapshot.disks.filter(({ volid }) => isDirect(volid));
+    const own = sizes.map((size, number) => (isDirect(volids[number] ?? '') ? size : 0));
+    if (disks.length > 0) yield { snapshot: { ...snapshot, disks }, sizes: own };
+  }
+}
+
+/** Sends the digests of the disks in `compare` mode, so that the source can compare them with its own. */
+async function sendDigests(
+  connection: TLSSocket,
+  disks: readonly NbdClient[],
+  { modes, sizes = [] }: ReplicaHead,
+  signal: AbortSignal,
+): Promise<void> {
+  for (const [index, disk] of disks.entries()) {
+    if (modes[index] !== 'compare') continue;
+    for await (const { digest } of digestedParts(withSize(disk, sizes[index] ?? disk.size), signal))
+      if (!connection.write(digest))
+        await Promise.race([once(connection, 'drain'), once(connection, 'close')]);
+  }
+}

@@ -1,0 +1,43 @@
+import { networkInterfaces } from 'node:os';
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { contains, parseIp, parseNetwork } from '@ryokan/api/ip-address.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { readMembers } from '../cluster/members-document.ts';
+import type { GuestServices } from '../guests/core/guest-services.ts';
+import type { StreamAddress } from '../storage/streams/node-stream.ts';
+
+/** Sent by the target node as soon as it is listening. */
+export interface TargetEndpoint {
+  readonly host: string;
+  /** Port for streams, or for the memory of a VM. Undefined for a stopped VM. */
+  readonly port?: number;
+  /** Port of the NBD server, which has one export per disk, named after its config key. */
+  readonly diskPort?: number;
+  /** Hex key. Undefined without encryption. */
+  readonly key?: string;
+}
+
+/** Returns the address of an endpoint that accepts streams. Such an endpoint always has a port and a key. */
+export const streamAddressOf = ({ host, port = 0, key = '' }: TargetEndpoint): StreamAddress => ({
+  host,
+  port,
+  key,
+});
+
+/** Returns this node's address in the migration network, or its cluster address if no network is given. */
+export function migrationAddress({ store, settings }: GuestServices, network: string | undefined): string {
+  if (network === undefined) return readMembers(store)?.nodes[settings.node]?.address ?? '127.0.0.1';
+  const wanted = parseNetwork(network);
+  const own = Object.values(networkInterfaces()).flatMap((list) => list ?? []);
+  const found = own.find(({ address }) => {
+    const ip = parseIp(address);
+    return wanted && ip && contains(wanted, ip);
+  });
+  if (found) return found.address;
+  throw new RyokanError(
+    'state',
+    msg(
+      'migration.noAddress',
+    )`Node '${settings.node}' has no address in the migration network ${network}. Change the datacenter option 'migration' or the network of the node`,
+  );
+}
