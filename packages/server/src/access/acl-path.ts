@@ -3,6 +3,8 @@
  * `/storage/local`), which is unrelated to URLs. The grammar follows the ACL path pattern of the public
  * Proxmox VE 9 API.
  */
+import { ParameterError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
 
 const id = '[A-Za-z0-9.\\-_]+';
 
@@ -27,4 +29,12 @@ const pattern = new RegExp(`^/(?:${branches.join('|')})?$`);
 export function normalizeAclPath(text: string): string | undefined {
   const path = `/${text}`.replace(/\/+/g, '/').replace(/(.)\/$/, '$1');
   return pattern.test(path) ? path : undefined;
+}
+
+/** Returns the normalized ACL path. Throws ParameterError if it is not a valid ACL path. */
+export function requireAclPath(text: string): string {
+  const path = normalizeAclPath(text);
+  if (path === undefined)
+    throw new ParameterError({ path: msg('access.invalidPath')`invalid ACL path '${text}'` });
+  return path;
 }

@@ -3,7 +3,9 @@
  * daemon that reads it can complete an interrupted join or removal.
  */
 
+import { RyokanError } from '@ryokan/api/errors.ts';
 import { urlHost } from '@ryokan/api/host-port.ts';
+import { msg } from '@ryokan/api/text.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 
 export const membersPath = 'cluster.json';
@@ -126,3 +128,12 @@ export const clientUrls = (member: Reachable): string[] =>
   addressesOf(member).map((address) => url(address, clientPort));
 export const peerUrls = (member: Reachable): string[] =>
   addressesOf(member).map((address) => url(address, peerPort));
+
+/** Throws 'state' if this node is standalone. */
+export function requireMembers(members: Members | undefined): Members {
+  if (members) return members;
+  throw new RyokanError(
+    'state',
+    msg('cluster.notMember')`This node is not part of a cluster. Create one with 'pvecm create NAME'`,
+  );
+}

@@ -6,8 +6,8 @@ import { nodeReplicationRun } from '@ryokan/api/methods/migration/replication.ts
 import { msg } from '@ryokan/api/text.ts';
 import { shareKeys } from '../access/auth/cluster-keys.ts';
 import { watchLogins } from '../access/auth/login-watch.ts';
+import { realmSyncJobType } from '../access/realms/sync-job.ts';
 import type { DaemonServices } from '../api/daemon-services.ts';
-import { realmSyncJobType } from '../api/handlers/cluster/cluster-jobs.ts';
 import { backupJobType } from '../backup/jobs.ts';
 import { startReplacedDiskExpiry } from '../backup/restore/replaced-guest.ts';
 import { startUnpackedDiskCleanup } from '../backup/vm/unpacked-disk.ts';
@@ -134,7 +134,7 @@ function backgroundServices(daemon: Daemon, pidFile: string): BackgroundService[
     fromComponent('replication scheduler', createReplicationScheduler(services)),
     fromComponent(
       'job scheduler',
-      new JobScheduler(store, [realmSyncJobType(services), backupJobType(services)], log),
+      new JobScheduler(store, [realmSyncJobType(services.tasks), backupJobType(services)], log),
     ),
     // Stops early, so that its process has time to unmount before the daemon exits.
     fromStarter('config files', () =>

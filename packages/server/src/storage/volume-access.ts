@@ -1,5 +1,6 @@
 /** Permission checks for reading and changing volumes, following the rules of the public API. */
 import { RyokanError } from '@ryokan/api/errors.ts';
+import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { Caller } from '../access/caller.ts';
 
@@ -66,4 +67,35 @@ export function authorizeVolumeChange(caller: VolumeCaller, { storage, content, 
     caller.authorize(path, ['Datastore.AllocateSpace']);
     caller.authorize(`/vms/${vmid}`, ['VM.Backup']);
   } else caller.authorize(path, ['Datastore.Allocate']);
+}
+
+/**
+ * Requires permission to see the storage. Call this first, so that other callers cannot learn whether a
+ * volume exists.
+ */
+export function authorizeStorageView(caller: VolumeCaller, storage: string): void {
+  if (!caller.can(`/storage/${storage}`, ['Datastore.Allocate'])) {
+    caller.authorize(`/storage/${storage}`, ['Datastore.Audit', 'Datastore.AllocateSpace'], true);
+  }
+}
+
+/**
+ * Requires Datastore.Allocate on both storages, which already gives access to all their content. Only root
+ * may copy snippets, because a snippet can be a script that the node runs as root.
+ */
+export function authorizeCopy(
+  caller: VolumeCaller & Pick<Caller, 'isRoot'>,
+  { source, target }: { source: string; target: string },
+): void {
+  if (caller.isRoot) return;
+  for (const volid of [source, target]) {
+    const { storage, name } = parseVolumeId(volid);
+    caller.authorize(`/storage/${storage}`, ['Datastore.Allocate']);
+    if (name.startsWith('snippets/')) {
+      throw new RyokanError(
+        'forbidden',
+        msg('storage.copySnippet')`only root@pam can copy snippets such as '${volid}'`,
+      );
+    }
+  }
 }

@@ -309,3 +309,17 @@ const orderOf = ({ options }: RealmConfig): number => Number(options.get('order'
 
 const unknownRealm = (realm: string): RyokanError =>
   new RyokanError('not-found', msg('access.noRealm')`domain '${realm}' does not exist`);
+
+/** Stores the secrets in `params` and deletes those that `remove` lists. */
+export async function storeSecrets(
+  store: ConfigStore,
+  realm: string,
+  params: { readonly [F in SecretField]?: string | undefined },
+  remove: readonly string[],
+  author: string,
+): Promise<void> {
+  for (const field of secretFields) {
+    if (params[field] !== undefined) await setRealmSecret(store, realm, field, params[field], author);
+    else if (remove.includes(field)) await setRealmSecret(store, realm, field, undefined, author);
+  }
+}

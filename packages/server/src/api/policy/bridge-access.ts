@@ -1,4 +1,7 @@
 /** Checks permissions for the bridge and VLANs that a network device can reach. */
+
+import { readUserConfig } from '../../access/access-documents.ts';
+import type { ConfigStore } from '../../config-store/store.ts';
 import type { Call } from '../handler-table.ts';
 
 export interface BridgePort {
@@ -19,4 +22,17 @@ export function authorizeBridgeUse(call: Pick<Call, 'authorize'>, { bridge, tag,
     for (let vlan = first; vlan <= Math.min(last, 4094); vlan++)
       call.authorize(`${path}/${vlan}`, ['SDN.Use']);
   }
+}
+
+/**
+ * Returns whether the caller may see a bridge, which requires a permission on the bridge or on any one of its
+ * VLANs.
+ */
+export function seesBridge(store: ConfigStore, call: Call, bridge: string): boolean {
+  const path = `/sdn/zones/localnetwork/${bridge}`;
+  const sees = (aclPath: string) => call.can(aclPath, ['SDN.Audit', 'SDN.Use'], true);
+  if (sees(path)) return true;
+  return [...readUserConfig(store).acl.keys()].some(
+    (aclPath) => aclPath.startsWith(`${path}/`) && sees(aclPath),
+  );
 }

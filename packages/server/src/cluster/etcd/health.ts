@@ -169,3 +169,11 @@ function expiryOf(socket: Partial<TLSSocket>): number | undefined {
   const until = socket.getPeerCertificate?.().valid_to;
   return until === undefined ? undefined : Math.floor(Date.parse(until) / 1000);
 }
+
+/** Returns the name of the member that a majority reports as its leader. */
+export function leaderOf(members: readonly MemberHealth[]): string | undefined {
+  const leads = ({ state }: MemberHealth) =>
+    state !== undefined &&
+    members.filter((other) => other.state?.leader === state.id).length > members.length / 2;
+  return members.find(leads)?.name;
+}

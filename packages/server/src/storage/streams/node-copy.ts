@@ -1,6 +1,6 @@
 /** Copies volumes to other nodes of the cluster. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { RyokanError } from '@ryokan/api/errors.ts';
+import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId, parseVolumeName } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { readMembers } from '../../cluster/members-document.ts';
@@ -8,6 +8,8 @@ import { callNode } from '../../cluster/rpc/node-calls.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
 import type { DataPaths } from '../../host/paths.ts';
 import type { TaskContext } from '../../tasks/task.ts';
+import type { StorageManager } from '../manager.ts';
+import { isForNode } from '../storage-config.ts';
 import { offerStream } from './node-stream.ts';
 import { type StreamServices, sendFormats, sendVolume } from './volume-streams.ts';
 
@@ -102,4 +104,22 @@ export async function waitForRemoteTask(
     }
     await sleep(250, undefined, { signal });
   }
+}
+
+/** Throws unless the source volume and the target node exist and that node has the target storage. */
+export async function checkCopyToNode(
+  { store, storage: manager }: { readonly store: ConfigStore; readonly storage: StorageManager },
+  copy: { readonly source: string; readonly target: string; readonly node: string },
+): Promise<void> {
+  await manager.info(copy.source);
+  const target = parseVolumeId(copy.target).storage;
+  if (readMembers(store)?.nodes[copy.node] === undefined)
+    throw new ParameterError({
+      target_node: msg('cluster.noSuchNode')`no such node '${copy.node}'`,
+    });
+  if (!isForNode(manager.config(target), copy.node))
+    throw new RyokanError(
+      'state',
+      msg('storage.notOnNode')`storage '${target}' is not available on node '${copy.node}'`,
+    );
 }

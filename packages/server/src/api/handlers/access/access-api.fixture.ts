@@ -11,6 +11,11 @@ import { authorize } from '../../authorize.ts';
 import { createCall } from '../../call.ts';
 import { HandlerTable, Reply } from '../../handler-table.ts';
 import { accessHandlers } from './access.ts';
+import { accessPermissionHandlers } from './access-explain.ts';
+import { accessRealmHandlers } from './access-realms.ts';
+import { sessionHandlers } from './access-sessions.ts';
+import { secondFactorHandlers } from './access-tfa.ts';
+import { accessUserHandlers } from './access-users.ts';
 
 export interface AccessApi {
   readonly store: ConfigStore;
@@ -40,6 +45,11 @@ export function accessApi(
   const services = { store, access, clusterLog, settings: { node: 'n1' } } as unknown as Services;
   const table = new HandlerTable();
   accessHandlers(table, services);
+  accessRealmHandlers(table, services);
+  accessUserHandlers(table, services);
+  accessPermissionHandlers(table, services);
+  secondFactorHandlers(table, services);
+  sessionHandlers(table, services);
   return {
     store,
     access,

@@ -4,7 +4,7 @@ import { accessPermissions, permissionWho, permissionWhy } from '@ryokan/api/met
 import type { Privilege } from '@ryokan/api/privileges.ts';
 import { msg, withTexts } from '@ryokan/api/text.ts';
 import { readUserConfig } from '../../../access/access-documents.ts';
-import { normalizeAclPath } from '../../../access/acl-path.ts';
+import { requireAclPath } from '../../../access/acl-path.ts';
 import { loginBlockingReason } from '../../../access/auth/account-status.ts';
 import { effectivePermissions } from '../../../access/capabilities.ts';
 import { type ConsideredRule, considerRules, explain, subjectsOf } from '../../../access/explain.ts';
@@ -114,14 +114,6 @@ function assertSubjectExists(config: UserConfigView, id: string): void {
       msg('access.noToken')`no such token '${token.token}' for user '${token.user}'`,
     );
   }
-}
-
-/** Returns the normalized ACL path. Throws ParameterError if it is not a valid ACL path. */
-export function requireAclPath(text: string): string {
-  const path = normalizeAclPath(text);
-  if (path === undefined)
-    throw new ParameterError({ path: msg('access.invalidPath')`invalid ACL path '${text}'` });
-  return path;
 }
 
 const unknownPrivilege = (text: string) =>

@@ -14,6 +14,7 @@ import {
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { fixedRealmFields, realmFields } from '@ryokan/api/schema/realm-options.ts';
 import { msg, withTexts } from '@ryokan/api/text.ts';
+import { loadDirectoryModules } from '../../../access/realms/directory/load.ts';
 import {
   changeRealm,
   createRealm,
@@ -28,11 +29,11 @@ import {
   requireRealm,
   type SecretField,
   secretFields,
-  setRealmSecret,
+  storeSecrets,
 } from '../../../access/realms/realm-config.ts';
-import type { ConfigStore } from '../../../config-store/store.ts';
+import { runSync } from '../../../access/realms/sync-task.ts';
+import { validateRealm } from '../../../access/realms/validation.ts';
 import type { Services } from '../../../guests/core/services.ts';
-import type { TaskContext } from '../../../tasks/task.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 import { urlReach } from '../../policy/url-policy.ts';
 
@@ -104,14 +105,6 @@ function syncHandlers(table: HandlerTable, services: Services): void {
 }
 
 /**
- * Loads the directory modules on demand, so that nodes without a directory realm never load the LDAP client.
- */
-const loadDirectoryModules = async () => ({
-  ...(await import('../../../access/realms/directory/sync.ts')),
-  ...(await import('../../../access/realms/directory/settings.ts')),
-});
-
-/**
  * Checks permissions for a sync preview. Testing unsaved settings requires Realm.Allocate, because the node
  * connects to whichever server they specify.
  */
@@ -127,46 +120,6 @@ function authorizePreview(params: ParamsOf<typeof accessRealmPreview>, call: Cal
   call.authorize(`/access/realm/${params.realm}`, ['Realm.AllocateUser']);
   call.authorize('/access/groups', ['User.Modify']);
 }
-
-async function runSync(
-  store: ConfigStore,
-  params: ParamsOf<typeof accessRealmSync>,
-  task: TaskContext,
-): Promise<void> {
-  const { previewSync, storedDirectory, syncOptions, syncRealm } = await loadDirectoryModules();
-  const { realm, 'dry-run': dryRun = false } = params;
-  const settings = storedDirectory(store, realm);
-  const options = syncOptions(store, requireRealm(store, realm), params);
-  task.log(
-    msg(
-      'access.readingRealm',
-    )`reading ${options.scope === 'both' ? 'users and groups' : options.scope} from realm '${realm}'`,
-  );
-  const result = dryRun
-    ? await previewSync(store, settings, options, task.signal)
-    : await syncRealm(store, settings, options, task.user, task.signal);
-  task.log(msg('access.realmRead')`${result.url} has ${result.users} users and ${result.groups} groups`);
-  for (const line of result.warnings) task.warn(line);
-  for (const { kind, action, id, detail } of result.changes)
-    task.log(msg('access.syncChange')`${changeWords[kind][action]} '${id}'${detail ? ` (${detail})` : ''}`);
-  if (result.changes.length === 0) task.log(msg('access.syncUpToDate')`Users and groups are up to date`);
-  if (dryRun) task.log(msg('access.syncDryRun')`Dry run: nothing was changed`);
-}
-
-const changeWords = {
-  user: {
-    create: msg('access.syncCreatesUser')`create user`,
-    update: msg('access.syncUpdatesUser')`update user`,
-    remove: msg('access.syncRemovesUser')`remove user`,
-    'remove-acl': msg('access.syncRemovesUserAcl')`remove-acl user`,
-  },
-  group: {
-    create: msg('access.syncCreatesGroup')`create group`,
-    update: msg('access.syncUpdatesGroup')`update group`,
-    remove: msg('access.syncRemovesGroup')`remove group`,
-    'remove-acl': msg('access.syncRemovesGroupAcl')`remove-acl group`,
-  },
-} as const;
 
 function realmRow({ realm, type, options }: RealmConfig) {
   return {
@@ -199,48 +152,4 @@ function settingsOf(params: Readonly<Record<string, unknown>>): RealmValues {
     (key) => params[key] !== undefined && !secretFields.includes(key as SecretField),
   );
   return Object.fromEntries(given.map((key) => [key, params[key] as string | number | boolean]));
-}
-
-async function storeSecrets(
-  store: ConfigStore,
-  realm: string,
-  params: { readonly [F in SecretField]?: string | undefined },
-  remove: readonly string[],
-  author: string,
-): Promise<void> {
-  for (const field of secretFields) {
-    if (params[field] !== undefined) await setRealmSecret(store, realm, field, params[field], author);
-    else if (remove.includes(field)) await setRealmSecret(store, realm, field, undefined, author);
-  }
-}
-
-/**
- * Throws if the realm settings are invalid. With `check-connection`, also throws if the connection fails.
- * Runs before anything is stored.
- */
-async function validateRealm(
-  params: { readonly 'check-connection'?: boolean | undefined },
-  draft: RealmConfig,
-  password: string | undefined,
-): Promise<void> {
-  const connect = params['check-connection'] === true;
-  if (draft.type === 'openid') return validateOpenIdProvider(draft, connect);
-  if (draft.type !== 'ldap' && draft.type !== 'ad') return;
-  const { directorySettings } = await loadDirectoryModules();
-  const settings = directorySettings(draft, password);
-  if (!connect) return;
-  const { checkDirectory } = await import('../../../access/realms/directory/read.ts');
-  await checkDirectory(settings);
-}
-
-/**
- * Validates an OpenID realm. Any client can make the node contact a realm's provider, so discovery always
- * runs if the caller may only use certain addresses. This rejects a forbidden provider immediately.
- */
-async function validateOpenIdProvider(draft: RealmConfig, connect: boolean): Promise<void> {
-  const { openIdSettings } = await import('../../../access/realms/openid/settings.ts');
-  const settings = openIdSettings(draft, undefined);
-  if (!connect && settings.reach === 'any') return;
-  const { discover } = await import('../../../access/realms/openid/provider.ts');
-  await discover(settings);
 }

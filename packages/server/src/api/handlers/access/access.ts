@@ -23,6 +23,7 @@ import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { readUserConfig } from '../../../access/access-documents.ts';
 import { aclEntries, changeAcl } from '../../../access/acl.ts';
+import { requireAclPath } from '../../../access/acl-path.ts';
 import { hasInitialPassword } from '../../../access/auth/initial-password.ts';
 import { adminUser } from '../../../access/initialize.ts';
 import { splitUserId } from '../../../access/realms/realm.ts';
@@ -35,22 +36,12 @@ import type { HandlerTable } from '../../handler-table.ts';
 import { confirmPassword } from '../../policy/confirm-password.ts';
 import { visibleRules } from '../../policy/readable-lines.ts';
 import { loginReply } from '../../session-cookie.ts';
-import { accessPermissionHandlers, requireAclPath } from './access-explain.ts';
-import { accessRealmHandlers } from './access-realms.ts';
-import { sessionHandlers } from './access-sessions.ts';
-import { secondFactorHandlers } from './access-tfa.ts';
-import { accessUserHandlers } from './access-users.ts';
 
 export function accessHandlers(table: HandlerTable, services: Services): void {
   loginHandlers(table, services);
   passwordHandler(table, services);
-  accessRealmHandlers(table, services);
   roleHandlers(table, services);
   aclHandlers(table, services);
-  accessUserHandlers(table, services);
-  accessPermissionHandlers(table, services);
-  secondFactorHandlers(table, services);
-  sessionHandlers(table, services);
 }
 
 function loginHandlers(table: HandlerTable, { access, clusterLog }: Services): void {

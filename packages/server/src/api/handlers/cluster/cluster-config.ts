@@ -5,7 +5,7 @@
 import { createHash } from 'node:crypto';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { joinHostPort, urlHost } from '@ryokan/api/host-port.ts';
-import type { ParamsOf, ResultOf } from '@ryokan/api/method.ts';
+import type { ResultOf } from '@ryokan/api/method.ts';
 import {
   clusterAddNode,
   clusterAdmit,
@@ -31,14 +31,14 @@ import {
   clientPort,
   type Members,
   membersPath,
-  peerPort,
+  requireMembers,
   votersOf,
 } from '../../../cluster/members-document.ts';
 import { quorumLoss } from '../../../cluster/quorum.ts';
 import { nodeAddress } from '../../../host/node-settings.ts';
-import { apiVersion as productVersion } from '../../../host/version.ts';
-import { probePort } from '../../../node/join/port-probe.ts';
+import { admit, previewForApplicant } from '../../../node/join/admission.ts';
 import { joinApiVersion } from '../../../node/join/preflight.ts';
+import { witnessOf } from '../../../node/witness-status.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { childrenOf } from '../../directory.ts';
 import type { HandlerTable } from '../../handler-table.ts';
@@ -106,21 +106,9 @@ export function clusterConfigHandlers(table: HandlerTable, services: DaemonServi
     assertValidJoinToken(store, token);
     return admit(services, params);
   });
-  table.on(clusterPreview, async ({ 'join-token': token, addresses, port = 8006 }) => {
+  table.on(clusterPreview, ({ 'join-token': token, addresses, port = 8006 }) => {
     assertValidJoinToken(store, token);
-    const { name } = requireMembers(membership.members);
-    return {
-      cluster: name,
-      node: settings.node,
-      version: productVersion.product,
-      apiversion: joinApiVersion,
-      time: Date.now(),
-      members: store.get(membersPath)?.text ?? '',
-      documents: previewDocumentPrefixes.flatMap((prefix) =>
-        store.list(prefix).map(({ path, text }) => ({ path, text })),
-      ),
-      unreachable: await unreachable(splitList(addresses), port === 0 ? [] : [port]),
-    };
+    return previewForApplicant(services, splitList(addresses), port);
   });
   table.on(clusterIsRemovedNode, ({ authority }) => (membership.hasRemoved(authority) ? 1 : 0));
   table.on(clusterMembershipState, async (): Promise<ResultOf<typeof clusterMembershipState>> => {
@@ -150,82 +138,6 @@ export function clusterConfigHandlers(table: HandlerTable, services: DaemonServi
     },
     { plan: ({ node }) => membership.assertRemovable(node) },
   );
-}
-
-/**
- * Documents that a joining node checks its own config against for conflicts. None of them contains secrets.
- */
-const previewDocumentPrefixes = ['cluster.json', 'jobs.cfg', 'storage.cfg', 'user.cfg', 'vmlist/'];
-
-/**
- * Returns the API and etcd peer endpoints of a host that are unreachable from this node. etcd may not be
- * running on that host yet.
- */
-async function unreachable(addresses: readonly string[], ports: readonly number[]): Promise<string[]> {
-  const hostPorts = addresses.flatMap((host) => [...ports, peerPort].map((port) => ({ host, port })));
-  const times = await Promise.all(hostPorts.map(({ host, port }) => probePort(host, port)));
-  return hostPorts.filter((_place, index) => times[index] === undefined).map(hostAndPort);
-}
-
-const hostAndPort = ({ host, port }: { readonly host: string; readonly port: number }): string =>
-  `${urlHost(host)}:${port}`;
-
-type AdmitParams = Omit<ParamsOf<typeof clusterAdmit>, 'join-token'>;
-
-async function admit(
-  { membership }: DaemonServices,
-  params: AdmitParams,
-): Promise<ResultOf<typeof clusterAdmit>> {
-  const {
-    node: name,
-    new_node_ip: address,
-    port = 8006,
-    fingerprint = '',
-    authority,
-    witness,
-    force,
-  } = params;
-  const { 'public-key': publicKey, 'second-ip': address1 } = params;
-  if (!address || !authority || !publicKey || (!fingerprint && !witness))
-    throw new RyokanError(
-      'unsupported',
-      msg(
-        'cluster.foreignNode',
-      )`Only nodes that run the same version of Ryokan can join. Run 'pvecm add' on the new node`,
-    );
-  // Do not wait for the other members to apply the removal. They restart only once, for both the removal and
-  // the new node.
-  if (force && membership.hasConflictingMember(name, authority))
-    await membership.remove(name, 'removed', () => false);
-  const { endpoints, ...admission } = await membership.admit({
-    name,
-    address,
-    port,
-    fingerprint,
-    authority,
-    publicKey,
-    isWitness: witness === true,
-    ...(address1 === undefined ? {} : { address1 }),
-  });
-  return { corosync_authkey: '', corosync_conf: '', warnings: [], ...admission, endpoints: [...endpoints] };
-}
-
-function requireMembers(members: Members | undefined): Members {
-  if (members) return members;
-  throw new RyokanError(
-    'state',
-    msg('cluster.notMember')`This node is not part of a cluster. Create one with 'pvecm create NAME'`,
-  );
-}
-
-async function witnessOf(members: Members) {
-  const { witness } = members;
-  if (!witness) return undefined;
-  const { name, address } = witness;
-  const votes = votersOf(members).includes(name) ? 1 : 0;
-  // A witness without a vote does not run etcd, so there is nothing to probe.
-  const time = votes === 0 ? undefined : await probePort(address, clientPort, true);
-  return { name, address, votes, online: time === undefined ? 0 : 1 } as const;
 }
 
 const totem = ({ name, version }: Members) => ({ cluster_name: name, config_version: String(version) });

@@ -1,15 +1,15 @@
 /** Handlers for the health of the etcd members, and for following a restore of the cluster config. */
 import { clusterFollow, clusterHealth } from '@ryokan/api/methods/cluster/cluster-health.ts';
-import type { MemberHealth } from '../../../cluster/etcd/health.ts';
+import { leaderOf, type MemberHealth } from '../../../cluster/etcd/health.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import type { HandlerTable } from '../../handler-table.ts';
 
 export function clusterHealthHandlers(
   table: HandlerTable,
-  { etcdMaintenance: care, membership }: DaemonServices,
+  { etcdMaintenance, membership }: DaemonServices,
 ): void {
   table.on(clusterHealth, async () => {
-    const members = await care.checkHealth();
+    const members = await etcdMaintenance.checkHealth();
     const leader = leaderOf(members);
     return {
       quorate: members.length === 0 || leader !== undefined ? (1 as const) : (0 as const),
@@ -21,14 +21,6 @@ export function clusterHealthHandlers(
     await membership.follow(node, time);
     return null;
   });
-}
-
-/** Returns the name of the member that a majority reports as its leader. */
-function leaderOf(members: readonly MemberHealth[]): string | undefined {
-  const leads = ({ state }: MemberHealth) =>
-    state !== undefined &&
-    members.filter((other) => other.state?.leader === state.id).length > members.length / 2;
-  return members.find(leads)?.name;
 }
 
 function memberRow({ name, failure, state }: MemberHealth) {

@@ -1,7 +1,6 @@
 /** Handlers for scheduled jobs. */
 
 import { ParameterError } from '@ryokan/api/errors.ts';
-import { accessRealmSync } from '@ryokan/api/methods/access/access-realms.ts';
 import {
   jobsIndex,
   realmSyncJob,
@@ -15,10 +14,10 @@ import { nextEvent, parseCalendarEvent } from '@ryokan/api/schema/calendar-event
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { requireRealm } from '../../../access/realms/realm-config.ts';
+import { realmSyncType } from '../../../access/realms/sync-job.ts';
 import { type Section, sectionValue, withValues } from '../../../config-store/documents/section-document.ts';
 import type { ConfigStore } from '../../../config-store/store.ts';
 import type { Services } from '../../../guests/core/services.ts';
-import type { JobType } from '../../../tasks/job-scheduler.ts';
 import {
   changeJob,
   createJob,
@@ -32,7 +31,6 @@ import {
 import { childrenOf } from '../../directory.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 
-const type = 'realm-sync';
 /**
  * Sync options that a job passes to each run. `optionalKeys` lists the keys that can be deleted from a job.
  */
@@ -45,16 +43,16 @@ export function jobHandlers(table: HandlerTable, { store }: Services): void {
     const start = starttime === undefined ? Date.now() : starttime * 1000;
     return upcoming(schedule, start, iterations);
   });
-  table.on(realmSyncJobs, () => jobs(store, type).map((job) => formatJob(store, job)));
-  table.on(realmSyncJob, ({ id }) => formatJob(store, requireJob(store, type, id)));
+  table.on(realmSyncJobs, () => jobs(store, realmSyncType).map((job) => formatJob(store, job)));
+  table.on(realmSyncJob, ({ id }) => formatJob(store, requireJob(store, realmSyncType, id)));
   table.on(realmSyncJobCreate, async ({ id, realm, ...settings }, call) => {
     requireRealm(store, realm);
-    const job = withSettings({ type, id, lines: [['realm', realm]] }, settings);
+    const job = withSettings({ type: realmSyncType, id, lines: [['realm', realm]] }, settings);
     await createJob(store, job, call.user);
     return null;
   });
   table.on(realmSyncJobUpdate, async ({ id, delete: removed = '', ...settings }, call) => {
-    authorizeSync(requireJob(store, type, id), call);
+    authorizeSync(requireJob(store, realmSyncType, id), call);
     const remove = splitList(removed);
     const unknown = remove.find((key) => !optionalKeys.includes(key));
     if (unknown)
@@ -62,30 +60,19 @@ export function jobHandlers(table: HandlerTable, { store }: Services): void {
         delete: msg('job.notRemovable')`'${unknown}' cannot be removed from a job`,
       });
     const without = Object.fromEntries(remove.map((key) => [key, undefined]));
-    await changeJob(store, type, id, (job) => withSettings(withValues(job, without), settings), call.user);
+    await changeJob(
+      store,
+      realmSyncType,
+      id,
+      (job) => withSettings(withValues(job, without), settings),
+      call.user,
+    );
     return null;
   });
   table.on(realmSyncJobDelete, async ({ id }, call) => {
-    await removeJob(store, type, id, call.user);
+    await removeJob(store, realmSyncType, id, call.user);
     return null;
   });
-}
-
-/** Returns the scheduler job type that starts a realm sync when a job is due. */
-export function realmSyncJobType({ tasks }: Services): JobType {
-  return {
-    type,
-    start(job) {
-      const { realm = '', scope, 'enable-new': enableNew, 'remove-vanished': removeVanished } = valuesOf(job);
-      const params = {
-        realm,
-        ...(scope === undefined ? {} : { scope: scope as 'users' | 'groups' | 'both' }),
-        ...(enableNew === undefined ? {} : { 'enable-new': enableNew === '1' }),
-        ...(removeVanished === undefined ? {} : { 'remove-vanished': removeVanished }),
-      };
-      return tasks.start(accessRealmSync, params, 'root@pam');
-    },
-  };
 }
 
 /** Requires the same permissions as running the sync directly, because a job runs as root. */
@@ -114,7 +101,7 @@ function formatJob(store: ConfigStore, job: Section) {
   const removeVanished = others['remove-vanished'];
   return {
     id: job.id,
-    type,
+    type: realmSyncType,
     realm,
     schedule,
     enabled: enabled ? (1 as const) : (0 as const),

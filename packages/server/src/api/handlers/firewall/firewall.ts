@@ -16,12 +16,10 @@ import type {
   ruleMethods,
   setMethods,
 } from '@ryokan/api/methods/firewall/firewall-builders.ts';
-import { nodeBooleanOptions } from '@ryokan/api/schema/firewall.ts';
 import type { TProperties } from '@ryokan/api/schema/types.ts';
 import { isInDryRun } from '../../../config-store/dry-run.ts';
 import { type GuestType, readGuest } from '../../../guests/core/guest-store.ts';
 import type { FirewallDocument } from '../../../network/firewall/document.ts';
-import { entries, sections } from '../../../network/firewall/document.ts';
 import {
   clusterFirewall,
   guestFirewall,
@@ -33,7 +31,9 @@ import * as aliases from '../../../network/firewall/edit/aliases.ts';
 import { changeDocument } from '../../../network/firewall/edit/change.ts';
 import { createOrRenameSecurityGroup, removeGroup } from '../../../network/firewall/edit/groups.ts';
 import { listSections, type SectionFields } from '../../../network/firewall/edit/named-sections.ts';
+import { clusterOptions, guestOptions, nodeOptions } from '../../../network/firewall/edit/option-kinds.ts';
 import { changeOptions, type OptionKinds, shownOptions } from '../../../network/firewall/edit/options.ts';
+import { referencesIn } from '../../../network/firewall/edit/references.ts';
 import * as rules from '../../../network/firewall/edit/rules.ts';
 import * as sets from '../../../network/firewall/edit/sets.ts';
 import { guestFirewallStatus } from '../../../network/firewall/guest-status.ts';
@@ -122,43 +122,6 @@ function guestHandlers(
   table.on(records.status, ({ vmid }) => guestFirewallStatus(services, vmid));
   handlers.log(records.log, ({ vmid = 0 }) => vmid);
 }
-
-const guestOptions: OptionKinds = {
-  enable: 'switch',
-  dhcp: 'switch',
-  ipfilter: 'switch',
-  macfilter: 'switch',
-  ndp: 'switch',
-  radv: 'switch',
-  policy_in: 'text',
-  policy_out: 'text',
-  log_level_in: 'text',
-  log_level_out: 'text',
-};
-
-const nodeOptions: OptionKinds = {
-  ...Object.fromEntries(Object.keys(nodeBooleanOptions).map((key) => [key, 'switch' as const])),
-  log_level_in: 'text',
-  log_level_out: 'text',
-  log_level_forward: 'text',
-  smurf_log_level: 'text',
-  tcp_flags_log_level: 'text',
-  nf_conntrack_helpers: 'text',
-  nf_conntrack_max: 'number',
-  nf_conntrack_tcp_timeout_established: 'number',
-  nf_conntrack_tcp_timeout_syn_recv: 'number',
-  protection_synflood_rate: 'number',
-  protection_synflood_burst: 'number',
-};
-
-const clusterOptions: OptionKinds = {
-  enable: 'number',
-  ebtables: 'switch',
-  log_ratelimit: 'text',
-  policy_in: 'text',
-  policy_out: 'text',
-  policy_forward: 'text',
-};
 
 function groupHandlers(table: HandlerTable, services: DaemonServices, handlers: LevelHandlers): void {
   const { store } = services;
@@ -369,22 +332,4 @@ class LevelHandlers {
     const dc = withLocalNetwork(stored, ['0.0.0.0/0']);
     return level.owner === 'guest' ? { dc, guest: document } : { dc };
   }
-}
-
-type Reference = { type: 'alias' | 'ipset'; name: string; ref: string; scope: string; comment?: string };
-
-function referencesIn(document: FirewallDocument, scope: 'dc' | 'guest'): Reference[] {
-  const ipsets = sections(document, 'ipset').flatMap(({ name, comment }) =>
-    name === undefined
-      ? []
-      : [{ type: 'ipset' as const, name, ref: `+${name}`, scope, ...(comment ? { comment } : {}) }],
-  );
-  const names = entries(document, 'aliases').map(({ name, comment }) => ({
-    type: 'alias' as const,
-    name,
-    ref: name,
-    scope,
-    ...(comment ? { comment } : {}),
-  }));
-  return [...ipsets, ...names];
 }

@@ -56,7 +56,11 @@ export function trialHandlers(table: HandlerTable, services: DaemonServices): vo
       ...(reason ? { reason: reason.toJSON() } : {}),
       ...migrationState(),
       diff: draft === undefined ? [] : changedLines(current, draft),
-      problems: problems.map(({ text, ...one }) => ({ ...one, text: text.text, message: text.toJSON() })),
+      problems: problems.map(({ text, ...problem }) => ({
+        ...problem,
+        text: text.text,
+        message: text.toJSON(),
+      })),
       ...(trial
         ? {
             trial: {

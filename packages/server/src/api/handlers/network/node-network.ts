@@ -2,7 +2,7 @@
  * Handlers for the host's network interfaces, DNS servers and /etc/hosts. Interface changes are written to a
  * draft, which network/host applies.
  */
-import { digestMismatch, ParameterError } from '@ryokan/api/errors.ts';
+import { ParameterError } from '@ryokan/api/errors.ts';
 import type { ParamsOf } from '@ryokan/api/method.ts';
 import {
   nodeDns,
@@ -18,13 +18,8 @@ import {
   nodeNetworkSet,
 } from '@ryokan/api/methods/network/node-network.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { readUserConfig } from '../../../access/access-documents.ts';
-import { configDigest } from '../../../config-store/digest.ts';
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
-import type { ConfigStore } from '../../../config-store/store.ts';
-import { readTextIfPresent } from '../../../host/files.ts';
 import { networkTraffic } from '../../../host/process/procfs.ts';
-import { systemFile, writeSystemFile } from '../../../host/system-files.ts';
 import { changeDraft } from '../../../network/host/draft.ts';
 import {
   addInterface,
@@ -37,9 +32,11 @@ import { assertNetworkEditable } from '../../../network/host/manager.ts';
 import { discardMigration } from '../../../network/host/migration/migration.ts';
 import { hostNetwork, isPhysical } from '../../../network/host/overview.ts';
 import type { InterfacesFile } from '../../../network/interfaces-file.ts';
+import { readDns, readHosts, writeDns, writeHosts } from '../../../node/system/name-resolution.ts';
 import { changedLines } from '../../../util/line-diff.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
-import { type Call, type HandlerTable, Reply } from '../../handler-table.ts';
+import { type HandlerTable, Reply } from '../../handler-table.ts';
+import { seesBridge } from '../../policy/bridge-access.ts';
 
 export function nodeNetworkHandlers(table: HandlerTable, services: DaemonServices): void {
   interfaceHandlers(table, services);
@@ -115,24 +112,9 @@ const fieldsOf = ({
   ...fields
 }: ParamsOf<typeof nodeNetworkCreate>): InterfaceFields => fields;
 
-/**
- * Returns whether the caller may see a bridge, which requires a permission on the bridge or on any one of its
- * VLANs.
- */
-function seesBridge(store: ConfigStore, call: Call, bridge: string): boolean {
-  const path = `/sdn/zones/localnetwork/${bridge}`;
-  const sees = (aclPath: string) => call.can(aclPath, ['SDN.Audit', 'SDN.Use'], true);
-  if (sees(path)) return true;
-  return [...readUserConfig(store).acl.keys()].some(
-    (aclPath) => aclPath.startsWith(`${path}/`) && sees(aclPath),
-  );
-}
-
 function nameHandlers(table: HandlerTable): void {
   table.on(nodeDns, () => {
-    const text = readTextIfPresent(systemFile('resolv.conf')) ?? '';
-    const servers = [...text.matchAll(/^nameserver\s+(\S+)/gm)].map((match) => match[1] as string);
-    const search = /^(?:search|domain)\s+(.+)$/m.exec(text)?.[1]?.trim();
+    const { search, servers } = readDns();
     return {
       ...(search === undefined ? {} : { search }),
       ...Object.fromEntries(servers.slice(0, 3).map((server, i) => [`dns${i + 1}`, server])),
@@ -141,34 +123,21 @@ function nameHandlers(table: HandlerTable): void {
   table.on(
     nodeDnsSet,
     async ({ search, dns1, dns2, dns3 }) => {
-      const path = systemFile('resolv.conf');
-      const servers = [dns1, dns2, dns3].filter((server) => server !== undefined);
-      await writeSystemFile(path, resolvConf(readTextIfPresent(path) ?? '', search, servers));
+      await writeDns(
+        search,
+        [dns1, dns2, dns3].filter((server) => server !== undefined),
+      );
       return null;
     },
     { plan: () => void skipInDryRun('changes /etc/resolv.conf') },
   );
-  table.on(nodeHosts, () => {
-    const data = readTextIfPresent(systemFile('hosts')) ?? '';
-    return { data, digest: configDigest(data) };
-  });
+  table.on(nodeHosts, () => readHosts());
   table.on(
     nodeHostsSet,
     async ({ data, digest }) => {
-      const path = systemFile('hosts');
-      const present = configDigest(readTextIfPresent(path) ?? '');
-      if (digest !== undefined && digest !== present) throw digestMismatch();
-      await writeSystemFile(path, data === '' || data.endsWith('\n') ? data : `${data}\n`);
+      await writeHosts(data, digest);
       return null;
     },
     { plan: () => void skipInDryRun('replaces /etc/hosts') },
   );
-}
-
-/** Replaces the search domain and name server lines of resolv.conf. Options and comments are preserved. */
-export function resolvConf(text: string, search: string, servers: readonly string[]): string {
-  const others = text
-    .split('\n')
-    .filter((line) => line !== '' && !/^(search|domain|nameserver)\s/.test(line));
-  return [`search ${search}`, ...servers.map((server) => `nameserver ${server}`), ...others, ''].join('\n');
 }

@@ -1,6 +1,6 @@
 /** Node-wide tasks. The query handlers are in nodes.ts, which only the daemon loads. */
 
-import { ParameterError, RyokanError, textOf } from '@ryokan/api/errors.ts';
+import { ParameterError } from '@ryokan/api/errors.ts';
 import { nodeNetworkApply, nodeNetworkPin } from '@ryokan/api/methods/network/node-network-trial.ts';
 import {
   nodeNatBridge,
@@ -10,24 +10,20 @@ import {
   nodeStopall,
 } from '@ryokan/api/methods/node/nodes.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
-import { type AnyText, msg, Text } from '@ryokan/api/text.ts';
+import { msg } from '@ryokan/api/text.ts';
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import type { Services } from '../../../guests/core/services.ts';
 import { startInOrder, stopInOrder } from '../../../guests/startup-order.ts';
 import { assertRecoverable, recoverGuests } from '../../../ha/manual-recovery.ts';
-import { armHa, disarmHa } from '../../../ha/pause.ts';
-import { applyFirewall } from '../../../network/firewall/guard.ts';
-import { hostNetwork, problemsOf } from '../../../network/host/overview.ts';
 import { pinNames } from '../../../network/host/pinned-names.ts';
-import { isError } from '../../../network/host/problems.ts';
 import { trialSeconds } from '../../../network/host/trial/state.ts';
-import { assertDraftApplicable, followTrial, startTrial } from '../../../network/host/trial/trial.ts';
 import {
   createNatBridge,
   removeNatBridge,
   requireNatBridge,
   validateNatBridgeRequest,
 } from '../../../network/nat-bridge.ts';
+import { applyNetworkOnTrial, assertNetworkApplicable } from '../../../node/network-change.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 
 const vmids = (text: string | undefined): Set<number> | undefined =>
@@ -68,46 +64,10 @@ export function nodeTaskHandlers(table: HandlerTable, services: Services): void 
     },
   });
   table.onTask(nodeNetworkApply, {
-    async check({ node }) {
-      const network = await hostNetwork();
-      assertDraftApplicable(services);
-      const members = services.membership.members;
-      const problems = await problemsOf(network, members?.nodes[node]?.address);
-      const errors = problems.filter(isError);
-      if (errors.length > 0)
-        throw new RyokanError(
-          'state',
-          msg(
-            'network.notApplicable',
-          )`The pending network configuration has errors: ${errors.map(({ text }) => text.text).join(' ')}`,
-        );
-    },
+    check: ({ node }) => assertNetworkApplicable(services, node),
     plan: () => void skipInDryRun('loads the pending network configuration on trial'),
-    async run({ node, 'confirmation-code': code, 'revert-after': seconds = trialSeconds }, task) {
-      const nodes = Object.entries(services.membership.members?.nodes ?? {});
-      const members = nodes
-        .filter(([name]) => name !== node)
-        .map(([, { address, port }]) => ({ kind: 'member' as const, host: address, port }));
-      const loadRules = () => applyFirewall(services).catch((error: unknown) => task.warn(textOf(error)));
-      const report = (line: AnyText) => {
-        task.log(line);
-        // Reload the firewall. It allows management access from the node's local networks, which may have
-        // just changed.
-        if (line instanceof Text && line.id === 'network.trialWaits') void loadRules();
-      };
-      await disarmHa(services, task.signal);
-      // The trial runs independently of this task. If the task dies, the trial still ends at its timeout.
-      const end = await startTrial(services, { user: task.user, code, members, seconds })
-        .then(() => followTrial(services, report, task.signal))
-        // If rearming fails, the daemon retries it.
-        .finally(() => armHa(services).catch((error: unknown) => task.warn(textOf(error))));
-      await loadRules();
-      if (end?.phase !== 'kept')
-        throw new RyokanError(
-          'failed',
-          msg('network.reverted')`The network change was reverted: ${end?.reason ?? ''}`,
-        );
-    },
+    run: ({ node, 'confirmation-code': code, 'revert-after': seconds = trialSeconds }, task) =>
+      applyNetworkOnTrial(services, { node, code, seconds }, task),
   });
   table.onTask(nodeNetworkPin, {
     plan: () => void skipInDryRun('ties the names of the network interfaces to their MAC addresses'),

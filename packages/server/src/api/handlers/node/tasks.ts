@@ -15,7 +15,7 @@ import { type Call, type HandlerTable, Reply } from '../../handler-table.ts';
 
 export function taskHandlers(table: HandlerTable, services: DaemonServices): void {
   const { tasks, settings } = services;
-  const contact = new ImplicitConfirmation(services);
+  const confirmation = new ImplicitConfirmation(services);
   const find = (upid: string, call: Call): TaskRow => {
     const row = tasks.get(upid);
     if (!row) throw new ParameterError({ upid: msg('task.unknown')`no such task` });
@@ -45,7 +45,7 @@ export function taskHandlers(table: HandlerTable, services: DaemonServices): voi
   table.on(taskStatus, async ({ upid }, call) => {
     const { endtime, status, ...row } = taskRow(find(upid, call));
     if (endtime !== undefined) return { ...row, status: 'stopped' as const, exitstatus: status };
-    const close = row.type === nodeNetworkApply.task?.type && (await contact.recordPoll(call));
+    const close = row.type === nodeNetworkApply.task?.type && (await confirmation.recordPoll(call));
     return new Reply({ ...row, status: 'running' }, {}, close ? { close } : undefined);
   });
   table.on(taskLog, async ({ upid, start = 0, limit = 50, download, texts }, call) => {

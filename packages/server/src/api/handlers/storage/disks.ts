@@ -41,10 +41,10 @@ import {
   wipe,
 } from '../../../storage/disks/prepare.ts';
 import { readDisks, requireEmptyDisk, requireIdleDisk } from '../../../storage/disks/read.ts';
+import { thinPoolReport, volumeGroupTree, zfsPoolReport } from '../../../storage/disks/reports.ts';
 import { readSmart, type SmartState } from '../../../storage/disks/smart.ts';
 import type { StorageConfig } from '../../../storage/driver.ts';
-import { lvmReport } from '../../../storage/tools/lvm.ts';
-import { zfs, zfsRows } from '../../../storage/tools/zfs.ts';
+import { zfs } from '../../../storage/tools/zfs.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { childrenOf } from '../../directory.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
@@ -93,58 +93,9 @@ function listHandlers(table: HandlerTable): void {
 
   table.on(disksDirectoryList, () => readMountUnits());
 
-  table.on(disksLvmList, async () => {
-    const [groups, volumes] = await Promise.all([
-      lvmReport('vgs', ['vg_name', 'vg_size', 'vg_free', 'lv_count']),
-      lvmReport('pvs', ['pv_name', 'vg_name', 'pv_size', 'pv_free']),
-    ]);
-    const children = groups.map((group) => ({
-      name: group.vg_name,
-      size: Number(group.vg_size),
-      free: Number(group.vg_free),
-      leaf: 0 as const,
-      lvcount: Number(group.lv_count),
-      children: volumes
-        .filter((row) => row.vg_name === group.vg_name)
-        .map((row) => ({
-          name: row.pv_name,
-          size: Number(row.pv_size),
-          free: Number(row.pv_free),
-          leaf: 1 as const,
-        })),
-    }));
-    return { leaf: 0 as const, children };
-  });
-
-  table.on(disksThinList, async () => {
-    const fields = ['lv_name', 'vg_name', 'lv_attr', 'lv_size', 'data_percent'] as const;
-    const rows = await lvmReport('lvs', [...fields, 'lv_metadata_size', 'metadata_percent']);
-    const share = (size: string, percent: string) => Math.round((Number(size) * Number(percent)) / 100);
-    return rows
-      .filter((row) => row.lv_attr.startsWith('t'))
-      .map((row) => ({
-        lv: row.lv_name,
-        vg: row.vg_name,
-        lv_size: Number(row.lv_size),
-        used: share(row.lv_size, row.data_percent),
-        metadata_size: Number(row.lv_metadata_size),
-        metadata_used: share(row.lv_metadata_size, row.metadata_percent),
-      }));
-  });
-
-  table.on(disksZfsList, async () => {
-    const rows = await zfsRows('zpool', ['name', 'size', 'free', 'alloc', 'frag', 'dedup', 'health']);
-    return rows.map(({ name, size, free, alloc, frag, dedup, health }) => ({
-      name,
-      size: Number(size),
-      free: Number(free),
-      alloc: Number(alloc),
-      frag: Number(frag) || 0,
-      dedup: Number.parseFloat(dedup),
-      health,
-    }));
-  });
-
+  table.on(disksLvmList, () => volumeGroupTree());
+  table.on(disksThinList, () => thinPoolReport());
+  table.on(disksZfsList, () => zfsPoolReport());
   table.on(disksZfsRead, async ({ name }) => {
     const status = readPoolStatus(await zfs('zpool', ['status', '-P', name], 20_000));
     return { ...status, children: [...status.children] };

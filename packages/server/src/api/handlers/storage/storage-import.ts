@@ -12,10 +12,9 @@ import { msg } from '@ryokan/api/text.ts';
 import type { Services } from '../../../guests/core/services.ts';
 import { describeImport } from '../../../import/describe.ts';
 import { importConfig } from '../../../import/foreign-config.ts';
-import { authorizeVolumeRead } from '../../../storage/volume-access.ts';
+import { authorizeStorageView, authorizeVolumeRead } from '../../../storage/volume-access.ts';
 import { volumeIdOf } from '../../../storage/volume-requests.ts';
 import type { HandlerTable } from '../../handler-table.ts';
-import { authorizeStorageView } from './storage.ts';
 
 export function storageImportHandlers(table: HandlerTable, services: Services): void {
   const { storage: manager } = services;

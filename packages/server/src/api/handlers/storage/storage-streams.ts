@@ -1,19 +1,14 @@
 /** Tasks that export and import volumes as streams. */
-import { createWriteStream } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { volumeExport, volumeFetch, volumeImport } from '@ryokan/api/methods/storage/storage-streams.ts';
-import { type ImageName, parseVolumeId, parseVolumeName } from '@ryokan/api/schema/volume-id.ts';
+import { parseVolumeId, parseVolumeName } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { Services } from '../../../guests/core/services.ts';
-import type { ByteSink } from '../../../storage/streams/format.ts';
+import { fileSink } from '../../../storage/streams/file-sink.ts';
 import { openStream } from '../../../storage/streams/node-stream.ts';
-import {
-  type NewVolumeRequest,
-  receiveVolume,
-  sendFormats,
-  sendVolume,
-} from '../../../storage/streams/volume-streams.ts';
+import { volumeSpecOf } from '../../../storage/streams/volume-spec.ts';
+import { receiveVolume, sendFormats, sendVolume } from '../../../storage/streams/volume-streams.ts';
 import type { HandlerTable } from '../../handler-table.ts';
 
 export function storageStreamHandlers(table: HandlerTable, services: Services): void {
@@ -89,38 +84,3 @@ export function storageStreamHandlers(table: HandlerTable, services: Services): 
 }
 
 const readAhead = { highWaterMark: 1024 ** 2 };
-
-type VolumeSpec = Pick<NewVolumeRequest, 'vmid' | 'name' | 'volume' | 'content'>;
-
-/**
- * Derives the allocation parameters from a volume name. If `isTaken` returns true, the name is omitted so
- * that the storage picks one.
- */
-async function volumeSpecOf(name: string, isTaken = async () => false): Promise<VolumeSpec> {
-  const wanted = parseVolumeName(name);
-  if (wanted.kind === 'file')
-    return { vmid: 0, name: wanted.file, volume: wanted.format, content: wanted.content };
-  const { vmid, file, format } = wanted as ImageName;
-  return { vmid, volume: format, ...((await isTaken()) ? {} : { name: file }) };
-}
-
-/** Returns a sink that writes to a new file, an empty file or a pipe. */
-function fileSink(path: string): { readonly sink: ByteSink; finish(): Promise<void> } {
-  const output = createWriteStream(path, { mode: 0o600 });
-  let problem: Error | undefined;
-  output.on('error', (error) => {
-    problem = error;
-  });
-  return {
-    sink: (bytes) =>
-      new Promise((resolve, reject) => {
-        if (problem) return reject(problem);
-        output.write(bytes, (error) => (error ? reject(error) : resolve()));
-      }),
-    finish: () =>
-      new Promise((resolve, reject) => {
-        output.once('close', () => (problem ? reject(problem) : resolve()));
-        output.end();
-      }),
-  };
-}

@@ -27,6 +27,7 @@ import type { UploadHead } from '../../request.ts';
 import { Router } from '../../router.ts';
 import { storageHandlers } from './storage.ts';
 import { templateHandlers } from './templates.ts';
+import { volumeHandlers } from './volumes.ts';
 
 /** Privileges by user and ACL path. They are not inherited by child paths. */
 export type TestPrivileges = Readonly<Record<string, Readonly<Record<string, readonly Privilege[]>>>>;
@@ -82,6 +83,7 @@ export class Testbed {
     };
     registerStorageUndos(this.undos, paths.spool);
     storageHandlers(this.table, this.services);
+    volumeHandlers(this.table, this.services);
     templateHandlers(this.table, this.services);
     this.router = new Router(this.table.all().map((entry) => entry.method));
     this.dispatcher = new Dispatcher(this.table, this.services);

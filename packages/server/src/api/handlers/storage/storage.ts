@@ -1,37 +1,20 @@
-/** Handlers for storage definitions, status, content, uploads and downloads. */
+/** Handlers for storage definitions and status. */
 
-import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
-import type { ParamsOf, ResultOf } from '@ryokan/api/method.ts';
+import type { ResultOf } from '@ryokan/api/method.ts';
 import {
   nodeStorageIdentity,
   nodeStorageIndex,
   nodeStorageList,
   nodeStorageStatus,
-  queryUrlMetadata,
   storageCreate,
   storageDelete,
-  storageDownload,
   storageList,
   storageRead,
   storageUpdate,
-  storageUpload,
-  volumeAllocate,
-  volumeCopy,
-  volumeDelete,
-  volumeInfo,
-  volumeList,
-  volumePath,
-  volumeUpdate,
 } from '@ryokan/api/methods/storage/storage.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
-import { isDeduplicated, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
-import { msg } from '@ryokan/api/text.ts';
-import { readMembers } from '../../../cluster/members-document.ts';
-import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import type { Services } from '../../../guests/core/services.ts';
-import { checkCopy, copyVolume } from '../../../storage/copy.ts';
 import { keyFileFor } from '../../../storage/datastore/data-key.ts';
-import { collectStorageGarbage } from '../../../storage/datastore/free-space.ts';
 import {
   createDefinition,
   type DefinitionContext,
@@ -42,29 +25,14 @@ import {
 } from '../../../storage/definitions.ts';
 import { ensureVolumeGroupOnLun } from '../../../storage/disks/group-on-lun.ts';
 import type { StorageCapabilities } from '../../../storage/driver.ts';
-import type { StorageSummary, Volume } from '../../../storage/manager.ts';
-import { createOrphanFilter } from '../../../storage/orphans.ts';
-import { assertBelowProtectedBackupLimit } from '../../../storage/protection-limit.ts';
+import type { StorageSummary } from '../../../storage/manager.ts';
 import { backendId, isForNode } from '../../../storage/storage-config.ts';
-import { copyToNode } from '../../../storage/streams/node-copy.ts';
-import { queryUrl } from '../../../storage/uploads/download.ts';
-import { checkDownload, checkUpload, fetchUrl, receiveUpload } from '../../../storage/uploads/incoming.ts';
-import { stagedFileUndo } from '../../../storage/uploads/undos.ts';
-import { authorizeVolumeChange, authorizeVolumeRead, mayReadVolume } from '../../../storage/volume-access.ts';
-import { allocateVolume, assertVolumeUnused, volumeIdOf } from '../../../storage/volume-requests.ts';
-import type { TaskContext } from '../../../tasks/task.ts';
-import { withTimeLimit } from '../../../util/timeout.ts';
 import { childrenOf } from '../../directory.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
-import { authorizeSnippetChange } from '../../policy/snippet-access.ts';
-import { urlReach } from '../../policy/url-policy.ts';
 
 export function storageHandlers(table: HandlerTable, services: Services): void {
   definitionHandlers(table, services);
   stateHandlers(table, services);
-  contentHandlers(table, services);
-  removalHandlers(table, services);
-  incomingHandlers(table, services);
 }
 
 const maySee = (call: Call, storage: string): boolean =>
@@ -209,243 +177,4 @@ function showState(summary: StorageSummary): ResultOf<typeof nodeStorageStatus> 
     used: summary.used,
     avail: summary.available,
   };
-}
-
-function contentHandlers(table: HandlerTable, services: Services): void {
-  const { storage: manager } = services;
-
-  table.on(volumeList, async ({ storage, content, vmid }, call) => {
-    if (content === 'none') return [];
-    const filter = { content: content as Volume['content'] | undefined, vmid };
-    const volumes = await manager.list(storage, filter);
-    const seesAll = call.can(`/storage/${storage}`, ['Datastore.Allocate']);
-    // Cache the permission check per content type and owner, because the result is the same for all such
-    // volumes.
-    const visibility = new Map<string, boolean>();
-    const isVisible = (volume: Volume) => {
-      const key = `${volume.content} ${volume.vmid}`;
-      const known = visibility.get(key) ?? mayReadVolume(call, { ...volume, storage });
-      visibility.set(key, known);
-      return known;
-    };
-    const isOrphan = createOrphanFilter(services, storage);
-    return (seesAll ? volumes : volumes.filter(isVisible)).map((volume) => {
-      const shown = showVolume(volume);
-      if (isOrphan(volume)) shown.orphaned = 1;
-      return shown;
-    });
-  });
-
-  const allocate = (params: ParamsOf<typeof volumeAllocate>, call: Call) => {
-    // Require permissions on the VMID, because the new disk either belongs to that guest or blocks the VMID
-    // from being used.
-    call.authorize(`/vms/${params.vmid}`, ['VM.Config.Disk', 'VM.Allocate'], true);
-    return allocateVolume(manager, params);
-  };
-  table.on(volumeAllocate, allocate, {
-    plan: async (params, call) => void (await allocate(params, call)),
-  });
-
-  table.on(volumeInfo, async (params, call): Promise<ResultOf<typeof volumeInfo>> => {
-    const { storage, volid } = volumeIdOf(params);
-    authorizeStorageView(call, storage);
-    const volume = await manager.info(volid);
-    authorizeVolumeRead(call, { ...volume, storage });
-    const { size, used, format, notes } = volume;
-    const { localPath } = (await manager.driver(storage)).capabilities;
-    return {
-      path: localPath ? await manager.path(volid) : volid,
-      size,
-      used,
-      format,
-      ...(notes === undefined ? {} : { notes }),
-      ...(volume.protected === undefined ? {} : { protected: volume.protected ? 1 : 0 }),
-    };
-  });
-
-  const checkVolumeUpdate = async (params: ParamsOf<typeof volumeUpdate>, call: Call): Promise<string> => {
-    const { storage, volid } = volumeIdOf(params);
-    authorizeStorageView(call, storage);
-    const volume = await manager.info(volid);
-    authorizeVolumeChange(call, { ...volume, storage });
-    if (params.protected && !volume.protected && volume.vmid !== undefined) {
-      const manages = call.can(`/storage/${storage}`, ['Datastore.Allocate']);
-      await assertBelowProtectedBackupLimit(manager, storage, [volume.vmid], manages);
-    }
-    return volid;
-  };
-  table.on(
-    volumeUpdate,
-    async (params, call) => {
-      const volid = await checkVolumeUpdate(params, call);
-      await manager.setAttributes(volid, { notes: params.notes, protected: params.protected });
-      return null;
-    },
-    {
-      async plan(params, call) {
-        skipInDryRun(`changes notes or protection of '${await checkVolumeUpdate(params, call)}'`);
-      },
-    },
-  );
-
-  table.on(volumePath, async ({ volume }, call) => {
-    const { storage, volid } = volumeIdOf({ volume });
-    call.authorize(`/storage/${storage}`, ['Datastore.Audit', 'Datastore.AllocateSpace'], true);
-    return manager.path(volid);
-  });
-}
-
-/**
- * Requires permission to see the storage. Call this first, so that other callers cannot learn whether a
- * volume exists.
- */
-export function authorizeStorageView(call: Call, storage: string): void {
-  if (!call.can(`/storage/${storage}`, ['Datastore.Allocate'])) {
-    call.authorize(`/storage/${storage}`, ['Datastore.Audit', 'Datastore.AllocateSpace'], true);
-  }
-}
-
-/**
- * Formats a volume for a listing, which can have thousands of rows. Assigning the properties individually is
- * five times faster than spreading objects.
- */
-function showVolume(volume: Volume): ResultOf<typeof volumeList>[number] {
-  const { volid, content, format, size, used, ctime, vmid, parent, notes, encrypted, verified } = volume;
-  const shown: ResultOf<typeof volumeList>[number] = { volid, content, format, size, used };
-  if (ctime !== undefined) shown.ctime = ctime;
-  if (vmid !== undefined) shown.vmid = vmid;
-  if (parent !== undefined) shown.parent = parent;
-  if (notes !== undefined) shown.notes = notes;
-  if (volume.protected) shown.protected = 1;
-  if (volume.immutableUntil !== undefined) shown['immutable-until'] = volume.immutableUntil;
-  if (encrypted !== undefined) shown.encrypted = encrypted;
-  if (verified !== undefined) shown.verification = { state: verified };
-  return shown;
-}
-
-function removalHandlers(table: HandlerTable, services: Services): void {
-  const { storage: manager, store, tasks } = services;
-
-  const checkVolumeRemoval = async (params: ParamsOf<typeof volumeDelete>, call: Call) => {
-    const { storage, volid } = volumeIdOf(params);
-    authorizeStorageView(call, storage);
-    const volume = await manager.info(volid);
-    authorizeVolumeChange(call, { ...volume, storage });
-    if (volume.content === 'snippets') await authorizeSnippetChange(services, call, volid);
-    if (volume.protected) {
-      throw new RyokanError(
-        'state',
-        msg('storage.protected')`volume '${volid}' is protected. Remove the protection first.`,
-      );
-    }
-    assertVolumeUnused(store, volume);
-  };
-  const remove = async (volid: string, task: TaskContext) => {
-    await manager.remove(volid);
-    task.log(msg('storage.volumeRemoved')`removed volume '${volid}'`);
-    if (isDeduplicated(volid)) await collectStorageGarbage(manager, parseVolumeId(volid).storage, task);
-  };
-
-  table.onTask(volumeDelete, {
-    check: checkVolumeRemoval,
-    run: (params, task) => remove(volumeIdOf(params).volid, task),
-    async buildResponse(upid, { delay }, call) {
-      if (delay === undefined) return upid;
-      const signal = withTimeLimit(call.signal, delay * 1000);
-      const row = await tasks.wait(upid, signal).catch(() => undefined);
-      // Null means success. On failure or timeout, return the UPID so that the client can check the task.
-      return row?.status === 'OK' ? null : upid;
-    },
-  });
-
-  table.onTask(volumeCopy, {
-    async check(params, call) {
-      const copy = copyOf(params);
-      authorizeCopy(call, copy);
-      if (params.delete) await checkVolumeRemoval(params, call);
-      if (isLocalCopy(params)) return checkCopy(services, copy);
-      await manager.info(copy.source);
-      const target = parseVolumeId(copy.target).storage;
-      if (readMembers(store)?.nodes[params.target_node ?? ''] === undefined)
-        throw new ParameterError({
-          target_node: msg('cluster.noSuchNode')`no such node '${params.target_node ?? ''}'`,
-        });
-      if (!isForNode(manager.config(target), params.target_node ?? ''))
-        throw new RyokanError(
-          'state',
-          msg(
-            'storage.notOnNode',
-          )`storage '${target}' is not available on node '${params.target_node ?? ''}'`,
-        );
-    },
-    async run(params, task) {
-      const copy = copyOf(params);
-      if (isLocalCopy(params)) await copyVolume(services, copy, task);
-      else await copyToNode(services, { ...copy, node: params.target_node ?? '' }, task);
-      if (!params.delete) return;
-      // Keep the copy even if removing the source fails.
-      task.keep();
-      await remove(copy.source, task);
-    },
-  });
-  const isLocalCopy = ({ target_node: node }: ParamsOf<typeof volumeCopy>) =>
-    node === undefined || node === services.settings.node;
-}
-
-const copyOf = (params: ParamsOf<typeof volumeCopy>) => ({
-  source: volumeIdOf(params).volid,
-  target: params.target,
-});
-
-/**
- * Requires Datastore.Allocate on both storages, which already gives access to all their content. Only root
- * may copy snippets, because a snippet can be a script that the node runs as root.
- */
-function authorizeCopy(call: Call, { source, target }: { source: string; target: string }): void {
-  if (call.isRoot) return;
-  for (const volid of [source, target]) {
-    const { storage, name } = parseVolumeId(volid);
-    call.authorize(`/storage/${storage}`, ['Datastore.Allocate']);
-    if (name.startsWith('snippets/')) {
-      throw new RyokanError(
-        'forbidden',
-        msg('storage.copySnippet')`only root@pam can copy snippets such as '${volid}'`,
-      );
-    }
-  }
-}
-
-function incomingHandlers(table: HandlerTable, services: Services): void {
-  table.onTask(storageUpload, {
-    async check(params, call) {
-      if (call.uploadSize === undefined) {
-        // Reject requests that are not uploads. Otherwise a caller could name a file that the gateway is
-        // receiving for another user.
-        throw new ParameterError({
-          filename: msg('storage.notMultipart')`upload the file as multipart/form-data`,
-        });
-      }
-      await checkUpload(services, params, call.uploadSize);
-      // The task now owns the received file and must remove it, even if its worker never starts.
-      const path = params.tmpfilename;
-      return path === undefined ? [] : [{ name: stagedFileUndo, args: { path } }];
-    },
-    run: (params, task) => receiveUpload(services, params, task),
-  });
-
-  table.onTask(storageDownload, {
-    check: (params) => checkDownload(services, params),
-    run: (params, task) => fetchUrl(services, params, urlReach(services, task.user), task),
-  });
-
-  table.on(queryUrlMetadata, async ({ url, 'verify-certificates': verifyCertificates = true }, call) => {
-    try {
-      const reach = urlReach(services, call.user);
-      return await queryUrl(url, { verifyCertificates, signal: call.signal, idleTimeoutMs: 20_000, reach });
-    } catch (error) {
-      if (error instanceof RyokanError && error.code !== 'forbidden')
-        throw new ParameterError({ url: error.message });
-      throw error;
-    }
-  });
 }

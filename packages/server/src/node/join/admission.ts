@@ -1,0 +1,90 @@
+/** The cluster's side of a join: describes the cluster to an applicant and admits it. */
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { urlHost } from '@ryokan/api/host-port.ts';
+import type { ParamsOf, ResultOf } from '@ryokan/api/method.ts';
+import type { clusterAdmit, clusterPreview } from '@ryokan/api/methods/cluster/cluster-config.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { membersPath, peerPort, requireMembers } from '../../cluster/members-document.ts';
+import type { Services } from '../../guests/core/services.ts';
+import { apiVersion as productVersion } from '../../host/version.ts';
+import { probePort } from './port-probe.ts';
+import { joinApiVersion } from './preflight.ts';
+
+/**
+ * Documents that a joining node checks its own config against for conflicts. None of them contains secrets.
+ */
+const previewDocumentPrefixes = ['cluster.json', 'jobs.cfg', 'storage.cfg', 'user.cfg', 'vmlist/'];
+
+/** Returns what an applicant needs for its preflight checks. `port` is its API port, or 0 for a witness. */
+export async function previewForApplicant(
+  { membership, settings, store }: Services,
+  addresses: readonly string[],
+  port: number,
+): Promise<ResultOf<typeof clusterPreview>> {
+  const { name } = requireMembers(membership.members);
+  return {
+    cluster: name,
+    node: settings.node,
+    version: productVersion.product,
+    apiversion: joinApiVersion,
+    time: Date.now(),
+    members: store.get(membersPath)?.text ?? '',
+    documents: previewDocumentPrefixes.flatMap((prefix) =>
+      store.list(prefix).map(({ path, text }) => ({ path, text })),
+    ),
+    unreachable: await unreachable(addresses, port === 0 ? [] : [port]),
+  };
+}
+
+/**
+ * Returns the API and etcd peer endpoints of a host that are unreachable from this node. etcd may not be
+ * running on that host yet.
+ */
+async function unreachable(addresses: readonly string[], ports: readonly number[]): Promise<string[]> {
+  const hostPorts = addresses.flatMap((host) => [...ports, peerPort].map((port) => ({ host, port })));
+  const times = await Promise.all(hostPorts.map(({ host, port }) => probePort(host, port)));
+  return hostPorts.filter((_place, index) => times[index] === undefined).map(hostAndPort);
+}
+
+const hostAndPort = ({ host, port }: { readonly host: string; readonly port: number }): string =>
+  `${urlHost(host)}:${port}`;
+
+type AdmitParams = Omit<ParamsOf<typeof clusterAdmit>, 'join-token'>;
+
+export async function admit(
+  { membership }: Services,
+  params: AdmitParams,
+): Promise<ResultOf<typeof clusterAdmit>> {
+  const {
+    node: name,
+    new_node_ip: address,
+    port = 8006,
+    fingerprint = '',
+    authority,
+    witness,
+    force,
+  } = params;
+  const { 'public-key': publicKey, 'second-ip': address1 } = params;
+  if (!address || !authority || !publicKey || (!fingerprint && !witness))
+    throw new RyokanError(
+      'unsupported',
+      msg(
+        'cluster.foreignNode',
+      )`Only nodes that run the same version of Ryokan can join. Run 'pvecm add' on the new node`,
+    );
+  // Do not wait for the other members to apply the removal. They restart only once, for both the removal and
+  // the new node.
+  if (force && membership.hasConflictingMember(name, authority))
+    await membership.remove(name, 'removed', () => false);
+  const { endpoints, ...admission } = await membership.admit({
+    name,
+    address,
+    port,
+    fingerprint,
+    authority,
+    publicKey,
+    isWitness: witness === true,
+    ...(address1 === undefined ? {} : { address1 }),
+  });
+  return { corosync_authkey: '', corosync_conf: '', warnings: [], ...admission, endpoints: [...endpoints] };
+}

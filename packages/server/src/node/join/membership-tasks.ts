@@ -1,0 +1,77 @@
+/** The tasks that create and leave a cluster. See join-task.ts for joining. */
+import { msg } from '@ryokan/api/text.ts';
+import { guestOwner } from '../../guests/core/guest-store.ts';
+import type { Services } from '../../guests/core/services.ts';
+import { purgeResource } from '../../ha/documents.ts';
+import { keptReplicaNotices, replicatedGuests } from '../../replication/target/after-leave.ts';
+import type { TaskContext } from '../../tasks/task.ts';
+import { assertChecksPassed, checkClusterCreation, checkNodeRemoval } from './change-checks.ts';
+import { type Links, selfOf } from './links.ts';
+import type { Check } from './preflight.ts';
+
+export async function createCluster(
+  services: Services,
+  name: string,
+  links: Links,
+  task: TaskContext,
+): Promise<void> {
+  const { membership, settings } = services;
+  const self = await selfOf(services, links);
+  await runChecksInTask(task, (report) => checkClusterCreation(services, self, report));
+  task.log(
+    msg('cluster.creating')`Creating cluster '${name}' with node '${settings.node}' at ${self.address}`,
+  );
+  await membership.createCluster(name, self);
+  task.log(msg('cluster.created')`The configuration of this node is now the configuration of the cluster`);
+}
+
+export async function leaveCluster(services: Services, force: boolean, task: TaskContext): Promise<void> {
+  const { membership, settings } = services;
+  // Skip the checks for a forced leave, where the other nodes may be unreachable, and for a node that
+  // they have already removed.
+  if (!force && membership.removed === undefined)
+    await runChecksInTask(task, (report) =>
+      checkNodeRemoval(services, { name: settings.node, how: 'left' }, report),
+    );
+  task.log(msg('cluster.leaving')`'${settings.node}' leaves the cluster; its guests keep running`);
+  // If the other nodes are lost, the replicas here are the last copies, and recovering them
+  // needs the guests' configuration.
+  const recoverable = force ? replicatedGuests(services) : new Set<number>();
+  const backup = await membership.leave(force, recoverable);
+  // A single node cannot fence the lost one, so HA would block the start of these guests forever.
+  for (const vmid of recoverable)
+    if (guestOwner(services.store, vmid)?.node !== settings.node)
+      await purgeResource(services.store, vmid, task.user);
+  task.log(
+    msg('cluster.left')`This node runs alone now. The configuration of the cluster is kept in ${backup}`,
+  );
+  for (const notice of keptReplicaNotices(services)) task.log(notice);
+}
+
+/** Makes a node that its cluster has removed standalone, so that it can join a cluster again. */
+export async function leaveFormerCluster({ membership }: Services, task: TaskContext): Promise<void> {
+  if (membership.removed === undefined) return;
+  const backup = await membership.leave(false);
+  task.log(
+    msg(
+      'cluster.leftFormer',
+    )`This node has left its former cluster; its configuration there is kept in ${backup}`,
+  );
+}
+
+/**
+ * Runs preflight checks and logs each result to the task as it arrives. Rejects if any check fails, before
+ * anything is changed.
+ */
+async function runChecksInTask(
+  task: TaskContext,
+  runChecks: (report: (result: Check) => void) => Promise<void>,
+): Promise<void> {
+  const checks: Check[] = [];
+  await runChecks((result) => {
+    checks.push(result);
+    if (result.state === 'ok') task.log(result.text);
+    else if (result.state === 'warning') task.warn(result.text);
+  });
+  assertChecksPassed(checks);
+}

@@ -1,0 +1,65 @@
+/** Applies the pending host network config on trial, and coordinates the trial with HA and the firewall. */
+import { RyokanError, textOf } from '@ryokan/api/errors.ts';
+import { type AnyText, msg, Text } from '@ryokan/api/text.ts';
+import type { Services } from '../guests/core/services.ts';
+import { armHa, disarmHa } from '../ha/pause.ts';
+import { applyFirewall } from '../network/firewall/guard.ts';
+import { hostNetwork, problemsOf } from '../network/host/overview.ts';
+import { isError } from '../network/host/problems.ts';
+import { assertDraftApplicable, followTrial, startTrial } from '../network/host/trial/trial.ts';
+import type { TaskContext } from '../tasks/task.ts';
+
+interface NetworkTrialRequest {
+  readonly node: string;
+  /** Code with which the change can be confirmed without a login. */
+  readonly code: string | undefined;
+  /** Time after which an unconfirmed change is reverted. */
+  readonly seconds: number;
+}
+
+/** Throws if the pending config has errors or cannot be applied now. */
+export async function assertNetworkApplicable(services: Services, node: string): Promise<void> {
+  const network = await hostNetwork();
+  assertDraftApplicable(services);
+  const members = services.membership.members;
+  const problems = await problemsOf(network, members?.nodes[node]?.address);
+  const errors = problems.filter(isError);
+  if (errors.length > 0)
+    throw new RyokanError(
+      'state',
+      msg(
+        'network.notApplicable',
+      )`The pending network configuration has errors: ${errors.map(({ text }) => text.text).join(' ')}`,
+    );
+}
+
+/** Resolves once the change has been confirmed. Rejects if it was reverted. */
+export async function applyNetworkOnTrial(
+  services: Services,
+  { node, code, seconds }: NetworkTrialRequest,
+  task: TaskContext,
+): Promise<void> {
+  const nodes = Object.entries(services.membership.members?.nodes ?? {});
+  const members = nodes
+    .filter(([name]) => name !== node)
+    .map(([, { address, port }]) => ({ kind: 'member' as const, host: address, port }));
+  const loadRules = () => applyFirewall(services).catch((error: unknown) => task.warn(textOf(error)));
+  const report = (line: AnyText) => {
+    task.log(line);
+    // Reload the firewall. It allows management access from the node's local networks, which may have
+    // just changed.
+    if (line instanceof Text && line.id === 'network.trialWaits') void loadRules();
+  };
+  await disarmHa(services, task.signal);
+  // The trial runs independently of this task. If the task dies, the trial still ends at its timeout.
+  const end = await startTrial(services, { user: task.user, code, members, seconds })
+    .then(() => followTrial(services, report, task.signal))
+    // If rearming fails, the daemon retries it.
+    .finally(() => armHa(services).catch((error: unknown) => task.warn(textOf(error))));
+  await loadRules();
+  if (end?.phase !== 'kept')
+    throw new RyokanError(
+      'failed',
+      msg('network.reverted')`The network change was reverted: ${end?.reason ?? ''}`,
+    );
+}

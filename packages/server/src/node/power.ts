@@ -1,0 +1,52 @@
+/** Reboots, shuts down or resets the host. */
+import { existsSync } from 'node:fs';
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import type { Services } from '../guests/core/services.ts';
+import { runningVmids } from '../guests/running.ts';
+import { testWatchdog } from '../ha/runtime/watchdog-test.ts';
+import { requireWatchdog } from '../host/hardware/watchdog.ts';
+import { ownsMachine } from '../host/node-settings.ts';
+import { run } from '../host/process/exec.ts';
+
+function assertOwnsMachine({ paths, settings }: Services): void {
+  if (ownsMachine(paths)) return;
+  throw new RyokanError(
+    'unsupported',
+    msg(
+      'node.sharesMachine',
+    )`Node '${settings.node}' shares its machine with others (its data is not in the usual folder), so it cannot restart it`,
+  );
+}
+
+export function assertPowerControlAvailable(services: Services): void {
+  assertOwnsMachine(services);
+  if (!existsSync('/run/systemd/system'))
+    throw new RyokanError(
+      'unsupported',
+      msg('node.noSystemd')`systemd does not run this machine; restart or shut it down yourself`,
+    );
+}
+
+export async function powerHost(services: Services, command: 'reboot' | 'shutdown'): Promise<void> {
+  assertPowerControlAvailable(services);
+  await run('systemctl', ['--no-block', command === 'reboot' ? 'reboot' : 'poweroff']);
+}
+
+export function assertMachineIdle(services: Services): void {
+  assertOwnsMachine(services);
+  const running = runningVmids(services.paths);
+  if (running.length > 0)
+    throw new RyokanError(
+      'state',
+      msg(
+        'ha.testWithGuests',
+      )`The test resets this node. Shut its guests down or migrate them first: ${running.join(', ')}`,
+    );
+}
+
+/** Lets the watchdog expire, to prove that it resets the host. */
+export async function resetByWatchdog(services: Services): Promise<void> {
+  assertMachineIdle(services);
+  await testWatchdog(services.paths, await requireWatchdog(services.settings.watchdog));
+}

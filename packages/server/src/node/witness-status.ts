@@ -1,0 +1,13 @@
+/** Reports the state of the cluster's witness, which has no API and is therefore probed. */
+import { clientPort, type Members, votersOf } from '../cluster/members-document.ts';
+import { probePort } from './join/port-probe.ts';
+
+export async function witnessOf(members: Members) {
+  const { witness } = members;
+  if (!witness) return undefined;
+  const { name, address } = witness;
+  const votes = votersOf(members).includes(name) ? 1 : 0;
+  // A witness without a vote does not run etcd, so there is nothing to probe.
+  const time = votes === 0 ? undefined : await probePort(address, clientPort, true);
+  return { name, address, votes, online: time === undefined ? 0 : 1 } as const;
+}
