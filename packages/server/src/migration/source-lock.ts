@@ -1,3 +1,4 @@
+/** Tracks the source node's config lock on the target node. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';

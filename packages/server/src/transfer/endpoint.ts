@@ -1,3 +1,4 @@
+/** The address at which the target node of a transfer listens. */
 import { networkInterfaces } from 'node:os';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { contains, parseIp, parseNetwork } from '@ryokan/api/ip-address.ts';

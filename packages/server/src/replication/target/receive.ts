@@ -1,3 +1,4 @@
+/** Target side of a replication run, for both guest types. Creates volumes that match the source's. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';

@@ -1,3 +1,4 @@
+/** Handlers for replication jobs and their tasks. */
 import type { ResultOf } from '@ryokan/api/method.ts';
 import {
   nodeReplication,
