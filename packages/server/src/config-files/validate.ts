@@ -2,13 +2,13 @@
  * Validates a config document before it is stored, using the same parsers as its readers. Documents that have
  * no reader may contain any text.
  */
+
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { userCfg } from '../access/access-documents.ts';
 import { parseUserConfig } from '../access/user-config.ts';
 import { parseConfigFile } from '../guests/core/config/config-file.ts';
 import { parseGuestPath } from '../guests/core/guest-store.ts';
-import { requireLxcConfig } from '../guests/lxc/config.ts';
-import { requireQemuConfig } from '../guests/qemu/config.ts';
+import { guestDrivers } from '../guests/drivers.ts';
 import { parseStorageConfig, storageConfigPath } from '../storage/storage-config.ts';
 
 /** Throws if the document is invalid. The error describes each problem and its location. */
@@ -16,8 +16,7 @@ export function assertValidDocument(path: string, text: string): void {
   const guest = parseGuestPath(path);
   if (guest) {
     const { properties } = parseConfigFile(text, path);
-    if (guest.type === 'qemu') requireQemuConfig(properties, guest.vmid);
-    else requireLxcConfig(properties, guest.vmid);
+    guestDrivers[guest.type].config.assertValid(properties, guest.vmid);
   }
   const problems =
     path === storageConfigPath

@@ -11,7 +11,7 @@ import type { TaskContext } from '../tasks/task.ts';
 import type { GuestServices } from './core/guest-services.ts';
 import { type GuestType, guestOwner } from './core/guest-store.ts';
 
-export interface BulkGuest {
+interface BulkGuest {
   readonly vmid: number;
   readonly type: GuestType;
   readonly node: string;
@@ -22,17 +22,55 @@ export interface BulkAction {
   readonly workers: number;
   /** Returns whether the action applies to a guest in this run state. */
   readonly appliesTo: (isRunning: boolean) => boolean;
-  /**
-   * Returns the API request for the guest, with a path relative to `/nodes/NODE/qemu/VMID/`. Returns
-   * undefined if the guest type does not support the action.
-   */
-  readonly request: (guest: BulkGuest, isRunning: boolean) => Request | undefined;
+  /** Builds the API request for each guest type that supports the action. */
+  readonly requests: Partial<Record<GuestType, (isRunning: boolean) => Request>>;
 }
 
 interface Request {
+  /** Path relative to `/nodes/NODE/TYPE/VMID/`. */
   readonly path: string;
   readonly params: Readonly<Record<string, string | number | boolean>>;
 }
+
+/** `timeout` is the time in seconds that QEMU gets to respond. Containers have no such parameter. */
+export const startAction = (timeout: number | undefined, workers: number): BulkAction => ({
+  workers,
+  appliesTo: (isRunning) => !isRunning,
+  requests: {
+    qemu: () => ({ path: 'status/start', params: { ...(timeout === undefined ? {} : { timeout }) } }),
+    lxc: () => ({ path: 'status/start', params: {} }),
+  },
+});
+
+export function shutdownAction(params: Request['params'], workers: number): BulkAction {
+  const request = () => ({ path: 'status/shutdown', params });
+  return { workers, appliesTo: (isRunning) => isRunning, requests: { qemu: request, lxc: request } };
+}
+
+export const suspendAction = (params: Request['params'], workers: number): BulkAction => ({
+  workers,
+  appliesTo: (isRunning) => isRunning,
+  requests: { qemu: () => ({ path: 'status/suspend', params }) },
+});
+
+export const migrateAction = (
+  target: string,
+  {
+    online = true,
+    'with-local-disks': withLocalDisks = false,
+  }: { readonly online?: boolean | undefined; readonly 'with-local-disks'?: boolean | undefined },
+  workers: number,
+): BulkAction => ({
+  workers,
+  appliesTo: () => true,
+  requests: {
+    qemu: (isRunning) => ({
+      path: 'migrate',
+      params: { target, online: isRunning && online, 'with-local-disks': withLocalDisks },
+    }),
+    lxc: (isRunning) => ({ path: 'migrate', params: { target, restart: isRunning && online } }),
+  },
+});
 
 /** Interval between polls of a task's status. */
 const pollIntervalMs = 1000;
@@ -63,7 +101,7 @@ export async function actOnGuests(
 async function actOn(
   services: GuestServices,
   vmid: number,
-  { appliesTo: concerns, request }: BulkAction,
+  { appliesTo, requests }: BulkAction,
   task: TaskContext,
 ): Promise<void> {
   const owner = guestOwner(services.store, vmid);
@@ -71,8 +109,8 @@ async function actOn(
   const guest = { vmid, ...owner };
   const client = guestClientFor(services, guest, task);
   const isRunning = await client.isRunning();
-  if (!concerns(isRunning)) return;
-  const apiRequest = request(guest, isRunning);
+  if (!appliesTo(isRunning)) return;
+  const apiRequest = requests[guest.type]?.(isRunning);
   if (!apiRequest) return task.warn(msg('guest.bulkNotPossible')`Guest ${vmid}: containers cannot do this`);
   const status = await client.run(apiRequest);
   if (status === 'OK' || status.startsWith('WARNINGS')) task.log(msg('guest.bulkDone')`Guest ${vmid}: done`);

@@ -3,45 +3,12 @@
  * watch. A damaged config produces an entry with `error` set and does not affect other guests.
  */
 
-import { availableParallelism } from 'node:os';
 import { textOf } from '@ryokan/api/errors.ts';
-import { parsePropertyString } from '@ryokan/api/schema/property-string.ts';
-import { memoryFields } from '@ryokan/api/schema/qemu-options.ts';
-import type { AnyText } from '@ryokan/api/text.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import { parseConfigFile } from './core/config/config-file.ts';
-import { parseSize } from './core/config/disk-size.ts';
 import { type GuestType, parseGuestPath } from './core/guest-store.ts';
-import { defaultHostname } from './lxc/config.ts';
-import { isCdrom, salvageDrive } from './qemu/drive-value.ts';
-
-export interface GuestSummary {
-  readonly vmid: number;
-  readonly type: GuestType;
-  readonly node: string;
-  readonly name: string;
-  readonly cpus: number;
-  /** Configured memory in bytes. */
-  readonly maxmem: number;
-  /** Configured swap in bytes. Containers only. */
-  readonly maxswap?: number;
-  /** Size of the boot disk or root file system in bytes. */
-  readonly maxdisk: number;
-  readonly template: boolean;
-  readonly serial: boolean;
-  readonly agent: boolean;
-  readonly tags?: string | undefined;
-  readonly lock?: string | undefined;
-  readonly protection: boolean;
-  /**
-   * Minimum memory in bytes under automatic ballooning. 0 disables the balloon device, and undefined excludes
-   * the guest from automatic ballooning.
-   */
-  readonly balloon?: number;
-  /** Weight of the guest in automatic ballooning. */
-  readonly shares: number;
-  readonly error?: AnyText;
-}
+import type { GuestSummary } from './core/summary.ts';
+import { guestDrivers } from './drivers.ts';
 
 const defaultShares = 1000;
 
@@ -83,11 +50,12 @@ export class GuestIndex {
   }
 }
 
-export function summarize(
+function summarize(
   path: string,
   text: string,
   at: { type: GuestType; node: string; vmid: number },
 ): GuestSummary {
+  const { config } = guestDrivers[at.type];
   const empty = {
     ...at,
     cpus: 1,
@@ -101,55 +69,15 @@ export function summarize(
   };
   try {
     const { properties } = parseConfigFile(text, path);
-    if (at.type === 'lxc') return { ...empty, ...containerSummary(at.vmid, properties) };
     return {
-      ...at,
-      name: properties.name ?? `VM ${at.vmid}`,
-      cpus: cpuCount(properties),
-      maxmem: parsePropertyString(memoryFields, properties.memory ?? '512').current * 1024 ** 2,
-      maxdisk: bootDiskSize(properties),
+      ...empty,
+      ...config.summarize(at.vmid, properties),
       template: properties.template === '1',
-      serial: ['serial0', 'serial1', 'serial2', 'serial3'].some((key) => key in properties),
-      agent: /^(enabled=)?1/.test(properties.agent ?? ''),
       tags: properties.tags,
       lock: properties.lock,
       protection: properties.protection === '1',
-      ...(properties.balloon === undefined ? {} : { balloon: Number(properties.balloon) * 1024 ** 2 }),
-      shares: Number(properties.shares ?? defaultShares),
     };
   } catch (error) {
-    return { ...empty, name: `${at.type === 'lxc' ? 'CT' : 'VM '}${at.vmid}`, error: textOf(error) };
+    return { ...empty, name: config.defaultName(at.vmid), error: textOf(error) };
   }
-}
-
-/** Summarizes a container config, using the same defaults as the container schema. */
-function containerSummary(vmid: number, properties: Readonly<Record<string, string>>) {
-  return {
-    name: properties.hostname ?? defaultHostname(vmid),
-    cpus: Number(properties.cores ?? availableParallelism()),
-    maxmem: Number(properties.memory ?? 512) * 1024 ** 2,
-    maxswap: Number(properties.swap ?? 512) * 1024 ** 2,
-    maxdisk: parseSize(/(?:^|,)size=([^,]+)/.exec(properties.rootfs ?? '')?.[1] ?? '') ?? 0,
-    template: properties.template === '1',
-    tags: properties.tags,
-    lock: properties.lock,
-    protection: properties.protection === '1',
-  };
-}
-
-function cpuCount(properties: Readonly<Record<string, string>>): number {
-  const number = (key: string) => Number(properties[key] ?? 0);
-  return number('vcpus') || (number('sockets') || 1) * (number('cores') || 1);
-}
-
-function bootDiskSize(properties: Readonly<Record<string, string>>): number {
-  const order = /order=([\w;]+)/.exec(properties.boot ?? '')?.[1]?.split(';') ?? [];
-  const disks = [...order, properties.bootdisk ?? '', 'scsi0', 'virtio0', 'sata0', 'ide0'];
-  for (const key of disks) {
-    const text = properties[key];
-    if (text === undefined || !/^(ide|sata|scsi|virtio)\d+$/.test(key)) continue;
-    const drive = salvageDrive(key, text);
-    if (drive && !isCdrom(drive) && drive.size !== undefined) return parseSize(drive.size) ?? 0;
-  }
-  return 0;
 }

@@ -2,9 +2,9 @@
 
 import type { TaskContext } from '../tasks/task.ts';
 import type { GuestConfigFile } from './core/config/config-file.ts';
-import type { GuestDisk, GuestDriver, ShutdownOptions, StartOptions } from './core/driver.ts';
-import type { GuestLockOptions } from './core/guest-lock.ts';
-import { guestLock } from './core/guest-lock.ts';
+import { destroyGuest } from './core/destroy.ts';
+import type { DestroyOptions, GuestDisk, GuestDriver, ShutdownOptions, StartOptions } from './core/driver.ts';
+import { type GuestLockOptions, guestLock } from './core/guest-lock.ts';
 import type { GuestServices } from './core/guest-services.ts';
 import { type GuestType, readGuest, requireGuestOwner } from './core/guest-store.ts';
 import { guestDriver, guestDrivers } from './drivers.ts';
@@ -25,6 +25,7 @@ export interface LockedGuest extends Guest {
   start(options?: StartOptions): Promise<void>;
   shutdown(options: ShutdownOptions): Promise<void>;
   stop(): Promise<void>;
+  destroy(options: DestroyOptions): Promise<void>;
 }
 
 /** Reads a guest of any node. Throws 'not-found' if there is no such guest, and 'failed' if its config is damaged. */
@@ -61,19 +62,22 @@ function guestOnNode(
 }
 
 /**
- * Runs `work` while holding the lock of a local guest. Throws 'not-found' if there is no such guest.
+ * Runs `work` while holding the lock of a local guest. Throws 'not-found' if `target` is an unknown VMID.
+ * A caller that has checked a guest earlier passes its type too, so that `work` cannot act on a guest of the
+ * other type that has taken over the VMID since.
  *
  * `config` is read on each access. It is therefore current after an operation has changed it, and a guest
  * with a damaged config can still be stopped.
  */
 export async function withLockedGuest<T>(
   services: GuestServices,
-  vmid: number,
+  target: number | { readonly type: GuestType; readonly vmid: number },
   task: TaskContext,
   work: (guest: LockedGuest) => Promise<T>,
   options: Pick<GuestLockOptions, 'lockTimeoutMs'> = {},
 ): Promise<T> {
-  const driver = guestDriver(services, vmid);
+  const vmid = typeof target === 'number' ? target : target.vmid;
+  const driver = typeof target === 'number' ? guestDriver(services, vmid) : guestDrivers[target.type];
   const { type, lifecycle } = driver;
   const { node } = services.settings;
   const guest: LockedGuest = {
@@ -88,6 +92,7 @@ export async function withLockedGuest<T>(
     start: (options = {}) => lifecycle.start(services, vmid, options, task),
     shutdown: (options) => lifecycle.shutdown(services, vmid, options, task),
     stop: () => lifecycle.stop(services, vmid, task),
+    destroy: (options) => destroyGuest(services, driver, vmid, options, task),
   };
   return guestLock(services, type, vmid, { signal: task.signal, ...options }, () => work(guest));
 }

@@ -12,11 +12,10 @@ import { createStorageManager } from '../storage/storage-manager.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import { UndoTable, undoRecords } from '../tasks/undo.ts';
 import { assertNoBaseVolume } from './core/copy/base-volume.ts';
-import { copyUndos } from './core/copy/copy-undos.ts';
-import { makeTemplate, templateUndos } from './core/copy/template.ts';
+import { makeTemplate } from './core/copy/template.ts';
 import type { GuestServices } from './core/guest-services.ts';
 import { claimGuest, readGuest, writeGuest } from './core/guest-store.ts';
-import { removalUndos, removeWithVolumes } from './core/removal.ts';
+import { removeWithVolumes } from './core/removal.ts';
 import { guestUndos } from './guest-undos.ts';
 import { lxcDriver } from './lxc/driver.ts';
 import { qemuDriver } from './qemu/driver.ts';
@@ -36,6 +35,7 @@ beforeEach(async () => {
   const log = createLogger('test', 'silent');
   services = {
     beforeStart: async () => {},
+    beforeConfigRemoval: async () => {},
     settings: { node: 'test1', port: 8006, controlGroup: 'ryokan-test' },
     paths,
     store,
@@ -44,9 +44,7 @@ beforeEach(async () => {
     log,
   };
   undos = new UndoTable();
-  copyUndos(undos, services);
-  templateUndos(undos, services);
-  removalUndos(undos, services);
+  guestUndos(undos, services);
   records = [];
   lines = [];
   await claimGuest(store, 'qemu', 'test1', 100, 'test');

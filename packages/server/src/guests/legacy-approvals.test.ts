@@ -27,6 +27,7 @@ beforeEach(async () => {
   const locks: GuestServices['locks'] = { with: (_name, work) => work(), holder: () => undefined };
   services = {
     beforeStart: async () => {},
+    beforeConfigRemoval: async () => {},
     settings: { node: 'pve1', port: 8006, controlGroup: 'ryokan-test' },
     paths,
     store,

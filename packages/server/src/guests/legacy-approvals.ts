@@ -3,6 +3,7 @@
  * the first start. Storages, directory mappings and hook scripts are marked for review, because a non-root
  * user may have configured them. Mount points are not marked, because only root can configure them.
  */
+
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';

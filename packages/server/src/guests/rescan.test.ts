@@ -98,6 +98,7 @@ test('adds disks left by an earlier guest with the same VMID only for a storage 
   const locks: GuestServices['locks'] = { with: (_name, work) => work(), holder: () => undefined };
   const services = {
     beforeStart: async () => {},
+    beforeConfigRemoval: async () => {},
     settings: { node: 'pve1', port: 8006, controlGroup: 'ryokan-test' },
     paths,
     store,

@@ -64,7 +64,7 @@ export async function startInOrder(
     task.progress(done / wanted.length, msg('guest.named')`${label} ${guest.vmid}`);
     if (lifecycle.isRunning(services.paths, guest.vmid)) continue;
     try {
-      await withLockedGuest(services, guest.vmid, task, (locked) => locked.start());
+      await withLockedGuest(services, guest, task, (locked) => locked.start());
       task.keep();
       task.log(msg('guest.startedInBulk')`started ${label} ${guest.vmid}`);
       if (guest.up > 0 && done < wanted.length - 1)
@@ -100,7 +100,7 @@ export async function stopInOrder(
       const { label } = guestDrivers[type];
       try {
         const limits = { timeout: down ?? options.timeout, forceStop: options.forceStop };
-        await withLockedGuest(services, vmid, task, (guest) => guest.shutdown(limits));
+        await withLockedGuest(services, { type, vmid }, task, (guest) => guest.shutdown(limits));
         task.log(msg('guest.hasShutDown')`${label} ${vmid} has shut down`);
       } catch (error) {
         task.warn(msg('guest.notShutDown')`${label} ${vmid} failed to shut down: ${textOf(error)}`);

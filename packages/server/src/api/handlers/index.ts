@@ -2,6 +2,7 @@
  * Registers the daemon-only handlers for live state queries, synchronous updates and consoles. See
  * composition.ts for tasks.
  */
+
 import type { DaemonServices } from '../daemon-services.ts';
 import type { HandlerTable } from '../handler-table.ts';
 import { openidHandlers } from './access/access-openid.ts';
@@ -18,7 +19,6 @@ import { mappingHandlers } from './cluster/cluster-mapping.ts';
 import { notificationHandlers } from './cluster/notifications.ts';
 import { firewallHandlers } from './firewall/firewall.ts';
 import { bulkIndexHandlers } from './guests/bulk-action.ts';
-import { consoleHandlers } from './guests/consoles.ts';
 import { repairHandlers } from './guests/guest-repair.ts';
 import { haHandlers } from './ha/ha.ts';
 import { haStatusHandlers } from './ha/ha-status.ts';
@@ -34,6 +34,7 @@ import { metricsHandlers } from './node/metrics.ts';
 import { hardwareHandlers } from './node/node-hardware.ts';
 import { nodeOptionHandlers } from './node/node-options.ts';
 import { powerHandlers } from './node/node-power.ts';
+import { nodeShellHandlers } from './node/node-shell.ts';
 import { nodeHandlers } from './node/nodes.ts';
 import { placeholderHandlers } from './node/placeholders.ts';
 import { taskHandlers } from './node/tasks.ts';
@@ -42,6 +43,7 @@ import { capabilityHandlers } from './qemu/capabilities.ts';
 import { clusterQemuHandlers } from './qemu/cluster-qemu.ts';
 import { qemuHandlers } from './qemu/qemu.ts';
 import { cloudInitHandlers } from './qemu/qemu-cloudinit.ts';
+import { qemuConsoleHandlers } from './qemu/qemu-consoles.ts';
 import { qemuMigrationCheckHandler } from './qemu/qemu-migration.ts';
 import { spiceHandlers } from './qemu/spice.ts';
 import { storageImportHandlers } from './storage/storage-import.ts';
@@ -67,7 +69,8 @@ export function daemonHandlers(table: HandlerTable, services: DaemonServices): v
   agentHandlers(table, services);
   cloudInitHandlers(table, services);
   repairHandlers(table, services);
-  consoleHandlers(table, services);
+  qemuConsoleHandlers(table, services);
+  nodeShellHandlers(table, services);
   spiceHandlers(table, services);
   clusterQemuHandlers(table, services);
   capabilityHandlers(table, services);

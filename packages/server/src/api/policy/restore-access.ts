@@ -9,17 +9,15 @@ import { msg } from '@ryokan/api/text.ts';
 import { assertReplaceable, assertStoragesExist, configToRestore } from '../../backup/restore/preflight.ts';
 import { withBackup } from '../../backup/restore/source.ts';
 import { skipInDryRun } from '../../config-store/dry-run.ts';
-import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
 import { claimGuest, type GuestType, guestOwner } from '../../guests/core/guest-store.ts';
 import { storagesIn } from '../../guests/core/owned-volumes.ts';
+import { authorizeAllocateSpace, authorizeOnGuest } from '../../guests/core/permissions.ts';
 import type { Services } from '../../guests/core/services.ts';
 import { guestDrivers } from '../../guests/drivers.ts';
 import type { UndoRecord } from '../../tasks/node-db.ts';
 import type { Call } from '../handler-table.ts';
 import { authorizeBackupRead } from './backup-access.ts';
-import { authorizeLxcNetDevices } from './lxc-permissions.ts';
 import { authorizePoolUse } from './pool-access.ts';
-import { authorizeAllocateSpace, authorizeOnGuest, authorizeVmDevices } from './qemu-permissions.ts';
 import { authorizeVmidUse } from './vmid-access.ts';
 
 export interface RestoreParams {
@@ -30,12 +28,6 @@ export interface RestoreParams {
   readonly pool?: string | undefined;
   readonly force?: boolean | undefined;
 }
-
-/** Checks the permissions for the networks and host devices in the config of a backup. */
-const authorizeDevices: Readonly<Record<GuestType, (call: Call, properties: ConfigProperties) => void>> = {
-  qemu: authorizeVmDevices,
-  lxc: authorizeLxcNetDevices,
-};
 
 /** Authorizes and validates a restore, then either reserves the VMID or checks that the existing guest may be replaced. */
 export async function checkRestore(
@@ -57,7 +49,7 @@ export async function checkRestore(
   const properties = await withBackup(services.storage, archive, (source) =>
     configToRestore(source, type, call.signal),
   );
-  authorizeDevices[type](call, properties);
+  guestDrivers[type].permissions.authorizeDevices(call, properties);
   const driver = guestDrivers[type];
   const storageIds = storage === undefined ? storagesIn(properties, driver) : [storage];
   if (storage === undefined) assertStoragesExist(services, storageIds);

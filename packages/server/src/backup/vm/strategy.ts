@@ -1,6 +1,6 @@
 /** Backups of VMs: disk images in a VMA archive or in a datastore. */
 
-import { withGuestLockForUndo } from '../../guests/core/copy/copy-undos.ts';
+import { withGuestLockForUndo } from '../../guests/core/guest-lock.ts';
 import { qemuDriver } from '../../guests/qemu/driver.ts';
 import { endProcess } from '../../guests/qemu/lifecycle/power.ts';
 import { vmProcess } from '../../guests/qemu/lifecycle/process.ts';
@@ -25,7 +25,7 @@ export const vmStrategy: BackupStrategy = {
   registerUndos(undos, services, logFor) {
     undos.onLocal(stopFleecingUndo, (args) => {
       const vmid = Number(args.vmid);
-      return withGuestLockForUndo(services, vmid, () => stopFleecing(services, vmid, logFor(vmid)));
+      return withGuestLockForUndo(services, 'qemu', vmid, () => stopFleecing(services, vmid, logFor(vmid)));
     });
   },
 };

@@ -1,15 +1,16 @@
-/**
- * The interface between code that handles all guests and the code for one guest type. It is implemented in
- * guests/qemu/driver.ts and guests/lxc/driver.ts.
- */
+import type { Caller } from '../../access/caller.ts';
 import type { DataPaths } from '../../host/paths.ts';
 import type { StorageCapabilities, VolumeFormat } from '../../storage/driver.ts';
 import type { TaskContext } from '../../tasks/task.ts';
+import type { UndoTable } from '../../tasks/undo.ts';
+import type { ConfigChange } from './config/config-change.ts';
 import type { ConfigProperties, GuestConfigFile } from './config/config-file.ts';
 import type { HotplugProblems } from './config/hotplug-result.ts';
+import type { ClonePlan, CloneRequest, CloneTargets } from './copy/clone.ts';
 import type { CopyPlan, FillOptions, NewVolume } from './copy/volume-copy.ts';
 import type { ChangeContext, GuestServices } from './guest-services.ts';
 import type { GuestType, StoredGuest } from './guest-store.ts';
+import type { ConfigSummary } from './summary.ts';
 
 export interface GuestDriver {
   readonly type: GuestType;
@@ -18,7 +19,11 @@ export interface GuestDriver {
   readonly config: ConfigRules;
   readonly volumes: VolumeOperations;
   readonly snapshots: SnapshotOperations;
+  readonly cloning: CloneOperations;
   readonly lifecycle: Lifecycle;
+  readonly permissions: PermissionRules;
+  /** Registers the undos that only tasks of this guest type record. */
+  registerUndos(undos: UndoTable, services: GuestServices): void;
 }
 
 /** A volume-backed disk: a VM disk, or a container's root file system or mount point. */
@@ -47,6 +52,16 @@ export interface ConfigRules {
    * the size is unchanged.
    */
   withVolume(key: string, text: string, volid: string, size?: string): string;
+  /** Returns the volumes that any config section references and that the guest owns. */
+  ownedVolumes(vmid: number, file: GuestConfigFile): string[];
+  /** Throws 'parameter', listing all invalid values. */
+  assertValid(properties: ConfigProperties, vmid: number): void;
+  /** Returns the name to show for a guest whose config has none. */
+  defaultName(vmid: number): string;
+  /** Returns the type-specific fields for guest lists. May throw if a value is invalid. */
+  summarize(vmid: number, properties: ConfigProperties): ConfigSummary;
+  /** Carries keys that must not get lost over to a config that replaces `before`. */
+  keepInternalKeys(before: ConfigProperties, after: GuestConfigFile): GuestConfigFile;
 }
 
 /** Copies volumes and reassigns them to other guests. */
@@ -106,6 +121,19 @@ export interface Reassignment {
 }
 
 export interface SnapshotOperations {
+  /** True if a snapshot can include the memory of the running guest. */
+  readonly supportsMemory: boolean;
+  /**
+   * Snapshots the disks at a single point in time. Must call `enter` before it changes the first disk,
+   * passing the memory state keys if memory is saved too. The caller must hold the guest lock.
+   */
+  take(
+    services: GuestServices,
+    vmid: number,
+    request: SnapshotRequest,
+    pending: PendingSnapshot,
+    task: TaskContext,
+  ): Promise<void>;
   /**
    * Throws 'unsupported', naming the responsible disk, if the guest cannot be snapshotted in its current
    * state.
@@ -123,6 +151,19 @@ export interface SnapshotOperations {
   ): Promise<T>;
 }
 
+export interface SnapshotRequest {
+  readonly name: string;
+  readonly description?: string | undefined;
+  /** Include the memory if the guest is running. See `supportsMemory`. */
+  readonly vmstate?: boolean | undefined;
+}
+
+export interface PendingSnapshot {
+  readonly disks: readonly GuestDisk[];
+  /** Adds the snapshot to the config, marked as incomplete. */
+  enter(memory: ConfigProperties): Promise<void>;
+}
+
 /** Snapshot operations on individual disks. They work on both running and stopped guests. */
 export interface DiskOperations {
   /** Removes the snapshot from a disk. Succeeds if the snapshot does not exist. */
@@ -136,28 +177,94 @@ export interface DiskOperations {
   settleRemoval(disk: GuestDisk, snapshot: string): Promise<void>;
 }
 
+/** The type-specific steps of `cloneGuest`. */
+export interface CloneOperations {
+  /** Config lock of the new guest until the clone is complete. */
+  readonly claimLock: 'create' | 'clone';
+  /** Throws if the guest cannot be cloned as planned in its current state. */
+  assertCloneable(services: GuestServices, request: CloneRequest, plan: ClonePlan): Promise<void>;
+  /** Fills the volumes of a full clone consistently, even if the source guest is running. */
+  copyVolumes(
+    services: GuestServices,
+    request: CloneRequest,
+    plan: ClonePlan,
+    targets: CloneTargets,
+    task: TaskContext,
+  ): Promise<void>;
+  /** Gives the clone its own identity and returns its config. `volumes` correspond to `plan.disks`. */
+  finish(
+    services: GuestServices,
+    request: CloneRequest,
+    plan: ClonePlan,
+    volumes: readonly NewVolume[],
+    task: TaskContext,
+  ): Promise<ConfigProperties>;
+}
+
+/** Per-option permission checks. Each function throws 'forbidden'. */
+export interface PermissionRules {
+  /** Requires VM.Allocate and, for each option, the privilege needed to change it. */
+  authorizeCreate(
+    caller: Caller,
+    guest: { readonly vmid: number; readonly pool?: string | undefined },
+    change: ConfigChange,
+  ): void;
+  authorizeChange(services: GuestServices, caller: Caller, vmid: number, change: ConfigChange): void;
+  /** Checks the bridges and host devices in the config of a cloned or restored guest. */
+  authorizeDevices(caller: Caller, properties: ConfigProperties): void;
+}
+
 /** The processes of a guest and their resources on this node. */
 export interface GuestRuntime {
   readonly type: GuestType;
   isRunning(paths: DataPaths, vmid: number): boolean;
+  /** Lists the running guests from their PID files. Works even if the daemon is not running. */
+  runningVmids(paths: DataPaths): number[];
+  /** Returns the path of the file that records which hook script to run when the guest exits. */
+  stopHookFile(paths: DataPaths, vmid: number): string;
   /** Releases the runtime resources of a guest that has exited. Idempotent. */
   cleanUpAfter(services: GuestServices, vmid: number): Promise<void>;
 }
 
-/** Power operations. The caller must hold the guest lock, which `LockedGuest` guarantees. */
+/**
+ * Power operations. The `assert` functions are also called before a task is created. For the others, the
+ * caller must hold the guest lock, which `LockedGuest` guarantees.
+ */
 export interface Lifecycle extends GuestRuntime {
+  assertRunning(services: GuestServices, vmid: number): void;
+  assertStartable(services: GuestServices, vmid: number, skiplock: boolean): void;
+  assertRemovable(services: GuestServices, vmid: number, options: DestroyOptions): void;
   /** Rejects if the guest is already running. */
   start(services: GuestServices, vmid: number, options: StartOptions, context: ChangeContext): Promise<void>;
   /** Asks the guest to shut down and waits for it. Succeeds if the guest is not running. */
   shutdown(services: GuestServices, vmid: number, options: ShutdownOptions, task: TaskContext): Promise<void>;
   /** Stops the guest immediately. Succeeds if the guest is not running. */
   stop(services: GuestServices, vmid: number, task: TaskContext): Promise<void>;
+  /** Like `stop`, but without the pre-stop hook, for a guest that is about to be removed. */
+  kill(services: GuestServices, vmid: number, log: Pick<TaskContext, 'log' | 'warn'>): Promise<void>;
+}
+
+export interface DestroyOptions {
+  /** Also remove volumes of the guest that its config does not reference. */
+  readonly unreferenced: boolean;
+  /** Ignore the config lock. VMs only. */
+  readonly skiplock?: boolean | undefined;
+  /** Stop the guest first if it is running. Containers only. */
+  readonly force?: boolean | undefined;
 }
 
 export interface StartOptions {
   readonly skiplock?: boolean | undefined;
   /** The user has confirmed that the guest is not running anywhere else. See start-without-quorum.ts. */
   readonly withoutQuorum?: boolean | undefined;
+  /** Config section of a snapshot. If it includes memory, the guest resumes from it instead of booting. */
+  readonly fromSnapshot?: ConfigProperties | undefined;
+  /** Timeout in ms for QEMU to respond. VMs only. */
+  readonly timeout?: number | undefined;
+  /** Overrides the `machine` option for this run. VMs only. */
+  readonly machine?: string | undefined;
+  /** Enables LXC's debug log for this run. Containers only. */
+  readonly debug?: boolean | undefined;
 }
 
 export interface ShutdownOptions {

@@ -30,3 +30,16 @@ export function lockTwoGuests<T>(
   const [first, second] = [Math.min(vmid, other), Math.max(vmid, other)];
   return guestLock(services, type, first, task, () => guestLock(services, type, second, task, work));
 }
+
+/** Maximum time an undo waits for the guest lock, which another task may have acquired first. */
+export const undoLockTimeoutMs = 60_000;
+
+/** Runs an undo while holding the guest lock. The guest does not have to exist. */
+export function withGuestLockForUndo(
+  services: Pick<GuestServices, 'locks'>,
+  type: GuestType,
+  vmid: number,
+  work: () => Promise<void>,
+): Promise<void> {
+  return services.locks.with(`${type}-${vmid}`, work, { timeout: undoLockTimeoutMs });
+}

@@ -18,6 +18,11 @@ export interface GuestServices {
    * promote the guest's replica. A rejection cancels the start.
    */
   beforeStart(vmid: number, context: ChangeContext): Promise<void>;
+  /**
+   * Runs when a guest is being removed, after its volumes and before its config. Replication uses it to have
+   * the guest's replicas removed.
+   */
+  beforeConfigRemoval(vmid: number, author: string): Promise<void>;
 }
 
 /** Logging and undo registration for a change. `TaskContext` implements this interface. */

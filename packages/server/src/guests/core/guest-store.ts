@@ -20,6 +20,9 @@ export type GuestType = 'qemu' | 'lxc';
 /** Returns the name of a guest type in messages. */
 export const guestLabel = (type: GuestType): 'VM' | 'CT' => (type === 'qemu' ? 'VM' : 'CT');
 
+/** Returns the CLI command that manages a guest type. */
+export const guestCommand = (type: GuestType): 'qm' | 'pct' => (type === 'qemu' ? 'qm' : 'pct');
+
 const folders: Readonly<Record<GuestType, string>> = { qemu: 'qemu-server', lxc: 'lxc' };
 
 export function guestPath(type: GuestType, node: string, vmid: number): string {
@@ -74,6 +77,20 @@ export function salvageGuest(
   const { path, doc } = guestDocument(store, type, node, vmid);
   const { text, revision } = doc;
   return { vmid, path, revision, text, digest: configDigest(text), ...salvageConfigFile(text) };
+}
+
+/** Reads the config of a local guest, or returns undefined if the guest is not on this node. */
+export function tryReadGuest(
+  services: { readonly store: ConfigStore; readonly settings: { readonly node: string } },
+  type: GuestType,
+  vmid: number,
+): StoredGuest | undefined {
+  try {
+    return readGuest(services.store, type, services.settings.node, vmid);
+  } catch (error) {
+    if (error instanceof RyokanError && error.code === 'not-found') return undefined;
+    throw error;
+  }
 }
 
 function guestDocument(store: ConfigStore, type: GuestType, node: string, vmid: number) {
@@ -236,7 +253,7 @@ export async function updateGuestConfigFile(
   author: string,
   change: (file: GuestConfigFile) => GuestConfigFile,
 ): Promise<void> {
-  const type = guestOwner(store, vmid)?.type ?? 'qemu';
+  const { type } = requireGuestOwner(store, vmid);
   const guest = readGuest(store, type, settings.node, vmid);
   await writeGuest(store, guest, change(guest.file), author);
 }
@@ -268,8 +285,22 @@ export function assertGuestUnlocked(properties: ConfigProperties, type: GuestTyp
 }
 
 /**
- * Gives back VMIDs whose creation never came as far as a task: the daemon was killed between the claim and the task's
- * start. `tasks` knows the creations that are still running. Only claims that exist at the time of the call, and are
+ * Throws 'locked' if the config of a local guest has a `lock` key, unless `skiplock` is set. Parses leniently,
+ * so that a damaged config does not block the action.
+ */
+export function assertLocalGuestUnlocked(
+  { store, settings }: { readonly store: ConfigStore; readonly settings: { readonly node: string } },
+  type: GuestType,
+  vmid: number,
+  skiplock = false,
+): void {
+  const { file } = salvageGuest(store, type, settings.node, vmid);
+  if (!skiplock) assertGuestUnlocked(file.properties, type);
+}
+
+/**
+ * Releases VMIDs that were claimed but never got a task, because the daemon was killed in between. `tasks`
+ * lists the creations that are still running. Only claims that exist at the time of the call, and are
  * unchanged once `untilCurrent` has resolved, are released.
  */
 export async function sweepClaims(

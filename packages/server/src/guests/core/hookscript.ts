@@ -7,6 +7,7 @@
  * need approval, which root@pam gives by setting the option. Each run checks the script against the approved
  * digest and executes exactly the bytes that were checked.
  */
+
 import { spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
@@ -16,10 +17,9 @@ import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { type AnyText, msg, type Text } from '@ryokan/api/text.ts';
 import { approveHookscript, readApprovals } from '../../config-store/documents/approvals.ts';
 import { ensureDir, writeFileAtomic } from '../../host/files.ts';
-import { lxcRunPaths } from '../lxc/run-paths.ts';
-import { qemuRunPaths } from '../qemu/run-paths.ts';
+import type { GuestRuntime } from './driver.ts';
 import type { GuestServices } from './guest-services.ts';
-import { guestOwner, salvageGuest } from './guest-store.ts';
+import { guestCommand, requireGuestOwner, salvageGuest } from './guest-store.ts';
 
 export type HookPhase = 'pre-start' | 'post-start' | 'pre-stop' | 'post-stop';
 
@@ -59,9 +59,14 @@ export async function preStart(services: GuestServices, vmid: number, log: HookL
 }
 
 /** Records that the guest is running, so that the post-stop hook runs no matter how the guest exits. */
-export async function scheduleStopHook(services: GuestServices, vmid: number): Promise<void> {
+export async function scheduleStopHook(
+  services: GuestServices,
+  runtime: GuestRuntime,
+  vmid: number,
+): Promise<void> {
   const volid = hookscriptOf(services, vmid);
-  if (volid !== undefined) await writeFile(stopHookFile(services, vmid), volid, { mode: 0o600 });
+  if (volid !== undefined)
+    await writeFile(runtime.stopHookFile(services.paths, vmid), volid, { mode: 0o600 });
 }
 
 export function postStart(services: GuestServices, vmid: number, log: HookLog): Promise<void> {
@@ -73,8 +78,13 @@ export function preStop(services: GuestServices, vmid: number, log: HookLog): Pr
 }
 
 /** Runs the post-stop hook once per run of the guest. The caller must hold the guest lock. */
-export async function postStop(services: GuestServices, vmid: number, log: HookLog): Promise<void> {
-  const hook = stopHookFile(services, vmid);
+export async function postStop(
+  services: GuestServices,
+  runtime: GuestRuntime,
+  vmid: number,
+  log: HookLog,
+): Promise<void> {
+  const hook = runtime.stopHookFile(services.paths, vmid);
   const volid = await readFile(hook, 'utf8').catch(() => undefined);
   if (volid === undefined) return;
   await rm(hook, { force: true });
@@ -87,16 +97,8 @@ export async function postStop(services: GuestServices, vmid: number, log: HookL
 
 function hookscriptOf(services: GuestServices, vmid: number): string | undefined {
   // Parse leniently so that a guest with a damaged config can still be stopped.
-  const type = typeOf(services, vmid);
+  const { type } = requireGuestOwner(services.store, vmid);
   return salvageGuest(services.store, type, services.settings.node, vmid).file.properties.hookscript;
-}
-
-const typeOf = ({ store }: GuestServices, vmid: number) => guestOwner(store, vmid)?.type ?? 'qemu';
-
-/** Returns the path of the file that records which script to run when the guest exits. */
-function stopHookFile(services: GuestServices, vmid: number): string {
-  const paths = typeOf(services, vmid) === 'lxc' ? lxcRunPaths : qemuRunPaths;
-  return paths(services.paths, vmid).hook;
 }
 
 async function tryHook(
@@ -150,7 +152,7 @@ async function assertApproved(
   // The script predates approvals and was unreadable during the upgrade, so record its digest now.
   if (approval?.review && approval.sha256 === undefined)
     return approveHookscript(store, 'upgrade', volid, { ...approval, sha256 });
-  const tool = guestOwner(store, vmid)?.type === 'lxc' ? 'pct' : 'qm';
+  const tool = guestCommand(requireGuestOwner(store, vmid).type);
   throw new RyokanError(
     'forbidden',
     approval

@@ -21,7 +21,7 @@ export async function handleGuestExit(
   // Leftover firewall rules are harmless without a network device, so a failure to remove them is only a
   // warning.
   await guardGuest(services, vmid, []).catch((error: unknown) => log.warn(messageOf(error)));
-  await postStop(services, vmid, log);
+  await postStop(services, runtime, vmid, log);
 }
 
 /**

@@ -6,14 +6,12 @@
 
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { requestReplicaRemoval } from '../../replication/jobs.ts';
-import { textArg, type UndoContext, type UndoTable } from '../../tasks/undo.ts';
+import type { UndoContext } from '../../tasks/undo.ts';
 import type { GuestConfigFile } from './config/config-file.ts';
-import { tryReadGuest, withGuestLockForUndo } from './copy/copy-undos.ts';
 import { dropVolume } from './copy/volume-switch.ts';
 import type { GuestDriver } from './driver.ts';
 import type { ChangeContext, GuestServices } from './guest-services.ts';
-import { guestOwner, removeGuest, writeGuest } from './guest-store.ts';
+import { guestOwner, removeGuest, tryReadGuest, writeGuest } from './guest-store.ts';
 import { removeVolumeIfExists, volumeExists } from './owned-volumes.ts';
 import { assertNotMoved, removeUnusedVolume } from './undo-volume.ts';
 
@@ -22,16 +20,6 @@ import { assertNotMoved, removeUnusedVolume } from './undo-volume.ts';
  * of volume IDs.
  */
 export const settleRemovalUndo = 'guest.settle-removal';
-
-export function removalUndos(undos: UndoTable, services: GuestServices): void {
-  undos.on(settleRemovalUndo, (args, context) => {
-    const vmid = Number(args.vmid);
-    const volumes = textArg(args, 'volumes').split('\n').filter(Boolean);
-    return withGuestLockForUndo(services, vmid, (driver) =>
-      settleRemoval(services, driver, vmid, volumes, context),
-    );
-  });
-}
 
 /**
  * Removes a guest's volumes and then the guest. The caller must hold the guest lock and must have checked
@@ -50,11 +38,12 @@ export async function removeWithVolumes(
       context.log(msg('storage.volumeRemoved')`removed volume '${volid}'`);
     else context.warn(msg('storage.volumeGone')`volume '${volid}' no longer exists`);
   }
-  await requestReplicaRemoval(services.store, vmid, context.user);
+  await services.beforeConfigRemoval(vmid, context.user);
   await removeGuest(services.store, driver.type, services.settings.node, vmid, context.user);
 }
 
-async function settleRemoval(
+/** Completes an interrupted removal if any volume is already gone. */
+export async function settleRemoval(
   services: GuestServices,
   driver: GuestDriver,
   vmid: number,
@@ -83,7 +72,7 @@ async function settleRemoval(
       { cause: error },
     );
   }
-  await requestReplicaRemoval(services.store, vmid, 'undo');
+  await services.beforeConfigRemoval(vmid, 'undo');
   await removeGuest(services.store, driver.type, services.settings.node, vmid, 'undo');
 }
 
@@ -94,7 +83,7 @@ async function dropFromConfig(
   vmid: number,
   gone: readonly string[],
 ): Promise<void> {
-  const guest = tryReadGuest(services, driver, vmid);
+  const guest = tryReadGuest(services, driver.type, vmid);
   if (!guest) return;
   const file = gone.reduce((rest: GuestConfigFile, volid) => dropVolume(driver, rest, volid), guest.file);
   await writeGuest(services.store, guest, file, 'undo');

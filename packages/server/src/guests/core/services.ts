@@ -25,4 +25,5 @@ export interface Services {
   readonly clusterLog: ClusterLog;
   readonly log: Logger;
   readonly beforeStart: GuestServices['beforeStart'];
+  readonly beforeConfigRemoval: GuestServices['beforeConfigRemoval'];
 }

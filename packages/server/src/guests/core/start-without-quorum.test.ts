@@ -29,6 +29,7 @@ beforeEach(async () => {
   const log = createLogger('test', 'silent');
   services = {
     beforeStart: async () => {},
+    beforeConfigRemoval: async () => {},
     settings: { node: 'pve1', port: 8006, controlGroup: 'ryokan-test' },
     paths,
     store,

@@ -11,12 +11,9 @@ import { NodeDb } from '../../tasks/node-db.ts';
 import { TaskManager } from '../../tasks/task-manager.ts';
 import { UndoTable, undoRecords } from '../../tasks/undo.ts';
 import { guestUndos } from '../guest-undos.ts';
-import { mirrorUndos } from '../qemu/copy/copy-undos.ts';
-import { copyUndos } from './copy/copy-undos.ts';
 import type { GuestServices } from './guest-services.ts';
 import { type GuestType, guestOwner, registerGuest } from './guest-store.ts';
 import { volumeExists } from './owned-volumes.ts';
-import { removalUndos } from './removal.ts';
 
 const volid = 'local:100/vm-100-disk-0.raw';
 let folder: string;
@@ -31,6 +28,7 @@ beforeEach(async () => {
   const log = createLogger('test', 'silent');
   services = {
     beforeStart: async () => {},
+    beforeConfigRemoval: async () => {},
     settings: { node: 'here', port: 8006, controlGroup: 'ryokan-test' },
     paths,
     store,
@@ -40,7 +38,7 @@ beforeEach(async () => {
   };
   cluster = { isClustered: true, catchUp: async () => {} };
   undos = new UndoTable(cluster);
-  for (const define of [guestUndos, copyUndos, mirrorUndos, removalUndos]) define(undos, services);
+  guestUndos(undos, services);
   await services.storage.allocate('local', { vmid: 100, format: 'raw', size: 1024 ** 2 });
 });
 afterEach(() => rm(folder, { recursive: true }));

@@ -1,10 +1,16 @@
 /** `ConfigRules` for containers. */
+
+import { availableParallelism } from 'node:os';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { lxcUnusedKeys, lxcVolumeKeys } from '@ryokan/api/schema/lxc-config.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ConfigProperties } from '../core/config/config-file.ts';
+import { parseSize } from '../core/config/disk-size.ts';
 import type { ConfigRules, GuestDisk } from '../core/driver.ts';
+import type { ConfigSummary } from '../core/summary.ts';
+import { defaultHostname, requireLxcConfig } from './config.ts';
 import { inSnapshot, isVolumeKey, referencesVolume, volumeOf } from './config-change.ts';
+import { ownVolumes } from './volumes/owned-volumes.ts';
 import { formatVolume, parseVolume, volumeKind } from './volumes/volume-value.ts';
 
 export const containerConfigRules: ConfigRules = {
@@ -19,6 +25,11 @@ export const containerConfigRules: ConfigRules = {
     const sized = size === undefined || key.startsWith('unused') ? {} : { size };
     return formatVolume(key, { ...parseVolume(key, text), volume: volid, ...sized });
   },
+  ownedVolumes: ownVolumes,
+  assertValid: requireLxcConfig,
+  defaultName: defaultHostname,
+  summarize,
+  keepInternalKeys: (_before, after) => after,
 };
 
 function disksOf(properties: ConfigProperties): GuestDisk[] {
@@ -39,4 +50,15 @@ function disksOf(properties: ConfigProperties): GuestDisk[] {
     disks.push({ key, volid: value.volume });
   }
   return disks;
+}
+
+/** Summarizes a container config, using the same defaults as the container schema. */
+function summarize(vmid: number, properties: ConfigProperties): ConfigSummary {
+  return {
+    name: properties.hostname ?? defaultHostname(vmid),
+    cpus: Number(properties.cores ?? availableParallelism()),
+    maxmem: Number(properties.memory ?? 512) * 1024 ** 2,
+    maxswap: Number(properties.swap ?? 512) * 1024 ** 2,
+    maxdisk: parseSize(/(?:^|,)size=([^,]+)/.exec(properties.rootfs ?? '')?.[1] ?? '') ?? 0,
+  };
 }

@@ -1,11 +1,16 @@
 /** The guest driver for containers. */
+
 import type { GuestDriver } from '../core/driver.ts';
 import { containerConfigRules } from './config-rules.ts';
+import { containerCloning } from './copy/clone.ts';
 import { containerVolumes } from './copy/volume-operations.ts';
-import { shutDown, stopLocked } from './lifecycle/power.ts';
+import { assertContainerRemovable } from './lifecycle/destroy.ts';
+import { kill, requireRunningContainer, shutDown, stopContainer } from './lifecycle/power.ts';
 import { containerRuntime } from './lifecycle/runtime.ts';
-import { startContainer } from './lifecycle/start.ts';
+import { assertContainerStartable, startContainer } from './lifecycle/start.ts';
+import { containerPermissions } from './permissions.ts';
 import { containerSnapshots } from './snapshot/operations.ts';
+import { containerUndos } from './undos.ts';
 
 export const lxcDriver: GuestDriver = {
   type: 'lxc',
@@ -13,5 +18,19 @@ export const lxcDriver: GuestDriver = {
   config: containerConfigRules,
   volumes: containerVolumes,
   snapshots: containerSnapshots,
-  lifecycle: { ...containerRuntime, start: startContainer, shutdown: shutDown, stop: stopLocked },
+  cloning: containerCloning,
+  lifecycle: {
+    ...containerRuntime,
+    assertRunning: requireRunningContainer,
+    assertStartable: assertContainerStartable,
+    assertRemovable: assertContainerRemovable,
+    start: startContainer,
+    shutdown: shutDown,
+    stop: stopContainer,
+    kill: async (services, vmid, log) => {
+      if (containerRuntime.isRunning(services.paths, vmid)) await kill(services, vmid, log);
+    },
+  },
+  permissions: containerPermissions,
+  registerUndos: containerUndos,
 };

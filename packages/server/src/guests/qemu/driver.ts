@@ -1,12 +1,17 @@
 /** The guest driver for VMs. */
+
 import type { GuestDriver } from '../core/driver.ts';
 import { vmConfigRules } from './config-rules.ts';
+import { vmCloning } from './copy/clone.ts';
 import { vmVolumes } from './copy/volume-operations.ts';
-import { stopLocked } from './lifecycle/power.ts';
+import { assertVmRemovable } from './lifecycle/destroy.ts';
+import { killVm, requireRunningVm, stopVm } from './lifecycle/power.ts';
 import { vmRuntime } from './lifecycle/runtime.ts';
 import { shutDown } from './lifecycle/shutdown.ts';
-import { startVm } from './lifecycle/start.ts';
+import { assertVmStartable, startVm } from './lifecycle/start.ts';
+import { vmPermissions } from './permissions.ts';
 import { vmSnapshots } from './snapshot/operations.ts';
+import { vmUndos } from './undos.ts';
 
 export const qemuDriver: GuestDriver = {
   type: 'qemu',
@@ -14,5 +19,17 @@ export const qemuDriver: GuestDriver = {
   config: vmConfigRules,
   volumes: vmVolumes,
   snapshots: vmSnapshots,
-  lifecycle: { ...vmRuntime, start: startVm, shutdown: shutDown, stop: stopLocked },
+  cloning: vmCloning,
+  lifecycle: {
+    ...vmRuntime,
+    assertRunning: requireRunningVm,
+    assertStartable: assertVmStartable,
+    assertRemovable: assertVmRemovable,
+    start: startVm,
+    shutdown: shutDown,
+    stop: stopVm,
+    kill: killVm,
+  },
+  permissions: vmPermissions,
+  registerUndos: vmUndos,
 };

@@ -154,7 +154,7 @@ async function memberOf(
 }
 
 /**
- * Resolves a host path, which only root may import (see qemu-permissions.ts). The format is detected from the
+ * Resolves a host path, which only root may import (see permissions.ts). The format is detected from the
  * content only if the file name has no extension.
  */
 async function hostFile({ key, source }: ImportRequest, context: ChangeContext): Promise<ForeignImage> {

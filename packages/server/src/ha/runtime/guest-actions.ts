@@ -4,13 +4,12 @@
  */
 
 import { messageOf } from '@ryokan/api/errors.ts';
-import { lxcShutdown, lxcStart, lxcStop } from '@ryokan/api/methods/lxc/lxc.ts';
 import { nodeReplicationRun } from '@ryokan/api/methods/migration/replication.ts';
-import { qemuShutdown, qemuStart, qemuStop } from '@ryokan/api/methods/qemu/qemu.ts';
 import { guestOwner } from '../../guests/core/guest-store.ts';
 import { epochOf } from '../../guests/core/ha-start.ts';
 import type { Services } from '../../guests/core/services.ts';
-import { isGuestRunning } from '../../guests/drivers.ts';
+import { guestDriver, isGuestRunning } from '../../guests/drivers.ts';
+import { powerMethods } from '../../guests/power-methods.ts';
 import { startMigration } from '../../migration/migrate.ts';
 import { replicationJobs } from '../../replication/jobs.ts';
 import { vmidOf } from '../configuration.ts';
@@ -18,10 +17,6 @@ import type { Outcome, Work } from '../env.ts';
 
 /** User that HA runs its tasks as. */
 const author = 'root@pam';
-const methods = {
-  qemu: { start: qemuStart, stop: qemuStop, shutdown: qemuShutdown },
-  lxc: { start: lxcStart, stop: lxcStop, shutdown: lxcShutdown },
-} as const;
 /** Maximum number of outcomes to keep. */
 const maxOutcomes = 1000;
 
@@ -101,7 +96,7 @@ export class GuestActions {
   }
 
   private methodsOf(vmid: number) {
-    return methods[guestOwner(this.services.store, vmid)?.type ?? 'qemu'];
+    return powerMethods[guestDriver(this.services, vmid).type];
   }
 
   private async waitForTask(upid: string): Promise<Outcome> {

@@ -6,7 +6,7 @@ import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { registerGuest } from '../../guests/core/guest-store.ts';
 import { removeWithVolumes } from '../../guests/core/removal.ts';
 import { dataPaths } from '../../host/paths.ts';
-import { replicationJobs } from '../jobs.ts';
+import { replicationJobs, requestReplicaRemoval } from '../jobs.ts';
 import { ReplicationScheduler } from '../scheduler.ts';
 import { prepareReplicaVolumes } from './receive.ts';
 import { readReplica, removeReplica, writeReplica } from './replica.ts';
@@ -86,7 +86,12 @@ test('a later job with the same ID neither overwrites nor removes an orphaned re
 test('removes the replica of a guest that was destroyed while the target was offline', async () => {
   await addJob();
   await registerGuest(services.store, 'qemu', 'pve1', 100, '', 'test');
-  const source = { ...services, settings: { node: 'pve1' } } as never;
+  const source = {
+    ...services,
+    settings: { node: 'pve1' },
+    beforeConfigRemoval: (vmid: number, author: string) =>
+      requestReplicaRemoval(services.store, vmid, author),
+  } as never;
   await removeWithVolumes(source, { type: 'qemu' } as never, 100, new Set(), {
     undo() {},
     user: 'test',

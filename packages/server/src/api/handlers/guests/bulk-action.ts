@@ -1,4 +1,5 @@
 /** Handlers for cluster-wide bulk actions on guests. */
+
 import { ParameterError } from '@ryokan/api/errors.ts';
 import type { ResultOf } from '@ryokan/api/method.ts';
 import {
@@ -16,8 +17,14 @@ import type { Privilege } from '@ryokan/api/privileges.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { callOwnNode } from '../../../cluster/rpc/local-call.ts';
-import { actOnGuests, type BulkAction } from '../../../guests/bulk-action.ts';
-import { guestOwner, usedVmids } from '../../../guests/core/guest-store.ts';
+import {
+  actOnGuests,
+  migrateAction,
+  shutdownAction,
+  startAction,
+  suspendAction,
+} from '../../../guests/bulk-action.ts';
+import { guestOwner, requireGuestOwner, usedVmids } from '../../../guests/core/guest-store.ts';
 import type { Services } from '../../../guests/core/services.ts';
 import { childrenOf } from '../../directory.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
@@ -28,33 +35,6 @@ function authorizeGuests(call: Call, vms: readonly number[] | undefined, privile
   for (const vmid of vms) call.authorize(`/vms/${vmid}`, [privilege]);
 }
 
-const migrateTo = (
-  target: string,
-  {
-    online = true,
-    ...options
-  }: { readonly online?: boolean | undefined; readonly 'with-local-disks'?: boolean | undefined },
-  workers: number,
-): BulkAction => ({
-  workers,
-  appliesTo: () => true,
-  request: ({ type }, isRunning) => ({
-    path: 'migrate',
-    params: {
-      target,
-      ...(type === 'lxc'
-        ? { restart: isRunning && online }
-        : { online: isRunning && online, 'with-local-disks': options['with-local-disks'] === true }),
-    },
-  }),
-});
-
-const suspend = (params: Readonly<Record<string, string | boolean>>, workers: number): BulkAction => ({
-  workers,
-  appliesTo: (isRunning) => isRunning,
-  request: ({ type }) => (type === 'lxc' ? undefined : { path: 'status/suspend', params }),
-});
-
 export function bulkActionHandlers(table: HandlerTable, services: Services): void {
   const { store, membership } = services;
   const chosen = (vms: readonly number[] | undefined) => vms ?? [...usedVmids(store)].sort((a, b) => a - b);
@@ -64,28 +44,13 @@ export function bulkActionHandlers(table: HandlerTable, services: Services): voi
   };
   table.onTask(bulkStart, {
     check: ({ vms }, call) => authorizeGuests(call, vms, 'VM.PowerMgmt'),
-    run: ({ vms, timeout, ...params }, task) => {
-      const action: BulkAction = {
-        workers: workersOf(params, 4),
-        appliesTo: (isRunning) => !isRunning,
-        request: ({ type }) => ({
-          path: 'status/start',
-          params: { ...(type === 'qemu' && timeout !== undefined ? { timeout } : {}) },
-        }),
-      };
-      return actOnGuests(services, chosen(vms), action, task);
-    },
+    run: ({ vms, timeout, ...params }, task) =>
+      actOnGuests(services, chosen(vms), startAction(timeout, workersOf(params, 4)), task),
   });
   table.onTask(bulkShutdown, {
     check: ({ vms }, call) => authorizeGuests(call, vms, 'VM.PowerMgmt'),
-    run: ({ vms, timeout = 180, 'force-stop': forceStop = true, ...params }, task) => {
-      const action: BulkAction = {
-        workers: workersOf(params, 4),
-        appliesTo: (isRunning) => isRunning,
-        request: () => ({ path: 'status/shutdown', params: { timeout, forceStop } }),
-      };
-      return actOnGuests(services, chosen(vms), action, task);
-    },
+    run: ({ vms, timeout = 180, 'force-stop': forceStop = true, ...params }, task) =>
+      actOnGuests(services, chosen(vms), shutdownAction({ timeout, forceStop }, workersOf(params, 4)), task),
   });
   table.onTask(bulkSuspend, {
     check: ({ vms, statestorage }, call) => {
@@ -94,7 +59,7 @@ export function bulkActionHandlers(table: HandlerTable, services: Services): voi
     },
     run: ({ vms, 'to-disk': todisk = false, statestorage, ...params }, task) => {
       const options = { todisk, ...(statestorage === undefined ? {} : { statestorage }) };
-      return actOnGuests(services, chosen(vms), suspend(options, workersOf(params, 4)), task);
+      return actOnGuests(services, chosen(vms), suspendAction(options, workersOf(params, 4)), task);
     },
   });
   const ofNode = (vms: string | undefined, node: string) =>
@@ -102,8 +67,11 @@ export function bulkActionHandlers(table: HandlerTable, services: Services): voi
   table.onTask(nodeSuspendall, {
     check: ({ vms }, call) => authorizeGuests(call, listOf(vms), 'VM.PowerMgmt'),
     run({ vms, node, ...params }, task) {
-      const isVm = (vmid: number) => vms !== undefined || guestOwner(store, vmid)?.type === 'qemu';
-      return actOnGuests(services, ofNode(vms, node).filter(isVm), suspend({}, workersOf(params, 4)), task);
+      const action = suspendAction({}, workersOf(params, 4));
+      // Guests that cannot be suspended get a warning only if the caller has listed them.
+      const isWanted = (vmid: number) =>
+        vms !== undefined || requireGuestOwner(store, vmid).type in action.requests;
+      return actOnGuests(services, ofNode(vms, node).filter(isWanted), action, task);
     },
   });
   const notOnTarget = (vmids: readonly number[], target: string) =>
@@ -117,7 +85,7 @@ export function bulkActionHandlers(table: HandlerTable, services: Services): voi
       actOnGuests(
         services,
         notOnTarget(chosen(vms), target),
-        migrateTo(target, params, workersOf(params, 1)),
+        migrateAction(target, params, workersOf(params, 1)),
         task,
       ),
   });
@@ -129,7 +97,12 @@ export function bulkActionHandlers(table: HandlerTable, services: Services): voi
         throw new ParameterError({ target: msg('migration.sameNode')`target is local node.` });
     },
     run: ({ vms, target, node, ...params }, task) => {
-      return actOnGuests(services, ofNode(vms, node), migrateTo(target, params, workersOf(params, 1)), task);
+      return actOnGuests(
+        services,
+        ofNode(vms, node),
+        migrateAction(target, params, workersOf(params, 1)),
+        task,
+      );
     },
   });
   balanceHandler(table, services, assertTargetNode);
@@ -168,7 +141,7 @@ function balanceHandler(
       for (const [vmid, target] of moves ? read(moves) : await plan()) {
         if (guestOwner(services.store, vmid)?.node === target) continue;
         task.log(msg('ha.rebalances')`migrating guest ${vmid} to node '${target}'`);
-        await actOnGuests(services, [vmid], migrateTo(target, {}, 1), task);
+        await actOnGuests(services, [vmid], migrateAction(target, {}, 1), task);
       }
     },
   });

@@ -9,23 +9,19 @@ import {
   type GuestConfigFile,
   salvageConfigFile,
 } from '../../../guests/core/config/config-file.ts';
-import { type GuestType, salvageGuest, writeGuest } from '../../../guests/core/guest-store.ts';
-import { guestDriver } from '../../../guests/drivers.ts';
-import { keepHardware } from '../../../guests/qemu/command-line/hardware-version.ts';
+import type { GuestDriver } from '../../../guests/core/driver.ts';
+import { salvageGuest, writeGuest } from '../../../guests/core/guest-store.ts';
+import { guestDrivers } from '../../../guests/drivers.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
-import { authorizeLxcChange } from '../../policy/lxc-permissions.ts';
-import { authorizeVmConfigChange } from '../../policy/qemu-permissions.ts';
 
 const methods = { qemu: qemuDocument, lxc: lxcDocument } as const;
-const authorizeChange = { qemu: authorizeVmConfigChange, lxc: authorizeLxcChange } as const;
-
 export function repairHandlers(table: HandlerTable, services: DaemonServices): void {
-  handlersOf(table, services, 'qemu');
-  handlersOf(table, services, 'lxc');
+  for (const driver of Object.values(guestDrivers)) handlersOf(table, services, driver);
 }
 
-function handlersOf(table: HandlerTable, services: DaemonServices, type: GuestType): void {
+function handlersOf(table: HandlerTable, services: DaemonServices, driver: GuestDriver): void {
+  const { type } = driver;
   const { store, settings, locks } = services;
   const salvage = (vmid: number) => salvageGuest(store, type, settings.node, vmid);
   table.on(methods[type].read, ({ vmid }) => {
@@ -48,13 +44,13 @@ function handlersOf(table: HandlerTable, services: DaemonServices, type: GuestTy
           'state',
           msg(
             'guest.notDamaged',
-          )`The configuration of ${guestDriver(services, vmid).label} ${vmid} is not damaged. Change its options instead (PUT …/config)`,
+          )`The configuration of ${driver.label} ${vmid} is not damaged. Change its options instead (PUT …/config)`,
         );
       }
       const file = readRepaired(text);
       const change = repairChange(call, guest.file, file);
-      authorizeChange[type](services, call, vmid, change);
-      await writeGuest(store, guest, keepHardware(guest.file.properties, file), call.user);
+      driver.permissions.authorizeChange(services, call, vmid, change);
+      await writeGuest(store, guest, driver.config.keepInternalKeys(guest.file.properties, file), call.user);
     });
     return null;
   });

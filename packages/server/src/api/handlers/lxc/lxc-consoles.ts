@@ -1,4 +1,5 @@
 /** Handlers that open container consoles, either as a terminal or rendered for VNC clients. */
+
 import type { ParamsOf } from '@ryokan/api/method.ts';
 import { lxcTermproxy, lxcVncproxy, lxcVncwebsocket } from '@ryokan/api/methods/lxc/lxc-consoles.ts';
 import type { ConsoleTarget } from '../../../console/sessions.ts';
@@ -9,7 +10,7 @@ import { lxcContainerArgs, requireRunningContainer } from '../../../guests/lxc/l
 import type { DaemonServices } from '../../daemon-services.ts';
 import { RelayReply } from '../../dispatcher.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
-import { openConsole } from '../guests/consoles.ts';
+import { openConsole } from '../../open-console.ts';
 
 /** Default screen size in pixels, which fits 100 columns and 30 rows. */
 const defaultSize = { width: 800, height: 480 };

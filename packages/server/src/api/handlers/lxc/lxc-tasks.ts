@@ -1,64 +1,46 @@
-/** Container tasks. The daemon runs the checks, and a worker does the work. */
+/**
+ * Container tasks. The daemon runs the checks, and a worker does the work. See handlers/guests/ for the tasks
+ * that both guest types share.
+ */
 
 import { ParameterError, textOf } from '@ryokan/api/errors.ts';
-import {
-  lxcCreate,
-  lxcDestroy,
-  lxcReboot,
-  lxcResize,
-  lxcResume,
-  lxcShutdown,
-  lxcStart,
-  lxcStop,
-  lxcSuspend,
-} from '@ryokan/api/methods/lxc/lxc.ts';
+import { lxcCreate, lxcResize, lxcResume, lxcSuspend } from '@ryokan/api/methods/lxc/lxc.ts';
 import { requireSshKeys } from '@ryokan/api/schema/ssh-keys.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { forgetGuest } from '../../../access/acl.ts';
 import { addToPool } from '../../../access/pools.ts';
 import { claimGuest } from '../../../guests/core/guest-store.ts';
+import { authorizeTagChange } from '../../../guests/core/permissions.ts';
 import type { Services } from '../../../guests/core/services.ts';
-import { assertNotRunningElsewhere } from '../../../guests/core/start-without-quorum.ts';
+import { withLockedGuest } from '../../../guests/guest.ts';
 import { changeOf } from '../../../guests/lxc/config-change.ts';
-import { lxcDriver } from '../../../guests/lxc/driver.ts';
 import {
   assertContainerTemplate,
   createContainer,
   storagesOf,
 } from '../../../guests/lxc/lifecycle/create.ts';
-import { assertContainerRemovable, destroyContainer } from '../../../guests/lxc/lifecycle/destroy.ts';
 import {
   assertContainerResumable,
   assertContainerSuspendable,
   resumeContainer,
   suspendContainer,
 } from '../../../guests/lxc/lifecycle/freeze.ts';
-import {
-  assertContainerUnlocked,
-  containerLock,
-  requireRunningContainer,
-  shutdownContainer,
-  stopContainer,
-} from '../../../guests/lxc/lifecycle/power.ts';
-import { assertContainerStartable, startContainer } from '../../../guests/lxc/lifecycle/start.ts';
+import { containerLock } from '../../../guests/lxc/lifecycle/power.ts';
+import { authorizeLxcCreate } from '../../../guests/lxc/permissions.ts';
 import { resizeTarget, resizeVolume } from '../../../guests/lxc/volumes/resize.ts';
-import { assertNotHaManaged, manageNewGuest, purgeResource } from '../../../ha/documents.ts';
-import { mayStopTask } from '../../../status/task-access.ts';
+import { manageNewGuest } from '../../../ha/documents.ts';
 import { authorizeVolumeRead } from '../../../storage/volume-access.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { RateLimit } from '../../../util/rate-limit.ts';
-import type { Call, HandlerTable } from '../../handler-table.ts';
+import type { HandlerTable } from '../../handler-table.ts';
 import { bandwidthLimitFor } from '../../policy/bandwidth-limit.ts';
-import { authorizeLxcCreate } from '../../policy/lxc-permissions.ts';
 import { authorizePoolUse } from '../../policy/pool-access.ts';
-import { authorizeSkiplock, authorizeTagChange } from '../../policy/qemu-permissions.ts';
 import { authorizeVmidUse } from '../../policy/vmid-access.ts';
 import { checkContainerRestore, runContainerRestore } from './restore.ts';
 
 export function lxcTaskHandlers(table: HandlerTable, services: Services): void {
   lifecycleHandlers(table, services);
-  powerHandlers(table, services);
+  suspendHandlers(table, services);
 }
 
 function lifecycleHandlers(table: HandlerTable, services: Services): void {
@@ -113,18 +95,6 @@ function lifecycleHandlers(table: HandlerTable, services: Services): void {
     },
     run: (params, task) => resizeVolume(services, params.vmid, params, task),
   });
-  table.onTask(lxcDestroy, {
-    check(params) {
-      assertContainerRemovable(services, params.vmid, params.force === true);
-      assertNotHaManaged(store, params.vmid, params.purge === true);
-    },
-    async run(params, task) {
-      const unreferenced = params['destroy-unreferenced-disks'] === true;
-      await destroyContainer(services, params.vmid, { force: params.force === true, unreferenced }, task);
-      await forgetGuest(store, params.vmid, task.user);
-      if (params.purge) await purgeResource(store, params.vmid, task.user);
-    },
-  });
 }
 
 /** Returns the SSH public keys for the container's root user. Throws if a key is invalid. */
@@ -138,7 +108,7 @@ function keysOf({ 'ssh-public-keys': text }: { readonly 'ssh-public-keys'?: stri
  */
 async function startCreated(services: Services, vmid: number, task: TaskContext): Promise<void> {
   try {
-    await containerLock(services, vmid, task, () => startContainer(services, vmid, {}, task));
+    await withLockedGuest(services, { type: 'lxc', vmid }, task, (guest) => guest.start());
   } catch (error) {
     if (task.signal.aborted) throw error;
     task.warn(
@@ -161,45 +131,7 @@ function createThrottle(
   return (bytes) => limit.throttle(bytes, signal);
 }
 
-function powerHandlers(table: HandlerTable, services: Services): void {
-  table.onTask(lxcStart, {
-    async check(params, call) {
-      authorizeSkiplock(call, params.skiplock);
-      assertContainerStartable(services, params.vmid, params.skiplock === true);
-      await assertNotRunningElsewhere(
-        services,
-        lxcDriver.config,
-        params.vmid,
-        params['without-quorum'] === true,
-      );
-    },
-    run: ({ vmid, skiplock, debug, 'without-quorum': withoutQuorum }, task) =>
-      containerLock(services, vmid, task, () =>
-        startContainer(services, vmid, { skiplock, debug, withoutQuorum }, task),
-      ),
-  });
-  table.onTask(lxcStop, {
-    async check(params, call) {
-      authorizeSkiplock(call, params.skiplock);
-      assertContainerUnlocked(services, params.vmid, params.skiplock);
-      if (params['overrule-shutdown']) await stopShutdownTasks(services, params.vmid, call);
-    },
-    run: (params, task) => stopContainer(services, params.vmid, task),
-  });
-  table.onTask(lxcShutdown, {
-    check: ({ vmid }) => assertContainerUnlocked(services, vmid),
-    run: (params, task) => shutdownContainer(services, params.vmid, params, task),
-  });
-  table.onTask(lxcReboot, {
-    check({ vmid }) {
-      assertContainerUnlocked(services, vmid);
-      requireRunningContainer(services, vmid);
-    },
-    async run({ vmid, timeout }, task) {
-      await shutdownContainer(services, vmid, { timeout }, task);
-      await containerLock(services, vmid, task, () => startContainer(services, vmid, {}, task));
-    },
-  });
+function suspendHandlers(table: HandlerTable, services: Services): void {
   table.onTask(lxcSuspend, {
     check: ({ vmid }) => assertContainerSuspendable(services, vmid),
     run: ({ vmid }, task) => suspendContainer(services, vmid, task),
@@ -208,14 +140,4 @@ function powerHandlers(table: HandlerTable, services: Services): void {
     check: ({ vmid }) => assertContainerResumable(services, vmid),
     run: ({ vmid }, task) => resumeContainer(services, vmid, task),
   });
-}
-
-/**
- * Stops the container's running shutdown tasks, which hold its lock. Skips tasks that the caller may not
- * stop.
- */
-async function stopShutdownTasks(services: Services, vmid: number, call: Call): Promise<void> {
-  const { tasks } = services;
-  const { rows } = tasks.list({ source: 'active', vmid, typefilter: 'vzshutdown' });
-  for (const row of rows.filter((candidate) => mayStopTask(call, candidate))) await tasks.stop(row.upid);
 }

@@ -13,6 +13,7 @@ import {
   lxcStatusCurrent,
   lxcStatusIndex,
 } from '@ryokan/api/methods/lxc/lxc.ts';
+import { lxcSnapshotConfig } from '@ryokan/api/methods/lxc/lxc-snapshots.ts';
 import { lxcDiskFree, lxcUnlock } from '@ryokan/api/methods/lxc/lxc-volumes.ts';
 import { msg, withTexts } from '@ryokan/api/text.ts';
 import { pendingRows, withPending } from '../../../guests/core/config/config-change.ts';
@@ -20,12 +21,15 @@ import type { ConfigProperties } from '../../../guests/core/config/config-file.t
 import type { HotplugProblems } from '../../../guests/core/config/hotplug-result.ts';
 import { readPendingReasons } from '../../../guests/core/config/pending-reasons.ts';
 import { readGuest } from '../../../guests/core/guest-store.ts';
-import type { GuestSummary } from '../../../guests/guest-index.ts';
+import { authorizeSkiplock } from '../../../guests/core/permissions.ts';
+import { sectionOf } from '../../../guests/core/snapshots/section.ts';
+import type { GuestSummary } from '../../../guests/core/summary.ts';
 import { changeOf } from '../../../guests/lxc/config-change.ts';
 import { missingFeature } from '../../../guests/lxc/features.ts';
 import { containerInterfaces } from '../../../guests/lxc/interfaces.ts';
 import { requireRunningContainer } from '../../../guests/lxc/lifecycle/power.ts';
 import { unlockContainer, volumeSpaces } from '../../../guests/lxc/maintenance.ts';
+import { authorizeLxcChange } from '../../../guests/lxc/permissions.ts';
 import { lxcRunPaths } from '../../../guests/lxc/run-paths.ts';
 import { planContainerUpdate, type UpdateOptions, updateContainer } from '../../../guests/lxc/update.ts';
 import { guestHaStatus } from '../../../ha/cluster-state.ts';
@@ -34,8 +38,6 @@ import type { DaemonServices } from '../../daemon-services.ts';
 import { childrenOf } from '../../directory.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 import { assertHotplugged, withUndo } from '../../inline-change.ts';
-import { authorizeLxcChange } from '../../policy/lxc-permissions.ts';
-import { authorizeSkiplock } from '../../policy/qemu-permissions.ts';
 
 export function lxcHandlers(table: HandlerTable, services: DaemonServices): void {
   configHandlers(table, services);
@@ -56,6 +58,7 @@ function configHandlers(table: HandlerTable, services: DaemonServices): void {
     const values = current ? file.properties : withPending(file.properties, file.pending);
     return { ...typedValues(values), digest };
   });
+  table.on(lxcSnapshotConfig, ({ vmid, snapname }) => typedValues(sectionOf(read(vmid).file, snapname)));
   table.on(lxcPending, ({ vmid }) => {
     const guest = read(vmid);
     return pendingRows(guest, readPendingReasons(lxcRunPaths(services.paths, vmid).waiting, guest.file));
@@ -108,7 +111,7 @@ const numericKeys: ReadonlySet<string> = new Set(
  * Converts config values to the types that clients expect. Numeric options become numbers, raw LXC lines
  * become key-value pairs, and all other values stay strings.
  */
-export function typedValues(values: ConfigProperties): Record<string, unknown> {
+function typedValues(values: ConfigProperties): Record<string, unknown> {
   const { lxc, ...rest } = values;
   const typed: Record<string, unknown> = {};
   for (const [key, text] of Object.entries(rest)) {

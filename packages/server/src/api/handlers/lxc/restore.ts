@@ -1,4 +1,5 @@
 /** Creates a container from a backup: the part of the create method that handles `restore`. */
+
 import { ParameterError } from '@ryokan/api/errors.ts';
 import type { ParamsOf } from '@ryokan/api/method.ts';
 import type { lxcCreate } from '@ryokan/api/methods/lxc/lxc.ts';
@@ -7,11 +8,11 @@ import { type RestoreRequest, restoreGuest } from '../../../backup/restore/resto
 import type { ConfigChange } from '../../../guests/core/config/config-change.ts';
 import type { Services } from '../../../guests/core/services.ts';
 import { changeOf } from '../../../guests/lxc/config-change.ts';
+import { authorizeLxcCreate } from '../../../guests/lxc/permissions.ts';
 import type { UndoRecord } from '../../../tasks/node-db.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import type { Call } from '../../handler-table.ts';
 import { bandwidthLimitFor } from '../../policy/bandwidth-limit.ts';
-import { authorizeLxcCreate } from '../../policy/lxc-permissions.ts';
 import { checkRestore } from '../../policy/restore-access.ts';
 
 type RestoreParams = ParamsOf<typeof lxcCreate>;

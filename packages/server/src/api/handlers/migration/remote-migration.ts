@@ -31,8 +31,6 @@ import type { DaemonServices } from '../../daemon-services.ts';
 import { RelayReply } from '../../dispatcher.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 import { bandwidthLimitFor } from '../../policy/bandwidth-limit.ts';
-import { authorizeLxcCreate } from '../../policy/lxc-permissions.ts';
-import { authorizeVmCreate } from '../../policy/qemu-permissions.ts';
 import { urlReach } from '../../policy/url-policy.ts';
 import { authorizeVmidUse } from '../../policy/vmid-access.ts';
 
@@ -127,8 +125,6 @@ function optionsOf(
   };
 }
 
-const authorizeCreate = { qemu: authorizeVmCreate, lxc: authorizeLxcCreate };
-
 /** Returns checks that authorize each incoming volume and config against the caller's permissions. */
 function tunnelPermissionsOf(
   services: Services,
@@ -144,7 +140,7 @@ function tunnelPermissionsOf(
       // Exclude generated metadata, which users do not set and which needs no privilege.
       const { meta: _meta, vmgenid: _vmgenid, 'hardware-version': _hardware, ...set } = properties;
       const change = { set, delete: [], revert: [], force: false };
-      authorizeCreate[driver.type](call, { vmid }, change);
+      driver.permissions.authorizeCreate(call, { vmid }, change);
     },
     ticketFor: (socket) => services.access.consoleTicket(user, ticketPath(socket), noPort),
   };

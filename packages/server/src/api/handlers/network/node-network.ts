@@ -20,6 +20,7 @@ import {
 import { msg } from '@ryokan/api/text.ts';
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import { networkTraffic } from '../../../host/process/procfs.ts';
+import { seesBridge } from '../../../network/bridge-access.ts';
 import { changeDraft } from '../../../network/host/draft.ts';
 import {
   addInterface,
@@ -36,7 +37,6 @@ import { readDns, readHosts, writeDns, writeHosts } from '../../../node/system/n
 import { changedLines } from '../../../util/line-diff.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { type HandlerTable, Reply } from '../../handler-table.ts';
-import { seesBridge } from '../../policy/bridge-access.ts';
 
 export function nodeNetworkHandlers(table: HandlerTable, services: DaemonServices): void {
   interfaceHandlers(table, services);

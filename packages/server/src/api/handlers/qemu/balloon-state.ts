@@ -1,5 +1,5 @@
 /** Maps a VM's balloon statistics to the field names that API clients expect. */
-import type { GuestSummary } from '../../../guests/guest-index.ts';
+import type { GuestSummary } from '../../../guests/core/summary.ts';
 import type { BalloonFigures, BalloonReport } from '../../../guests/qemu/balloon/figures.ts';
 
 /** Sizes in bytes. */

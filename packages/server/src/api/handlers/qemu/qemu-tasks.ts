@@ -1,66 +1,49 @@
-/** VM tasks. The daemon runs the checks, and a worker does the work. */
+/**
+ * VM tasks. The daemon runs the checks, and a worker does the work. See handlers/guests/ for the tasks
+ * that both guest types share.
+ */
 
 import { join } from 'node:path';
-import { RyokanError, textOf } from '@ryokan/api/errors.ts';
+import { textOf } from '@ryokan/api/errors.ts';
 import {
   qemuConfigSetAsync,
   qemuCreate,
-  qemuDestroy,
-  qemuReboot,
   qemuReset,
   qemuResize,
   qemuResume,
-  qemuShutdown,
-  qemuStart,
-  qemuStop,
   qemuSuspend,
 } from '@ryokan/api/methods/qemu/qemu.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { forgetGuest } from '../../../access/acl.ts';
 import { addToPool } from '../../../access/pools.ts';
 import { warnHotplugProblems } from '../../../guests/core/config/hotplug-result.ts';
-import { claimGuest, readGuest } from '../../../guests/core/guest-store.ts';
-import type { Services } from '../../../guests/core/services.ts';
-import { assertNotRunningElsewhere } from '../../../guests/core/start-without-quorum.ts';
-import { parseVmConfigChange } from '../../../guests/qemu/config-change.ts';
-import { qemuDriver } from '../../../guests/qemu/driver.ts';
-import { createVm, planVmCreation } from '../../../guests/qemu/lifecycle/create.ts';
-import { assertVmRemovable, destroyVm, planDestroy } from '../../../guests/qemu/lifecycle/destroy.ts';
+import { assertLocalGuestUnlocked, claimGuest, readGuest } from '../../../guests/core/guest-store.ts';
 import {
-  assertVmUnlocked,
-  requireRunningVm,
-  resetVm,
-  resumeVm,
-  stopVm,
-  suspendVm,
-  withVmLock,
-} from '../../../guests/qemu/lifecycle/power.ts';
-import { shutdownVm } from '../../../guests/qemu/lifecycle/shutdown.ts';
-import { assertVmStartable, startVm } from '../../../guests/qemu/lifecycle/start.ts';
+  authorizeAllocateSpace,
+  authorizeSkiplock,
+  authorizeTagChange,
+} from '../../../guests/core/permissions.ts';
+import type { Services } from '../../../guests/core/services.ts';
+import { withLockedGuest } from '../../../guests/guest.ts';
+import { parseVmConfigChange } from '../../../guests/qemu/config-change.ts';
+import { createVm, planVmCreation } from '../../../guests/qemu/lifecycle/create.ts';
+import { requireRunningVm, resetVm, resumeVm, suspendVm } from '../../../guests/qemu/lifecycle/power.ts';
+import { authorizeVmConfigChange, authorizeVmCreate } from '../../../guests/qemu/permissions.ts';
 import { qemuVersion } from '../../../guests/qemu/qemu-facts.ts';
 import { assertSpaceForNewDisks, resizeDisk, resizeTarget } from '../../../guests/qemu/resize.ts';
 import { suspendToDisk } from '../../../guests/qemu/saved-state/suspend.ts';
 import { stateStorage } from '../../../guests/qemu/saved-state/volume.ts';
 import { suspendedState } from '../../../guests/qemu/saved-state/wake.ts';
 import { planUpdate, updateVm } from '../../../guests/qemu/update.ts';
-import { assertNotHaManaged, manageNewGuest, purgeResource } from '../../../ha/documents.ts';
-import { mayStopTask } from '../../../status/task-access.ts';
+import { manageNewGuest } from '../../../ha/documents.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 import { authorizePoolUse } from '../../policy/pool-access.ts';
-import {
-  authorizeAllocateSpace,
-  authorizeSkiplock,
-  authorizeTagChange,
-  authorizeVmConfigChange,
-  authorizeVmCreate,
-} from '../../policy/qemu-permissions.ts';
 import { authorizeVmidUse } from '../../policy/vmid-access.ts';
 import { checkVmRestore, runVmRestore } from './restore.ts';
 
 export function qemuTaskHandlers(table: HandlerTable, services: Services): void {
   lifecycleHandlers(table, services);
-  powerHandlers(table, services);
+  resetAndSuspendHandlers(table, services);
 }
 
 function lifecycleHandlers(table: HandlerTable, services: Services): void {
@@ -96,21 +79,6 @@ function lifecycleHandlers(table: HandlerTable, services: Services): void {
       else if (params.start && !params['live-restore']) await startCreated(services, params.vmid, task);
     },
   });
-  table.onTask(qemuDestroy, {
-    check(params, call) {
-      authorizeSkiplock(call, params.skiplock);
-      assertVmRemovable(services, params.vmid, params.skiplock === true);
-      assertNotHaManaged(store, params.vmid, params.purge === true);
-    },
-    plan: (params, call) =>
-      planDestroy(services, params.vmid, params['destroy-unreferenced-disks'] === true, call.user),
-    async run(params, task) {
-      const unreferenced = params['destroy-unreferenced-disks'] === true;
-      await destroyVm(services, params.vmid, { unreferenced, skiplock: params.skiplock === true }, task);
-      await forgetGuest(store, params.vmid, task.user);
-      if (params.purge) await purgeResource(store, params.vmid, task.user);
-    },
-  });
   table.onTask(qemuConfigSetAsync, {
     async check(params, call) {
       readGuest(store, 'qemu', settings.node, params.vmid);
@@ -136,7 +104,7 @@ function lifecycleHandlers(table: HandlerTable, services: Services): void {
   table.onTask(qemuResize, {
     async check(params, call) {
       authorizeSkiplock(call, params.skiplock);
-      assertVmUnlocked(services, params.vmid, params.skiplock);
+      assertLocalGuestUnlocked(services, 'qemu', params.vmid, params.skiplock);
       const { storage } = await resizeTarget(services, params.vmid, params);
       call.authorize(`/storage/${storage}`, ['Datastore.AllocateSpace']);
     },
@@ -150,7 +118,7 @@ function lifecycleHandlers(table: HandlerTable, services: Services): void {
  */
 async function startCreated(services: Services, vmid: number, task: TaskContext): Promise<void> {
   try {
-    await withVmLock(services, vmid, task, () => startVm(services, vmid, {}, task));
+    await withLockedGuest(services, { type: 'qemu', vmid }, task, (guest) => guest.start());
   } catch (error) {
     if (task.signal.aborted) throw error;
     task.warn(
@@ -160,60 +128,13 @@ async function startCreated(services: Services, vmid: number, task: TaskContext)
   }
 }
 
-function powerHandlers(table: HandlerTable, services: Services): void {
+function resetAndSuspendHandlers(table: HandlerTable, services: Services): void {
   const { store, settings } = services;
-  /**
-   * Common precondition for power actions: the VM exists and is not locked, unless the caller may use
-   * `skiplock`.
-   */
-  const checkUnlocked = (params: { vmid: number; skiplock?: boolean }, call: Call) => {
-    authorizeSkiplock(call, params.skiplock);
-    assertVmUnlocked(services, params.vmid, params.skiplock);
-  };
   const checkUnlockedAndRunning = (params: { vmid: number; skiplock?: boolean }, call: Call) => {
-    checkUnlocked(params, call);
+    authorizeSkiplock(call, params.skiplock);
+    assertLocalGuestUnlocked(services, 'qemu', params.vmid, params.skiplock);
     requireRunningVm(services, params.vmid);
   };
-  table.onTask(qemuStart, {
-    async check(params, call) {
-      authorizeSkiplock(call, params.skiplock);
-      assertNoMigrationParams(call, params);
-      assertVmStartable(services, params.vmid, params.skiplock === true);
-      await assertNotRunningElsewhere(
-        services,
-        qemuDriver.config,
-        params.vmid,
-        params['without-quorum'] === true,
-      );
-    },
-    run: (params, task) =>
-      withVmLock(services, params.vmid, task, () => {
-        const timeout = params.timeout ? params.timeout * 1000 : undefined;
-        return startVm(
-          services,
-          params.vmid,
-          {
-            skiplock: params.skiplock,
-            machine: params.machine,
-            timeout,
-            withoutQuorum: params['without-quorum'],
-          },
-          task,
-        );
-      }),
-  });
-  table.onTask(qemuStop, {
-    async check(params, call) {
-      assertNoMigrationParams(call, params);
-      checkUnlocked(params, call);
-      if (params['overrule-shutdown']) await stopShutdownTasks(services, params.vmid, call);
-    },
-    run: (params, task) => stopVm(services, params.vmid, task),
-  });
-  table.onTask(qemuShutdown, {
-    check: checkUnlocked,
-    run: (params, task) => shutdownVm(services, params.vmid, params, task),
-  });
   table.onTask(qemuReset, {
     check: checkUnlockedAndRunning,
     run: (params, task) => resetVm(services, params.vmid, task),
@@ -240,42 +161,7 @@ function powerHandlers(table: HandlerTable, services: Services): void {
     },
     run: ({ vmid, skiplock }, task) =>
       suspendedState(services, vmid)
-        ? withVmLock(services, vmid, task, () => startVm(services, vmid, { skiplock }, task))
+        ? withLockedGuest(services, { type: 'qemu', vmid }, task, (guest) => guest.start({ skiplock }))
         : resumeVm(services, vmid, task),
   });
-  table.onTask(qemuReboot, {
-    check: checkUnlockedAndRunning,
-    async run(params, task) {
-      await shutdownVm(services, params.vmid, { timeout: params.timeout }, task);
-      await withVmLock(services, params.vmid, task, () => startVm(services, params.vmid, {}, task));
-    },
-  });
-}
-
-/** Stops the VM's running shutdown tasks, which hold its lock. Skips tasks that the caller may not stop. */
-async function stopShutdownTasks(services: Services, vmid: number, call: Call): Promise<void> {
-  const { tasks } = services;
-  const { rows } = tasks.list({ source: 'active', vmid, typefilter: 'qmshutdown' });
-  for (const row of rows.filter((candidate) => mayStopTask(call, candidate))) await tasks.stop(row.upid);
-}
-
-/** Parameters that another node would pass to start a VM for an incoming migration. */
-const migrationParameters = [
-  'force-cpu',
-  'stateuri',
-  'migratedfrom',
-  'migration_network',
-  'migration_type',
-  'targetstorage',
-] as const;
-
-function assertNoMigrationParams(call: Call, params: Partial<Record<string, unknown>>): void {
-  const given = migrationParameters.find((name) => params[name] !== undefined);
-  if (given === undefined) return;
-  if (!call.isRoot)
-    throw new RyokanError('forbidden', msg('access.rootParameter')`only root may use this option: ${given}`);
-  throw new RyokanError(
-    'unsupported',
-    msg('qemu.noMigration')`${given}: migration is not supported yet. Start the VM without this option`,
-  );
 }

@@ -16,12 +16,15 @@ import {
   qemuStatusIndex,
   qemuUnlink,
 } from '@ryokan/api/methods/qemu/qemu.ts';
+import { qemuSnapshotConfig } from '@ryokan/api/methods/qemu/qemu-snapshots.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg, withTexts } from '@ryokan/api/text.ts';
 import type { HotplugProblems } from '../../../guests/core/config/hotplug-result.ts';
 import { readPendingReasons } from '../../../guests/core/config/pending-reasons.ts';
 import { readGuest, salvageGuest } from '../../../guests/core/guest-store.ts';
-import type { GuestSummary } from '../../../guests/guest-index.ts';
+import { authorizeAllocateSpace, authorizeSkiplock } from '../../../guests/core/permissions.ts';
+import { sectionOf } from '../../../guests/core/snapshots/section.ts';
+import type { GuestSummary } from '../../../guests/core/summary.ts';
 import { describeInvalidVmValues, readQemuConfig } from '../../../guests/qemu/config.ts';
 import {
   type ConfigChange,
@@ -32,6 +35,7 @@ import {
 } from '../../../guests/qemu/config-change.ts';
 import { startCommand } from '../../../guests/qemu/lifecycle/planned-start.ts';
 import { requireRunningVm } from '../../../guests/qemu/lifecycle/power.ts';
+import { authorizeVmConfigChange } from '../../../guests/qemu/permissions.ts';
 import type { QmpClient } from '../../../guests/qemu/qmp/client.ts';
 import { assertSpaceForNewDisks } from '../../../guests/qemu/resize.ts';
 import { qemuRunPaths } from '../../../guests/qemu/run-paths.ts';
@@ -41,11 +45,6 @@ import type { DaemonServices } from '../../daemon-services.ts';
 import { childrenOf } from '../../directory.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 import { assertHotplugged, withUndo } from '../../inline-change.ts';
-import {
-  authorizeAllocateSpace,
-  authorizeSkiplock,
-  authorizeVmConfigChange,
-} from '../../policy/qemu-permissions.ts';
 import { balloonState } from './balloon-state.ts';
 
 export function qemuHandlers(table: HandlerTable, services: DaemonServices): void {
@@ -66,6 +65,10 @@ function configHandlers(table: HandlerTable, services: DaemonServices): void {
     }
     const values = current ? file.properties : withPending(file.properties, file.pending);
     return { ...typedValues(values), digest };
+  });
+  table.on(qemuSnapshotConfig, ({ vmid, snapname }) => {
+    const section = sectionOf(read(vmid).file, snapname);
+    return Object.fromEntries(Object.entries(section).map(([key, text]) => [key, shownValue(key, text)]));
   });
   table.on(qemuPending, ({ vmid }) => {
     const guest = read(vmid);

@@ -1,17 +1,19 @@
 /** Creates a VM from a backup: the part of the create method that handles `archive`. */
+
 import { ParameterError } from '@ryokan/api/errors.ts';
 import type { ParamsOf } from '@ryokan/api/method.ts';
 import type { qemuCreate } from '@ryokan/api/methods/qemu/qemu.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { type RestoreRequest, restoreGuest } from '../../../backup/restore/restore-guest.ts';
 import { assertLiveRestorable, restoreLive } from '../../../backup/vm/live-restore.ts';
+import { authorizeTagChange } from '../../../guests/core/permissions.ts';
 import type { Services } from '../../../guests/core/services.ts';
 import { type ConfigChange, isVolumeKey, parseVmConfigChange } from '../../../guests/qemu/config-change.ts';
+import { authorizeVmCreate } from '../../../guests/qemu/permissions.ts';
 import type { UndoRecord } from '../../../tasks/node-db.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import type { Call } from '../../handler-table.ts';
 import { bandwidthLimitFor } from '../../policy/bandwidth-limit.ts';
-import { authorizeTagChange, authorizeVmCreate } from '../../policy/qemu-permissions.ts';
 import { checkRestore } from '../../policy/restore-access.ts';
 
 type RestoreParams = ParamsOf<typeof qemuCreate> & { readonly archive: string };

@@ -64,6 +64,7 @@ export class Testbed {
     const log = createLogger('test', 'silent');
     this.services = {
       beforeStart: async () => {},
+      beforeConfigRemoval: async () => {},
       settings: {
         node: 'pve1',
         listen: '127.0.0.1',

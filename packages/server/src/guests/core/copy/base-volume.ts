@@ -5,7 +5,7 @@ import { parseVolumeId, tryParseVolumeName } from '@ryokan/api/schema/volume-id.
 import { msg } from '@ryokan/api/text.ts';
 import type { ConfigProperties } from '../config/config-file.ts';
 import type { ConfigRules } from '../driver.ts';
-import { guestLabel } from '../guest-store.ts';
+import { guestCommand, guestLabel } from '../guest-store.ts';
 
 export function isBaseVolume(volid: string): boolean {
   const name = tryParseVolumeName(parseVolumeId(volid).name);
@@ -35,7 +35,7 @@ export function assertNoBaseVolume(rules: ConfigRules, vmid: number, properties:
     return volid !== undefined && isBaseVolume(volid);
   });
   if (base === undefined) return;
-  const command = type === 'qemu' ? 'qm' : 'pct';
+  const command = guestCommand(type);
   throw new RyokanError(
     'state',
     msg(

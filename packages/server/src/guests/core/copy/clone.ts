@@ -10,10 +10,11 @@ import { guestFirewall } from '../../../network/firewall/documents.ts';
 import { stagedFileUndo } from '../../../storage/uploads/undos.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import type { ConfigProperties, GuestConfigFile } from '../config/config-file.ts';
-import type { GuestDisk, GuestDriver } from '../driver.ts';
+import { newConfigFile } from '../config/config-file.ts';
+import type { GuestDisk, GuestDriver, VolumeOperations } from '../driver.ts';
 import { guestLock } from '../guest-lock.ts';
 import type { GuestServices } from '../guest-services.ts';
-import { assertGuestUnlocked, readGuest } from '../guest-store.ts';
+import { assertGuestUnlocked, readGuest, writeGuest } from '../guest-store.ts';
 import type { LimitFor } from './bandwidth.ts';
 import { isBaseVolume } from './base-volume.ts';
 import {
@@ -27,6 +28,10 @@ import {
 export interface CloneRequest {
   readonly vmid: number;
   readonly newid: number;
+  /** Name of a new VM. */
+  readonly name?: string | undefined;
+  /** Host name of a new container. */
+  readonly hostname?: string | undefined;
   readonly description?: string | undefined;
   readonly full?: boolean | undefined;
   readonly storage?: string | undefined;
@@ -44,8 +49,42 @@ export interface ClonePlan {
   readonly copies: readonly CopyPlan[];
 }
 
+/** Creates the clone under the already claimed VMID `newid`. Registers an undo for everything it creates. */
+export async function cloneGuest(
+  services: GuestServices,
+  driver: GuestDriver,
+  request: CloneRequest,
+  limitFor: LimitFor,
+  task: TaskContext,
+): Promise<void> {
+  const { vmid, newid } = request;
+  await withCloneLock(services, driver, vmid, task, async () => {
+    const plan = await planClone(services, driver, request);
+    let volumes: NewVolume[];
+    if (plan.full) {
+      const targets = await allocateCloneTargets(services, request, plan, limitFor, task);
+      await driver.cloning.copyVolumes(services, request, plan, targets, task);
+      volumes = targets.copies.map(({ target }) => target);
+    } else volumes = await createLinkedClones(services, request, plan, task);
+    const properties = await driver.cloning.finish(services, request, plan, volumes, task);
+    const claimed = readGuest(services.store, driver.type, services.settings.node, newid);
+    await copyFirewall(services, vmid, newid, task.user);
+    await writeGuest(services.store, claimed, newConfigFile(properties), task.user);
+  });
+}
+
 /** Validates a clone request and returns the plan. Throws if the guest cannot be cloned as requested. */
 export async function planClone(
+  services: GuestServices,
+  driver: GuestDriver,
+  request: CloneRequest,
+): Promise<ClonePlan> {
+  const plan = await planVolumes(services, driver, request);
+  await driver.cloning.assertCloneable(services, request, plan);
+  return plan;
+}
+
+async function planVolumes(
   services: GuestServices,
   driver: GuestDriver,
   request: CloneRequest,
@@ -125,7 +164,7 @@ export async function assertLinkable(
  * Runs `work` under the guest lock. Templates are not locked: their disks are read-only, so they can be
  * cloned concurrently.
  */
-export async function withCloneLock(
+async function withCloneLock(
   services: GuestServices,
   { type }: GuestDriver,
   vmid: number,
@@ -140,7 +179,7 @@ export async function withCloneLock(
  * Copies the source guest's firewall config so that the clone has the same protection. The copy is removed
  * together with the clone's config.
  */
-export async function copyFirewall(
+async function copyFirewall(
   { store }: GuestServices,
   vmid: number,
   newid: number,
@@ -154,7 +193,7 @@ export async function copyFirewall(
  * Creates linked clones of the source disks. Like the functions below, it registers an undo for everything it
  * creates.
  */
-export async function createLinkedClones(
+async function createLinkedClones(
   services: GuestServices,
   { newid, snapname }: CloneRequest,
   { disks }: ClonePlan,
@@ -180,17 +219,20 @@ export interface DiskCopy {
   readonly target: NewVolume;
 }
 
-/**
- * Allocates the empty target volumes of a full clone and returns them with the rate limit in bytes per
- * second.
- */
-export async function allocateCloneTargets(
+export interface CloneTargets {
+  readonly copies: readonly DiskCopy[];
+  /** Limit in bytes per second. */
+  readonly rateLimit: number | undefined;
+}
+
+/** Allocates the empty target volumes of a full clone. */
+async function allocateCloneTargets(
   services: GuestServices,
   { newid }: CloneRequest,
   { copies, disks }: ClonePlan,
   limitFor: LimitFor,
   task: TaskContext,
-): Promise<{ copies: DiskCopy[]; rateLimit: number | undefined }> {
+): Promise<CloneTargets> {
   const sources = disks.map(({ volid }) => parseVolumeId(volid).storage);
   const rateLimit = limitFor([...sources, ...copies.map((copy) => copy.storage)]);
   const targets: DiskCopy[] = [];
@@ -207,7 +249,7 @@ export async function allocateCloneTargets(
  */
 export async function fillTargets(
   services: GuestServices,
-  driver: GuestDriver,
+  volumes: VolumeOperations,
   newid: number,
   copies: readonly DiskCopy[],
   options: { readonly rateLimit: number | undefined; readonly inUse: boolean },
@@ -217,7 +259,7 @@ export async function fillTargets(
   let done = 0;
   for (const { plan, target } of copies) {
     const { size } = plan;
-    await driver.volumes.fill(services, newid, plan, target, {
+    await volumes.fill(services, newid, plan, target, {
       ...options,
       signal: task.signal,
       onProgress: (fraction) =>

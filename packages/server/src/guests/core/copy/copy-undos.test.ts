@@ -7,9 +7,9 @@ import { createLogger } from '../../../host/log.ts';
 import { dataPaths } from '../../../host/paths.ts';
 import { createStorageManager } from '../../../storage/storage-manager.ts';
 import { UndoTable } from '../../../tasks/undo.ts';
+import { guestUndos } from '../../guest-undos.ts';
 import type { GuestServices } from '../guest-services.ts';
 import { claimGuest, readGuest, writeGuest } from '../guest-store.ts';
-import { copyUndos } from './copy-undos.ts';
 import { settleRenameUndo } from './undo-names.ts';
 
 const [from, to] = ['local:100/vm-100-disk-0.raw', 'local:200/vm-200-disk-0.raw'];
@@ -24,6 +24,7 @@ beforeEach(async () => {
   const log = createLogger('test', 'silent');
   services = {
     beforeStart: async () => {},
+    beforeConfigRemoval: async () => {},
     settings: { node: 'test1', port: 8006, controlGroup: 'ryokan-test' },
     paths,
     store,
@@ -32,7 +33,7 @@ beforeEach(async () => {
     log,
   };
   undos = new UndoTable();
-  copyUndos(undos, services);
+  guestUndos(undos, services);
   for (const vmid of [100, 200]) {
     await claimGuest(store, 'qemu', 'test1', vmid, 'test');
     await mkdir(image(String(vmid)), { recursive: true });

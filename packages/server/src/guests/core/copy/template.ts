@@ -4,13 +4,17 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
-import { textArg, type UndoTable } from '../../../tasks/undo.ts';
 import type { GuestDisk, GuestDriver } from '../driver.ts';
 import { guestLock } from '../guest-lock.ts';
 import type { ChangeContext, GuestServices } from '../guest-services.ts';
-import { assertGuestUnlocked, readGuest, type StoredGuest, writeGuest } from '../guest-store.ts';
+import {
+  assertGuestUnlocked,
+  readGuest,
+  type StoredGuest,
+  tryReadGuest,
+  writeGuest,
+} from '../guest-store.ts';
 import { baseVolumeOf, isBaseVolume } from './base-volume.ts';
-import { tryReadGuest, withGuestLockForUndo } from './copy-undos.ts';
 import { settleBaseUndo } from './undo-names.ts';
 import { replaceVolume } from './volume-switch.ts';
 
@@ -86,24 +90,15 @@ async function assertSupportsBaseImage(services: GuestServices, { key, volid }: 
  * all disks. The undo completes an interrupted conversion, because a guest cannot start once any of its disks
  * is a base image.
  */
-const finishTemplateUndo = 'copy.finish-template';
+export const finishTemplateUndo = 'copy.finish-template';
 
-export function templateUndos(undos: UndoTable, services: GuestServices): void {
-  undos.on(finishTemplateUndo, (args) => {
-    const vmid = Number(args.vmid);
-    return withGuestLockForUndo(services, vmid, (driver) =>
-      finishTemplate(services, driver, vmid, textArg(args, 'disk') || undefined),
-    );
-  });
-}
-
-async function finishTemplate(
+export async function finishTemplate(
   services: GuestServices,
   driver: GuestDriver,
   vmid: number,
   disk: string | undefined,
 ): Promise<void> {
-  const guest = tryReadGuest(services, driver, vmid);
+  const guest = tryReadGuest(services, driver.type, vmid);
   if (!guest || guest.file.properties.template === '1') return;
   const disks = driver.config
     .disksOf(guest.file.properties)

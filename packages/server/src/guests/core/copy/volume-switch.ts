@@ -10,7 +10,7 @@ import type { GuestDriver } from '../driver.ts';
  * `32G`. If omitted, the size is unchanged.
  */
 export function replaceVolume(
-  driver: GuestDriver,
+  driver: Pick<GuestDriver, 'config'>,
   file: GuestConfigFile,
   from: string,
   to: string,
@@ -35,7 +35,7 @@ export function replaceVolume(
  * node.
  */
 export function renameVolumes(
-  driver: GuestDriver,
+  driver: Pick<GuestDriver, 'config'>,
   file: GuestConfigFile,
   nameOf: (volid: string) => string,
 ): GuestConfigFile {
@@ -61,7 +61,7 @@ export function renameVolumes(
  * Points a disk at its new volume. The old volume is kept as an unused disk, unless a snapshot references it.
  */
 export function moveToVolume(
-  driver: GuestDriver,
+  driver: Pick<GuestDriver, 'config'>,
   file: GuestConfigFile,
   from: string,
   to: string,
@@ -73,7 +73,7 @@ export function moveToVolume(
 
 /** Adds a volume as an unused disk. Throws 'failed' if all `unusedN` keys are taken. */
 export function addUnused(
-  { config: { unusedKeys } }: GuestDriver,
+  { config: { unusedKeys } }: Pick<GuestDriver, 'config'>,
   file: GuestConfigFile,
   volid: string,
 ): GuestConfigFile {
@@ -87,7 +87,11 @@ export function addUnused(
 }
 
 /** Removes all references to a volume from the current and pending config. */
-export function dropVolume(driver: GuestDriver, file: GuestConfigFile, volid: string): GuestConfigFile {
+export function dropVolume(
+  driver: Pick<GuestDriver, 'config'>,
+  file: GuestConfigFile,
+  volid: string,
+): GuestConfigFile {
   const without = (properties: ConfigProperties) =>
     Object.fromEntries(
       Object.entries(properties).filter(([key, text]) => !referencesVolume(driver, key, text, volid)),
@@ -103,7 +107,7 @@ export function dropVolume(driver: GuestDriver, file: GuestConfigFile, volid: st
 }
 
 const referencesVolume = (
-  driver: GuestDriver,
+  driver: Pick<GuestDriver, 'config'>,
   key: string,
   text: string | undefined,
   volid: string,

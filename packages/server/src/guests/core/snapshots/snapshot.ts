@@ -4,16 +4,18 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import type { ConfigProperties } from '../config/config-file.ts';
-import type { GuestDisk, GuestDriver } from '../driver.ts';
+import type { GuestDriver, SnapshotRequest } from '../driver.ts';
 import { guestLock } from '../guest-lock.ts';
 import type { GuestServices } from '../guest-services.ts';
 import { assertGuestUnlocked, readGuest, updateGuestConfigFile, withoutConfigLock } from '../guest-store.ts';
-import { assertSnapshotNameAvailable, withFinished, withoutSnapshot, withPrepared } from './section.ts';
-
-export interface SnapshotRequest {
-  readonly name: string;
-  readonly description?: string | undefined;
-}
+import {
+  assertSnapshotNameAvailable,
+  sectionOf,
+  withFinished,
+  withoutSnapshot,
+  withPrepared,
+  withSection,
+} from './section.ts';
 
 /** Throws if the snapshot cannot be taken. Runs before the task is created. */
 export async function assertCanSnapshot(
@@ -32,35 +34,47 @@ export async function assertCanSnapshot(
   await driver.snapshots.assertSnapshotsSupported(services, vmid, file.properties);
 }
 
-/**
- * Adds a snapshot to the config, calls `take` to snapshot the disks, and then marks the snapshot as complete.
- * `take` must call `enter` before it changes the first disk, passing the memory state keys if memory is saved
- * too.
- */
+/** Adds a snapshot to the config, snapshots the disks, and then marks the snapshot as complete. */
 export async function takeSnapshot(
   services: GuestServices,
   driver: GuestDriver,
   vmid: number,
   request: SnapshotRequest,
-  take: (disks: readonly GuestDisk[], enter: (memory: ConfigProperties) => Promise<void>) => Promise<void>,
   task: TaskContext,
 ): Promise<void> {
-  const { name } = request;
+  const { name, description } = request;
   await guestLock(services, driver.type, vmid, task, async () => {
     await assertCanSnapshot(services, driver, vmid, name);
     const { file } = readGuest(services.store, driver.type, services.settings.node, vmid);
     const disks = driver.config.disksOf(file.properties);
     task.undo('snapshot.abandon', { vmid, name });
-    await take(disks, async (memory) => {
-      const snapshot = { ...request, time: Math.floor(Date.now() / 1000) };
+    const enter = async (memory: ConfigProperties) => {
+      const snapshot = { name, description, time: Math.floor(Date.now() / 1000) };
       await updateGuestConfigFile(services, vmid, task.user, (now) => withPrepared(now, snapshot, memory));
       task.signal.throwIfAborted();
-    });
+    };
+    await driver.snapshots.take(services, vmid, request, { disks, enter }, task);
     task.signal.throwIfAborted();
     await updateGuestConfigFile(services, vmid, task.user, (now) => withFinished(now, name));
     task.keep();
     task.log(msg('snapshot.taken')`took snapshot '${name}' (disks: ${disks.length})`);
   });
+}
+
+/** Updates the description of a snapshot. An empty string removes it. */
+export async function describeSnapshot(
+  services: GuestServices,
+  { type }: GuestDriver,
+  vmid: number,
+  { name, description }: SnapshotRequest,
+  author: string,
+): Promise<void> {
+  const { file } = readGuest(services.store, type, services.settings.node, vmid);
+  sectionOf(file, name);
+  if (description === undefined) return;
+  assertGuestUnlocked(file.properties, type);
+  const change = { description: description === '' ? undefined : description };
+  await updateGuestConfigFile(services, vmid, author, (now) => withSection(now, name, change));
 }
 
 /** Undo step that removes an unfinished snapshot. Idempotent. */
@@ -70,16 +84,13 @@ export async function abandonSnapshot(
   vmid: number,
   name: string,
 ): Promise<void> {
-  const {
-    type,
-    config: { disksOf },
-  } = driver;
+  const { type, config } = driver;
   await services.locks.with(`${type}-${vmid}`, async () => {
     const { file } = readGuest(services.store, type, services.settings.node, vmid);
     const section = file.snapshots[name];
     if (section?.snapstate !== 'prepare') return;
     await driver.snapshots.withDisks(services, vmid, undefined, async ({ abandon }) => {
-      for (const disk of disksOf(section)) await abandon(disk, name);
+      for (const disk of config.disksOf(section)) await abandon(disk, name);
     });
     await updateGuestConfigFile(services, vmid, 'undo', (now) =>
       withoutConfigLock(withoutSnapshot(now, name)),

@@ -6,26 +6,14 @@ import { formatPropertyString } from '@ryokan/api/schema/property-string.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ConfigStore } from '../../../config-store/store.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
-import { type ConfigProperties, newConfigFile } from '../../core/config/config-file.ts';
+import type { ConfigProperties } from '../../core/config/config-file.ts';
 import { formatSize } from '../../core/config/disk-size.ts';
-import type { LimitFor } from '../../core/copy/bandwidth.ts';
-import {
-  allocateCloneTargets,
-  type ClonePlan,
-  type CloneRequest,
-  copyFirewall,
-  createLinkedClones,
-  fillTargets,
-  planClone,
-  withCloneLock,
-} from '../../core/copy/clone.ts';
+import { type CloneRequest, fillTargets } from '../../core/copy/clone.ts';
 import { defaultCloneName } from '../../core/copy/clone-name.ts';
-import type { NewVolume } from '../../core/copy/volume-copy.ts';
+import type { CloneOperations } from '../../core/driver.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
-import { readGuest, writeGuest } from '../../core/guest-store.ts';
 import { requireLxcConfig } from '../config.ts';
 import { containerConfigRules } from '../config-rules.ts';
-import { lxcDriver } from '../driver.ts';
 import { idRanges } from '../ids.ts';
 import { isRunning } from '../lifecycle/process.ts';
 import { runContainerSetup } from '../lifecycle/run-setup.ts';
@@ -33,21 +21,36 @@ import { completeNetDevice, parseNetDevice } from '../net-device.ts';
 import { assertContainerSupportsSnapshots } from '../snapshot/operations.ts';
 import { withMounted } from '../volumes/task-mount.ts';
 import { withPointInTime } from './point-in-time.ts';
+import { containerVolumes } from './volume-operations.ts';
 
-export interface ContainerCloneRequest extends CloneRequest {
-  readonly hostname?: string | undefined;
-}
-
-/**
- * Validates a container clone request and returns the plan. Throws if the container cannot be cloned as
- * requested.
- */
-export async function planContainerClone(services: GuestServices, request: CloneRequest): Promise<ClonePlan> {
-  const plan = await planClone(services, lxcDriver, request);
-  const { vmid, snapname } = request;
-  if (plan.full && snapname === undefined) await assertContainerCopyable(services, vmid, plan.properties);
-  return plan;
-}
+export const containerCloning: CloneOperations = {
+  claimLock: 'create',
+  async assertCloneable(services, { vmid, snapname }, plan) {
+    if (plan.full && snapname === undefined) await assertContainerCopyable(services, vmid, plan.properties);
+  },
+  async copyVolumes(services, { vmid, newid, snapname }, plan, { copies, rateLimit }, task) {
+    const inUse = isRunning(services.paths, vmid);
+    const copy = (snapshot: string | undefined) => {
+      const fromSnapshot = copies.map((diskCopy) => ({ ...diskCopy, plan: { ...diskCopy.plan, snapshot } }));
+      return fillTargets(services, containerVolumes, newid, fromSnapshot, { rateLimit, inUse }, task);
+    };
+    if (inUse && snapname === undefined)
+      await withPointInTime(services, vmid, `clone-${newid}`, plan.disks, task, copy);
+    else await copy(snapname);
+  },
+  async finish(services, request, plan, volumes, task) {
+    const values = cloneValues(plan.properties, request, services.store);
+    for (const [i, { key }] of plan.disks.entries()) {
+      const volume = volumes[i];
+      if (!volume) continue;
+      // A directory without a size limit has no `size` property.
+      const size = volume.size > 0 ? formatSize(volume.size) : undefined;
+      values[key] = containerConfigRules.withVolume(key, plan.properties[key] ?? '', volume.volid, size);
+    }
+    await resetIdentity(services, request.newid, values, task);
+    return values;
+  },
+};
 
 /**
  * Throws if the container is running and its storages do not support snapshots. Copying files while they
@@ -70,34 +73,6 @@ export async function assertContainerCopyable(
   });
 }
 
-/** Creates the clone under the already claimed VMID `newid`. Registers an undo for everything it creates. */
-export async function cloneContainer(
-  services: GuestServices,
-  request: ContainerCloneRequest,
-  limitFor: LimitFor,
-  task: TaskContext,
-): Promise<void> {
-  const { vmid, newid } = request;
-  await withCloneLock(services, lxcDriver, vmid, task, async () => {
-    const plan = await planContainerClone(services, request);
-    const volumes = plan.full
-      ? await fullCopies(services, request, plan, limitFor, task)
-      : await createLinkedClones(services, request, plan, task);
-    const values = cloneValues(plan.properties, request, services.store);
-    for (const [i, { key }] of plan.disks.entries()) {
-      const volume = volumes[i];
-      if (!volume) continue;
-      // A directory without a size limit has no `size` property.
-      const size = volume.size > 0 ? formatSize(volume.size) : undefined;
-      values[key] = containerConfigRules.withVolume(key, plan.properties[key] ?? '', volume.volid, size);
-    }
-    await resetIdentity(services, newid, values, task);
-    const claimed = readGuest(services.store, 'lxc', services.settings.node, newid);
-    await copyFirewall(services, vmid, newid, task.user);
-    await writeGuest(services.store, claimed, newConfigFile(values), task.user);
-  });
-}
-
 /** Keys that are specific to the source container or its snapshot and are not copied. */
 const excludedKeys: ReadonlySet<string> = new Set([
   ...['lock', 'template', 'parent', 'snaptime', 'snapstate'],
@@ -110,7 +85,7 @@ const excludedKeys: ReadonlySet<string> = new Set([
  */
 function cloneValues(
   original: ConfigProperties,
-  { vmid, hostname, description }: ContainerCloneRequest,
+  { vmid, hostname, description }: CloneRequest,
   store: ConfigStore,
 ): Record<string, string> {
   const values: Record<string, string> = {};
@@ -126,26 +101,6 @@ function cloneValues(
 function withNewMac(key: string, text: string, store: ConfigStore): string {
   const { hwaddr: _hwaddr, ...netDevice } = parseNetDevice(key, text);
   return completeNetDevice(key, formatPropertyString(lxcNetFields, netDevice), store);
-}
-
-async function fullCopies(
-  services: GuestServices,
-  request: CloneRequest,
-  plan: ClonePlan,
-  limitFor: LimitFor,
-  task: TaskContext,
-): Promise<NewVolume[]> {
-  const { vmid, newid, snapname } = request;
-  const { copies, rateLimit } = await allocateCloneTargets(services, request, plan, limitFor, task);
-  const inUse = isRunning(services.paths, vmid);
-  const copy = (snapshot: string | undefined) => {
-    const fromSnapshot = copies.map((diskCopy) => ({ ...diskCopy, plan: { ...diskCopy.plan, snapshot } }));
-    return fillTargets(services, lxcDriver, newid, fromSnapshot, { rateLimit, inUse }, task);
-  };
-  if (inUse && snapname === undefined)
-    await withPointInTime(services, vmid, `clone-${newid}`, plan.disks, task, copy);
-  else await copy(snapname);
-  return copies.map(({ target }) => target);
 }
 
 /**

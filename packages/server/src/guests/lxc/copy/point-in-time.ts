@@ -4,11 +4,10 @@
  */
 
 import type { TaskContext } from '../../../tasks/task.ts';
-import { tryReadGuest } from '../../core/copy/copy-undos.ts';
 import type { GuestDisk } from '../../core/driver.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
+import { tryReadGuest } from '../../core/guest-store.ts';
 import { containerConfigRules } from '../config-rules.ts';
-import { lxcDriver } from '../driver.ts';
 import { withContainerFrozen } from '../snapshot/hold.ts';
 import { containerSnapshots } from '../snapshot/operations.ts';
 import { snapshotVolumes } from '../snapshot/snapshot.ts';
@@ -36,7 +35,7 @@ export async function withPointInTime(
 
 /** Removes the temporary snapshots as an undo. Does nothing if they do not exist. */
 export async function dropPointInTime(services: GuestServices, vmid: number, name: string): Promise<void> {
-  const guest = tryReadGuest(services, lxcDriver, vmid);
+  const guest = tryReadGuest(services, 'lxc', vmid);
   if (guest) await drop(services, vmid, containerConfigRules.disksOf(guest.file.properties), name);
 }
 

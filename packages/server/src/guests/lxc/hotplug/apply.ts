@@ -3,6 +3,7 @@
  * the cgroup, and network devices and mount points through the kernel. Other changes, such as features and
  * names, stay in [PENDING] until the next start.
  */
+
 import { msg } from '@ryokan/api/text.ts';
 import {
   failed,
@@ -15,27 +16,13 @@ import {
 import { recordPendingReasons } from '../../core/config/pending-reasons.ts';
 import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
 import { readGuest, writeGuest } from '../../core/guest-store.ts';
-import { type LxcConfig, readLxcConfig } from '../config.ts';
+import { readLxcConfig } from '../config.ts';
 import { applyPending } from '../config-change.ts';
 import { lxcRunPaths } from '../run-paths.ts';
+import type { ContainerHotplugChange } from './change.ts';
 import { changeMountPoint } from './mount-points.ts';
 import { changeNetDevice } from './net-devices.ts';
 import { changeResources, isResource } from './resources.ts';
-
-export const containerInTransitionReason = msg('lxc.betweenStates')`the container is starting or stopping`;
-
-export interface ContainerHotplugChange {
-  readonly services: GuestServices;
-  readonly vmid: number;
-  readonly key: string;
-  /** Current value in the running container, or undefined if the key is not set. */
-  readonly before: string | undefined;
-  /** New value, or undefined if the key is being removed. */
-  readonly after: string | undefined;
-  /** Full config with this change applied. */
-  readonly config: LxcConfig;
-  readonly context: ChangeContext;
-}
 
 /**
  * Applies the pending changes of `keys` where possible and resolves to the errors of the failed attempts.

@@ -19,7 +19,7 @@ import { translateOwners } from '../volumes/idmapped-mounts.ts';
 import { makeReadOnly, mountInNamespace } from '../volumes/mount-namespace.ts';
 import { parseVolume, type VolumeValue } from '../volumes/volume-value.ts';
 import { keepAttributes, mountArguments } from '../volumes/volumes.ts';
-import { type ContainerHotplugChange, containerInTransitionReason } from './apply.ts';
+import { type ContainerHotplugChange, containerInTransitionReason } from './change.ts';
 
 interface Processes {
   /** PID of the LXC monitor, which sees the host's mounts and the staging directory. */

@@ -15,7 +15,7 @@ import {
   netDeviceSettings,
   parseNetDevice,
 } from '../net-device.ts';
-import { type ContainerHotplugChange, containerInTransitionReason } from './apply.ts';
+import { type ContainerHotplugChange, containerInTransitionReason } from './change.ts';
 
 /**
  * Applies a network device change. The container's own network config files are not updated until the next

@@ -4,8 +4,9 @@ import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
+import { assertLocalGuestUnlocked } from '../../core/guest-store.ts';
 import { containerCgroup } from '../cgroup.ts';
-import { assertContainerUnlocked, containerLock, requireRunningContainer } from './power.ts';
+import { containerLock, requireRunningContainer } from './power.ts';
 
 /** Undo that thaws a container, with arguments `{ vmid }`. */
 export const thawContainerUndo = 'lxc.thaw';
@@ -14,7 +15,7 @@ const cgroupOf = ({ settings }: GuestServices, vmid: number) => containerCgroup(
 
 /** Throws if the container cannot be suspended. Runs before the task is created. */
 export function assertContainerSuspendable(services: GuestServices, vmid: number): void {
-  assertContainerUnlocked(services, vmid);
+  assertLocalGuestUnlocked(services, 'lxc', vmid);
   requireRunningContainer(services, vmid);
   if (cgroupOf(services, vmid).frozen())
     throw new RyokanError('state', msg('lxc.alreadySuspended')`CT ${vmid} is already suspended.`, {

@@ -9,7 +9,6 @@ import type { TaskContext } from '../../../tasks/task.ts';
 import type { ShutdownOptions } from '../../core/driver.ts';
 import { guestLock } from '../../core/guest-lock.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
-import { assertGuestUnlocked, salvageGuest } from '../../core/guest-store.ts';
 import { preStop } from '../../core/hookscript.ts';
 import { handleGuestExit } from '../../core/on-exit.ts';
 import { containerCgroup } from '../cgroup.ts';
@@ -45,21 +44,8 @@ export function containerLock<T>(
   return guestLock(services, 'lxc', vmid, task, work);
 }
 
-/**
- * Throws if the config has a `lock` key, unless `skiplock` is set. Parses leniently, so that a damaged config
- * does not block the action.
- */
-export function assertContainerUnlocked(services: GuestServices, vmid: number, skiplock = false): void {
-  const guest = salvageGuest(services.store, 'lxc', services.settings.node, vmid);
-  if (!skiplock) assertGuestUnlocked(guest.file.properties, 'lxc');
-}
-
-/** Kills all processes of the container. Succeeds if it is not running. */
+/** Kills all processes of the container. Succeeds if it is not running. The caller must hold the guest lock. */
 export async function stopContainer(services: GuestServices, vmid: number, task: TaskContext): Promise<void> {
-  await containerLock(services, vmid, task, () => stopLocked(services, vmid, task));
-}
-
-export async function stopLocked(services: GuestServices, vmid: number, task: TaskContext): Promise<void> {
   if (!isRunning(services.paths, vmid)) {
     task.log(msg('lxc.isNotRunning')`CT ${vmid} is not running`);
     return;
@@ -102,17 +88,7 @@ export async function kill(
   await handleGuestExit(services, containerRuntime, vmid, task);
 }
 
-/** Shuts the container down by sending its init the appropriate signal. */
-export async function shutdownContainer(
-  services: GuestServices,
-  vmid: number,
-  options: ShutdownOptions,
-  task: TaskContext,
-): Promise<void> {
-  await containerLock(services, vmid, task, () => shutDown(services, vmid, options, task));
-}
-
-/** Like `shutdownContainer`, but the caller must already hold the guest lock. */
+/** Shuts the container down by sending its init the appropriate signal. The caller must hold the guest lock. */
 export async function shutDown(
   services: GuestServices,
   vmid: number,

@@ -1,11 +1,15 @@
 /** `GuestRuntime` for containers. */
+
 import type { GuestRuntime } from '../../core/driver.ts';
 import { stopDhcpClients } from '../dhcp-client.ts';
-import { cleanUpAfter, isRunning } from './process.ts';
+import { lxcRunPaths } from '../run-paths.ts';
+import { cleanUpAfter, isRunning, runningContainers } from './process.ts';
 
 export const containerRuntime: GuestRuntime = {
   type: 'lxc',
   isRunning,
+  runningVmids: runningContainers,
+  stopHookFile: (paths, vmid) => lxcRunPaths(paths, vmid).hook,
   cleanUpAfter({ paths, settings }, vmid) {
     stopDhcpClients(paths, vmid);
     return cleanUpAfter(paths, settings.controlGroup, vmid);

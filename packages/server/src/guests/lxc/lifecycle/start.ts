@@ -34,15 +34,11 @@ import { runContainerSetup } from './run-setup.ts';
 import { containerRuntime } from './runtime.ts';
 import { type ContainerStart, mountRoot, prepareLxcHost } from './start-host.ts';
 
-export interface ContainerStartOptions extends StartOptions {
-  readonly debug?: boolean | undefined;
-}
-
 /** Starts the container. Rejects if it is already running. The caller must hold the container's lock. */
 export async function startContainer(
   services: GuestServices,
   vmid: number,
-  options: ContainerStartOptions,
+  options: StartOptions,
   context: ChangeContext,
 ): Promise<void> {
   assertContainerStartable(services, vmid, options.skiplock === true);
@@ -70,7 +66,7 @@ export async function startContainer(
     const host = await prepareLxcHost(start);
     for (const note of notes(config, host)) context.log(note);
     writeFileSync(run.config, lxcText(config, host), { mode: 0o600 });
-    await scheduleStopHook(services, vmid);
+    await scheduleStopHook(services, containerRuntime, vmid);
     await runLxc(services, vmid, namespace, context);
     startDhcpClients(services, vmid, config, context);
   } finally {
@@ -109,7 +105,7 @@ function isBeingStopped(services: GuestServices, vmid: number): boolean {
 async function configForStart(
   services: GuestServices,
   vmid: number,
-  options: ContainerStartOptions,
+  options: StartOptions,
   context: ChangeContext,
 ): Promise<LxcConfig> {
   const { store, settings } = services;

@@ -6,6 +6,7 @@ import type { GuestServices } from '../../core/guest-services.ts';
 import { assertSnapshotFormat, driverOf, hasSnapshot } from '../../core/snapshots/operations.ts';
 import { containerConfigRules } from '../config-rules.ts';
 import { containerFormats } from '../volumes/volume-value.ts';
+import { takeContainerSnapshot } from './snapshot.ts';
 
 /** Throws 'unsupported', naming the volume, if any of the container's volumes does not support snapshots. */
 export async function assertContainerSupportsSnapshots(
@@ -17,6 +18,8 @@ export async function assertContainerSupportsSnapshots(
 }
 
 export const containerSnapshots: SnapshotOperations = {
+  supportsMemory: false,
+  take: takeContainerSnapshot,
   assertSnapshotsSupported: (services, _vmid, properties) =>
     assertContainerSupportsSnapshots(services, properties),
   withDisks(services, _vmid, _signal, work) {

@@ -1,7 +1,8 @@
 /** Polls guest memory statistics and adjusts the balloons to keep the node's memory usage at its target. */
+
 import { messageOf } from '@ryokan/api/errors.ts';
 import type { Logger } from '../../../host/log.ts';
-import type { GuestSummary } from '../../guest-index.ts';
+import type { GuestSummary } from '../../core/summary.ts';
 import type { QemuMonitor, RunningGuest } from '../monitor/monitor.ts';
 import { type BalloonFigures, readBalloon } from './figures.ts';
 import { type BalloonGuest, balloonTargets, type HostMemory } from './targets.ts';

@@ -11,16 +11,16 @@ import {
   UndoSkipped,
   type UndoTable,
 } from '../../../tasks/undo.ts';
-import { tryReadGuest, withGuestLockForUndo } from '../../core/copy/copy-undos.ts';
 import { moveToVolume } from '../../core/copy/volume-switch.ts';
+import { withGuestLockForUndo } from '../../core/guest-lock.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
-import { type StoredGuest, writeGuest } from '../../core/guest-store.ts';
+import { type StoredGuest, tryReadGuest, writeGuest } from '../../core/guest-store.ts';
 import { removeUnusedVolume } from '../../core/undo-volume.ts';
 import { configuredDrives } from '../command-line/drive-options.ts';
 import { setLimits } from '../command-line/throttle-group.ts';
 import { requireQemuConfig } from '../config.ts';
 import { referencesVolume } from '../config-change.ts';
-import { qemuDriver } from '../driver.ts';
+import { vmConfigRules } from '../config-rules.ts';
 import { withQmp } from '../lifecycle/power.ts';
 import { isRunning } from '../lifecycle/process.ts';
 import { driveGraph } from '../qmp/block-graph.ts';
@@ -44,7 +44,7 @@ export const settleMoveUndo = 'qemu.settle-move';
 
 export function mirrorUndos(undos: UndoTable, services: GuestServices): void {
   const whileRunning = (vmid: number, work: (qmp: QmpClient) => Promise<void>) =>
-    withGuestLockForUndo(services, vmid, async () => {
+    withGuestLockForUndo(services, 'qemu', vmid, async () => {
       if (isRunning(services.paths, vmid)) await withQmp(services, vmid, work);
     });
   undos.onLocal(endMirrorUndo, (args) =>
@@ -57,7 +57,7 @@ export function mirrorUndos(undos: UndoTable, services: GuestServices): void {
     }),
   );
   undos.onLocal(settleMoveUndo, (args, context) =>
-    withGuestLockForUndo(services, Number(args.vmid), () => settleMove(services, args, context)),
+    withGuestLockForUndo(services, 'qemu', Number(args.vmid), () => settleMove(services, args, context)),
   );
 }
 
@@ -73,7 +73,7 @@ async function settleMove(services: GuestServices, args: UndoArgs, context: Undo
     (await withQmp(services, vmid, (qmp) => settleMirror(qmp, textArg(args, 'disk'), mirrorFromArgs(args))));
   if (switched) context.remember({ switched: 1 });
   await context.catchUp();
-  const guest = tryReadGuest(services, qemuDriver, vmid);
+  const guest = tryReadGuest(services, 'qemu', vmid);
   if (!guest || !switched || referencesVolume(guest.file, volid)) {
     // The VM switched to the new volume and stopped while this undo was deferred.
     if (!switched && args.switched === 1)
@@ -84,7 +84,12 @@ async function settleMove(services: GuestServices, args: UndoArgs, context: Undo
       );
     return removeUnusedVolume(services, volid, context);
   }
-  await writeGuest(services.store, guest, moveToVolume(qemuDriver, guest.file, from, volid), 'undo');
+  await writeGuest(
+    services.store,
+    guest,
+    moveToVolume({ config: vmConfigRules }, guest.file, from, volid),
+    'undo',
+  );
   await restoreIoLimits(services, guest, textArg(args, 'disk'));
 }
 

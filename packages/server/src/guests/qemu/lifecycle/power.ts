@@ -8,7 +8,7 @@ import { isAlive } from '../../../host/process/procfs.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { guestLock as lockGuest } from '../../core/guest-lock.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
-import { assertGuestUnlocked, salvageGuest } from '../../core/guest-store.ts';
+import { salvageGuest } from '../../core/guest-store.ts';
 import { preStop } from '../../core/hookscript.ts';
 import { handleGuestExit } from '../../core/on-exit.ts';
 import { optionOf, readQemuConfig } from '../config.ts';
@@ -61,12 +61,8 @@ export function withQmpIfRunning<T>(
   return isRunning(services.paths, vmid) ? withQmp(services, vmid, work) : work(undefined);
 }
 
-/** Stops the VM immediately. Does nothing if it is not running. */
+/** Stops the VM immediately. Does nothing if it is not running. The caller must hold the guest lock. */
 export async function stopVm(services: GuestServices, vmid: number, task: TaskContext): Promise<void> {
-  await withVmLock(services, vmid, task, () => stopLocked(services, vmid, task));
-}
-
-export async function stopLocked(services: GuestServices, vmid: number, task: TaskContext): Promise<void> {
   const process = vmProcess(services.paths, vmid);
   if (!process) {
     task.log(msg('qemu.isNotRunning')`VM ${vmid} is not running`);
@@ -74,6 +70,16 @@ export async function stopLocked(services: GuestServices, vmid: number, task: Ta
   }
   await preStop(services, vmid, task);
   await endProcess(services, vmid, process, task);
+}
+
+/** Like `stopVm`, but without the pre-stop hook. */
+export async function killVm(
+  services: GuestServices,
+  vmid: number,
+  log: Pick<TaskContext, 'log' | 'warn'>,
+): Promise<void> {
+  const process = vmProcess(services.paths, vmid);
+  if (process) await endProcess(services, vmid, process, log);
 }
 
 /**
@@ -160,10 +166,4 @@ export function withVmLock<T>(
   work: () => Promise<T>,
 ): Promise<T> {
   return lockGuest(services, 'qemu', vmid, task, work);
-}
-
-/** Throws if the config's `lock` key is set. Tolerates a damaged config, which must not block the action. */
-export function assertVmUnlocked(services: GuestServices, vmid: number, skiplock = false): void {
-  const guest = salvageGuest(services.store, 'qemu', services.settings.node, vmid);
-  if (!skiplock) assertGuestUnlocked(guest.file.properties);
 }

@@ -10,7 +10,7 @@ import { preStop } from '../../core/hookscript.ts';
 import { handleGuestExit } from '../../core/on-exit.ts';
 import { withGuestAgent } from '../agent/agent.ts';
 import type { QmpClient } from '../qmp/client.ts';
-import { endProcess, hasAgent, withQmp, withVmLock } from './power.ts';
+import { endProcess, hasAgent, withQmp } from './power.ts';
 import { vmProcess, waitForExit } from './process.ts';
 import { vmRuntime } from './runtime.ts';
 
@@ -21,18 +21,8 @@ const agentTimeoutMs = 5_000;
 
 /**
  * Asks the guest to shut down, through the guest agent if there is one and otherwise with the ACPI power
- * button.
+ * button. The caller must hold the guest lock.
  */
-export async function shutdownVm(
-  services: GuestServices,
-  vmid: number,
-  options: ShutdownOptions,
-  task: TaskContext,
-): Promise<void> {
-  await withVmLock(services, vmid, task, () => shutDown(services, vmid, options, task));
-}
-
-/** Like `shutdownVm`, but the caller must hold the guest lock. */
 export async function shutDown(
   services: GuestServices,
   vmid: number,

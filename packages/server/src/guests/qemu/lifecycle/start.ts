@@ -36,7 +36,7 @@ import { guestAccount } from '../guest-account.ts';
 import { qemuProgram } from '../qemu-facts.ts';
 import { connectQmp, type QmpClient } from '../qmp/client.ts';
 import { qemuRunPaths } from '../run-paths.ts';
-import { loadState, type StateToLoad } from '../saved-state/load.ts';
+import { loadState, savedStateOf } from '../saved-state/load.ts';
 import { isSuspended, suspendedState, wakeUp } from '../saved-state/wake.ts';
 import { isRunning, logSize, rotateLog } from './process.ts';
 import { vmRuntime } from './runtime.ts';
@@ -45,11 +45,6 @@ import { startFailure } from './start-failure.ts';
 import { prepareQemuHost } from './start-host.ts';
 
 export interface VmStartOptions extends StartOptions {
-  /** Timeout in ms for QEMU to respond. */
-  readonly timeout?: number | undefined;
-  readonly machine?: string | undefined;
-  /** Saved state to restore instead of booting. A suspended VM's own state is restored automatically. */
-  readonly state?: StateToLoad | undefined;
   /** Leaves the VM paused before its first instruction, so that the caller can resume it later. */
   readonly paused?: boolean;
   /** Set if the VM is being migrated from another node. */
@@ -82,7 +77,8 @@ export async function startVm(
   if (!arrival)
     await assertNotRunningElsewhere(services, vmConfigRules, vmid, options.withoutQuorum === true);
   if (!arrival) await services.beforeStart(vmid, context);
-  const state = arrival ? undefined : (options.state ?? suspendedState(services, vmid));
+  const snapshotState = options.fromSnapshot && savedStateOf(options.fromSnapshot);
+  const state = arrival ? undefined : (snapshotState ?? suspendedState(services, vmid));
   const hardware = (arrival ?? state)?.hardware;
   const config = hardware
     ? configForState(services, vmid)
@@ -116,7 +112,7 @@ export async function startVm(
   const startTime = processStat(pid)?.startTime;
   if (startTime !== undefined) context.undo('process.kill', { pid, startTime });
   claimPidFile(qemuRunPaths(services.paths, vmid).pid, pid);
-  if (!arrival) await scheduleStopHook(services, vmid);
+  if (!arrival) await scheduleStopHook(services, vmRuntime, vmid);
   for (const warning of cgroup.addProcess(pid)) context.warn(warning);
   const timeout = options.timeout ?? defaultStartTimeoutMs;
   const [qmp] = await Promise.all([
@@ -127,12 +123,12 @@ export async function startVm(
     if (arrival) {
       const isStillValid = await arrival.receive(qmp);
       if (isStillValid) await qmp.execute('cont');
-      await scheduleStopHook(services, vmid);
+      await scheduleStopHook(services, vmRuntime, vmid);
       return;
     }
     if (state) await loadState(services, vmid, qmp, state, context);
     for (const { execute, arguments: args } of startCommands(config)) await qmp.execute(execute, args);
-    if (state && !options.state) await wakeUp(services, vmid, qmp, state, context);
+    if (state && !snapshotState) await wakeUp(services, vmid, qmp, state, context);
     else if (state || (config.freeze !== true && !options.paused)) await qmp.execute('cont');
   } finally {
     qmp.close();

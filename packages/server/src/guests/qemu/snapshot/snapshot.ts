@@ -3,49 +3,35 @@
 import { msg } from '@ryokan/api/text.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import type { UndoContext } from '../../../tasks/undo.ts';
+import type { PendingSnapshot, SnapshotRequest } from '../../core/driver.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { readGuest } from '../../core/guest-store.ts';
-import { type SnapshotRequest, takeSnapshot } from '../../core/snapshots/snapshot.ts';
 import { removeUnusedVolume } from '../../core/undo-volume.ts';
 import { whileFrozen } from '../agent/fsfreeze.ts';
 import { resumeUndo } from '../copy/copy-undos.ts';
-import { qemuDriver } from '../driver.ts';
 import { withQmpIfRunning } from '../lifecycle/power.ts';
 import type { QmpClient } from '../qmp/client.ts';
 import { endStateSave, runningHardware, saveState } from '../saved-state/save.ts';
 import { createStateVolume, stateStorage } from '../saved-state/volume.ts';
 import { prepareSnapshot } from './live.ts';
 
-export interface VmSnapshotRequest extends SnapshotRequest {
-  /** If true and the VM is running, its memory is included. */
-  readonly vmstate?: boolean | undefined;
-}
-
 export async function takeVmSnapshot(
   services: GuestServices,
   vmid: number,
-  request: VmSnapshotRequest,
+  { name, vmstate }: SnapshotRequest,
+  { disks, enter }: PendingSnapshot,
   task: TaskContext,
 ): Promise<void> {
-  const { name, description, vmstate } = request;
-  await takeSnapshot(
-    services,
-    qemuDriver,
-    vmid,
-    { name, description },
-    (disks, enter) =>
-      withQmpIfRunning(services, vmid, async (qmp) => {
-        const memory = qmp && vmstate ? await memoryKeys(services, vmid, qmp, name, task) : {};
-        await enter(memory);
-        const prepared = await prepareSnapshot({ services, vmid, qmp, signal: task.signal }, disks, name);
-        task.signal.throwIfAborted();
-        const take = () => prepared.take(() => task.undo(resumeUndo, { vmid }));
-        if (qmp && memory.vmstate !== undefined) {
-          await withMemory(services, vmid, qmp, memory.vmstate, task, take);
-        } else if (!qmp || !(await whileFrozen(services, vmid, qmp, task, take))) await take();
-      }),
-    task,
-  );
+  await withQmpIfRunning(services, vmid, async (qmp) => {
+    const memory = qmp && vmstate ? await memoryKeys(services, vmid, qmp, name, task) : {};
+    await enter(memory);
+    const prepared = await prepareSnapshot({ services, vmid, qmp, signal: task.signal }, disks, name);
+    task.signal.throwIfAborted();
+    const take = () => prepared.take(() => task.undo(resumeUndo, { vmid }));
+    if (qmp && memory.vmstate !== undefined) {
+      await withMemory(services, vmid, qmp, memory.vmstate, task, take);
+    } else if (!qmp || !(await whileFrozen(services, vmid, qmp, task, take))) await take();
+  });
 }
 
 /** Creates the state volume and returns the keys that describe it in the snapshot's config section. */

@@ -1,6 +1,6 @@
 /**
  * Maps guest config keys to the privileges they require, so that the UI does not offer changes the server
- * would reject. Mirrors the server's rules in api/policy/qemu-permissions.ts and lxc-permissions.ts.
+ * would reject. Mirrors the server's rules in guests/qemu/permissions.ts and guests/lxc/permissions.ts.
  */
 import { canOnGuest, useCan } from '../../../api/privileges.ts';
 import type { Guest } from '../../../api/rows.ts';

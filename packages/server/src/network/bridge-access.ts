@@ -1,8 +1,8 @@
 /** Checks permissions for the bridge and VLANs that a network device can reach. */
 
-import { readUserConfig } from '../../access/access-documents.ts';
-import type { ConfigStore } from '../../config-store/store.ts';
-import type { Call } from '../handler-table.ts';
+import { readUserConfig } from '../access/access-documents.ts';
+import type { Caller } from '../access/caller.ts';
+import type { ConfigStore } from '../config-store/store.ts';
 
 export interface BridgePort {
   readonly bridge?: string | undefined;
@@ -13,14 +13,17 @@ export interface BridgePort {
 }
 
 /** Requires SDN.Use on the bridge, or on each VLAN that the port specifies. Throws 403 otherwise. */
-export function authorizeBridgeUse(call: Pick<Call, 'authorize'>, { bridge, tag, trunks }: BridgePort): void {
+export function authorizeBridgeUse(
+  caller: Pick<Caller, 'authorize'>,
+  { bridge, tag, trunks }: BridgePort,
+): void {
   if (bridge === undefined) return;
   const path = `/sdn/zones/localnetwork/${bridge}`;
-  call.authorize(tag === undefined ? path : `${path}/${tag}`, ['SDN.Use']);
+  caller.authorize(tag === undefined ? path : `${path}/${tag}`, ['SDN.Use']);
   for (const range of (trunks ?? '').split(';').filter(Boolean)) {
     const [first = 0, last = first] = range.split('-').map(Number);
     for (let vlan = first; vlan <= Math.min(last, 4094); vlan++)
-      call.authorize(`${path}/${vlan}`, ['SDN.Use']);
+      caller.authorize(`${path}/${vlan}`, ['SDN.Use']);
   }
 }
 
@@ -28,9 +31,9 @@ export function authorizeBridgeUse(call: Pick<Call, 'authorize'>, { bridge, tag,
  * Returns whether the caller may see a bridge, which requires a permission on the bridge or on any one of its
  * VLANs.
  */
-export function seesBridge(store: ConfigStore, call: Call, bridge: string): boolean {
+export function seesBridge(store: ConfigStore, caller: Caller, bridge: string): boolean {
   const path = `/sdn/zones/localnetwork/${bridge}`;
-  const sees = (aclPath: string) => call.can(aclPath, ['SDN.Audit', 'SDN.Use'], true);
+  const sees = (aclPath: string) => caller.can(aclPath, ['SDN.Audit', 'SDN.Use'], true);
   if (sees(path)) return true;
   return [...readUserConfig(store).acl.keys()].some(
     (aclPath) => aclPath.startsWith(`${path}/`) && sees(aclPath),

@@ -6,16 +6,17 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import type { Privilege } from '@ryokan/api/privileges.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { ConfigChange } from '../../guests/core/config/config-change.ts';
-import { salvageGuest } from '../../guests/core/guest-store.ts';
-import type { Services } from '../../guests/core/services.ts';
-import { isVolumeKey } from '../../guests/lxc/config-change.ts';
-import { isUnprivileged } from '../../guests/lxc/ids.ts';
-import { parseNetDevice } from '../../guests/lxc/net-device.ts';
-import { newVolumeRequest, parseVolume, volumeKind } from '../../guests/lxc/volumes/volume-value.ts';
-import type { Call } from '../handler-table.ts';
-import { authorizeBridgeUse } from './bridge-access.ts';
-import { authorizeOnGuest, authorizeTagChange, type GuestAclPaths } from './qemu-permissions.ts';
+import type { Caller } from '../../access/caller.ts';
+import { authorizeBridgeUse } from '../../network/bridge-access.ts';
+import type { ConfigChange } from '../core/config/config-change.ts';
+import type { PermissionRules } from '../core/driver.ts';
+import type { GuestServices } from '../core/guest-services.ts';
+import { salvageGuest } from '../core/guest-store.ts';
+import { authorizeOnGuest, authorizeTagChange, type GuestAclPaths } from '../core/permissions.ts';
+import { isVolumeKey } from './config-change.ts';
+import { isUnprivileged } from './ids.ts';
+import { parseNetDevice } from './net-device.ts';
+import { newVolumeRequest, parseVolume, volumeKind } from './volumes/volume-value.ts';
 
 const byKey = new Map<string, Privilege>();
 const assign = (privilege: Privilege, keys: string) => {
@@ -44,7 +45,7 @@ function privilegeFor(key: string): Privilege | 'root' {
  * change it.
  */
 export function authorizeLxcCreate(
-  call: Call,
+  caller: Caller,
   params: { readonly vmid: number; readonly pool?: string | undefined },
   change: ConfigChange,
 ): void {
@@ -53,52 +54,57 @@ export function authorizeLxcCreate(
     path: `/vms/${vmid}`,
     pool: pool === undefined ? undefined : `/pool/${pool}`,
   };
-  authorizeOnGuest(call, guest, ['VM.Allocate']);
-  if (change.set.unprivileged === '0') call.authorize('/', ['Sys.Modify']);
-  authorizeOptions(call, guest, change, {}, true);
+  authorizeOnGuest(caller, guest, ['VM.Allocate']);
+  if (change.set.unprivileged === '0') caller.authorize('/', ['Sys.Modify']);
+  authorizeOptions(caller, guest, change, {}, true);
 }
 
 /**
  * Checks the privilege for each changed key. The method definition has only checked that the caller has at
  * least one config privilege.
  */
-export function authorizeLxcChange(services: Services, call: Call, vmid: number, change: ConfigChange): void {
-  if (call.isRoot) return;
+export function authorizeLxcChange(
+  services: GuestServices,
+  caller: Caller,
+  vmid: number,
+  change: ConfigChange,
+): void {
+  if (caller.isRoot) return;
   const { properties } = salvageGuest(services.store, 'lxc', services.settings.node, vmid).file;
-  authorizeOptions(call, { path: `/vms/${vmid}` }, change, properties, isUnprivileged(properties));
+  authorizeOptions(caller, { path: `/vms/${vmid}` }, change, properties, isUnprivileged(properties));
   const { tags } = change.set;
   if (tags !== undefined || change.delete.includes('tags'))
-    authorizeTagChange(services, call, properties.tags, tags);
+    authorizeTagChange(services, caller, properties.tags, tags);
 }
 
 function authorizeOptions(
-  call: Call,
+  caller: Caller,
   guest: GuestAclPaths,
   change: ConfigChange,
   present: Readonly<Record<string, string>>,
   unprivileged: boolean,
 ): void {
-  if (call.isRoot) return;
-  for (const key of [...change.delete, ...change.revert]) authorizeKey(call, guest, key);
+  if (caller.isRoot) return;
+  for (const key of [...change.delete, ...change.revert]) authorizeKey(caller, guest, key);
   for (const [key, text] of Object.entries(change.set)) {
-    authorizeKey(call, guest, key);
+    authorizeKey(caller, guest, key);
     if (isVolumeKey(key)) {
-      authorizeVolume(call, key, text);
+      authorizeVolume(caller, key, text);
       const before = present[key];
-      if (before !== undefined) authorizeVolume(call, key, before);
+      if (before !== undefined) authorizeVolume(caller, key, before);
     } else if (key === 'features') authorizeFeatures(text, unprivileged);
-    else if (/^net\d+$/.test(key)) authorizeLxcNetDevice(call, key, text);
+    else if (/^net\d+$/.test(key)) authorizeLxcNetDevice(caller, key, text);
   }
 }
 
-function authorizeKey(call: Call, guest: GuestAclPaths, key: string): void {
+function authorizeKey(caller: Caller, guest: GuestAclPaths, key: string): void {
   const privilege = privilegeFor(key);
   if (privilege === 'root')
     throw new RyokanError('forbidden', msg('access.rootOption')`only root can set '${key}' config`);
-  authorizeOnGuest(call, guest, [privilege]);
+  authorizeOnGuest(caller, guest, [privilege]);
 }
 
-function authorizeVolume(call: Call, key: string, text: string): void {
+function authorizeVolume(caller: Caller, key: string, text: string): void {
   const value = parseVolume(key, text);
   if (volumeKind(value) !== 'volume') {
     throw new RyokanError(
@@ -107,10 +113,10 @@ function authorizeVolume(call: Call, key: string, text: string): void {
     );
   }
   const request = newVolumeRequest(value);
-  if (request) return call.authorize(`/storage/${request.storage}`, ['Datastore.AllocateSpace']);
+  if (request) return caller.authorize(`/storage/${request.storage}`, ['Datastore.AllocateSpace']);
   const storage = value.volume.slice(0, value.volume.indexOf(':'));
   if (storage !== '')
-    call.authorize(`/storage/${storage}`, ['Datastore.Audit', 'Datastore.AllocateSpace'], true);
+    caller.authorize(`/storage/${storage}`, ['Datastore.Audit', 'Datastore.AllocateSpace'], true);
 }
 
 /**
@@ -128,11 +134,17 @@ function authorizeFeatures(text: string, unprivileged: boolean): void {
   );
 }
 
-export const authorizeLxcNetDevice = (call: Call, key: string, text: string): void =>
-  authorizeBridgeUse(call, parseNetDevice(key, text));
+const authorizeLxcNetDevice = (caller: Caller, key: string, text: string): void =>
+  authorizeBridgeUse(caller, parseNetDevice(key, text));
 
 /** Checks that the caller may use the bridges of a restored container. */
-export function authorizeLxcNetDevices(call: Call, properties: Readonly<Record<string, string>>): void {
+export function authorizeLxcNetDevices(caller: Caller, properties: Readonly<Record<string, string>>): void {
   for (const [key, text] of Object.entries(properties))
-    if (/^net\d+$/.test(key)) authorizeLxcNetDevice(call, key, text);
+    if (/^net\d+$/.test(key)) authorizeLxcNetDevice(caller, key, text);
 }
+
+export const containerPermissions: PermissionRules = {
+  authorizeCreate: authorizeLxcCreate,
+  authorizeChange: authorizeLxcChange,
+  authorizeDevices: authorizeLxcNetDevices,
+};

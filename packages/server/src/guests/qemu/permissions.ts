@@ -15,12 +15,21 @@ import {
   tryParseVolumeName,
 } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { forbiddenTags, tagRules } from '../../guests/core/config/tag-rules.ts';
-import { salvageGuest } from '../../guests/core/guest-store.ts';
-import type { Services } from '../../guests/core/services.ts';
-import { newCloudInitStorage } from '../../guests/qemu/cloud-init/drive.ts';
-import { customVolumes } from '../../guests/qemu/cloud-init/snippets.ts';
-import { type ConfigChange, isVolumeKey } from '../../guests/qemu/config-change.ts';
+import type { Caller } from '../../access/caller.ts';
+import { authorizeBridgeUse } from '../../network/bridge-access.ts';
+import { authorizeVolumeRead } from '../../storage/volume-access.ts';
+import type { PermissionRules } from '../core/driver.ts';
+import type { GuestServices } from '../core/guest-services.ts';
+import { salvageGuest } from '../core/guest-store.ts';
+import {
+  authorizeOnGuest,
+  authorizeSkiplock,
+  authorizeTagChange,
+  type GuestAclPaths,
+} from '../core/permissions.ts';
+import { newCloudInitStorage } from './cloud-init/drive.ts';
+import { customVolumes } from './cloud-init/snippets.ts';
+import { type ConfigChange, isVolumeKey } from './config-change.ts';
 import {
   isCdrom,
   isCloudInit,
@@ -28,10 +37,7 @@ import {
   parseDrive,
   refersToVolume,
   salvageDrive,
-} from '../../guests/qemu/drive-value.ts';
-import { authorizeVolumeRead } from '../../storage/volume-access.ts';
-import type { Call } from '../handler-table.ts';
-import { authorizeBridgeUse } from './bridge-access.ts';
+} from './drive-value.ts';
 
 const keysOf = (text: string): string[] => text.split(' ');
 
@@ -115,8 +121,8 @@ function isCloudInitValue(key: string, text: string | undefined): boolean {
  * it.
  */
 export function authorizeVmCreate(
-  call: Call,
-  params: { vmid: number; pool?: string },
+  caller: Caller,
+  params: { vmid: number; pool?: string | undefined },
   change: ConfigChange,
 ): void {
   const { vmid, pool } = params;
@@ -124,27 +130,8 @@ export function authorizeVmCreate(
     path: `/vms/${vmid}`,
     pool: pool === undefined ? undefined : `/pool/${pool}`,
   };
-  authorizeOnGuest(call, guest, ['VM.Allocate']);
-  authorizeOptions(call, guest, change, {});
-}
-
-/**
- * ACL paths on which a guest's permissions are checked: the guest's own path and, during creation, the path
- * of its future pool.
- */
-export interface GuestAclPaths {
-  readonly path: string;
-  readonly pool?: string | undefined;
-}
-
-/** Throws RyokanError 'forbidden' unless the caller has the privileges on the guest or on its future pool. */
-export function authorizeOnGuest(
-  call: Call,
-  { path, pool }: GuestAclPaths,
-  privileges: readonly Privilege[],
-  any = false,
-): void {
-  if (pool === undefined || !call.can(pool, privileges, any)) call.authorize(path, privileges, any);
+  authorizeOnGuest(caller, guest, ['VM.Allocate']);
+  authorizeOptions(caller, guest, change, {});
 }
 
 /**
@@ -152,77 +139,56 @@ export function authorizeOnGuest(
  * least one config privilege.
  */
 export function authorizeVmConfigChange(
-  services: Services,
-  call: Call,
+  services: GuestServices,
+  caller: Caller,
   vmid: number,
   change: ConfigChange,
 ): void {
-  if (call.isRoot) return;
+  if (caller.isRoot) return;
   const { properties } = salvageGuest(services.store, 'qemu', services.settings.node, vmid).file;
-  authorizeOptions(call, { path: `/vms/${vmid}` }, change, properties);
+  authorizeOptions(caller, { path: `/vms/${vmid}` }, change, properties);
   const { tags } = change.set;
   if (tags !== undefined || change.delete.includes('tags'))
-    authorizeTagChange(services, call, properties.tags, tags);
-}
-
-/**
- * Checks a tag change against the datacenter options, which can reserve tags for administrators and limit
- * other users to a list.
- */
-export function authorizeTagChange(
-  { store }: Pick<Services, 'store'>,
-  call: Call,
-  before: string | undefined,
-  after: string | undefined,
-): void {
-  if (call.can('/', ['Sys.Modify'])) return;
-  const forbidden = forbiddenTags(tagRules(store), before, after);
-  if (forbidden.length === 0) return;
-  throw new RyokanError(
-    'forbidden',
-    msg(
-      'guest.reservedTags',
-    )`only administrators (Sys.Modify on /) can add or remove these tags: ${forbidden.map((tag) => `'${tag}'`).join(', ')}`,
-  );
+    authorizeTagChange(services, caller, properties.tags, tags);
 }
 
 function authorizeOptions(
-  call: Call,
+  caller: Caller,
   guest: GuestAclPaths,
   change: ConfigChange,
   present: Readonly<Record<string, string>>,
 ): void {
-  if (call.isRoot) return;
+  if (caller.isRoot) return;
   // Check the current value as well, because both replacing and deleting a key remove that value.
-  for (const key of [...change.delete, ...change.revert]) authorizeKey(call, guest, key, present[key]);
+  for (const key of [...change.delete, ...change.revert]) authorizeKey(caller, guest, key, present[key]);
   for (const [key, text] of Object.entries(change.set)) {
-    if (present[key] !== undefined) authorizeKey(call, guest, key, present[key]);
-    authorizeKey(call, guest, key, text);
-    if (isMappable(key)) authorizeMapping(call, key, text);
-    if (isVolumeKey(key)) authorizeVolume(call, key, text);
-    else if (/^net\d+$/.test(key)) authorizeBridge(call, text);
-    else if (key === 'vmstatestorage') call.authorize(`/storage/${text}`, ['Datastore.AllocateSpace']);
+    if (present[key] !== undefined) authorizeKey(caller, guest, key, present[key]);
+    authorizeKey(caller, guest, key, text);
+    if (isMappable(key)) authorizeMapping(caller, key, text);
+    if (isVolumeKey(key)) authorizeVolume(caller, key, text);
+    else if (/^net\d+$/.test(key)) authorizeBridge(caller, text);
+    else if (key === 'vmstatestorage') caller.authorize(`/storage/${text}`, ['Datastore.AllocateSpace']);
     // The VM's owner can read any snippet that is passed to the VM, so require read access to it.
     else if (key === 'cicustom')
-      for (const [, volid] of customVolumes(text)) authorizeSourceVolume(call, volid);
+      for (const [, volid] of customVolumes(text)) authorizeSourceVolume(caller, volid);
   }
 }
 
-function authorizeKey(call: Call, guest: GuestAclPaths, key: string, text: string | undefined): void {
+function authorizeKey(caller: Caller, guest: GuestAclPaths, key: string, text: string | undefined): void {
   if (isCloudInitValue(key, text)) {
-    return authorizeOnGuest(call, guest, ['VM.Config.Cloudinit', 'VM.Config.CDROM']);
+    return authorizeOnGuest(caller, guest, ['VM.Config.Cloudinit', 'VM.Config.CDROM']);
   }
   if (/^ipconfig\d+$/.test(key) || byKey.get(key) === 'VM.Config.Cloudinit') {
-    return authorizeOnGuest(call, guest, ['VM.Config.Cloudinit', 'VM.Config.Network'], true);
+    return authorizeOnGuest(caller, guest, ['VM.Config.Cloudinit', 'VM.Config.Network'], true);
   }
-  if (key === 'lock') return authorizeSkiplock(call, true);
+  if (key === 'lock') return authorizeSkiplock(caller, true);
   const privilege = privilegeFor(key, text);
   if (privilege === 'root') throw onlyRoot(key);
-  authorizeOnGuest(call, guest, [privilege]);
-  if (nodeAffectingKeys.has(key)) call.authorize('/', ['Sys.Modify']);
+  authorizeOnGuest(caller, guest, [privilege]);
+  if (nodeAffectingKeys.has(key)) caller.authorize('/', ['Sys.Modify']);
 }
 
-function authorizeVolume(call: Call, key: string, text: string): void {
+function authorizeVolume(caller: Caller, key: string, text: string): void {
   const drive = parseDrive(key, text);
   const source = drive['import-from'];
   if (drive.file.startsWith('/') || source?.startsWith('/')) {
@@ -231,27 +197,27 @@ function authorizeVolume(call: Call, key: string, text: string): void {
       msg('access.rootHostPath')`only root can use a path of the node as '${key}'`,
     );
   }
-  if (source !== undefined) authorizeSourceVolume(call, source);
+  if (source !== undefined) authorizeSourceVolume(caller, source);
   // `cdrom` refers to the host's physical drive.
-  if (drive.file === 'cdrom') call.authorize('/', ['Sys.Console']);
+  if (drive.file === 'cdrom') caller.authorize('/', ['Sys.Console']);
   const cloudInit = newCloudInitStorage(drive);
-  if (cloudInit !== undefined) return call.authorize(`/storage/${cloudInit}`, ['Datastore.AllocateSpace']);
+  if (cloudInit !== undefined) return caller.authorize(`/storage/${cloudInit}`, ['Datastore.AllocateSpace']);
   const request = newVolumeRequest(drive);
-  if (request) return call.authorize(`/storage/${request.storage}`, ['Datastore.AllocateSpace']);
+  if (request) return caller.authorize(`/storage/${request.storage}`, ['Datastore.AllocateSpace']);
   if (!refersToVolume(drive)) return;
   const { storage, name } = parseVolumeId(drive.file);
-  call.authorize(`/storage/${storage}`, ['Datastore.Audit', 'Datastore.AllocateSpace'], true);
+  caller.authorize(`/storage/${storage}`, ['Datastore.Audit', 'Datastore.AllocateSpace'], true);
   // A LUN is not owned by any guest and could contain anything, including the volume group of another
   // storage.
-  if (tryParseVolumeName(name)?.kind === 'lun') authorizeVolumeRead(call, { storage, content: 'images' });
+  if (tryParseVolumeName(name)?.kind === 'lun') authorizeVolumeRead(caller, { storage, content: 'images' });
 }
 
 /** Requires read access to a source volume, because a copy exposes all of its contents. */
-function authorizeSourceVolume(call: Call, volid: string): void {
+function authorizeSourceVolume(caller: Caller, volid: string): void {
   const { storage, name } = parseVolumeId(tryParseArchiveMember(volid)?.archive ?? volid);
   const volume = parseVolumeName(name);
   const content = volume.kind === 'image' ? 'images' : volume.content;
-  authorizeVolumeRead(call, {
+  authorizeVolumeRead(caller, {
     storage,
     content,
     ...(volume.vmid === undefined ? {} : { vmid: volume.vmid }),
@@ -262,41 +228,33 @@ function authorizeSourceVolume(call: Call, volid: string): void {
  * Checks permissions for the host devices and networks of a copied VM. They need the same permissions as in a
  * new VM.
  */
-export function authorizeVmDevices(call: Call, properties: Readonly<Record<string, string>>): void {
-  if (call.isRoot) return;
+export function authorizeVmDevices(caller: Caller, properties: Readonly<Record<string, string>>): void {
+  if (caller.isRoot) return;
   for (const [key, text] of Object.entries(properties)) {
-    if (/^net\d+$/.test(key)) authorizeBridge(call, text);
+    if (/^net\d+$/.test(key)) authorizeBridge(caller, text);
     else if (isMappable(key)) {
       if (privilegeFor(key, text) === 'root') throw onlyRoot(key);
-      authorizeMapping(call, key, text);
+      authorizeMapping(caller, key, text);
     } else if (isVolumeKey(key) && parseDrive(key, text).file === 'cdrom')
-      call.authorize('/', ['Sys.Console']);
+      caller.authorize('/', ['Sys.Console']);
   }
 }
 
 const isMappable = (key: string): boolean => /^(?:cpu|usb\d+|hostpci\d+|virtiofs\d+)$/.test(key);
 
-function authorizeMapping(call: Call, key: string, text: string): void {
+function authorizeMapping(caller: Caller, key: string, text: string): void {
   const mapping = mappingOf(key, text);
-  if (mapping !== undefined) call.authorize(mapping, ['Mapping.Use']);
+  if (mapping !== undefined) caller.authorize(mapping, ['Mapping.Use']);
 }
 
 const onlyRoot = (key: string) =>
   new RyokanError('forbidden', msg('access.rootOption')`only root can set '${key}' config`);
 
-const authorizeBridge = (call: Call, text: string): void =>
-  authorizeBridgeUse(call, parsePropertyString(qemuNetFields, text));
+const authorizeBridge = (caller: Caller, text: string): void =>
+  authorizeBridgeUse(caller, parsePropertyString(qemuNetFields, text));
 
-/** Overriding a guest lock requires Sys.Modify on `/`. API tokens with that privilege are allowed too. */
-export function authorizeSkiplock(call: Call, skiplock: boolean | undefined): void {
-  if (skiplock) call.authorize('/', ['Sys.Modify']);
-}
-
-/**
- * Requires Datastore.AllocateSpace on each storage that a request names for temporary use, even if the
- * storage ends up unused.
- */
-export function authorizeAllocateSpace(call: Call, ...storages: readonly (string | undefined)[]): void {
-  for (const storage of storages)
-    if (storage !== undefined) call.authorize(`/storage/${storage}`, ['Datastore.AllocateSpace']);
-}
+export const vmPermissions: PermissionRules = {
+  authorizeCreate: authorizeVmCreate,
+  authorizeChange: authorizeVmConfigChange,
+  authorizeDevices: authorizeVmDevices,
+};

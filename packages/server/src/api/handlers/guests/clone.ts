@@ -1,0 +1,68 @@
+/** Clone tasks of VMs and containers. The daemon runs the checks, and a worker does the work. */
+
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { lxcClone } from '@ryokan/api/methods/lxc/lxc-copy.ts';
+import { qemuClone } from '@ryokan/api/methods/qemu/qemu-copy.ts';
+import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { addToPool } from '../../../access/pools.ts';
+import { type ClonePlan, cloneGuest, planClone } from '../../../guests/core/copy/clone.ts';
+import type { GuestDriver } from '../../../guests/core/driver.ts';
+import { claimGuest } from '../../../guests/core/guest-store.ts';
+import { authorizeAllocateSpace } from '../../../guests/core/permissions.ts';
+import type { Services } from '../../../guests/core/services.ts';
+import { guestDrivers } from '../../../guests/drivers.ts';
+import type { Call, HandlerTable } from '../../handler-table.ts';
+import { bandwidthLimitFor } from '../../policy/bandwidth-limit.ts';
+import { authorizePoolUse } from '../../policy/pool-access.ts';
+import { authorizeVmidUse } from '../../policy/vmid-access.ts';
+
+const methods = { qemu: qemuClone, lxc: lxcClone } as const;
+
+export function cloneHandlers(table: HandlerTable, services: Services): void {
+  const { store, settings } = services;
+  for (const driver of Object.values(guestDrivers)) {
+    table.onTask(methods[driver.type], {
+      async check(params, call) {
+        const { newid, pool, target } = params;
+        if (target !== undefined && target !== settings.node) throw otherNodeError(settings.node);
+        authorizePoolUse(services, call, pool);
+        authorizeClone(call, driver, await planClone(services, driver, params));
+        await authorizeVmidUse(services, call, newid);
+        await claimGuest(store, driver.type, settings.node, newid, call.user, driver.cloning.claimLock);
+        return [{ name: 'guest.remove-claim', args: { vmid: newid } }];
+      },
+      async run(params, task) {
+        const limitFor = bandwidthLimitFor(services, task.user, 'clone', params.bwlimit);
+        await cloneGuest(services, driver, params, limitFor, task);
+        task.keep();
+        if (params.pool !== undefined) await addToPool(store, params.pool, params.newid, task.user);
+      },
+    });
+  }
+}
+
+/**
+ * Checks that the caller may allocate space for each new volume and for memory state, and may use the clone's
+ * bridges and mapped devices. ISO images and snippets need no check, because a user who may clone a guest may
+ * see its contents.
+ */
+function authorizeClone(
+  call: Call,
+  driver: GuestDriver,
+  { full, copies, disks, properties }: ClonePlan,
+): void {
+  const storages = full
+    ? copies.map((copy) => copy.storage)
+    : disks.map((disk) => parseVolumeId(disk.volid).storage);
+  authorizeAllocateSpace(call, ...storages, properties.vmstatestorage);
+  driver.permissions.authorizeDevices(call, properties);
+}
+
+const otherNodeError = (node: string) =>
+  new RyokanError(
+    'unsupported',
+    msg(
+      'guest.cloneTarget',
+    )`A clone can only be created on the node of the original. Leave out 'target' or set it to '${node}'`,
+  );

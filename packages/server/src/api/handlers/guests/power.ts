@@ -1,0 +1,114 @@
+/**
+ * Tasks that start, stop, shut down and reboot VMs and containers. Suspending and resuming take different
+ * parameters and checks for each type, so handlers/qemu/ and handlers/lxc/ serve them.
+ */
+
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import type { GuestDriver, StartOptions } from '../../../guests/core/driver.ts';
+import { assertLocalGuestUnlocked, type GuestType } from '../../../guests/core/guest-store.ts';
+import { authorizeSkiplock } from '../../../guests/core/permissions.ts';
+import type { Services } from '../../../guests/core/services.ts';
+import { assertNotRunningElsewhere } from '../../../guests/core/start-without-quorum.ts';
+import { guestDrivers } from '../../../guests/drivers.ts';
+import { type LockedGuest, withLockedGuest } from '../../../guests/guest.ts';
+import { powerMethods } from '../../../guests/power-methods.ts';
+import { mayStopTask } from '../../../status/task-access.ts';
+import type { TaskContext } from '../../../tasks/task.ts';
+import type { Call, HandlerTable } from '../../handler-table.ts';
+
+export function guestPowerHandlers(table: HandlerTable, services: Services): void {
+  for (const driver of Object.values(guestDrivers)) handlersOf(table, services, driver);
+}
+
+/** Parameters that only some of the methods have. The dispatcher rejects them for the others. */
+interface PowerParams {
+  readonly vmid: number;
+  readonly skiplock?: boolean;
+  /** Timeout in seconds. */
+  readonly timeout?: number;
+  readonly machine?: string;
+  readonly debug?: boolean;
+  readonly 'without-quorum'?: boolean;
+}
+
+function handlersOf(table: HandlerTable, services: Services, { type, config, lifecycle }: GuestDriver): void {
+  const { start, stop, shutdown, reboot } = powerMethods[type];
+  const withGuest = (vmid: number, task: TaskContext, work: (guest: LockedGuest) => Promise<void>) =>
+    withLockedGuest(services, { type, vmid }, task, work);
+  const checkUnlocked = ({ vmid, skiplock }: PowerParams, call: Call) => {
+    authorizeSkiplock(call, skiplock);
+    assertLocalGuestUnlocked(services, type, vmid, skiplock);
+  };
+  table.onTask(start, {
+    async check(params, call) {
+      authorizeSkiplock(call, params.skiplock);
+      assertNoMigrationParams(call, params);
+      lifecycle.assertStartable(services, params.vmid, params.skiplock === true);
+      await assertNotRunningElsewhere(services, config, params.vmid, params['without-quorum'] === true);
+    },
+    run: (params, task) => withGuest(params.vmid, task, (guest) => guest.start(startOptions(params))),
+  });
+  table.onTask(stop, {
+    async check(params, call) {
+      assertNoMigrationParams(call, params);
+      checkUnlocked(params, call);
+      if (params['overrule-shutdown']) await stopShutdownTasks(services, call, type, params.vmid);
+    },
+    run: ({ vmid }, task) => withGuest(vmid, task, (guest) => guest.stop()),
+  });
+  table.onTask(shutdown, {
+    check: checkUnlocked,
+    run: ({ vmid, timeout, forceStop }, task) =>
+      withGuest(vmid, task, (guest) => guest.shutdown({ timeout, forceStop })),
+  });
+  table.onTask(reboot, {
+    check(params, call) {
+      checkUnlocked(params, call);
+      lifecycle.assertRunning(services, params.vmid);
+    },
+    async run({ vmid, timeout }, task) {
+      await withGuest(vmid, task, (guest) => guest.shutdown({ timeout }));
+      await withGuest(vmid, task, (guest) => guest.start());
+    },
+  });
+}
+
+function startOptions(params: PowerParams): StartOptions {
+  const { skiplock, machine, debug, timeout, 'without-quorum': withoutQuorum } = params;
+  return { skiplock, machine, debug, withoutQuorum, timeout: timeout ? timeout * 1000 : undefined };
+}
+
+const shutdownTaskTypes: Readonly<Record<GuestType, string>> = { qemu: 'qmshutdown', lxc: 'vzshutdown' };
+
+/** Stops the guest's running shutdown tasks, which hold its lock. Skips tasks that the caller may not stop. */
+async function stopShutdownTasks(
+  { tasks }: Services,
+  call: Call,
+  type: GuestType,
+  vmid: number,
+): Promise<void> {
+  const { rows } = tasks.list({ source: 'active', vmid, typefilter: shutdownTaskTypes[type] });
+  for (const row of rows.filter((candidate) => mayStopTask(call, candidate))) await tasks.stop(row.upid);
+}
+
+/** Parameters that another node would pass to start a VM for an incoming migration. */
+const migrationParameters = [
+  'force-cpu',
+  'stateuri',
+  'migratedfrom',
+  'migration_network',
+  'migration_type',
+  'targetstorage',
+] as const;
+
+function assertNoMigrationParams(call: Call, params: Partial<Record<string, unknown>>): void {
+  const given = migrationParameters.find((name) => params[name] !== undefined);
+  if (given === undefined) return;
+  if (!call.isRoot)
+    throw new RyokanError('forbidden', msg('access.rootParameter')`only root may use this option: ${given}`);
+  throw new RyokanError(
+    'unsupported',
+    msg('qemu.noMigration')`${given}: migration is not supported yet. Start the VM without this option`,
+  );
+}

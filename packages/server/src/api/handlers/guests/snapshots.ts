@@ -1,0 +1,96 @@
+/** Snapshot handlers of VMs and containers. The config of a snapshot is served with the guest's config. */
+
+import {
+  lxcSnapshotDescribe,
+  lxcSnapshotIndex,
+  lxcSnapshotRemove,
+  lxcSnapshotRollback,
+  lxcSnapshots,
+  lxcSnapshotTake,
+} from '@ryokan/api/methods/lxc/lxc-snapshots.ts';
+import {
+  qemuSnapshotCreate,
+  qemuSnapshotIndex,
+  qemuSnapshotRemove,
+  qemuSnapshotRollback,
+  qemuSnapshots,
+  qemuSnapshotUpdateConfig,
+} from '@ryokan/api/methods/qemu/qemu-snapshots.ts';
+import type { GuestDriver } from '../../../guests/core/driver.ts';
+import { assertGuestUnlocked, readGuest } from '../../../guests/core/guest-store.ts';
+import type { Services } from '../../../guests/core/services.ts';
+import { removeSnapshot } from '../../../guests/core/snapshots/removal.ts';
+import { assertCanRollBack, rollbackGuest } from '../../../guests/core/snapshots/rollback.ts';
+import { sectionOf, snapshotRows } from '../../../guests/core/snapshots/section.ts';
+import {
+  assertCanSnapshot,
+  describeSnapshot,
+  takeSnapshot,
+} from '../../../guests/core/snapshots/snapshot.ts';
+import { guestDrivers } from '../../../guests/drivers.ts';
+import { withLockedGuest } from '../../../guests/guest.ts';
+import { childrenOf } from '../../directory.ts';
+import type { HandlerTable } from '../../handler-table.ts';
+
+const methods = {
+  qemu: {
+    list: qemuSnapshots,
+    index: qemuSnapshotIndex,
+    describe: qemuSnapshotUpdateConfig,
+    take: qemuSnapshotCreate,
+    remove: qemuSnapshotRemove,
+    rollback: qemuSnapshotRollback,
+  },
+  lxc: {
+    list: lxcSnapshots,
+    index: lxcSnapshotIndex,
+    describe: lxcSnapshotDescribe,
+    take: lxcSnapshotTake,
+    remove: lxcSnapshotRemove,
+    rollback: lxcSnapshotRollback,
+  },
+} as const;
+
+export function snapshotHandlers(table: HandlerTable, services: Services): void {
+  for (const driver of Object.values(guestDrivers)) handlersOf(table, services, driver);
+}
+
+function handlersOf(table: HandlerTable, services: Services, driver: GuestDriver): void {
+  const { type, lifecycle, snapshots } = driver;
+  const { list, index, describe, take, remove, rollback } = methods[type];
+  const read = (vmid: number) => readGuest(services.store, type, services.settings.node, vmid);
+  table.on(list, ({ vmid }) => {
+    const { file, digest } = read(vmid);
+    const rows = snapshotRows(file, { running: lifecycle.isRunning(services.paths, vmid), digest });
+    return snapshots.supportsMemory ? rows : rows.map(({ vmstate: _vmstate, ...row }) => row);
+  });
+  table.on(index, () => childrenOf(index, 'cmd'));
+  table.on(describe, async ({ vmid, snapname, description }, call) => {
+    await describeSnapshot(services, driver, vmid, { name: snapname, description }, call.user);
+    return null;
+  });
+  table.onTask(take, {
+    check: ({ vmid, snapname }) => assertCanSnapshot(services, driver, vmid, snapname),
+    run: ({ vmid, snapname, ...options }, task) =>
+      takeSnapshot(services, driver, vmid, { ...options, name: snapname }, task),
+  });
+  table.onTask(remove, {
+    check({ vmid, snapname }) {
+      const { file } = read(vmid);
+      assertGuestUnlocked(file.properties, type);
+      sectionOf(file, snapname);
+    },
+    run: ({ vmid, snapname, force }, task) =>
+      removeSnapshot(services, driver, vmid, { name: snapname, force: force === true }, task),
+  });
+  table.onTask(rollback, {
+    check: ({ vmid, snapname }) => assertCanRollBack(services, driver, vmid, snapname),
+    async run({ vmid, snapname, start }, task) {
+      await rollbackGuest(services, driver, vmid, snapname, task);
+      const fromSnapshot = sectionOf(read(vmid).file, snapname);
+      // If the snapshot includes memory, always resume the guest from it.
+      if (start || (snapshots.supportsMemory && fromSnapshot.vmstate !== undefined))
+        await withLockedGuest(services, { type, vmid }, task, (guest) => guest.start({ fromSnapshot }));
+    },
+  });
+}

@@ -1,0 +1,72 @@
+/** Requests to move a disk to another storage or guest. */
+
+import { ParameterError } from '@ryokan/api/errors.ts';
+import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
+import { msg } from '@ryokan/api/text.ts';
+import type { Caller } from '../../../access/caller.ts';
+import type { GuestDriver } from '../driver.ts';
+import type { GuestServices } from '../guest-services.ts';
+import type { MoveRequest } from './move.ts';
+import { planReassign, type ReassignRequest } from './reassign.ts';
+
+interface MoveParams {
+  readonly vmid: number;
+  /** Config key of the disk. */
+  readonly disk: string;
+  readonly storage?: string | undefined;
+  readonly format?: string | undefined;
+  readonly delete?: boolean | undefined;
+  readonly digest?: string | undefined;
+  readonly 'target-vmid'?: number | undefined;
+  readonly 'target-digest'?: string | undefined;
+  readonly targetDisk?: string | undefined;
+}
+
+type DiskMoveRequest = ({ kind: 'move' } & MoveRequest) | ({ kind: 'reassign' } & ReassignRequest);
+
+/**
+ * Parses the parameters as either a move to another storage or a reassignment to another guest. Exactly one
+ * must be specified.
+ */
+export function parseDiskMoveRequest(params: MoveParams): DiskMoveRequest {
+  const { vmid, disk, storage, digest, targetDisk, 'target-vmid': targetVmid } = params;
+  if (targetVmid === undefined) {
+    if (storage !== undefined) return { kind: 'move', ...params, storage };
+    const text = msg(
+      'guest.moveTargetMissing',
+    )`both 'storage' and 'target-vmid' missing, either needs to be set`;
+    throw new ParameterError({ storage: text, 'target-vmid': text });
+  }
+  if (storage !== undefined) {
+    const text = msg('guest.moveTargetTwice')`either set 'storage' or 'target-vmid', but not both`;
+    throw new ParameterError({ storage: text, 'target-vmid': text });
+  }
+  if (targetVmid === vmid) {
+    throw new ParameterError({
+      'target-vmid': msg('guest.reassignToItself')`must be different than source VMID to reassign disk`,
+    });
+  }
+  const targetDigest = params['target-digest'];
+  return { kind: 'reassign', vmid, disk, targetVmid, targetDisk, digest, targetDigest };
+}
+
+/**
+ * Checks permissions and validates a disk move or reassignment. `planMove` throws if the disk cannot be moved
+ * to the other storage.
+ */
+export async function checkMove(
+  services: GuestServices,
+  driver: GuestDriver,
+  moveRequest: DiskMoveRequest,
+  caller: Caller,
+  planMove: (request: MoveRequest) => Promise<unknown>,
+): Promise<void> {
+  if (moveRequest.kind === 'reassign') {
+    caller.authorize(`/vms/${moveRequest.targetVmid}`, ['VM.Config.Disk']);
+    const { volid } = await planReassign(services, driver, moveRequest);
+    caller.authorize(`/storage/${parseVolumeId(volid).storage}`, ['Datastore.AllocateSpace']);
+  } else {
+    caller.authorize(`/storage/${moveRequest.storage}`, ['Datastore.AllocateSpace']);
+    await planMove(moveRequest);
+  }
+}

@@ -1,0 +1,62 @@
+/** Permission checks that VMs and containers share. */
+
+import { RyokanError } from '@ryokan/api/errors.ts';
+import type { Privilege } from '@ryokan/api/privileges.ts';
+import { msg } from '@ryokan/api/text.ts';
+import type { Caller } from '../../access/caller.ts';
+import { forbiddenTags, tagRules } from './config/tag-rules.ts';
+import type { GuestServices } from './guest-services.ts';
+
+/**
+ * ACL paths on which a guest's permissions are checked: the guest's own path and, during creation, the path
+ * of its future pool.
+ */
+export interface GuestAclPaths {
+  readonly path: string;
+  readonly pool?: string | undefined;
+}
+
+/** Throws RyokanError 'forbidden' unless the caller has the privileges on the guest or on its future pool. */
+export function authorizeOnGuest(
+  caller: Caller,
+  { path, pool }: GuestAclPaths,
+  privileges: readonly Privilege[],
+  any = false,
+): void {
+  if (pool === undefined || !caller.can(pool, privileges, any)) caller.authorize(path, privileges, any);
+}
+
+/**
+ * Checks a tag change against the datacenter options, which can reserve tags for administrators and limit
+ * other users to a list.
+ */
+export function authorizeTagChange(
+  { store }: Pick<GuestServices, 'store'>,
+  caller: Caller,
+  before: string | undefined,
+  after: string | undefined,
+): void {
+  if (caller.can('/', ['Sys.Modify'])) return;
+  const forbidden = forbiddenTags(tagRules(store), before, after);
+  if (forbidden.length === 0) return;
+  throw new RyokanError(
+    'forbidden',
+    msg(
+      'guest.reservedTags',
+    )`only administrators (Sys.Modify on /) can add or remove these tags: ${forbidden.map((tag) => `'${tag}'`).join(', ')}`,
+  );
+}
+
+/** Overriding a guest lock requires Sys.Modify on `/`. API tokens with that privilege are allowed too. */
+export function authorizeSkiplock(caller: Caller, skiplock: boolean | undefined): void {
+  if (skiplock) caller.authorize('/', ['Sys.Modify']);
+}
+
+/**
+ * Requires Datastore.AllocateSpace on each storage that a request names for temporary use, even if the
+ * storage ends up unused.
+ */
+export function authorizeAllocateSpace(caller: Caller, ...storages: readonly (string | undefined)[]): void {
+  for (const storage of storages)
+    if (storage !== undefined) caller.authorize(`/storage/${storage}`, ['Datastore.AllocateSpace']);
+}
