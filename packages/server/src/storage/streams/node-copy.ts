@@ -8,7 +8,6 @@ import { callNode } from '../../cluster/rpc/node-calls.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
 import type { DataPaths } from '../../host/paths.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import type { StorageManager } from '../manager.ts';
 import { isForNode } from '../storage-config.ts';
 import { offerStream } from './node-stream.ts';
 import { type StreamServices, sendFormats, sendVolume } from './volume-streams.ts';
@@ -108,8 +107,8 @@ export async function waitForRemoteTask(
 
 /** Throws unless the source volume and the target node exist and that node has the target storage. */
 export async function checkCopyToNode(
-  { store, storage: manager }: { readonly store: ConfigStore; readonly storage: StorageManager },
-  copy: { readonly source: string; readonly target: string; readonly node: string },
+  { store, storage: manager }: NodeCopyServices,
+  copy: NodeCopyRequest,
 ): Promise<void> {
   await manager.info(copy.source);
   const target = parseVolumeId(copy.target).storage;
