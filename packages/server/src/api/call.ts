@@ -5,7 +5,7 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import type { Privilege } from '@ryokan/api/privileges.ts';
 import { rootUser } from '../access/user-config.ts';
-import type { Services } from '../guests/core/services.ts';
+import type { Services } from '../node/services.ts';
 import type { Call } from './handler-table.ts';
 
 const always = () => true;

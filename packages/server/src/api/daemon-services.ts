@@ -7,15 +7,12 @@ import type { AuditLog } from '../access/audit/audit-log.ts';
 import type { EtcdMaintenance } from '../cluster/etcd/maintenance.ts';
 import type { QuorumWatch } from '../cluster/quorum.ts';
 import type { ConsoleSessions } from '../console/sessions.ts';
-import type { Services } from '../guests/core/services.ts';
 import type { GuestIndex } from '../guests/guest-index.ts';
-import type { LxcMonitor } from '../guests/lxc/monitor.ts';
-import type { Balancer } from '../guests/qemu/balloon/balancer.ts';
-import type { QemuMonitor } from '../guests/qemu/monitor/monitor.ts';
 import type { HighAvailability } from '../ha/service.ts';
 import type { AcceleratorResult, AcceleratorSetting } from '../host/hardware/accelerator.ts';
 import type { HealthCheck } from '../host/health-check.ts';
 import type { Sampler } from '../metrics/sampler.ts';
+import type { Services } from '../node/services.ts';
 import type { EventHub } from '../status/events.ts';
 import type { Peers } from '../status/peers.ts';
 import type { ResourceTable } from '../status/resources.ts';
@@ -25,8 +22,6 @@ import type { TaskManager } from '../tasks/task-manager.ts';
 export interface DaemonServices extends Services {
   readonly tasks: TaskManager;
   readonly guests: GuestIndex;
-  readonly monitor: QemuMonitor;
-  readonly containers: LxcMonitor;
   readonly events: EventHub;
   readonly audit: AuditLog;
   readonly resources: ResourceTable;
@@ -37,7 +32,6 @@ export interface DaemonServices extends Services {
   readonly quorum: QuorumWatch;
   readonly ha: HighAvailability;
   readonly sampler: Sampler;
-  readonly balancer: Balancer;
   readonly consoles: ConsoleSessions;
   /** Rolls back a change made inside the daemon. See tasks/undo.ts. */
   readonly runUndos: (undos: readonly UndoRecord[]) => Promise<void>;

@@ -4,7 +4,6 @@
  */
 import { expect, test } from 'vitest';
 import { sharedHandlers } from '../daemon/composition.ts';
-import type { DaemonServices } from './daemon-services.ts';
 import { type Entry, HandlerTable } from './handler-table.ts';
 import { daemonHandlers } from './handlers/index.ts';
 
@@ -49,8 +48,8 @@ const supportsDryRun = (entry: Entry): boolean =>
 
 test('every mutating method supports dry runs, apart from the listed exceptions', () => {
   const table = new HandlerTable();
-  sharedHandlers(table, anything as DaemonServices);
-  daemonHandlers(table, anything as DaemonServices);
+  sharedHandlers(table, anything as Parameters<typeof daemonHandlers>[1]);
+  daemonHandlers(table, anything as Parameters<typeof daemonHandlers>[1]);
   const mutating = table
     .all()
     .filter(({ method }) => method.verb !== 'GET' && !('dry-run' in method.params.properties));

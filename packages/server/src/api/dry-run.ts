@@ -14,7 +14,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { requireValid } from '@ryokan/api/validate.ts';
 import { readUserConfig } from '../access/access-documents.ts';
 import { type DocumentChange, runDryRun, type StoreDryRunResult } from '../config-store/dry-run.ts';
-import type { Services } from '../guests/core/services.ts';
+import type { Services } from '../node/services.ts';
 import { changedLines } from '../util/line-diff.ts';
 import { authorize } from './authorize.ts';
 import { assertLocalNode, type Call, type Entry } from './handler-table.ts';

@@ -7,7 +7,7 @@ import { ParameterError } from '@ryokan/api/errors.ts';
 import type { AnyText } from '@ryokan/api/text.ts';
 import { type HotplugProblems, hotplugProblem } from '../guests/core/config/hotplug-result.ts';
 import type { ChangeContext } from '../guests/core/guest-services.ts';
-import type { Services } from '../guests/core/services.ts';
+import type { Services } from '../node/services.ts';
 import type { UndoRecord } from '../tasks/node-db.ts';
 import type { Call } from './handler-table.ts';
 

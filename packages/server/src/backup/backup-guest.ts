@@ -9,7 +9,6 @@ import { keepsAll } from '@ryokan/api/retention.ts';
 import { isDeduplicated, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
-import type { Services } from '../guests/core/services.ts';
 import { guestDrivers } from '../guests/drivers.ts';
 import { loadLocalGuest } from '../guests/guest.ts';
 import { writeFileAtomic } from '../host/files.ts';
@@ -25,12 +24,13 @@ import { markedBackups, pruneBackups } from './prune.ts';
 import type { GuestResult } from './report.ts';
 import { restartAfterBackup, restartAfterBackupUndo } from './restart-guest.ts';
 import type { BackupGuest } from './run.ts';
+import type { BackupServices } from './services.ts';
 import { backupStrategies } from './strategies.ts';
 import type { WriteRequest } from './strategy.ts';
 import { padTwoDigits, writeArchive, writeSnapshot } from './write-backup.ts';
 
 export async function backupGuest(
-  services: Services,
+  services: BackupServices,
   guest: BackupGuest,
   settings: BackupSettings,
   hook: Hook,
@@ -84,7 +84,7 @@ const minLockTimeoutMs = 10_000;
 
 /** Creates the backup and returns its volume ID. */
 async function makeBackup(
-  services: Services,
+  services: BackupServices,
   guest: BackupGuest,
   settings: BackupSettings,
   hook: Hook,

@@ -2,16 +2,16 @@
 
 import type { AnyText } from '@ryokan/api/text.ts';
 import { guestOwner } from '../guests/core/guest-store.ts';
-import type { Services } from '../guests/core/services.ts';
 import { dropUnfinished } from '../storage/datastore/snapshots.ts';
 import type { UndoTable } from '../tasks/undo.ts';
 import { releaseGuest, unlockUndo } from './guest-lock.ts';
 import { restartAfterBackup, restartAfterBackupUndo } from './restart-guest.ts';
 import { dropGuest, dropGuestUndo } from './restore/temporary-guest.ts';
+import type { BackupServices } from './services.ts';
 import { backupStrategies } from './strategies.ts';
 import { snapshotUndo } from './write-backup.ts';
 
-export function backupUndos(undos: UndoTable, services: Services): void {
+export function backupUndos(undos: UndoTable, services: BackupServices): void {
   const { log, store } = services;
   const toLog = (vmid: number) => ({
     log: (line: AnyText) => log.info({ vmid, line: String(line) }, 'after a backup'),

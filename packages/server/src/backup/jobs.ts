@@ -14,11 +14,11 @@ import {
   withValues,
 } from '../config-store/documents/section-document.ts';
 import type { ConfigStore } from '../config-store/store.ts';
-import type { Services } from '../guests/core/services.ts';
 import type { JobType } from '../tasks/job-scheduler.ts';
 import { changeJob, claimRun, createJob } from '../tasks/jobs.ts';
 import { reportMissed } from './report.ts';
 import { guestsToBackUp } from './run.ts';
+import type { BackupServices } from './services.ts';
 
 /** Section type of a backup job in `jobs.cfg`. */
 export const jobSectionType = 'vzdump';
@@ -26,7 +26,7 @@ export const jobSectionType = 'vzdump';
 export type JobSettings = Omit<ParamsOf<typeof backupJobCreate>, 'id'>;
 
 export async function createBackupJob(
-  services: Services,
+  services: BackupServices,
   id: string,
   settings: JobSettings,
   author: string,
@@ -91,7 +91,7 @@ function withSettings(job: Section, settings: JobSettings): Section {
 }
 
 /** Returns the scheduler job type for backups. Each node runs the job for its own guests. */
-export function backupJobType(services: Services): JobType {
+export function backupJobType(services: BackupServices): JobType {
   const { settings, tasks } = services;
   return {
     type: jobSectionType,

@@ -3,19 +3,19 @@ import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { MemoryStore } from '../config-store/memory-store.ts';
-import type { Services } from '../guests/core/services.ts';
 import type { NotificationEvent } from '../notifications/match.ts';
 import { reportMissed, reportRun } from './report.ts';
+import type { BackupServices } from './services.ts';
 
 let root: string;
-let services: Services;
+let services: BackupServices;
 beforeEach(async () => {
   root = await mkdtemp('/tmp/ryokan-report-');
   services = {
     store: new MemoryStore(),
     settings: { node: 'pve1' },
     paths: { root },
-  } as unknown as Services;
+  } as unknown as BackupServices;
 });
 afterEach(() => rm(root, { recursive: true }));
 

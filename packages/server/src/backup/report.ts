@@ -2,10 +2,10 @@
 
 import type { BackupOptions } from '@ryokan/api/schema/backup-options.ts';
 import { type Section, sectionValue } from '../config-store/documents/section-document.ts';
-import type { Services } from '../guests/core/services.ts';
 import type { NotificationEvent } from '../notifications/match.ts';
 import { notify, notifyAddresses } from '../notifications/outbox.ts';
 import { readableSize } from '../util/readable-size.ts';
+import type { BackupServices } from './services.ts';
 
 export interface GuestResult {
   readonly vmid: number;
@@ -28,7 +28,7 @@ export interface GuestResult {
  * releases of Proxmox VE.
  */
 export async function reportRun(
-  services: Services,
+  services: BackupServices,
   options: BackupOptions & { readonly 'job-id'?: string | undefined },
   results: readonly GuestResult[],
   problem?: string,
@@ -52,7 +52,7 @@ export async function reportRun(
 /**
  * Reports a scheduled run that was missed and will not be repeated. `due` is in milliseconds since the epoch.
  */
-export async function reportMissed(services: Services, job: Section, due: number): Promise<void> {
+export async function reportMissed(services: BackupServices, job: Section, due: number): Promise<void> {
   const { node } = services.settings;
   const name = sectionValue(job, 'comment') ?? job.id;
   await notify(services, {

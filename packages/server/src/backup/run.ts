@@ -7,7 +7,6 @@ import { readUserConfig } from '../access/access-documents.ts';
 import { poolOf } from '../access/pools.ts';
 import { callNode } from '../cluster/rpc/node-calls.ts';
 import { type GuestType, guestOwner, salvageGuest, usedVmids } from '../guests/core/guest-store.ts';
-import type { Services } from '../guests/core/services.ts';
 import { guestDrivers } from '../guests/drivers.ts';
 import { collectStorageGarbage } from '../storage/datastore/free-space.ts';
 import type { TaskContext } from '../tasks/task.ts';
@@ -22,6 +21,7 @@ import { backupSettings } from './options.ts';
 import { dequeueGuests, isMigratedOrMigrating } from './queue.ts';
 import { type GuestResult, reportRun } from './report.ts';
 import { isOnDiskOf } from './same-disk.ts';
+import type { BackupServices } from './services.ts';
 
 export interface BackupGuest {
   readonly type: GuestType;
@@ -31,7 +31,7 @@ export interface BackupGuest {
 type BackupRunRequest = BackupOptions & { readonly 'job-id'?: string | undefined };
 
 /** Returns the selected guests on this node. Throws if the request has no selection at all. */
-export function guestsToBackUp(services: Services, options: BackupRunRequest): BackupGuest[] {
+export function guestsToBackUp(services: BackupServices, options: BackupRunRequest): BackupGuest[] {
   const { store, settings } = services;
   const { vmid, pool, tags, all, exclude } = options;
   if (!vmid && pool === undefined && !tags && !all && !exclude) {
@@ -57,12 +57,12 @@ export function guestsToBackUp(services: Services, options: BackupRunRequest): B
  * Returns the selected VMIDs that do not exist on any node. The run fails for them so that the administrator
  * notices.
  */
-function missingGuests({ store }: Services, { vmid, pool }: BackupRunRequest): number[] {
+function missingGuests({ store }: BackupServices, { vmid, pool }: BackupRunRequest): number[] {
   return pool === undefined ? [...vmidsIn(vmid)].filter((id) => !guestOwner(store, id)) : [];
 }
 
 export async function runBackup(
-  services: Services,
+  services: BackupServices,
   options: BackupRunRequest,
   task: TaskContext,
 ): Promise<void> {
@@ -173,7 +173,7 @@ export async function runBackup(
  * on its own. This function does not wait for it, because two runs that wait for each other would deadlock.
  */
 async function startBackupOnNode(
-  services: Services,
+  services: BackupServices,
   node: string,
   vmid: number,
   { all: _all, pool: _pool, tags: _tags, exclude: _exclude, ...options }: BackupRunRequest,
@@ -194,7 +194,7 @@ async function startBackupOnNode(
  * backups themselves succeeded.
  */
 async function copyTo(
-  services: Services,
+  services: BackupServices,
   { 'copy-to': to }: BackupRunRequest,
   from: string,
   results: readonly GuestResult[],
@@ -214,7 +214,7 @@ async function copyTo(
 const now = (): number => Math.floor(Date.now() / 1000);
 
 async function recordBackup(
-  services: Services,
+  services: BackupServices,
   vmid: number,
   storage: string,
   volume: string | undefined,
@@ -230,7 +230,7 @@ async function recordBackup(
  * cannot record it.
  */
 async function note(
-  { store }: Services,
+  { store }: BackupServices,
   vmid: number,
   state: BackupState,
   task: Pick<TaskContext, 'warn'>,
@@ -246,7 +246,7 @@ async function note(
 
 /** Allows only one run at a time per node, because concurrent runs would just compete for disk I/O. */
 function withNodeBackupLock(
-  { locks }: Services,
+  { locks }: BackupServices,
   minutes: number,
   task: TaskContext,
   work: () => Promise<void>,

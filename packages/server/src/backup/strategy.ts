@@ -7,7 +7,6 @@
 import type { ConfigProperties, GuestConfigFile } from '../guests/core/config/config-file.ts';
 import type { GuestDisk, GuestDriver } from '../guests/core/driver.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
-import type { Services } from '../guests/core/services.ts';
 import type { LockedGuest } from '../guests/guest.ts';
 import type { Datastore, NewBackup } from '../storage/datastore/datastore.ts';
 import type { TaskContext } from '../tasks/task.ts';
@@ -17,6 +16,7 @@ import type { CompressedFile } from './compress.ts';
 import type { FoundFile } from './files/file-system.ts';
 import type { BackupSettings } from './options.ts';
 import type { BackupSource } from './restore/source.ts';
+import type { BackupServices } from './services.ts';
 
 /** Implemented in vm/strategy.ts and container/strategy.ts. */
 export interface BackupStrategy {
@@ -135,7 +135,12 @@ export interface BootTester {
     work: (restored: RestoredGuest) => Promise<T>,
   ): Promise<T>;
   /** Starts the temporary guest and returns the number of seconds that it took to boot. */
-  boot(services: Services, guest: LockedGuest, options: BootTestOptions, task: TaskContext): Promise<number>;
+  boot(
+    services: BackupServices,
+    guest: LockedGuest,
+    options: BootTestOptions,
+    task: TaskContext,
+  ): Promise<number>;
 }
 
 export interface BootTestOptions {

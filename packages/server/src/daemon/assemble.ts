@@ -4,6 +4,8 @@ import { AuditLog } from '../access/audit/audit-log.ts';
 import { initializeAccess } from '../access/initialize.ts';
 import type { DaemonServices } from '../api/daemon-services.ts';
 import { daemonHandlers } from '../api/handlers/index.ts';
+import type { LxcDaemonServices } from '../api/handlers/lxc/services.ts';
+import type { QemuDaemonServices } from '../api/handlers/qemu/services.ts';
 import { EtcdMaintenance } from '../cluster/etcd/maintenance.ts';
 import { clusterTls } from '../cluster/pki/cluster-certificates.ts';
 import { loadCertificate, type NodeCertificate } from '../cluster/pki/node-certificate.ts';
@@ -84,7 +86,7 @@ export async function assembleDaemon(dataDir: string): Promise<Daemon> {
     isOnline: (node) => peers.isOnline(node),
     hasQuorum: () => quorum.hadQuorum,
   });
-  const services: DaemonServices = {
+  const services: QemuDaemonServices & LxcDaemonServices = {
     ...core.services,
     quorum,
     ha,

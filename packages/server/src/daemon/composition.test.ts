@@ -2,7 +2,7 @@ import { allMethods } from '@ryokan/api/method.ts';
 import '@ryokan/api/methods/index.ts';
 import { expect, it } from 'vitest';
 import { HandlerTable } from '../api/handler-table.ts';
-import type { Services } from '../guests/core/services.ts';
+import type { Services } from '../node/services.ts';
 import { sharedHandlers } from './composition.ts';
 
 /** A stub that tolerates any property access or call during handler registration. */

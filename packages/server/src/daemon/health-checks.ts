@@ -2,7 +2,6 @@
 import { initialPasswordCheck } from '../access/health.ts';
 import type { EtcdMaintenance } from '../cluster/etcd/maintenance.ts';
 import { etcdMemberCheck } from '../cluster/etcd/member-check.ts';
-import type { Services } from '../guests/core/services.ts';
 import { guestConfigCheck, pendingReviewsCheck } from '../guests/health.ts';
 import { haProtectionCheck } from '../ha/health.ts';
 import type { HighAvailability } from '../ha/service.ts';
@@ -11,6 +10,7 @@ import type { HealthCheck } from '../host/health-check.ts';
 import type { SpaceWatch } from '../host/space-reserve.ts';
 import { bridgeCheck, firewallCheck } from '../network/health.ts';
 import { acceleratorCheck, type NodeAccelerator } from '../node/accelerator.ts';
+import type { Services } from '../node/services.ts';
 import { storageUsageCheck } from '../storage/health.ts';
 import type { LiveState } from './live-state.ts';
 

@@ -5,7 +5,6 @@ import { lxcStart } from '@ryokan/api/methods/lxc/lxc.ts';
 import { readUserConfig, userCfg } from '../access/access-documents.ts';
 import { nodeOption } from '../config-store/documents/datacenter-options.ts';
 import { AllGuests } from '../guests/core/running-guests.ts';
-import type { Services } from '../guests/core/services.ts';
 import { GuestAddresses, type InterfaceAddresses } from '../guests/guest-addresses.ts';
 import { GuestIndex } from '../guests/guest-index.ts';
 import { containerInterfaces } from '../guests/lxc/interfaces.ts';
@@ -16,6 +15,7 @@ import { QemuMonitor } from '../guests/qemu/monitor/monitor.ts';
 import { memoryInfo } from '../host/process/procfs.ts';
 import { MetricsArchive } from '../metrics/archive.ts';
 import { Sampler, sampleSeconds } from '../metrics/sampler.ts';
+import type { Services } from '../node/services.ts';
 import type { EventHub } from '../status/events.ts';
 import { ResourceTable } from '../status/resources.ts';
 

@@ -3,12 +3,12 @@
  * manager and agent.
  */
 
-import type { Services } from '../guests/core/services.ts';
 import { vmidOf } from './configuration.ts';
 import type { Ending } from './env.ts';
 import type { Load } from './placement/load.ts';
 import { ClusterEnv } from './runtime/cluster-env.ts';
 import { HaLoop } from './runtime/loop.ts';
+import type { HaRuntimeServices } from './runtime/services.ts';
 import { cancelWatchdogTest, concludeWatchdogTest } from './runtime/watchdog-test.ts';
 import { shownState } from './shown-state.ts';
 
@@ -33,7 +33,7 @@ export interface HaSources {
   readonly hasQuorum: () => boolean;
 }
 
-export function createHighAvailability(services: Services, sources: HaSources): HighAvailability {
+export function createHighAvailability(services: HaRuntimeServices, sources: HaSources): HighAvailability {
   const env = new ClusterEnv({
     services,
     isOnline: sources.isOnline,

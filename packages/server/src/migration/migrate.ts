@@ -9,13 +9,13 @@ import { guestLock } from '../guests/core/guest-lock.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { assertGuestUnlocked, type GuestType, requireGuestOwner } from '../guests/core/guest-store.ts';
 import { handOver } from '../guests/core/ownership.ts';
-import type { Services } from '../guests/core/services.ts';
 import { loadLocalGuest, withLockedGuest } from '../guests/guest.ts';
 import { replicationJobs } from '../replication/jobs.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import { assertTargetCompatible } from './preflight.ts';
 import { planReplica } from './replica.ts';
 import type { MigrationRequest } from './request.ts';
+import type { MigrationServices } from './services.ts';
 import { waitForLockedConfig } from './source-lock.ts';
 import { involvedStorages } from './storages.ts';
 import { migrationStrategies } from './strategies.ts';
@@ -23,7 +23,10 @@ import type { MigrationOffer } from './strategy.ts';
 import { cleanUpMigrationTargetUndo } from './undo-names.ts';
 
 /** Throws 'parameter' unless `target` is another node of the cluster. */
-export function assertMigrationTarget({ membership, settings: { node } }: Services, target: string): void {
+export function assertMigrationTarget(
+  { membership, settings: { node } }: MigrationServices,
+  target: string,
+): void {
   if (target === node) throw new ParameterError({ target: msg('migration.sameNode')`target is local node.` });
   if (!membership.members?.nodes[target])
     throw new ParameterError({ target: msg('cluster.noSuchNode')`no such node '${target}'` });
@@ -91,7 +94,7 @@ export async function receiveGuest(
  * the UPID of the migration task, or undefined if the move needed no task and is complete.
  */
 export async function startMigration(
-  services: Services,
+  services: MigrationServices,
   { vmid, target }: Pick<MigrationRequest, 'vmid' | 'target'>,
   user: string,
 ): Promise<string | undefined> {

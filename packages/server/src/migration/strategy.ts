@@ -3,7 +3,6 @@ import type { GuestConfigFile } from '../guests/core/config/config-file.ts';
 import type { GuestDisk } from '../guests/core/driver.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import type { StoredGuest } from '../guests/core/guest-store.ts';
-import type { Services } from '../guests/core/services.ts';
 import type { Guest, LockedGuest } from '../guests/guest.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import type { TargetTask } from '../transfer/target-task.ts';
@@ -11,6 +10,7 @@ import type { HardwareRequirements } from './preflight.ts';
 import type { RemoteMigrationStrategy } from './remote/strategy.ts';
 import type { TargetReplica } from './replica.ts';
 import type { MigrationRequest } from './request.ts';
+import type { MigrationServices } from './services.ts';
 
 export interface MigrationStrategy {
   /** Returns all volumes that the guest needs on the target node, whether they are local or shared. */
@@ -26,7 +26,7 @@ export interface MigrationStrategy {
   /** Receives the guest and takes ownership. `offer` is the one that `send` has made on the source node. */
   receive(migration: IncomingMigration, offer: MigrationOffer): Promise<void>;
   /** Starts the migration task with default options, and returns its UPID. */
-  startTask(services: Services, vmid: number, target: string, user: string): Promise<string>;
+  startTask(services: MigrationServices, vmid: number, target: string, user: string): Promise<string>;
   /** False if HA moves a guest that has only shared volumes by transferring its config, without a task. */
   readonly alwaysNeedsTask: boolean;
   readonly remote: RemoteMigrationStrategy;

@@ -1,13 +1,13 @@
 /** Applies the pending host network config on trial, and coordinates the trial with HA and the firewall. */
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { type AnyText, msg, Text } from '@ryokan/api/text.ts';
-import type { Services } from '../guests/core/services.ts';
 import { armHa, disarmHa } from '../ha/pause.ts';
 import { applyFirewall } from '../network/firewall/guard.ts';
 import { hostNetwork, problemsOf } from '../network/host/overview.ts';
 import { isError } from '../network/host/problems.ts';
 import { assertDraftApplicable, followTrial, startTrial } from '../network/host/trial/trial.ts';
 import type { TaskContext } from '../tasks/task.ts';
+import type { Services } from './services.ts';
 
 interface NetworkTrialRequest {
   readonly node: string;

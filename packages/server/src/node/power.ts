@@ -2,12 +2,12 @@
 import { existsSync } from 'node:fs';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { Services } from '../guests/core/services.ts';
 import { runningVmids } from '../guests/running.ts';
 import { testWatchdog } from '../ha/runtime/watchdog-test.ts';
 import { requireWatchdog } from '../host/hardware/watchdog.ts';
 import { ownsMachine } from '../host/node-settings.ts';
 import { run } from '../host/process/exec.ts';
+import type { Services } from './services.ts';
 
 function assertOwnsMachine({ paths, settings }: Services): void {
   if (ownsMachine(paths)) return;

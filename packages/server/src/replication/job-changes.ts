@@ -1,10 +1,10 @@
 /** Changes to replication jobs that users request. See jobs.ts for the stored format. */
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import type { Membership } from '../cluster/membership.ts';
 import { changeSections, type Section, withValues } from '../config-store/documents/section-document.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import { guestOwner } from '../guests/core/guest-store.ts';
-import type { Services } from '../guests/core/services.ts';
 import { type ReplicationJob, replicationCfg, replicationJobs, requireReplicationJob } from './jobs.ts';
 
 /** Values by their key in `replication.cfg`. Undefined values are ignored. */
@@ -14,7 +14,7 @@ export const vmidOfJob = (id: string): number => Number(id.split('-')[0]);
 
 /** Rejects with 'exists' if the ID is taken, or if the guest already has a job with this target. */
 export async function createReplicationJob(
-  { store, membership }: Pick<Services, 'store' | 'membership'>,
+  { store, membership }: { readonly store: ConfigStore; readonly membership: Membership },
   { id, type, target }: { readonly id: string; readonly type: string; readonly target: string },
   options: JobOptions,
   author: string,

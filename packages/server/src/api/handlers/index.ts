@@ -3,7 +3,6 @@
  * composition.ts for tasks.
  */
 
-import type { DaemonServices } from '../daemon-services.ts';
 import type { HandlerTable } from '../handler-table.ts';
 import { openidHandlers } from './access/access-openid.ts';
 import { auditHandlers } from './access/audit.ts';
@@ -26,6 +25,7 @@ import { lxcHandlers } from './lxc/lxc.ts';
 import { lxcConsoleHandlers } from './lxc/lxc-consoles.ts';
 import { lxcTemplateHandler } from './lxc/lxc-copy.ts';
 import { lxcMigrationCheckHandler } from './lxc/lxc-migration.ts';
+import type { LxcDaemonServices } from './lxc/services.ts';
 import { tunnelSocketHandlers } from './migration/remote-migration.ts';
 import { replicationHandlers } from './migration/replication.ts';
 import { nodeNetworkHandlers } from './network/node-network.ts';
@@ -45,11 +45,12 @@ import { qemuHandlers } from './qemu/qemu.ts';
 import { cloudInitHandlers } from './qemu/qemu-cloudinit.ts';
 import { qemuConsoleHandlers } from './qemu/qemu-consoles.ts';
 import { qemuMigrationCheckHandler } from './qemu/qemu-migration.ts';
+import type { QemuDaemonServices } from './qemu/services.ts';
 import { spiceHandlers } from './qemu/spice.ts';
 import { storageImportHandlers } from './storage/storage-import.ts';
 import { scanHandlers } from './storage/storage-scan.ts';
 
-export function daemonHandlers(table: HandlerTable, services: DaemonServices): void {
+export function daemonHandlers(table: HandlerTable, services: QemuDaemonServices & LxcDaemonServices): void {
   openidHandlers(table, services);
   clusterHandlers(table, services);
   clusterConfigHandlers(table, services);

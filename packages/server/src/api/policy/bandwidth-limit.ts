@@ -1,6 +1,6 @@
 /** Decides which bandwidth limit applies to the copies of a user. */
 import { bandwidthLimit, type CopyOperation, type LimitFor } from '../../guests/core/copy/bandwidth.ts';
-import type { Services } from '../../guests/core/services.ts';
+import type { Services } from '../../node/services.ts';
 
 /**
  * Returns a function that computes the bandwidth limit for a set of storages. Administrators of those

@@ -1,7 +1,8 @@
 /** Permission checks for migrations within the cluster. */
-import type { Services } from '../../guests/core/services.ts';
+
 import { assertMigrationTarget, checkMigration } from '../../migration/migrate.ts';
 import type { MigrationRequest } from '../../migration/request.ts';
+import type { Services } from '../../node/services.ts';
 import type { Call } from '../handler-table.ts';
 
 /**

@@ -3,7 +3,7 @@
  * guest.
  */
 import { assertPoolExists } from '../../access/pools.ts';
-import type { Services } from '../../guests/core/services.ts';
+import type { Services } from '../../node/services.ts';
 import type { Call } from '../handler-table.ts';
 
 /** Throws 403 if the caller may not see the pool. Also throws if the pool does not exist. */

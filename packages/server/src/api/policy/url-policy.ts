@@ -1,7 +1,7 @@
 /** Decides which addresses the node may fetch URLs from on behalf of a user. */
 import { datacenterOption } from '../../config-store/documents/datacenter-options.ts';
-import type { Services } from '../../guests/core/services.ts';
 import type { EgressPolicy } from '../../host/net/egress-policy.ts';
+import type { Services } from '../../node/services.ts';
 
 /** Node administrators may use any address. Other users are limited by the datacenter option `url-reach`. */
 export function urlReach({ access, settings, store }: Services, user: string): EgressPolicy {

@@ -6,12 +6,12 @@ import { textOf } from '@ryokan/api/errors.ts';
 import { msg, withTexts } from '@ryokan/api/text.ts';
 import { claimGuest } from '../../guests/core/guest-store.ts';
 import { VmidAssigner } from '../../guests/core/next-vmid.ts';
-import type { Services } from '../../guests/core/services.ts';
 import { withLockedGuest } from '../../guests/guest.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { RateLimit } from '../../util/rate-limit.ts';
 import { updateBackupState } from '../guest-state.ts';
 import { commitTemporaryGuest, dropGuest } from '../restore/temporary-guest.ts';
+import type { BackupServices } from '../services.ts';
 import { strategyFor } from '../strategies.ts';
 import type { BootTestOptions, RestoreOptions } from '../strategy.ts';
 
@@ -20,7 +20,7 @@ import type { BootTestOptions, RestoreOptions } from '../strategy.ts';
  * time.
  */
 export async function bootTest(
-  services: Services,
+  services: BackupServices,
   options: BootTestOptions,
   task: TaskContext,
 ): Promise<void> {
@@ -38,7 +38,11 @@ export async function bootTest(
   }
 }
 
-async function testGuest(services: Services, options: BootTestOptions, task: TaskContext): Promise<number> {
+async function testGuest(
+  services: BackupServices,
+  options: BootTestOptions,
+  task: TaskContext,
+): Promise<number> {
   const { store, settings } = services;
   const strategy = strategyFor(options.source);
   const { driver, bootTester, nameKey } = strategy;

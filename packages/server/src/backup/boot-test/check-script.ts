@@ -2,15 +2,15 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { msg } from '@ryokan/api/text.ts';
 import { runApprovedScript } from '../../guests/core/hookscript.ts';
-import type { Services } from '../../guests/core/services.ts';
 import type { TaskContext } from '../../tasks/task.ts';
+import type { BackupServices } from '../services.ts';
 
 /** Interval in ms for polling a booting guest. */
 export const pollIntervalMs = 1000;
 
 /** Retries the script until it succeeds. */
 export async function waitForScript(
-  services: Services,
+  services: BackupServices,
   vmid: number,
   script: string,
   signal: AbortSignal,

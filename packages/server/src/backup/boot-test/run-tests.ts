@@ -4,12 +4,12 @@ import { randomInt } from 'node:crypto';
 import { messageOf, RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { isDeduplicated } from '@ryokan/api/schema/volume-id.ts';
 import { msg, withTexts } from '@ryokan/api/text.ts';
-import type { Services } from '../../guests/core/services.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { updateBackupState } from '../guest-state.ts';
 import { type GuestResult, reportRun } from '../report.ts';
 import { withBackup } from '../restore/source.ts';
 import type { BackupGuest } from '../run.ts';
+import type { BackupServices } from '../services.ts';
 import { strategyFor } from '../strategies.ts';
 import { findDamagedParts } from '../verify.ts';
 import { bootTest } from './boot-test.ts';
@@ -22,7 +22,7 @@ const bootTimeoutSeconds = 600;
  * backup itself succeeded.
  */
 export async function testBackups(
-  services: Services,
+  services: BackupServices,
   which: 'random' | 'all',
   results: readonly GuestResult[],
   task: TaskContext,
@@ -47,7 +47,7 @@ export async function testBackups(
 
 /** Runs a test-only job, which tests the newest backup on the storage for every guest or for a random one. */
 export async function testNewest(
-  services: Services,
+  services: BackupServices,
   options: Parameters<typeof reportRun>[1],
   storage: string,
   guests: readonly BackupGuest[],
@@ -85,7 +85,7 @@ export async function testNewest(
  * Verifies a deduplicated backup by reading all of it. Archives are skipped because they have no checksums.
  */
 async function verifyResult(
-  services: Services,
+  services: BackupServices,
   result: GuestResult,
   task: TaskContext,
 ): Promise<GuestResult> {
@@ -106,7 +106,11 @@ async function verifyResult(
   return { ...result, test: String(problem) };
 }
 
-async function runBootTest(services: Services, result: GuestResult, task: TaskContext): Promise<GuestResult> {
+async function runBootTest(
+  services: BackupServices,
+  result: GuestResult,
+  task: TaskContext,
+): Promise<GuestResult> {
   const { vmid, volid: volume = '' } = result;
   const markers = { marker: undefined, screenMarker: undefined, script: undefined };
   const options = { storage: undefined, ...markers, timeout: bootTimeoutSeconds };

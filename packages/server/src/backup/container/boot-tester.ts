@@ -3,11 +3,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { Services } from '../../guests/core/services.ts';
 import type { LockedGuest } from '../../guests/guest.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { withTimeLimit } from '../../util/timeout.ts';
 import { waitForScript } from '../boot-test/check-script.ts';
+import type { BackupServices } from '../services.ts';
 import type { BootTester, BootTestOptions } from '../strategy.ts';
 import { containerRestorer } from './restore-container.ts';
 
@@ -23,7 +23,7 @@ export const containerBootTester: BootTester = {
  * perform a stricter check.
  */
 async function boot(
-  services: Services,
+  services: BackupServices,
   guest: LockedGuest,
   { script, timeout }: BootTestOptions,
   task: TaskContext,

@@ -9,7 +9,6 @@ import { textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
 import { update } from '../../config-store/store.ts';
-import type { Services } from '../../guests/core/services.ts';
 import { syncFolder } from '../../host/files.ts';
 import { run } from '../../host/process/exec.ts';
 import { openSqlite } from '../../host/sqlite.ts';
@@ -18,6 +17,7 @@ import type { Datastore } from '../../storage/datastore/datastore.ts';
 import { stagingPath } from '../../storage/uploads/staging.ts';
 import { stagedFileUndo } from '../../storage/uploads/undos.ts';
 import type { TaskContext } from '../../tasks/task.ts';
+import type { BackupServices } from '../services.ts';
 import { newRecoveryKey, sealFile } from './sealed-file.ts';
 
 /** Path of the JSON document `{ "publicKey": "<hexadecimal>", "created": <seconds since the epoch> }`. */
@@ -44,7 +44,11 @@ const machineFiles = ['/etc/network/interfaces', '/etc/hosts', '/etc/fstab'];
  * Stores the copy next to the storage's backups. A failure is only a warning, because the guest backups are
  * unaffected.
  */
-export async function storeNodeCopy(services: Services, storage: string, task: TaskContext): Promise<void> {
+export async function storeNodeCopy(
+  services: BackupServices,
+  storage: string,
+  task: TaskContext,
+): Promise<void> {
   const key = knownKey(services.store);
   if (!key) {
     task.log(
@@ -75,7 +79,7 @@ export async function storeNodeCopy(services: Services, storage: string, task: T
 
 /** Stages the copy on this node and uploads it to a backup server or bucket. */
 async function sendCopy(
-  services: Services,
+  services: BackupServices,
   datastore: Datastore,
   name: string,
   publicKey: string,
@@ -92,7 +96,7 @@ async function sendCopy(
 }
 
 async function writeCopy(
-  { paths }: Services,
+  { paths }: BackupServices,
   target: string,
   publicKey: string,
   task: TaskContext,

@@ -3,7 +3,7 @@ import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
 import { assertGuestUnlocked, type GuestType, salvageGuest } from '../../guests/core/guest-store.ts';
-import type { Services } from '../../guests/core/services.ts';
+import type { BackupServices } from '../services.ts';
 import { backupStrategies } from '../strategies.ts';
 import { type BackupSource, guestTypeOf } from './source.ts';
 
@@ -28,7 +28,7 @@ export async function configToRestore(
 /**
  * Throws if one of the original storages does not exist, which can happen with a backup from another cluster.
  */
-export function assertStoragesExist({ storage }: Services, storageIds: readonly string[]): void {
+export function assertStoragesExist({ storage }: BackupServices, storageIds: readonly string[]): void {
   const known = new Set(storage.configs().map((config) => config.storage));
   const missing = storageIds.find((storageId) => !known.has(storageId));
   if (missing === undefined) return;
@@ -41,7 +41,7 @@ export function assertStoragesExist({ storage }: Services, storageIds: readonly 
 
 /** Throws unless a restore may replace the guest that has this VMID. */
 export function assertReplaceable(
-  services: Services,
+  services: BackupServices,
   type: GuestType,
   vmid: number,
   owner: { readonly type: GuestType; readonly node: string },

@@ -7,12 +7,12 @@ import { addUnused, dropVolume } from '../../guests/core/copy/volume-switch.ts';
 import { guestLock } from '../../guests/core/guest-lock.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { guestOwner, updateGuestConfigFile, usedVmids } from '../../guests/core/guest-store.ts';
-import type { Services } from '../../guests/core/services.ts';
 import { guestDrivers } from '../../guests/drivers.ts';
 import { loadLocalGuest } from '../../guests/guest.ts';
 import { guarded } from '../../host/unexpected-errors.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { type BackupState, backupState, updateBackupState } from '../guest-state.ts';
+import type { BackupServices } from '../services.ts';
 import type { BackupStrategy } from '../strategy.ts';
 import { classifyOldVolumes, type Replacement } from './replaced-volumes.ts';
 
@@ -55,7 +55,7 @@ export async function keepOldVolumes(
 const checkIntervalMs = 3600_000;
 
 /** Periodically removes replaced disks that have expired. Returns a function that stops the timer. */
-export function startReplacedDiskExpiry(services: Services): () => void {
+export function startReplacedDiskExpiry(services: BackupServices): () => void {
   const log = {
     log: (line: AnyText) => services.log.info(String(line)),
     warn: (line: AnyText) => services.log.warn(String(line)),

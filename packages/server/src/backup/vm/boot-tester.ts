@@ -7,7 +7,6 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { updateGuestConfigFile } from '../../guests/core/guest-store.ts';
-import type { Services } from '../../guests/core/services.ts';
 import type { LockedGuest } from '../../guests/guest.ts';
 import { withGuestAgent } from '../../guests/qemu/agent/agent.ts';
 import { hasAgent, withQmp } from '../../guests/qemu/lifecycle/power.ts';
@@ -17,6 +16,7 @@ import type { TaskContext } from '../../tasks/task.ts';
 import { withTimeLimit } from '../../util/timeout.ts';
 import { pollIntervalMs, waitForScript } from '../boot-test/check-script.ts';
 import { showsText, textInPicture } from '../boot-test/screen-text.ts';
+import type { BackupServices } from '../services.ts';
 import type { BootTester, BootTestOptions } from '../strategy.ts';
 import { withOverlays } from './overlays.ts';
 import { restoreVmDisks } from './restore-vm.ts';
@@ -43,7 +43,7 @@ export const vmBootTester: BootTester = {
 export const screenshotPath = (root: string, vmid: number): string => join(root, 'boot-tests', `${vmid}.png`);
 
 async function boot(
-  services: Services,
+  services: BackupServices,
   guest: LockedGuest,
   options: BootTestOptions,
   task: TaskContext,
@@ -81,7 +81,7 @@ async function boot(
 
 /** Waits for every boot signal that the options specify, or for the guest agent if they specify none. */
 async function waitForBootSignals(
-  services: Services,
+  services: BackupServices,
   vmid: number,
   { vmid: original, marker, screenMarker, script }: BootTestOptions,
   limit: AbortSignal,
@@ -106,7 +106,7 @@ async function waitForBootSignals(
  */
 const ocrIntervalMs = 3000;
 
-async function waitForAgent(services: Services, vmid: number, signal: AbortSignal): Promise<void> {
+async function waitForAgent(services: BackupServices, vmid: number, signal: AbortSignal): Promise<void> {
   for (;;) {
     signal.throwIfAborted();
     const isResponding = await withGuestAgent(services, vmid, (agent) => agent.call('guest-ping'), {
@@ -143,7 +143,7 @@ async function waitForSerialMarker(socket: string, marker: string, signal: Abort
 }
 
 async function waitForScreenMarker(
-  services: Services,
+  services: BackupServices,
   vmid: number,
   original: number,
   marker: string,
@@ -167,7 +167,7 @@ async function waitForScreenMarker(
   );
 }
 
-async function takeScreenshot(services: Services, vmid: number, original: number): Promise<void> {
+async function takeScreenshot(services: BackupServices, vmid: number, original: number): Promise<void> {
   // QEMU can only write where its own user has access, so the screenshot is moved to the node's data
   // directory afterward.
   const written = join(services.paths.qemuRun, `${vmid}.png`);

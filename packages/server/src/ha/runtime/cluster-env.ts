@@ -15,7 +15,6 @@ import type { Write } from '../../config-store/store.ts';
 import { guestOwner, lockOf, withoutConfigLock } from '../../guests/core/guest-store.ts';
 import { epochOf } from '../../guests/core/ha-start.ts';
 import { handOver } from '../../guests/core/ownership.ts';
-import type { Services } from '../../guests/core/services.ts';
 import { isGuestRunning } from '../../guests/drivers.ts';
 import { notify } from '../../notifications/outbox.ts';
 import { type Configuration, haPaths, readConfiguration, sidOf, vmidOf } from '../configuration.ts';
@@ -27,6 +26,7 @@ import { failureEvent, type NodeFailure } from './failure-report.ts';
 import { GuestActions } from './guest-actions.ts';
 import { nodeBlockingReason } from './node-eligibility.ts';
 import { Protection } from './protection.ts';
+import type { HaRuntimeServices } from './services.ts';
 
 /**
  * Time without a heartbeat after which a node counts as offline. It allows for an etcd leader election, which
@@ -37,7 +37,7 @@ const etcdTimeoutMs = 2000;
 const author = 'ha';
 
 export interface ClusterEnvParts {
-  readonly services: Services;
+  readonly services: HaRuntimeServices;
   /** Whether another node responds to this one. Used for nodes that have not written a heartbeat yet. */
   readonly isOnline: (node: string) => boolean;
   readonly hasQuorum: () => boolean;
@@ -49,7 +49,7 @@ export interface ClusterEnvParts {
 export class ClusterEnv implements Env {
   readonly node: string;
   readonly protection: Protection;
-  private readonly services: Services;
+  private readonly services: HaRuntimeServices;
   private readonly liveness: PeerLiveness;
   private readonly lock: ManagerLock;
   private readonly work: GuestActions;
@@ -298,7 +298,7 @@ export class ClusterEnv implements Env {
   }
 
   private async commit(
-    conditions: Parameters<Services['store']['commit']>[0],
+    conditions: Parameters<HaRuntimeServices['store']['commit']>[0],
     writes: readonly Write[],
   ): Promise<boolean> {
     try {

@@ -7,13 +7,13 @@ import { messageOf } from '@ryokan/api/errors.ts';
 import { nodeReplicationRun } from '@ryokan/api/methods/migration/replication.ts';
 import { guestOwner } from '../../guests/core/guest-store.ts';
 import { epochOf } from '../../guests/core/ha-start.ts';
-import type { Services } from '../../guests/core/services.ts';
 import { guestDriver, isGuestRunning } from '../../guests/drivers.ts';
 import { powerMethods } from '../../guests/power-methods.ts';
 import { startMigration } from '../../migration/migrate.ts';
 import { replicationJobs } from '../../replication/jobs.ts';
 import { vmidOf } from '../configuration.ts';
 import type { Outcome, Work } from '../env.ts';
+import type { HaRuntimeServices } from './services.ts';
 
 /** User that HA runs its tasks as. */
 const author = 'root@pam';
@@ -24,7 +24,7 @@ export class GuestActions {
   private readonly outcomes = new Map<string, Outcome>();
 
   constructor(
-    private readonly services: Services,
+    private readonly services: HaRuntimeServices,
     private readonly onEnd: () => void,
   ) {}
 

@@ -18,12 +18,12 @@ import { limits } from '../../cluster/fencing/keys.ts';
 import { type HeartbeatSettings, heartbeatSettings } from '../../cluster/fencing/settings.ts';
 import { guestOwner } from '../../guests/core/guest-store.ts';
 import { haGuests } from '../../guests/core/ha-start.ts';
-import type { Services } from '../../guests/core/services.ts';
 import { readTextIfPresent, writeFileAtomic } from '../../host/files.ts';
 import { requireWatchdog } from '../../host/hardware/watchdog.ts';
 import { recordUnexpected } from '../../host/unexpected-errors.ts';
 import { acceptSingleLink, assertSecondLink, hasOneLink } from '../single-link.ts';
 import { resetReason } from './reset-reason.ts';
+import type { HaRuntimeServices } from './services.ts';
 import { assertWatchdogTested, isLabWatchdog } from './watchdog-test.ts';
 
 const pollIntervalMs = 1000;
@@ -40,7 +40,7 @@ export class Protection {
   private closed = false;
   private working: Promise<void> = Promise.resolve();
 
-  constructor(private readonly services: Services) {}
+  constructor(private readonly services: HaRuntimeServices) {}
 
   open(): void {
     void this.run();

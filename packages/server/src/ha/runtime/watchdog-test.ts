@@ -9,11 +9,11 @@ import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { testWatchdogCommand } from '../../cluster/fencing/guard.ts';
-import type { Services } from '../../guests/core/services.ts';
 import { readTextIfPresent, writeFileAtomic } from '../../host/files.ts';
 import type { Watchdog } from '../../host/hardware/watchdog.ts';
 import { changeSettings, readSettings } from '../../host/node-settings.ts';
 import type { DataPaths } from '../../host/paths.ts';
+import type { HaRuntimeServices } from './services.ts';
 
 interface TestMarker {
   readonly identity: string;
@@ -31,7 +31,7 @@ export const isLabWatchdog = async ({ path }: Watchdog): Promise<boolean> => (aw
 
 /** Throws 'state' if the watchdog has never reset this machine in a test. */
 export function assertWatchdogTested(
-  { paths, settings }: Pick<Services, 'paths' | 'settings'>,
+  { paths, settings }: Pick<HaRuntimeServices, 'paths' | 'settings'>,
   { identity }: Watchdog,
 ): void {
   if (readSettings(paths).testedWatchdog === identity) return;
@@ -57,7 +57,10 @@ export async function testWatchdog(paths: DataPaths, { path, identity }: Watchdo
  * Runs at daemon startup and marks the watchdog as tested if a test has reset the machine. A clean shutdown
  * removes the marker, so it does not count as a reset.
  */
-export async function concludeWatchdogTest({ paths, log }: Pick<Services, 'paths' | 'log'>): Promise<void> {
+export async function concludeWatchdogTest({
+  paths,
+  log,
+}: Pick<HaRuntimeServices, 'paths' | 'log'>): Promise<void> {
   const text = readTextIfPresent(markerFile(paths));
   if (text === undefined) return;
   const { identity, boot } = JSON.parse(text) as TestMarker;

@@ -5,8 +5,8 @@ import type { ParamsOf, ResultOf } from '@ryokan/api/method.ts';
 import type { clusterAdmit, clusterPreview } from '@ryokan/api/methods/cluster/cluster-config.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { membersPath, peerPort, requireMembers } from '../../cluster/members-document.ts';
-import type { Services } from '../../guests/core/services.ts';
 import { apiVersion as productVersion } from '../../host/version.ts';
+import type { Services } from '../services.ts';
 import { probePort } from './port-probe.ts';
 import { joinApiVersion } from './preflight.ts';
 

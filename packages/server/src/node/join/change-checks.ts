@@ -16,9 +16,9 @@ import { isOwnAddress } from '../../cluster/pki/cluster-certificates.ts';
 import { quorumLoss } from '../../cluster/quorum.ts';
 import { requestNode } from '../../cluster/rpc/node-request.ts';
 import { guestPrefix, parseGuestPath } from '../../guests/core/guest-store.ts';
-import type { Services } from '../../guests/core/services.ts';
 import { errorCode } from '../../host/files.ts';
 import type { NodeAddress } from '../../host/net/peer-https-agent.ts';
+import type { Services } from '../services.ts';
 import { probePort } from './port-probe.ts';
 import {
   type Check,

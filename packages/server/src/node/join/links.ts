@@ -9,8 +9,8 @@ import { msg } from '@ryokan/api/text.ts';
 import { addressesOf } from '../../cluster/members-document.ts';
 import type { Self } from '../../cluster/membership.ts';
 import { readNodeCertificate } from '../../cluster/pki/node-certificate.ts';
-import type { Services } from '../../guests/core/services.ts';
 import { nodeAddress } from '../../host/node-settings.ts';
+import type { Services } from '../services.ts';
 import { assertChecksPassed, checkLink } from './change-checks.ts';
 
 const link = Type.Object({

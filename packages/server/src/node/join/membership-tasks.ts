@@ -1,10 +1,10 @@
 /** The tasks that create and leave a cluster. See join-task.ts for joining. */
 import { msg } from '@ryokan/api/text.ts';
 import { guestOwner } from '../../guests/core/guest-store.ts';
-import type { Services } from '../../guests/core/services.ts';
 import { purgeResource } from '../../ha/documents.ts';
 import { keptReplicaNotices, replicatedGuests } from '../../replication/target/after-leave.ts';
 import type { TaskContext } from '../../tasks/task.ts';
+import type { Services } from '../services.ts';
 import { assertChecksPassed, checkClusterCreation, checkNodeRemoval } from './change-checks.ts';
 import { type Links, selfOf } from './links.ts';
 import type { Check } from './preflight.ts';

@@ -5,8 +5,8 @@ import { update } from '../../config-store/store.ts';
 import { settleRenameUndo } from '../../guests/core/copy/undo-names.ts';
 import { guestLock } from '../../guests/core/guest-lock.ts';
 import { guestOwner, guestPath } from '../../guests/core/guest-store.ts';
-import type { Services } from '../../guests/core/services.ts';
 import type { TaskContext } from '../../tasks/task.ts';
+import type { Services } from '../services.ts';
 
 /** Returns the IDs of the volumes named after a VMID, from all sections of a config. */
 export function volumesNamedAfter(text: string, vmid: number): string[] {

@@ -10,7 +10,7 @@ import { effectivePermissions } from '../../../access/capabilities.ts';
 import { type ConsideredRule, considerRules, explain, subjectsOf } from '../../../access/explain.ts';
 import { privilegesOnPath } from '../../../access/permissions.ts';
 import { isPrivilege, splitTokenId, type UserConfigView } from '../../../access/user-config.ts';
-import type { Services } from '../../../guests/core/services.ts';
+import type { Services } from '../../../node/services.ts';
 import { canModifyPath } from '../../authorize.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 

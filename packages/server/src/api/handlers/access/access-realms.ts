@@ -33,7 +33,7 @@ import {
 } from '../../../access/realms/realm-config.ts';
 import { runSync } from '../../../access/realms/sync-task.ts';
 import { validateRealm } from '../../../access/realms/validation.ts';
-import type { Services } from '../../../guests/core/services.ts';
+import type { Services } from '../../../node/services.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 import { urlReach } from '../../policy/url-policy.ts';
 

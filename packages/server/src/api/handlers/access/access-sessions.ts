@@ -4,7 +4,7 @@ import { sessionEnd, sessionList, sessionRenew } from '@ryokan/api/methods/acces
 import { msg } from '@ryokan/api/text.ts';
 import { readUserConfig } from '../../../access/access-documents.ts';
 import { authorizeManageSubject } from '../../../access/delegation.ts';
-import type { Services } from '../../../guests/core/services.ts';
+import type { Services } from '../../../node/services.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 import { visibleUsers } from '../../policy/visible-users.ts';
 import { cookieReply, logoutReply } from '../../session-cookie.ts';

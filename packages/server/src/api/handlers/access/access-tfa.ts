@@ -20,7 +20,7 @@ import { requireFactor } from '../../../access/second-factor/factor-changes.ts';
 import { type FactorInfo, factorsOf, listFactors } from '../../../access/second-factor/tfa-config.ts';
 import { requireRelyingParty } from '../../../access/second-factor/webauthn.ts';
 import { rootUser } from '../../../access/user-config.ts';
-import type { Services } from '../../../guests/core/services.ts';
+import type { Services } from '../../../node/services.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 import { confirmPassword } from '../../policy/confirm-password.ts';
 import { visibleUsers } from '../../policy/visible-users.ts';

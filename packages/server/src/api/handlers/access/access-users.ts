@@ -33,7 +33,7 @@ import {
   removeGroup,
   removeUser,
 } from '../../../access/users.ts';
-import type { Services } from '../../../guests/core/services.ts';
+import type { Services } from '../../../node/services.ts';
 import type { HandlerTable } from '../../handler-table.ts';
 import { groupViewPrivileges } from '../../policy/readable-lines.ts';
 import { visibleUsers } from '../../policy/visible-users.ts';

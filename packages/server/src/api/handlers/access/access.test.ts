@@ -7,8 +7,8 @@ import { Ajv } from 'ajv';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { editAccess } from '../../../access/access-documents.ts';
 import { ensureTicketKeys } from '../../../access/auth/keys.ts';
-import type { Services } from '../../../guests/core/services.ts';
 import { dataPaths } from '../../../host/paths.ts';
+import type { Services } from '../../../node/services.ts';
 import { Dispatcher } from '../../dispatcher.ts';
 import { type AccessApi, accessApi } from './access-api.fixture.ts';
 

@@ -30,7 +30,7 @@ import { splitUserId } from '../../../access/realms/realm.ts';
 import { changeRole, createRole, removeRole } from '../../../access/roles.ts';
 import { isPrivilege, rolePrivileges, rootUser } from '../../../access/user-config.ts';
 import { setPassword } from '../../../access/users.ts';
-import type { Services } from '../../../guests/core/services.ts';
+import type { Services } from '../../../node/services.ts';
 import { childrenOf } from '../../directory.ts';
 import type { HandlerTable } from '../../handler-table.ts';
 import { confirmPassword } from '../../policy/confirm-password.ts';

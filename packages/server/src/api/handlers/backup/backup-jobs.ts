@@ -37,7 +37,7 @@ import {
 } from '../../../config-store/documents/section-document.ts';
 import { isInDryRun } from '../../../config-store/dry-run.ts';
 import { approveScript } from '../../../guests/core/hookscript.ts';
-import type { Services } from '../../../guests/core/services.ts';
+import type { Services } from '../../../node/services.ts';
 import { isEnabled, jobs, nextRun, removeJob, requireJob } from '../../../tasks/jobs.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';

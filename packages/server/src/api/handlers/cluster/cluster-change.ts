@@ -12,12 +12,12 @@ import {
   clusterSetLinks,
 } from '@ryokan/api/methods/cluster/cluster-config.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
-import type { Services } from '../../../guests/core/services.ts';
 import { checkClusterCreation, checkNodeRemoval } from '../../../node/join/change-checks.ts';
 import { joinCluster, prepareJoin } from '../../../node/join/join-task.ts';
 import { resolveLinks, selfOf } from '../../../node/join/links.ts';
 import { createCluster, leaveCluster, leaveFormerCluster } from '../../../node/join/membership-tasks.ts';
 import type { Check } from '../../../node/join/preflight.ts';
+import type { Services } from '../../../node/services.ts';
 import type { HandlerTable } from '../../handler-table.ts';
 
 export function clusterTaskHandlers(table: HandlerTable, services: Services): void {

@@ -17,7 +17,7 @@ import { requireRealm } from '../../../access/realms/realm-config.ts';
 import { realmSyncType } from '../../../access/realms/sync-job.ts';
 import { type Section, sectionValue, withValues } from '../../../config-store/documents/section-document.ts';
 import type { ConfigStore } from '../../../config-store/store.ts';
-import type { Services } from '../../../guests/core/services.ts';
+import type { Services } from '../../../node/services.ts';
 import {
   changeJob,
   createJob,

@@ -25,7 +25,7 @@ import {
   suspendAction,
 } from '../../../guests/bulk-action.ts';
 import { guestOwner, requireGuestOwner, usedVmids } from '../../../guests/core/guest-store.ts';
-import type { Services } from '../../../guests/core/services.ts';
+import type { Services } from '../../../node/services.ts';
 import { childrenOf } from '../../directory.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 

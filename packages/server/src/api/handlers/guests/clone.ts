@@ -10,8 +10,8 @@ import { type ClonePlan, cloneGuest, planClone } from '../../../guests/core/copy
 import type { GuestDriver } from '../../../guests/core/driver.ts';
 import { claimGuest } from '../../../guests/core/guest-store.ts';
 import { authorizeAllocateSpace } from '../../../guests/core/permissions.ts';
-import type { Services } from '../../../guests/core/services.ts';
 import { guestDrivers } from '../../../guests/drivers.ts';
+import type { Services } from '../../../node/services.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 import { bandwidthLimitFor } from '../../policy/bandwidth-limit.ts';
 import { authorizePoolUse } from '../../policy/pool-access.ts';

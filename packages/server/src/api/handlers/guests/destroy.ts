@@ -6,10 +6,10 @@ import { forgetGuest } from '../../../access/acl.ts';
 import { planDestroy } from '../../../guests/core/destroy.ts';
 import type { DestroyOptions, GuestDriver } from '../../../guests/core/driver.ts';
 import { authorizeSkiplock } from '../../../guests/core/permissions.ts';
-import type { Services } from '../../../guests/core/services.ts';
 import { guestDrivers } from '../../../guests/drivers.ts';
 import { withLockedGuest } from '../../../guests/guest.ts';
 import { assertNotHaManaged, purgeResource } from '../../../ha/documents.ts';
+import type { Services } from '../../../node/services.ts';
 import type { HandlerTable, TaskHandler } from '../../handler-table.ts';
 
 interface DestroyParams {

@@ -3,9 +3,9 @@
 import { lxcRescan } from '@ryokan/api/methods/lxc/lxc-volumes.ts';
 import { qemuRescan } from '@ryokan/api/methods/qemu/qemu-copy.ts';
 import { readGuest } from '../../../guests/core/guest-store.ts';
-import type { Services } from '../../../guests/core/services.ts';
 import { guestDrivers } from '../../../guests/drivers.ts';
 import { rescanDisks } from '../../../guests/rescan.ts';
+import type { Services } from '../../../node/services.ts';
 import type { HandlerTable } from '../../handler-table.ts';
 
 const methods = { qemu: qemuRescan, lxc: lxcRescan } as const;

@@ -18,7 +18,6 @@ import {
 } from '@ryokan/api/methods/qemu/qemu-snapshots.ts';
 import type { GuestDriver } from '../../../guests/core/driver.ts';
 import { assertGuestUnlocked, readGuest } from '../../../guests/core/guest-store.ts';
-import type { Services } from '../../../guests/core/services.ts';
 import { removeSnapshot } from '../../../guests/core/snapshots/removal.ts';
 import { assertCanRollBack, rollbackGuest } from '../../../guests/core/snapshots/rollback.ts';
 import { sectionOf, snapshotRows } from '../../../guests/core/snapshots/section.ts';
@@ -29,6 +28,7 @@ import {
 } from '../../../guests/core/snapshots/snapshot.ts';
 import { guestDrivers } from '../../../guests/drivers.ts';
 import { withLockedGuest } from '../../../guests/guest.ts';
+import type { Services } from '../../../node/services.ts';
 import { childrenOf } from '../../directory.ts';
 import type { HandlerTable } from '../../handler-table.ts';
 

@@ -1,8 +1,8 @@
 /** Tasks that submit requests to the HA manager. */
 import { haRequestMigrate, haRequestStart, haRequestStop } from '@ryokan/api/methods/ha/ha-requests.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { Services } from '../../../guests/core/services.ts';
 import { changeResource, configuredSid, queueCommands, stopResource } from '../../../ha/documents.ts';
+import type { Services } from '../../../node/services.ts';
 import type { HandlerTable } from '../../handler-table.ts';
 
 export function haRequestHandlers(table: HandlerTable, { store }: Services): void {

@@ -5,9 +5,9 @@ import { lxcMoveVolume, lxcTemplate } from '@ryokan/api/methods/lxc/lxc-copy.ts'
 import { checkMove, parseDiskMoveRequest } from '../../../guests/core/copy/move-request.ts';
 import { reassignDisk } from '../../../guests/core/copy/reassign.ts';
 import { makeTemplate } from '../../../guests/core/copy/template.ts';
-import type { Services } from '../../../guests/core/services.ts';
 import { moveContainerVolume, planContainerMove } from '../../../guests/lxc/copy/move-volume.ts';
 import { lxcDriver } from '../../../guests/lxc/driver.ts';
+import type { Services } from '../../../node/services.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import type { HandlerTable } from '../../handler-table.ts';
 import { withUndo } from '../../inline-change.ts';

@@ -7,7 +7,6 @@ import {
   lxcTargetTask,
   lxcVolumesSent,
 } from '@ryokan/api/methods/migration/lxc-migration.ts';
-import type { Services } from '../../../guests/core/services.ts';
 import { loadLocalGuest } from '../../../guests/guest.ts';
 import { migrationTargets } from '../../../ha/migration-targets.ts';
 import { boundMounts, localTrees } from '../../../migration/lxc/plan.ts';
@@ -15,6 +14,7 @@ import { migrateGuest, receiveGuest } from '../../../migration/migrate.ts';
 import { parseNameMapping } from '../../../migration/name-mapping.ts';
 import type { MigrationRequest } from '../../../migration/request.ts';
 import type { MigrationOffer } from '../../../migration/strategy.ts';
+import type { Services } from '../../../node/services.ts';
 import { streamAddressOf } from '../../../transfer/endpoint.ts';
 import { markSent, pollTargetEndpoint } from '../../../transfer/endpoint-file.ts';
 import type { DaemonServices } from '../../daemon-services.ts';

@@ -11,7 +11,6 @@ import { msg } from '@ryokan/api/text.ts';
 import { addToPool } from '../../../access/pools.ts';
 import { claimGuest } from '../../../guests/core/guest-store.ts';
 import { authorizeTagChange } from '../../../guests/core/permissions.ts';
-import type { Services } from '../../../guests/core/services.ts';
 import { withLockedGuest } from '../../../guests/guest.ts';
 import { changeOf } from '../../../guests/lxc/config-change.ts';
 import {
@@ -29,6 +28,7 @@ import { containerLock } from '../../../guests/lxc/lifecycle/power.ts';
 import { authorizeLxcCreate } from '../../../guests/lxc/permissions.ts';
 import { resizeTarget, resizeVolume } from '../../../guests/lxc/volumes/resize.ts';
 import { manageNewGuest } from '../../../ha/documents.ts';
+import type { Services } from '../../../node/services.ts';
 import { authorizeVolumeRead } from '../../../storage/volume-access.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { RateLimit } from '../../../util/rate-limit.ts';

@@ -2,7 +2,6 @@
 
 import { lxcCheck, lxcMount, lxcTrim, lxcUnmount } from '@ryokan/api/methods/lxc/lxc-volumes.ts';
 import { assertLocalGuestUnlocked, readGuest } from '../../../guests/core/guest-store.ts';
-import type { Services } from '../../../guests/core/services.ts';
 import {
   assertContainerMountable,
   checkTarget,
@@ -11,6 +10,7 @@ import {
   trimVolumes,
   unmountContainer,
 } from '../../../guests/lxc/maintenance.ts';
+import type { Services } from '../../../node/services.ts';
 import type { HandlerTable } from '../../handler-table.ts';
 
 export function lxcVolumeHandlers(table: HandlerTable, services: Services): void {

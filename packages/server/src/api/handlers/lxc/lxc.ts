@@ -34,17 +34,17 @@ import { lxcRunPaths } from '../../../guests/lxc/run-paths.ts';
 import { planContainerUpdate, type UpdateOptions, updateContainer } from '../../../guests/lxc/update.ts';
 import { guestHaStatus } from '../../../ha/cluster-state.ts';
 import { mountedSpace } from '../../../host/mounted-space.ts';
-import type { DaemonServices } from '../../daemon-services.ts';
 import { childrenOf } from '../../directory.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 import { assertHotplugged, withUndo } from '../../inline-change.ts';
+import type { LxcDaemonServices } from './services.ts';
 
-export function lxcHandlers(table: HandlerTable, services: DaemonServices): void {
+export function lxcHandlers(table: HandlerTable, services: LxcDaemonServices): void {
   configHandlers(table, services);
   statusHandlers(table, services);
 }
 
-function configHandlers(table: HandlerTable, services: DaemonServices): void {
+function configHandlers(table: HandlerTable, services: LxcDaemonServices): void {
   const { store, settings } = services;
   const read = (vmid: number) => readGuest(store, 'lxc', settings.node, vmid);
   table.on(lxcConfigGet, ({ vmid, current, snapshot }) => {
@@ -126,7 +126,7 @@ function rawPair(line: string): [string, string] {
   return [key, value];
 }
 
-function statusHandlers(table: HandlerTable, services: DaemonServices): void {
+function statusHandlers(table: HandlerTable, services: LxcDaemonServices): void {
   const { containers, guests, resources, sampler, settings, store } = services;
   // The guest index includes the guests of all nodes.
   const isLocalContainer = (guest: GuestSummary | undefined) =>

@@ -16,7 +16,6 @@ import type { ConfigProperties } from '../../../guests/core/config/config-file.t
 import type { GuestDriver } from '../../../guests/core/driver.ts';
 import { assertGuestUnlocked, claimGuest } from '../../../guests/core/guest-store.ts';
 import { storagesIn } from '../../../guests/core/owned-volumes.ts';
-import type { Services } from '../../../guests/core/services.ts';
 import { guestDrivers } from '../../../guests/drivers.ts';
 import { type Guest, loadLocalGuest } from '../../../guests/guest.ts';
 import { parseNameMapping } from '../../../migration/name-mapping.ts';
@@ -26,6 +25,7 @@ import { assertRemotelyMigratable, migrateToCluster } from '../../../migration/r
 import type { RemoteMigration } from '../../../migration/remote/send-volumes.ts';
 import { resolveTunnelSocket, tunnelSocket, waitForTunnelSocket } from '../../../migration/remote/sockets.ts';
 import { defaultShutdownTimeoutSeconds } from '../../../migration/request.ts';
+import type { Services } from '../../../node/services.ts';
 import { createCall } from '../../call.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { RelayReply } from '../../dispatcher.ts';

@@ -18,7 +18,7 @@ import {
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { sectionsDigest } from '../../../config-store/documents/section-document.ts';
 import { guestOwner } from '../../../guests/core/guest-store.ts';
-import type { Services } from '../../../guests/core/services.ts';
+import type { Services } from '../../../node/services.ts';
 import {
   createReplicationJob,
   markJobForRemoval,

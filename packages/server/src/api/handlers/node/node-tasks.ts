@@ -12,7 +12,6 @@ import {
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
-import type { Services } from '../../../guests/core/services.ts';
 import { startInOrder, stopInOrder } from '../../../guests/startup-order.ts';
 import { assertRecoverable, recoverGuests } from '../../../ha/manual-recovery.ts';
 import { pinNames } from '../../../network/host/pinned-names.ts';
@@ -24,6 +23,7 @@ import {
   validateNatBridgeRequest,
 } from '../../../network/nat-bridge.ts';
 import { applyNetworkOnTrial, assertNetworkApplicable } from '../../../node/network-change.ts';
+import type { Services } from '../../../node/services.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 
 const vmids = (text: string | undefined): Set<number> | undefined =>

@@ -28,9 +28,9 @@ import {
   thawFileSystems,
   writeGuestFile,
 } from '../../../guests/qemu/agent/agent-commands.ts';
-import type { DaemonServices } from '../../daemon-services.ts';
 import { childrenOf } from '../../directory.ts';
 import type { HandlerTable } from '../../handler-table.ts';
+import type { QemuDaemonServices } from './services.ts';
 
 /**
  * Timeouts in ms for slow commands. All other commands get 10 s, which leaves enough time for the agent of a
@@ -41,7 +41,7 @@ const commandTimeoutsMs: Partial<Record<AgentCommand, number>> = { 'guest-fstrim
 /** Commands that suspend the guest until it is woken up. */
 const suspendCommands: ReadonlySet<AgentCommand> = new Set(['guest-suspend-ram', 'guest-suspend-hybrid']);
 
-export function agentHandlers(table: HandlerTable, services: DaemonServices): void {
+export function agentHandlers(table: HandlerTable, services: QemuDaemonServices): void {
   const withAgent = <T>(vmid: number, work: (agent: AgentSession) => Promise<T>, signal?: AbortSignal) =>
     withGuestAgent(services, vmid, work, {
       qmp: () => services.monitor.connection(vmid),

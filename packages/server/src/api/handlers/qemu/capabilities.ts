@@ -11,18 +11,13 @@ import {
   nodeCpuFlags,
   nodeMigrationCapabilities,
 } from '@ryokan/api/methods/node/node-capabilities.ts';
-import { type Section, sectionValue } from '../../../config-store/documents/section-document.ts';
-import type { ConfigStore } from '../../../config-store/store.ts';
+import { sectionValue } from '../../../config-store/documents/section-document.ts';
 import { qemuCapabilities, vendorOf } from '../../../guests/qemu/capabilities.ts';
-import {
-  type Accelerator,
-  supportedCpuFlags,
-  vmCpuFlags,
-} from '../../../guests/qemu/command-line/cpu-flags.ts';
-import { cpuModelSections } from '../../../guests/qemu/command-line/cpu-models.ts';
+import { vmCpuFlags } from '../../../guests/qemu/command-line/cpu-flags.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { childrenOf } from '../../directory.ts';
-import type { Call, HandlerTable } from '../../handler-table.ts';
+import type { HandlerTable } from '../../handler-table.ts';
+import { localCpuFlags, visibleModels } from './cpu-choices.ts';
 
 export function capabilityHandlers(table: HandlerTable, services: DaemonServices): void {
   const { paths, settings, store } = services;
@@ -53,20 +48,4 @@ export function capabilityHandlers(table: HandlerTable, services: DaemonServices
   });
   // When this is 1, clients offer to migrate the conntrack state.
   table.on(nodeMigrationCapabilities, () => ({ 'has-dbus-vmstate': 1 as const }));
-}
-
-/**
- * Returns the CPU flags available to guests on this node. Returns none for KVM if KVM is unavailable and so
- * cannot be queried.
- */
-export async function localCpuFlags(services: DaemonServices, accelerator: Accelerator): Promise<string[]> {
-  if (accelerator === 'kvm' && services.accelerator().accelerator !== 'kvm') return [];
-  return supportedCpuFlags(services.paths, accelerator);
-}
-
-/** Returns the custom CPU models that the caller may see or use. */
-export function visibleModels(store: ConfigStore, call: Call): Section[] {
-  return cpuModelSections(store).filter(({ id }) =>
-    call.can(`/mapping/cpu/${id}`, ['Mapping.Audit', 'Mapping.Use', 'Mapping.Modify'], true),
-  );
 }

@@ -31,7 +31,7 @@ import {
 import type { DaemonServices } from '../../daemon-services.ts';
 import { childrenOf } from '../../directory.ts';
 import type { HandlerTable } from '../../handler-table.ts';
-import { localCpuFlags, visibleModels } from './capabilities.ts';
+import { localCpuFlags, visibleModels } from './cpu-choices.ts';
 
 export function clusterQemuHandlers(table: HandlerTable, services: DaemonServices): void {
   table.on(clusterQemuIndex, () => childrenOf(clusterQemuIndex, 'name'));

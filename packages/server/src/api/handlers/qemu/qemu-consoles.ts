@@ -9,10 +9,10 @@ import { type ConsoleTarget, unixTarget } from '../../../console/sessions.ts';
 import { readGuest } from '../../../guests/core/guest-store.ts';
 import { requireRunningVm } from '../../../guests/qemu/lifecycle/power.ts';
 import { qemuRunPaths } from '../../../guests/qemu/run-paths.ts';
-import type { DaemonServices } from '../../daemon-services.ts';
 import { RelayReply } from '../../dispatcher.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 import { openConsole } from '../../open-console.ts';
+import type { QemuDaemonServices } from './services.ts';
 
 /** Time in seconds within which the client must connect to a requested display. */
 const vncPasswordTtlSeconds = 30;
@@ -34,7 +34,7 @@ class VncPasswords {
   }
 }
 
-export function qemuConsoleHandlers(table: HandlerTable, services: DaemonServices): void {
+export function qemuConsoleHandlers(table: HandlerTable, services: QemuDaemonServices): void {
   const { consoles, settings, store } = services;
   const vncPasswords = new VncPasswords();
 

@@ -8,10 +8,10 @@ import { qemuFeature, qemuMoveDisk, qemuTemplate } from '@ryokan/api/methods/qem
 import { checkMove, parseDiskMoveRequest } from '../../../guests/core/copy/move-request.ts';
 import { reassignDisk } from '../../../guests/core/copy/reassign.ts';
 import { makeTemplate, planTemplateConversion } from '../../../guests/core/copy/template.ts';
-import type { Services } from '../../../guests/core/services.ts';
 import { moveDisk, planMove } from '../../../guests/qemu/copy/move-disk.ts';
 import { qemuDriver } from '../../../guests/qemu/driver.ts';
 import { hasFeature } from '../../../guests/qemu/features.ts';
+import type { Services } from '../../../node/services.ts';
 import type { HandlerTable } from '../../handler-table.ts';
 import { bandwidthLimitFor } from '../../policy/bandwidth-limit.ts';
 

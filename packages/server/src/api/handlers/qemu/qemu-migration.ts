@@ -10,7 +10,6 @@ import {
   qemuTargetEndpoint,
 } from '@ryokan/api/methods/migration/qemu-migration.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { Services } from '../../../guests/core/services.ts';
 import { loadLocalGuest } from '../../../guests/guest.ts';
 import { migrationTargets } from '../../../ha/migration-targets.ts';
 import { migrateGuest, receiveGuest } from '../../../migration/migrate.ts';
@@ -20,6 +19,7 @@ import { isLiveMigratable, mappedDevices, nodeDevices } from '../../../migration
 import type { MigrationRequest } from '../../../migration/request.ts';
 import type { MigrationOffer } from '../../../migration/strategy.ts';
 import { trackConnections } from '../../../network/tracked-connections.ts';
+import type { Services } from '../../../node/services.ts';
 import { markSent, pollTargetEndpoint } from '../../../transfer/endpoint-file.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';

@@ -22,7 +22,6 @@ import {
   authorizeSkiplock,
   authorizeTagChange,
 } from '../../../guests/core/permissions.ts';
-import type { Services } from '../../../guests/core/services.ts';
 import { withLockedGuest } from '../../../guests/guest.ts';
 import { parseVmConfigChange } from '../../../guests/qemu/config-change.ts';
 import { createVm, planVmCreation } from '../../../guests/qemu/lifecycle/create.ts';
@@ -35,6 +34,7 @@ import { stateStorage } from '../../../guests/qemu/saved-state/volume.ts';
 import { suspendedState } from '../../../guests/qemu/saved-state/wake.ts';
 import { planUpdate, updateVm } from '../../../guests/qemu/update.ts';
 import { manageNewGuest } from '../../../ha/documents.ts';
+import type { Services } from '../../../node/services.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 import { authorizePoolUse } from '../../policy/pool-access.ts';

@@ -41,18 +41,18 @@ import { assertSpaceForNewDisks } from '../../../guests/qemu/resize.ts';
 import { qemuRunPaths } from '../../../guests/qemu/run-paths.ts';
 import { planUpdate, updateVm } from '../../../guests/qemu/update.ts';
 import { guestHaStatus } from '../../../ha/cluster-state.ts';
-import type { DaemonServices } from '../../daemon-services.ts';
 import { childrenOf } from '../../directory.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 import { assertHotplugged, withUndo } from '../../inline-change.ts';
 import { balloonState } from './balloon-state.ts';
+import type { QemuDaemonServices } from './services.ts';
 
-export function qemuHandlers(table: HandlerTable, services: DaemonServices): void {
+export function qemuHandlers(table: HandlerTable, services: QemuDaemonServices): void {
   configHandlers(table, services);
   statusHandlers(table, services);
 }
 
-function configHandlers(table: HandlerTable, services: DaemonServices): void {
+function configHandlers(table: HandlerTable, services: QemuDaemonServices): void {
   const { store, settings } = services;
   const read = (vmid: number) => readGuest(store, 'qemu', settings.node, vmid);
   table.on(qemuConfigGet, ({ vmid, current, snapshot }) => {
@@ -137,7 +137,7 @@ const numericKeys: ReadonlySet<string> = new Set(
   ).split(' '),
 );
 
-function statusHandlers(table: HandlerTable, services: DaemonServices): void {
+function statusHandlers(table: HandlerTable, services: QemuDaemonServices): void {
   const { balancer, guests, monitor, resources, settings, store } = services;
   // The guest index includes the guests of all nodes.
   const isLocalVm = (guest: GuestSummary | undefined) =>
@@ -246,7 +246,7 @@ function statusHandlers(table: HandlerTable, services: DaemonServices): void {
   monitorHandlers(table, services);
 }
 
-function monitorHandlers(table: HandlerTable, services: DaemonServices): void {
+function monitorHandlers(table: HandlerTable, services: QemuDaemonServices): void {
   const runMonitorCommand = async (vmid: number, line: string) =>
     humanCommand(await services.monitor.connection(vmid), line);
   const checkSendkey = ({ vmid, key, skiplock }: ParamsOf<typeof qemuSendkey>, call: Call): string => {

@@ -15,6 +15,7 @@ import { qemuRunPaths } from '../../../guests/qemu/run-paths.ts';
 import { nodeAddress } from '../../../host/node-settings.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
+import type { QemuDaemonServices } from './services.ts';
 
 /**
  * Hotkeys that the viewer handles itself instead of sending them to the guest. The viewer's defaults conflict
@@ -26,7 +27,7 @@ const viewerKeys = {
   'secure-attention': 'Ctrl+Alt+Ins',
 };
 
-export function spiceHandlers(table: HandlerTable, services: DaemonServices): void {
+export function spiceHandlers(table: HandlerTable, services: QemuDaemonServices): void {
   const { consoles, monitor, settings, store } = services;
   const requireSpiceDisplay = (vmid: number): string => {
     const { name = `vm-${vmid}` } = readGuest(store, 'qemu', settings.node, vmid).file.properties;

@@ -22,7 +22,7 @@ import {
 } from '@ryokan/api/methods/storage/disks.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { Services } from '../../../guests/core/services.ts';
+import type { Services } from '../../../node/services.ts';
 import type { PropertyValues } from '../../../storage/definitions.ts';
 import { createDefinition, removeFromNode } from '../../../storage/definitions.ts';
 import type { Disk } from '../../../storage/disks/disk.ts';

@@ -9,9 +9,9 @@ import {
   qemuImportConfig,
 } from '@ryokan/api/methods/storage/storage-import.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { Services } from '../../../guests/core/services.ts';
 import { describeImport } from '../../../import/describe.ts';
 import { importConfig } from '../../../import/foreign-config.ts';
+import type { Services } from '../../../node/services.ts';
 import { authorizeStorageView, authorizeVolumeRead } from '../../../storage/volume-access.ts';
 import { volumeIdOf } from '../../../storage/volume-requests.ts';
 import type { HandlerTable } from '../../handler-table.ts';

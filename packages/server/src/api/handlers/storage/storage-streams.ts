@@ -4,7 +4,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { volumeExport, volumeFetch, volumeImport } from '@ryokan/api/methods/storage/storage-streams.ts';
 import { parseVolumeId, parseVolumeName } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { Services } from '../../../guests/core/services.ts';
+import type { Services } from '../../../node/services.ts';
 import { fileSink } from '../../../storage/streams/file-sink.ts';
 import { openStream } from '../../../storage/streams/node-stream.ts';
 import { volumeSpecOf } from '../../../storage/streams/volume-spec.ts';

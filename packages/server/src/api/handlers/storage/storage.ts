@@ -13,7 +13,7 @@ import {
   storageUpdate,
 } from '@ryokan/api/methods/storage/storage.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
-import type { Services } from '../../../guests/core/services.ts';
+import type { Services } from '../../../node/services.ts';
 import { keyFileFor } from '../../../storage/datastore/data-key.ts';
 import {
   createDefinition,

@@ -10,7 +10,7 @@ import {
 } from '@ryokan/api/methods/storage/templates.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
-import type { Services } from '../../../guests/core/services.ts';
+import type { Services } from '../../../node/services.ts';
 import { buildTemplate, checkBuild } from '../../../storage/templates/build.ts';
 import { fetchIndex, hasCatalogue, offeredTemplates } from '../../../storage/templates/catalogue.ts';
 import { checkTemplate, downloadTemplate } from '../../../storage/templates/download.ts';

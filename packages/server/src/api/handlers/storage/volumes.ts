@@ -16,7 +16,7 @@ import {
 import { isDeduplicated, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
-import type { Services } from '../../../guests/core/services.ts';
+import type { Services } from '../../../node/services.ts';
 import { checkCopy, copyVolume } from '../../../storage/copy.ts';
 import { collectStorageGarbage } from '../../../storage/datastore/free-space.ts';
 import type { Volume } from '../../../storage/manager.ts';
