@@ -35,8 +35,11 @@ export interface TapOptions extends TapSettings {
 }
 
 /** Returns the tap name for a network device, such as `tap100i0` for net0 of guest 100. */
-export function tapName(vmid: number, index: number): string {
-  const name = `tap${vmid}i${index}`;
+export const tapName = (vmid: number, index: number): string => portName('tap', vmid, index);
+
+/** Returns the name of the host side of a network device. Throws if the name is too long for the kernel. */
+export function portName(kind: 'tap' | 'veth', vmid: number, index: number): string {
+  const name = `${kind}${vmid}i${index}`;
   if (name.length > maxNameLength) {
     throw new RyokanError(
       'parameter',

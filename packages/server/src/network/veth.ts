@@ -2,27 +2,11 @@
  * Creates veth pairs for containers. The host end is a bridge port like a tap, and tap.ts changes and removes
  * it. The other end is moved into the container.
  */
-import { RyokanError } from '@ryokan/api/errors.ts';
-import { msg } from '@ryokan/api/text.ts';
 import { run } from '../host/process/exec.ts';
-import { createBridgePort, type PortOptions } from './tap.ts';
-
-/** Maximum interface name length, which is IFNAMSIZ minus the terminating NUL. */
-const maxNameLength = 15;
+import { createBridgePort, type PortOptions, portName } from './tap.ts';
 
 /** Returns the name of the host end, such as `veth100i0` for net0 of container 100. */
-export function vethName(vmid: number, index: number): string {
-  const name = `veth${vmid}i${index}`;
-  if (name.length > maxNameLength) {
-    throw new RyokanError(
-      'parameter',
-      msg(
-        'network.vmidTooLong',
-      )`VMID ${vmid} is too long for the network device net${index}: '${name}' has more than 15 characters.`,
-    );
-  }
-  return name;
-}
+export const vethName = (vmid: number, index: number): string => portName('veth', vmid, index);
 
 /**
  * Creates a veth pair and returns the name of the container end, which is still in the host's namespace.

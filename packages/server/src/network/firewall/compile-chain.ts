@@ -1,9 +1,10 @@
 /** Pure functions that compile the options, rules, logging and policy shared by guest and node chains. */
 import { textOf } from '@ryokan/api/errors.ts';
+import { firewallLogLevels } from '@ryokan/api/schema/firewall.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { type Direction, type FirewallNameScope, ruleMatches } from './compile-rule.ts';
 import { entries, entryLines, type FirewallDocument, sections, validEntries } from './document.ts';
-import { logLevels, type Rule, type Verdict, verdicts } from './rule.ts';
+import { type Rule, type Verdict, verdicts } from './rule.ts';
 
 /** The part of the compiler input that a single chain needs. */
 export interface ChainInput {
@@ -153,7 +154,7 @@ export function verdict(chain: ChainContext, action: string): string {
 }
 
 /** Returns the syslog number of a log level. `nolog` is not a syslog level. */
-const levelNumber = (level: string): number => (logLevels as readonly string[]).indexOf(level);
+const levelNumber = (level: string): number => (firewallLogLevels as readonly string[]).indexOf(level);
 
 /**
  * Returns the log statement for a match, if logging is enabled. The log prefix, such as

@@ -6,6 +6,7 @@
  * - `GROUP webserver -i net1`
  */
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
+import { firewallLogLevels } from '@ryokan/api/schema/firewall.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { splitAddresses } from './address-spec.ts';
 import { findMacro } from './macros.ts';
@@ -13,19 +14,6 @@ import { hasPorts, icmpType, protocolNumber, servicePort } from './names.ts';
 
 export const ruleTypes = ['in', 'out', 'forward', 'group'] as const;
 export type RuleType = (typeof ruleTypes)[number];
-
-export const logLevels = [
-  'emerg',
-  'alert',
-  'crit',
-  'err',
-  'warning',
-  'notice',
-  'info',
-  'debug',
-  'nolog',
-] as const;
-export type LogLevel = (typeof logLevels)[number];
 
 export const verdicts = ['ACCEPT', 'DROP', 'REJECT'] as const;
 export type Verdict = (typeof verdicts)[number];
@@ -140,10 +128,10 @@ export function ruleProblems(rule: Rule): Record<string, AnyText> {
   }
   if (rule.macro !== undefined && !findMacro(rule.macro))
     problems.macro = msg('firewall.unknownMacro')`unknown macro '${rule.macro}'`;
-  if (rule.log !== undefined && !logLevels.some((level) => level === rule.log)) {
+  if (rule.log !== undefined && !firewallLogLevels.some((level) => level === rule.log)) {
     problems.log = msg(
       'firewall.unknownLogLevel',
-    )`unknown log level '${rule.log}'. Allowed: ${logLevels.join(', ')}`;
+    )`unknown log level '${rule.log}'. Allowed: ${firewallLogLevels.join(', ')}`;
   }
   for (const field of ['source', 'dest'] as const) {
     const value = rule[field];
