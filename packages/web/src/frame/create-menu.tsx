@@ -1,8 +1,8 @@
-import { Dropdown, DropdownItem, DropdownList, MenuToggle } from '@patternfly/react-core';
+import { DropdownItem, DropdownList } from '@patternfly/react-core';
 import PlusIcon from '@patternfly/react-icons/dist/esm/icons/plus-icon';
-import { useState } from 'react';
 import { useMatch, useNavigate } from 'react-router';
 import { hasAreaPrivilege } from '../api/session.ts';
+import { DropdownMenu } from '../components/dropdown-menu.tsx';
 import { type PlainKey, useT } from '../i18n/index.ts';
 
 /** Pages for creating a guest, most common first. */
@@ -21,40 +21,33 @@ export function CreateMenu() {
   const t = useT();
   const navigate = useNavigate();
   const node = useMatch('/node/:node/*')?.params.node;
-  const [open, setOpen] = useState(false);
   if (!hasAreaPrivilege('vms', 'VM.Allocate')) return null;
   return (
-    <Dropdown
-      isOpen={open}
-      onOpenChange={setOpen}
+    <DropdownMenu
       popperProps={{ position: 'end' }}
-      toggle={(ref) => (
-        <MenuToggle
-          ref={ref}
-          variant="primary"
-          aria-label={t('create.menuLabel')}
-          isExpanded={open}
-          onClick={() => setOpen(!open)}
-          icon={<PlusIcon />}
-        >
-          <span className="ry-wide-text">{t('create.menu')}</span>
-        </MenuToggle>
-      )}
+      toggle={{
+        variant: 'primary',
+        'aria-label': t('create.menuLabel'),
+        icon: <PlusIcon />,
+        children: <span className="ry-wide-text">{t('create.menu')}</span>,
+      }}
     >
-      <DropdownList>
-        {createPages.map(({ path, title, about }) => (
-          <DropdownItem
-            key={path}
-            description={t(about)}
-            onClick={() => {
-              setOpen(false);
-              navigate(node ? `${path}?${new URLSearchParams({ node })}` : path);
-            }}
-          >
-            {t(title)}
-          </DropdownItem>
-        ))}
-      </DropdownList>
-    </Dropdown>
+      {(close) => (
+        <DropdownList>
+          {createPages.map(({ path, title, about }) => (
+            <DropdownItem
+              key={path}
+              description={t(about)}
+              onClick={() => {
+                close();
+                navigate(node ? `${path}?${new URLSearchParams({ node })}` : path);
+              }}
+            >
+              {t(title)}
+            </DropdownItem>
+          ))}
+        </DropdownList>
+      )}
+    </DropdownMenu>
   );
 }

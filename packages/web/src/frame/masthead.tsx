@@ -1,19 +1,13 @@
-import {
-  Button,
-  Dropdown,
-  DropdownGroup,
-  DropdownItem,
-  DropdownList,
-  MenuToggle,
-} from '@patternfly/react-core';
+import { Button, DropdownGroup, DropdownItem, DropdownList } from '@patternfly/react-core';
 import BarsIcon from '@patternfly/react-icons/dist/esm/icons/bars-icon';
 import GlobeIcon from '@patternfly/react-icons/dist/esm/icons/globe-icon';
 import MoonIcon from '@patternfly/react-icons/dist/esm/icons/moon-icon';
 import SearchIcon from '@patternfly/react-icons/dist/esm/icons/search-icon';
 import UserIcon from '@patternfly/react-icons/dist/esm/icons/user-icon';
-import { type ReactNode, useState } from 'react';
+import type { ReactNode } from 'react';
 import { Link, useNavigate } from 'react-router';
 import { logout, useSession } from '../api/session.ts';
+import { DropdownMenu } from '../components/dropdown-menu.tsx';
 import { Logo } from '../components/logo.tsx';
 import { switchLanguage, useT } from '../i18n/index.ts';
 import { type Language, setPreferences, type ThemeChoice, usePreferences } from '../util/preferences.ts';
@@ -56,28 +50,19 @@ function Menu(props: {
   text?: string;
   children: (close: () => void) => ReactNode;
 }) {
-  const [open, setOpen] = useState(false);
   return (
-    <Dropdown
-      isOpen={open}
-      onOpenChange={setOpen}
+    <DropdownMenu
       popperProps={{ position: 'end' }}
-      toggle={(ref) => (
-        <MenuToggle
-          ref={ref}
-          variant={props.text ? 'plainText' : 'plain'}
-          size="sm"
-          aria-label={props.text ? `${props.label}: ${props.text}` : props.label}
-          isExpanded={open}
-          onClick={() => setOpen(!open)}
-          icon={props.icon}
-        >
-          {props.text ? <span className="ry-wide-text">{props.text}</span> : null}
-        </MenuToggle>
-      )}
+      toggle={{
+        variant: props.text ? 'plainText' : 'plain',
+        size: 'sm',
+        'aria-label': props.text ? `${props.label}: ${props.text}` : props.label,
+        icon: props.icon,
+        children: props.text ? <span className="ry-wide-text">{props.text}</span> : null,
+      }}
     >
-      {props.children(() => setOpen(false))}
-    </Dropdown>
+      {props.children}
+    </DropdownMenu>
   );
 }
 

@@ -1,10 +1,8 @@
 import RFB from '@novnc/novnc';
 import {
   Button,
-  Dropdown,
   DropdownItem,
   DropdownList,
-  MenuToggle,
   TextArea,
   ToggleGroup,
   ToggleGroupItem,
@@ -16,6 +14,7 @@ import { type ReactNode, useEffect, useRef, useState } from 'react';
 import { api } from '../../api/session.ts';
 import { useT } from '../../i18n/index.ts';
 import { Dialog } from '../dialog.tsx';
+import { DropdownMenu } from '../dropdown-menu.tsx';
 import { ConsoleFrame } from './console-frame.tsx';
 import { combinations, type Key, shift, strokesOf } from './keys.ts';
 import { connectSoon, useReconnect } from './use-reconnect.ts';
@@ -169,37 +168,24 @@ function KeyMenu({
   onChoose: (keys: readonly Key[]) => void;
 }) {
   const t = useT();
-  const [open, setOpen] = useState(false);
   return (
-    <Dropdown
-      isOpen={open}
-      onOpenChange={setOpen}
-      toggle={(ref) => (
-        <MenuToggle
-          ref={ref}
-          size="sm"
-          isDisabled={isDisabled}
-          isExpanded={open}
-          onClick={() => setOpen(!open)}
-        >
-          {t('console.keys')}
-        </MenuToggle>
+    <DropdownMenu toggle={{ size: 'sm', isDisabled, children: t('console.keys') }}>
+      {(close) => (
+        <DropdownList>
+          {combinations.map((combination) => (
+            <DropdownItem
+              key={combination.name}
+              onClick={() => {
+                close();
+                onChoose(combination.keys);
+              }}
+            >
+              {combination.name}
+            </DropdownItem>
+          ))}
+        </DropdownList>
       )}
-    >
-      <DropdownList>
-        {combinations.map((combination) => (
-          <DropdownItem
-            key={combination.name}
-            onClick={() => {
-              setOpen(false);
-              onChoose(combination.keys);
-            }}
-          >
-            {combination.name}
-          </DropdownItem>
-        ))}
-      </DropdownList>
-    </Dropdown>
+    </DropdownMenu>
   );
 }
 

@@ -1,17 +1,16 @@
 import {
   Divider,
-  Dropdown,
   DropdownItem,
   DropdownList,
   Menu,
   MenuContent,
   MenuItem,
   MenuList,
-  MenuToggle,
 } from '@patternfly/react-core';
 import EllipsisVIcon from '@patternfly/react-icons/dist/esm/icons/ellipsis-v-icon';
 import { Fragment, useEffect, useId, useLayoutEffect, useRef, useState } from 'react';
 import { createPortal } from 'react-dom';
+import { DropdownMenu } from '../dropdown-menu.tsx';
 
 export interface MenuEntry {
   readonly key: string;
@@ -33,38 +32,33 @@ export function RowMenu(props: {
   entries: readonly MenuEntry[] | (() => readonly MenuEntry[]);
 }) {
   const { label, entries } = props;
-  const [open, setOpen] = useState(false);
   const id = useId();
-  // Move the focus to the menu button. A dialog restores the previous focus when it closes, and the menu item
-  // no longer exists by then.
-  const close = () => {
-    setOpen(false);
-    document.getElementById(id)?.focus();
-  };
   if (Array.isArray(entries) && entries.length === 0) return null;
-  const shown = !open ? [] : typeof entries === 'function' ? entries() : entries;
   return (
-    <Dropdown
-      isOpen={open}
-      onOpenChange={setOpen}
+    <DropdownMenu
       shouldFocusFirstItemOnOpen
       popperProps={{ position: 'end' }}
-      toggle={(ref) => (
-        <MenuToggle
-          ref={ref}
-          id={id}
-          size="sm"
-          variant="plain"
-          className="ry-row-menu"
-          isExpanded={open}
-          aria-label={label}
-          onClick={() => setOpen(!open)}
-          icon={<EllipsisVIcon />}
+      toggle={{
+        id,
+        size: 'sm',
+        variant: 'plain',
+        className: 'ry-row-menu',
+        'aria-label': label,
+        icon: <EllipsisVIcon />,
+      }}
+    >
+      {(close) => (
+        <MenuEntries
+          entries={typeof entries === 'function' ? entries() : entries}
+          onChosen={() => {
+            close();
+            // Move the focus to the menu button. A dialog restores the previous focus when it closes, and the
+            // menu item no longer exists by then.
+            document.getElementById(id)?.focus();
+          }}
         />
       )}
-    >
-      <MenuEntries entries={shown} onChosen={close} />
-    </Dropdown>
+    </DropdownMenu>
   );
 }
 

@@ -3,7 +3,8 @@ import type { ReactNode } from 'react';
 import { useNodeNames } from '../../api/hooks.ts';
 import { useCall } from '../../api/query.ts';
 import { useT } from '../../i18n/index.ts';
-import { CheckField, NumberField, SelectField, TextField } from '../fields.tsx';
+import { CheckField, SelectField, TextField } from '../fields.tsx';
+import { VmidField } from '../vmid-field.tsx';
 import { type GuestDraft, type Problems, problemText } from './wizard-state.ts';
 
 /** The subset of the wizard state that shared steps use. */
@@ -33,12 +34,8 @@ export function GeneralFields({ wizard, children }: { wizard: GuestWizard; child
           choices={nodes.map((name) => ({ value: name, label: name }))}
         />
       ) : null}
-      <NumberField
+      <VmidField
         id="vmid"
-        label={t('wizard.vmid')}
-        required
-        min={100}
-        max={999_999_999}
         value={draft.vmid}
         onChange={(vmid) => change({ vmid, vmidChosen: true })}
         problem={problemText(problems, 'vmid')}

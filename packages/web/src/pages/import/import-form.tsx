@@ -13,6 +13,7 @@ import { ErrorNotice } from '../../components/feedback/error-notice.tsx';
 import { Loading } from '../../components/feedback/loading.tsx';
 import { useBridges } from '../../forms/bridge-field.tsx';
 import { CheckField, NumberField, TextField } from '../../forms/fields.tsx';
+import { VmidField } from '../../forms/vmid-field.tsx';
 import { useT } from '../../i18n/index.ts';
 import { localized } from '../../i18n/messages.ts';
 import { DiskChoiceFields, NetChoiceFields } from './choice-fields.tsx';
@@ -77,12 +78,8 @@ function Choices({ node, metadata, start }: FormProps & { start: ImportDraft }) 
       >
         <h2>{t('import.change')}</h2>
         <div className="ry-form-grid">
-          <NumberField
+          <VmidField
             id="vmid"
-            label={t('wizard.vmid')}
-            required
-            min={100}
-            max={999_999_999}
             value={draft.vmid}
             onChange={(vmid) => change({ vmid })}
             problem={problem('vmid')}

@@ -12,7 +12,7 @@ import { useNodeNames } from '../../../api/hooks.ts';
 import { invalidate, useCall } from '../../../api/query.ts';
 import { api } from '../../../api/session.ts';
 import { useStorages } from '../../../api/volumes.ts';
-import { CheckField, NumberField, SelectField, TextField } from '../../../forms/fields.tsx';
+import { CheckField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { isSchedule, ScheduleField } from '../../../forms/schedule-field.tsx';
 import { type Key, useT } from '../../../i18n/index.ts';
@@ -20,14 +20,9 @@ import { type BackupMode, backupModes, modeHelp, modeNames } from '../../guest/b
 import { deduplicates, type StorageDefinition } from '../storage/storage-definition.ts';
 import { isSelectionComplete, selectionOf, selectionParams } from './guest-selection.ts';
 import { GuestSelectionFields } from './guest-selection-fields.tsx';
+import { RetentionFields } from './retention-fields.tsx';
 
-const rules = {
-  'keep-last': 'backupJob.keepLast',
-  'keep-daily': 'backupJob.keepDaily',
-  'keep-weekly': 'backupJob.keepWeekly',
-  'keep-monthly': 'backupJob.keepMonthly',
-} as const satisfies Record<string, Key>;
-type Rule = keyof typeof rules;
+const rules = ['keep-last', 'keep-daily', 'keep-weekly', 'keep-monthly'] as const;
 
 const schedules = ['22:00', 'mon..fri 22:00', 'sat 2:30', '*/6:00'];
 
@@ -119,17 +114,7 @@ export function BackupJobDialog(props: { job?: ResultOf<typeof backupJobs>[numbe
         choices={backupModes.map((option) => ({ value: option, label: t(modeNames[option]) }))}
       />
       <div className="ry-form-grid ry-form-pairs">
-        {(Object.keys(rules) as Rule[]).map((rule) => (
-          <NumberField
-            key={rule}
-            id={rule}
-            label={t(rules[rule])}
-            min={0}
-            max={999}
-            value={keep[rule] ?? ''}
-            onChange={(count) => setKeep({ ...keep, [rule]: count })}
-          />
-        ))}
+        <RetentionFields rules={rules} value={keep} onChange={setKeep} />
       </div>
       <Preview node={node} storage={storage} retention={retention} />
       {copyTargets.length > 0 ? (

@@ -1,19 +1,10 @@
 import { type Retention, simulateRetention } from '@ryokan/api/retention.ts';
 import { useMemo, useState } from 'react';
-import { NumberField, SelectField } from '../../../forms/fields.tsx';
-import { type Key, useT } from '../../../i18n/index.ts';
+import { SelectField } from '../../../forms/fields.tsx';
+import { useT } from '../../../i18n/index.ts';
 import { useFormat } from '../../../util/use-format.ts';
 import './retention-simulator.css';
-
-const rules = {
-  'keep-last': 'backupJob.keepLast',
-  'keep-hourly': 'retention.keepHourly',
-  'keep-daily': 'backupJob.keepDaily',
-  'keep-weekly': 'backupJob.keepWeekly',
-  'keep-monthly': 'backupJob.keepMonthly',
-  'keep-yearly': 'retention.keepYearly',
-} as const satisfies Record<string, Key>;
-type Rule = keyof typeof rules;
+import { RetentionFields } from './retention-fields.tsx';
 
 /** Backup intervals in hours, mapped to their labels. */
 const intervals = {
@@ -57,17 +48,7 @@ export function RetentionSimulator() {
           onChange={setHours}
           choices={Object.entries(intervals).map(([value, words]) => ({ value, label: t(words) }))}
         />
-        {(Object.keys(rules) as Rule[]).map((rule) => (
-          <NumberField
-            key={rule}
-            id={rule}
-            label={t(rules[rule])}
-            min={0}
-            max={999}
-            value={keep[rule] ?? ''}
-            onChange={(count) => setKeep({ ...keep, [rule]: count })}
-          />
-        ))}
+        <RetentionFields value={keep} onChange={setKeep} />
       </div>
       <p aria-live="polite">
         <strong>{t('retention.result', { count: times.length })}</strong>{' '}

@@ -9,8 +9,9 @@ import { trackTask, waitForTaskSuccess } from '../../../api/run.ts';
 import { Alert } from '../../../components/feedback/alert.tsx';
 import { CopyTargetFields } from '../../../forms/copy-target.tsx';
 import type { DiskFormat } from '../../../forms/disk-formats.ts';
-import { CheckField, NumberField, SelectField, TextField } from '../../../forms/fields.tsx';
+import { CheckField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
+import { VmidField } from '../../../forms/vmid-field.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { startClone, useFeatureBlockingReason } from './copy-calls.ts';
 import { runAction } from './guest-run.ts';
@@ -70,12 +71,8 @@ export default function CloneDialog(props: {
       }}
     >
       <div className="ry-form-grid">
-        <NumberField
+        <VmidField
           id="newid"
-          label={t('wizard.vmid')}
-          required
-          min={100}
-          max={999_999_999}
           value={newid}
           onChange={setTypedId}
           problem={taken ? t('problem.vmidUsed', { vmid: newid }) : undefined}

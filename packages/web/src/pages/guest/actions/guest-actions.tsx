@@ -1,12 +1,13 @@
-import { Button, Dropdown, MenuToggle, MenuToggleAction, Tooltip } from '@patternfly/react-core';
+import { Button, MenuToggleAction, Tooltip } from '@patternfly/react-core';
 import CloneIcon from '@patternfly/react-icons/dist/esm/icons/clone-icon';
 import PlayIcon from '@patternfly/react-icons/dist/esm/icons/play-icon';
 import PowerOffIcon from '@patternfly/react-icons/dist/esm/icons/power-off-icon';
 import type { GuestState } from '@ryokan/api/guest-actions.ts';
-import { type ReactNode, useState } from 'react';
+import type { ReactNode } from 'react';
 import { useNodeNames } from '../../../api/hooks.ts';
 import { useCan } from '../../../api/privileges.ts';
 import type { Guest } from '../../../api/rows.ts';
+import { DropdownMenu } from '../../../components/dropdown-menu.tsx';
 import { MenuEntries, type MenuEntry, RowMenu } from '../../../components/tables/row-menu.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { openSpice } from '../console/spice.ts';
@@ -55,29 +56,21 @@ export function GuestActions(props: { guest: Guest; state: GuestState; spice: bo
 /** Split button for Shut down, with the other power actions in its dropdown. */
 function PowerButton({ main, entries }: { main: MenuEntry | undefined; entries: readonly MenuEntry[] }) {
   const t = useT();
-  const [open, setOpen] = useState(false);
   if (!main) return null;
   return (
-    <Dropdown
-      isOpen={open}
-      onOpenChange={setOpen}
+    <DropdownMenu
       popperProps={{ position: 'end' }}
-      toggle={(ref) => (
-        <MenuToggle
-          ref={ref}
-          isExpanded={open}
-          aria-label={t('guest.powerMenu')}
-          onClick={() => setOpen(!open)}
-          splitButtonItems={[
-            <MenuToggleAction key="main" onClick={main.onClick} isDisabled={main.reason !== undefined}>
-              <PowerOffIcon /> {main.label}
-            </MenuToggleAction>,
-          ]}
-        />
-      )}
+      toggle={{
+        'aria-label': t('guest.powerMenu'),
+        splitButtonItems: [
+          <MenuToggleAction key="main" onClick={main.onClick} isDisabled={main.reason !== undefined}>
+            <PowerOffIcon /> {main.label}
+          </MenuToggleAction>,
+        ],
+      }}
     >
-      <MenuEntries entries={entries} onChosen={() => setOpen(false)} />
-    </Dropdown>
+      {(close) => <MenuEntries entries={entries} onChosen={close} />}
+    </DropdownMenu>
   );
 }
 

@@ -16,6 +16,7 @@ import { useStorages, type Volume } from '../../../api/volumes.ts';
 import { Alert } from '../../../components/feedback/alert.tsx';
 import { CheckField, NumberField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
+import { VmidField } from '../../../forms/vmid-field.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { useFormat } from '../../../util/use-format.ts';
 
@@ -184,12 +185,8 @@ export default function RestoreDialog(props: {
         />
       ) : null}
       {mode === 'new' ? (
-        <NumberField
+        <VmidField
           id="newid"
-          label={t('wizard.vmid')}
-          required
-          min={100}
-          max={999_999_999}
           value={newid}
           onChange={setTypedId}
           problem={taken ? t('problem.vmidUsed', { vmid: newid }) : undefined}

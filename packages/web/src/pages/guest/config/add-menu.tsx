@@ -1,6 +1,6 @@
-import { Button, Dropdown, DropdownItem, DropdownList, MenuToggle } from '@patternfly/react-core';
+import { Button, DropdownItem, DropdownList } from '@patternfly/react-core';
 import PlusIcon from '@patternfly/react-icons/dist/esm/icons/plus-icon';
-import { useState } from 'react';
+import { DropdownMenu } from '../../../components/dropdown-menu.tsx';
 import { useT } from '../../../i18n/index.ts';
 import type { DeviceGroup } from './config-model.ts';
 import { deviceName } from './device-text.tsx';
@@ -21,7 +21,6 @@ export function AddMenu(props: {
   onChoose: (group: DeviceGroup) => void;
 }) {
   const t = useT();
-  const [open, setOpen] = useState(false);
   const isTaken = ({ singletonKey: only }: Addable) => only !== undefined && props.entries.has(only);
   const [first, second] = props.addable;
   // With only one kind of device, show a plain button instead of a menu.
@@ -37,38 +36,32 @@ export function AddMenu(props: {
       </Button>
     );
   return (
-    <Dropdown
-      isOpen={open}
-      onOpenChange={setOpen}
-      toggle={(ref) => (
-        <MenuToggle
-          ref={ref}
-          size="sm"
-          variant="primary"
-          icon={<PlusIcon />}
-          isDisabled={props.disabled}
-          isExpanded={open}
-          onClick={() => setOpen(!open)}
-        >
-          {t('hardware.add')}
-        </MenuToggle>
-      )}
+    <DropdownMenu
+      toggle={{
+        size: 'sm',
+        variant: 'primary',
+        icon: <PlusIcon />,
+        isDisabled: props.disabled,
+        children: t('hardware.add'),
+      }}
     >
-      <DropdownList>
-        {props.addable.map((kind) => (
-          <DropdownItem
-            key={kind.group}
-            isAriaDisabled={isTaken(kind)}
-            description={isTaken(kind) ? t('hardware.onlyOne') : undefined}
-            onClick={() => {
-              setOpen(false);
-              props.onChoose(kind.group);
-            }}
-          >
-            {deviceName({ id: kind.group, group: kind.group }, t)}
-          </DropdownItem>
-        ))}
-      </DropdownList>
-    </Dropdown>
+      {(close) => (
+        <DropdownList>
+          {props.addable.map((kind) => (
+            <DropdownItem
+              key={kind.group}
+              isAriaDisabled={isTaken(kind)}
+              description={isTaken(kind) ? t('hardware.onlyOne') : undefined}
+              onClick={() => {
+                close();
+                props.onChoose(kind.group);
+              }}
+            >
+              {deviceName({ id: kind.group, group: kind.group }, t)}
+            </DropdownItem>
+          ))}
+        </DropdownList>
+      )}
+    </DropdownMenu>
   );
 }

@@ -2,6 +2,7 @@ import { guestAction } from '@ryokan/api/guest-actions.ts';
 import { type ComponentType, Suspense, useMemo, useState } from 'react';
 import { run } from '../../../api/run.ts';
 import { Empty } from '../../../components/feedback/empty.tsx';
+import { Loaded } from '../../../components/feedback/loaded.tsx';
 import { RunningTasks, useTasksOf } from '../../../components/feedback/running-tasks.tsx';
 import { type MenuEntry, RowMenu } from '../../../components/tables/row-menu.tsx';
 import { Change, RowButton, ValueRow, ValueTable } from '../../../components/tables/value-table.tsx';
@@ -24,24 +25,28 @@ import type { DeviceGroup } from './config-model.ts';
 import { type MayEdit, useMayEdit } from './config-privileges.ts';
 import { changeDrive } from './device-change.ts';
 import { DeviceIcon, DeviceValue, deviceName } from './device-text.tsx';
-import { dialogTarget, type Entries, revert } from './use-entries.ts';
+import { dialogTarget, type Entries, revert, useEntries } from './use-entries.ts';
 
 /** Types of long-running tasks that modify disks. */
 const diskTasks = new Set(['qmmove', 'resize', 'qmconfig', 'move_volume']);
 
-/** Table of a guest's devices with their pending changes and actions. */
-export function DeviceTable(
-  props: GuestTabProps & {
-    entries: Entries;
-    label: string;
-    layout: DeviceLayout;
-    addable: readonly Addable[];
-    /** Message to show instead of an empty table. */
-    empty?: { readonly title: string; readonly body: string };
-    /** The dialog component, which is lazy-loaded on first use. */
-    Dialogs: ComponentType<DeviceDialogsProps>;
-  },
-) {
+type DeviceTabProps = GuestTabProps & {
+  label: string;
+  layout: DeviceLayout;
+  addable: readonly Addable[];
+  /** Message to show instead of an empty table. */
+  empty?: { readonly title: string; readonly body: string };
+  /** The dialog component, which is lazy-loaded on first use. */
+  Dialogs: ComponentType<DeviceDialogsProps>;
+};
+
+/** Loads a guest's config and lists its devices with their pending changes and actions. */
+export function DeviceTab(props: DeviceTabProps) {
+  const answer = useEntries(props.guest);
+  return <Loaded answer={answer}>{(entries) => <DeviceTable {...props} entries={entries} />}</Loaded>;
+}
+
+function DeviceTable(props: DeviceTabProps & { entries: Entries }) {
   const t = useT();
   const { guest, state, entries, layout, Dialogs } = props;
   const target = dialogTarget(guest, state, entries);

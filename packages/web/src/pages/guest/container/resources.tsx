@@ -1,9 +1,7 @@
 import { lazy } from 'react';
-import { Loaded } from '../../../components/feedback/loaded.tsx';
 import { useT } from '../../../i18n/index.ts';
 import type { Addable } from '../config/add-menu.tsx';
-import { DeviceTable } from '../config/device-table.tsx';
-import { useEntries } from '../config/use-entries.ts';
+import { DeviceTab } from '../config/device-table.tsx';
 import type { GuestTabProps } from '../guest-page.tsx';
 import { resourceLayout } from './layouts.ts';
 
@@ -14,19 +12,13 @@ const addable: readonly Addable[] = [{ group: 'mountpoint' }, { group: 'device' 
 /** Tab that lists the resources of a container: memory, CPUs, file systems and devices. */
 export default function Resources(props: GuestTabProps) {
   const t = useT();
-  const answer = useEntries(props.guest);
   return (
-    <Loaded answer={answer}>
-      {(entries) => (
-        <DeviceTable
-          {...props}
-          entries={entries}
-          label={t('tab.resources')}
-          layout={resourceLayout}
-          addable={addable}
-          Dialogs={Dialogs}
-        />
-      )}
-    </Loaded>
+    <DeviceTab
+      {...props}
+      label={t('tab.resources')}
+      layout={resourceLayout}
+      addable={addable}
+      Dialogs={Dialogs}
+    />
   );
 }

@@ -1,9 +1,7 @@
 import { lazy } from 'react';
-import { Loaded } from '../../../components/feedback/loaded.tsx';
 import { useT } from '../../../i18n/index.ts';
 import type { Addable } from '../config/add-menu.tsx';
-import { DeviceTable } from '../config/device-table.tsx';
-import { useEntries } from '../config/use-entries.ts';
+import { DeviceTab } from '../config/device-table.tsx';
 import type { GuestTabProps } from '../guest-page.tsx';
 import { machineLayout } from './hardware-model.ts';
 
@@ -31,19 +29,13 @@ const addable: readonly Addable[] = [
 /** Tab that lists the devices of a VM. */
 export default function Hardware(props: GuestTabProps) {
   const t = useT();
-  const answer = useEntries(props.guest);
   return (
-    <Loaded answer={answer}>
-      {(entries) => (
-        <DeviceTable
-          {...props}
-          entries={entries}
-          label={t('tab.hardware')}
-          layout={machineLayout}
-          addable={addable}
-          Dialogs={DeviceDialogs}
-        />
-      )}
-    </Loaded>
+    <DeviceTab
+      {...props}
+      label={t('tab.hardware')}
+      layout={machineLayout}
+      addable={addable}
+      Dialogs={DeviceDialogs}
+    />
   );
 }

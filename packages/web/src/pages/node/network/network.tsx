@@ -1,4 +1,4 @@
-import { AlertActionLink, Button, Dropdown, MenuToggle } from '@patternfly/react-core';
+import { AlertActionLink, Button } from '@patternfly/react-core';
 import PlusIcon from '@patternfly/react-icons/dist/esm/icons/plus-icon';
 import { nodeNetwork, nodeNetworkDelete } from '@ryokan/api/methods/network/node-network.ts';
 import {
@@ -15,6 +15,7 @@ import { run } from '../../../api/run.ts';
 import { api, hasAreaPrivilege } from '../../../api/session.ts';
 import { Badge } from '../../../components/badge.tsx';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
+import { DropdownMenu } from '../../../components/dropdown-menu.tsx';
 import { Panel } from '../../../components/facts.tsx';
 import { Alert } from '../../../components/feedback/alert.tsx';
 import { Empty } from '../../../components/feedback/empty.tsx';
@@ -160,7 +161,6 @@ const addable = ['bridge', 'bond', 'vlan', 'OVSBridge'] as const;
 function AddButtons({ onOpen }: { onOpen: (open: Open) => void }) {
   const t = useT();
   const typeText = useInterfaceType();
-  const [open, setOpen] = useState(false);
   const entries = addable.map((type) => ({
     key: type,
     label: typeText(type),
@@ -171,25 +171,12 @@ function AddButtons({ onOpen }: { onOpen: (open: Open) => void }) {
       <Button size="sm" variant="secondary" onClick={() => onOpen({ kind: 'start' })}>
         {t('hostNetwork.start')}
       </Button>
-      <Dropdown
-        isOpen={open}
-        onOpenChange={setOpen}
+      <DropdownMenu
         popperProps={{ position: 'end' }}
-        toggle={(ref) => (
-          <MenuToggle
-            ref={ref}
-            size="sm"
-            variant="primary"
-            icon={<PlusIcon />}
-            isExpanded={open}
-            onClick={() => setOpen(!open)}
-          >
-            {t('hostNetwork.add')}
-          </MenuToggle>
-        )}
+        toggle={{ size: 'sm', variant: 'primary', icon: <PlusIcon />, children: t('hostNetwork.add') }}
       >
-        <MenuEntries entries={entries} onChosen={() => setOpen(false)} />
-      </Dropdown>
+        {(close) => <MenuEntries entries={entries} onChosen={close} />}
+      </DropdownMenu>
     </>
   );
 }

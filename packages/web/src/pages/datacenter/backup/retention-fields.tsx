@@ -1,0 +1,38 @@
+import { NumberField } from '../../../forms/fields.tsx';
+import { type Key, useT } from '../../../i18n/index.ts';
+
+const labels = {
+  'keep-last': 'backupJob.keepLast',
+  'keep-hourly': 'retention.keepHourly',
+  'keep-daily': 'backupJob.keepDaily',
+  'keep-weekly': 'backupJob.keepWeekly',
+  'keep-monthly': 'backupJob.keepMonthly',
+  'keep-yearly': 'retention.keepYearly',
+} as const satisfies Record<string, Key>;
+type Rule = keyof typeof labels;
+
+type Counts = Readonly<Record<string, string>>;
+
+/** One count field per retention rule. Shows all rules unless `rules` selects some. */
+export function RetentionFields({
+  rules = Object.keys(labels) as Rule[],
+  value,
+  onChange,
+}: {
+  rules?: readonly Rule[];
+  value: Counts;
+  onChange: (value: Counts) => void;
+}) {
+  const t = useT();
+  return rules.map((rule) => (
+    <NumberField
+      key={rule}
+      id={rule}
+      label={t(labels[rule])}
+      min={0}
+      max={999}
+      value={value[rule] ?? ''}
+      onChange={(count) => onChange({ ...value, [rule]: count })}
+    />
+  ));
+}
