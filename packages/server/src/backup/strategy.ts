@@ -27,8 +27,6 @@ export interface BackupStrategy {
   readonly restorer: BackupRestorer;
   readonly bootTester: BootTester;
   readonly files: FileBrowser;
-  /** Stops a running guest immediately, without running its hook script. The caller must hold the guest lock. */
-  kill(services: GuestServices, vmid: number, log: TaskLog): Promise<void>;
   /** Registers the undo steps that only this guest type records. */
   registerUndos?(undos: UndoTable, services: GuestServices, logFor: (vmid: number) => TaskLog): void;
 }

@@ -180,7 +180,7 @@ export function rescanned(
   let result: GuestConfigFile = { ...file, properties };
   for (const { volid } of volumes) {
     if (!isDisk(volid) || driver.config.referencesVolume(result, volid)) continue;
-    result = addUnused(driver, result, volid);
+    result = addUnused(driver.config, result, volid);
     changes.push(msg('guest.rescanAdded')`'${volid}' was added as an unused disk`);
   }
   return { file: result, changes };

@@ -2,13 +2,14 @@
 
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { allProperties } from '../guests/core/config/config-change.ts';
 import { type ConfigProperties, parseConfigFile } from '../guests/core/config/config-file.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { type GuestType, registerGuest } from '../guests/core/guest-store.ts';
 import { approveScript } from '../guests/core/hookscript.ts';
 import { guestDrivers } from '../guests/drivers.ts';
 import { markImportedConfig } from '../guests/qemu/command-line/hardware-version.ts';
-import { allProperties, isVolumeKey } from '../guests/qemu/config-change.ts';
+import { isVolumeKey } from '../guests/qemu/config-change.ts';
 import { parseDrive, refersToVolume } from '../guests/qemu/drive-value.ts';
 
 export interface MissingVolume {

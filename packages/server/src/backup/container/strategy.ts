@@ -1,8 +1,6 @@
 /** Backups of containers: file trees in a tar archive, or as pxar in a datastore. */
 
 import { lxcDriver } from '../../guests/lxc/driver.ts';
-import { kill } from '../../guests/lxc/lifecycle/power.ts';
-import { isRunning } from '../../guests/lxc/lifecycle/process.ts';
 import type { BackupStrategy } from '../strategy.ts';
 import { containerBootTester } from './boot-tester.ts';
 import { containerFiles } from './container-files.ts';
@@ -16,7 +14,4 @@ export const containerStrategy: BackupStrategy = {
   restorer: containerRestorer,
   bootTester: containerBootTester,
   files: containerFiles,
-  async kill(services, vmid, log) {
-    if (isRunning(services.paths, vmid)) await kill(services, vmid, log);
-  },
 };

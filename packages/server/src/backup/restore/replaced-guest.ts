@@ -32,7 +32,7 @@ export async function keepOldVolumes(
   const { replaced, savedStates, preserved } = classifyOldVolumes(strategy, vmid, replacement);
   const expiring = days ? replaced : [];
   const kept = [...preserved, ...expiring].reduce(
-    (file, volid) => addUnused(driver, file, volid),
+    (file, volid) => addUnused(driver.config, file, volid),
     replacement.restored,
   );
   for (const volid of preserved)
@@ -106,7 +106,9 @@ async function removeExpired(services: GuestServices, log: Pick<TaskContext, 'lo
     const work = async () => {
       const { waiting, due } = sort();
       for (const { volume } of due) {
-        await updateGuestConfigFile(services, vmid, 'backup', (file) => dropVolume(driver, file, volume));
+        await updateGuestConfigFile(services, vmid, 'backup', (file) =>
+          dropVolume(driver.config, file, volume),
+        );
         await services.storage.remove(volume);
         log.log(`removed '${volume}', which a restore had replaced in guest ${vmid}`);
       }

@@ -42,8 +42,8 @@ export async function dropGuest(
   // Use a new signal, because the cleanup must run even if the task was aborted.
   const context = { ...log, undo: () => {}, signal: new AbortController().signal, user: 'root@pam' };
   await guestLock(services, owner.type, vmid, context, async () => {
-    const { driver, kill } = backupStrategies[owner.type];
-    await kill(services, vmid, context);
+    const { driver } = backupStrategies[owner.type];
+    await driver.lifecycle.kill(services, vmid, context);
     const { file } = salvageGuest(store, owner.type, settings.node, vmid);
     const volumes = allProperties(file)
       .flatMap((properties) => volumesIn(driver, properties).map(({ volid }) => volid))

@@ -49,7 +49,7 @@ export async function restoreDisk(
     }
     const [restored] = await fillDisks(services, vmid, source, wanted, options, task);
     const volid = restored?.volid ?? '';
-    await updateGuestConfigFile(services, vmid, task.user, (file) => addUnused(driver, file, volid));
+    await updateGuestConfigFile(services, vmid, task.user, (file) => addUnused(driver.config, file, volid));
     task.keep();
     task.log(
       msg('backup.diskRestored')`'${disk}' of the backup is an unused disk of VM ${vmid} now: '${volid}'`,

@@ -2,8 +2,6 @@
 
 import { withGuestLockForUndo } from '../../guests/core/guest-lock.ts';
 import { qemuDriver } from '../../guests/qemu/driver.ts';
-import { endProcess } from '../../guests/qemu/lifecycle/power.ts';
-import { vmProcess } from '../../guests/qemu/lifecycle/process.ts';
 import { stopFleecing, stopFleecingUndo } from '../../guests/qemu/point-in-time/fleecing.ts';
 import type { BackupStrategy } from '../strategy.ts';
 import { vmBootTester } from './boot-tester.ts';
@@ -18,10 +16,6 @@ export const vmStrategy: BackupStrategy = {
   restorer: vmRestorer,
   bootTester: vmBootTester,
   files: vmFiles,
-  async kill(services, vmid, log) {
-    const process = vmProcess(services.paths, vmid);
-    if (process) await endProcess(services, vmid, process, log);
-  },
   registerUndos(undos, services, logFor) {
     undos.onLocal(stopFleecingUndo, (args) => {
       const vmid = Number(args.vmid);

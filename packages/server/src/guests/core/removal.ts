@@ -85,6 +85,9 @@ async function dropFromConfig(
 ): Promise<void> {
   const guest = tryReadGuest(services, driver.type, vmid);
   if (!guest) return;
-  const file = gone.reduce((rest: GuestConfigFile, volid) => dropVolume(driver, rest, volid), guest.file);
+  const file = gone.reduce(
+    (rest: GuestConfigFile, volid) => dropVolume(driver.config, rest, volid),
+    guest.file,
+  );
   await writeGuest(services.store, guest, file, 'undo');
 }

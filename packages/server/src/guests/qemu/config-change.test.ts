@@ -1,13 +1,12 @@
 import type { ParameterError } from '@ryokan/api/errors.ts';
 import { describe, expect, test } from 'vitest';
+import { type ConfigChange, pendingRows } from '../core/config/config-change.ts';
 import { type GuestConfigFile, newConfigFile, parseConfigFile } from '../core/config/config-file.ts';
 import {
   applyPending,
-  type ConfigChange,
   droppedVolumes,
   mergeChange,
   parseVmConfigChange,
-  pendingRows,
   referencesVolume,
 } from './config-change.ts';
 

@@ -14,14 +14,6 @@ import { msg } from '@ryokan/api/text.ts';
 import { type ConfigChange, configChanges, readChange } from '../core/config/config-change.ts';
 import { isCdrom, isCloudInit, refersToVolume, salvageDrive } from './drive-value.ts';
 
-export {
-  allProperties,
-  type ConfigChange,
-  pendingRows,
-  shownValue,
-  withPending,
-} from '../core/config/config-change.ts';
-
 /**
  * Keys that take effect immediately, even on a running VM, because they are not passed to QEMU. The
  * cloud-init keys affect only the next generated image.

@@ -18,6 +18,7 @@ import { msg } from '@ryokan/api/text.ts';
 import type { Caller } from '../../access/caller.ts';
 import { authorizeBridgeUse } from '../../network/bridge-access.ts';
 import { authorizeVolumeRead } from '../../storage/volume-access.ts';
+import type { ConfigChange } from '../core/config/config-change.ts';
 import type { PermissionRules } from '../core/driver.ts';
 import type { GuestServices } from '../core/guest-services.ts';
 import { salvageGuest } from '../core/guest-store.ts';
@@ -29,7 +30,7 @@ import {
 } from '../core/permissions.ts';
 import { newCloudInitStorage } from './cloud-init/drive.ts';
 import { customVolumes } from './cloud-init/snippets.ts';
-import { type ConfigChange, isVolumeKey } from './config-change.ts';
+import { isVolumeKey } from './config-change.ts';
 import {
   isCdrom,
   isCloudInit,

@@ -6,6 +6,7 @@ import { qemuNetKeys } from '@ryokan/api/schema/qemu-config.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { skipInDryRun } from '../../config-store/dry-run.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
+import type { ConfigChange } from '../core/config/config-change.ts';
 import type { HotplugProblems } from '../core/config/hotplug-result.ts';
 import type { ChangeContext, GuestServices } from '../core/guest-services.ts';
 import { assertGuestUnlocked, readGuest, type StoredGuest, writeGuest } from '../core/guest-store.ts';
@@ -14,14 +15,7 @@ import { hasChanges, recordChanges } from './cloud-init/changes.ts';
 import { cloudInitKey } from './cloud-init/drive.ts';
 import { regenerateCloudInit } from './cloud-init/regenerate.ts';
 import { pinMachine } from './command-line/machine-pin.ts';
-import {
-  applyPending,
-  type ConfigChange,
-  droppedVolumes,
-  isVolumeKey,
-  mergeChange,
-  referencesVolume,
-} from './config-change.ts';
+import { applyPending, droppedVolumes, isVolumeKey, mergeChange, referencesVolume } from './config-change.ts';
 import { assertDistinctVolumes, planVolumes, prepareDrive, removeVolumes } from './disks.ts';
 import {
   formatDrive,

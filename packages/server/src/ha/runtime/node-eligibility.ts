@@ -1,9 +1,10 @@
 /** Determines from the config whether a node can run a guest that belongs to another node. */
+
 import { messageOf } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
-import { guestOwner, readGuest } from '../../guests/core/guest-store.ts';
-import { guestDriver } from '../../guests/drivers.ts';
+import { guestOwner } from '../../guests/core/guest-store.ts';
+import { loadGuest } from '../../guests/guest.ts';
 import { hasDevice, nodeDevices } from '../../migration/qemu/node-devices.ts';
 import { replicaBlockingReason, replicationJobs } from '../../replication/jobs.ts';
 import { isForNode, isOn, isShared } from '../../storage/storage-config.ts';
@@ -22,12 +23,12 @@ export function nodeBlockingReason(
   const owner = guestOwner(store, vmid);
   if (!owner || owner.node === node) return undefined;
   try {
-    const guest = readGuest(store, owner.type, owner.node, vmid);
-    const bound = nodeDevices(guest.file.properties).find((device) => !hasDevice(store, device, node));
+    const guest = loadGuest(services, vmid);
+    const bound = nodeDevices(guest.config.properties).find((device) => !hasDevice(store, device, node));
     if (bound?.mapping)
       return `mapping '${bound.mapping.id}' of its device ${bound.key} has no entry for node '${node}'`;
-    if (bound) return `it uses the device ${bound.key} of node '${owner.node}'`;
-    const disks = guestDriver(services, vmid).config.disksOf(guest.file.properties);
+    if (bound) return `it uses the device ${bound.key} of node '${guest.node}'`;
+    const disks = guest.disks();
     const local = disks.filter(({ volid }) => !isShared(storage.config(parseVolumeId(volid).storage)));
     const isReplicated = replicationJobs(store).some((job) => job.vmid === vmid && job.target === node);
     if (isReplicated && local.length > 0) {

@@ -3,11 +3,12 @@
  * would flush them over the new owner's data once the network returns. For these guests, the guard lets the
  * watchdog reset the node.
  */
+
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
-import { guestOwner, readGuest } from '../../guests/core/guest-store.ts';
-import { guestDriver } from '../../guests/drivers.ts';
+import { guestOwner } from '../../guests/core/guest-store.ts';
+import { loadGuest } from '../../guests/guest.ts';
 import { isShared } from '../../storage/storage-config.ts';
 
 /** Matches the cache modes that bypass the host's page cache. */
@@ -15,25 +16,23 @@ const direct = /(?:^|,)cache=(?:none|directsync)(?:,|$)/;
 
 /** Returns why killing the guest is not enough, or undefined if it is enough. */
 export function resetReason(
-  services: Pick<GuestServices, 'store' | 'storage'>,
+  services: Pick<GuestServices, 'store' | 'storage' | 'paths'>,
   vmid: number,
 ): Text | undefined {
   const { store, storage } = services;
-  const owner = guestOwner(store, vmid);
-  if (!owner) return undefined;
+  if (!guestOwner(store, vmid)) return undefined;
   try {
-    const driver = guestDriver(services, vmid);
-    const { properties } = readGuest(store, owner.type, owner.node, vmid).file;
-    const shared = driver.config
-      .disksOf(properties)
+    const guest = loadGuest(services, vmid);
+    const shared = guest
+      .disks()
       .filter(({ volid }) => isShared(storage.config(parseVolumeId(volid).storage)));
     if (shared.length === 0) return undefined;
-    if (owner.type === 'lxc')
+    if (guest.driver.type === 'lxc')
       return msg(
         'ha.containerReset',
       )`CT ${vmid} has volumes on a shared storage. When its node loses contact with the cluster, the node is reset with all of its guests`;
     const cached = shared.find(({ key }) => {
-      const text = properties[key] ?? '';
+      const text = guest.config.properties[key] ?? '';
       return /(?:^|,)cache=/.test(text) && !direct.test(text);
     });
     if (!cached) return undefined;

@@ -115,7 +115,13 @@ async function allocateTrees(
 const withPlaced = (file: GuestConfigFile, trees: readonly PlacedTree[]): GuestConfigFile =>
   trees.reduce(
     (changed, { volid, placed, placedSize }) =>
-      replaceVolume(lxcDriver, changed, volid, placed, placedSize ? formatSize(placedSize) : undefined),
+      replaceVolume(
+        lxcDriver.config,
+        changed,
+        volid,
+        placed,
+        placedSize ? formatSize(placedSize) : undefined,
+      ),
     file,
   );
 

@@ -112,7 +112,7 @@ async function createTargetVolumes(
             (createdVolid) => task.undo(settleCopyUndo, { vmid, volid: createdVolid }),
           )
         ).volid;
-    placed = replaceVolume(qemuDriver, placed, volid, moved);
+    placed = replaceVolume(qemuDriver.config, placed, volid, moved);
   }
   return placed;
 }

@@ -75,7 +75,8 @@ export async function sendVolumes(
   const { driver } = sending;
   let placed = withoutDiscs(driver, file);
   for (const { key, volid } of volumesOf(driver, file))
-    if (!without.includes(key)) placed = replaceVolume(driver, placed, volid, await sendOne(sending, volid));
+    if (!without.includes(key))
+      placed = replaceVolume(driver.config, placed, volid, await sendOne(sending, volid));
   return placed;
 }
 

@@ -93,7 +93,7 @@ export async function removeIfUnreferenced(
   if (volids.length === 0) return;
   const driver = guestDriver(services, vmid);
   const { file } = readGuest(services.store, driver.type, services.settings.node, vmid);
-  const plain = renameVolumes(driver, file, withoutBase);
+  const plain = renameVolumes(driver.config, file, withoutBase);
   const memory = Object.values(file.snapshots).map(({ vmstate }) => vmstate);
   for (const volid of volids)
     if (!driver.config.referencesVolume(plain, volid) && !memory.includes(volid))

@@ -115,5 +115,5 @@ export async function withLocalVolumeIds(
 ): Promise<GuestConfigFile> {
   const names = new Map<string, string>();
   for (const volid of volids.map(withoutBase)) names.set(volid, (await storage.info(volid)).volid);
-  return renameVolumes(driver, file, (volid) => names.get(withoutBase(volid)) ?? volid);
+  return renameVolumes(driver.config, file, (volid) => names.get(withoutBase(volid)) ?? volid);
 }

@@ -2,6 +2,7 @@
  * Handlers that report the CPU models and machine types that this node offers to guests, and its migration
  * capabilities.
  */
+
 import { join } from 'node:path';
 import {
   capabilitiesCpu,
@@ -13,11 +14,11 @@ import {
 } from '@ryokan/api/methods/node/node-capabilities.ts';
 import { sectionValue } from '../../../config-store/documents/section-document.ts';
 import { qemuCapabilities, vendorOf } from '../../../guests/qemu/capabilities.ts';
-import { vmCpuFlags } from '../../../guests/qemu/command-line/cpu-flags.ts';
+import { localCpuFlags, vmCpuFlags } from '../../../guests/qemu/command-line/cpu-flags.ts';
+import { visibleModels } from '../../../guests/qemu/command-line/cpu-models.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { childrenOf } from '../../directory.ts';
 import type { HandlerTable } from '../../handler-table.ts';
-import { localCpuFlags, visibleModels } from './cpu-choices.ts';
 
 export function capabilityHandlers(table: HandlerTable, services: DaemonServices): void {
   const { paths, settings, store } = services;
@@ -38,7 +39,9 @@ export function capabilityHandlers(table: HandlerTable, services: DaemonServices
   );
   table.on(nodeCpuFlags, async ({ accel = 'kvm', arch }) => {
     if (arch === 'aarch64') return [];
-    const localFlags = new Set(await localCpuFlags(services, accel));
+    const localFlags = new Set(
+      await localCpuFlags(services.paths, accel, services.accelerator().accelerator),
+    );
     // `nested-virt` is a vendor-neutral alias for `vmx` or `svm`.
     if (localFlags.has('vmx') || localFlags.has('svm')) localFlags.add('nested-virt');
     return vmCpuFlags(accel).map((flag) => ({

@@ -20,18 +20,18 @@ import {
   withValues,
 } from '../../../config-store/documents/section-document.ts';
 import { configValueText } from '../../../guests/core/config/config-values.ts';
-import { flagDescription } from '../../../guests/qemu/command-line/cpu-flags.ts';
+import { flagDescription, localCpuFlags } from '../../../guests/qemu/command-line/cpu-flags.ts';
 import {
   bareModelName,
   cpuModelsPath,
   cpuModelType,
   customCpu,
   requireCpuModel,
+  visibleModels,
 } from '../../../guests/qemu/command-line/cpu-models.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { childrenOf } from '../../directory.ts';
 import type { HandlerTable } from '../../handler-table.ts';
-import { localCpuFlags, visibleModels } from './cpu-choices.ts';
 
 export function clusterQemuHandlers(table: HandlerTable, services: DaemonServices): void {
   table.on(clusterQemuIndex, () => childrenOf(clusterQemuIndex, 'name'));
@@ -42,7 +42,7 @@ export function clusterQemuHandlers(table: HandlerTable, services: DaemonService
 function flagHandlers(table: HandlerTable, services: DaemonServices): void {
   table.on(clusterCpuFlags, async ({ accel = 'kvm', arch }) => {
     if (arch === 'aarch64') return [];
-    return (await localCpuFlags(services, accel)).map((name) => {
+    return (await localCpuFlags(services.paths, accel, services.accelerator().accelerator)).map((name) => {
       const description = flagDescription(name);
       return {
         name,

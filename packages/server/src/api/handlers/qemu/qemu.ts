@@ -19,6 +19,12 @@ import {
 import { qemuSnapshotConfig } from '@ryokan/api/methods/qemu/qemu-snapshots.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg, withTexts } from '@ryokan/api/text.ts';
+import {
+  type ConfigChange,
+  pendingRows,
+  shownValue,
+  withPending,
+} from '../../../guests/core/config/config-change.ts';
 import type { HotplugProblems } from '../../../guests/core/config/hotplug-result.ts';
 import { readPendingReasons } from '../../../guests/core/config/pending-reasons.ts';
 import { readGuest, salvageGuest } from '../../../guests/core/guest-store.ts';
@@ -26,13 +32,7 @@ import { authorizeAllocateSpace, authorizeSkiplock } from '../../../guests/core/
 import { sectionOf } from '../../../guests/core/snapshots/section.ts';
 import type { GuestSummary } from '../../../guests/core/summary.ts';
 import { describeInvalidVmValues, readQemuConfig } from '../../../guests/qemu/config.ts';
-import {
-  type ConfigChange,
-  parseVmConfigChange,
-  pendingRows,
-  shownValue,
-  withPending,
-} from '../../../guests/qemu/config-change.ts';
+import { parseVmConfigChange } from '../../../guests/qemu/config-change.ts';
 import { startCommand } from '../../../guests/qemu/lifecycle/planned-start.ts';
 import { requireRunningVm } from '../../../guests/qemu/lifecycle/power.ts';
 import { authorizeVmConfigChange } from '../../../guests/qemu/permissions.ts';

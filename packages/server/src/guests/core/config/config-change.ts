@@ -1,8 +1,9 @@
 /**
  * Applies an API request to a guest config: sets, deletes and reverts keys, and tracks changes that are
- * pending until the next start. The logic is shared by all guest types. `ConfigKind` supplies the
+ * pending until the next start. The logic is shared by all guest types. `KeySchema` supplies the
  * type-specific meaning of the keys.
  */
+
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import type { PendingRows } from '@ryokan/api/methods/guests/pending-rows.ts';
 import { describeErrors } from '@ryokan/api/property-parser.ts';
@@ -10,6 +11,7 @@ import { splitList } from '@ryokan/api/schema/formats.ts';
 import { propertyStringFields, readPropertyString } from '@ryokan/api/schema/property-string.ts';
 import type { Static, TSchema } from '@ryokan/api/schema/types.ts';
 import { type AnyText, msg, withTexts } from '@ryokan/api/text.ts';
+import type { ConfigRules } from '../driver.ts';
 import type { ConfigProperties, GuestConfigFile, PendingSection } from './config-file.ts';
 import { configValueText } from './config-values.ts';
 
@@ -22,27 +24,23 @@ export interface ConfigChange {
   readonly force: boolean;
 }
 
-/** Describes the config keys of one guest type. */
-export interface ConfigKind {
+/** The facts about a guest type's keys from which `configChanges` derives its functions. */
+interface KeySchema extends Pick<ConfigRules, 'unusedKeys' | 'isVolumeKey' | 'volumeOf'> {
   /** Schemas of all keys that a request can set. */
   readonly fields: Readonly<Record<string, TSchema>>;
   /** Keys that take effect immediately, even while the guest is running. */
   readonly immediate: ReadonlySet<string>;
-  readonly unusedKeys: readonly string[];
-  isVolumeKey(key: string): boolean;
-  /** Returns the key's volume if it should be kept as `unusedN` once it is detached. */
-  volumeOf(key: string, text: string): string | undefined;
-  /** Returns the key's volume if the guest owns it, including volumes that are never kept as `unusedN`. */
+  /** Like `volumeOf`, but includes the guest's volumes that are not kept as `unusedN` once detached. */
   ownVolumeOf(key: string, text: string): string | undefined;
 }
 
 /** Builds and validates a `ConfigChange` from request parameters. */
 export function readChange(
-  kind: Pick<ConfigKind, 'fields'>,
+  keySchema: Pick<KeySchema, 'fields'>,
   params: Readonly<Record<string, unknown>>,
 ): ConfigChange {
   const set: Record<string, string> = {};
-  for (const key of Object.keys(kind.fields)) {
+  for (const key of Object.keys(keySchema.fields)) {
     const value = params[key];
     if (value !== undefined) set[key] = configValueText(value as string | number | boolean);
   }
@@ -50,7 +48,7 @@ export function readChange(
   const keys = (name: string) => splitList(String(params[name] ?? ''));
   const change = { set, delete: keys('delete'), revert: keys('revert'), force: params.force === true };
   for (const key of [...change.delete, ...change.revert]) {
-    if (!(key in kind.fields))
+    if (!(key in keySchema.fields))
       throw new RyokanError('parameter', msg('guest.unknownOption')`unknown option '${key}'`, {
         context: { key },
       });
@@ -64,7 +62,7 @@ export function readChange(
       );
     }
   }
-  for (const [key, text] of Object.entries(set)) assertRequiredProperties(kind.fields[key], key, text);
+  for (const [key, text] of Object.entries(set)) assertRequiredProperties(keySchema.fields[key], key, text);
   return change;
 }
 
@@ -92,7 +90,7 @@ export function allProperties(file: GuestConfigFile): ConfigProperties[] {
 }
 
 /** Returns the functions that edit and inspect configs of one guest type. */
-export function configChanges(kind: ConfigKind) {
+export function configChanges(keySchema: KeySchema) {
   /**
    * Merges a change into the config. For a running guest, keys that cannot take effect immediately go into
    * [PENDING]. Does not modify any volume.
@@ -107,18 +105,19 @@ export function configChanges(kind: ConfigKind) {
     }
     for (const key of change.delete) {
       if (!(key in properties)) continue;
-      if (running && !kind.immediate.has(key) && !key.startsWith('unused'))
+      if (running && !keySchema.immediate.has(key) && !key.startsWith('unused'))
         removed[key] = { force: change.force };
       else detach(properties, key, change.force);
     }
     for (const [key, value] of Object.entries(change.set)) {
-      if (!running || kind.immediate.has(key) || key.startsWith('unused')) assign(properties, key, value);
+      if (!running || keySchema.immediate.has(key) || key.startsWith('unused'))
+        assign(properties, key, value);
       else if (properties[key] !== value) pending[key] = value;
     }
     // If a pending new disk is dropped, its volume has already been allocated, so keep it as `unusedN`.
     for (const [key, value] of Object.entries(file.pending.properties)) {
-      if (pending[key] === value || !kind.isVolumeKey(key)) continue;
-      const volid = kind.volumeOf(key, value);
+      if (pending[key] === value || !keySchema.isVolumeKey(key)) continue;
+      const volid = keySchema.volumeOf(key, value);
       if (volid !== undefined && !isReferencedIn(pending, volid)) keepUnused(properties, key, value);
     }
     return { ...file, properties, pending: { properties: pending, delete: removed } };
@@ -150,28 +149,29 @@ export function configChanges(kind: ConfigKind) {
   function assign(properties: Record<string, string>, key: string, value: string): void {
     const before = properties[key];
     properties[key] = value;
-    if (!kind.isVolumeKey(key) || key.startsWith('unused')) return;
-    const volid = kind.volumeOf(key, value);
-    for (const unused of kind.unusedKeys) {
-      if (properties[unused] !== undefined && kind.volumeOf(unused, properties[unused]) === volid)
+    if (!keySchema.isVolumeKey(key) || key.startsWith('unused')) return;
+    const volid = keySchema.volumeOf(key, value);
+    for (const unused of keySchema.unusedKeys) {
+      if (properties[unused] !== undefined && keySchema.volumeOf(unused, properties[unused]) === volid)
         delete properties[unused];
     }
-    if (before !== undefined && kind.volumeOf(key, before) !== volid) keepUnused(properties, key, before);
+    if (before !== undefined && keySchema.volumeOf(key, before) !== volid)
+      keepUnused(properties, key, before);
   }
 
   /** Removes a key. Its disk is kept as `unusedN` unless `force` is set. */
   function detach(properties: Record<string, string>, key: string, force: boolean): void {
     const before = properties[key];
     delete properties[key];
-    if (before !== undefined && kind.isVolumeKey(key) && !key.startsWith('unused') && !force) {
+    if (before !== undefined && keySchema.isVolumeKey(key) && !key.startsWith('unused') && !force) {
       keepUnused(properties, key, before);
     }
   }
 
   function keepUnused(properties: Record<string, string>, key: string, text: string): void {
-    const volid = kind.volumeOf(key, text);
+    const volid = keySchema.volumeOf(key, text);
     if (volid === undefined || isReferencedIn(properties, volid)) return;
-    const free = kind.unusedKeys.find((unused) => !(unused in properties));
+    const free = keySchema.unusedKeys.find((unused) => !(unused in properties));
     if (!free)
       throw new RyokanError(
         'failed',
@@ -184,7 +184,7 @@ export function configChanges(kind: ConfigKind) {
 
   const isReferencedIn = (properties: ConfigProperties, volid: string): boolean =>
     Object.entries(properties).some(
-      ([key, text]) => kind.isVolumeKey(key) && kind.ownVolumeOf(key, text) === volid,
+      ([key, text]) => keySchema.isVolumeKey(key) && keySchema.ownVolumeOf(key, text) === volid,
     );
 
   /** Returns whether any section of the config references the volume. */
@@ -205,8 +205,8 @@ export function configChanges(kind: ConfigKind) {
     const volumes = (properties: ConfigProperties) =>
       new Set(
         Object.entries(properties)
-          .filter(([key]) => kind.isVolumeKey(key))
-          .map(([key, text]) => kind.ownVolumeOf(key, text))
+          .filter(([key]) => keySchema.isVolumeKey(key))
+          .map(([key, text]) => keySchema.ownVolumeOf(key, text))
           .filter((volid) => volid !== undefined),
       );
     const kept = volumes(after);

@@ -20,7 +20,7 @@ export async function settleBase(
   if (!guest || !(await volumeExists(services, base))) return;
   // The image briefly has both names during conversion. If it still does, finish the conversion.
   if (await volumeExists(services, volid)) await services.storage.makeBase(volid);
-  await writeGuest(services.store, guest, replaceVolume(driver, guest.file, volid, base), 'undo');
+  await writeGuest(services.store, guest, replaceVolume(driver.config, guest.file, volid, base), 'undo');
 }
 
 export async function dropMissingVolume(
@@ -31,7 +31,7 @@ export async function dropMissingVolume(
 ): Promise<void> {
   const guest = tryReadGuest(services, driver.type, vmid);
   if (!guest || (await volumeExists(services, volid))) return;
-  await writeGuest(services.store, guest, dropVolume(driver, guest.file, volid), 'undo');
+  await writeGuest(services.store, guest, dropVolume(driver.config, guest.file, volid), 'undo');
 }
 
 /** Reverts a volume rename if the original owner's config still references the old name. */

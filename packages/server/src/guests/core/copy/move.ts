@@ -99,7 +99,7 @@ export async function moveVolume(
     task.undo(dropMissingVolumeUndo, { vmid, volid: source });
     await services.storage.remove(source);
     const guest = readGuest(services.store, driver.type, services.settings.node, vmid);
-    await writeGuest(services.store, guest, dropVolume(driver, guest.file, source), task.user);
+    await writeGuest(services.store, guest, dropVolume(driver.config, guest.file, source), task.user);
     task.log(msg('storage.volumeRemoved')`removed volume '${source}'`);
   });
 }
@@ -134,6 +134,6 @@ export async function switchConfig(
 ): Promise<void> {
   const guest = readGuest(services.store, driver.type, services.settings.node, vmid);
   const size = target.size > 0 ? formatSize(target.size) : undefined;
-  const file = moveToVolume(driver, guest.file, source.volid, target.volid, size);
+  const file = moveToVolume(driver.config, guest.file, source.volid, target.volid, size);
   await writeGuest(services.store, guest, file, author);
 }

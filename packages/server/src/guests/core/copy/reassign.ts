@@ -158,7 +158,7 @@ export async function reassignDisk(
     });
     task.log(msg('storage.volumeRenamed')`renamed volume '${volid}' to '${renamed}'`);
     const running = driver.lifecycle.isRunning(services.paths, targetVmid);
-    const sourceFile = driver.volumes.afterDetach(dropVolume(driver, source.file, volid), disk);
+    const sourceFile = driver.volumes.afterDetach(dropVolume(driver.config, source.file, volid), disk);
     const targetFile = driver.volumes.attach(
       target.file,
       targetDisk,

@@ -140,7 +140,7 @@ async function convert(
     const base = skipInDryRun(`converts '${volid}' ('${key}') to a base image`)
       ? baseVolumeOf(volid)
       : await services.storage.makeBase(volid);
-    const file = replaceVolume(driver, stored.file, volid, base);
+    const file = replaceVolume(driver.config, stored.file, volid, base);
     stored = await writeGuest(services.store, stored, file, author);
     context.log(msg('guest.baseMade')`converted '${key}' to the base image '${base}'`);
   }

@@ -3,14 +3,14 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ConfigProperties, GuestConfigFile } from '../config/config-file.ts';
-import type { GuestDriver } from '../driver.ts';
+import type { ConfigRules } from '../driver.ts';
 
 /**
  * Replaces volume `from` with `to` in the current and pending config. `size` uses the config format, such as
  * `32G`. If omitted, the size is unchanged.
  */
 export function replaceVolume(
-  driver: Pick<GuestDriver, 'config'>,
+  rules: ConfigRules,
   file: GuestConfigFile,
   from: string,
   to: string,
@@ -20,7 +20,7 @@ export function replaceVolume(
     Object.fromEntries(
       Object.entries(properties).map(([key, text]) => [
         key,
-        referencesVolume(driver, key, text, from) ? driver.config.withVolume(key, text, to, size) : text,
+        referencesVolume(rules, key, text, from) ? rules.withVolume(key, text, to, size) : text,
       ]),
     );
   return {
@@ -35,16 +35,16 @@ export function replaceVolume(
  * node.
  */
 export function renameVolumes(
-  driver: Pick<GuestDriver, 'config'>,
+  rules: ConfigRules,
   file: GuestConfigFile,
   nameOf: (volid: string) => string,
 ): GuestConfigFile {
   const renamed = (properties: ConfigProperties) =>
     Object.fromEntries(
       Object.entries(properties).map(([key, text]) => {
-        const volid = driver.config.isVolumeKey(key) ? driver.config.volumeOf(key, text) : undefined;
+        const volid = rules.isVolumeKey(key) ? rules.volumeOf(key, text) : undefined;
         const name = volid === undefined ? undefined : nameOf(volid);
-        return [key, name === undefined || name === volid ? text : driver.config.withVolume(key, text, name)];
+        return [key, name === undefined || name === volid ? text : rules.withVolume(key, text, name)];
       }),
     );
   return {
@@ -61,19 +61,19 @@ export function renameVolumes(
  * Points a disk at its new volume. The old volume is kept as an unused disk, unless a snapshot references it.
  */
 export function moveToVolume(
-  driver: Pick<GuestDriver, 'config'>,
+  rules: ConfigRules,
   file: GuestConfigFile,
   from: string,
   to: string,
   size?: string,
 ): GuestConfigFile {
-  const moved = replaceVolume(driver, file, from, to, size);
-  return driver.config.referencesVolume(moved, from) ? moved : addUnused(driver, moved, from);
+  const moved = replaceVolume(rules, file, from, to, size);
+  return rules.referencesVolume(moved, from) ? moved : addUnused(rules, moved, from);
 }
 
 /** Adds a volume as an unused disk. Throws 'failed' if all `unusedN` keys are taken. */
 export function addUnused(
-  { config: { unusedKeys } }: Pick<GuestDriver, 'config'>,
+  { unusedKeys }: ConfigRules,
   file: GuestConfigFile,
   volid: string,
 ): GuestConfigFile {
@@ -87,17 +87,13 @@ export function addUnused(
 }
 
 /** Removes all references to a volume from the current and pending config. */
-export function dropVolume(
-  driver: Pick<GuestDriver, 'config'>,
-  file: GuestConfigFile,
-  volid: string,
-): GuestConfigFile {
+export function dropVolume(rules: ConfigRules, file: GuestConfigFile, volid: string): GuestConfigFile {
   const without = (properties: ConfigProperties) =>
     Object.fromEntries(
-      Object.entries(properties).filter(([key, text]) => !referencesVolume(driver, key, text, volid)),
+      Object.entries(properties).filter(([key, text]) => !referencesVolume(rules, key, text, volid)),
     );
   const removals = Object.entries(file.pending.delete).filter(
-    ([key]) => !referencesVolume(driver, key, file.properties[key], volid),
+    ([key]) => !referencesVolume(rules, key, file.properties[key], volid),
   );
   return {
     ...file,
@@ -107,9 +103,8 @@ export function dropVolume(
 }
 
 const referencesVolume = (
-  driver: Pick<GuestDriver, 'config'>,
+  rules: ConfigRules,
   key: string,
   text: string | undefined,
   volid: string,
-): boolean =>
-  text !== undefined && driver.config.isVolumeKey(key) && driver.config.volumeOf(key, text) === volid;
+): boolean => text !== undefined && rules.isVolumeKey(key) && rules.volumeOf(key, text) === volid;

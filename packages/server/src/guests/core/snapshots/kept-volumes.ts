@@ -14,7 +14,7 @@ export function keepUnreferencedAsUnused(
 ): GuestConfigFile {
   return disks.reduce(
     (kept, { volid }) =>
-      driver.config.referencesVolume(kept, volid) ? kept : addUnused(driver, kept, volid),
+      driver.config.referencesVolume(kept, volid) ? kept : addUnused(driver.config, kept, volid),
     file,
   );
 }

@@ -3,10 +3,11 @@
  * the [special:cloudinit] section of the config file. The section holds the image's value for each key that
  * was changed or deleted, and `added` lists the keys that are not in the image yet.
  */
+
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { qemuIpconfigKeys, qemuNetKeys } from '@ryokan/api/schema/qemu-config.ts';
+import { shownValue } from '../../core/config/config-change.ts';
 import type { ConfigProperties, GuestConfigFile } from '../../core/config/config-file.ts';
-import { shownValue } from '../config-change.ts';
 import { cloudInitKey } from './drive.ts';
 
 /** Config keys that are used only to generate the image. */

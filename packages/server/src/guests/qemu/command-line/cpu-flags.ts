@@ -53,7 +53,7 @@ const queryTimeoutMs = 10_000;
  * Returns the flags that this QEMU can expose with the given accelerator. The result is cached until the QEMU
  * binary or the kernel version changes.
  */
-export async function supportedCpuFlags(paths: DataPaths, accelerator: Accelerator): Promise<string[]> {
+async function supportedCpuFlags(paths: DataPaths, accelerator: Accelerator): Promise<string[]> {
   const cacheFile = join(paths.run, `qemu-cpu-flags-${accelerator}.json`);
   const { mtimeMs, size } = statSync(qemuProgram);
   const stamp = `${mtimeMs} ${size} ${readTextIfPresent('/proc/sys/kernel/osrelease')?.trim() ?? ''}`;
@@ -148,4 +148,16 @@ function expandedModel(
       }
     });
   });
+}
+
+/**
+ * Returns the CPU flags available to guests on this node under the `wanted` accelerator. Returns none for KVM
+ * if the node does not use KVM, because it cannot be queried then.
+ */
+export async function localCpuFlags(
+  paths: DataPaths,
+  wanted: Accelerator,
+  inUse: Accelerator,
+): Promise<string[]> {
+  return wanted === 'kvm' && inUse !== 'kvm' ? [] : supportedCpuFlags(paths, wanted);
 }

@@ -7,6 +7,7 @@ import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { parsePropertyString } from '@ryokan/api/schema/property-string.ts';
 import { cpuFields, type QemuCpu } from '@ryokan/api/schema/qemu-options.ts';
 import { msg } from '@ryokan/api/text.ts';
+import type { Caller } from '../../../access/caller.ts';
 import { parseSections, type Section } from '../../../config-store/documents/section-document.ts';
 import type { ConfigStore } from '../../../config-store/store.ts';
 import { optionOf } from '../config.ts';
@@ -67,4 +68,11 @@ export function customCpuOf({
   const type = optionOf(config, 'cpu', cpuFields)?.cputype;
   if (!type?.startsWith('custom-')) return {};
   return { customCpu: customCpu(requireCpuModel(services.store, type)) };
+}
+
+/** Returns the custom CPU models that the caller may see or use. */
+export function visibleModels(store: ConfigStore, caller: Caller): Section[] {
+  return cpuModelSections(store).filter(({ id }) =>
+    caller.can(`/mapping/cpu/${id}`, ['Mapping.Audit', 'Mapping.Use', 'Mapping.Modify'], true),
+  );
 }

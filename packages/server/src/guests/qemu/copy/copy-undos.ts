@@ -84,12 +84,7 @@ async function settleMove(services: GuestServices, args: UndoArgs, context: Undo
       );
     return removeUnusedVolume(services, volid, context);
   }
-  await writeGuest(
-    services.store,
-    guest,
-    moveToVolume({ config: vmConfigRules }, guest.file, from, volid),
-    'undo',
-  );
+  await writeGuest(services.store, guest, moveToVolume(vmConfigRules, guest.file, from, volid), 'undo');
   await restoreIoLimits(services, guest, textArg(args, 'disk'));
 }
 

@@ -1,4 +1,5 @@
 /** Creates a VM by applying defaults, allocating volumes and storing the config. */
+
 import { randomUUID } from 'node:crypto';
 import { formatPropertyString, parsePropertyString } from '@ryokan/api/schema/property-string.ts';
 import {
@@ -9,6 +10,7 @@ import {
 } from '@ryokan/api/schema/qemu-config.ts';
 import { qemuNetFields } from '@ryokan/api/schema/qemu-net.ts';
 import type { ConfigStore } from '../../../config-store/store.ts';
+import type { ConfigChange } from '../../core/config/config-change.ts';
 import type { ConfigProperties } from '../../core/config/config-file.ts';
 import { newConfigFile } from '../../core/config/config-file.ts';
 import { generateUniqueMac } from '../../core/config/mac-address.ts';
@@ -17,7 +19,6 @@ import { readGuest, writeGuest } from '../../core/guest-store.ts';
 import { approveScript } from '../../core/hookscript.ts';
 import { newestHardware } from '../command-line/hardware-version.ts';
 import { pinMachine } from '../command-line/machine-pin.ts';
-import type { ConfigChange } from '../config-change.ts';
 import { assertDistinctVolumes, planVolumes, prepareDrive } from '../disks.ts';
 import { isCdrom, parseDrive } from '../drive-value.ts';
 import { hashGuestPassword } from '../guest-password.ts';

@@ -1,0 +1,114 @@
+import { mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { MemoryStore } from '../config-store/memory-store.ts';
+import { createLogger } from '../host/log.ts';
+import { dataPaths } from '../host/paths.ts';
+import { createStorageManager } from '../storage/storage-manager.ts';
+import type { TaskContext } from '../tasks/task.ts';
+import { UndoTable } from '../tasks/undo.ts';
+import { settleBaseUndo, settleCopyUndo } from './core/copy/undo-names.ts';
+import type { GuestServices } from './core/guest-services.ts';
+import { guestOwner, registerGuest } from './core/guest-store.ts';
+import { settleRemovalUndo } from './core/removal.ts';
+import { loadGuest, withLockedGuest } from './guest.ts';
+import { guestUndos } from './guest-undos.ts';
+
+let folder: string;
+let services: GuestServices;
+let heldLocks: Set<string>;
+
+const ignore = () => {};
+const task = {
+  user: 'test',
+  signal: new AbortController().signal,
+  log: ignore,
+  warn: ignore,
+  undo: ignore,
+} as unknown as TaskContext;
+
+beforeEach(async () => {
+  folder = await mkdtemp(join(tmpdir(), 'ryokan-guest-'));
+  const paths = dataPaths(folder);
+  const store = new MemoryStore();
+  const log = createLogger('test', 'silent');
+  heldLocks = new Set();
+  services = {
+    settings: { node: 'test1', port: 8006, controlGroup: 'ryokan-test' },
+    paths,
+    store,
+    storage: createStorageManager({ store, paths, node: 'test1', log }),
+    locks: {
+      with(name, work) {
+        heldLocks.add(name);
+        return work().finally(() => heldLocks.delete(name));
+      },
+      holder: () => undefined,
+    },
+    log,
+    beforeStart: () => Promise.reject(new Error(`canceled while holding ${[...heldLocks]}`)),
+    beforeConfigRemoval: async () => {},
+  };
+});
+afterEach(() => rm(folder, { recursive: true }));
+
+describe.each([
+  { type: 'qemu', key: 'scsi0', other: 'lxc' },
+  { type: 'lxc', key: 'rootfs', other: 'qemu' },
+] as const)('a guest of type $type', ({ type, key, other }) => {
+  const volid = 'local:100/vm-100-disk-0.raw';
+  const register = (node: string, text = `${key}: ${volid}\n`) =>
+    registerGuest(services.store, type, node, 100, text, 'test');
+
+  test('is loaded with its driver and disks from any node', async () => {
+    await register('test2');
+    const guest = loadGuest(services, 100);
+    expect([guest.driver.type, guest.node, guest.disks()]).toEqual([type, 'test2', [{ key, volid }]]);
+  });
+
+  test('runs beforeStart under the guest lock and does not start if it rejects', async () => {
+    await register('test1');
+    await expect(withLockedGuest(services, 100, task, (guest) => guest.start())).rejects.toThrow(
+      `canceled while holding ${type}-100`,
+    );
+  });
+
+  test('can be stopped although its config is damaged', async () => {
+    await register('test1', 'not a config line\n');
+    expect(() => loadGuest(services, 100)).toThrow();
+    await withLockedGuest(services, 100, task, (guest) => guest.stop());
+  });
+
+  test('is not destroyed by a task that was checked for the other type', async () => {
+    await register('test1');
+    const destroy = withLockedGuest(services, { type: other, vmid: 100 }, task, (guest) =>
+      guest.destroy({ unreferenced: false }),
+    );
+    await expect(destroy).rejects.toMatchObject({ code: 'not-found' });
+    expect(guestOwner(services.store, 100)?.type).toBe(type);
+  });
+});
+
+describe('an unknown VMID', () => {
+  test('cannot be loaded or locked', async () => {
+    expect(() => loadGuest(services, 100)).toThrow('guest 100 does not exist');
+    await expect(withLockedGuest(services, 100, task, async () => {})).rejects.toMatchObject({
+      code: 'not-found',
+    });
+  });
+
+  test('has its leftover copy removed by the undo, while undos that need its config do nothing', async () => {
+    const images = join(folder, 'storage/images/100');
+    await mkdir(images, { recursive: true });
+    await writeFile(join(images, 'vm-100-disk-0.raw'), 'x');
+    const volid = 'local:100/vm-100-disk-0.raw';
+    const undos = new UndoTable();
+    guestUndos(undos, services);
+    await undos.run({ name: settleBaseUndo, args: { vmid: 100, volid } });
+    await undos.run({ name: settleRemovalUndo, args: { vmid: 100, volumes: volid } });
+    expect(await readdir(images)).toEqual(['vm-100-disk-0.raw']);
+    await undos.run({ name: settleCopyUndo, args: { vmid: 100, volid } });
+    expect(await readdir(join(images, '..'), { recursive: true })).not.toContain('100/vm-100-disk-0.raw');
+  });
+});
