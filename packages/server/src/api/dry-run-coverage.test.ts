@@ -48,8 +48,9 @@ const supportsDryRun = (entry: Entry): boolean =>
 
 test('every mutating method supports dry runs, apart from the listed exceptions', () => {
   const table = new HandlerTable();
-  sharedHandlers(table, anything as Parameters<typeof daemonHandlers>[1]);
-  daemonHandlers(table, anything as Parameters<typeof daemonHandlers>[1]);
+  const services = anything as Parameters<typeof daemonHandlers>[1];
+  sharedHandlers(table, services);
+  daemonHandlers(table, services);
   const mutating = table
     .all()
     .filter(({ method }) => method.verb !== 'GET' && !('dry-run' in method.params.properties));
