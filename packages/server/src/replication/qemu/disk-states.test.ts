@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import { RateLimit } from '../../util/rate-limit.ts';
 import type { IncrementPart, IncrementRecord } from '../increment.ts';
 import type { ReplicaVolume } from '../protocol.ts';
 import { applyParts, type CopyVolumes } from '../target/apply-increment.ts';
@@ -115,7 +116,7 @@ async function partsOf(
   changes: ReadonlyMap<string, SentDisk['changes']>,
 ): Promise<IncrementPart[]> {
   const parts: IncrementPart[] = [];
-  const limit = { pass: async () => {} } as unknown as ConstructorParameters<typeof IncrementWriter>[2];
+  const limit = new RateLimit(undefined);
   const sizes = sizesFrom({ volumes, missing }, 0);
   const digests = (async function* () {
     for (const [number, { volid }] of volumes.entries())
