@@ -136,7 +136,7 @@ export const quickFiles: Readonly<Record<string, number>> = {
  */
 export const quickBudgetSeconds = 750;
 
-/** The other integration tests that take more than a minute, with their durations in seconds. */
+/** The other integration tests that take a minute or more, with their durations in seconds. */
 export const slowFiles: Readonly<Record<string, number>> = {
   'test/browser/pages.test.ts': 341,
   'test/integration/vm/e2e-rest.test.ts': 203,
@@ -150,4 +150,5 @@ export const slowFiles: Readonly<Record<string, number>> = {
   'test/integration/storage/import.test.ts': 77,
   'test/integration/access/second-factor.test.ts': 71,
   'test/integration/network/firewall.test.ts': 64,
+  'test/cluster/forced-leave.test.ts': 60,
 };
