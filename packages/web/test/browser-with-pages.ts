@@ -1,11 +1,7 @@
 /** Test fixture that serves a production build of the UI from the mock server and opens it in a browser. */
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { Browser, Page } from 'playwright-core';
-import { build } from 'vite';
-import { afterAll, beforeAll, vi } from 'vitest';
+import { afterAll, beforeAll } from 'vitest';
 import { type MockServer, startMockServer } from '../dev/mock-server.ts';
 import { launchBrowser } from './browser.ts';
 
@@ -25,27 +21,18 @@ export interface BrowserWithPages {
   withServer(guests: number, use: (server: MockServer) => Promise<void>): Promise<void>;
 }
 
-/** Builds the UI and launches the browser before the tests of a file, and cleans up both afterward. */
+/** Production build of the UI, which `./ryokan test` updates before it runs integration tests. */
+const dist = fileURLToPath(new URL('../../../dist/web', import.meta.url));
+
+/** Launches the browser before the tests of a file and closes it afterward. */
 export function browserWithPages(): BrowserWithPages {
-  let dist = '';
   let browser: Browser;
   beforeAll(async () => {
-    dist = mkdtempSync(join(tmpdir(), 'ryokan-web-'));
-    const root = fileURLToPath(new URL('..', import.meta.url));
-    // The test runner's `NODE_ENV` would select React's development build.
-    vi.stubEnv('NODE_ENV', 'production');
-    await build({ root, mode: 'production', logLevel: 'error', build: { outDir: dist, emptyOutDir: true } });
-    vi.unstubAllEnvs();
     browser = await launchBrowser();
   }, 120_000);
-  afterAll(async () => {
-    await browser?.close();
-    rmSync(dist, { recursive: true, force: true });
-  });
+  afterAll(() => browser?.close());
   return {
-    get dist() {
-      return dist;
-    },
+    dist,
     get browser() {
       return browser;
     },
