@@ -1,9 +1,11 @@
 /**
- * Builds dist/, using esbuild for the server processes and the CLI, and vite for the Web UI. Skips parts that
- * are up to date.
+ * Builds dist/, using esbuild for the `ryokan` program, the server processes and the CLI, and vite for the
+ * Web UI. Skips parts that are up to date.
  */
 import { createHash } from 'node:crypto';
 import {
+  accessSync,
+  constants,
   existsSync,
   mkdirSync,
   readdirSync,
@@ -14,11 +16,12 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { basename, dirname, join, relative } from 'node:path';
-import { inProject, note, Problem, projectRoot } from '@ryokan/admin/terminal.ts';
-import { readTextIfPresent } from '@ryokan/server/host/files.ts';
+import { note, Problem } from '@ryokan/admin/terminal.ts';
+import { errorCode, readTextIfPresent } from '@ryokan/server/host/files.ts';
 import { ExecError, run } from '@ryokan/server/host/process/exec.ts';
 import type { BuildOptions } from 'esbuild';
 import { buildCli } from '../../packages/cli/build.ts';
+import { inProject, projectRoot } from '../checkout.ts';
 
 /** Programs in dist/ and their entry points. */
 const programs = {
@@ -32,6 +35,10 @@ const programs = {
   'network-trial': 'packages/server/src/bin/network-trial.ts',
   'config-files': 'packages/server/src/bin/config-files.ts',
   heartbeat: 'packages/server/src/bin/heartbeat.ts',
+  witness: 'packages/server/src/bin/witness.ts',
+  ryokan: 'packages/admin/src/bin/ryokan.ts',
+  'lab-relay': 'packages/admin/src/bin/lab-relay.ts',
+  'lab-watchdog': 'packages/admin/src/bin/lab-watchdog.ts',
 } as const;
 
 /**
@@ -48,11 +55,14 @@ const singleFilePrograms = [
   'network-trial',
   'heartbeat',
 ] as const;
+/** The `ryokan` program and the programs that only it starts. */
+const adminPrograms = ['ryokan', 'witness', 'lab-relay', 'lab-watchdog'] as const;
 /** How long chunks from older builds are kept. */
 const chunkRetentionMs = 86_400_000;
 
 /** Inputs that determine the content of each part of dist/. */
 const serverSources = ['packages/api/src', 'packages/server/src', 'package-lock.json'];
+const adminSources = [...serverSources, 'packages/admin/src', 'packaging'];
 const cliSources = ['packages/api/src', 'packages/cli/src', 'packages/cli/build.ts', 'package-lock.json'];
 const webSources = [
   'packages/api/src',
@@ -91,9 +101,18 @@ export interface BuildRequest {
   readonly packages?: Promise<unknown>;
 }
 
-/** Brings dist/ up to date. Returns the parts that it built. */
-export async function build(request: BuildRequest = {}): Promise<string[]> {
-  const parts = [
+interface Part {
+  readonly name: string;
+  readonly sources: readonly string[];
+  readonly make: () => Promise<void>;
+}
+
+const adminPart: Part = { name: 'admin', sources: adminSources, make: buildAdmin };
+
+/** Brings dist/ up to date. */
+export async function build(request: BuildRequest = {}): Promise<void> {
+  const parts: Part[] = [
+    adminPart,
     { name: 'server', sources: serverSources, make: buildPrograms },
     { name: 'cli', sources: cliSources, make: buildClient },
     { name: 'web', sources: webSources, make: buildWeb },
@@ -103,19 +122,35 @@ export async function build(request: BuildRequest = {}): Promise<string[]> {
       make: () => buildNative(program, request.packages),
     })),
   ];
-  const built = await Promise.all(
-    parts.map(async ({ name, sources, make }) => {
-      const stamp = inProject('dist', `.${name}-stamp`);
-      const wanted = fingerprint(sources);
-      if (!request.force && readTextIfPresent(stamp) === wanted) return [];
-      note(`building ${name}`);
-      await make();
-      mkdirSync(dirname(stamp), { recursive: true });
-      writeFileSync(stamp, wanted);
-      return [name];
-    }),
-  );
-  return built.flat();
+  await Promise.all(parts.map((part) => buildPart(part, { force: request.force })));
+}
+
+/** Brings only the `ryokan` program up to date. This is quick, prints nothing and needs no C compiler. */
+export const buildAdminOnly = (): Promise<void> => buildPart(adminPart, { quiet: true });
+
+async function buildPart(
+  { name, sources, make }: Part,
+  options: { force?: boolean; quiet?: boolean },
+): Promise<void> {
+  const stamp = inProject('dist', `.${name}-stamp`);
+  const wanted = fingerprint(sources);
+  if (!options.force && readTextIfPresent(stamp) === wanted) return;
+  assertDistWritable();
+  if (!options.quiet) note(`building ${name}`);
+  await make();
+  writeFileSync(stamp, wanted);
+}
+
+/** Creates dist/ if it is missing. After `sudo ./ryokan up`, it belongs to root. */
+function assertDistWritable(): void {
+  const dist = inProject('dist');
+  try {
+    mkdirSync(dist, { recursive: true });
+    accessSync(dist, constants.W_OK);
+  } catch (error) {
+    if (errorCode(error) !== 'EACCES') throw error;
+    throw new Problem(`${dist} is out of date and belongs to another user; run this command with sudo`);
+  }
 }
 
 /** Hashes file names and contents, because modification times are meaningless after a checkout. */
@@ -142,9 +177,24 @@ export function filesBelow(path: string, options: { tests?: boolean } = {}): str
     .map((entry) => join(entry.parentPath ?? entry.path, entry.name));
 }
 
+const entry = (name: keyof typeof programs) => ({ in: inProject(programs[name]), out: name });
+
+async function buildAdmin(): Promise<void> {
+  // Marks the programs as ES modules in a copy of dist/, which has no package.json above it.
+  replaceFile(inProject('dist', 'package.json'), '{ "type": "module" }\n');
+  await bundle(adminPrograms.map(entry), inProject('dist'));
+  for (const unit of filesBelow(inProject('packaging')).filter((path) => path.endsWith('.service')))
+    replaceFile(inProject('dist', 'systemd', basename(unit)), readFileSync(unit));
+  // Written last, because the launcher takes this file as proof that the program is built.
+  replaceFile(
+    inProject('dist', 'ryokan'),
+    readFileSync(inProject('packages/admin/src/bin/ryokan.sh')),
+    0o755,
+  );
+}
+
 async function buildPrograms(): Promise<void> {
   const dist = inProject('dist');
-  const entry = (name: keyof typeof programs) => ({ in: inProject(programs[name]), out: name });
   await bundle(singleFilePrograms.map(entry), dist);
   const parts = await bundle(splitPrograms.map(entry), dist, { splitting: true, chunkNames: 'part-[hash]' });
   removeOldChunks(dist, new Set(parts));
@@ -161,10 +211,7 @@ function removeOldChunks(dist: string, present: ReadonlySet<string>): void {
   }
 }
 
-/**
- * Bundles programs for Node.js and returns the output paths. Files are replaced atomically, because a running
- * node may start a worker at any time.
- */
+/** Bundles programs for Node.js and returns the output paths. */
 export async function bundle(
   entries: Array<{ in: string; out: string }>,
   outdir: string,
@@ -191,13 +238,16 @@ export async function bundle(
   };
   const { build: esbuild } = await import('esbuild');
   const result = await esbuild(options).catch(describeFailure);
-  mkdirSync(outdir, { recursive: true });
-  for (const file of result.outputFiles ?? []) {
-    const temporary = join(dirname(file.path), `.${basename(file.path)}.${process.pid}`);
-    writeFileSync(temporary, escapeToAscii(file.text));
-    renameSync(temporary, file.path);
-  }
+  for (const file of result.outputFiles ?? []) replaceFile(file.path, escapeToAscii(file.text));
   return (result.outputFiles ?? []).map((file) => file.path);
+}
+
+/** Replaces a file atomically, because a running node may start a program at any time. */
+function replaceFile(path: string, content: string | Buffer, mode = 0o666): void {
+  mkdirSync(dirname(path), { recursive: true });
+  const temporary = join(dirname(path), `.${basename(path)}.${process.pid}`);
+  writeFileSync(temporary, content, { mode });
+  renameSync(temporary, path);
 }
 
 /**

@@ -4,11 +4,12 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { relative } from 'node:path';
 import '@ryokan/api/methods/index.ts';
-import { readPackageList } from '@ryokan/admin/debian.ts';
-import { inProject, printLine, projectRoot } from '@ryokan/admin/terminal.ts';
+import { printLine } from '@ryokan/admin/terminal.ts';
 import { ExecError, run } from '@ryokan/server/host/process/exec.ts';
 import { unclassifiedOptions } from '../../test/support/access/foreign-values.ts';
 import { filesBelow } from '../build/build.ts';
+import { readPackageList } from '../build/debian.ts';
+import { inProject, projectRoot } from '../checkout.ts';
 import { staleGenerated } from '../generate/generated-files.ts';
 import { checkGlossaryTerms } from './glossary.ts';
 import { untranslated } from './messages.ts';

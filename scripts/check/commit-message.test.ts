@@ -3,8 +3,8 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { inProject } from '@ryokan/admin/terminal.ts';
 import { afterAll, expect, it } from 'vitest';
+import { inProject } from '../checkout.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'commit-message-'));
 afterAll(() => rmSync(folder, { recursive: true }));

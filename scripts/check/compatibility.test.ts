@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
-import { inProject } from '@ryokan/admin/terminal.ts';
 import { expect, test } from 'vitest';
+import { inProject } from '../checkout.ts';
 
 /**
  * Returns the API areas that have missing operations. The large `cluster` area is split into parts such as

@@ -3,9 +3,9 @@
  */
 import { readFileSync } from 'node:fs';
 import { relative } from 'node:path';
-import { inProject, projectRoot } from '@ryokan/admin/terminal.ts';
 import { allMethods } from '@ryokan/api/method.ts';
 import { filesBelow } from '../build/build.ts';
+import { inProject, projectRoot } from '../checkout.ts';
 import { messagesInSource } from './messages.ts';
 
 export interface Glossary {

@@ -4,10 +4,10 @@
  */
 import { readFileSync } from 'node:fs';
 import { relative } from 'node:path';
-import { inProject, projectRoot } from '@ryokan/admin/terminal.ts';
 import { messages as english } from '../../packages/web/src/i18n/en/messages.ts';
 import { messages as japanese } from '../../packages/web/src/i18n/ja/messages.ts';
 import { filesBelow } from '../build/build.ts';
+import { inProject, projectRoot } from '../checkout.ts';
 
 export interface SourceMessage {
   readonly id: string;

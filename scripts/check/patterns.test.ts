@@ -7,11 +7,11 @@
 import { readFileSync } from 'node:fs';
 import { relative } from 'node:path';
 import '@ryokan/api/methods/index.ts';
-import { inProject, projectRoot } from '@ryokan/admin/terminal.ts';
 import { allMethods } from '@ryokan/api/method.ts';
 import { parseAst } from 'vite';
 import { expect, test } from 'vitest';
 import { filesBelow } from '../build/build.ts';
+import { inProject, projectRoot } from '../checkout.ts';
 
 /** Length of each test input. A real request can be up to 512 KiB. */
 const length = 20_000;

@@ -1,8 +1,8 @@
 /** The checks of the code's structure: import rules, import cycles and folder sizes. */
 import { readFileSync } from 'node:fs';
 import { relative } from 'node:path';
-import { inProject, projectRoot } from '@ryokan/admin/terminal.ts';
 import { filesBelow } from '../build/build.ts';
+import { inProject, projectRoot } from '../checkout.ts';
 import { findCycles } from './cycles.ts';
 import { maxFilesPerFolder, oversizedFolders } from './folder-size.ts';
 import { checkImports, type DeclaredDependencies } from './import-rules.ts';

@@ -1,45 +1,56 @@
 /**
- * The files in docs/generated/ are produced by generate.ts and committed. `./ryokan check` verifies that they
- * are up to date.
+ * The files in docs/generated/ and scripts/commands.sh are generated and committed. `./ryokan check` verifies
+ * that they are up to date.
  */
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
-import { inProject, printLine } from '@ryokan/admin/terminal.ts';
+import { dirname, join } from 'node:path';
+import { printLine } from '@ryokan/admin/terminal.ts';
 import { readTextIfPresent } from '@ryokan/server/host/files.ts';
 import type { Plugin } from 'esbuild';
 import { bundle } from '../build/build.ts';
+import { inProject } from '../checkout.ts';
 
 type Generate = (options: { version: string; operationsFile: string }) => Record<string, string>;
 
-const target = inProject('docs', 'generated');
-
 /** Implements `./ryokan generate`. */
 export async function writeGenerated(): Promise<number> {
-  mkdirSync(target, { recursive: true });
-  for (const [name, text] of Object.entries(await generated())) {
-    if (readTextIfPresent(join(target, name)) === text) continue;
-    writeFileSync(join(target, name), text);
-    printLine(`wrote docs/generated/${name}`);
+  for (const [path, text] of await changedFiles()) {
+    mkdirSync(dirname(inProject(path)), { recursive: true });
+    writeFileSync(inProject(path), text);
+    printLine(`wrote ${path}`);
   }
   return 0;
 }
 
 /** Returns a message that lists the stale files, or undefined if all are up to date. */
 export async function staleGenerated(): Promise<string | undefined> {
-  const wanted = await generated();
-  const stale = Object.keys(wanted).filter((name) => readTextIfPresent(join(target, name)) !== wanted[name]);
-  if (stale.length === 0) return undefined;
-  return `docs/generated/ is not up to date (${stale.join(', ')}): run './ryokan generate'`;
+  const stale = (await changedFiles()).map(([path]) => path);
+  return stale.length === 0 ? undefined : `not up to date: ${stale.join(', ')}; run './ryokan generate'`;
 }
 
-async function generated(): Promise<Record<string, string>> {
+/** Returns the path and the wanted content of each generated file that differs from it. */
+async function changedFiles(): Promise<Array<[string, string]>> {
   const folder = inProject('dist', 'scripts');
-  await bundle([{ in: inProject('scripts', 'generate', 'generate.ts'), out: 'generate' }], folder, {
-    plugins: [handlerModules],
-  });
+  // Separate bundles, because the order of the API reference depends on the order in which modules load.
+  const entries = ['generate', 'launcher-commands'].map((name) => ({
+    in: inProject('scripts', 'generate', `${name}.ts`),
+    out: name,
+  }));
+  await bundle(entries, folder, { plugins: [handlerModules] });
   const { generate } = (await import(join(folder, 'generate.js'))) as { generate: Generate };
+  const { launcherCommands } = (await import(join(folder, 'launcher-commands.js'))) as {
+    launcherCommands: () => string;
+  };
   const { version } = JSON.parse(readFileSync(inProject('package.json'), 'utf8')) as { version: string };
-  return generate({ version, operationsFile: inProject('scripts', 'data', 'public-operations.txt') });
+  const reference = generate({
+    version,
+    operationsFile: inProject('scripts', 'data', 'public-operations.txt'),
+  });
+  const files: Array<[string, string]> = [
+    ...Object.entries(reference).map(([name, text]): [string, string] => [`docs/generated/${name}`, text]),
+    ['scripts/commands.sh', launcherCommands()],
+  ];
+  return files.filter(([path, text]) => readTextIfPresent(inProject(path)) !== text);
 }
 
 /**

@@ -2,8 +2,8 @@
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { inProject } from '@ryokan/admin/terminal.ts';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import { inProject } from '../checkout.ts';
 import { runSuite } from './run-suite.ts';
 import { safetyTag } from './suites.ts';
 import type { FinalResult } from './test-results.ts';

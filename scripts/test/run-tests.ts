@@ -3,9 +3,10 @@
  * combined summary.
  */
 import { existsSync } from 'node:fs';
-import { ensurePackages, missingPackages, readPackageList } from '@ryokan/admin/debian.ts';
-import { inProject, note, Problem } from '@ryokan/admin/terminal.ts';
+import { note, Problem } from '@ryokan/admin/terminal.ts';
 import { build, bundle } from '../build/build.ts';
+import { ensurePackages, missingPackages, readPackageList } from '../build/debian.ts';
+import { inProject } from '../checkout.ts';
 import { runInForeground, runSuite } from './run-suite.ts';
 import { selectTests } from './select-tests.ts';
 import { type FinalResult, printTestSummary } from './test-results.ts';

@@ -1,8 +1,8 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { basename } from 'node:path';
-import { inProject, projectRoot } from '@ryokan/admin/terminal.ts';
 import { describe, expect, test } from 'vitest';
+import { inProject, projectRoot } from '../checkout.ts';
 import { findTestFiles, selectTests } from './select-tests.ts';
 import { areas, labGuestFolder, quickBudgetSeconds, quickFiles, slowFiles, suites } from './suites.ts';
 

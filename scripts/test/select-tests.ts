@@ -1,7 +1,8 @@
 /** Resolves the arguments of `./ryokan test` to the test files to run in each suite. */
 import { readdirSync } from 'node:fs';
 import { isAbsolute, join, normalize, relative } from 'node:path';
-import { Problem, projectRoot } from '@ryokan/admin/terminal.ts';
+import { Problem } from '@ryokan/admin/terminal.ts';
+import { projectRoot } from '../checkout.ts';
 import { areas, labGuestFolder, quickFiles, type Suite, suites } from './suites.ts';
 
 export interface SuiteRun {

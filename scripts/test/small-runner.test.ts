@@ -1,8 +1,8 @@
 /** Tests the replacement for vitest that runs inside lab guests, bundled the same way as for a lab. */
 import { spawnSync } from 'node:child_process';
-import { inProject, projectRoot } from '@ryokan/admin/terminal.ts';
 import { buildSync } from 'esbuild';
 import { expect, test } from 'vitest';
+import { inProject, projectRoot } from '../checkout.ts';
 
 const contents = `
   import { describe, it } from 'vitest';

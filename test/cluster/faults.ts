@@ -5,10 +5,10 @@
 import { join } from 'node:path';
 import { addressOf, type LabNode } from '@ryokan/admin/lab/lab-cluster.ts';
 import { Machine } from '@ryokan/admin/lab/lab-machine.ts';
-import { inProject } from '@ryokan/admin/terminal.ts';
 import { commandLine } from '../../packages/server/src/host/process/procfs.ts';
 import type { Random } from '../stress/fuzz/random.ts';
 import { processesOf } from '../support/cluster/machine-processes.ts';
+import { projectRoot } from '../support/node/node.ts';
 import { signal } from '../support/node/signal.ts';
 import { sleep } from '../support/node/wait.ts';
 
@@ -59,7 +59,7 @@ export class Victim {
 
   /** Runs `./ryokan` on the node. */
   ryokan(...args: readonly string[]): Promise<string> {
-    return this.machine.run(inProject('ryokan'), [...args, '--data', this.node.data], 120_000);
+    return this.machine.run(join(projectRoot, 'ryokan'), [...args, '--data', this.node.data], 120_000);
   }
 
   /** Drops all incoming packets from the given nodes until `restoreTraffic` is called. */

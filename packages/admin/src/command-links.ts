@@ -1,9 +1,10 @@
 /** Adds the CLI to PATH under the familiar command names, such as qm, pct and pvesm. */
 import { existsSync, lstatSync, readdirSync, readlinkSync, realpathSync, rmSync, symlinkSync } from 'node:fs';
 import { basename, join } from 'node:path';
+import { checkoutCommandsFolder } from '@ryokan/server/host/install-layout.ts';
 import type { DataPaths } from '@ryokan/server/host/paths.ts';
 import { defaultDataDir } from './node-settings.ts';
-import { inProject, note } from './terminal.ts';
+import { note } from './terminal.ts';
 
 export interface Folders {
   /** Directory in which the links are created. */
@@ -22,7 +23,9 @@ const system: Folders = {
  * without `--data`.
  */
 export function linkCommands(paths: DataPaths): void {
-  const linked = paths.root === defaultDataDir ? linkInto(system, inProject('bin')) : [];
+  const commands = checkoutCommandsFolder();
+  if (paths.root !== defaultDataDir || commands === undefined) return;
+  const linked = linkInto(system, commands);
   if (linked.length > 0) note(`put commands into ${system.target}: ${linked.join(' ')}`);
 }
 

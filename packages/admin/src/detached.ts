@@ -2,10 +2,11 @@
 import { spawn } from 'node:child_process';
 import { closeSync, openSync, readSync, statSync, watch } from 'node:fs';
 import { basename, join } from 'node:path';
+import { installedPath } from '@ryokan/server/host/install-layout.ts';
 import type { DataPaths } from '@ryokan/server/host/paths.ts';
 import { daemonFlags, mallocTrimEnv } from '@ryokan/server/host/process/heap-tuning.ts';
 import { type Ready, readReady } from './node-settings.ts';
-import { inProject, note, Problem } from './terminal.ts';
+import { note, Problem } from './terminal.ts';
 
 /** Interval at which a slow startup is reported while waiting continues. */
 const reportIntervalMs = 60_000;
@@ -30,7 +31,7 @@ export async function startDetached(
   const logPath = join(paths.log, 'daemon.log');
   const log = openSync(logPath, 'a', 0o640);
   const logStart = statSync(logPath).size;
-  const daemon = [process.execPath, ...daemonFlags, inProject('dist', 'daemon.js'), '--data', paths.root];
+  const daemon = [process.execPath, ...daemonFlags, installedPath('daemon.js'), '--data', paths.root];
   const child = spawn('/bin/sh', ['-c', gate, 'ryokan-daemon', ...daemon], {
     cwd: '/',
     env: { ...process.env, ...mallocTrimEnv },

@@ -10,7 +10,7 @@ import { run } from '@ryokan/server/host/process/exec.ts';
 import { gatewayUser, guestUser } from '@ryokan/server/host/process/users.ts';
 import { releaseReserveIfFull } from '@ryokan/server/host/space-reserve.ts';
 import { daemonPidFile, readReady, runningDaemon, storedSettings } from './node-settings.ts';
-import { note, Problem } from './terminal.ts';
+import { Problem } from './terminal.ts';
 
 /** Free space that a new node needs for packages, logs and the config store. */
 const minFreeBytes = 500 * 1024 * 1024;
@@ -118,22 +118,20 @@ async function portHolder(port: number): Promise<string | undefined> {
 
 /**
  * Checks that there is enough free space for a new node. An existing node always starts, using its reserved
- * space if the disk is full, because it is needed to delete data and shut down guests.
+ * space if the disk is full, because it is needed to delete data and shut down guests. Returns a warning if
+ * such a node is low on space.
  */
-export async function checkSpace(paths: DataPaths): Promise<void> {
+export async function checkSpace(paths: DataPaths): Promise<string | undefined> {
   const mib = (bytes: number) => Math.floor(bytes / 1024 / 1024);
   if (storedSettings(paths) !== undefined) {
     const free = releaseReserveIfFull(paths.root, paths.reserve);
-    if (free >= minFreeBytes) return;
-    note(
-      `warning: only ${mib(free)} MiB are free on the file system of ${paths.root}; delete what is not needed`,
-    );
-    return;
+    if (free >= minFreeBytes) return undefined;
+    return `only ${mib(free)} MiB are free on the file system of ${paths.root}; delete what is not needed`;
   }
   const folder = nearestFolder(paths.root);
   const { bavail, bsize } = await statfs(folder);
   const free = bavail * bsize;
-  if (free >= minFreeBytes) return;
+  if (free >= minFreeBytes) return undefined;
   throw new Problem(
     `only ${mib(free)} MiB are free on the file system of ${folder}; a node needs ${mib(minFreeBytes)} MiB`,
   );

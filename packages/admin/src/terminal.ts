@@ -1,6 +1,4 @@
 /** Output and error reporting for commands. Errors are printed as a single line. */
-import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { type ParseArgsConfig, parseArgs } from 'node:util';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { ExecError } from '@ryokan/server/host/process/exec.ts';
@@ -15,12 +13,6 @@ export class Problem extends Error {
   }
 }
 
-/** Root of the checkout. This code runs as dist/scripts/<name>.js, or from its source file in tests. */
-export const projectRoot = fileURLToPath(
-  new URL(import.meta.url.endsWith('.ts') ? '../../..' : '../..', import.meta.url),
-);
-export const inProject = (...parts: string[]) => join(projectRoot, ...parts);
-
 export function printLine(line: string): void {
   process.stdout.write(`${line}\n`);
 }
@@ -30,8 +22,17 @@ export function note(line: string): void {
   process.stderr.write(`ryokan: ${line}\n`);
 }
 
+/** Runs the main function of a program and sets the exit code from its result or error. */
+export function runMain(main: (argv: string[]) => Promise<number>): void {
+  void main(process.argv.slice(2))
+    .catch(report)
+    .then((code) => {
+      process.exitCode = code;
+    });
+}
+
 /** Prints an error and returns the exit code. Only unexpected errors include a stack trace. */
-export function report(error: unknown): number {
+function report(error: unknown): number {
   if (error instanceof Problem || error instanceof RyokanError || error instanceof ExecError) {
     note(error.message);
     return error instanceof Problem ? error.exitCode : 1;

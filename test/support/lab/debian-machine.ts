@@ -5,8 +5,8 @@
 import { existsSync } from 'node:fs';
 import { mkdir, mkdtemp, rename, rm, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { readPackageList } from '@ryokan/admin/debian.ts';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
+import { readPackageList } from '../../../scripts/build/debian.ts';
 import { cachedAsset } from '../images/asset-cache.ts';
 import { bootFile, type Changes, customizeDebian, debootstrap } from '../images/debian-image.ts';
 import { freePort, projectRoot } from '../node/node.ts';

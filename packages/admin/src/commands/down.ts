@@ -6,12 +6,13 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { messageOf } from '@ryokan/api/errors.ts';
 import { runningVmids } from '@ryokan/server/guests/running.ts';
+import { installedPath } from '@ryokan/server/host/install-layout.ts';
 import type { DataPaths } from '@ryokan/server/host/paths.ts';
 import { run } from '@ryokan/server/host/process/exec.ts';
 import type { ProcessId } from '@ryokan/server/host/process/pidfile.ts';
 import { isAlive } from '@ryokan/server/host/process/procfs.ts';
 import { pathsOf, runningDaemon } from '../node-settings.ts';
-import { inProject, note, Problem, parseOptions, printLine } from '../terminal.ts';
+import { note, Problem, parseOptions, printLine } from '../terminal.ts';
 import { leaveHa, stopBackups } from './shutdown-guests.ts';
 
 /** Time for the daemon to exit gracefully, and for guests to shut down unless --timeout is given. */
@@ -84,7 +85,7 @@ async function shutDownGuests(
   await leaveHa(paths, 'poweroff');
   note(`shutting down guests: ${guests.join(' ')} (up to ${timeoutSeconds} s each)`);
   const stopall = ['pvenode', 'stopall', '--timeout', String(timeoutSeconds), '--data', paths.root];
-  await run(process.execPath, [inProject('dist', 'cli.cjs'), ...stopall]).catch((error: unknown) =>
+  await run(process.execPath, [installedPath('cli.cjs'), ...stopall]).catch((error: unknown) =>
     note(messageOf(error)),
   );
   const left = runningVmids(paths);

@@ -3,10 +3,11 @@
  * powers off.
  */
 import { messageOf } from '@ryokan/api/errors.ts';
+import { installedPath } from '@ryokan/server/host/install-layout.ts';
 import type { DataPaths } from '@ryokan/server/host/paths.ts';
 import { run } from '@ryokan/server/host/process/exec.ts';
 import { pathsOf } from '../node-settings.ts';
-import { inProject, note, parseOptions } from '../terminal.ts';
+import { note, parseOptions } from '../terminal.ts';
 
 /** How long HA may take to move its guests off this node. */
 const haTimeoutMs = 15 * 60_000;
@@ -14,7 +15,7 @@ const haTimeoutMs = 15 * 60_000;
 type ShutdownKind = 'reboot' | 'poweroff';
 
 const client = (paths: DataPaths, words: readonly string[]) =>
-  run(process.execPath, [inProject('dist', 'cli.cjs'), ...words, '--data', paths.root]);
+  run(process.execPath, [installedPath('cli.cjs'), ...words, '--data', paths.root]);
 
 export async function shutdownGuests(args: string[]): Promise<number> {
   const paths = pathsOf(parseOptions(args, { data: { type: 'string' } }).values.data);

@@ -1,6 +1,6 @@
 /**
- * Implements `./ryokan up`, which takes a bare machine to a running node. All preconditions are checked
- * before anything is changed, and changes are rolled back if a later step fails.
+ * Implements `./ryokan up`, which sets up the data directory and starts the node. All preconditions are
+ * checked before anything is changed, and changes are rolled back if a later step fails.
  */
 import { writeSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
@@ -12,9 +12,7 @@ import type { DataPaths } from '@ryokan/server/host/paths.ts';
 import { claimPidFile, releasePidFile, transferPidFile } from '@ryokan/server/host/process/pidfile.ts';
 import { ensureSystemUsers, gatewayUser, guestUser, requireUser } from '@ryokan/server/host/process/users.ts';
 import { createNatBridge, removeNatBridge } from '@ryokan/server/network/nat-bridge.ts';
-import { build } from '../../../../scripts/build/build.ts';
 import { linkCommands } from '../command-links.ts';
-import { ensurePackages, readPackageList } from '../debian.ts';
 import { startDetached } from '../detached.ts';
 import {
   daemonPidFile,
@@ -25,7 +23,7 @@ import {
   storeSettings,
 } from '../node-settings.ts';
 import { checkDataFolder, checkListen, checkNodeProgram, checkSpace } from '../preconditions.ts';
-import { inProject, note, Problem, parseOptions, printLine } from '../terminal.ts';
+import { note, Problem, parseOptions, printLine } from '../terminal.ts';
 
 const bridgeName = 'vmbr0';
 
@@ -45,7 +43,8 @@ export function upOptions(args: readonly string[]) {
 /** Rollback steps, which run in reverse order if a later step fails. */
 type Undos = Array<() => Promise<void>>;
 
-export async function up(args: string[]): Promise<number> {
+/** Throws if the node cannot start with these arguments. Otherwise returns what `up` needs to start it. */
+export async function checkUp(args: readonly string[]) {
   const options = upOptions(args);
   const paths = pathsOf(options.data);
   checkNodeProgram();
@@ -58,9 +57,13 @@ export async function up(args: string[]): Promise<number> {
   };
   assertConfigDbIntact(paths);
   await checkListen(settings.listen, settings.port);
-  await checkSpace(paths);
-  const packages = ensurePackages(readPackageList(inProject('packaging', 'debian-packages.txt')));
-  await Promise.all([packages, build({ packages })]);
+  const spaceWarning = await checkSpace(paths);
+  return { options, paths, settings, spaceWarning };
+}
+
+export async function up(args: string[]): Promise<number> {
+  const { options, paths, settings, spaceWarning } = await checkUp(args);
+  if (spaceWarning) note(`warning: ${spaceWarning}`);
   const undos: Undos = [];
   await claim(paths, undos);
   try {
@@ -121,7 +124,7 @@ async function ensureBridge(paths: DataPaths, undos: Undos): Promise<void> {
 }
 
 /**
- * Starts the daemon, or hands over to the `ryokan` shell script, which then execs it. Returns false if the
+ * Starts the daemon, or hands over to bin/ryokan.sh, which then execs it. Returns false if the
  * daemon is running but not ready yet.
  */
 async function start(paths: DataPaths, detach: boolean): Promise<boolean> {

@@ -1,20 +1,18 @@
 /** Implements `./ryokan witness`. A witness adds a vote to a cluster and runs no guests. */
 import { spawn } from 'node:child_process';
-import { existsSync, openSync, readFileSync } from 'node:fs';
+import { existsSync, openSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { createInterface } from 'node:readline/promises';
-import { ensureDir, writeFileAtomic } from '@ryokan/server/host/files.ts';
+import { ensureDir } from '@ryokan/server/host/files.ts';
+import { installedPath } from '@ryokan/server/host/install-layout.ts';
 import { dataPaths } from '@ryokan/server/host/paths.ts';
 import { run } from '@ryokan/server/host/process/exec.ts';
-import { bundle } from '../../../../scripts/build/build.ts';
-import { ensurePackages } from '../debian.ts';
 import { decideSettings, storedSettings, storeSettings } from '../node-settings.ts';
-import { inProject, Problem, parseOptions, printLine } from '../terminal.ts';
-import { unitText } from './install-service.ts';
+import { isSystemdRunning, writeUnit } from '../systemd.ts';
+import { Problem, parseOptions, printLine } from '../terminal.ts';
 
-const unit = '/etc/systemd/system/ryokan-witness.service';
-
-export async function witness(args: string[]): Promise<number> {
+/** Throws if the witness cannot start with these arguments. Otherwise returns what `witness` needs. */
+export function checkWitness(args: readonly string[]) {
   const { values, positionals } = parseOptions(
     args,
     {
@@ -40,13 +38,16 @@ export async function witness(args: string[]): Promise<number> {
     { node: values.name, listen: values.address },
     stored && { ...stored, port: undefined },
   );
-  await ensurePackages(['etcd-server', 'openssl']);
-  await bundle([{ in: inProject('packages/server/src/bin/witness.ts'), out: 'witness' }], inProject('dist'));
+  return { values, host, paths, isMember, settings };
+}
+
+export async function witness(args: string[]): Promise<number> {
+  const { values, host, paths, isMember, settings } = checkWitness(args);
   for (const folder of [paths.root, paths.run, paths.log, paths.pki])
     await ensureDir(folder, { mode: 0o700 });
   await storeSettings(paths, { ...settings, port: 0 });
 
-  const program = [inProject('dist', 'witness.js'), '--data', paths.root];
+  const program = [installedPath('witness.js'), '--data', paths.root];
   if (!isMember && host !== undefined) {
     const fingerprint = values.fingerprint === undefined ? [] : ['--fingerprint', values.fingerprint];
     const token = values['join-token'] ?? (await askToken());
@@ -71,17 +72,15 @@ async function askToken(): Promise<string> {
 }
 
 async function installService(root: string): Promise<number> {
-  if (!existsSync('/run/systemd/system'))
-    throw new Problem('systemd does not run this machine; use --detach');
-  const template = readFileSync(inProject('packaging', 'ryokan-witness.service'), 'utf8');
-  await writeFileAtomic(unit, unitText(template, [inProject('ryokan'), 'witness', '--data', root]));
+  if (!isSystemdRunning()) throw new Problem('systemd does not run this machine; use --detach');
+  const unit = await writeUnit('ryokan-witness.service', ['--data', root]);
   await run('systemctl', ['daemon-reload']);
   await run('systemctl', ['enable', '--now', 'ryokan-witness.service']);
   printLine(`wrote ${unit}: the witness runs, and starts with the machine`);
   return 0;
 }
 
-/** Runs a program from dist/ with `input` on stdin and returns its exit code. */
+/** Runs a Node.js program with `input` on stdin and returns its exit code. */
 function runToEnd(command: readonly string[], input: string): Promise<number> {
   const child = spawn(process.execPath, command, { stdio: ['pipe', 'inherit', 'inherit'] });
   child.stdin.end(input);

@@ -9,9 +9,10 @@ import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { readTextIfPresent, writeFileAtomic } from '@ryokan/server/host/files.ts';
+import { installedPath } from '@ryokan/server/host/install-layout.ts';
 import { dataPaths } from '@ryokan/server/host/paths.ts';
 import { run } from '@ryokan/server/host/process/exec.ts';
-import { inProject, Problem } from '../terminal.ts';
+import { Problem } from '../terminal.ts';
 import { removeControlGroups } from './lab-control-groups.ts';
 import { Machine } from './lab-machine.ts';
 
@@ -23,7 +24,7 @@ export type NodeState = 'running' | 'cut' | 'off';
 /** The lab has its own network namespace, so these addresses cannot conflict with the host's. */
 export const addressOf = (name: string): string => `10.99.0.${name.replace(/^pve/, '')}`;
 const apiPort = 8006;
-/** Returns the path of a node's watchdog socket, see lab-watchdog.ts. */
+/** Returns the path of a node's watchdog socket, see bin/lab-watchdog.ts. */
 export const watchdogOf = (folder: string, name: string): string => join(folder, `${name}.watchdog`);
 
 export class LabNode {
@@ -70,7 +71,7 @@ export class LabNode {
       ...['--watchdog', watchdogOf(this.folder, this.name)],
     ];
     await this.machine.run(
-      inProject('ryokan'),
+      installedPath('ryokan'),
       ['up', '--detach', '--data', this.data, ...settings],
       600_000,
     );
@@ -93,7 +94,7 @@ export class LabNode {
 
   /** Runs the CLI on this node. `input` is passed on stdin to answer a prompt for a secret. */
   async cli(args: readonly string[], input?: string): Promise<string> {
-    const program = [inProject('dist', 'cli.cjs'), ...args, '--data', this.data];
+    const program = [installedPath('cli.cjs'), ...args, '--data', this.data];
     const options = { timeout: 120_000, ...(input === undefined ? {} : { input }) };
     return (await run(process.execPath, program, options)).stdout;
   }
@@ -125,7 +126,7 @@ export class LabNode {
 
   /**
    * Forwards a port on the host's loopback interface to the node. The port stays the same across restarts.
-   * See lab-relay.ts.
+   * See bin/lab-relay.ts.
    */
   private async startRelay(): Promise<void> {
     const server = createServer();
@@ -134,20 +135,19 @@ export class LabNode {
     const address = server.address();
     if (typeof address === 'object' && address) await writeFileAtomic(this.portFile, `${address.port}\n`);
     const [first, ...rest] = this.machine.prefix;
-    const relay = spawn(first, [...rest, process.execPath, helper('lab-relay')], helperOptions);
+    const relay = spawn(first, [...rest, process.execPath, installedPath('lab-relay.js')], helperOptions);
     relay.send({ host: addressOf(this.name), port: apiPort }, server);
     await waitForHelperReady(relay, `the way to ${this.name} does not open`);
     server.close();
   }
 
   private async startWatchdog(): Promise<void> {
-    const command = [helper('lab-watchdog'), this.folder, this.name];
+    const command = [installedPath('lab-watchdog.js'), this.folder, this.name];
     const watchdog = spawn(process.execPath, command, helperOptions);
     await waitForHelperReady(watchdog, `the watchdog of ${this.name} does not start`);
   }
 }
 
-const helper = (name: string): string => inProject('dist', 'scripts', `${name}.js`);
 const helperOptions = {
   cwd: '/',
   detached: true,

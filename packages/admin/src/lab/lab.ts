@@ -6,11 +6,9 @@ import { existsSync, readdirSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { ensureDir, writeFileAtomic } from '@ryokan/server/host/files.ts';
 import { ensureSystemUsers } from '@ryokan/server/host/process/users.ts';
-import { build, bundle } from '../../../../scripts/build/build.ts';
-import { ensurePackages, readPackageList } from '../debian.ts';
 import { pathsOf } from '../node-settings.ts';
 import { checkDataFolder, checkNodeProgram } from '../preconditions.ts';
-import { inProject, note, Problem, parseOptions, printLine } from '../terminal.ts';
+import { note, Problem, parseOptions, printLine } from '../terminal.ts';
 import { defaultLabNodeCount, LabCluster, type LabNode } from './lab-cluster.ts';
 
 const defaultFolder = '/var/lib/ryokan-lab';
@@ -35,7 +33,8 @@ export const labOptions = (args: readonly string[]) =>
     true,
   );
 
-export async function lab(args: string[]): Promise<number> {
+/** Throws if the action cannot run with these arguments. Otherwise returns the action and its operands. */
+export function checkLab(args: readonly string[]) {
   const { values, positionals } = labOptions(args);
   const [word = '', name, ...more] = positionals;
   const format = values['output-format'];
@@ -58,7 +57,13 @@ export async function lab(args: string[]): Promise<number> {
       `'lab ${word}' takes one node: ${cluster.nodes.map((candidate) => candidate.name).join(', ')}`,
       2,
     );
-  if (word !== 'up') assertLabExists(cluster.folder);
+  if (word === 'up') assertLabCanBeCreated(cluster);
+  else assertLabExists(cluster.folder);
+  return { cluster, format, node, action, nodeAction, startsNodes: word === 'up' || word === 'start' };
+}
+
+export async function lab(args: string[]): Promise<number> {
+  const { cluster, format, node, action, nodeAction } = checkLab(args);
   await action?.(cluster, format);
   if (node) await nodeAction?.(node, cluster);
   return 0;
@@ -69,7 +74,7 @@ function assertLabExists(folder: string): void {
     throw new Problem(`there is no lab at ${folder}; './ryokan lab up' makes one`);
 }
 
-async function up(cluster: LabCluster, format: string): Promise<void> {
+function assertLabCanBeCreated(cluster: LabCluster): void {
   const { folder } = cluster;
   if (existsSync(join(folder, markerFile)))
     throw new Problem(`there is a lab at ${folder} already; './ryokan lab down' removes it`);
@@ -77,16 +82,10 @@ async function up(cluster: LabCluster, format: string): Promise<void> {
     throw new Problem(`${folder} has other files in it; name an empty or new folder with --data`);
   checkNodeProgram();
   checkDataFolder(pathsOf(cluster.nodes[0]?.data));
-  const packages = ensurePackages(readPackageList(inProject('packaging', 'debian-packages.txt')));
-  const programs = ['lab-relay', 'lab-watchdog'];
-  await Promise.all([
-    packages,
-    build({ packages }),
-    bundle(
-      programs.map((name) => ({ in: inProject('packages/admin/src/lab', `${name}.ts`), out: name })),
-      inProject('dist', 'scripts'),
-    ),
-  ]);
+}
+
+async function up(cluster: LabCluster, format: string): Promise<void> {
+  const { folder } = cluster;
   // Create the users up front, so that nodes starting concurrently do not race to create them.
   await ensureSystemUsers();
   await ensureDir(folder, { mode: 0o711 });

@@ -2,9 +2,9 @@
 import { readFileSync } from 'node:fs';
 import { symlink, writeFile } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { note, Problem } from '@ryokan/admin/terminal.ts';
 import { errorCode, readTextIfPresent } from '@ryokan/server/host/files.ts';
 import { ExecError, run } from '@ryokan/server/host/process/exec.ts';
-import { note, Problem } from './terminal.ts';
 
 /** How long to wait for another apt process to release its lock. */
 const lockTimeoutMs = 120_000;

@@ -6,8 +6,8 @@
  */
 import { rmSync } from 'node:fs';
 import { createServer, type Socket } from 'node:net';
-import { LabNode, watchdogOf } from './lab-cluster.ts';
-import { Machine } from './lab-machine.ts';
+import { LabNode, watchdogOf } from '../lab/lab-cluster.ts';
+import { Machine } from '../lab/lab-machine.ts';
 
 const [, , folder = '', name = ''] = process.argv;
 // Do not use `LabCluster`, which only knows the nodes that have been started before.

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
+import { inProject } from '../checkout.ts';
 import { packageFor, readPackageList } from './debian.ts';
-import { inProject } from './terminal.ts';
 
 it.each([
   ['zstd', '12', 'zstd'],

@@ -1,0 +1,197 @@
+/**
+ * The commands of the `ryokan` program. After changing this table, run `./ryokan generate`, which updates the
+ * copy that the launcher reads.
+ */
+import type { Command, CommandTable, Installation } from './command.ts';
+import { runClient } from './commands/client.ts';
+import { down } from './commands/down.ts';
+import { ha } from './commands/ha-simulate.ts';
+import { checkInstallService, installService } from './commands/install-service.ts';
+import { restoreConfigCommand } from './commands/restore-config.ts';
+import { restoreNode } from './commands/restore-node.ts';
+import { shutdownGuests } from './commands/shutdown-guests.ts';
+import { status } from './commands/status.ts';
+import { checkUp, up } from './commands/up.ts';
+import { checkWitness, witness } from './commands/witness.ts';
+import { checkLab, lab } from './lab/lab.ts';
+
+/** Also receives every command line that does not start with a name in the table. */
+export const clientCommand: Command = {
+  name: 'cli',
+  help: [
+    {
+      usage: 'qm|qmrestore|pct|vzdump|pvesm|pveam|pveum|pvecm|pvenode|pvesh|pveversion|ha-manager ...',
+      description: 'Runs a command of the command line client on the node',
+    },
+  ],
+  run: runClient,
+};
+
+export const commandTable: CommandTable = [
+  [
+    {
+      name: 'up',
+      help: [
+        {
+          usage:
+            'up [--data DIR] [--listen ADDR] [--port N] [--node NAME] [--detach] [--with-nat-bridge]\n[--config-folder DIR] [--watchdog NAME]',
+          description:
+            'Installs missing packages, builds Ryokan and starts the node in the foreground. DIR shows ' +
+            'the configuration as files; default: /etc/pve if the data folder is /var/lib/ryokan. NAME ' +
+            'selects the watchdog for high availability, such as iTCO_wdt; default: the best available',
+        },
+      ],
+      needsRoot: true,
+      setsUp: ['x86_64'],
+      preflight: async (args): Promise<Installation> => {
+        await checkUp(args);
+        return 'node';
+      },
+      run: up,
+    },
+    {
+      name: 'down',
+      help: [
+        {
+          usage: 'down [--data DIR] [--guests [--timeout SECONDS]]',
+          description:
+            'Stops the node. Guests keep running unless you add --guests, which shuts them down first ' +
+            'and stops those that are still running after the timeout (120 s)',
+        },
+      ],
+      needsRoot: true,
+      ifNotBuilt: 'build',
+      run: down,
+    },
+    {
+      name: 'status',
+      help: [
+        {
+          usage: 'status [--data DIR] [--output-format text|json]',
+          description: 'Shows whether the node is running. Exit code: 0 if it is running, 3 if not',
+        },
+      ],
+      ifNotBuilt: 'not-running',
+      run: status,
+    },
+    {
+      name: 'restore-config',
+      help: [
+        {
+          usage: 'restore-config [FILE] [--data DIR] [--list] [--cluster]',
+          description:
+            'Restores a backup of the configuration, by default the newest. Stop the node first. ' +
+            'Backups are created daily and before upgrades, in DIR/config-backups. In a cluster, the ' +
+            'node then synchronizes with the other nodes; with --cluster, they adopt the restored ' +
+            'configuration',
+        },
+      ],
+      needsRoot: true,
+      run: restoreConfigCommand,
+    },
+    {
+      name: 'restore-node',
+      help: [
+        {
+          usage: 'restore-node FILE [--data DIR]',
+          description:
+            'Rebuilds a lost node from the encrypted copy next to its backups. Requires the recovery ' +
+            'key',
+        },
+      ],
+      needsRoot: true,
+      run: restoreNode,
+    },
+    {
+      name: 'install-service',
+      help: [
+        {
+          usage: 'install-service [--data DIR] [options of up]',
+          description: 'Starts the node at boot with systemd, and shuts down guests with the machine',
+        },
+      ],
+      needsRoot: true,
+      setsUp: ['x86_64'],
+      preflight: (args) => {
+        checkInstallService(args);
+        return 'node';
+      },
+      run: installService,
+    },
+  ],
+  [
+    {
+      name: 'shutdown-guests',
+      help: [
+        {
+          usage: 'shutdown-guests [--data DIR]',
+          description:
+            'Used by the service before the machine shuts down: applies the shutdown policy to highly ' +
+            'available guests and shuts down all others',
+        },
+      ],
+      needsRoot: true,
+      ifNotBuilt: 'build',
+      run: shutdownGuests,
+    },
+  ],
+  [
+    {
+      name: 'witness',
+      help: [
+        {
+          usage:
+            'witness [ADDRESS] [--fingerprint FINGERPRINT] [--join-token TOKEN] [--address ADDR] [--name NAME]\n[--detach|--service] [--data DIR]',
+          description:
+            'Adds a vote to the cluster at ADDRESS. Run it on a Debian machine that is not a node of ' +
+            "the cluster; 'pvecm qdevice setup' prints the complete command. --service starts it at " +
+            'boot',
+        },
+      ],
+      needsRoot: true,
+      setsUp: ['x86_64', 'aarch64'],
+      preflight: (args) => {
+        checkWitness(args);
+        return 'witness';
+      },
+      run: witness,
+    },
+  ],
+  [
+    {
+      name: 'ha',
+      help: [
+        {
+          usage: 'ha simulate DIR [--timing pve|ryokan] [--output-format text|json]',
+          description:
+            'Runs a scenario of the Proxmox VE HA simulator and shows which services start where and ' +
+            'when, with the intervals and timeouts of Proxmox VE or of Ryokan',
+        },
+      ],
+      run: ha,
+    },
+  ],
+  [clientCommand],
+  [
+    {
+      name: 'lab',
+      help: [
+        {
+          usage: 'lab up|down|status [--nodes N] [--output-format text|json]',
+          description:
+            'Creates a test cluster on this machine: three nodes (or N) named pve1, pve2 and so on, in ' +
+            'a separate network. Data folder: /var/lib/ryokan-lab (--data DIR)',
+        },
+        {
+          usage: 'lab cut|heal|kill|start NODE',
+          description:
+            'cut disconnects a node from the network until heal. kill simulates a power failure: all ' +
+            'processes and guests of the node end immediately, until start',
+        },
+      ],
+      needsRoot: true,
+      preflight: (args) => (checkLab(args).startsNodes ? 'node' : undefined),
+      run: lab,
+    },
+  ],
+];

@@ -1,0 +1,78 @@
+/** The shape of a command table, and the help text that is derived from one. */
+
+export interface HelpEntry {
+  /** The command line without the program name. A line break continues it on the next line. */
+  readonly usage: string;
+  readonly description: string;
+}
+
+/** The Debian packages and built files that a command runs. */
+export type Installation = 'node' | 'witness';
+
+export interface Command {
+  readonly name: string;
+  readonly help: readonly HelpEntry[];
+  readonly needsRoot?: true;
+  /** Returns the exit code. */
+  readonly run: (args: string[]) => Promise<number> | number;
+
+  // The remaining fields tell `./ryokan` how to prepare a checkout. The built program ignores them.
+
+  /**
+   * The command sets up a bare machine with one of these architectures, so `./ryokan` checks the machine and
+   * may install Node.js.
+   */
+  readonly setsUp?: ReadonlyArray<'x86_64' | 'aarch64'>;
+  /**
+   * The command acts on a node that is already running, so it uses the existing build even if the sources
+   * have changed. If there is no build, `./ryokan` builds the program or reports that no node is running.
+   */
+  readonly ifNotBuilt?: 'build' | 'not-running';
+  /**
+   * Returns the installation that the command needs, if any. Throws if the command would reject its arguments
+   * or the machine, so that the user does not have to wait for the installation to learn that.
+   */
+  readonly preflight?: (args: string[]) => Promise<Installation | undefined> | Installation | undefined;
+}
+
+/** Commands in the order of the help text, which separates the groups with a blank line. */
+export type CommandTable = ReadonlyArray<readonly Command[]>;
+
+export const findCommand = (table: CommandTable, name: string): Command | undefined =>
+  table.flat().find((command) => command.name === name);
+
+const descriptionIndent = ' '.repeat(29);
+const maxLineLength = 120;
+
+export function helpText(table: CommandTable): string {
+  const groups = table.map((group) =>
+    group.flatMap((command) => command.help.flatMap((entry) => helpLines(command, entry))).join('\n'),
+  );
+  return [
+    'Ryokan, a virtualization platform for Debian.',
+    ...groups,
+    'All data is stored in the folder --data; default: /var/lib/ryokan.',
+  ].join('\n\n');
+}
+
+function helpLines({ name, needsRoot }: Command, { usage, description }: HelpEntry): string[] {
+  const program = `  ${needsRoot ? 'sudo ' : ''}./ryokan `;
+  const argumentIndent = ' '.repeat(program.length + name.length + 1);
+  const heading = program + usage.replaceAll('\n', `\n${argumentIndent}`);
+  const [first = '', ...rest] = wrap(description, maxLineLength - descriptionIndent.length);
+  const start =
+    heading.length < descriptionIndent.length - 1
+      ? [heading.padEnd(descriptionIndent.length) + first]
+      : [heading, descriptionIndent + first];
+  return [...start, ...rest.map((line) => descriptionIndent + line)];
+}
+
+function wrap(text: string, width: number): string[] {
+  const lines: string[] = [];
+  for (const word of text.split(' ')) {
+    const last = lines.at(-1);
+    if (last !== undefined && last.length + 1 + word.length <= width) lines[lines.length - 1] += ` ${word}`;
+    else lines.push(word);
+  }
+  return lines;
+}

@@ -1,0 +1,28 @@
+/** Installs the Debian packages and builds the parts of dist/ that a command needs. */
+import type { Installation } from '@ryokan/admin/command.ts';
+import { parseOptions } from '@ryokan/admin/terminal.ts';
+import { inProject } from '../checkout.ts';
+import { build, buildAdminOnly } from './build.ts';
+import { ensurePackages, readPackageList } from './debian.ts';
+
+const ensureNodePackages = () =>
+  ensurePackages(readPackageList(inProject('packaging', 'debian-packages.txt')));
+
+/** Without an installation, builds only the `ryokan` program. Uses no network if nothing is missing. */
+export async function prepareCheckout(installation: Installation | undefined): Promise<void> {
+  if (installation === 'node') {
+    const packages = ensureNodePackages();
+    await Promise.all([packages, build({ packages })]);
+    return;
+  }
+  if (installation === 'witness') await ensurePackages(['etcd-server', 'openssl']);
+  await buildAdminOnly();
+}
+
+/** Implements `./ryokan build`. */
+export async function buildCommand(args: string[]): Promise<number> {
+  const { values } = parseOptions(args, { packages: { type: 'boolean' } });
+  const packages = values.packages ? ensureNodePackages() : undefined;
+  await Promise.all([packages, build({ force: true, packages })]);
+  return 0;
+}

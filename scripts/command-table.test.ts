@@ -1,0 +1,42 @@
+import { execFileSync } from 'node:child_process';
+import { readdirSync, readFileSync } from 'node:fs';
+import { helpText } from '@ryokan/admin/command.ts';
+import { commandTable } from '@ryokan/admin/command-table.ts';
+import { expect, test } from 'vitest';
+import { inProject } from './checkout.ts';
+import { developmentCommands } from './command-table.ts';
+import { launcherCommands } from './generate/launcher-commands.ts';
+
+const allCommands = [...commandTable, ...developmentCommands];
+const names = allCommands.flat().map(({ name }) => name);
+const units = readdirSync(inProject('packaging')).filter((name) => name.endsWith('.service'));
+
+test.each(units)('%s runs a command of the built program', (unit) => {
+  const text = readFileSync(inProject('packaging', unit), 'utf8');
+  const commands = [...text.matchAll(/^Exec\w+=@RYOKAN@ (\S+)/gm)].map(([, name]) => name);
+  expect(commands).toHaveLength(1);
+  expect(commandTable.flat().map(({ name }) => name)).toContain(commands[0]);
+});
+
+test('the help names only commands of the tables and of the command line client', () => {
+  const named = [...helpText(allCommands).matchAll(/\.\/ryokan ([\w|-]+)/g)].flatMap(([, words = '']) =>
+    words.split('|'),
+  );
+  const clientNames = readdirSync(inProject('bin')).filter((name) => name !== 'ryokan');
+  expect(new Set([...named, 'cli'])).toEqual(new Set([...names, ...clientNames]));
+});
+
+test('command names are unique across both tables', () => {
+  expect(names).toEqual([...new Set(names)]);
+});
+
+test('the launcher reads an up-to-date copy of the tables', () => {
+  const committed = readFileSync(inProject('scripts', 'commands.sh'), 'utf8');
+  expect(committed, "run './ryokan generate'").toBe(launcherCommands());
+});
+
+test('the launcher prints the help of the tables', () => {
+  expect(execFileSync(inProject('ryokan'), ['help'], { encoding: 'utf8' })).toBe(
+    `${helpText(allCommands)}\n`,
+  );
+});
