@@ -7,6 +7,7 @@ import { buildCommand } from './build/prepare.ts';
 import { check } from './check/check.ts';
 import { writeGenerated } from './generate/generated-files.ts';
 import { runBench, runTests } from './test/run-tests.ts';
+import { areas, suites } from './test/suites.ts';
 
 export const developmentCommands: CommandTable = [
   [
@@ -14,13 +15,29 @@ export const developmentCommands: CommandTable = [
       name: 'test',
       help: [
         {
-          usage: 'test [unit|integration|lab|fuzz|soak|cluster|ha|PATH]',
+          usage: 'test [PATH...] [-t TITLE]',
           description:
-            'Runs the tests. Only run when specified: lab (whole operating systems, many guests), fuzz ' +
+            'Runs the unit tests and a selection of integration tests from every area, in up to 10 minutes. ' +
+            'With PATH, runs the test files whose path contains it. All but the unit tests need sudo',
+        },
+        {
+          usage: 'test AREA [PATH...]',
+          description: `Runs the unit and integration tests of one area: ${Object.keys(areas).join(', ')}`,
+        },
+        {
+          usage: 'test remaining|release',
+          description:
+            'remaining runs the integration tests that the default selection omits. release runs all suites, ' +
+            'which takes hours',
+        },
+        {
+          usage: `test ${suites.map(({ name }) => name).join('|')} [PATH...]`,
+          description:
+            'Runs one suite. The long ones are lab (whole operating systems, many guests), cluster (the area, ' +
+            'plus ten minutes of faults on three nodes; RYOKAN_CLUSTER_SEED, RYOKAN_CLUSTER_SECONDS), fuzz ' +
             '(20,000 generated calls; RYOKAN_FUZZ_SEED repeats a run), soak (half an hour of killed ' +
-            'processes; RYOKAN_SOAK_SEED, RYOKAN_SOAK_SECONDS), cluster (ten minutes of faults in a ' +
-            'cluster of three nodes; RYOKAN_CLUSTER_SEED, RYOKAN_CLUSTER_SECONDS), ha (10,000 random ' +
-            'runs of the HA simulator; RYOKAN_HA_SEED, RYOKAN_HA_RUNS)',
+            'processes; RYOKAN_SOAK_SEED, RYOKAN_SOAK_SECONDS) and ha (10,000 random runs of the HA ' +
+            'simulator; RYOKAN_HA_SEED, RYOKAN_HA_RUNS)',
         },
       ],
       run: runTests,

@@ -69,12 +69,22 @@ Ryokan, a virtualization platform for Debian.
                              cut disconnects a node from the network until heal. kill simulates a power failure: all
                              processes and guests of the node end immediately, until start
 
-  ./ryokan test [unit|integration|lab|fuzz|soak|cluster|ha|PATH]
-                             Runs the tests. Only run when specified: lab (whole operating systems, many guests), fuzz
-                             (20,000 generated calls; RYOKAN_FUZZ_SEED repeats a run), soak (half an hour of killed
-                             processes; RYOKAN_SOAK_SEED, RYOKAN_SOAK_SECONDS), cluster (ten minutes of faults in a
-                             cluster of three nodes; RYOKAN_CLUSTER_SEED, RYOKAN_CLUSTER_SECONDS), ha (10,000 random
-                             runs of the HA simulator; RYOKAN_HA_SEED, RYOKAN_HA_RUNS)
+  ./ryokan test [PATH...] [-t TITLE]
+                             Runs the unit tests and a selection of integration tests from every area, in up to 10
+                             minutes. With PATH, runs the test files whose path contains it. All but the unit tests need
+                             sudo
+  ./ryokan test AREA [PATH...]
+                             Runs the unit and integration tests of one area: access, backup, browser, clients, cluster,
+                             containers, migration, network, node, storage, vm
+  ./ryokan test remaining|release
+                             remaining runs the integration tests that the default selection omits. release runs all
+                             suites, which takes hours
+  ./ryokan test unit|integration|lab|cluster|fuzz|soak|ha [PATH...]
+                             Runs one suite. The long ones are lab (whole operating systems, many guests), cluster (the
+                             area, plus ten minutes of faults on three nodes; RYOKAN_CLUSTER_SEED,
+                             RYOKAN_CLUSTER_SECONDS), fuzz (20,000 generated calls; RYOKAN_FUZZ_SEED repeats a run),
+                             soak (half an hour of killed processes; RYOKAN_SOAK_SEED, RYOKAN_SOAK_SECONDS) and ha
+                             (10,000 random runs of the HA simulator; RYOKAN_HA_SEED, RYOKAN_HA_RUNS)
   ./ryokan check             Checks types, lint, format, import zones and generated files
   ./ryokan generate          Writes docs/generated/ and scripts/commands.sh
   ./ryokan build [--packages]
