@@ -69,7 +69,7 @@ export class TestNode {
     return this.#parts.name;
   }
 
-  /** Data directory of the node. architecture.md describes its layout. */
+  /** Data directory of the node. See host/paths.ts in the server for its layout. */
   get dataDir(): string {
     return this.#parts.dataDir;
   }

@@ -1,6 +1,6 @@
 /**
  * Defines the subdirectories of a node's data directory and the owners and modes that control access to them.
- * See docs/architecture.md for an overview and paths.ts for the names.
+ * See paths.ts for the layout.
  */
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';

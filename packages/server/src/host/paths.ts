@@ -1,4 +1,31 @@
-/** Paths inside a node's data directory. See docs/architecture.md for an overview. */
+/**
+ * Paths inside a node's data directory (`--data`, by default /var/lib/ryokan). See data-folder.ts for owners
+ * and modes.
+ *
+ *     config.db               config store; in a cluster, this node's replica of etcd
+ *     config-backups/         copies of config.db, made daily and before another version opens it
+ *     node.db                 task index, locks and undo records of this node
+ *     sessions.db             sessions created on this node
+ *     metrics.db              metrics history of the node, its guests and its storages
+ *     node.json               node name, listen address and port
+ *     nat-bridge.json         NAT bridge to restore at the next start
+ *     initial-admin-password  mode 0600
+ *     reserve                 32 MiB that are released for the databases when the disk is full
+ *     drivers/                external storage drivers
+ *     pki/                    certificates and keys; tpm/ has the CA that signs the keys of guest TPMs
+ *     replication/            state of the replicas on this node
+ *     storage/                the storage `local`: images/, template/iso/, template/cache/, dump/, snippets/, import/
+ *     spool/                  uploads in progress, owned by the gateway user
+ *     log/                    daemon.log (with --detach), audit/, tasks/, qemu/<vmid>.log, lxc/<vmid>.log
+ *     run/                    daemon.sock, gateway.sock, worker.sock
+ *       daemon.pid            prevents a second daemon from using this directory
+ *       control-group         name of the parent cgroup of this node's guests
+ *       no-quorum             exists while the cluster has no quorum
+ *       firewall/             guest network devices that the firewall protects
+ *       gateway/              copies of the gateway program and the Web UI that the gateway user can read
+ *       qemu/, lxc/           sockets, PID files and other runtime files of each guest
+ *       unpacked/             disks temporarily unpacked from archives for file restore
+ */
 import { join } from 'node:path';
 
 export interface DataPaths {

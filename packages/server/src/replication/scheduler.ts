@@ -21,7 +21,7 @@ export interface ReplicationSchedulerParts {
   readonly run: (id: string) => Promise<void>;
 }
 
-/** Milliseconds between two looks at the jobs. */
+/** Interval between checks for due jobs. */
 const pollIntervalMs = 5000;
 
 export class ReplicationScheduler {

@@ -102,7 +102,7 @@ export class UndoTable {
         await this.run(undo, { interrupted, catchUp, remember });
         report(msg('task.undone')`reverted: ${what}`);
       } catch (error) {
-        // A storage can be unavailable too, which is no reason to retry.
+        // A storage can also throw 'unavailable'. Defer the undo only if the cluster is unreachable.
         if (isUnavailable(error)) await catchUp().catch(() => {});
         if (isUnavailable(error) && outage) {
           if (isRetry) return;

@@ -2,6 +2,9 @@
  * Automatic etcd maintenance. etcd compacts old revisions every hour by itself, and this module defragments
  * the database files to reclaim the freed space. Members are defragmented one at a time because
  * defragmentation blocks the member.
+ *
+ * Every node checks all members once a minute and verifies its config replica against etcd once an hour. The
+ * leader's node runs the defragmentation, and makes a database that has reached its quota writable again.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';

@@ -1,4 +1,4 @@
-/** Protocol between the daemon and the process that renders a console. See api/console/vnc-console.ts. */
+/** Protocol between the daemon and the process that renders a console. See bin/vnc-console.ts. */
 
 import type { ByteReader } from '../../util/byte-reader.ts';
 

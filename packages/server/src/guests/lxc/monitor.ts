@@ -1,6 +1,9 @@
 /**
  * Tracks running containers in the daemon. A start writes a pid file and LXC writes a file on exit, so
  * inotify detects both immediately. A killed LXC monitor process writes nothing and is detected by polling.
+ *
+ * A reboot from inside the container is handled as an exit followed by a start, so that pending changes take
+ * effect.
  */
 
 import { type FSWatcher, watch } from 'node:fs';

@@ -1,6 +1,9 @@
 /**
  * Host side of a container's network device. The device is a veth pair with one end on the bridge and the
  * other in the container.
+ *
+ * Ryokan creates the pair and passes the container end to LXC as a physical device, so that the bridge, VLAN,
+ * rate limit and firewall are in place before the first packet.
  */
 import { type LxcConfig, type LxcNet, lxcNetFields, lxcNetKeys } from '@ryokan/api/schema/lxc-config.ts';
 import { formatPropertyString } from '@ryokan/api/schema/property-string.ts';

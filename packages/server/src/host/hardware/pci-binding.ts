@@ -2,6 +2,8 @@
  * Prepares PCI devices for passthrough by rebinding them to vfio-pci or by creating mediated devices on them.
  * See driver-api/vfio.rst and driver-api/vfio-mediated-device.rst in the kernel documentation. All operations
  * go through sysfs, which tests replace with a fake tree.
+ *
+ * This code has not been tested on real hardware.
  */
 import { existsSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

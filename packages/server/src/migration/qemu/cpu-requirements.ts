@@ -1,4 +1,8 @@
-/** Determines the CPU features that a VM requires on the target node. */
+/**
+ * Determines the CPU features that a VM requires on the target node.
+ *
+ * The comparison between nodes has not been tested on real hardware.
+ */
 
 import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';

@@ -1,6 +1,8 @@
 /**
  * Host devices and directories that a VM uses. A mapped device can also exist on other nodes, where the VM
  * gets that node's device at start.
+ *
+ * Live migration of device state has not been tested on real hardware.
  */
 
 import { readPropertyString } from '@ryokan/api/schema/property-string.ts';

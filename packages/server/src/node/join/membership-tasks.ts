@@ -48,7 +48,7 @@ export async function leaveCluster(services: Services, force: boolean, task: Tas
   for (const notice of keptReplicaNotices(services)) task.log(notice);
 }
 
-/** Makes a node that its cluster has removed standalone, so that it can join a cluster again. */
+/** Returns a node to standalone mode after its cluster has removed it, so that it can join a cluster again. */
 export async function leaveFormerCluster({ membership }: Services, task: TaskContext): Promise<void> {
   if (membership.removed === undefined) return;
   const backup = await membership.leave(false);

@@ -2,6 +2,8 @@
  * Encrypted disks (image format `luks`). A volume holds a LUKS header followed by the disk data, and drivers
  * treat it as plain bytes. QEMU and its tools do the encryption. This module is independent of the storage
  * type, because it builds the header in a temporary file.
+ *
+ * The storage manager writes the header and adds the key to the options with which QEMU opens the volume.
  */
 import { open, rm } from 'node:fs/promises';
 import { ExecError, run } from '../../host/process/exec.ts';

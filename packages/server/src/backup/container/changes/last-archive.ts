@@ -1,4 +1,8 @@
-/** Reuses the unchanged parts of a container's previous archive in a new backup. */
+/**
+ * Reuses the unchanged parts of a container's previous archive in a new backup.
+ *
+ * The resulting archive is the same as if every file had been read.
+ */
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { StoredBackup } from '../../../storage/datastore/datastore.ts';

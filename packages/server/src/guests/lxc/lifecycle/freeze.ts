@@ -1,4 +1,8 @@
-/** Suspends and resumes containers with the cgroup freezer. */
+/**
+ * Suspends and resumes containers with the cgroup freezer.
+ *
+ * A suspended container has `frozen` set in `status/current`, and the status `paused` in the resource list.
+ */
 
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';

@@ -9,6 +9,8 @@
  *
  * A slow backup therefore never slows down the guest. If a write to the fleecing image fails or times out,
  * the view becomes invalid and the backup fails, but the guest keeps running.
+ *
+ * The undo finds these nodes by name, so it needs no state from the task that created them.
  */
 import { rm, stat, truncate, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';

@@ -1,6 +1,6 @@
 /**
  * Controls the migration of a running QEMU, either into a volume (saved-state/) or to another node
- * (guests/migration/). See "Migration" in the QMP reference.
+ * (migration/qemu/). See "Migration" in the QMP reference.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
