@@ -52,7 +52,7 @@ export async function clone({ note }: BenchContext): Promise<Measured[]> {
     await admin.run('POST', `${node.path}/qemu/${template}/template`);
     const base = join(node.dataDir, `storage/images/${template}/base-${template}-disk-0.qcow2`);
     const bench = { node, admin, ends, base };
-    return [await oneClone(bench, note), await manyAtOnce(bench, note)];
+    return [await oneClone(bench, note), await concurrentClones(bench, note)];
   } finally {
     ends?.close();
     await node.stop();
@@ -85,7 +85,7 @@ async function oneClone({ node, admin, ends, base }: Bench, note: BenchContext['
   };
 }
 
-async function manyAtOnce(bench: Bench, note: BenchContext['note']): Promise<Measured> {
+async function concurrentClones(bench: Bench, note: BenchContext['note']): Promise<Measured> {
   const [ours, raw]: [number[], number[]] = [[], []];
   for (let round = 0; round < batchRounds; round++) {
     note(`${batchSize} clones and starts at once, round ${round + 1} of ${batchRounds}`);

@@ -222,7 +222,7 @@ test('returns 403 or a filtered response to a user without permissions', async (
 
 interface Case {
   readonly target: Target;
-  readonly way: PermissionAlternative;
+  readonly alternative: PermissionAlternative;
 }
 
 function casesOf(method: Method): Case[] {
@@ -239,7 +239,7 @@ function casesOf(method: Method): Case[] {
         method,
         alternative.self === undefined ? {} : { [alternative.self]: 'exact@pve' },
       );
-      return { target, way: { ...alternative, grants: [...alternative.grants, ...extraGrants] } };
+      return { target, alternative: { ...alternative, grants: [...alternative.grants, ...extraGrants] } };
     },
   );
 }
@@ -269,15 +269,15 @@ test('allows exactly the declared permissions, and returns 403 to a token with o
   );
   const groups = new Map<string, Case[]>();
   for (const testCase of restricted.flatMap(casesOf)) {
-    const key = JSON.stringify(testCase.way.grants);
+    const key = JSON.stringify(testCase.alternative.grants);
     groups.set(key, [...(groups.get(key) ?? []), testCase]);
   }
   const before = await snapshotState();
   const failures: string[] = [];
   for (const cases of groups.values()) {
-    const { grants } = cases[0]?.way ?? { grants: [] };
+    const { grants } = cases[0]?.alternative ?? { grants: [] };
     await setGrants(grants, withoutLastPrivilege(grants));
-    const found = await collectProblems(cases, async ({ target, way: alternative }) => {
+    const found = await collectProblems(cases, async ({ target, alternative }) => {
       const name = `${target.method.id} with ${JSON.stringify(alternative)}`;
       const refused = await denialReason(exact, target);
       const other = nonPermissionDenials[target.method.id];

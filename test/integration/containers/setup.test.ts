@@ -51,7 +51,7 @@ const config: ContainerSetup = {
 };
 
 const setUp = (change: Partial<ContainerSetup> = {}, more: Partial<SetUpOptions> = {}) =>
-  setUpContainer({ root, ids, made: 'new', log: () => {}, config: { ...config, ...change }, ...more });
+  setUpContainer({ root, ids, origin: 'new', log: () => {}, config: { ...config, ...change }, ...more });
 
 /** Creates the given files in the root file system, owned by the container's root user. */
 async function createRootfs(tree: Readonly<Record<string, string>>): Promise<void> {
@@ -76,11 +76,11 @@ describe('container setup', () => {
     const inodes = async () =>
       (await Promise.all([...after.keys()].map((path) => lstat(join(root, path))))).map((stats) => stats.ino);
     const files = await inodes();
-    await setUp({}, { made: undefined });
+    await setUp({}, { origin: undefined });
     expect(treeChanges(after, await readTree(root, base))).toBe('');
     expect(await inodes()).toEqual(files);
     // Removing the network devices also removes their files and stanzas.
-    await setUp({ nets: [] }, { made: undefined });
+    await setUp({ nets: [] }, { origin: undefined });
     const left = [...(await readTree(root, base))].filter(([path]) => !path.includes('hosts'));
     expect(left.map(([path, content]) => path + content).join('\n')).not.toMatch(
       /192\.0\.2\.10|198\.51\.100\.7/,
@@ -102,7 +102,7 @@ describe('user edits', () => {
     await writeFile(join(root, '/etc/network/interfaces'), interfaces);
     await setUp(
       { hostname: 'db.example.org', nets: nets.slice(0, 1), nameserver: '192.0.2.54' },
-      { made: undefined },
+      { origin: undefined },
     );
     expect(await text('/etc/hosts')).toBe(
       '# above\n127.0.0.1\tlocalhost\n::1\tlocalhost ip6-localhost\n# --- BEGIN PVE ---\n192.0.2.10 db.example.org db\n# --- END PVE ---\n# below\n',
@@ -138,13 +138,13 @@ describe('user edits', () => {
 
   it("does not overwrite a resolv.conf symlink with the host's settings when no DNS is configured", async () => {
     await createRootfs(systems.ubuntu ?? {});
-    await setUpContainer({ root, ids, made: 'new', log: () => {}, config: { hostname: 'web', nets: [] } });
+    await setUpContainer({ root, ids, origin: 'new', log: () => {}, config: { hostname: 'web', nets: [] } });
     expect((await lstat(join(root, '/etc/resolv.conf'))).isSymbolicLink()).toBe(true);
   });
 });
 
 describe('container migrated from Proxmox VE', () => {
-  const setUpExisting = (change: Partial<ContainerSetup> = {}) => setUp(change, { made: undefined });
+  const setUpExisting = (change: Partial<ContainerSetup> = {}) => setUp(change, { origin: undefined });
   const lines = async (path: string) => (await text(path)).split('\n').map((line) => line.trim());
 
   it('keeps localhost entries that exist only in the managed section', async () => {
@@ -261,7 +261,7 @@ describe('logins', () => {
     await setUpContainer({
       root: fresh,
       ids,
-      made: 'new',
+      origin: 'new',
       log: () => {},
       config: { ...config, ostype: 'debian' },
       sshKeys: 'k',
@@ -300,7 +300,7 @@ describe('logins', () => {
     let count = 0;
     const onNoLogin = () => void count++;
     await setUp({}, { ...options, onNoLogin });
-    await setUp({}, { ...options, onNoLogin, made: undefined });
+    await setUp({}, { ...options, onNoLogin, origin: undefined });
     expect(count).toBe(warnings);
   });
 
@@ -314,7 +314,7 @@ describe('logins', () => {
     expect(await text('/etc/ssh/ssh_host_ed25519_key')).toMatch(/^-----BEGIN OPENSSH PRIVATE KEY-----/);
     expect(await text('/etc/ssh/ssh_host_ed25519_key.pub')).toMatch(/^ssh-ed25519 \S+ root@web\n$/);
     const key = await text('/etc/ssh/ssh_host_ed25519_key');
-    await setUp({}, { made: undefined });
+    await setUp({}, { origin: undefined });
     expect(await text('/etc/ssh/ssh_host_ed25519_key')).toBe(key);
   });
 });

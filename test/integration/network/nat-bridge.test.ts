@@ -72,7 +72,7 @@ describe.sequential('NAT bridge', () => {
     before = await hostState();
     const result = await lab.call<NatBridgeResult>('node', 'createNatBridge', {});
     bridge = result.bridge;
-    expect(result.made).toBe(true);
+    expect(result.created).toBe(true);
     expect(result.warnings).toEqual([]);
     expect(bridge).toMatchObject({
       name: 'vmbr0',
@@ -90,7 +90,7 @@ describe.sequential('NAT bridge', () => {
     const pids = dnsmasqProcesses();
     expect(pids).toHaveLength(1);
     const result = await lab.call<NatBridgeResult>('node', 'createNatBridge', {});
-    expect(result).toMatchObject({ made: false, bridge });
+    expect(result).toMatchObject({ created: false, bridge });
     expect(await hostState()).toBe(state);
     expect(dnsmasqProcesses()).toEqual(pids);
   });
@@ -180,7 +180,7 @@ describe.sequential('NAT bridge', () => {
     await lab.inside('node', 'nft', 'flush', 'ruleset');
     await lab.inside('node', 'sh', '-c', 'echo 0 > /proc/sys/net/ipv4/conf/uplink/forwarding');
     const result = await lab.call<NatBridgeResult>('node', 'restoreNatBridge');
-    expect(result).toMatchObject({ made: true, bridge });
+    expect(result).toMatchObject({ created: true, bridge });
     await lab.inside('node', 'ip', 'link', 'set', 'guestport', 'master', 'vmbr0');
     const unnumbered = (text: string) =>
       text
@@ -197,7 +197,7 @@ describe.sequential('NAT bridge', () => {
   test('restarts dnsmasq when only dnsmasq is missing', async () => {
     const [pid = 0] = dnsmasqProcesses();
     process.kill(pid, 'SIGKILL');
-    expect(await lab.call<NatBridgeResult>('node', 'restoreNatBridge')).toMatchObject({ made: false });
+    expect(await lab.call<NatBridgeResult>('node', 'restoreNatBridge')).toMatchObject({ created: false });
     const [started] = dnsmasqProcesses();
     expect(started).toBeGreaterThan(0);
     expect(started).not.toBe(pid);

@@ -113,7 +113,7 @@ async function prepare(paths: DataPaths, settings: NodeSettings, undos: Undos): 
 
 async function ensureBridge(paths: DataPaths, undos: Undos): Promise<void> {
   try {
-    const { bridge, made: created, warnings } = await createNatBridge({ paths }, { name: bridgeName });
+    const { bridge, created, warnings } = await createNatBridge({ paths }, { name: bridgeName });
     if (created) undos.push(() => removeNatBridge({ paths }));
     note(`NAT bridge ${bridge.name}: guests get addresses of ${bridge.address}/${bridge.prefix} by DHCP`);
     for (const warning of warnings) note(`warning: ${warning}`);

@@ -36,11 +36,11 @@ describe('GuestAddresses', () => {
       },
       (vmid) => changed.push(vmid),
     );
-    return { running, asked: queried, changed, table };
+    return { running, queried, changed, table };
   };
 
   it('refreshes stale addresses and retries sooner for guests without an address', async () => {
-    const { asked: queried, changed, table } = setUp();
+    const { queried, changed, table } = setUp();
     await table.refreshStale(1_000);
     expect(table.get(100)).toBe('192.0.2.7');
     expect(table.get(101)).toBeUndefined();

@@ -59,7 +59,7 @@ export async function forecast(present: HaClusterState, failing: string): Promis
     timing: timings.ryokan,
     log: () => {},
     isQuorum: present.isQuorum,
-    obstacle: present.blockingReason,
+    blockingReason: present.blockingReason,
   });
   const { world } = simulation;
   for (const { name, online } of present.nodes) if (online) simulation.power(name, true);

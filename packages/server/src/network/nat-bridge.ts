@@ -54,7 +54,7 @@ export interface NatBridgeRequest {
 export interface NatBridgeResult {
   readonly bridge: NatBridge;
   /** False if this node's bridge already existed. */
-  readonly made: boolean;
+  readonly created: boolean;
   /** Warnings about conditions that may block the guests' outbound traffic. */
   readonly warnings: readonly AnyText[];
 }
@@ -199,8 +199,8 @@ function serverOf(host: NatHost, bridge: NatBridge): DhcpServer {
 
 /** Creates any missing parts of the bridge. Idempotent. */
 async function ensure(host: NatHost, wanted: NatBridge, report?: NatReport): Promise<NatBridgeResult> {
-  const made = await ensureLink(wanted);
-  if (made)
+  const created = await ensureLink(wanted);
+  if (created)
     report?.log(
       msg('network.bridgeCreated')`created bridge ${wanted.name} with ${wanted.address}/${wanted.prefix}`,
     );
@@ -213,12 +213,12 @@ async function ensure(host: NatHost, wanted: NatBridge, report?: NatReport): Pro
   report?.log(msg('network.natEnabled')`enabled NAT`);
   const server = serverOf(host, bridge);
   // A dnsmasq left over from an earlier bridge is not listening on the new one, so restart it.
-  if (made) await stopDhcp(server);
+  if (created) await stopDhcp(server);
   await startDhcp(server);
   report?.log(msg('network.dhcpRange')`DHCP range: ${bridge.dhcpStart} to ${bridge.dhcpEnd}`);
   const warnings = await nat.forwardingWarnings(bridge.name);
   for (const warning of warnings) report?.warn(warning);
-  return { bridge, made, warnings };
+  return { bridge, created, warnings };
 }
 
 async function ensureLink(bridge: NatBridge): Promise<boolean> {

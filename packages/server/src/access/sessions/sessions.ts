@@ -64,8 +64,8 @@ export class Sessions {
 
   /** Returns the active sessions that started on this node, newest first. */
   list(): Session[] {
-    return (this.registry?.list(this.now()) ?? []).filter(({ id, ...one }) =>
-      this.isActive({ ...one, session: id }),
+    return (this.registry?.list(this.now()) ?? []).filter(({ id, ...rest }) =>
+      this.isActive({ ...rest, session: id }),
     );
   }
 

@@ -74,7 +74,7 @@ export async function runHeartbeatProcess(paths: DataPaths): Promise<void> {
     node: settings.node,
     beat: settings.beat,
     client: () => clients?.beat,
-    sight: liveness,
+    liveness,
     clock: () => process.hrtime.bigint(),
     uptime: () => uptime() * 1000,
     guard: {

@@ -58,7 +58,7 @@ class Etcd {
 
 /** A simulated node and its guard, from the heartbeat process's point of view. */
 class Node {
-  readonly sight: PeerLiveness;
+  readonly liveness: PeerLiveness;
   readonly heartbeat: Heartbeat;
   readonly guardMessages: string[] = [];
   isPartitioned = false;
@@ -72,12 +72,12 @@ class Node {
     etcd: Etcd,
     clock: () => number,
   ) {
-    this.sight = new PeerLiveness(undefined, clock);
-    etcd.watchers.add(this.sight);
+    this.liveness = new PeerLiveness(undefined, clock);
+    etcd.watchers.add(this.liveness);
     this.heartbeat = new Heartbeat({
       node: name,
       beat: limits,
-      sight: this.sight,
+      liveness: this.liveness,
       client: () => ({
         request: async <Answer>(_path: string, body: object) => {
           if (this.isPartitioned) throw new Error('no answer');
@@ -137,7 +137,7 @@ test('fences a silent node only after the limit and lets it rejoin once its gues
   expect(fenced()).toEqual([]);
   await seconds(2);
   expect(fenced()).toEqual([keys.fence('pve2')]);
-  expect([...node1.sight.guarded('pve2')]).toEqual([100, 101]);
+  expect([...node1.liveness.guarded('pve2')]).toEqual([100, 101]);
 
   node2.isPartitioned = false;
   node2.guardMessages.length = 0;
@@ -148,7 +148,7 @@ test('fences a silent node only after the limit and lets it rejoin once its gues
   expect(fenced()).toEqual([]);
   expect(node2.guardMessages.at(-1)).toBe('sent');
   await seconds(1);
-  expect(node1.sight.guarded('pve2').has(100)).toBe(true);
+  expect(node1.liveness.guarded('pve2').has(100)).toBe(true);
 });
 
 test("fences a node that gets no responses soon after its guard's deadline", async () => {
@@ -194,7 +194,7 @@ test('counts a heartbeat delayed by an election from its send time', async () =>
   node2.isPartitioned = true;
   time += 3500;
   await node1.heartbeat.beat();
-  const counted = node1.sight.beats.get('pve2')?.at ?? 0;
+  const counted = node1.liveness.beats.get('pve2')?.at ?? 0;
   expect(counted).toBeGreaterThanOrEqual(sent);
   expect(counted).toBeLessThan(sent + 100);
 });
@@ -205,7 +205,7 @@ test('a guard never counts from a later time than its peers, even when responses
     // An arbitrary but deterministic pattern of lost responses.
     node2.losesResponses = (round * 7919) % 11 < 7;
     await seconds(1);
-    const counted = node1.sight.beats.get('pve2')?.at ?? 0;
+    const counted = node1.liveness.beats.get('pve2')?.at ?? 0;
     expect(node2.lastSent).toBeLessThanOrEqual(counted);
   }
   expect(fenced()).toEqual([]);
@@ -233,10 +233,10 @@ test('a node that ends as fenced can be replaced at once, but one that ends as o
   expect(await node2.heartbeat.end('fenced')).toBe(true);
   expect(await node3.heartbeat.end('open')).toBe(true);
   expect(fenced()).toEqual([keys.fence('pve2')]);
-  expect(node1.sight.guarded('pve2').has(100)).toBe(true);
+  expect(node1.liveness.guarded('pve2').has(100)).toBe(true);
   await seconds(limit * 2);
   expect(fenced()).toEqual([keys.fence('pve2')]);
-  expect(node1.sight.guarded('pve3').size).toBe(0);
+  expect(node1.liveness.guarded('pve3').size).toBe(0);
 });
 
 test('end fails and heartbeats continue when etcd does not respond', async () => {

@@ -36,7 +36,7 @@ export interface HeartbeatOptions {
   readonly node: string;
   readonly beat: Beat;
   readonly client: () => Pick<EtcdClient, 'request'> | undefined;
-  readonly sight: Pick<PeerLiveness, 'silent' | 'see' | 'seeResponses'>;
+  readonly liveness: Pick<PeerLiveness, 'silent' | 'see' | 'seeResponses'>;
   readonly guard: GuardMessages;
   /** Monotonic clock in ns. */
   readonly clock: () => bigint;
@@ -73,7 +73,7 @@ export class Heartbeat {
   /** Sends a heartbeat. Called every second, even if the previous one is still pending. */
   async beat(): Promise<void> {
     if (this.#isOver) return;
-    const { node, beat, guard, sight } = this.#parts;
+    const { node, beat, guard, liveness } = this.#parts;
     const sent = this.#parts.clock();
     const up = this.#parts.uptime();
     const before = this.#answered;
@@ -91,7 +91,7 @@ export class Heartbeat {
       if (last && last.ago > beat.deadline * 1000) this.#backSince = up;
       if (up >= (this.#answered?.sent ?? 0)) this.#answered = { sent: up, revision };
       guard.sent(sent - BigInt(deducted) * 1_000_000n);
-      sight.seeResponses(response.responses);
+      liveness.seeResponses(response.responses);
       if (this.#guests !== this.#storedGuests) await this.#storeGuests();
       return;
     }
@@ -124,9 +124,9 @@ export class Heartbeat {
 
   /** Fences the nodes that have been silent for too long. */
   async fenceSilent(): Promise<void> {
-    const { node: by, sight, guard, uptime } = this.#parts;
+    const { node: by, liveness, guard, uptime } = this.#parts;
     if (uptime() - this.#backSince < recoveryGraceMs) return;
-    for (const { node, revision } of sight.silent()) {
+    for (const { node, revision } of liveness.silent()) {
       if (node === by) continue;
       const response = await this.#transact({
         compare: [unchanged(keys.beat(node), revision), unchanged(keys.fence(node), 0)],
@@ -136,7 +136,7 @@ export class Heartbeat {
       if (response?.succeeded) guard.log(`node '${node}' has been silent for too long and is fenced`);
       // A newer heartbeat exists, or another node fenced it first.
       for (const { response_range } of response?.succeeded ? [] : (response?.responses ?? []))
-        for (const found of response_range?.kvs ?? []) sight.see(found);
+        for (const found of response_range?.kvs ?? []) liveness.see(found);
     }
   }
 

@@ -50,7 +50,7 @@ export class PeerLiveness {
   readonly #onChange: () => void;
   readonly #clock: () => number;
   #manager: { readonly node: string; readonly revision: number; readonly at: number } | undefined;
-  #lastNews = 0;
+  #lastUpdateAt = 0;
 
   /** `onChange` is called when a node is fenced or unfenced. */
   constructor(onChange: () => void = () => {}, clock: () => number = () => performance.now()) {
@@ -187,9 +187,9 @@ export class PeerLiveness {
     const all = await client.request<RangeResponse>('/v3/kv/range', range, Date.now() + watchIdleTimeoutMs);
     this.seeAll(all.kvs ?? []);
     const lost = new AbortController();
-    this.#lastNews = this.#clock();
+    this.#lastUpdateAt = this.#clock();
     const timer = setInterval(() => {
-      if (this.#clock() - this.#lastNews > watchIdleTimeoutMs) lost.abort();
+      if (this.#clock() - this.#lastUpdateAt > watchIdleTimeoutMs) lost.abort();
     }, watchIdleTimeoutMs / 3);
     const create = {
       ...range,
@@ -208,7 +208,7 @@ export class PeerLiveness {
 
   #hear({ canceled, cancel_reason, events = [] }: WatchResponse): void {
     if (canceled) throw new Error(cancel_reason ?? 'etcd ended the watch');
-    this.#lastNews = this.#clock();
+    this.#lastUpdateAt = this.#clock();
     for (const { type, kv } of events) {
       if (!kv) continue;
       if (type === 'DELETE') this.forget(kv.key);

@@ -28,10 +28,10 @@ import {
 const pageSize = 1000;
 
 /**
- * Interval and timeout (`patience`) in ms for pinging the watched member. After a network outage, TCP backoff
+ * Interval and timeout (`timeoutMs`) in ms for pinging the watched member. After a network outage, TCP backoff
  * delays recovery by about the length of the outage, so the connection is dropped once a ping times out.
  */
-const ping = { interval: 1000, patience: 3000 };
+const ping = { interval: 1000, timeoutMs: 3000 };
 
 /** Initial and maximum delay before the watch is reopened. */
 const retryDelayMs = { first: 50, most: 500 };
@@ -178,7 +178,7 @@ export class EtcdFollower {
     this.#heard = performance.now();
     const timer = setInterval(() => {
       const request: RangeRequest = { key: generationKey(this.#prefix), keys_only: true, serializable: true };
-      this.#client.ping('/v3/kv/range', request, ping.patience).catch(() => lost.abort());
+      this.#client.ping('/v3/kv/range', request, ping.timeoutMs).catch(() => lost.abort());
     }, ping.interval);
     let parts: Events = [];
     // Apply batches sequentially without blocking the connection.

@@ -1,3 +1,4 @@
+/** The interface that hides the differences between VMs and containers. Implemented in qemu/ and lxc/. */
 import type { Caller } from '../../access/caller.ts';
 import type { DataPaths } from '../../host/paths.ts';
 import type { StorageCapabilities, VolumeFormat } from '../../storage/driver.ts';

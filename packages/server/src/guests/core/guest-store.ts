@@ -301,20 +301,20 @@ export function assertLocalGuestUnlocked(
 /**
  * Releases VMIDs that were claimed but never got a task, because the daemon was killed in between. `tasks`
  * lists the creations that are still running. Only claims that exist at the time of the call, and are
- * unchanged once `untilCurrent` has resolved, are released.
+ * unchanged once `waitUntilCurrent` has resolved, are released.
  */
 export async function sweepClaims(
   store: ConfigStore,
   node: string,
   tasks: { list(filter: { source: 'active'; vmid: number }): { total: number } },
-  untilCurrent: () => Promise<void> = async () => {},
+  waitUntilCurrent: () => Promise<void> = async () => {},
 ): Promise<void> {
   const untouched = ['create', 'clone'].map((lock) => serializeConfigFile(newConfigFile({ lock })));
   const types = ['qemu', 'lxc'] as const;
   const claims = types
     .flatMap((type) => store.list(guestPrefix(type, node)))
     .filter(({ text }) => untouched.includes(text));
-  if (claims.length > 0) await untilCurrent();
+  if (claims.length > 0) await waitUntilCurrent();
   for (const doc of claims) {
     const { vmid, type } = parseGuestPath(doc.path) ?? {};
     if (

@@ -92,7 +92,7 @@ export class NodeEnv implements Env {
     return this.world.loadOf(this.seen.load);
   }
   blockingReason(sid: string, node: string): string | undefined {
-    return this.world.obstacle(sid, node);
+    return this.world.blockingReason(sid, node);
   }
 
   writeAgentStatus(status: AgentStatus): Promise<boolean> {

@@ -22,7 +22,7 @@ interface Actor {
   restartsAt?: number | undefined;
 }
 
-export interface SimulationOptions extends Pick<WorldOptions, 'isQuorum' | 'obstacle'> {
+export interface SimulationOptions extends Pick<WorldOptions, 'isQuorum' | 'blockingReason'> {
   readonly documents: Documents;
   readonly nodes: readonly string[];
   readonly timing: Timing;
@@ -37,21 +37,13 @@ export class Simulation {
   private readonly actors: ReadonlyMap<string, Actor>;
   private nextRound = 0;
 
-  constructor({
-    documents,
-    nodes,
-    timing,
-    log,
-    faults,
-    isQuorum,
-    obstacle: blockingReason,
-  }: SimulationOptions) {
+  constructor({ documents, nodes, timing, log, faults, isQuorum, blockingReason }: SimulationOptions) {
     const options = {
       timing,
       onLog: log,
       faults: { ...noFaults, ...faults },
       isQuorum,
-      obstacle: blockingReason,
+      blockingReason,
     };
     this.world = new SimulatedWorld(documents, nodes, options);
     this.actors = new Map(nodes.map((name) => [name, this.boot(name)]));

@@ -78,7 +78,7 @@ export interface WorldOptions {
   /** Returns whether these nodes form a quorum. Defaults to more than half of all nodes. */
   readonly isQuorum?: ((present: readonly string[]) => boolean) | undefined;
   /** Returns why a node cannot run a guest. */
-  readonly obstacle?: ((sid: string, node: string) => string | undefined) | undefined;
+  readonly blockingReason?: ((sid: string, node: string) => string | undefined) | undefined;
 }
 
 export class World {
@@ -163,8 +163,8 @@ export class World {
     return this.options.isQuorum?.(present) ?? present.length * 2 > this.nodes.size;
   }
 
-  obstacle(sid: string, node: string): string | undefined {
-    return this.options.obstacle?.(sid, node);
+  blockingReason(sid: string, node: string): string | undefined {
+    return this.options.blockingReason?.(sid, node);
   }
 
   /**

@@ -203,7 +203,7 @@ async function receiveRunning({ services, vmid, offer, origin, file, task }: Inc
     store: storeWithIncomingGuest(store, 'qemu', settings.node, origin, file),
   };
   const hardware = { ...savedHardware({ ...running.hardware }), incoming: true };
-  await startVm(incomingServices, vmid, { skiplock: true, arrival: { hardware, prepare, receive } }, task);
+  await startVm(incomingServices, vmid, { skiplock: true, incoming: { hardware, prepare, receive } }, task);
 }
 
 /**

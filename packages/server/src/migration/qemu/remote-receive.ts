@@ -80,7 +80,7 @@ export class IncomingRemoteVm implements LiveReceiver {
       const ended = once(signal, 'abort').then(() => signal.throwIfAborted());
       return (await Promise.race([this.decision.promise, ended])) === true;
     };
-    const options = { skiplock: true, arrival: { hardware, receive } };
+    const options = { skiplock: true, incoming: { hardware, receive } };
     this.started = startVm(services, vmid, options, { ...task, signal });
     this.started.catch(() => {});
     await Promise.race([listening, this.started]);

@@ -23,7 +23,7 @@ export class FirewallWatch {
   #timer: NodeJS.Timeout | undefined;
   #trial: NodeJS.Timeout | undefined;
   #working: Promise<void> = Promise.resolve();
-  #told = '';
+  #lastReported = '';
 
   /** `onChange` is called when the set of problems changes. */
   constructor(host: FirewallHost, log: Logger, onChange: () => void) {
@@ -94,8 +94,8 @@ export class FirewallWatch {
   #tell(): void {
     const { problems, failure, log } = firewallState(this.#host.paths);
     const serialized = JSON.stringify([problems, failure, log]);
-    if (serialized === this.#told) return;
-    this.#told = serialized;
+    if (serialized === this.#lastReported) return;
+    this.#lastReported = serialized;
     for (const { text } of problems)
       this.#log.warn({ reason: String(text) }, 'a firewall document is broken');
     this.#onChange();

@@ -107,8 +107,8 @@ function portProblems(
   report: Report,
 ): void {
   const users = new Map<string, string>();
-  for (const { iface, ...one } of all) {
-    for (const part of partsOf({ iface, ...one })) {
+  for (const { iface, ...definition } of all) {
+    for (const part of partsOf({ iface, ...definition })) {
       const user = users.get(part);
       if (user !== undefined)
         report('error', msg('network.portTwice')`${part} is a port of both ${user} and ${iface}.`, iface);
@@ -129,10 +129,10 @@ function portProblems(
           part,
         );
     }
-    if (one.type === 'bond' && portsOf(one.slaves).length === 0)
+    if (definition.type === 'bond' && portsOf(definition.slaves).length === 0)
       report('error', msg('network.emptyBond')`The bond ${iface} has no ports.`, iface);
-    const primary = one['bond-primary'];
-    if (primary !== undefined && one.type === 'bond' && !portsOf(one.slaves).includes(primary))
+    const primary = definition['bond-primary'];
+    if (primary !== undefined && definition.type === 'bond' && !portsOf(definition.slaves).includes(primary))
       report(
         'error',
         msg('network.bondPrimary')`The primary port ${primary} is not a port of the bond ${iface}.`,

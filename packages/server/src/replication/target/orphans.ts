@@ -42,7 +42,7 @@ function newOrphan({ paths, store, settings: { node } }: GuestServices, id: stri
   const owner = guestOwner(store, replica.vmid);
   // The replica is becoming the guest.
   if (owner?.node === node) return undefined;
-  const job = replicationJobs(store).find((one) => one.id === id);
+  const job = replicationJobs(store).find((job) => job.id === id);
   const hasJob = job !== undefined && (job.target === node || job.source === node);
   return hasJob && (owner || job.removal) ? undefined : replica;
 }
@@ -50,7 +50,7 @@ function newOrphan({ paths, store, settings: { node } }: GuestServices, id: stri
 /** Throws while an orphaned replica of this VMID has volumes. Forgets orphans whose volumes the user has removed. */
 export async function assertNoOrphan(services: GuestServices, vmid: number): Promise<void> {
   const { paths, settings } = services;
-  for (const id of localReplicaJobs(paths).filter((one) => one.startsWith(`${vmid}-`))) {
+  for (const id of localReplicaJobs(paths).filter((id) => id.startsWith(`${vmid}-`))) {
     const replica = readReplica(paths, id);
     if (!replica?.isOrphaned) continue;
     for (const volid of replica.volumes)

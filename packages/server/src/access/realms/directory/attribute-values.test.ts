@@ -21,18 +21,18 @@ function directory(response: (first: number) => Entry[]) {
       searchReferences: [],
     };
   };
-  return { connection: { client: { search } as unknown as Client, url: 'ldaps://dc1:636' }, asked: queries };
+  return { connection: { client: { search } as unknown as Client, url: 'ldaps://dc1:636' }, queries };
 }
 
 describe('allValuesOf', () => {
   it("fetches all ranges of a large group's members", async () => {
-    const { connection, asked: queries } = directory((first) => [rangeEntry(first)]);
+    const { connection, queries } = directory((first) => [rangeEntry(first)]);
     expect(await allValuesOf(connection, rangeEntry(0), 'member')).toEqual(members);
     expect(queries).toEqual([`${dn} member;range=1500-*`, `${dn} member;range=3000-*`]);
   });
 
   it('sends no further query when the entry contains all values', async () => {
-    const { connection, asked: queries } = directory(() => []);
+    const { connection, queries } = directory(() => []);
     expect(await allValuesOf(connection, { dn, Member: ['a', 'b'] }, 'member')).toEqual(['a', 'b']);
     expect(await allValuesOf(connection, { dn, member: 'a' }, 'member')).toEqual(['a']);
     expect(await allValuesOf(connection, rangeEntry(0, ['a']), 'member')).toEqual(['a']);

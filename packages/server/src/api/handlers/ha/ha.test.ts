@@ -41,7 +41,7 @@ beforeEach(async () => {
     managerStatus: () => manager && { value: manager, revision: 1 },
     agentStatus: () => undefined,
     load: () => ({ nodes: new Map(), guests: new Map() }),
-    obstacle: () => undefined,
+    blockingReason: () => undefined,
     configuration: () =>
       readConfiguration({ resources: text(haPaths.resources), rules: text(haPaths.rules) }, ownerOf),
   };

@@ -119,6 +119,6 @@ async function resetIdentity(
   if (rootfs === undefined) return;
   const { log } = task;
   await withMounted({ services, vmid: newid, ids }, { rootfs }, task, (root) =>
-    runContainerSetup({ vmid: newid, root, ids, config, made: 'clone', log }),
+    runContainerSetup({ vmid: newid, root, ids, config, origin: 'clone', log }),
   );
 }

@@ -53,9 +53,9 @@ export async function changeMountPoint(change: ContainerHotplugChange): Promise<
  * informational, and the others concern backup and replication.
  */
 function sameMount(a: VolumeValue, b: VolumeValue): boolean {
-  const { size: _a, backup: _b, replicate: _c, shared: _d, ...one } = a;
+  const { size: _a, backup: _b, replicate: _c, shared: _d, ...first } = a;
   const { size: _e, backup: _f, replicate: _g, shared: _h, ...other } = b;
-  return JSON.stringify(Object.entries(one).sort()) === JSON.stringify(Object.entries(other).sort());
+  return JSON.stringify(Object.entries(first).sort()) === JSON.stringify(Object.entries(other).sort());
 }
 
 async function plugMount(

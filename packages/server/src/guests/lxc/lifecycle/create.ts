@@ -125,7 +125,7 @@ async function populateVolumes(
       config,
       password,
       sshKeys,
-      made: 'new',
+      origin: 'new',
       log: (line) => context.log(line),
       onNoLogin: () => context.log(noLogin(vmid)),
     });

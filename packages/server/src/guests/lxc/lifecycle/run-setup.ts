@@ -16,7 +16,7 @@ export interface ContainerSetupRequest {
   readonly password?: string | undefined;
   readonly sshKeys?: string | undefined;
   /** Set if the container has just been created or cloned. */
-  readonly made?: SetUpOptions['made'];
+  readonly origin?: SetUpOptions['origin'];
   readonly log: (line: AnyText) => void;
   readonly onNoLogin?: SetUpOptions['onNoLogin'];
 }
@@ -26,7 +26,7 @@ export interface ContainerSetupRequest {
  * guests/lxc/setup/setup.ts.
  */
 export async function runContainerSetup(options: ContainerSetupRequest): Promise<void> {
-  const { vmid, root, ids, config, password, sshKeys, made, log, onNoLogin } = options;
+  const { vmid, root, ids, config, password, sshKeys, origin, log, onNoLogin } = options;
   const nets = lxcNetKeys.flatMap((key) => {
     const text = config[key];
     if (text === undefined) return [];
@@ -42,7 +42,7 @@ export async function runContainerSetup(options: ContainerSetupRequest): Promise
       nets,
       ...omitUndefined({ nameserver, searchdomain, timezone, ostype, tty, console: config.console }),
     },
-    ...omitUndefined({ password, sshKeys, made, onNoLogin }),
+    ...omitUndefined({ password, sshKeys, origin, onNoLogin }),
     log,
   });
 }

@@ -15,9 +15,9 @@ import type { SetupFiles } from './setup-files.ts';
 export async function setUpLogin(files: SetupFiles, options: SetUpOptions): Promise<void> {
   if (options.password !== undefined) await setRootPassword(files, options.password);
   if (options.sshKeys !== undefined) addSshKeys(files, options.sshKeys);
-  if (!options.made) return;
+  if (!options.origin) return;
   clearMachineId(files);
-  if (options.made !== 'new') return;
+  if (options.origin !== 'new') return;
   await renewHostKeys(files, shortName(options.config));
   if (!hasLogin(files)) options.onNoLogin?.();
 }

@@ -54,7 +54,7 @@ export interface SetUpOptions {
    * Set if the container has just been created from a template or cloned, so that it gets its own identity. A
    * clone keeps its SSH host keys, because it may be replacing the original.
    */
-  readonly made?: 'new' | 'clone';
+  readonly origin?: 'new' | 'clone';
   readonly log: (line: AnyText) => void;
   /** Called for a new container whose root user has neither a password nor an SSH key. */
   readonly onNoLogin?: () => void;
@@ -65,13 +65,13 @@ export interface SetUpOptions {
  * written.
  */
 export async function setUpContainer(options: SetUpOptions): Promise<void> {
-  const { root, ids, config, made, log } = options;
+  const { root, ids, config, origin, log } = options;
   const tree = new ContainerTree(root, ids);
   const files = new SetupFiles(tree, log);
   const ostype = config.ostype ?? detectSystem(tree).ostype;
   if (ostype === 'unmanaged') return logLoginNotSet(options);
   const distribution = distributionOf(ostype, tree);
-  for (const step of distribution) step({ files, config, ostype, first: made === 'new', log });
+  for (const step of distribution) step({ files, config, ostype, first: origin === 'new', log });
   await setUpLogin(files, options);
 }
 

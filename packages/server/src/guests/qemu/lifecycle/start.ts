@@ -48,7 +48,7 @@ export interface VmStartOptions extends StartOptions {
   /** Leaves the VM paused before its first instruction, so that the caller can resume it later. */
   readonly paused?: boolean;
   /** Set if the VM is being migrated from another node. */
-  readonly arrival?: IncomingVmHooks | undefined;
+  readonly incoming?: IncomingVmHooks | undefined;
 }
 
 export interface IncomingVmHooks {
@@ -73,13 +73,13 @@ export async function startVm(
   context: ChangeContext,
 ): Promise<void> {
   assertVmStartable(services, vmid, options.skiplock === true);
-  const { arrival } = options;
-  if (!arrival)
+  const { incoming } = options;
+  if (!incoming)
     await assertNotRunningElsewhere(services, vmConfigRules, vmid, options.withoutQuorum === true);
-  if (!arrival) await services.beforeStart(vmid, context);
+  if (!incoming) await services.beforeStart(vmid, context);
   const snapshotState = options.fromSnapshot && savedStateOf(options.fromSnapshot);
-  const state = arrival ? undefined : (snapshotState ?? suspendedState(services, vmid));
-  const hardware = (arrival ?? state)?.hardware;
+  const state = incoming ? undefined : (snapshotState ?? suspendedState(services, vmid));
+  const hardware = (incoming ?? state)?.hardware;
   const config = hardware
     ? configForState(services, vmid)
     : await configForStart(services, vmid, options, context);
@@ -88,7 +88,7 @@ export async function startVm(
   const user = guestAccount();
   // Clean up anything that a previous QEMU of this VM left behind when the host or the daemon went down.
   await handleGuestExit(services, vmRuntime, vmid, context);
-  if (!arrival) await preStart(services, vmid, context);
+  if (!incoming) await preStart(services, vmid, context);
   context.undo('guest.clean-up', { vmid });
   const gathered = await prepareQemuHost({
     services,
@@ -96,7 +96,7 @@ export async function startVm(
     config,
     user,
     context,
-    isIncoming: arrival !== undefined,
+    isIncoming: incoming !== undefined,
   });
   const host = { ...gathered, ...hardware };
   const { args, notes } = commandLine(config, host);
@@ -105,23 +105,23 @@ export async function startVm(
   for (const warning of cgroup.apply(config)) context.warn(warning);
   rotateLog(services.paths, vmid);
   const logStart = logSize(services.paths, vmid);
-  const guard = await guardedStart(services, vmConfigRules, vmid, cgroup.folders, arrival !== undefined);
+  const guard = await guardedStart(services, vmConfigRules, vmid, cgroup.folders, incoming !== undefined);
   const key = keyIdOf(host) === undefined ? undefined : await openDiskKey(services, vmid, user);
   const qemu = launch(services, vmid, args, user, { guard, key, locksMemory: host.locksMemory === true });
   const pid = await startedPid(qemu);
   const startTime = processStat(pid)?.startTime;
   if (startTime !== undefined) context.undo('process.kill', { pid, startTime });
   claimPidFile(qemuRunPaths(services.paths, vmid).pid, pid);
-  if (!arrival) await scheduleStopHook(services, vmRuntime, vmid);
+  if (!incoming) await scheduleStopHook(services, vmRuntime, vmid);
   for (const warning of cgroup.addProcess(pid)) context.warn(warning);
   const timeout = options.timeout ?? defaultStartTimeoutMs;
   const [qmp] = await Promise.all([
     waitForQmp(services, vmid, qemu, timeout, logStart, context),
-    arrival?.prepare?.(),
+    incoming?.prepare?.(),
   ]);
   try {
-    if (arrival) {
-      const isStillValid = await arrival.receive(qmp);
+    if (incoming) {
+      const isStillValid = await incoming.receive(qmp);
       if (isStillValid) await qmp.execute('cont');
       await scheduleStopHook(services, vmRuntime, vmid);
       return;

@@ -1,3 +1,7 @@
+/**
+ * Opens a VM's disks for a backup to any target. A stopped VM is read directly, and a running VM through a
+ * point-in-time view.
+ */
 import { msg } from '@ryokan/api/text.ts';
 import { withImage } from '../../../storage/images/image-server.ts';
 import type { NbdClient } from '../../../storage/nbd/client.ts';

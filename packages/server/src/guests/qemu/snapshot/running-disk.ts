@@ -36,8 +36,8 @@ export async function runningDisk(
     key,
     volumePath,
     describe: (source, names) => {
-      const { layers: _layers, ...one } = volume;
-      const opened = { ...one, source };
+      const { layers: _layers, ...topLayer } = volume;
+      const opened = { ...topLayer, source };
       // The EFI disk has none of the regular drive options.
       if (!drive) {
         const file = fileNode(opened, names.file, {});

@@ -37,15 +37,19 @@ export function GuestSelectionFields(props: {
       <SelectField
         id="guests"
         label={t('backupJob.guests')}
-        value={value.way}
-        onChange={(way) =>
-          onChange({ ...value, way: way as GuestSelectionMode, pool: value.pool || (pools[0]?.poolid ?? '') })
+        value={value.mode}
+        onChange={(mode) =>
+          onChange({
+            ...value,
+            mode: mode as GuestSelectionMode,
+            pool: value.pool || (pools[0]?.poolid ?? ''),
+          })
         }
         choices={(Object.keys(modeLabels) as GuestSelectionMode[])
-          .filter((way) => way !== 'pool' || value.pool !== '' || pools.length > 0)
-          .map((way) => ({ value: way, label: t(modeLabels[way]) }))}
+          .filter((mode) => mode !== 'pool' || value.pool !== '' || pools.length > 0)
+          .map((mode) => ({ value: mode, label: t(modeLabels[mode]) }))}
       />
-      {value.way === 'some' || value.way === 'others' ? (
+      {value.mode === 'some' || value.mode === 'others' ? (
         <TextField
           id="vmid"
           label={t('backupJob.ids')}
@@ -57,7 +61,7 @@ export function GuestSelectionFields(props: {
           onChange={(text) => onChange({ ...value, ids: text })}
         />
       ) : null}
-      {value.way === 'tags' ? (
+      {value.mode === 'tags' ? (
         <TextField
           id="tags"
           label={t('guest.tags')}
@@ -67,7 +71,7 @@ export function GuestSelectionFields(props: {
           onChange={(tags) => onChange({ ...value, tags })}
         />
       ) : null}
-      {value.way === 'pool' ? (
+      {value.mode === 'pool' ? (
         <SelectField
           id="pool"
           label={t('backupJob.pool')}

@@ -17,7 +17,7 @@ it('converts each selection mode from a job to API parameters', () => {
 });
 
 it('requires numeric VMIDs when guests are listed explicitly', () => {
-  const some = { way: 'some', pool: '', tags: '' } as const;
+  const some = { mode: 'some', pool: '', tags: '' } as const;
   expect(['100 101;102', '', 'abc'].map((ids) => isSelectionComplete({ ...some, ids }))).toEqual([
     true,
     false,

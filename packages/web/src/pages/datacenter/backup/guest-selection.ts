@@ -4,7 +4,7 @@ import type { BackupJob } from './backup-jobs.tsx';
 export type GuestSelectionMode = 'all' | 'some' | 'others' | 'pool' | 'tags';
 
 export interface GuestSelection {
-  readonly way: GuestSelectionMode;
+  readonly mode: GuestSelectionMode;
   /** VMID list as typed by the user. */
   readonly ids: string;
   readonly pool: string;
@@ -14,8 +14,8 @@ export interface GuestSelection {
 
 export function selectionOf(job: BackupJob | undefined): GuestSelection {
   const { pool = '', vmid = '', tags = '', exclude = '' } = job ?? {};
-  const way = pool ? 'pool' : vmid ? 'some' : tags ? 'tags' : exclude ? 'others' : 'all';
-  return { way, ids: (vmid || exclude).split(',').join(', '), pool, tags };
+  const mode = pool ? 'pool' : vmid ? 'some' : tags ? 'tags' : exclude ? 'others' : 'all';
+  return { mode, ids: (vmid || exclude).split(',').join(', '), pool, tags };
 }
 
 const wordsIn = (text: string): string[] => text.split(/[\s,;]+/).filter((word) => word !== '');
@@ -25,11 +25,11 @@ export const idsIn = ({ ids }: GuestSelection): string[] => wordsIn(ids);
 export const tagsIn = ({ tags }: GuestSelection): string[] => wordsIn(tags);
 
 export function isSelectionComplete(selection: GuestSelection): boolean {
-  const { way, pool } = selection;
-  if (way === 'tags') return tagsIn(selection).length > 0;
+  const { mode, pool } = selection;
+  if (mode === 'tags') return tagsIn(selection).length > 0;
   const ids = idsIn(selection);
   return (
-    way === 'all' || (way === 'pool' ? pool !== '' : ids.length > 0 && ids.every((id) => /^\d+$/.test(id)))
+    mode === 'all' || (mode === 'pool' ? pool !== '' : ids.length > 0 && ids.every((id) => /^\d+$/.test(id)))
   );
 }
 
@@ -42,7 +42,7 @@ interface SelectionUpdate {
 /** Converts the selection to API parameters. */
 export function selectionParams(selection: GuestSelection): SelectionUpdate {
   const ids = idsIn(selection).join(',');
-  switch (selection.way) {
+  switch (selection.mode) {
     case 'some':
       return { params: { vmid: ids }, gone: ['exclude'] };
     case 'pool':

@@ -158,7 +158,7 @@ function MigrateForm(
         help={found?.help}
       />
       {Object.entries(excluded).map(([node, blockingReasons]) => (
-        <ExcludedNode key={node} node={node} obstacles={blockingReasons} />
+        <ExcludedNode key={node} node={node} blockingReasons={blockingReasons} />
       ))}
       {companions.length > 0 ? (
         <Alert isInline variant="info" title={t('migrate.companions', { guests: companions.join(', ') })} />
@@ -188,7 +188,7 @@ function MigrateForm(
   );
 }
 
-function ExcludedNode({ node, obstacles: blockingReasons }: { node: string; obstacles: BlockingReasons }) {
+function ExcludedNode({ node, blockingReasons }: { node: string; blockingReasons: BlockingReasons }) {
   const t = useT();
   const {
     unavailable_storages: storages,

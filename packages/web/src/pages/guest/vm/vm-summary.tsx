@@ -41,7 +41,7 @@ export default function MachineSummary({ guest, state }: GuestTabProps) {
         [t('summary.ostype'), osTypes.find((osType) => osType.value === config?.ostype)?.label],
         [
           t('summary.addresses'),
-          <Addresses key="a" guest={guest} asked={running && Boolean(current?.agent)} />,
+          <Addresses key="a" guest={guest} enabled={running && Boolean(current?.agent)} />,
         ],
       ]}
     />
@@ -51,12 +51,12 @@ export default function MachineSummary({ guest, state }: GuestTabProps) {
 /**
  * Shows the addresses reported by the guest agent, or a hint if the agent is disabled or does not respond.
  */
-function Addresses({ guest, asked }: { guest: GuestTabProps['guest']; asked: boolean }) {
+function Addresses({ guest, enabled }: { guest: GuestTabProps['guest']; enabled: boolean }) {
   const t = useT();
   const { node, vmid } = guest;
   const method = agentQueries['guest-network-get-interfaces'];
-  const { data, error } = useCall(method, { node, vmid }, { enabled: asked, everyMs: asked ? 15_000 : 0 });
-  if (!asked) return <span className="ry-subtle">{t('summary.noAgent')}</span>;
+  const { data, error } = useCall(method, { node, vmid }, { enabled, everyMs: enabled ? 15_000 : 0 });
+  if (!enabled) return <span className="ry-subtle">{t('summary.noAgent')}</span>;
   const addresses = data ? addressesOf(data.result) : [];
   if (error && addresses.length === 0) return <span className="ry-subtle">{t('summary.agentSilent')}</span>;
   return <AddressList rows={addresses} />;

@@ -33,7 +33,7 @@ export function NetworkDiagram({ interfaces }: { interfaces: readonly Interface[
             <li key={level[0]?.iface ?? at}>
               <ul>
                 {level.map((networkInterface) => (
-                  <Box key={networkInterface.iface} one={networkInterface} rows={rows} />
+                  <Box key={networkInterface.iface} entry={networkInterface} rows={rows} />
                 ))}
               </ul>
             </li>
@@ -44,26 +44,29 @@ export function NetworkDiagram({ interfaces }: { interfaces: readonly Interface[
   );
 }
 
-function Box({ one, rows }: { one: Interface; rows: readonly Resource[] }) {
+function Box({ entry, rows }: { entry: Interface; rows: readonly Resource[] }) {
   const t = useT();
   const typeText = useInterfaceType();
-  const below = lowerDevicesOf(one);
-  const isPort = one.type === 'eth' || one.type === 'bond';
+  const below = lowerDevicesOf(entry);
+  const isPort = entry.type === 'eth' || entry.type === 'bond';
   const details = [
-    one.bond_mode === '802.3ad' ? 'LACP' : one.bond_mode,
-    isPort && one.speed ? speedText(one.speed) : undefined,
-    one.bridge_vlan_aware ? t('hostNetwork.vlanAware') : undefined,
-    one.exists && one.carrier === 0 ? t('hostNetwork.noLink') : undefined,
-    one.lacp === undefined ? undefined : t('hostNetwork.activePorts', { ports: one.lacp || '–' }),
+    entry.bond_mode === '802.3ad' ? 'LACP' : entry.bond_mode,
+    isPort && entry.speed ? speedText(entry.speed) : undefined,
+    entry.bridge_vlan_aware ? t('hostNetwork.vlanAware') : undefined,
+    entry.exists && entry.carrier === 0 ? t('hostNetwork.noLink') : undefined,
+    entry.lacp === undefined ? undefined : t('hostNetwork.activePorts', { ports: entry.lacp || '–' }),
   ].filter((text) => text !== undefined);
-  const addresses = [one.method === 'dhcp' ? 'DHCP' : one.cidr, one.cidr6].filter(
+  const addresses = [entry.method === 'dhcp' ? 'DHCP' : entry.cidr, entry.cidr6].filter(
     (text) => text !== undefined,
   );
   return (
-    <li data-iface={one.iface} className={one.active ? 'ry-network-box' : 'ry-network-box ry-network-off'}>
-      <strong className="ry-id">{one.iface}</strong>{' '}
+    <li
+      data-iface={entry.iface}
+      className={entry.active ? 'ry-network-box' : 'ry-network-box ry-network-off'}
+    >
+      <strong className="ry-id">{entry.iface}</strong>{' '}
       <span className="ry-subtle">
-        {typeText(one.type)} {one['vlan-id']}
+        {typeText(entry.type)} {entry['vlan-id']}
       </span>
       {below.length > 0 ? <div className="ry-id ry-network-below">← {below.join(', ')}</div> : null}
       {details.map((text) => (
@@ -74,7 +77,7 @@ function Box({ one, rows }: { one: Interface; rows: readonly Resource[] }) {
           {text}
         </div>
       ))}
-      {one.guests?.length ? <Guests vmids={one.guests} rows={rows} /> : null}
+      {entry.guests?.length ? <Guests vmids={entry.guests} rows={rows} /> : null}
     </li>
   );
 }

@@ -53,25 +53,25 @@ export function InterfaceDialog(props: {
   node: string;
   type: InterfaceKind;
   /** The interface being edited, or undefined when adding an interface. */
-  one?: Interface;
+  entry?: Interface;
   interfaces: readonly Interface[];
   onClose: () => void;
 }) {
   const t = useT();
   const typeText = useInterfaceType();
-  const { node, type, one, interfaces } = props;
-  const [iface, setIface] = useState(() => one?.iface ?? freeName(type, interfaces));
+  const { node, type, entry, interfaces } = props;
+  const [iface, setIface] = useState(() => entry?.iface ?? freeName(type, interfaces));
   const [values, setValues] = useState(
     () =>
-      Object.fromEntries(texts.map((key) => [key, String(one?.[key] ?? '').trim()])) as Record<
+      Object.fromEntries(texts.map((key) => [key, String(entry?.[key] ?? '').trim()])) as Record<
         TextKey,
         string
       >,
   );
-  const [dhcp, setDhcp] = useState(one?.method === 'dhcp');
-  const [auto6, setAuto6] = useState(one?.method6 === 'auto');
-  const [aware, setAware] = useState(Boolean(one?.bridge_vlan_aware));
-  const [autostart, setAutostart] = useState(one ? Boolean(one.autostart) : true);
+  const [dhcp, setDhcp] = useState(entry?.method === 'dhcp');
+  const [auto6, setAuto6] = useState(entry?.method6 === 'auto');
+  const [aware, setAware] = useState(Boolean(entry?.bridge_vlan_aware));
+  const [autostart, setAutostart] = useState(entry ? Boolean(entry.autostart) : true);
   const others = interfaces.map((other) => other.iface).filter((name) => name !== iface);
   const text = (key: TextKey) => ({
     id: key,
@@ -82,13 +82,13 @@ export function InterfaceDialog(props: {
     (dhcp && /^(cidr|gateway)$/.test(key)) || (auto6 && /^(cidr|gateway)6$/.test(key));
   const save = () => {
     const filledKeys = texts.filter((key) => values[key].trim() !== '' && !isAutomatic(key));
-    const removed = texts.filter((key) => one?.[key] !== undefined && values[key].trim() === '');
+    const removed = texts.filter((key) => entry?.[key] !== undefined && values[key].trim() === '');
     const fields = {
       ...Object.fromEntries(filledKeys.map((key) => [key, values[key].trim()])),
-      ...(dhcp ? { method: 'dhcp' } : one?.method === 'dhcp' && !values.cidr ? { method: 'manual' } : {}),
+      ...(dhcp ? { method: 'dhcp' } : entry?.method === 'dhcp' && !values.cidr ? { method: 'manual' } : {}),
       ...(auto6
         ? { method6: 'auto' }
-        : one?.method6 === 'auto' && !values.cidr6
+        : entry?.method6 === 'auto' && !values.cidr6
           ? { method6: 'manual' }
           : {}),
       ...(type === 'bridge' ? { bridge_vlan_aware: aware } : {}),
@@ -97,21 +97,21 @@ export function InterfaceDialog(props: {
     const params = { node, iface, type, ...fields } as unknown as ParamsOf<typeof nodeNetworkCreate>;
     const more = removed.length > 0 ? { delete: removed.join(',') } : {};
     return commitNetworkChange(
-      one ? api.call(nodeNetworkSet, { ...params, ...more }) : api.call(nodeNetworkCreate, params),
+      entry ? api.call(nodeNetworkSet, { ...params, ...more }) : api.call(nodeNetworkCreate, params),
     );
   };
   return (
     <FormDialog
       wide
       title={
-        one ? t('hostNetwork.editTitle', { iface }) : t('hostNetwork.addTitle', { type: typeText(type) })
+        entry ? t('hostNetwork.editTitle', { iface }) : t('hostNetwork.addTitle', { type: typeText(type) })
       }
       submit={t('action.save')}
       ready={iface !== ''}
       onClose={props.onClose}
       onSubmit={save}
     >
-      {one ? null : (
+      {entry ? null : (
         <TextField
           id="iface"
           label={t('column.name')}

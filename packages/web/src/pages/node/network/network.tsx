@@ -36,7 +36,7 @@ import { NetworkSetupDialog } from './setup-dialog.tsx';
 
 type Open =
   | { readonly kind: 'add'; readonly type: InterfaceKind }
-  | { readonly kind: 'edit' | 'remove'; readonly one: Interface }
+  | { readonly kind: 'edit' | 'remove'; readonly entry: Interface }
   | { readonly kind: 'start' };
 
 /** Network tab of a node, with its interfaces, pending changes and NAT bridge. */
@@ -135,8 +135,8 @@ export default function NodeNetwork({ node }: NodeTabProps) {
       ) : open?.kind === 'edit' ? (
         <InterfaceDialog
           node={node}
-          type={open.one.type as InterfaceKind}
-          one={open.one}
+          type={open.entry.type as InterfaceKind}
+          entry={open.entry}
           interfaces={data}
           onClose={close}
         />
@@ -144,10 +144,10 @@ export default function NodeNetwork({ node }: NodeTabProps) {
         <NetworkSetupDialog node={node} interfaces={data} onClose={close} />
       ) : open?.kind === 'remove' ? (
         <ConfirmDialog
-          title={t('hostNetwork.removeTitle', { iface: open.one.iface })}
+          title={t('hostNetwork.removeTitle', { iface: open.entry.iface })}
           confirm={t('action.remove')}
           onClose={close}
-          run={() => commitNetworkChange(api.call(nodeNetworkDelete, { node, iface: open.one.iface }))}
+          run={() => commitNetworkChange(api.call(nodeNetworkDelete, { node, iface: open.entry.iface }))}
         >
           <p>{t('hostNetwork.removeBody')}</p>
         </ConfirmDialog>
@@ -184,13 +184,13 @@ function AddButtons({ onOpen }: { onOpen: (open: Open) => void }) {
 function menu(t: Translate, row: Interface, onOpen: (open: Open) => void) {
   const reason = row.file === undefined ? undefined : t('hostNetwork.otherFile', { file: row.file });
   return [
-    { key: 'edit', label: t('action.edit'), reason, onClick: () => onOpen({ kind: 'edit', one: row }) },
+    { key: 'edit', label: t('action.edit'), reason, onClick: () => onOpen({ kind: 'edit', entry: row }) },
     {
       key: 'remove',
       label: t('action.remove'),
       danger: true,
       reason: reason ?? (row.families ? undefined : t('hostNetwork.notDefined')),
-      onClick: () => onOpen({ kind: 'remove', one: row }),
+      onClick: () => onOpen({ kind: 'remove', entry: row }),
     },
   ];
 }
