@@ -77,7 +77,12 @@ async function runVitest(
       ...files.map((file) => join(root, file)),
       ...options,
     ];
-    const env = { [resultFileVariable]: resultFile, [runLogsVariable]: logFolder };
+    const env = {
+      [resultFileVariable]: resultFile,
+      [runLogsVariable]: logFolder,
+      // Tests connect only to their own servers. Parsing a CA bundle would add 0.1 s to every Node.js process.
+      NODE_EXTRA_CA_CERTS: undefined,
+    };
     const code = await runInForeground(inProject('node_modules', '.bin', 'vitest'), args, env);
     const text = readTextIfPresent(resultFile);
     const results = text ? (JSON.parse(text) as FileResult[]) : [];

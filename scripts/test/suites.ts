@@ -100,7 +100,7 @@ export const quickFiles: Readonly<Record<string, number>> = {
   'test/integration/access/permission-matrix.test.ts': 33,
   'test/integration/access/realms.test.ts': 6,
   'test/integration/backup/archives.test.ts': 18,
-  'test/integration/backup/failures.test.ts': 66,
+  'test/integration/backup/containers.test.ts': 55,
   'test/integration/clients/extensions.test.ts': 8,
   'test/integration/clients/javascript.test.ts': 7,
   'test/integration/cluster/fencing.test.ts': 12,
@@ -120,21 +120,19 @@ export const quickFiles: Readonly<Record<string, number>> = {
   'test/integration/node/upgrade.test.ts': 27,
   'test/integration/storage/dir-conformance.test.ts': 27,
   'test/integration/storage/dir.test.ts': 2,
-  'test/integration/storage/faults.test.ts': 40,
   'test/integration/storage/streams.test.ts': 1,
   'test/integration/vm/clone.test.ts': 15,
   'test/integration/vm/disk-move-faults.test.ts': 47,
   'test/integration/vm/disk-reassign.test.ts': 7,
   'test/integration/vm/e2e-cli.test.ts': 9,
   'test/integration/vm/lifecycle.test.ts': 26,
-  'test/integration/vm/snapshot-faults.test.ts': 43,
 };
 
 /**
  * Limit for the sum of `quickFiles`, in seconds. With two files at a time, this leaves enough of the promised
  * ten minutes for the build, the unit tests and building the test images.
  */
-export const quickBudgetSeconds = 750;
+export const quickBudgetSeconds = 660;
 
 /** The other integration tests that take a minute or more, with their durations in seconds. */
 export const slowFiles: Readonly<Record<string, number>> = {
@@ -149,6 +147,7 @@ export const slowFiles: Readonly<Record<string, number>> = {
   'test/integration/migration/replication.test.ts': 77,
   'test/integration/storage/import.test.ts': 77,
   'test/integration/access/second-factor.test.ts': 71,
+  'test/integration/backup/failures.test.ts': 66,
   'test/integration/network/firewall.test.ts': 64,
   'test/cluster/forced-leave.test.ts': 60,
 };

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { readPidFile } from '../../../packages/server/src/host/process/pidfile.ts';
 import { signalProcess, waitForExit } from '../../../packages/server/src/host/process/terminate.ts';
-import { projectRoot } from '../node/node.ts';
+import { projectRoot, ryokanProgram } from '../node/node.ts';
 
 /** Picks a random subnet of 127.0.0.0/8, because test files run in parallel. */
 const randomSubnet = () => `127.${100 + Math.floor(Math.random() * 100)}.${Math.floor(Math.random() * 250)}`;
@@ -22,7 +22,7 @@ export class ClusterNode {
   /** Starts the node. `more` holds extra options for `./ryokan up`, which persists them for later starts. */
   async up(...more: string[]): Promise<void> {
     const args = ['--listen', this.address, '--port', '8006', '--node', this.name, '--detach', ...more];
-    await run(join(this.checkout, 'ryokan'), ['up', '--data', this.data, ...args], { timeout: 600_000 });
+    await run(ryokanProgram(this.checkout), ['up', '--data', this.data, ...args], { timeout: 600_000 });
   }
 
   /** Runs the CLI against this node and returns its stdout. */

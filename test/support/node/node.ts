@@ -146,12 +146,12 @@ export class TestNode {
     await this.cli('pvesh', 'create', '/storage', ...options);
   }
 
-  /** Runs `./ryokan up`. Also restarts the node after `down` or after its daemon was killed. */
+  /** Runs `ryokan up`. Also restarts the node after `down` or after its daemon was killed. */
   async up(): Promise<RunResult> {
     const { checkout, dataDir, name, innerPort, namespace, args, env } = this.#parts;
     const [program = '', ...rest] = [
       ...(namespace?.prefix ?? []),
-      ...[join(checkout, 'ryokan'), 'up', '--data', dataDir, '--node', name],
+      ...[ryokanProgram(checkout), 'up', '--data', dataDir, '--node', name],
       ...['--listen', '127.0.0.1', '--port', String(innerPort), '--detach'],
       ...(namespace ? ['--with-nat-bridge'] : []),
       ...args,
@@ -244,6 +244,10 @@ export class TestNode {
     await sleep(50);
   }
 }
+
+/** The test runner has already built this checkout, so its nodes skip the launcher's checks of the build. */
+export const ryokanProgram = (checkout: string): string =>
+  join(checkout, checkout === projectRoot ? 'dist/ryokan' : 'ryokan');
 
 /** Starts a node and waits until it serves requests. Rejects with the output of `./ryokan up` on failure. */
 export async function startNode(options: NodeOptions = {}): Promise<TestNode> {
