@@ -1,6 +1,6 @@
 /**
- * Entry point of the parts of `./ryokan` that need Node.js. `manage.js COMMAND ...` runs a development
- * command. `manage.js --prepare COMMAND ...` prepares the checkout for a command of the built program.
+ * Entry point of the parts of `./ryokan` that need Node.js. `develop.js COMMAND ...` runs a development
+ * command. `develop.js --prepare COMMAND ...` prepares the checkout for a command of the built program.
  */
 import { type Command, type CommandTable, findCommand } from '@ryokan/admin/command.ts';
 import { commandTable } from '@ryokan/admin/command-table.ts';
