@@ -1,6 +1,8 @@
 /**
  * Migrates a host that netplan configures through systemd-networkd to ifupdown2 and back. systemd-networkd is
  * real, but it runs without systemd.
+ *
+ * @module-tag safety
  */
 import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import { afterAll, beforeAll, expect, test } from 'vitest';

@@ -1,6 +1,8 @@
 /**
  * Tests the measures that protect a node from the network and from its own gateway. See
  * docs/guide/security.md for the rationale.
+ *
+ * @module-tag safety
  */
 import { readFile } from 'node:fs/promises';
 import { createServer } from 'node:http';

@@ -1,4 +1,8 @@
-/** Tests consoles the way clients open them, and the live event stream. */
+/**
+ * Tests consoles the way clients open them, and the live event stream.
+ *
+ * @module-tag safety
+ */
 import { request as httpsRequest } from 'node:https';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import WebSocket from 'ws';

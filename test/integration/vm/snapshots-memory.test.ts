@@ -1,6 +1,8 @@
 /**
  * Tests saving the memory of a running guest in a snapshot and with suspend to disk. The guest is a minimal
  * Linux, and a shell variable shows whether its memory was restored.
+ *
+ * @module-tag safety
  */
 import { existsSync } from 'node:fs';
 import { copyFile, mkdir, readdir, rm } from 'node:fs/promises';
