@@ -44,7 +44,7 @@ export const developmentCommands: CommandTable = [
     },
     {
       name: 'check',
-      help: [{ usage: 'check', description: 'Checks types, lint, format, import zones and generated files' }],
+      help: [{ usage: 'check', description: 'Checks types, lint, format, import rules and generated files' }],
       run: check,
     },
     {

@@ -85,7 +85,7 @@ Ryokan, a virtualization platform for Debian.
                              RYOKAN_CLUSTER_SECONDS), fuzz (20,000 generated calls; RYOKAN_FUZZ_SEED repeats a run),
                              soak (half an hour of killed processes; RYOKAN_SOAK_SEED, RYOKAN_SOAK_SECONDS) and ha
                              (10,000 random runs of the HA simulator; RYOKAN_HA_SEED, RYOKAN_HA_RUNS)
-  ./ryokan check             Checks types, lint, format, import zones and generated files
+  ./ryokan check             Checks types, lint, format, import rules and generated files
   ./ryokan generate          Writes docs/generated/ and scripts/commands.sh
   ./ryokan build [--packages]
                              Builds dist/. With --packages, also installs the missing Debian packages of a node

@@ -29,10 +29,10 @@ const skippedCommands: readonly (readonly [pattern: RegExp, reason: string])[] =
   [/ (san|tank)(:|$)/, 'needs a storage of the reader'],
   [/\/disks\/(lvmthin|zfs)\b/, 'needs empty disks'],
   [/targets\/office\/test/, 'needs a mail server of the reader'],
-  [/remote-migrate/, 'needs another cluster: remote-migration.test.ts'],
+  [/remote-migrate/, 'needs another cluster: test/integration/migration/remote.test.ts'],
   [/test-watchdog/, 'restarts the machine'],
-  [/download-url/, 'needs a web server: storage-dir.test.ts'],
-  [/nat-bridge/, 'changes the network: network-nat-bridge.test.ts'],
+  [/download-url/, 'needs a web server: test/integration/storage/dir.test.ts'],
+  [/nat-bridge/, 'changes the network: test/integration/network/nat-bridge.test.ts'],
   [/\/network --iface|^ryokan network /, 'changes the network: host-network.test.ts'],
 ];
 

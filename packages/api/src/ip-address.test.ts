@@ -14,6 +14,7 @@ import {
   parsePeerIp,
   parseRange,
   prefixOf,
+  scopeOf,
 } from './ip-address.ts';
 import { addressBits, type IpFamily, isIpv4, isIpv4Netmask, isIpv6 } from './ip-syntax.ts';
 import { seededRandom } from './random.fixture.ts';
@@ -187,4 +188,16 @@ describe('compared with node:net on seeded random input', () => {
       }
     }
   });
+});
+
+test.each([
+  ['127.0.1.1', 'loopback'],
+  ['::1', 'loopback'],
+  ['169.254.0.7', 'link-local'],
+  ['FE80::1%eth0', 'link-local'],
+  ['fe8::1', 'global'],
+  ['192.0.2.1', 'global'],
+  ['pve1', undefined],
+])('the scope of %s is %s', (text, scope) => {
+  expect(scopeOf(text)).toBe(scope);
 });

@@ -124,3 +124,13 @@ export function prefixOf(netmask: string): number {
   const mask = parseIp(netmask);
   return mask?.family === 4 ? mask.value.toString(2).replaceAll('0', '').length : Number(netmask);
 }
+
+const isIpv4LinkLocal = networkMatcher('169.254.0.0/16');
+
+/** Returns how far an address reaches. A zone is ignored. Returns undefined if `text` is not an IP address. */
+export function scopeOf(text: string): 'loopback' | 'link-local' | 'global' | undefined {
+  const address = parseIp(withoutZone(text));
+  if (!address) return undefined;
+  if (isLoopback(address)) return 'loopback';
+  return isIpv6LinkLocal(address) || isIpv4LinkLocal(address) ? 'link-local' : 'global';
+}

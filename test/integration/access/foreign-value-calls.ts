@@ -142,11 +142,11 @@ export async function findForeignValueProblems(node: TestNode, admin: ApiSession
   const storageAdmin = await createUserSession(node, admin, 'keeper@pve', storageAdminPermissions);
   const samples = ownSamples(node.name);
   const callDryRun = (
-    { method, option, asStorageAdmin: asKeeper }: ForeignCase,
+    { method, option, asStorageAdmin }: ForeignCase,
     value: string | undefined,
     besides = {},
   ) => {
-    const session = asKeeper ? storageAdmin : owner;
+    const session = asStorageAdmin ? storageAdmin : owner;
     const own = { ...samplesOf(method), ...besides };
     const given = { ...baseParameters[method.id], ...(value === undefined ? {} : { [option]: value }) };
     const { values, body } = sampleParameters(method, { ...samples, ...own, ...given });

@@ -2,6 +2,7 @@
  * Caches the IP address of each running guest for guest lists. Lookups run only while a client is watching
  * the lists, because each one costs a guest agent command or, for a container, a process on the node.
  */
+import { scopeOf } from '@ryokan/api/ip-address.ts';
 import type { GuestMonitor } from './core/running-guests.ts';
 
 /** Addresses of one interface, as reported by the guest agent or `ip`. */
@@ -77,6 +78,6 @@ export function mainAddress(interfaces: readonly InterfaceAddresses[]): string |
   const addresses = interfaces
     .flatMap((iface) => iface['ip-addresses'] ?? [])
     .map((entry) => entry['ip-address'])
-    .filter((address) => !/^(127\.|169\.254\.|::1$|fe80:)/i.test(address));
+    .filter((address) => scopeOf(address) === 'global');
   return addresses.find((address) => !address.includes(':')) ?? addresses[0];
 }

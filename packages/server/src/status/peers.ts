@@ -98,7 +98,7 @@ export class Peers {
     if (!this.peers.has(node)) return undefined;
     const end = new AbortController();
     const url = `/api2/json/cluster/events?task=${encodeURIComponent(upid)}`;
-    this.read(node, url, caller, { silence: 60_000, signal: end.signal }, (type, data) => {
+    this.read(node, url, caller, { idleTimeoutMs: 60_000, signal: end.signal }, (type, data) => {
       if (type === 'log') onLines(JSON.parse(data));
     }).catch((error: unknown) => {
       if (!end.signal.aborted)
@@ -156,7 +156,7 @@ export class Peers {
     while (!signal.aborted) {
       const reason = await (this.isOlder(node)
         ? this.poll(node, peer)
-        : this.read(node, url, thisNode, { silence: offlineAfterMs, signal }, (_, data) =>
+        : this.read(node, url, thisNode, { idleTimeoutMs: offlineAfterMs, signal }, (_, data) =>
             this.applyUpdate(node, peer, JSON.parse(data) as PeerUpdate),
           )
       ).catch((error: unknown) => error);
@@ -210,7 +210,7 @@ export class Peers {
     node: string,
     url: string,
     caller: ForwardedCaller,
-    streamOptions: { readonly silence: number; readonly signal: AbortSignal },
+    streamOptions: { readonly idleTimeoutMs: number; readonly signal: AbortSignal },
     onMessage: OnMessage,
   ): Promise<never> {
     const { membership, forwardingTokens: tokens, identity } = this.parts;

@@ -3,12 +3,14 @@
  * certificate and whose key never leaves the node. Nodes trust the CAs of the current members (trust.ts), so
  * removing a node revokes its access even if it keeps its keys.
  */
+
 import { createHash, X509Certificate } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { readFile, rm } from 'node:fs/promises';
 import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
-import { isIp } from '@ryokan/api/ip-syntax.ts';
+import { scopeOf } from '@ryokan/api/ip-address.ts';
+import { isIp, isIpv6 } from '@ryokan/api/ip-syntax.ts';
 import type { EtcdTls } from '../../config-store/etcd/client.ts';
 import { ensureDir, readTextIfPresent, writeFileAtomic } from '../../host/files.ts';
 import { clusterFiles, type DataPaths } from '../../host/paths.ts';
@@ -83,12 +85,12 @@ export function ownAddresses(): string[] {
   return Object.values(networkInterfaces())
     .flatMap((list) => list ?? [])
     .map(({ address }) => address)
-    .filter((address) => !address.startsWith('fe80:'));
+    .filter((address) => !isIpv6(address) || scopeOf(address) !== 'link-local');
 }
 
 /** Returns whether the address currently belongs to this host. Always true for a host name. */
 export function isOwnAddress(address: string): boolean {
-  return !isIp(address) || address.startsWith('127.') || ownAddresses().includes(address);
+  return !isIp(address) || scopeOf(address) === 'loopback' || ownAddresses().includes(address);
 }
 
 /**

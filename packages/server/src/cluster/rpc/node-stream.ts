@@ -11,7 +11,7 @@ export interface NodeStreamRequest {
   readonly identity: NodeIdentity;
   readonly signal: AbortSignal;
   /** Idle timeout in ms. The stream is considered lost if no data arrives for this long. */
-  readonly silence: number;
+  readonly idleTimeoutMs: number;
 }
 
 export type OnMessage = (type: string, data: string) => void;
@@ -19,7 +19,7 @@ export type OnMessage = (type: string, data: string) => void;
 /** Never resolves. Rejects when the stream ends for any reason or when `signal` aborts. */
 export function readNodeStream(
   node: NodeAddress,
-  { url, headers, identity, signal, silence }: NodeStreamRequest,
+  { url, headers, identity, signal, idleTimeoutMs }: NodeStreamRequest,
   onMessage: OnMessage,
 ): Promise<never> {
   return new Promise((_resolve, reject) => {
@@ -29,13 +29,16 @@ export function readNodeStream(
       path: url,
       headers,
       signal,
-      agent: new PeerHttpsAgent(node, { identity, connectTimeout: Math.min(nodeConnectTimeoutMs, silence) }),
+      agent: new PeerHttpsAgent(node, {
+        identity,
+        connectTimeout: Math.min(nodeConnectTimeoutMs, idleTimeoutMs),
+      }),
     });
-    const onIdleTimeout = () => httpRequest.destroy(new Error(`no answer for ${silence / 1000} s`));
-    let timer = setTimeout(onIdleTimeout, silence);
+    const onIdleTimeout = () => httpRequest.destroy(new Error(`no answer for ${idleTimeoutMs / 1000} s`));
+    let timer = setTimeout(onIdleTimeout, idleTimeoutMs);
     const resetIdleTimer = () => {
       clearTimeout(timer);
-      timer = setTimeout(onIdleTimeout, silence);
+      timer = setTimeout(onIdleTimeout, idleTimeoutMs);
     };
     httpRequest.on('error', reject);
     httpRequest.once('close', () => {

@@ -1,4 +1,5 @@
 /** Reads the node's DNS settings from resolv.conf(5). */
+import { scopeOf } from '@ryokan/api/ip-address.ts';
 import { readTextIfPresent } from '../files.ts';
 
 export interface NameService {
@@ -16,7 +17,7 @@ export function parseResolvConf(text: string): NameService {
   for (const line of text.split('\n')) {
     const [keyword, ...values] = line.trim().split(/\s+/);
     const [first] = values;
-    if (keyword === 'nameserver' && first && !/^(127\.|::1$)/.test(first)) servers.push(first);
+    if (keyword === 'nameserver' && first && scopeOf(first) !== 'loopback') servers.push(first);
     // The last entry wins.
     if (keyword === 'search' || keyword === 'domain') search = values;
   }

@@ -1,4 +1,5 @@
 /** Transfers the firewall's conntrack entries for a running VM to the target node. */
+import { scopeOf } from '@ryokan/api/ip-address.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { callNode } from '../../cluster/rpc/node-calls.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
@@ -31,7 +32,7 @@ export async function protectedAddresses(
   ]);
   const configured = netDevices.flatMap(({ addresses = [] }) => addresses);
   const all = [...configured, ...neighbors, ...reported].map((address) => address.toLowerCase());
-  return [...new Set(all)].filter((address) => !/^(?:fe80:|169\.254\.)/.test(address));
+  return [...new Set(all)].filter((address) => scopeOf(address) !== 'link-local');
 }
 
 async function neighborsWith(macs: ReadonlySet<string>): Promise<string[]> {

@@ -2,9 +2,11 @@
  * Preflight checks that run before a node joins or creates a cluster, so that problems are found before
  * anything changes.
  */
+
 import { lookup } from 'node:dns/promises';
 import { mkdtemp, open, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { scopeOf } from '@ryokan/api/ip-address.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import type { JoinClient, Preview } from '../../cluster/join-client.ts';
 import {
@@ -73,7 +75,7 @@ export async function checkDisk(folder: string): Promise<Check> {
 
 export async function checkOwnName(node: string): Promise<Check> {
   const found = await lookup(node).catch(() => undefined);
-  if (!found || found.address.startsWith('127.'))
+  if (!found || scopeOf(found.address) === 'loopback')
     // This is not a warning, because it is normal on hosts set up by the Debian installer.
     return check(
       'ok',

@@ -179,7 +179,7 @@ function parseUrl(text: string, base?: URL): URL {
 }
 
 async function send(url: URL, method: 'GET' | 'HEAD', options: FetchOptions): Promise<IncomingMessage> {
-  const { verifyCertificates = true, signal, idleTimeoutMs: silence = 60_000, reach = 'any' } = options;
+  const { verifyCertificates = true, signal, idleTimeoutMs = 60_000, reach = 'any' } = options;
   const reached = egressConnectOptions(url.hostname, reach);
   const request = url.protocol === 'https:' ? requestHttps : requestHttp;
   return new Promise((resolve, reject) => {
@@ -187,7 +187,7 @@ async function send(url: URL, method: 'GET' | 'HEAD', options: FetchOptions): Pr
       method,
       agent: false,
       ...reached,
-      timeout: silence,
+      timeout: idleTimeoutMs,
       rejectUnauthorized: verifyCertificates,
       ...(signal ? { signal } : {}),
       headers: { 'user-agent': 'Ryokan', accept: '*/*', 'accept-encoding': 'identity' },

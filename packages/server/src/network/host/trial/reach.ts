@@ -1,9 +1,11 @@
 /**
  * Checks that a node can still reach its gateways, cluster peers and storage servers after a network change.
  */
+
 import { createSocket } from 'node:dgram';
 import { connect } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { scopeOf } from '@ryokan/api/ip-address.ts';
 import { isIpv6 } from '@ryokan/api/ip-syntax.ts';
 import { errorCode, readTextIfPresent } from '../../../host/files.ts';
 import { run } from '../../../host/process/exec.ts';
@@ -97,7 +99,7 @@ async function isNeighborReachable(address: string, dev: string): Promise<boolea
   await run('ip', ['neighbour', 'flush', 'to', address, 'dev', dev], { okCodes: [0, 1, 2, 255] });
   const socket = createSocket(isIpv6(address) ? 'udp6' : 'udp4');
   socket.on('error', () => {});
-  const scoped = /^fe80/i.test(address) ? `${address}%${dev}` : address;
+  const scoped = isIpv6(address) && scopeOf(address) === 'link-local' ? `${address}%${dev}` : address;
   try {
     for (let waited = 0; waited < probeTimeoutMs; waited += 250) {
       // Sending any packet triggers neighbor resolution. Port 9 is the discard service.
