@@ -3,7 +3,7 @@
  * - a config change with a plain put into the same etcd
  * - a forwarded request with the same request sent directly to the target node
  * - the list of all guests with the same list on a standalone node
- * - a standalone node with the last release before clustering
+ * - a standalone node with the last commit before clustering
  */
 import { join } from 'node:path';
 import { clusterTls } from '@ryokan/server/cluster/pki/cluster-certificates.ts';
@@ -16,7 +16,7 @@ import { type ClusterNode, clusterNodes, joinCluster } from '../test/support/clu
 import { testCacheDir } from '../test/support/images/asset-cache.ts';
 import { type ApiSession, logIn } from '../test/support/node/api-session.ts';
 import { startNode } from '../test/support/node/node.ts';
-import { firstClusterCommit, oldRelease, oldReleaseMissing } from '../test/support/node/old-release.ts';
+import { oldRelease, oldReleaseMissing } from '../test/support/node/old-release.ts';
 import { sleep, waitFor } from '../test/support/node/wait.ts';
 import { Helper } from './lib/children.ts';
 import { defineClusterGuests } from './lib/cluster-guests.ts';
@@ -236,9 +236,9 @@ async function resources(session: ApiSession, node: ClusterNode): Promise<Measur
   }
 }
 
-/** Compares a standalone node with the last release before clustering. */
+/** Compares a standalone node with the last commit before clustering. */
 async function singleNode({ note }: BenchContext): Promise<Measured[]> {
-  const commit = `${firstClusterCommit}^`;
+  const commit = '673fe5bff15681d17efb4a3183318563d5e3b26d^';
   const missing = await oldReleaseMissing(commit);
   if (missing !== undefined) {
     note(`no comparison with a node before there were clusters: ${missing}`);

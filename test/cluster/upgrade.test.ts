@@ -1,5 +1,6 @@
 /**
- * Tests a rolling upgrade. Nodes of two releases share one cluster, which stays in use through all nodes.
+ * Tests membership, configuration changes and forwarded calls during a rolling upgrade from release cf882228.
+ * test/integration/cluster/rolling-upgrade.test.ts covers guests, backups and replicas.
  *
  * @module-tag safety
  */
@@ -10,20 +11,15 @@ import { readMembers } from '../../packages/server/src/cluster/members-document.
 import { openConfigStore } from '../../packages/server/src/config-store/config-store.ts';
 import { type ClusterNode, clusterNodes, joinCluster } from '../support/cluster/cluster.ts';
 import { testCacheDir } from '../support/images/asset-cache.ts';
-import { projectRoot } from '../support/node/node.ts';
-import { firstClusterCommit, oldRelease, oldReleaseMissing } from '../support/node/old-release.ts';
+import { oldRelease, oldReleaseMissing, releaseCommits } from '../support/node/old-release.ts';
 
-const missing = await oldReleaseMissing(firstClusterCommit);
-const [first, second, third, newcomer] = clusterNodes(4) as [
-  ClusterNode,
-  ClusterNode,
-  ClusterNode,
-  ClusterNode,
-];
-const nodes = [first, second, third];
+const missing = await oldReleaseMissing(releaseCommits.format2);
+const [first, second, newcomer] = clusterNodes(3) as [ClusterNode, ClusterNode, ClusterNode];
+/** The current members of the cluster. */
+const nodes = [first, second];
 const waitOptions = { timeout: 40_000, interval: 250 };
 
-afterAll(() => Promise.all([...nodes, newcomer].map((node) => node.stop())));
+afterAll(() => Promise.all([first, second, newcomer].map((node) => node.stop())));
 
 /**
  * Checks that each node reports the guests and the state of all nodes, accepts a change that reaches all
@@ -35,7 +31,7 @@ async function expectClusterHealthy(): Promise<void> {
       (await node.get<{ name: string; online?: number }[]>('/cluster/status'))
         .flatMap(({ name, online: isOnline }) => (isOnline === 1 ? name : []))
         .sort();
-    await vi.waitFor(async () => expect(await online()).toEqual(['pve1', 'pve2', 'pve3']), waitOptions);
+    await vi.waitFor(async () => expect(await online()).toEqual(nodes.map(({ name }) => name)), waitOptions);
     const value = `changed on ${node.name} at ${Date.now()}`;
     await node.cli('pvesh', 'set', '/cluster/options', '--description', value);
     for (const other of nodes) {
@@ -51,31 +47,28 @@ async function expectClusterHealthy(): Promise<void> {
   }
 }
 
-describe.skipIf(missing !== undefined)(`cluster of nodes at commit ${firstClusterCommit.slice(0, 7)}`, () => {
+describe.skipIf(missing !== undefined)(`cluster of release cf882228${missing ? ` (${missing})` : ''}`, () => {
   beforeAll(async () => {
-    const old = await oldRelease(testCacheDir(), firstClusterCommit);
+    const old = await oldRelease(testCacheDir(), releaseCommits.format2);
     for (const node of nodes) {
       node.checkout = old;
       await node.up();
     }
     await first.cli('qm', 'create', '100', '--memory', '32');
     await first.cli('pvecm', 'create', 'test');
-    for (const node of [second, third]) await joinCluster(node, first);
+    await joinCluster(second, first);
     await expectClusterHealthy();
   });
 
-  test('refuses to add a node of the current release and leaves that node unchanged', async () => {
+  test('admits a node of the current release', async () => {
     await newcomer.up();
-    await expect(joinCluster(newcomer, first)).rejects.toThrow('Upgrade its nodes first');
-    expect(await newcomer.get('/cluster/config/standing')).toMatchObject({ state: 'alone' });
-    expect(await newcomer.cli('qm', 'create', '400', '--memory', '32')).toBeDefined();
-    await newcomer.stop();
+    await joinCluster(newcomer, first);
+    nodes.push(newcomer);
+    await expectClusterHealthy();
   });
 
-  test.each([third, first, second])('keeps working after $name is upgraded', async (node) => {
-    await node.kill('daemon');
-    node.checkout = projectRoot;
-    await node.up();
+  test.each([first, second])('keeps working after $name is upgraded', async (node) => {
+    await node.upgrade();
     await expectClusterHealthy();
   });
 

@@ -1,6 +1,6 @@
 /**
- * Tests upgrading a node to a new build while guests are running. The guests must keep running and support
- * all the same operations.
+ * Tests upgrading a node of release 01b17fb (data format 1) while guests are running. The guests must keep
+ * running and support all the same operations.
  *
  * @module-tag safety
  */
@@ -11,10 +11,10 @@ import { testCacheDir } from '../../support/images/asset-cache.ts';
 import { ApiSession } from '../../support/node/api-session.ts';
 import { startNode, type TestNode } from '../../support/node/node.ts';
 import { unpackOldData } from '../../support/node/old-data.ts';
-import { oldRelease, oldReleaseMissing } from '../../support/node/old-release.ts';
+import { oldRelease, oldReleaseMissing, releaseCommits } from '../../support/node/old-release.ts';
 import { waitForSerialOutput } from '../../support/vm/serial-shell.ts';
 
-const missing = await oldReleaseMissing();
+const missing = await oldReleaseMissing(releaseCommits.format1);
 
 /**
  * The container ID differs from the one in old-data.test.ts, which may run concurrently with the same node
@@ -40,7 +40,10 @@ interface Status {
 
 describe.skipIf(missing !== undefined)(`upgrade${missing ? ` (${missing})` : ''}`, () => {
   beforeAll(async () => {
-    const [checkout, folder] = await Promise.all([oldRelease(testCacheDir()), unpackOldData()]);
+    const [checkout, folder] = await Promise.all([
+      oldRelease(testCacheDir(), releaseCommits.format1),
+      unpackOldData(),
+    ]);
     root = folder;
     const before = await startNode({ name: 'old1', dataDir: join(root, 'data'), checkout });
     const old = await before.admin();

@@ -35,6 +35,13 @@ export class ClusterNode {
     return JSON.parse(await this.cli('pvesh', 'get', path, '--output-format', 'json')) as T;
   }
 
+  /** Restarts the node on the current checkout, as the manual describes for an upgrade without a service. */
+  async upgrade(): Promise<void> {
+    this.checkout = projectRoot;
+    await this.cli('down', '--data', this.data);
+    await this.up();
+  }
+
   /** Kills the node's `daemon` or `etcd` process with SIGKILL. The gateway exits together with the daemon. */
   async kill(name: 'daemon' | 'etcd'): Promise<void> {
     const process = readPidFile(join(this.data, 'run', `${name}.pid`));

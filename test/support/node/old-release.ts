@@ -1,6 +1,6 @@
 /**
- * Builds a runnable checkout of the old release whose API, commands and data directories must stay
- * compatible. Used for upgrade tests and to record its data directory.
+ * Builds runnable checkouts of the earlier releases whose API, commands and data directories must stay
+ * compatible. Used for upgrade tests and to record a data directory.
  */
 import { copyFile, cp, mkdir, readdir, rm, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -8,18 +8,18 @@ import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { cachedAsset } from '../images/asset-cache.ts';
 import { projectRoot } from './node.ts';
 
-export const oldCommit = '01b17fb24e8cb57035b2405b0f6552a88f03abdc';
-/**
- * First release with cluster support. During an upgrade, its nodes must interoperate with nodes of the
- * current release.
- */
-export const firstClusterCommit = '673fe5bff15681d17efb4a3183318563d5e3b26d';
+/** The release that defines each data format. docs/guide/operation.md names the same commits. */
+export const releaseCommits = {
+  format1: '01b17fb24e8cb57035b2405b0f6552a88f03abdc',
+  /** Adds clusters, backups, replicas and keys. */
+  format2: 'cf8822282ee5d4c81ba77c623c7e95c379bf0f37',
+} as const;
 
 /**
  * Returns the reason why an old release cannot be built, or undefined if it can. A shallow clone lacks the
  * commit.
  */
-export async function oldReleaseMissing(commit = oldCommit): Promise<string | undefined> {
+export async function oldReleaseMissing(commit: string): Promise<string | undefined> {
   const { code } = await run('git', ['-C', projectRoot, 'cat-file', '-e', `${commit}^{commit}`], {
     okCodes: [0, 1, 128],
   });
@@ -29,10 +29,10 @@ export async function oldReleaseMissing(commit = oldCommit): Promise<string | un
 }
 
 /** Returns the directory of the built checkout. The first build on a machine takes about 10 s. */
-export function oldRelease(cacheDir: string, commit = oldCommit): Promise<string> {
+export function oldRelease(cacheDir: string, commit: string): Promise<string> {
   return cachedAsset(cacheDir, {
-    name: commit === oldCommit ? 'old-release' : `release-${commit.slice(0, 7)}`,
-    inputs: { revision: 1, commit, node: process.version },
+    name: `release-${commit.slice(0, 7)}`,
+    inputs: { revision: 1, commit, runtimePackages, node: process.version },
     build: (folder) => buildOldRelease(folder, commit),
   });
 }
@@ -58,8 +58,18 @@ async function buildOldRelease(folder: string, commit: string): Promise<void> {
   await markInstalled(folder);
 }
 
-/** Packages that the build does not bundle. */
-const runtimePackages = ['@photostructure', '@lydell', 'node-gyp-build', 'node-addon-api'];
+/**
+ * Packages that the build does not bundle. koffi and its native part in @koromix are loaded on first use, so
+ * a node without them starts normally and fails only during a backup or a disk comparison.
+ */
+const runtimePackages = [
+  '@photostructure',
+  '@lydell',
+  'node-gyp-build',
+  'node-addon-api',
+  'koffi',
+  '@koromix',
+];
 
 /** Marks the dependencies as installed, so that `./ryokan` does not try to install them. */
 const markInstalled = (folder: string) =>
