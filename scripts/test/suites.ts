@@ -140,6 +140,7 @@ export const slowFiles: Readonly<Record<string, number>> = {
   'test/integration/vm/e2e-rest.test.ts': 203,
   'test/stress/soak/soak.test.ts': 155,
   'test/cluster/faults.test.ts': 97,
+  'test/integration/cluster/rolling-upgrade.test.ts': 96,
   'packages/web/test/layout.test.ts': 95,
   'test/integration/vm/devices.test.ts': 93,
   'test/integration/node/ryokan-command.test.ts': 90,
