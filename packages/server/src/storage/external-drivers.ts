@@ -10,19 +10,27 @@ import { type ErrorCode, messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { allStorageOptions, type StorageTypeInfo } from '@ryokan/api/schema/storage-types.ts';
 import { formatImageName, parseVolumeName } from '@ryokan/api/schema/volume-id.ts';
 import type { Logger } from '../host/log.ts';
-import { run } from '../host/process/exec.ts';
+import { type RunOptions, type RunResult, run } from '../host/process/exec.ts';
 import type { DriverFactory, DriverHost, StorageConfig, StorageDriver } from './driver.ts';
 import { createFlatDriver, type FlatBackend } from './drivers/block-base.ts';
 import { freeDiskNumber } from './images/image-names.ts';
 import { addStorageType, findStorageType, storageTypes } from './registry.ts';
 import { withVolumeRules } from './volumes.ts';
 
+/** Driver packages depend on these names, so they must not change when `RunOptions` does. */
+export interface DriverRunOptions extends Omit<RunOptions, 'waitForExitOnAbort' | 'ownProcessGroup'> {
+  /** See `RunOptions.waitForExitOnAbort`. */
+  readonly untilGone?: boolean;
+  /** See `RunOptions.ownProcessGroup`. */
+  readonly ownGroup?: boolean;
+}
+
 /** Helpers passed to a driver package, so that it does not need to import Ryokan. */
 export interface DriverKit {
   /** Creates an error with a user-facing message. */
   error(code: ErrorCode, message: string): Error;
   /** Runs a program with the given arguments. Rejects if the program fails. */
-  readonly run: typeof run;
+  run(program: string, args: readonly string[], options?: DriverRunOptions): Promise<RunResult>;
   readonly parseVolumeName: typeof parseVolumeName;
   readonly formatImageName: typeof formatImageName;
   readonly freeDiskNumber: typeof freeDiskNumber;
@@ -37,9 +45,10 @@ export interface ExternalDriver extends Omit<StorageTypeInfo, 'mounts'> {
   create(config: StorageConfig, host: DriverHost): StorageDriver;
 }
 
-const kit: DriverKit = {
+export const driverKit: DriverKit = {
   error: (code, message) => new RyokanError(code, message),
-  run,
+  run: (program, args, { untilGone = false, ownGroup = false, ...options } = {}) =>
+    run(program, args, { ...options, waitForExitOnAbort: untilGone, ownProcessGroup: ownGroup }),
   parseVolumeName,
   formatImageName,
   freeDiskNumber,
@@ -69,7 +78,7 @@ async function load(folder: string, name: string): Promise<void> {
   const { default: make } = (await import(pathToFileURL(entry).href)) as {
     default: (kit: DriverKit) => ExternalDriver;
   };
-  const driver = make(kit);
+  const driver = make(driverKit);
   const { type, required, options } = driver;
   if (!/^[a-z][a-z0-9]*$/.test(type)) throw new Error(`'${type}' is not a name for a type of storage`);
   if (findStorageType(storageTypes, type))
