@@ -2,9 +2,10 @@
  * Prints a snapshot of the checkout's interface (scripts/check/interface/snapshot.ts). To record the interface
  * of a release, run these commands in its checkout:
  *
- *   npx esbuild scripts/record-interface.ts --bundle --platform=node --format=esm
- * --outfile=dist/scripts/record.js
- *   node dist/scripts/record.js >interface.json
+ *   npx esbuild scripts/record-interface.ts --bundle --platform=node --format=esm --outfile=dist/record.js
+ *   node dist/record.js >interface-COMMIT.json
+ *
+ * Then copy the file to scripts/data and add the release to scripts/check/interface/interface.test.ts.
  */
 import { currentInterface } from './check/interface/current.ts';
 

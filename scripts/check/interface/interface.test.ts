@@ -1,7 +1,6 @@
 import { readFileSync } from 'node:fs';
-import { downOptions } from '@ryokan/admin/commands/down.ts';
-import { statusOptions } from '@ryokan/admin/commands/status.ts';
-import { upOptions } from '@ryokan/admin/commands/up.ts';
+import { findCommand } from '@ryokan/admin/command.ts';
+import { commandTable } from '@ryokan/admin/command-table.ts';
 import type { Method } from '@ryokan/api/method.ts';
 import { type TProperties, Type } from '@ryokan/api/schema/types.ts';
 import { describe, expect, test } from 'vitest';
@@ -11,24 +10,43 @@ import { corrections } from './corrections.ts';
 import { currentInterface } from './current.ts';
 import { type Command, createInterfaceSnapshot, type InterfaceSnapshot } from './snapshot.ts';
 
-const old = JSON.parse(
-  readFileSync(inProject('scripts', 'data', 'interface-01b17fb.json'), 'utf8'),
-) as InterfaceSnapshot;
-
-test('the interface has no breaking changes since release 01b17fb', () => {
-  expect(breakingChanges(old, currentInterface()).filter((line) => !(line in corrections))).toEqual([]);
-});
-
-test.each([
-  [
-    upOptions,
-    ['--data', 'D', '--listen', 'A', '--port', '1', '--node', 'N', '--detach', '--with-nat-bridge'],
+/** The `./ryokan` commands of each release with all their options. Only the syntax of the values matters. */
+const commandLines = {
+  '01b17fb': [
+    'up --data D --listen A --port 1 --node N --detach --with-nat-bridge',
+    'down --data D --guests --timeout 5',
+    'status --data D --output-format json',
+    'install-service --data D --listen A --port 1 --node N --with-nat-bridge',
   ],
-  [downOptions, ['--data', 'D', '--guests', '--timeout', '5']],
-  [statusOptions, ['--data', 'D', '--output-format', 'json']],
-])('./ryokan accepts the options of release 01b17fb (%#)', (options, args) => {
-  const given = args.filter((word) => word.startsWith('--')).map((word) => word.slice(2));
-  expect(Object.keys(options(args)).sort()).toEqual(given.sort());
+  cf882228: [
+    'up --data D --listen A --port 1 --node N --detach --with-nat-bridge --config-folder F --watchdog W',
+    'down --data D --guests --timeout 5',
+    'status --data D --output-format json',
+    'install-service --data D --listen A --port 1 --node N --with-nat-bridge --config-folder F --watchdog W',
+    'restore-config FILE --data D --list --cluster',
+    'restore-node FILE --data D',
+    'shutdown-guests --data D',
+    'witness A --data D --fingerprint F --join-token T --address A --name N --detach --service',
+    'ha simulate DIR --timing pve --output-format json',
+    'lab status --data D --nodes 3 --output-format json',
+  ],
+};
+
+describe.each(Object.entries(commandLines))('release %s', (release, lines) => {
+  test('the API and the CLI have no breaking changes', () => {
+    const path = inProject('scripts', 'data', `interface-${release}.json`);
+    const old = JSON.parse(readFileSync(path, 'utf8')) as InterfaceSnapshot;
+    expect(breakingChanges(old, currentInterface()).filter((line) => !(line in corrections))).toEqual([]);
+  });
+
+  test.each(lines)('./ryokan accepts %s', async (line) => {
+    const [name = '', ...args] = line.split(' ');
+    const command = findCommand(commandTable, name);
+    // The parser reports the first unknown option. If that is the appended one, all others were accepted, and
+    // the command has not done anything yet.
+    const parse = async () => (command?.preflight ?? command?.run)?.([...args, '--end-of-line']);
+    await expect(parse()).rejects.toThrow("Unknown option '--end-of-line'");
+  });
 });
 
 describe('breakingChanges', () => {
