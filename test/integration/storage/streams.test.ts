@@ -8,10 +8,11 @@ import { mkdir, mkdtemp, open, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { approveFolders } from '../../../packages/server/src/config-store/documents/approvals.ts';
 import { MemoryStore } from '../../../packages/server/src/config-store/memory-store.ts';
 import { createLogger } from '../../../packages/server/src/host/log.ts';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
-import { grantStorageFolders } from '../../../packages/server/src/storage/allowed-directories.ts';
+import { authorizeStorageFolders } from '../../../packages/server/src/storage/allowed-directories.ts';
 import { parseStorageConfig } from '../../../packages/server/src/storage/storage-config.ts';
 import { createStorageManager } from '../../../packages/server/src/storage/storage-manager.ts';
 import type { StreamFormat } from '../../../packages/server/src/storage/streams/format.ts';
@@ -42,7 +43,12 @@ beforeAll(async () => {
     .join('');
   await store.commit([], [{ path: 'storage.cfg', text }]);
   for (const config of parseStorageConfig(text).storages)
-    await grantStorageFolders({ store, paths }, config, 'root@pam');
+    await approveFolders(
+      store,
+      'root@pam',
+      'storageFolders',
+      await authorizeStorageFolders({ store, paths }, config, 'root@pam'),
+    );
   const log = createLogger('test', 'silent');
   services = { storage: createStorageManager({ store, paths, node: 'test', log }), paths };
 });

@@ -7,10 +7,11 @@ import { createReadStream } from 'node:fs';
 import { mkdir, open, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect } from 'vitest';
+import { approveFolders } from '../../../packages/server/src/config-store/documents/approvals.ts';
 import { MemoryStore } from '../../../packages/server/src/config-store/memory-store.ts';
 import { createLogger } from '../../../packages/server/src/host/log.ts';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
-import { grantStorageFolders } from '../../../packages/server/src/storage/allowed-directories.ts';
+import { authorizeStorageFolders } from '../../../packages/server/src/storage/allowed-directories.ts';
 import type { VolumeFormat } from '../../../packages/server/src/storage/driver.ts';
 import { imageOptions, keyObjects } from '../../../packages/server/src/storage/images/qemu-img.ts';
 import { parseStorageConfig } from '../../../packages/server/src/storage/storage-config.ts';
@@ -47,7 +48,13 @@ export async function copyBetweenAllStorages(
   const secrets = Object.entries(documents).map(([path, secret]) => ({ path, text: secret }));
   await store.commit([], [{ path: 'storage.cfg', text }, ...secrets]);
   const { storages } = parseStorageConfig(text);
-  for (const config of storages) await grantStorageFolders({ store, paths }, config, 'root@pam');
+  for (const config of storages)
+    await approveFolders(
+      store,
+      'root@pam',
+      'storageFolders',
+      await authorizeStorageFolders({ store, paths }, config, 'root@pam'),
+    );
   const log = createLogger('test', 'silent');
   const storage = createStorageManager({ store, paths, node: 'test', log });
   const services: StreamServices = { storage, paths };

@@ -6,7 +6,7 @@ import { formatVolumeId, isDeduplicated, parseVolumeId } from '@ryokan/api/schem
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { copyBackup } from '../storage/datastore/copy.ts';
-import { keyOf } from '../storage/datastore/data-key.ts';
+import { keysOf } from '../storage/datastore/data-key.ts';
 import type { Datastore, StoredBackup } from '../storage/datastore/datastore.ts';
 import { collectStorageGarbage } from '../storage/datastore/free-space.ts';
 import { NodeFolder } from '../storage/datastore/node-folder.ts';
@@ -175,9 +175,9 @@ export async function fetchBackups(
 ): Promise<void> {
   const { store, paths, settings } = services;
   const folder = new NodeFolder(address, task.signal);
-  // All nodes of a cluster share the storage keys, so the local key also works for the other node's backups.
-  const key = keyOf(driverHost({ store, paths, node: settings.node }, request.from));
+  // All nodes of a cluster share the storage keys, so the local keys also work for the other node's backups.
+  const keys = keysOf(driverHost({ store, paths, node: settings.node }, request.from));
   const exclusive = () => Promise.reject(new Error('the other node writes there'));
-  const source = new BucketDatastore(folder, request.from, { prefix: '', key, exclusive });
+  const source = new BucketDatastore(folder, request.from, { prefix: '', ...keys, exclusive });
   await copyFrom(services, source, request, task).finally(() => folder.close());
 }

@@ -103,6 +103,14 @@ export class ConflictError extends Error {
   }
 }
 
+export interface UpdateOptions extends CommitOptions {
+  /**
+   * Returns writes to other documents that must take effect together with the update or not at all. It is
+   * called after `edit` in every attempt, and a concurrent change of these documents starts another attempt.
+   */
+  readonly relatedWrites?: () => readonly Write[];
+}
+
 /** Queues of in-progress updates, per store and path. */
 const updates = new WeakMap<ConfigStore, KeyedQueue>();
 
@@ -116,7 +124,7 @@ export function update(
   store: ConfigStore,
   path: string,
   edit: (text: string | undefined) => string | null,
-  options?: CommitOptions,
+  options?: UpdateOptions,
 ): Promise<number> {
   const queue = updates.get(store) ?? new KeyedQueue();
   updates.set(store, queue);
@@ -127,14 +135,19 @@ async function tryUpdate(
   store: ConfigStore,
   path: string,
   edit: (text: string | undefined) => string | null,
-  options?: CommitOptions,
+  { relatedWrites, ...options }: UpdateOptions = {},
 ): Promise<number> {
   for (let attempt = 1; ; attempt++) {
     const doc = store.get(path);
-    const text = edit(doc?.text);
-    if (text === (doc?.text ?? null)) return doc?.revision ?? 0;
+    const all = [{ path, text: edit(doc?.text) }, ...(relatedWrites?.() ?? [])];
+    const writes = all.filter((write) => write.text !== (store.get(write.path)?.text ?? null));
+    if (writes.length === 0) return doc?.revision ?? 0;
+    const conditions = all.map((write) => ({
+      path: write.path,
+      revision: (write.path === path ? doc : store.get(write.path))?.revision ?? 0,
+    }));
     try {
-      return await store.commit([{ path, revision: doc?.revision ?? 0 }], [{ path, text }], options);
+      return await store.commit(conditions, writes, options);
     } catch (error) {
       if (!(error instanceof ConflictError) || attempt >= 20) throw error;
     }

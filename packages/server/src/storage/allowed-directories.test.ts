@@ -2,15 +2,15 @@ import { mkdir, mkdtemp, rm, symlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { changeApprovals, readApprovals } from '../config-store/documents/approvals.ts';
+import { approveFolders, changeApprovals, readApprovals } from '../config-store/documents/approvals.ts';
 import { MemoryStore } from '../config-store/memory-store.ts';
 import {
   assertStorageFoldersAllowed,
   assertVolumeOutsideStateDir,
+  authorizeStorageFolders,
   containsStateDir,
   type FolderContext,
   grantGuestFolder,
-  grantStorageFolders,
   requireAllowedGuestFolder,
 } from './allowed-directories.ts';
 
@@ -38,7 +38,11 @@ const outcome = (work: Promise<unknown>) =>
     (error: Error) => (/data of this node/.test(error.message) ? 'state' : 'closed'),
   );
 const define = (path: string, dirs?: string, author = 'admin@pve') =>
-  outcome(grantStorageFolders(context, storage(path, dirs), author));
+  outcome(
+    authorizeStorageFolders(context, storage(path, dirs), author).then(async (folders) => {
+      if (folders.length > 0) await approveFolders(context.store, author, 'storageFolders', folders);
+    }),
+  );
 
 describe('storage paths', () => {
   it('allows directories under the permitted roots and those approved by root@pam', async () => {

@@ -76,7 +76,9 @@ export async function requireAllowedGuestFolder(context: FolderContext, path: st
  * state directory, and that choice is recorded as an approval.
  */
 export async function grantGuestFolder(context: FolderContext, path: string, author: string): Promise<void> {
-  await grantFolders(context, 'guestFolders', [{ path, real: await resolveRealPath(path) }], author);
+  const folder = { path, real: await resolveRealPath(path) };
+  const approved = await authorizeFolders(context, 'guestFolders', [folder], author);
+  if (approved.length > 0) await approveFolders(context.store, author, 'guestFolders', approved);
 }
 
 /**
@@ -90,12 +92,16 @@ export async function assertStorageFoldersAllowed(
   await assertFoldersAllowed(context, 'storageFolders', await storageFolders(config));
 }
 
-export async function grantStorageFolders(
+/**
+ * Checks the directories of a storage when it is being defined. Returns those that root@pam approves by this
+ * definition. The caller records them together with the definition.
+ */
+export async function authorizeStorageFolders(
   context: FolderContext,
   config: StorageConfig,
   author: string,
-): Promise<void> {
-  await grantFolders(context, 'storageFolders', await storageFolders(config), author);
+): Promise<string[]> {
+  return authorizeFolders(context, 'storageFolders', await storageFolders(config), author);
 }
 
 /**
@@ -142,16 +148,17 @@ async function assertFoldersAllowed(
   if (readApprovals(context.store)) await assertAllowedOrApproved(context, use, folders);
 }
 
-async function grantFolders(
+/** Throws if the author may not choose the directories. Returns those that need a new approval. */
+async function authorizeFolders(
   context: FolderContext,
   use: FolderPurpose,
   folders: readonly Folder[],
   author: string,
-): Promise<void> {
+): Promise<string[]> {
   await assertOutsideStateDir(context, folders);
-  if (author !== 'root@pam') return assertAllowedOrApproved(context, use, folders);
-  const approved = await foldersNeedingApproval(context, use, folders);
-  if (approved.length > 0) await approveFolders(context.store, author, use, outermostPaths(approved));
+  if (author === 'root@pam') return outermostPaths(await foldersNeedingApproval(context, use, folders));
+  await assertAllowedOrApproved(context, use, folders);
+  return [];
 }
 
 async function assertAllowedOrApproved(

@@ -6,12 +6,20 @@ import { allStorageOptions, storageTypeInfo } from '@ryokan/api/schema/storage-t
 import type { TSchema } from '@ryokan/api/schema/types.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { configDigest } from '../config-store/digest.ts';
+import { folderApprovalWrites } from '../config-store/documents/approvals.ts';
 import { skipInDryRun } from '../config-store/dry-run.ts';
-import { type ConfigStore, update } from '../config-store/store.ts';
-import { grantStorageFolders } from './allowed-directories.ts';
+import { type ConfigStore, update, type Write } from '../config-store/store.ts';
+import { authorizeStorageFolders } from './allowed-directories.ts';
 import { parseKeyFile, parseMasterKey } from './datastore/data-key.ts';
 import type { StorageConfig } from './driver.ts';
-import { driverHost, noSecrets, type SecretValues, saveSecrets, withoutSecrets } from './driver-host.ts';
+import {
+  driverHost,
+  noSecrets,
+  type SecretValues,
+  secretWrites,
+  withoutSecrets,
+  withProbeHost,
+} from './driver-host.ts';
 import { findStorageType, requireStorageType, type StorageType, storageTypes } from './registry.ts';
 import { isWithin, readStorageConfig, withAbsolutePath, withStoredPath } from './relative-paths.ts';
 import {
@@ -103,12 +111,16 @@ function assertMasterKeyHasEncryptionKey({ properties }: StorageConfig): void {
   });
 }
 
-/** Creates a storage definition. If the storage is enabled on this node, first checks that it works. */
+/**
+ * Creates a storage definition. If the storage is enabled on this node, first checks that it works.
+ * `prepareBackend` runs before that check, once the definition is known to be valid.
+ */
 export async function createDefinition(
   context: DefinitionContext,
   typeName: string,
   storage: string,
   values: PropertyValues,
+  prepareBackend?: () => Promise<void>,
 ): Promise<StorageConfig> {
   const type = requireStorageType(storageTypes, typeName);
   assertSupportedOptions(typeName, type, values);
@@ -127,12 +139,17 @@ export async function createDefinition(
   assertDeduplicationEnabled(config);
   assertMasterKeyHasEncryptionKey(config);
   assertStorageIdUnused(parseStorageConfigStrict(currentText(context)), storage);
+  const folders = await authorizeStorageFolders(context, config, context.author);
+  await prepareBackend?.();
   await probeStorage(context, type, config, fresh);
-  await saveSecrets(context.store, storage, { ...noSecrets, ...fresh }, context.author);
-  await change(context, (configs) => {
-    assertStorageIdUnused(configs, storage);
-    return [...configs, config];
-  });
+  await change(
+    context,
+    (configs) => {
+      assertStorageIdUnused(configs, storage);
+      return [...configs, config];
+    },
+    relatedWritesOf(context, storage, { ...noSecrets, ...fresh }, folders),
+  );
   return config;
 }
 
@@ -166,6 +183,11 @@ export async function updateDefinition(
     const kept = Object.entries(config.properties).filter(([key]) => !remove.includes(key));
     return { ...config, properties: { ...Object.fromEntries(kept), ...set } };
   };
+  const assertDigestMatches = (text: string) => {
+    if (digest !== undefined && digest !== configDigest(text)) throw digestMismatch();
+  };
+  // The probe creates directories and mounts, so a stale request must not reach it.
+  assertDigestMatches(currentText(context));
   const current = withAbsolutePath(
     find(parseStorageConfigStrict(currentText(context)), storage),
     context.paths,
@@ -173,26 +195,31 @@ export async function updateDefinition(
   const wanted = apply(current);
   assertDeduplicationEnabled(wanted);
   assertMasterKeyHasEncryptionKey(wanted);
+  const folders = await authorizeStorageFolders(context, wanted, context.author);
   await probeStorage(context, requireStorageType(storageTypes, wanted.type), wanted, secrets);
-  await saveSecrets(context.store, storage, secrets, context.author);
   let changed = wanted;
-  await change(context, (configs, text) => {
-    if (digest !== undefined && digest !== configDigest(text)) {
-      throw digestMismatch();
-    }
-    changed = apply(find(configs, storage));
-    return configs.map((config) => (config.storage === storage ? changed : config));
-  });
+  await change(
+    context,
+    (configs, text) => {
+      assertDigestMatches(text);
+      changed = apply(find(configs, storage));
+      return configs.map((config) => (config.storage === storage ? changed : config));
+    },
+    relatedWritesOf(context, storage, secrets, folders),
+  );
   return changed;
 }
 
 export async function removeDefinition(context: DefinitionContext, storage: string): Promise<void> {
   let removed: StorageConfig | undefined;
-  await change(context, (configs) => {
-    removed = find(configs, storage);
-    return configs.filter((config) => config.storage !== storage);
-  });
-  await saveSecrets(context.store, storage, noSecrets, context.author);
+  await change(
+    context,
+    (configs) => {
+      removed = find(configs, storage);
+      return configs.filter((config) => config.storage !== storage);
+    },
+    relatedWritesOf(context, storage, noSecrets, []),
+  );
   // The storage stays mounted if a guest still uses disks on it.
   if (removed && mountsItself(removed) && !skipInDryRun(`unmounts '${storage}'`))
     await findStorageType(storageTypes, removed.type)
@@ -223,9 +250,18 @@ export async function removeFromNode(
   return affected;
 }
 
+/** Secrets and folder approvals are saved in the transaction of the definition, so a refusal changes nothing. */
+const relatedWritesOf =
+  ({ store }: DefinitionContext, storage: string, secrets: SecretValues, folders: readonly string[]) =>
+  (): Write[] => [
+    ...secretWrites(store, storage, secrets),
+    ...folderApprovalWrites(store, 'storageFolders', folders),
+  ];
+
 async function change(
   { store, paths, author }: DefinitionContext,
   edit: (configs: StorageConfig[], text: string) => StorageConfig[],
+  relatedWrites: () => Write[] = () => [],
 ): Promise<void> {
   const empty = defaultStorageConfig(paths);
   await update(
@@ -235,7 +271,7 @@ async function change(
       const current = parseStorageConfigStrict(text).map((config) => withAbsolutePath(config, paths));
       return formatStorageConfig(edit(current, text).map((config) => withStoredPath(config, paths)));
     },
-    { author },
+    { author, relatedWrites },
   );
 }
 
@@ -318,7 +354,6 @@ async function probeStorage(
   config: StorageConfig,
   secrets: SecretValues,
 ): Promise<void> {
-  await grantStorageFolders(context, config, context.author);
   if (isOn(config.properties.disable) || !isForNode(config, context.node)) return;
   if (
     skipInDryRun(
@@ -326,9 +361,11 @@ async function probeStorage(
     )
   )
     return;
-  const driver = type.create(config, driverHost(context, config.storage, secrets));
-  await driver.activate();
-  await driver.status();
+  await withProbeHost(context, config.storage, secrets, async (host) => {
+    const driver = type.create(config, host);
+    await driver.activate();
+    await driver.status();
+  });
 }
 
 /**

@@ -2,10 +2,15 @@
  * Provides storage drivers with a runtime directory and the secrets of their storage. Secrets are kept in
  * separate documents, so that reading storage.cfg does not expose them.
  */
+import { createHash, randomBytes } from 'node:crypto';
+import { realpath, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { withClusterLock } from '../cluster/cluster-lock.ts';
-import { type ConfigStore, update } from '../config-store/store.ts';
+import type { ConfigStore, Write } from '../config-store/store.ts';
+import { readMounts } from '../host/mount-table.ts';
+import { parseKeyFile } from './datastore/data-key.ts';
 import type { DriverHost, StorageSecret } from './driver.ts';
+import { isWithin } from './relative-paths.ts';
 
 /** Config store path of each secret. Paths and formats match Proxmox VE. */
 const documents = {
@@ -14,6 +19,13 @@ const documents = {
   'encryption-key': (storage: string) => `priv/storage/${storage}.enc`,
   'master-pubkey': (storage: string) => `priv/storage/${storage}.master.pem`,
 } satisfies Record<StorageSecret, unknown>;
+
+/**
+ * Encryption keys are never deleted, because backups outlive both the key setting and the storage definition.
+ * The path does not contain the storage ID, so that a storage added again under another ID finds its keys.
+ */
+const retainedKeyPath = (fingerprint: string): string =>
+  `priv/backup-keys/${fingerprint.replaceAll(':', '').toLowerCase()}.enc`;
 
 const secrets = Object.keys(documents) as StorageSecret[];
 
@@ -40,6 +52,7 @@ export function driverHost(
       const text = fresh[name] === undefined ? store.get(documents[name](storage))?.text : fresh[name];
       return name === 'password' ? text?.replace(/^password=/, '').trimEnd() : (text ?? undefined);
     },
+    retainedKey: (fingerprint) => store.get(retainedKeyPath(fingerprint))?.text,
   };
 }
 
@@ -56,17 +69,29 @@ export function withoutSecrets<Values extends object>(
   };
 }
 
-export async function saveSecrets(
-  store: ConfigStore,
-  storage: string,
-  fresh: SecretValues,
-  author: string,
-): Promise<void> {
+/** Returns the writes that save the secrets of a storage and retain its old and new encryption key. */
+export function secretWrites(store: ConfigStore, storage: string, fresh: SecretValues): Write[] {
+  const writes = new Map<string, string | null>();
   for (const name of secrets) {
     const value = fresh[name];
     if (value === undefined) continue;
-    const text = name === 'password' && value !== null ? `password=${value}\n` : value;
-    await update(store, documents[name](storage), () => text, { author });
+    writes.set(
+      documents[name](storage),
+      name === 'password' && value !== null ? `password=${value}\n` : value,
+    );
+  }
+  if (fresh['encryption-key'] !== undefined)
+    for (const key of [store.get(documents['encryption-key'](storage))?.text, fresh['encryption-key']])
+      if (key) writes.set(retainedKeyPath(keyId(key)), key);
+  return [...writes].map(([path, text]) => ({ path, text }));
+}
+
+/** Returns the fingerprint. A key file that cannot be parsed may still be someone's only copy, so it gets a hash. */
+function keyId(keyFile: string): string {
+  try {
+    return parseKeyFile(keyFile).fingerprint;
+  } catch {
+    return `unparsed-${createHash('sha256').update(keyFile).digest('hex')}`;
   }
 }
 
@@ -76,6 +101,28 @@ export const noSecrets: SecretValues = {
   'encryption-key': null,
   'master-pubkey': null,
 };
+
+/**
+ * Runs `work` with a host for trying out a definition that may still be refused. The host has a temporary
+ * runtime directory, because drivers write credentials and server addresses there that the storage in use reads.
+ */
+export async function withProbeHost(
+  context: HostContext,
+  storage: string,
+  fresh: SecretValues,
+  work: (host: DriverHost) => Promise<void>,
+): Promise<void> {
+  const host = driverHost(context, storage, fresh);
+  const runFolder = `${host.runFolder}+${randomBytes(4).toString('hex')}`;
+  try {
+    await work({ ...host, runFolder });
+  } finally {
+    const real = await realpath(runFolder).catch(() => undefined);
+    // A third-party driver may have mounted its volumes there.
+    if (real && !(await readMounts()).some(({ point }) => isWithin(point, real)))
+      await rm(real, { recursive: true, force: true });
+  }
+}
 
 /**
  * Returns a revision that changes whenever a secret of the storage changes. Drivers created at an earlier

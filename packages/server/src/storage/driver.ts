@@ -348,6 +348,8 @@ export interface DriverHost {
   readonly runFolder: string;
   /** Returns a secret of the storage, or undefined if it is not set. */
   secret(name: StorageSecret): string | undefined;
+  /** Returns the key file with this fingerprint, if any storage has ever had it as its `encryption-key`. */
+  retainedKey?(fingerprint: string): string | undefined;
 }
 
 export type DriverFactory = (config: StorageConfig, host: DriverHost) => StorageDriver;

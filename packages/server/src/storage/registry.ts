@@ -9,7 +9,7 @@ import {
   storageOptionsOf,
 } from '@ryokan/api/schema/storage-types.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { keyOf } from './datastore/data-key.ts';
+import { keysOf } from './datastore/data-key.ts';
 import type { ContentType, DriverFactory } from './driver.ts';
 import { createPbsDriver, createS3Driver } from './drivers/backup-only.ts';
 import { createBtrfsDriver } from './drivers/btrfs/btrfs.ts';
@@ -53,9 +53,9 @@ const withFacts = (facts: Facts, create: DriverFactory): StorageType => ({
 const typeOf = (name: StorageTypeName, create: DriverFactory): StorageType => withFacts(facts[name], create);
 
 const types: Record<string, StorageType> = {
-  btrfs: typeOf('btrfs', (config, host) => createBtrfsDriver(config, { encryptionKey: keyOf(host) })),
+  btrfs: typeOf('btrfs', (config, host) => createBtrfsDriver(config, { backupKeys: keysOf(host) })),
   cifs: typeOf('cifs', createCifsDriver),
-  dir: typeOf('dir', (config, host) => createDirDriver(config, { encryptionKey: keyOf(host) })),
+  dir: typeOf('dir', (config, host) => createDirDriver(config, { backupKeys: keysOf(host) })),
   iscsi: typeOf('iscsi', createIscsiDriver),
   iscsidirect: typeOf('iscsidirect', createIscsiDirectDriver),
   lvm: typeOf('lvm', createLvmDriver),

@@ -3,7 +3,7 @@
  * roots for storages and guests, and hook scripts with their content digest. Uses that predate this document
  * are recorded once with the `review` flag (see guests/legacy-approvals.ts).
  */
-import { type ConfigStore, update } from '../store.ts';
+import { type ConfigStore, update, type Write } from '../store.ts';
 
 export const approvalsPath = 'priv/approvals.json';
 
@@ -46,12 +46,13 @@ export async function changeApprovals(
   author: string,
   edit: (approvals: Approvals) => Approvals,
 ): Promise<void> {
-  const write = (text: string | undefined) => {
-    const present =
-      text === undefined ? noApprovals : { ...noApprovals, ...(JSON.parse(text) as Partial<Approvals>) };
-    return `${JSON.stringify(edit(present), null, 1)}\n`;
-  };
-  await update(store, approvalsPath, write, { author });
+  await update(store, approvalsPath, (text) => editedText(text, edit), { author });
+}
+
+function editedText(text: string | undefined, edit: (approvals: Approvals) => Approvals): string {
+  const present =
+    text === undefined ? noApprovals : { ...noApprovals, ...(JSON.parse(text) as Partial<Approvals>) };
+  return `${JSON.stringify(edit(present), null, 1)}\n`;
 }
 
 export function approveHookscript(
@@ -66,14 +67,32 @@ export function approveHookscript(
   }));
 }
 
+type FolderKind = 'storageFolders' | 'guestFolders';
+
+const withFolders =
+  (kind: FolderKind, folders: readonly string[]) =>
+  (all: Approvals): Approvals => ({
+    ...all,
+    [kind]: { ...all[kind], ...Object.fromEntries(folders.map((path) => [path, {}])) },
+  });
+
 export function approveFolders(
   store: ConfigStore,
   author: string,
-  kind: 'storageFolders' | 'guestFolders',
+  kind: FolderKind,
   folders: readonly string[],
 ): Promise<void> {
-  return changeApprovals(store, author, (all) => ({
-    ...all,
-    [kind]: { ...all[kind], ...Object.fromEntries(folders.map((path) => [path, {}])) },
-  }));
+  return changeApprovals(store, author, withFolders(kind, folders));
+}
+
+/** Like `approveFolders`, but returns the writes for a transaction of the caller. */
+export function folderApprovalWrites(
+  store: ConfigStore,
+  kind: FolderKind,
+  folders: readonly string[],
+): Write[] {
+  if (folders.length === 0) return [];
+  return [
+    { path: approvalsPath, text: editedText(store.get(approvalsPath)?.text, withFolders(kind, folders)) },
+  ];
 }

@@ -52,12 +52,26 @@ export class DataKey {
   }
 }
 
-/** Returns the encryption key of a storage, if it has one. */
-export function keyOf(host: {
+export interface DatastoreKeys {
+  /** Encryption key for new backups. */
+  readonly key?: DataKey | undefined;
+  /** Returns an earlier key, for reading the backups that were made with it. */
+  readonly findKey?: ((fingerprint: string) => DataKey | undefined) | undefined;
+}
+
+/** Returns the encryption keys that a storage can use. */
+export function keysOf(host: {
   secret(name: 'encryption-key' | 'master-pubkey'): string | undefined;
-}): DataKey | undefined {
+  retainedKey?(fingerprint: string): string | undefined;
+}): DatastoreKeys {
   const text = host.secret('encryption-key');
-  return text === undefined ? undefined : parseKeyFile(text, host.secret('master-pubkey'));
+  return {
+    key: text === undefined ? undefined : parseKeyFile(text, host.secret('master-pubkey')),
+    findKey(fingerprint) {
+      const retained = host.retainedKey?.(fingerprint);
+      return retained === undefined ? undefined : parseKeyFile(retained);
+    },
+  };
 }
 
 interface KeyFile {

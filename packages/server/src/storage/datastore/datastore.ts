@@ -98,7 +98,7 @@ export interface NewBackup {
 export interface StoredBackup {
   readonly name: string;
   readonly files: readonly ManifestEntry[];
-  /** Encryption key of the storage. */
+  /** Encryption key of this backup, if it has one and the key is available. */
   readonly key?: DataKey | undefined;
   /**
    * Returns the content of a blob such as `qemu-server.conf`, or undefined if the backup does not contain it.

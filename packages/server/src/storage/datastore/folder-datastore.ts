@@ -6,7 +6,7 @@ import { errorCode, writeFileAtomic } from '../../host/files.ts';
 import { decodeBlob, encodeBlob } from './blob.ts';
 import { ChunkStore, datastoreOwner } from './chunk-store.ts';
 import { ignoreMissing } from './damage.ts';
-import type { DataKey } from './data-key.ts';
+import type { DataKey, DatastoreKeys } from './data-key.ts';
 import type {
   Datastore,
   GarbageCollectionResult,
@@ -22,7 +22,9 @@ import {
   entryOf,
   keyFor,
   type ManifestEntry,
+  manifestFile,
   newManifest,
+  openManifest,
   requireValidIndex,
 } from './manifest.ts';
 import {
@@ -37,25 +39,23 @@ import {
   writeManifest,
 } from './snapshots.ts';
 
-export interface FolderDatastoreOptions {
+export interface FolderDatastoreOptions extends DatastoreKeys {
   readonly isTarget?: boolean;
-  /** Encryption key for new backups. */
-  readonly key?: DataKey | undefined;
   /** Number of days during which a new backup cannot be removed. */
   readonly immutableDays?: number | undefined;
 }
 
 export class FolderDatastore implements Datastore {
   readonly isTarget: boolean;
-  protected readonly key: DataKey | undefined;
+  private readonly keys: DatastoreKeys;
   private readonly immutableDays: number | undefined;
 
   constructor(
     readonly place: string,
-    { isTarget = false, key, immutableDays }: FolderDatastoreOptions = {},
+    { isTarget = false, immutableDays, ...keys }: FolderDatastoreOptions = {},
   ) {
     this.isTarget = isTarget;
-    this.key = key;
+    this.keys = keys;
     this.immutableDays = immutableDays;
   }
 
@@ -69,15 +69,21 @@ export class FolderDatastore implements Datastore {
     // Keep timestamps increasing even if the clock has been set back.
     const last = (await listSnapshots(root, vmid)).filter((snapshot) => snapshot.type === type).at(-1);
     const request = { type, vmid, time: Math.max(time, (last?.time ?? 0) + 1) };
-    const backup = new NewFolderBackup(new ChunkStore(root, this.key), request, last, this.immutableDays);
+    const backup = new NewFolderBackup(
+      new ChunkStore(root, this.keys.key),
+      request,
+      last,
+      this.immutableDays,
+    );
     onName?.(backup.name);
     await backup.makeFolder();
     return backup;
   }
 
   async open(name: string): Promise<StoredBackup> {
-    const { files } = await readManifest(join(this.place, name), this.key);
-    return new FolderBackup(new ChunkStore(this.place, this.key), name, files);
+    const blob = await readFile(join(this.place, name, manifestFile));
+    const { manifest, key } = await openManifest(blob, this.keys);
+    return new FolderBackup(new ChunkStore(this.place, key), name, manifest.files);
   }
 
   dropUnfinished(name: string): Promise<void> {
@@ -85,7 +91,7 @@ export class FolderDatastore implements Datastore {
   }
 
   async writeLog(name: string, text: string): Promise<void> {
-    const blob = await encodeBlob(Buffer.from(text), this.key);
+    const blob = await encodeBlob(Buffer.from(text), this.keys.key);
     await writeFileAtomic(join(this.place, name, 'client.log.blob'), blob, { owner: datastoreOwner });
   }
 

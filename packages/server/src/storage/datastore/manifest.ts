@@ -6,7 +6,7 @@
 import { msg } from '@ryokan/api/text.ts';
 import { decodeBlob, encodeBlob } from './blob.ts';
 import { DamageError } from './damage.ts';
-import type { DataKey } from './data-key.ts';
+import type { DataKey, DatastoreKeys } from './data-key.ts';
 
 export const manifestFile = 'index.json.blob';
 
@@ -84,18 +84,33 @@ export function newManifest({ type, vmid, time, files, key, unprotected }: Manif
 export const encodeManifest = (manifest: Manifest): Promise<Buffer> =>
   encodeBlob(Buffer.from(JSON.stringify(manifest)));
 
-/** Parses a manifest. Rejects if it is corrupt or its signature does not match. */
-export async function decodeManifest(blob: Buffer, key?: DataKey): Promise<Manifest> {
-  const manifest = JSON.parse((await decodeBlob(blob)).toString('utf8')) as Manifest;
+/** Parses a manifest without checking its signature. Rejects if it is corrupt. */
+export async function decodeManifest(blob: Buffer): Promise<Manifest> {
+  return JSON.parse((await decodeBlob(blob)).toString('utf8')) as Manifest;
+}
+
+export interface OpenedManifest {
+  readonly manifest: Manifest;
+  /** The key that signed the backup. Undefined if the backup is not signed or the key is not available. */
+  readonly key: DataKey | undefined;
+}
+
+/** Parses a manifest and selects its key. Rejects if it is corrupt or lacks a valid signature of that key. */
+export async function openManifest(blob: Buffer, keys: DatastoreKeys): Promise<OpenedManifest> {
+  const manifest = await decodeManifest(blob);
   const { signature, unprotected, ...content } = manifest;
-  const keyMatches = key !== undefined && unprotected?.['key-fingerprint'] === key.fingerprint;
-  if (keyMatches && signature && signature !== key.sign(canonicalJson(content)))
-    throw new DamageError(
-      msg(
-        'backup.signature',
-      )`The list of the backup's files does not match its signature. Restore another backup`,
-    );
-  return manifest;
+  const isSignedWith = (key: DataKey | undefined) => key?.sign(canonicalJson(content)) === signature;
+  const fingerprint = unprotected?.['key-fingerprint'];
+  // Early versions of Proxmox Backup Server did not record the fingerprint.
+  if (typeof fingerprint !== 'string')
+    return { manifest, key: isSignedWith(keys.key) ? keys.key : undefined };
+  const key = fingerprint === keys.key?.fingerprint ? keys.key : keys.findKey?.(fingerprint);
+  if (!key || isSignedWith(key)) return { manifest, key };
+  throw new DamageError(
+    msg(
+      'backup.signature',
+    )`The list of the backup's files does not match its signature. Restore another backup`,
+  );
 }
 
 /** Serializes a value as canonical JSON, with sorted keys and no whitespace. */

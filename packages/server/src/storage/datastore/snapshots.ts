@@ -8,7 +8,6 @@ import { dirname, join } from 'node:path';
 import { writeFileAtomic } from '../../host/files.ts';
 import { ChunkStore, datastoreOwner } from './chunk-store.ts';
 import { ignoreMissing, unlessDamaged } from './damage.ts';
-import type { DataKey } from './data-key.ts';
 import {
   decodeManifest,
   encodeManifest,
@@ -59,8 +58,8 @@ export function parseSnapshotName(name: string): Pick<SnapshotInfo, 'type' | 'vm
 }
 
 /** Reads the manifest in a backup directory. Rejects with 'ENOENT' if it does not exist. */
-export async function readManifest(folder: string, key?: DataKey): Promise<Manifest> {
-  return decodeManifest(await readFile(join(folder, manifestFile)), key);
+export async function readManifest(folder: string): Promise<Manifest> {
+  return decodeManifest(await readFile(join(folder, manifestFile)));
 }
 
 /** Updates unsigned manifest fields, such as the notes or the verification result. */

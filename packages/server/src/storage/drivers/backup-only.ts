@@ -5,7 +5,7 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { isDeduplicated } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { keyOf } from '../datastore/data-key.ts';
+import { keysOf } from '../datastore/data-key.ts';
 import type { Datastore } from '../datastore/datastore.ts';
 import { BackupServerApi } from '../datastore/pbs/api.ts';
 import { ServerDatastore } from '../datastore/pbs/server-datastore.ts';
@@ -48,7 +48,7 @@ export function createPbsDriver({ storage, properties }: StorageConfig, host: Dr
     { server, port: Number(port ?? 8007), fingerprint },
     { username, password: host.secret('password') ?? '' },
   );
-  return createBackupOnlyDriver(storage, new ServerDatastore(api, { store, namespace, key: keyOf(host) }));
+  return createBackupOnlyDriver(storage, new ServerDatastore(api, { store, namespace, ...keysOf(host) }));
 }
 
 export function createS3Driver({ storage, properties }: StorageConfig, host: DriverHost): StorageDriver {
@@ -56,7 +56,7 @@ export function createS3Driver({ storage, properties }: StorageConfig, host: Dri
   const target = { endpoint, bucket, region, accessKey: username, secretKey: host.secret('password') ?? '' };
   const store = new BucketDatastore(new S3Client(target), `${endpoint}/${bucket}/${folder}`, {
     prefix: folder === '' ? '' : `${folder.replace(/^\/+|\/+$/g, '')}/`,
-    key: keyOf(host),
+    ...keysOf(host),
     immutableDays: Number(properties['immutable-days'] ?? 0),
     exclusive: (work) => host.exclusive(`bucket-${storage}`, work),
   });

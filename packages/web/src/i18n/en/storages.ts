@@ -144,7 +144,7 @@ export const storages = {
   'storageKey.label': 'Encryption of backups',
   'storageKey.help': 'Backups are encrypted on the node. Without the key, they cannot be restored.',
   'storageKey.changeHelp':
-    'Backups made before can only be restored with the current key. Make sure that you have it.',
+    'Earlier backups still need the current key. The cluster keeps it, but keep your own copy as well.',
   'storageKey.off': 'Not encrypted',
   'storageKey.present': 'Current key ({{fingerprint}}…)',
   'storageKey.new': 'Create a key',

@@ -144,7 +144,7 @@ export const storages = {
   'storageKey.label': 'バックアップの暗号化',
   'storageKey.help': 'バックアップはノード上で暗号化されます。鍵がないとリストアできません。',
   'storageKey.changeHelp':
-    'これまでのバックアップは、現在の鍵でのみリストアできます。鍵を控えてあるか確認してください。',
+    'これまでのバックアップには現在の鍵が必要です。鍵はクラスタに保持されますが、控えも保管してください。',
   'storageKey.off': '暗号化しない',
   'storageKey.present': '現在の鍵 ({{fingerprint}}…)',
   'storageKey.new': '鍵を作成',

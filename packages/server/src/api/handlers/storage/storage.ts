@@ -61,9 +61,10 @@ function definitionHandlers(table: HandlerTable, services: Services): void {
   table.on(storageCreate, async ({ type, storage, ...given }, call) => {
     const { values, shown } = withKeyFile(given);
     const { base, vgname } = given;
-    if (type === 'lvm' && base !== undefined && vgname !== undefined)
-      await ensureVolumeGroupOnLun(services.storage, base, vgname);
-    await createDefinition(contextOf(call), type, storage, values);
+    await createDefinition(contextOf(call), type, storage, values, async () => {
+      if (type === 'lvm' && base !== undefined && vgname !== undefined)
+        await ensureVolumeGroupOnLun(services.storage, base, vgname);
+    });
     return { storage, type, ...shown };
   });
 

@@ -8,7 +8,6 @@ import type { NewBackup, NewIndex } from '../datastore.ts';
 import { type DynamicIndex, digestsIn, type FixedIndex, sha256 } from '../index-file.ts';
 import {
   addMasterBlob,
-  decodeManifest,
   encodeManifest,
   entryOf,
   keyFor,
@@ -17,6 +16,7 @@ import {
   type ManifestInput,
   manifestFile,
   newManifest,
+  openManifest,
   requireValidIndex,
 } from '../manifest.ts';
 import { snapshotTime } from '../snapshots.ts';
@@ -52,7 +52,7 @@ export class NewServerBackup implements NewBackup {
 
   async previous(filename: string): Promise<{ readonly file: Buffer; readonly uuid: string } | undefined> {
     this.last ??= this.download(manifestFile).then(
-      (blob) => decodeManifest(blob, this.key),
+      async (blob) => (await openManifest(blob, { key: this.key })).manifest,
       () => undefined,
     );
     const last = await this.last;

@@ -1,10 +1,10 @@
 /** Reads a backup from a Proxmox Backup Server. */
 import { decodeBlob } from '../blob.ts';
 import { openChunk } from '../chunk-store.ts';
-import type { DataKey } from '../data-key.ts';
+import type { DataKey, DatastoreKeys } from '../data-key.ts';
 import type { StoredBackup } from '../datastore.ts';
 import { zeroChunkDigests } from '../folder-datastore.ts';
-import { decodeManifest, type ManifestEntry, manifestFile, requireValidIndex } from '../manifest.ts';
+import { type ManifestEntry, manifestFile, openManifest, requireValidIndex } from '../manifest.ts';
 import type { ServerSession } from './session.ts';
 
 export class ServerBackup implements StoredBackup {
@@ -25,13 +25,13 @@ export class ServerBackup implements StoredBackup {
   static async open(
     connect: () => Promise<ServerSession>,
     name: string,
-    key: DataKey | undefined,
+    keys: DatastoreKeys,
   ): Promise<ServerBackup> {
     const session = await connect();
     try {
       const blob = await session.get('download', { 'file-name': manifestFile });
-      const { files } = await decodeManifest(blob, key);
-      return new ServerBackup(session, connect, name, files, key);
+      const { manifest, key } = await openManifest(blob, keys);
+      return new ServerBackup(session, connect, name, manifest.files, key);
     } catch (error) {
       session.close();
       throw error;

@@ -1,7 +1,7 @@
 /** Datastore implementation backed by one namespace of a Proxmox Backup Server datastore. */
 import type { RyokanError } from '@ryokan/api/errors.ts';
 import { encodeBlob } from '../blob.ts';
-import type { DataKey } from '../data-key.ts';
+import type { DatastoreKeys } from '../data-key.ts';
 import {
   addChunk,
   type Datastore,
@@ -36,11 +36,9 @@ export interface DatastoreStatus {
   readonly avail: number;
 }
 
-export interface ServerDatastoreOptions {
+export interface ServerDatastoreOptions extends DatastoreKeys {
   readonly store: string;
   readonly namespace?: string | undefined;
-  /** Encryption key for new backups. */
-  readonly key?: DataKey | undefined;
 }
 
 export class ServerDatastore implements Datastore {
@@ -70,7 +68,7 @@ export class ServerDatastore implements Datastore {
 
   open(name: string): Promise<StoredBackup> {
     const query = { store: this.options.store, ns: this.options.namespace, ...this.queryOf(name) };
-    return ServerBackup.open(() => ServerSession.open(this.api, 'reader', query), name, this.options.key);
+    return ServerBackup.open(() => ServerSession.open(this.api, 'reader', query), name, this.options);
   }
 
   /** Does nothing, because the server removes an unfinished backup when its connection closes. */

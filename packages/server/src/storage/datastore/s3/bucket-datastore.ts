@@ -9,7 +9,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { decodeBlob, encodeBlob } from '../blob.ts';
 import { openChunk } from '../chunk-store.ts';
 import { missingChunk, unlessDamaged } from '../damage.ts';
-import type { DataKey } from '../data-key.ts';
+import type { DatastoreKeys } from '../data-key.ts';
 import type {
   Datastore,
   GarbageCollectionResult,
@@ -22,18 +22,18 @@ import { digestsIn } from '../index-file.ts';
 import {
   decodeManifest,
   encodeManifest,
-  type Manifest,
   manifestFile,
+  type OpenedManifest,
+  openManifest,
   requireValidIndex,
 } from '../manifest.ts';
 import { infoFrom, parseSnapshotName, type SnapshotInfo } from '../snapshots.ts';
 import type { ObjectStore } from './client.ts';
 import { chunkKey, NewBucketBackup } from './new-backup.ts';
 
-export interface BucketOptions {
+export interface BucketOptions extends DatastoreKeys {
   /** Key prefix such as `ryokan/`, or an empty string. */
   readonly prefix: string;
-  readonly key?: DataKey | undefined;
   readonly immutableDays?: number | undefined;
   /** Runs `work` under an exclusive lock. See `DriverHost`. */
   exclusive<T>(work: () => Promise<T>): Promise<T>;
@@ -86,8 +86,8 @@ export class BucketDatastore implements Datastore {
   }
 
   async open(name: string): Promise<StoredBackup> {
-    const { key } = this.options;
-    const { files } = await this.manifest(name);
+    const { manifest, key } = await this.manifest(name);
+    const { files } = manifest;
     const path = (file: string) => `${name}/${file}`;
     return {
       name,
@@ -172,7 +172,7 @@ export class BucketDatastore implements Datastore {
         const parts = parseSnapshotName(name);
         if (!parts || !files.has(manifestFile)) continue;
         const blob = await this.get(`${name}/${manifestFile}`);
-        const manifest = blob && (await decodeManifest(blob, this.options.key).catch(unlessDamaged));
+        const manifest = blob && (await decodeManifest(blob).catch(unlessDamaged));
         if (manifest)
           found.push({ ...parts, name, ...infoFrom(manifest), protected: files.has(protectedFile) });
       }
@@ -206,14 +206,14 @@ export class BucketDatastore implements Datastore {
   }
 
   private async updateManifest(name: string, changes: Readonly<Record<string, unknown>>): Promise<void> {
-    const manifest = await this.manifest(name);
+    const { manifest } = await this.manifest(name);
     const unprotected = { ...manifest.unprotected, ...changes };
     await this.put(`${name}/${manifestFile}`, await encodeManifest({ ...manifest, unprotected }));
   }
 
-  async manifest(name: string): Promise<Manifest> {
+  async manifest(name: string): Promise<OpenedManifest> {
     const blob = await this.get(`${name}/${manifestFile}`);
-    if (blob) return decodeManifest(blob, this.options.key);
+    if (blob) return openManifest(blob, this.options);
     throw new RyokanError('not-found', msg('storage.volumeMissing')`volume '${name}' does not exist`);
   }
 

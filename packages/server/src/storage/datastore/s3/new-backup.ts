@@ -45,7 +45,7 @@ export class NewBucketBackup implements NewBackup {
 
   async previous(filename: string): Promise<{ readonly file: Buffer; readonly uuid: string } | undefined> {
     if (this.lastName === undefined) return undefined;
-    const manifest = await this.store.manifest(this.lastName);
+    const { manifest } = await this.store.manifest(this.lastName);
     const { encrypted, verified } = infoFrom(manifest);
     if (verified === 'failed' || encrypted !== this.options.key?.fingerprint) return undefined;
     const file = await this.store.get(`${this.lastName}/${filename}`);

@@ -20,7 +20,7 @@ import { errorCode, type Owner, writeFileAtomic } from '../../../host/files.ts';
 import { findUser, guestUser } from '../../../host/process/users.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { backupLogOf } from '../../backup-log.ts';
-import type { DataKey } from '../../datastore/data-key.ts';
+import type { DatastoreKeys } from '../../datastore/data-key.ts';
 import type {
   AllocateRequest,
   ContentType,
@@ -65,8 +65,8 @@ const allFormats = ['raw', 'qcow2', 'vmdk', 'luks'] as const satisfies readonly 
 export interface DirOptions {
   /** File owner for images. Defaults to the guest system user, if that user exists. */
   readonly owner?: Owner;
-  /** Encryption key for new deduplicated backups. */
-  readonly encryptionKey?: DataKey | undefined;
+  /** Encryption keys for deduplicated backups. */
+  readonly backupKeys?: DatastoreKeys;
 }
 
 export function createDirDriver(config: StorageConfig, options: DirOptions = {}): StorageDriver {
@@ -103,7 +103,7 @@ class DirDriver implements StorageDriver {
     this.contents = new DirList(this.layout);
     this.datastore = new DirDatastore(this.layout.folder('backup'), {
       isTarget: isOn(config.properties.deduplicate),
-      key: options.encryptionKey,
+      ...options.backupKeys,
       immutableDays: Number(config.properties['immutable-days'] ?? 0),
     });
     this.owner = options.owner ?? findUser(guestUser);

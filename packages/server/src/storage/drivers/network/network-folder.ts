@@ -6,7 +6,7 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { keyOf } from '../../datastore/data-key.ts';
+import { keysOf } from '../../datastore/data-key.ts';
 import type { Datastore } from '../../datastore/datastore.ts';
 import type {
   DriverHost,
@@ -48,7 +48,7 @@ class NetworkFolder implements StorageDriver {
   ) {
     const properties = { ...config.properties, path: mount.point, is_mountpoint: 'yes', shared: '1' };
     const folder = { ...config, type: 'dir', properties };
-    this.names = createDirDriver(folder, { encryptionKey: keyOf(host) });
+    this.names = createDirDriver(folder, { backupKeys: keysOf(host) });
     this.capabilities = this.names.capabilities;
     if (this.names.datastore) this.datastore = this.names.datastore;
     this.process = new FolderProcess(folder);
