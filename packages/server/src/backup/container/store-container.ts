@@ -56,7 +56,8 @@ export async function storeContainer(
   ];
   const catalog = new Catalog(names);
   await catalog.begin(`${rootArchive}.didx`);
-  const known = last && present[0] ? await lastArchiveIn(last, rootArchive) : undefined;
+  // Change detection reads the previous archive and its journal, so both must be intact.
+  const known = last && present[0] && present[2] ? await lastArchiveIn(last, rootArchive) : undefined;
   const changes = new ContainerChanges(known, options.exclude, files, journal);
   const choose = (root: string, folder: string, own: string) => changes.find(root, folder, task.signal, own);
   const tar = new TarPipe((bytes) => writePxar(bytes, files, catalog, changes));

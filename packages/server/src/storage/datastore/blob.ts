@@ -22,6 +22,7 @@ const kinds = Object.keys(magics) as Kind[];
 
 /** Size of the magic number plus the checksum, in bytes. */
 const headerSize = 12;
+export const minBlobBytes = headerSize;
 const ivSize = 16;
 const tagSize = 16;
 

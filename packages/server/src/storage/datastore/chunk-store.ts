@@ -4,15 +4,18 @@
  * `.trash/<collection>/` can still be read.
  */
 import { randomBytes } from 'node:crypto';
-import { chown, mkdir, open, readdir, readFile, rename, utimes, writeFile } from 'node:fs/promises';
+import type { Stats } from 'node:fs';
+import { chown, mkdir, open, readdir, readFile, rename, stat, utimes, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { msg } from '@ryokan/api/text.ts';
+import { RyokanError } from '@ryokan/api/errors.ts';
 import { errorCode } from '../../host/files.ts';
 import { beginWriteBack } from '../../host/native/write-back.ts';
 import { run } from '../../host/process/exec.ts';
 import { withPooledBuffer } from '../../util/buffer-pool.ts';
+import { mapConcurrent } from '../../util/map-concurrent.ts';
 import { blobParts, decodeBlob, isEncryptedBlob } from './blob.ts';
-import { DamageError, ignoreMissing, missingChunk } from './damage.ts';
+import { isStamped, stamp } from './chunk-stamp.ts';
+import { corruptChunk, damagedFolder, ignoreMissing, missingChunk } from './damage.ts';
 import type { DataKey } from './data-key.ts';
 import { digestOf } from './datastore.ts';
 
@@ -29,8 +32,8 @@ export const gcMarkerFile = '.collect';
 export class ChunkStore {
   readonly chunks: string;
   readonly trash: string;
-  /** Paths of chunks that have been written but not yet synced. */
-  private written: string[] = [];
+  /** File size of each chunk that is known to be intact but has not been synced, by digest. */
+  private unsynced = new Map<string, number>();
 
   /**
    * `root` is the datastore directory. If `key` is given, new chunks are encrypted with it. Chunks encrypted
@@ -49,21 +52,39 @@ export class ChunkStore {
   }
 
   /**
-   * Returns true if the chunk already exists, and marks it as in use. Updates its access time for servers
-   * whose garbage collection relies on atime, and restores the chunk if our own garbage collection has moved
-   * it to the trash.
+   * Returns true if the chunk exists and is intact, and marks it as in use. A chunk without a stamp (see
+   * chunk-stamp.ts) is read and checked, and `flush` then syncs it like a new one.
    */
   async reuse(digest: string): Promise<boolean> {
-    const now = new Date();
-    const touch = () =>
-      utimes(this.path(digest), now, now).then(
-        () => true,
-        (error: unknown) => {
-          if (errorCode(error) === 'ENOENT') return false;
-          throw error;
-        },
-      );
-    return (await touch()) || ((await this.recover(digest)) && (await touch()));
+    if (this.unsynced.has(digest)) return true;
+    const file = await this.retain(digest);
+    if (!file || isStamped(file)) return file !== undefined;
+    try {
+      await withPooledBuffer((memory) => this.read(digest, memory));
+    } catch {
+      // The caller has the content, so even a chunk that is merely unreadable is best written again.
+      return false;
+    }
+    this.unsynced.set(digest, file.size);
+    return true;
+  }
+
+  /** Like `reuse`, but never reads the chunk. Returns false if it has no stamp. */
+  async reuseIfStamped(digest: string): Promise<boolean> {
+    const file = await this.retain(digest);
+    return file !== undefined && isStamped(file);
+  }
+
+  /**
+   * Restores the chunk if our own garbage collection has moved it to the trash, and updates its access time
+   * for servers whose garbage collection relies on it. Returns undefined if the chunk does not exist.
+   */
+  private async retain(digest: string): Promise<Stats | undefined> {
+    const path = this.path(digest);
+    const find = () => stat(path).catch(ignoreMissing);
+    const file = (await find()) ?? ((await this.recover(digest)) ? await find() : undefined);
+    if (file) await utimes(path, new Date(), file.mtime).catch(ignoreMissing);
+    return file;
   }
 
   /** Stores a new chunk and returns its size on disk. */
@@ -74,7 +95,9 @@ export class ChunkStore {
   private async write(digest: string, parts: readonly Buffer[]): Promise<number> {
     const path = this.path(digest);
     const staged = `${path}.tmp_${randomBytes(3).toString('hex')}`;
-    const write = () => writeNew(staged, parts);
+    // Finished backups may rely on an existing file, so its replacement must be durable before the rename.
+    const isReplacement = (await stat(path).catch(ignoreMissing)) !== undefined;
+    const write = () => writeNew(staged, parts, isReplacement);
     await write().catch(async (error: unknown) => {
       if (errorCode(error) !== 'ENOENT') throw error;
       await mkdir(dirname(path), { recursive: true, mode: 0o750 });
@@ -82,23 +105,57 @@ export class ChunkStore {
     });
     await chown(staged, datastoreOwner.uid, datastoreOwner.gid).catch(() => {});
     await rename(staged, path);
-    this.written.push(path);
-    return parts.reduce((sum, part) => sum + part.length, 0);
+    const size = parts.reduce((sum, part) => sum + part.length, 0);
+    this.unsynced.set(digest, size);
+    return size;
   }
 
-  /** Flushes all inserted chunks to disk. */
+  /** Makes the content and the names of all inserted and newly checked chunks durable, then stamps them. */
   async flush(): Promise<void> {
-    const paths = this.written;
-    this.written = [];
-    let syncIndividually = paths.length <= maxIndividualSyncs;
-    const worker = async () => {
-      for (let path = paths.pop(); path !== undefined && syncIndividually; path = paths.pop())
-        // Garbage collection may have moved the chunk to the trash in the meantime.
-        if (!(await syncFile(path))) syncIndividually = false;
-    };
-    if (syncIndividually) await Promise.all(Array.from({ length: syncConcurrency }, worker));
-    // This also waits for unrelated writes by other programs to the same file system.
-    if (!syncIndividually) await run('sync', ['--file-system', this.root]);
+    const chunks = [...this.unsynced];
+    this.unsynced = new Map();
+    if (chunks.length === 0) return;
+    const paths = chunks.map(([digest]) => this.path(digest));
+    // Syncing the file system also waits for unrelated writes by other programs.
+    if (paths.length > maxIndividualSyncs || !(await this.syncEach(paths)))
+      await run('sync', ['--file-system', this.root]);
+    this.trashDirs = undefined;
+    await mapConcurrent(chunks.length, syncConcurrency, async (number) => {
+      const [digest, size] = chunks[number] as [string, number];
+      await stamp(this.path(digest), size).catch(async (error: unknown) => {
+        ignoreMissing(error);
+        if (await this.recover(digest)) await stamp(this.path(digest), size).catch(ignoreMissing);
+      });
+    });
+  }
+
+  /** Syncs files and their directories. Returns false if garbage collection has moved a file to the trash. */
+  private async syncEach(files: readonly string[]): Promise<boolean> {
+    const paths = [...files, ...new Set(files.map((file) => dirname(file))), this.chunks];
+    let isComplete = true;
+    await mapConcurrent(paths.length, syncConcurrency, async (number) => {
+      if (isComplete && !(await syncFile(paths[number] as string))) isComplete = false;
+    });
+    return isComplete;
+  }
+
+  /** Records that the chunk is corrupt or missing, and moves its file out of the way. */
+  async quarantine(digest: string): Promise<void> {
+    const path = this.path(digest);
+    await this.retain(digest);
+    // The rename comes first, because it also works on a full disk.
+    await rename(path, `${path}.0.bad`).catch(ignoreMissing);
+    await mkdir(join(this.root, damagedFolder), { recursive: true });
+    await writeFile(join(this.root, damagedFolder, digest), '');
+  }
+
+  /** Returns the digests that were ever quarantined. The chunks may have been stored again since. */
+  async quarantined(): Promise<string[]> {
+    return (await readdir(join(this.root, damagedFolder)).catch(ignoreMissing)) ?? [];
+  }
+
+  async hasChunk(digest: string): Promise<boolean> {
+    return (await this.retain(digest)) !== undefined;
   }
 
   /**
@@ -139,14 +196,14 @@ export class ChunkStore {
   }
 
   /**
-   * Trash directories, listed only once. If a later garbage collection trashes a chunk during this backup,
+   * Trash directories, listed only once until `flush`. If a later garbage collection trashes a chunk during this backup,
    * the chunk is simply stored again and no data is lost.
    */
-  private initialTrashDirs: Promise<string[]> | undefined;
+  private trashDirs: Promise<string[]> | undefined;
 
   private async recover(digest: string): Promise<boolean> {
-    this.initialTrashDirs ??= this.collections();
-    for (const collection of await this.initialTrashDirs) {
+    this.trashDirs ??= this.collections();
+    for (const collection of await this.trashDirs) {
       const restored = await rename(join(this.trash, collection, digest), this.path(digest)).then(
         () => true,
         () => false,
@@ -158,14 +215,14 @@ export class ChunkStore {
 }
 
 /** Writes a new file with a single call. `writeFile` would need eight calls for 4 MiB. */
-async function writeNew(path: string, parts: readonly Buffer[]): Promise<void> {
+async function writeNew(path: string, parts: readonly Buffer[], mustSync: boolean): Promise<void> {
   const file = await open(path, 'wx', 0o644);
   try {
     const size = parts.reduce((sum, part) => sum + part.length, 0);
     const { bytesWritten } = await file.writev(parts);
     // A nearly full disk causes a short write. Writing the remainder surfaces the error.
     if (bytesWritten < size) await file.writeFile(Buffer.concat(parts).subarray(bytesWritten));
-    await beginWriteBack(file);
+    await (mustSync ? file.sync() : beginWriteBack(file));
   } finally {
     await file.close();
   }
@@ -184,24 +241,25 @@ async function readWhole(path: string, memory?: Buffer): Promise<Buffer> {
   }
 }
 
-/** Syncs a file to disk. Returns false if the file does not exist. */
+/** Syncs a file or directory to disk. Returns false if it does not exist. */
 async function syncFile(path: string): Promise<boolean> {
   const file = await open(path, 'r').catch(ignoreMissing);
   await file?.sync().finally(() => file.close());
   return file !== undefined;
 }
 
-/** Decodes a chunk. Rejects if the content does not match the digest. */
+/** Decodes a chunk with the key of its backup. Rejects if the content does not match the digest. */
 export async function openChunk(
   blob: Buffer,
   digest: string,
   key: DataKey | undefined,
   memory?: Buffer,
 ): Promise<Buffer> {
-  const content = await decodeBlob(blob, key, memory);
+  const content = await decodeBlob(blob, key, memory).catch((error: unknown) => {
+    // The key is the right one, so the IV or the tag is corrupt. The CRC covers neither.
+    throw key && error instanceof RyokanError && error.code === 'unsupported' ? corruptChunk(digest) : error;
+  });
   const found = await digestOf(content, isEncryptedBlob(blob) ? key : undefined);
   if (found.toString('hex') === digest) return content;
-  throw new DamageError(
-    msg('backup.chunkDamaged')`The chunk '${digest}' of the datastore is damaged. Restore another backup`,
-  );
+  throw corruptChunk(digest);
 }

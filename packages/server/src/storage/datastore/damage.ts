@@ -15,6 +15,14 @@ export const missingChunk = (digest: string): DamageError =>
     msg('backup.chunkMissing')`The chunk '${digest}' of the datastore is missing. Restore another backup`,
   );
 
+export const corruptChunk = (digest: string): DamageError =>
+  new DamageError(
+    msg('backup.chunkDamaged')`The chunk '${digest}' of the datastore is damaged. Restore another backup`,
+  );
+
+/** Directory of a datastore with one entry per chunk that a verification found corrupt or missing. */
+export const damagedFolder = '.damaged';
+
 /** For `catch`: returns undefined for proven damage and rethrows every other error. */
 export function unlessDamaged(error: unknown): undefined {
   if (error instanceof DamageError) return undefined;

@@ -1,9 +1,11 @@
 /**
  * Tests the datastore formats against known vectors, and the chunk lifecycle when backups are created,
  * removed or interrupted.
+ *
+ * @module-tag safety
  */
 import { generateKeyPairSync } from 'node:crypto';
-import { mkdtemp, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
+import { mkdtemp, readdir, readFile, rm, stat, symlink, truncate, utimes, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { ParameterError } from '@ryokan/api/errors.ts';
 import { afterEach, beforeEach, expect, test } from 'vitest';
@@ -297,4 +299,84 @@ test('a backup with an unreadable protection marker is not listed as unprotected
   await backup.finish();
   await makeUnreadable(join(backup.folder, '.protected'));
   await expect(listSnapshots(root)).rejects.toThrow(/ELOOP/);
+});
+
+const one = hash(Buffer.from('one'));
+const verify = async (name: string, key?: DataKey) =>
+  verifyBackup(await new FolderDatastore(root, { key }).open(name), {
+    upid: 'UPID:test',
+    signal: new AbortController().signal,
+    onProgress: () => {},
+  });
+const previousIndex = async (vmid: number) =>
+  (await new FolderDatastore(root).begin({ type: 'ct', vmid, time: 1 })).previous('root.tar.didx');
+
+/** Flips a bit without changing the size or the times of the file, as a failing disk does. */
+async function flipBit(path: string, offset: number): Promise<void> {
+  const [data, { atime, mtime }] = [await readFile(path), await stat(path)];
+  data[offset] = (data[offset] ?? 0) ^ 1;
+  await writeFile(path, data);
+  await utimes(path, atime, mtime);
+}
+
+test.each([
+  [0, 'an interrupted'],
+  [13, 'an interrupted'],
+  [0, 'a finished'],
+  [13, 'a finished'],
+])('replaces a chunk of %i bytes that %s backup left behind', async (size, kind) => {
+  const first = await backUp(100, ['one']);
+  if (kind === 'a finished') await first.finish();
+  await truncate(first.store.path(one), size);
+  expect(await previousIndex(100)).toBeUndefined();
+  const second = await backUp(100, ['one']);
+  await second.finish();
+  expect(await verify(second.name)).toEqual([]);
+  expect(await previousIndex(100)).toBeDefined();
+});
+
+test('checks the chunks of an earlier version once and does not write them again', async () => {
+  const first = await backUp(100, ['one']);
+  await first.finish();
+  await utimes(first.store.path(one), 1, 1);
+  const { ino } = await stat(first.store.path(one));
+  await (await backUp(100, ['one'])).finish();
+  expect((await stat(first.store.path(one))).ino).toBe(ino);
+  expect(await previousIndex(100)).toBeDefined();
+});
+
+test('after a failed verification, no guest builds on an index that shares the chunk', async () => {
+  const old = await backUp(100, ['one']);
+  await old.finish();
+  for (const vmid of [100, 101]) await (await backUp(vmid, ['one', 'two'])).finish();
+  const running = await backUp(102, ['one']);
+  await flipBit(old.store.path(one), 13);
+  expect(await verify(old.name)).toEqual(['root.tar.didx']);
+  expect([await previousIndex(100), await previousIndex(101)]).toEqual([undefined, undefined]);
+  await expect(running.finish()).rejects.toThrow(/Run the backup again/);
+  await (await backUp(100, ['one'])).finish();
+  expect(await verify(old.name)).toEqual([]);
+  expect(await previousIndex(101)).toBeDefined();
+});
+
+test('verification reports a corrupt IV as damage and not as a missing key', async () => {
+  const backup = await backUp(100, ['one'], 1000, key);
+  await backup.finish();
+  await flipBit(backup.store.path(keyedDigest('one', key)), 13);
+  expect(await verify(backup.name, key)).toEqual(['root.tar.didx']);
+});
+
+test('garbage collection does not move an empty chunk back over its replacement', async () => {
+  const lost = await backUp(100, ['one']);
+  await truncate(lost.store.path(one), 0);
+  // This backup lists the trash before the empty chunk is moved there.
+  const running = await backUp(100, ['two'], 2000);
+  await collectGarbage(root);
+  const files = await running.beginIndex('more');
+  const index = new DynamicIndex();
+  index.add((await addChunk(files, Buffer.from('one'))).digest, 3);
+  await files.finish(index);
+  await running.finish();
+  await collectGarbage(root);
+  expect(await verify(running.name)).toEqual([]);
 });

@@ -56,7 +56,7 @@ export interface GarbageCollectionResult {
 export interface ChunkSink {
   /** Encryption key. If set, chunks are encrypted and their digests depend on the key. */
   readonly key?: DataKey | undefined;
-  /** Returns true if the chunk already exists, in which case it is retained for this backup. */
+  /** Returns true if the chunk exists and shows no damage, in which case it is retained for this backup. */
   reuse(digest: string): Promise<boolean>;
   /** Stores a new chunk and returns its stored size in bytes. */
   insert(digest: string, content: Buffer): Promise<number>;
@@ -79,7 +79,7 @@ export interface NewBackup {
   readonly lastName: string | undefined;
   /**
    * Returns an index file (such as `drive-scsi0.img.fidx`) and the UUID of the guest's most recent backup.
-   * The chunks of that index can be reused.
+   * The chunks of that index can be reused. Returns undefined if one of them may be damaged.
    */
   previous(filename: string): Promise<{ readonly file: Buffer; readonly uuid: string } | undefined>;
   addBlob(name: string, data: Buffer): Promise<void>;
@@ -113,7 +113,7 @@ export interface StoredBackup {
   chunk(digest: string, memory?: Buffer): Promise<Buffer>;
   /** Returns the possible digests of an all-zero chunk of `length` bytes. */
   zeros(length: number): readonly string[];
-  /** Moves a corrupt chunk away without deleting it, so that the next backup stores it again. Ignores a missing chunk. */
+  /** Records a corrupt or missing chunk and moves it away without deleting it, so that the next backup stores it again. */
   quarantine?(digest: string): Promise<void>;
   /** Records the result of a verification. */
   noteVerification?(state: 'ok' | 'failed', upid: string): Promise<void>;

@@ -1,8 +1,9 @@
 /** Datastore implementation that reads and writes backups in a local directory. */
 import { randomBytes } from 'node:crypto';
-import { chown, mkdir, readFile, rename, writeFile } from 'node:fs/promises';
+import { chown, mkdir, readFile, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { errorCode, writeFileAtomic } from '../../host/files.ts';
+import { errorCode, syncFolder, writeFileAtomic } from '../../host/files.ts';
+import { mapConcurrent } from '../../util/map-concurrent.ts';
 import { decodeBlob, encodeBlob } from './blob.ts';
 import { ChunkStore, datastoreOwner } from './chunk-store.ts';
 import { ignoreMissing } from './damage.ts';
@@ -16,7 +17,7 @@ import type {
   StoredBackup,
 } from './datastore.ts';
 import { collectGarbage } from './garbage-collection.ts';
-import { type DynamicIndex, type FixedIndex, sha256, uuidOf, zerosDigest } from './index-file.ts';
+import { type DynamicIndex, digestsIn, type FixedIndex, sha256, uuidOf, zerosDigest } from './index-file.ts';
 import {
   addMasterBlob,
   entryOf,
@@ -27,6 +28,7 @@ import {
   openManifest,
   requireValidIndex,
 } from './manifest.ts';
+import { assertNoChunkLost } from './quarantine.ts';
 import {
   changeManifest,
   dropUnfinished,
@@ -38,6 +40,8 @@ import {
   snapshotTime,
   writeManifest,
 } from './snapshots.ts';
+
+const statConcurrency = 16;
 
 export interface FolderDatastoreOptions extends DatastoreKeys {
   readonly isTarget?: boolean;
@@ -103,6 +107,7 @@ export class FolderDatastore implements Datastore {
 export class NewFolderBackup implements NewBackup {
   private readonly id = randomBytes(16);
   private readonly files: ManifestEntry[] = [];
+  private readonly indexes: Buffer[] = [];
 
   constructor(
     readonly store: ChunkStore,
@@ -149,8 +154,22 @@ export class NewFolderBackup implements NewBackup {
       return undefined;
     const folder = join(this.store.root, last.name);
     const file = await readFile(join(folder, filename)).catch(() => undefined);
-    const { files } = await readManifest(folder);
-    return file && { file: requireValidIndex(files, filename, file), uuid: uuidOf(file) };
+    if (!file) return undefined;
+    requireValidIndex((await readManifest(folder)).files, filename, file);
+    return (await this.retainChunks(file)) ? { file, uuid: uuidOf(file) } : undefined;
+  }
+
+  /**
+   * Returns false if a chunk of the index is missing or may be incomplete. The backup then reads all data of
+   * the guest, which checks or replaces that chunk.
+   */
+  private async retainChunks(index: Buffer): Promise<boolean> {
+    const digests = [...new Set(Array.from(digestsIn(index), (digest) => digest.toString('hex')))];
+    let isIntact = true;
+    await mapConcurrent(digests.length, statConcurrency, async (number) => {
+      if (isIntact && !(await this.store.reuseIfStamped(digests[number] as string))) isIntact = false;
+    });
+    return isIntact;
   }
 
   async addBlob(name: string, data: Buffer): Promise<void> {
@@ -171,6 +190,10 @@ export class NewFolderBackup implements NewBackup {
   async finish(): Promise<void> {
     await addMasterBlob(this, this.store.key);
     await this.store.flush();
+    await assertNoChunkLost(this.store, this.indexes);
+    // The directories above the backup may be new as well.
+    const group = dirname(this.folder);
+    for (const folder of [group, dirname(group), this.store.root]) await syncFolder(folder);
     const unprotected = this.immutableDays ? immutableFor(this.immutableDays) : {};
     const { wish: request, files, store } = this;
     await writeManifest(this.folder, newManifest({ ...request, files, key: store.key, unprotected }));
@@ -181,6 +204,7 @@ export class NewFolderBackup implements NewBackup {
   private async addIndex(name: string, index: FixedIndex | DynamicIndex): Promise<void> {
     const extension = 'digests' in index ? 'fidx' : 'didx';
     const file = index.encode(this.wish.time, this.id);
+    this.indexes.push(file);
     await this.write(`${name}.${extension}`, file, index.size, index.checksum());
   }
 
@@ -219,9 +243,8 @@ class FolderBackup implements StoredBackup {
     return zeroChunkDigests(length, this.store.key);
   }
 
-  async quarantine(digest: string): Promise<void> {
-    const path = this.store.path(digest);
-    await rename(path, `${path}.0.bad`).catch(ignoreMissing);
+  quarantine(digest: string): Promise<void> {
+    return this.store.quarantine(digest);
   }
 
   async noteVerification(state: 'ok' | 'failed', upid: string): Promise<void> {

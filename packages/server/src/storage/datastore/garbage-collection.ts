@@ -106,6 +106,8 @@ async function complete(
     if (digest === waitingFile) continue;
     const path = join(folder, digest);
     if (referenced.has(digest)) {
+      // A backup has stored the chunk again, possibly because the trashed file is incomplete.
+      if (await stat(store.path(digest)).catch(ignoreMissing)) continue;
       // Without the folder, the rename would fail as if the chunk were gone, and the chunk would be removed below.
       await mkdir(dirname(store.path(digest)), { recursive: true, mode: 0o750 });
       await rename(path, store.path(digest)).catch(ignoreMissing);

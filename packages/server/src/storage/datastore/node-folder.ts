@@ -95,8 +95,8 @@ export class NodeFolder implements ObjectStore {
     return this.fetchPath(`/${encodeURIComponent(key)}`);
   }
 
-  async has(key: string): Promise<boolean> {
-    return (await this.get(key)) !== undefined;
+  async has(key: string, minBytes = 0): Promise<boolean> {
+    return ((await this.get(key))?.length ?? -1) >= minBytes;
   }
 
   async list(prefix: string): Promise<StoredObject[]> {

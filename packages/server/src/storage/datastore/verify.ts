@@ -47,9 +47,9 @@ export async function verifyBackup(
     signal.throwIfAborted();
     if (!result) damagedFiles.push(filename);
   }
-  // The result comes first: it stops the next backup from reusing this backup's indexes.
-  await backup.noteVerification?.(damagedFiles.length === 0 ? 'ok' : 'failed', upid);
+  // The quarantine comes first: it is what stops new backups from reusing the chunks.
   for (const digest of damagedChunks) await backup.quarantine?.(digest);
+  await backup.noteVerification?.(damagedFiles.length === 0 ? 'ok' : 'failed', upid);
   return damagedFiles;
 }
 

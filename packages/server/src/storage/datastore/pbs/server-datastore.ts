@@ -56,8 +56,10 @@ export class ServerDatastore implements Datastore {
 
   async begin(request: NewBackupRequest): Promise<NewBackup> {
     // The server rejects a backup whose timestamp is not newer than the previous one.
-    const last = (await this.list(request.vmid)).filter(({ type }) => type === request.type).at(-1);
-    const adjusted = { ...request, time: Math.max(request.time, (last?.time ?? 0) + 1) };
+    const group = (await this.list(request.vmid)).filter(({ type }) => type === request.type);
+    const adjusted = { ...request, time: Math.max(request.time, (group.at(-1)?.time ?? 0) + 1) };
+    // The server offers the indexes of the last backup whose verification has not failed.
+    const last = group.findLast(({ verified }) => verified !== 'failed');
     const session = await ServerSession.open(this.api, 'backup', {
       store: this.options.store,
       ns: this.options.namespace,

@@ -1,6 +1,8 @@
 /**
  * Tests backups against a minimal in-memory S3 server. See test/integration/backup/s3.test.ts for tests
  * against a real service.
+ *
+ * @module-tag safety
  */
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -34,6 +36,7 @@ beforeEach(async () => {
     if (request.method === 'PUT') objects.set(key, Buffer.concat(parts));
     if (request.method === 'DELETE') objects.delete(key);
     const found = objects.get(key);
+    if (request.method === 'HEAD' && found) response.setHeader('Content-Length', found.length);
     response.writeHead(request.method === 'DELETE' ? 204 : found ? 200 : 404);
     return response.end(request.method === 'GET' ? found : undefined);
   });
@@ -159,3 +162,32 @@ test('listing fails when a manifest cannot be read', async () => {
   fault = { match: 'index.json', status: 403, body: '' };
   await expect(store.list()).rejects.toThrow(/403/);
 });
+
+const firstChunkKey = () => [...objects.keys()].find((key) => key.includes('/.chunks/')) ?? '';
+
+test('replaces an empty chunk', async () => {
+  const store = datastore();
+  await backUp(store, ['one']);
+  objects.set(firstChunkKey(), Buffer.alloc(0));
+  const backup = await backUp(store, ['one']);
+  await backup.finish();
+  expect(await verify(store, backup.name)).toEqual([]);
+});
+
+test.each(['corrupt', 'missing'])(
+  'stores a %s chunk again after an older backup fails verification',
+  async (kind) => {
+    const store = datastore();
+    const old = await backUp(store, ['one']);
+    await old.finish();
+    await (await backUp(store, ['one'])).finish();
+    const running = await backUp(store, ['one']);
+    if (kind === 'missing') objects.delete(firstChunkKey());
+    else objects.set(firstChunkKey(), Buffer.alloc(15));
+    expect(await verify(store, old.name)).toEqual(['root.pxar.didx']);
+    await expect(running.finish()).rejects.toThrow(/Run the backup again/);
+    const next = await backUp(store, ['one']);
+    await next.finish();
+    expect(await verify(store, next.name)).toEqual([]);
+  },
+);

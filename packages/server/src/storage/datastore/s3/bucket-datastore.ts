@@ -6,9 +6,9 @@
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { decodeBlob, encodeBlob } from '../blob.ts';
+import { decodeBlob, encodeBlob, minBlobBytes } from '../blob.ts';
 import { openChunk } from '../chunk-store.ts';
-import { missingChunk, unlessDamaged } from '../damage.ts';
+import { damagedFolder, missingChunk, unlessDamaged } from '../damage.ts';
 import type { DatastoreKeys } from '../data-key.ts';
 import type {
   Datastore,
@@ -106,10 +106,11 @@ export class BucketDatastore implements Datastore {
       zeros: (length) => zeroChunkDigests(length, key),
       quarantine: async (digest) => {
         const blob = await this.get(chunkKey(digest));
-        if (!blob) return;
         // S3 cannot rename. The copy is outside `.chunks/`, where garbage collection would remove it.
-        await this.put(`.damaged/${digest}`, blob);
-        await this.client.remove(this.options.prefix + chunkKey(digest));
+        const copy = `${damagedFolder}/${digest}`;
+        if (blob || !(await this.client.has(this.options.prefix + copy)))
+          await this.put(copy, blob ?? Buffer.alloc(0));
+        if (blob) await this.client.remove(this.options.prefix + chunkKey(digest));
       },
       noteVerification: (state, upid) => this.updateManifest(name, { verify_state: { state, upid } }),
       close: () => {},
@@ -221,8 +222,14 @@ export class BucketDatastore implements Datastore {
     return this.client.get(this.options.prefix + path);
   }
 
-  has(path: string): Promise<boolean> {
-    return this.client.has(this.options.prefix + path);
+  /** Returns false for a chunk that is missing or too short to have any content. */
+  hasChunk(digest: string): Promise<boolean> {
+    return this.client.has(this.options.prefix + chunkKey(digest), minBlobBytes + 1);
+  }
+
+  async quarantined(): Promise<string[]> {
+    const folder = `${this.options.prefix}${damagedFolder}/`;
+    return (await this.client.list(folder)).map(({ key }) => key.slice(folder.length));
   }
 
   put(path: string, data: Buffer): Promise<void> {

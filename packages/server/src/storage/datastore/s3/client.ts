@@ -4,7 +4,7 @@
  * https://docs.aws.amazon.com/AmazonS3/latest/API/sig-v4-authenticating-requests.html
  */
 import { createHash, createHmac } from 'node:crypto';
-import { Agent as HttpAgent, request as httpRequest } from 'node:http';
+import { Agent as HttpAgent, request as httpRequest, type IncomingHttpHeaders } from 'node:http';
 import { Agent as HttpsAgent, request as httpsRequest } from 'node:https';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
@@ -28,7 +28,8 @@ export interface StoredObject {
 export interface ObjectStore {
   /** Returns undefined if the object does not exist. */
   get(key: string): Promise<Buffer | undefined>;
-  has(key: string): Promise<boolean>;
+  /** Returns false if the object does not exist or is shorter than `minBytes`. */
+  has(key: string, minBytes?: number): Promise<boolean>;
   put(key: string, data: Buffer): Promise<void>;
   remove(key: string): Promise<void>;
   /** Returns all objects whose keys start with `prefix`, sorted by key. */
@@ -37,6 +38,7 @@ export interface ObjectStore {
 
 interface S3Response {
   readonly status: number;
+  readonly headers: IncomingHttpHeaders;
   readonly body: Buffer;
 }
 
@@ -72,8 +74,9 @@ export class S3Client implements ObjectStore {
     return undefined;
   }
 
-  async has(key: string): Promise<boolean> {
-    return (await this.send('HEAD', key, {}, undefined, [200, 404])).status === 200;
+  async has(key: string, minBytes = 0): Promise<boolean> {
+    const { status, headers } = await this.send('HEAD', key, {}, undefined, [200, 404]);
+    return status === 200 && Number(headers['content-length'] ?? minBytes) >= minBytes;
   }
 
   async put(key: string, data: Buffer): Promise<void> {
@@ -167,7 +170,13 @@ export class S3Client implements ObjectStore {
         const parts: Buffer[] = [];
         response.on('data', (part: Buffer) => parts.push(part));
         response.on('error', reject);
-        response.on('end', () => resolve({ status: response.statusCode ?? 0, body: Buffer.concat(parts) }));
+        response.on('end', () =>
+          resolve({
+            status: response.statusCode ?? 0,
+            headers: response.headers,
+            body: Buffer.concat(parts),
+          }),
+        );
       });
       sent.on('error', reject).end(body);
     });

@@ -13,6 +13,7 @@ import {
   newManifest,
   requireValidIndex,
 } from '../manifest.ts';
+import { assertNoChunkLost, findLostChunk } from '../quarantine.ts';
 import { immutableFor, infoFrom, snapshotTime } from '../snapshots.ts';
 import type { BucketDatastore, BucketOptions } from './bucket-datastore.ts';
 
@@ -21,6 +22,7 @@ export const chunkKey = (digest: string): string => `.chunks/${digest.slice(0, 4
 export class NewBucketBackup implements NewBackup {
   private readonly id = randomBytes(16);
   private readonly files: ManifestEntry[] = [];
+  private readonly indexes: Buffer[] = [];
   /** Digests of the chunks that are known to exist in the bucket. */
   private readonly known = new Set<string>();
 
@@ -51,6 +53,7 @@ export class NewBucketBackup implements NewBackup {
     const file = await this.store.get(`${this.lastName}/${filename}`);
     if (!file) return undefined;
     requireValidIndex(manifest.files, filename, file);
+    if (await findLostChunk(this.store, [file])) return undefined;
     for (const digest of digestsIn(file)) this.known.add(digest.toString('hex'));
     return { file, uuid: uuidOf(file) };
   }
@@ -66,7 +69,7 @@ export class NewBucketBackup implements NewBackup {
     return {
       key,
       async reuse(digest) {
-        if (!known.has(digest) && (await store.has(chunkKey(digest)))) known.add(digest);
+        if (!known.has(digest) && (await store.hasChunk(digest))) known.add(digest);
         return known.has(digest);
       },
       async insert(digest, content) {
@@ -82,6 +85,7 @@ export class NewBucketBackup implements NewBackup {
   async finish(): Promise<void> {
     const { immutableDays, key } = this.options;
     await addMasterBlob(this, key);
+    await assertNoChunkLost(this.store, this.indexes);
     const unprotected = immutableDays ? immutableFor(immutableDays) : {};
     const manifest = newManifest({ ...this.request, files: this.files, key, unprotected });
     await this.store.put(`${this.name}/${manifestFile}`, await encodeManifest(manifest));
@@ -91,7 +95,9 @@ export class NewBucketBackup implements NewBackup {
 
   private async addIndex(name: string, index: FixedIndex | DynamicIndex): Promise<void> {
     const filename = `${name}.${'digests' in index ? 'fidx' : 'didx'}`;
-    await this.write(filename, index.encode(this.request.time, this.id), index.size, index.checksum());
+    const file = index.encode(this.request.time, this.id);
+    this.indexes.push(file);
+    await this.write(filename, file, index.size, index.checksum());
   }
 
   private async write(filename: string, data: Buffer, size: number, csum: string): Promise<void> {

@@ -10,6 +10,8 @@ export const backup = {
   'backup.bootTestFailed': 'ゲスト {0} の起動テストに失敗しました: {1}',
   'backup.chunkDamaged':
     'データストアのチャンク「{0}」が破損しています。別のバックアップをリストアしてください。',
+  'backup.chunkQuarantined':
+    'このバックアップが使用しているチャンク「{0}」の破損が、実行中の検証で見つかりました。バックアップをもう一度実行してください',
   'backup.chunkMissing':
     'データストアのチャンク「{0}」がありません。別のバックアップをリストアしてください。',
   'backup.complete': '「{0}」に問題はありません',

@@ -1,0 +1,42 @@
+/**
+ * Keeps new backups from relying on chunks that a verification has quarantined. An incremental backup copies
+ * digests from its predecessor without looking up the chunks, and any backup that shares a chunk may be the
+ * one whose verification failed.
+ */
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { digestsIn } from './index-file.ts';
+
+export interface QuarantineRecords {
+  /** Returns the digests that were ever quarantined. */
+  quarantined(): Promise<readonly string[]>;
+  /** Returns true if the chunk is in the store now. */
+  hasChunk(digest: string): Promise<boolean>;
+}
+
+/** Returns a chunk of the index files that was quarantined and has not been stored again. */
+export async function findLostChunk(
+  store: QuarantineRecords,
+  indexes: readonly Buffer[],
+): Promise<string | undefined> {
+  const suspects = new Set(await store.quarantined());
+  if (suspects.size === 0) return undefined;
+  for (const index of indexes)
+    for (const digest of digestsIn(index)) {
+      const name = digest.toString('hex');
+      if (suspects.delete(name) && !(await store.hasChunk(name))) return name;
+    }
+  return undefined;
+}
+
+/** Rejects if a verification has quarantined a chunk since the running backup decided to reuse it. */
+export async function assertNoChunkLost(store: QuarantineRecords, indexes: readonly Buffer[]): Promise<void> {
+  const digest = await findLostChunk(store, indexes);
+  if (digest === undefined) return;
+  throw new RyokanError(
+    'failed',
+    msg(
+      'backup.chunkQuarantined',
+    )`A verification found the chunk '${digest}' damaged while this backup was using it. Run the backup again`,
+  );
+}
