@@ -16,23 +16,34 @@ export interface PruneFilter {
 
 export interface MarkedBackup extends RetentionCandidate {
   readonly mark: Mark;
+  /** Why the backup cannot be read. */
+  readonly unreadable?: string | undefined;
 }
 
-/** Returns the backups with their retention marks, newest first. */
+/**
+ * Returns the backups with their retention marks, newest first. A guest with an unreadable backup keeps all of
+ * its backups, because the unreadable one might take the place of the last good one.
+ */
 export async function markedBackups(
   storages: StorageManager,
   storage: string,
   retention: Retention,
   { type, vmid }: PruneFilter = {},
 ): Promise<MarkedBackup[]> {
-  const all = (await storages.list(storage, { content: 'backup' })).map(backupOf);
+  const all = (
+    await storages.list(storage, { content: 'backup', ...(vmid === undefined ? {} : { vmid }) })
+  ).map((volume) => ({ ...backupOf(volume), unreadable: volume.unreadable }));
   const wanted = all.filter(
     (candidate) =>
       (type === undefined || candidate.type === type) && (vmid === undefined || candidate.vmid === vmid),
   );
   wanted.sort((a, b) => b.ctime - a.ctime);
   const marks = markBackups(wanted, retention);
-  return wanted.map((backup, index) => ({ ...backup, mark: marks[index] ?? 'keep' }));
+  const uncertain = new Set(wanted.filter(({ unreadable }) => unreadable).map((backup) => backup.vmid));
+  return wanted.map((backup, index) => {
+    const mark = marks[index] ?? 'keep';
+    return { ...backup, mark: mark === 'remove' && uncertain.has(backup.vmid) ? 'keep' : mark };
+  });
 }
 
 /**
@@ -47,6 +58,13 @@ export async function pruneBackups(
   task: Pick<TaskContext, 'log' | 'warn' | 'signal'>,
 ): Promise<void> {
   const marked = await markedBackups(storages, storage, retention, filter);
+  for (const { volid, unreadable } of marked)
+    if (unreadable)
+      task.warn(
+        msg(
+          'backup.pruneUnreadable',
+        )`No backup of this guest is pruned, because '${volid}' cannot be read: ${unreadable}. Repair the storage or remove that backup`,
+      );
   for (const { volid } of marked.filter(({ mark }) => mark === 'remove').reverse()) {
     task.signal.throwIfAborted();
     try {

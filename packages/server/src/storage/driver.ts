@@ -115,6 +115,8 @@ export interface VolumeInfo {
   readonly encrypted?: string;
   /** Time before which the volume cannot be removed, in seconds since the epoch. */
   readonly immutableUntil?: number;
+  /** For a deduplicated backup, why its manifest cannot be read. Its size and attributes are then unknown. */
+  readonly unreadable?: string;
 }
 
 /** Changes to the notes and protection flag of a volume. Omitted fields are left unchanged. */

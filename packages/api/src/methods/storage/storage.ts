@@ -242,6 +242,11 @@ export const volumeList = defineMethod({
         }),
       ),
       encrypted: Optional(Type.String({ description: 'Fingerprint of the key of an encrypted backup.' })),
+      unreadable: Optional(
+        Type.String({
+          description: 'Why the backup cannot be read. Its size and attributes are then unknown (extension).',
+        }),
+      ),
       verification: Optional(
         Type.Object(
           { state: Enum(['ok', 'failed']) },

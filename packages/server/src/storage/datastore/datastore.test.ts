@@ -290,15 +290,15 @@ test('a backup with an unreadable manifest is not removed as unfinished', async 
   const backup = await backUp(100, ['one']);
   await backup.finish();
   await makeUnreadable(join(backup.folder, 'index.json.blob'));
-  await expect(backUp(100, ['two'], 2000)).rejects.toThrow(/ELOOP/);
+  await (await backUp(100, ['two'], 2000)).finish();
   expect(await readdir(backup.folder)).toContain('root.tar.didx');
 });
 
-test('a backup with an unreadable protection marker is not listed as unprotected', async () => {
+test('a backup with an unreadable protection marker is listed as unreadable', async () => {
   const backup = await backUp(100, ['one']);
   await backup.finish();
   await makeUnreadable(join(backup.folder, '.protected'));
-  await expect(listSnapshots(root)).rejects.toThrow(/ELOOP/);
+  expect(await listSnapshots(root)).toMatchObject([{ unreadable: expect.stringMatching(/ELOOP/) }]);
 });
 
 const one = hash(Buffer.from('one'));

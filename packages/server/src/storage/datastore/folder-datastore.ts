@@ -68,10 +68,12 @@ export class FolderDatastore implements Datastore {
     onName?: (name: string) => void,
   ): Promise<NewFolderBackup> {
     const { place: root } = this;
+    const group = (await listSnapshots(root, vmid)).filter((snapshot) => snapshot.type === type);
+    const listed = new Set(group.map(({ name }) => name));
     for (const name of await snapshotFolders(root, vmid))
-      if (name.startsWith(`${type}/`)) await dropUnfinished(root, name);
+      if (name.startsWith(`${type}/`) && !listed.has(name)) await dropUnfinished(root, name);
     // Keep timestamps increasing even if the clock has been set back.
-    const last = (await listSnapshots(root, vmid)).filter((snapshot) => snapshot.type === type).at(-1);
+    const last = group.at(-1);
     const request = { type, vmid, time: Math.max(time, (last?.time ?? 0) + 1) };
     const backup = new NewFolderBackup(
       new ChunkStore(root, this.keys.key),
@@ -150,7 +152,12 @@ export class NewFolderBackup implements NewBackup {
 
   async previous(filename: string): Promise<{ readonly file: Buffer; readonly uuid: string } | undefined> {
     const { last } = this;
-    if (!last || last.verified === 'failed' || last.encrypted !== this.store.key?.fingerprint)
+    if (
+      !last ||
+      last.unreadable ||
+      last.verified === 'failed' ||
+      last.encrypted !== this.store.key?.fingerprint
+    )
       return undefined;
     const folder = join(this.store.root, last.name);
     const file = await readFile(join(folder, filename)).catch(() => undefined);

@@ -5,9 +5,10 @@
 import type { Dirent } from 'node:fs';
 import { readdir, readFile, rm, rmdir, stat, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { messageOf } from '@ryokan/api/errors.ts';
 import { writeFileAtomic } from '../../host/files.ts';
 import { ChunkStore, datastoreOwner } from './chunk-store.ts';
-import { ignoreMissing, unlessDamaged } from './damage.ts';
+import { ignoreMissing } from './damage.ts';
 import {
   decodeManifest,
   encodeManifest,
@@ -35,6 +36,8 @@ export interface SnapshotInfo {
   readonly encrypted?: string;
   /** Time before which the backup cannot be removed, in seconds since the epoch. */
   readonly immutableUntil?: number;
+  /** Why the manifest cannot be read. If set, only the fields derived from the name are reliable. */
+  readonly unreadable?: string;
 }
 
 /** Formats a timestamp for a backup name, such as `2026-01-31T23:59:59Z`. */
@@ -77,16 +80,32 @@ export async function writeManifest(folder: string, manifest: Manifest): Promise
   });
 }
 
-/** Returns undefined if the manifest is missing or corrupt. Rejects on a read error, so that pruning never works from a partial list. */
+/**
+ * Returns undefined if the backup is unfinished. Rejects on a read error, so that a backup whose protection is
+ * unknown cannot be removed.
+ */
 export async function snapshotInfo(root: string, name: string): Promise<SnapshotInfo | undefined> {
   const parts = parseSnapshotName(name);
   if (!parts) return undefined;
   const folder = join(root, name);
   const blob = await readFile(join(folder, manifestFile)).catch(ignoreMissing);
-  const manifest = blob && (await decodeManifest(blob).catch(unlessDamaged));
-  if (!manifest) return undefined;
+  if (!blob) return undefined;
   const isProtected = await stat(join(folder, protectedFile)).catch(ignoreMissing);
-  return { ...parts, name, ...infoFrom(manifest), protected: isProtected !== undefined };
+  return { ...parts, name, ...(await infoFromBlob(blob)), protected: isProtected !== undefined };
+}
+
+/** A corrupt manifest is reported as unreadable, so that the user can see the backup and remove it. */
+export const infoFromBlob = (
+  blob: Buffer,
+): Promise<ReturnType<typeof infoFrom> & Pick<SnapshotInfo, 'unreadable'>> =>
+  decodeManifest(blob)
+    .then(infoFrom)
+    .catch((error: unknown) => ({ size: 0, unreadable: messageOf(error) }));
+
+/** Returns the list entry for a backup that could not be read, so that it hides neither itself nor the others. */
+export function unreadableSnapshot(name: string, error: unknown): SnapshotInfo | undefined {
+  const parts = parseSnapshotName(name);
+  return parts && { ...parts, name, size: 0, protected: false, unreadable: messageOf(error) };
 }
 
 export function infoFrom(
@@ -108,11 +127,11 @@ export function infoFrom(
   };
 }
 
-/** Lists finished backups, optionally only those of one guest. */
+/** Lists finished and unreadable backups, optionally only those of one guest. */
 export async function listSnapshots(root: string, vmid?: number): Promise<SnapshotInfo[]> {
   const found: SnapshotInfo[] = [];
   for (const name of await snapshotFolders(root, vmid)) {
-    const info = await snapshotInfo(root, name);
+    const info = await snapshotInfo(root, name).catch((error: unknown) => unreadableSnapshot(name, error));
     if (info) found.push(info);
   }
   return found;

@@ -35,8 +35,10 @@ export interface RemoteDatastore extends Datastore {
    * no usage figures.
    */
   status(): Promise<{ readonly total: number; readonly used: number; readonly avail: number }>;
-  /** Lists the backups, oldest first. */
+  /** Lists the backups, oldest first, including unreadable ones. */
   list(vmid?: number): Promise<SnapshotInfo[]>;
+  /** Returns undefined if the backup does not exist. Rejects on a read error. */
+  info(name: string): Promise<SnapshotInfo | undefined>;
   remove(name: string): Promise<void>;
   setNotes(name: string, notes: string): Promise<void>;
   protect(name: string, isProtected: boolean): Promise<void>;
@@ -110,10 +112,7 @@ class BackupOnlyDriver implements StorageDriver {
   }
 
   async info(name: string): Promise<VolumeInfo> {
-    const volume = isDeduplicated(name) ? name.slice(prefix.length) : '';
-    const vmid = Number(volume.split('/')[1]);
-    const found = volume === '' ? [] : await this.datastore.list(vmid);
-    const match = found.find((snapshot) => snapshot.name === volume);
+    const match = isDeduplicated(name) ? await this.datastore.info(name.slice(prefix.length)) : undefined;
     if (match) return volumeOf(match);
     throw new RyokanError('not-found', msg('storage.volumeMissing')`volume '${name}' does not exist`);
   }

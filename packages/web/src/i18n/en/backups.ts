@@ -162,6 +162,7 @@ export const backups = {
   'recoveryKey.renewAbout':
     'Node configurations that are already saved can still only be opened with the previous recovery key.',
   'backup.damaged': 'Damaged',
+  'backup.unreadable': 'Unreadable',
   'backup.verify': 'Verify',
   'backup.verifyFailed': 'Failed to start the verification',
   'backupJob.copyTo': 'Copy to a second storage',

@@ -165,6 +165,7 @@ export const backups = {
   'recoveryKey.renewAbout':
     'これまでに保存されたノードの設定を開くには、以前のリカバリキーが引き続き必要です。',
   'backup.damaged': '破損',
+  'backup.unreadable': '読み取り不可',
   'backup.verify': '検証',
   'backup.verifyFailed': '検証を開始できませんでした',
   'backupJob.copyTo': '2 つ目のストレージへのコピー',

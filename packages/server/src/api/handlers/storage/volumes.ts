@@ -145,6 +145,7 @@ function showVolume(volume: Volume): ResultOf<typeof volumeList>[number] {
   if (volume.immutableUntil !== undefined) shown['immutable-until'] = volume.immutableUntil;
   if (encrypted !== undefined) shown.encrypted = encrypted;
   if (verified !== undefined) shown.verification = { state: verified };
+  if (volume.unreadable !== undefined) shown.unreadable = volume.unreadable;
   return shown;
 }
 

@@ -10,6 +10,7 @@ import {
   type StoredBackup,
 } from '../datastore.ts';
 import { FixedIndex } from '../index-file.ts';
+import { manifestFile } from '../manifest.ts';
 import { parseSnapshotName, type SnapshotInfo, snapshotTime } from '../snapshots.ts';
 import type { BackupServerApi } from './api.ts';
 import { NewServerBackup } from './new-backup.ts';
@@ -21,7 +22,9 @@ interface ListedSnapshot {
   readonly 'backup-id': string;
   readonly 'backup-time': number;
   readonly size?: number;
+  /** First line of the notes. */
   readonly comment?: string;
+  readonly files?: readonly { readonly filename: string }[];
   readonly protected?: boolean;
   readonly fingerprint?: string;
   readonly verification?: { readonly state?: 'ok' | 'failed' };
@@ -136,6 +139,11 @@ export class ServerDatastore implements Datastore {
       .sort((a, b) => a.time - b.time);
   }
 
+  async info(name: string): Promise<SnapshotInfo | undefined> {
+    const parts = parseSnapshotName(name);
+    return parts && (await this.list(parts.vmid)).find((snapshot) => snapshot.name === name);
+  }
+
   status(): Promise<DatastoreStatus> {
     return this.api.call(`${this.path}/status`);
   }
@@ -191,13 +199,15 @@ function infoOf(snapshot: ListedSnapshot): SnapshotInfo[] {
   const { 'backup-type': type, 'backup-id': id, 'backup-time': time, size, comment, fingerprint } = snapshot;
   const name = `${type}/${id}/${snapshotTime(time)}`;
   const parts = parseSnapshotName(name);
-  // A snapshot without a size is unfinished.
-  if (!parts || size === undefined) return [];
+  // A snapshot without a size is unfinished, unless it has a manifest that the server could not read.
+  if (!parts || (size === undefined && !snapshot.files?.some(({ filename }) => filename === manifestFile)))
+    return [];
   return [
     {
       ...parts,
       name,
-      size,
+      size: size ?? 0,
+      ...(size === undefined ? { unreadable: 'the server cannot read the manifest' } : {}),
       protected: snapshot.protected === true,
       ...(comment ? { notes: comment } : {}),
       ...(snapshot.verification?.state ? { verified: snapshot.verification.state } : {}),

@@ -156,11 +156,17 @@ test('garbage collection removes nothing when the list of backups is incomplete'
   expect(chunks()).toBe(1);
 });
 
-test('listing fails when a manifest cannot be read', async () => {
+test('lists a backup whose manifest cannot be read as unreadable, next to the others', async () => {
   const store = datastore();
-  await (await backUp(store, ['one'])).finish();
-  fault = { match: 'index.json', status: 403, body: '' };
-  await expect(store.list()).rejects.toThrow(/403/);
+  const first = await backUp(store, ['one']);
+  await first.finish();
+  await (await backUp(store, ['two'])).finish();
+  fault = { match: '40Z/index.json', status: 403, body: '' };
+  expect((await store.list()).map(({ unreadable }) => unreadable)).toEqual([
+    expect.stringMatching(/403/),
+    undefined,
+  ]);
+  await expect(store.info(first.name)).rejects.toThrow(/403/);
 });
 
 const firstChunkKey = () => [...objects.keys()].find((key) => key.includes('/.chunks/')) ?? '';

@@ -6,9 +6,10 @@
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { mapConcurrent } from '../../../util/map-concurrent.ts';
 import { decodeBlob, encodeBlob, minBlobBytes } from '../blob.ts';
 import { openChunk } from '../chunk-store.ts';
-import { damagedFolder, missingChunk, unlessDamaged } from '../damage.ts';
+import { damagedFolder, missingChunk } from '../damage.ts';
 import type { DatastoreKeys } from '../data-key.ts';
 import type {
   Datastore,
@@ -20,14 +21,13 @@ import type {
 import { zeroChunkDigests } from '../folder-datastore.ts';
 import { digestsIn } from '../index-file.ts';
 import {
-  decodeManifest,
   encodeManifest,
   manifestFile,
   type OpenedManifest,
   openManifest,
   requireValidIndex,
 } from '../manifest.ts';
-import { infoFrom, parseSnapshotName, type SnapshotInfo } from '../snapshots.ts';
+import { infoFromBlob, parseSnapshotName, type SnapshotInfo, unreadableSnapshot } from '../snapshots.ts';
 import type { ObjectStore } from './client.ts';
 import { chunkKey, NewBucketBackup } from './new-backup.ts';
 
@@ -44,6 +44,8 @@ const startedMarkerFile = '.begun';
 const protectedFile = '.protected';
 /** Marker file indicating that backups were removed since the last garbage collection. */
 const gcNeededMarkerFile = '.collect';
+
+const listConcurrency = 8;
 
 export class BucketDatastore implements Datastore {
   readonly isTarget = true;
@@ -164,20 +166,35 @@ export class BucketDatastore implements Datastore {
     });
   }
 
-  /** Returns the backups, oldest first. */
+  /** Returns the backups, oldest first, including unreadable ones. */
   async list(vmid?: number): Promise<SnapshotInfo[]> {
-    const found: SnapshotInfo[] = [];
     const places = vmid === undefined ? ['vm/', 'ct/'] : [`vm/${vmid}/`, `ct/${vmid}/`];
-    for (const place of places)
-      for (const [name, files] of await this.listBackupFiles(place)) {
-        const parts = parseSnapshotName(name);
-        if (!parts || !files.has(manifestFile)) continue;
-        const blob = await this.get(`${name}/${manifestFile}`);
-        const manifest = blob && (await decodeManifest(blob).catch(unlessDamaged));
-        if (manifest)
-          found.push({ ...parts, name, ...infoFrom(manifest), protected: files.has(protectedFile) });
-      }
-    return found.sort((a, b) => a.time - b.time);
+    const backups = (await Promise.all(places.map((place) => this.listBackupFiles(place)))).flatMap(
+      (group) => [...group],
+    );
+    const found: (SnapshotInfo | undefined)[] = [];
+    await mapConcurrent(backups.length, listConcurrency, async (number) => {
+      const [name, files] = backups[number] as (typeof backups)[number];
+      found[number] = await this.readInfo(name, files).catch((error: unknown) =>
+        unreadableSnapshot(name, error),
+      );
+    });
+    return found.filter((info) => info !== undefined).sort((a, b) => a.time - b.time);
+  }
+
+  async info(name: string): Promise<SnapshotInfo | undefined> {
+    const files = (await this.listBackupFiles(`${name}/`)).get(name);
+    return files && this.readInfo(name, files);
+  }
+
+  private async readInfo(
+    name: string,
+    files: ReadonlyMap<string, unknown>,
+  ): Promise<SnapshotInfo | undefined> {
+    const parts = parseSnapshotName(name);
+    const blob = files.has(manifestFile) ? await this.get(`${name}/${manifestFile}`) : undefined;
+    if (!parts || !blob) return undefined;
+    return { ...parts, name, ...(await infoFromBlob(blob)), protected: files.has(protectedFile) };
   }
 
   async remove(name: string): Promise<void> {

@@ -60,4 +60,5 @@ export const volumeOf = ({ name, type, vmid, time, size, notes, ...info }: Snaps
   ...(info.verified === undefined ? {} : { verified: info.verified }),
   ...(info.immutableUntil === undefined ? {} : { immutableUntil: info.immutableUntil }),
   ...(info.encrypted === undefined ? {} : { encrypted: info.encrypted }),
+  ...(info.unreadable === undefined ? {} : { unreadable: info.unreadable }),
 });

@@ -180,6 +180,8 @@ export const backup = {
     '保持ポリシーによりバックアップは最大 {0} 個で、remove=0 のため古いバックアップは削除されません。1 つ削除するか、remove=0 を指定せずにバックアップしてください。',
   'backup.transferred': '{0} を {1} 秒で転送しました ({2})',
   'backup.twoSchedules': 'schedule と starttime はどちらか一方を指定してください',
+  'backup.pruneUnreadable':
+    '「{0}」を読み取れないため、このゲストの古いバックアップは削除しません: {1}。ストレージを修復するか、そのバックアップを削除してください',
   'backup.unknownFileSystem':
     'このファイルシステムは読み取れません。対応しているのは ext2 から ext4、XFS、btrfs、NTFS、FAT、APFS、HFS+、SquashFS です。代わりに、バックアップから仮想マシンを起動してください (live-restore)。',
   'backup.triesSuspend': '代わりにモード「suspend」を使用します',

@@ -218,6 +218,11 @@ function useColumns(): Column<Volume>[] {
             </Badge>
           ) : null}
           {volume.verification?.state === 'failed' ? <Badge tone="bad">{t('backup.damaged')}</Badge> : null}
+          {volume.unreadable ? (
+            <Badge tone="bad" title={volume.unreadable}>
+              {t('backup.unreadable')}
+            </Badge>
+          ) : null}
         </>
       ),
     },
