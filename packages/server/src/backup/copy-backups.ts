@@ -31,8 +31,10 @@ export interface BackupCopyRequest {
 
 /** A local or remote source of backups to copy. */
 export interface CopySource {
-  list(): Promise<readonly Pick<SnapshotInfo, 'name' | 'type' | 'vmid' | 'time' | 'notes'>[]>;
+  list(): Promise<readonly Pick<SnapshotInfo, 'name' | 'type' | 'vmid' | 'time'>[]>;
   open(name: string): Promise<StoredBackup>;
+  /** Returns the complete notes of a backup. The list of a backup server has only their first line. */
+  info(name: string): Promise<{ readonly notes?: string } | undefined>;
 }
 
 /** Throws unless source and target are different storages that both support deduplicated backups. */
@@ -80,6 +82,7 @@ export async function copyBackups(
     {
       list: async () => (await storage.list(request.from, { content: 'backup' })).flatMap(snapshotInfoOf),
       open: (name) => datastore.open(name),
+      info: (name) => storage.info(formatVolumeId(request.from, `backup/${name}`)),
     },
     request,
     task,
@@ -114,7 +117,7 @@ async function copyFrom(
     try {
       const onProgress = (part: number) => task.progress((number + part) / missing.length, volid);
       const stored = await copyOne(source, backup, to, target, { ...task, progress: onProgress });
-      const { notes } = backup;
+      const notes = (await source.info(backup.name))?.notes;
       if (notes) await storages.setAttributes(formatVolumeId(to, `backup/${backup.name}`), { notes });
       task.keep();
       task.log(msg('backup.copied')`copied '${volid}' to storage '${to}': ${readableSize(stored)} new`);
@@ -137,11 +140,11 @@ async function copyFrom(
   );
 }
 
-function snapshotInfoOf({ volid, notes }: Volume) {
+function snapshotInfoOf({ volid }: Volume) {
   const { name } = parseVolumeId(volid);
   const own = isDeduplicated(name) ? name.slice('backup/'.length) : '';
   const parts = parseSnapshotName(own);
-  return parts ? [{ ...parts, name: own, ...(notes === undefined ? {} : { notes }) }] : [];
+  return parts ? [{ ...parts, name: own }] : [];
 }
 
 /** Copies a single backup and returns the number of bytes that were new to the target. */

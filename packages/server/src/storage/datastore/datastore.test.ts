@@ -120,7 +120,7 @@ test('stores a copy of the encryption key that the private master key can decryp
   await writeFile(master, privateKey.export({ type: 'pkcs8', format: 'pem' }));
   const { stdout } = await run('openssl', ['pkeyutl', '-decrypt', '-inkey', master, '-in', file]);
   expect(parseKeyFile(stdout).fingerprint).toBe(key.fingerprint);
-});
+}, 60_000);
 
 test('keeps the immutability deadline of a backup after its manifest is updated', async () => {
   const store = new FolderDatastore(root, { immutableDays: 3 });

@@ -4,7 +4,7 @@ import { chown, mkdir, readFile, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { errorCode, syncFolder, writeFileAtomic } from '../../host/files.ts';
 import { mapConcurrent } from '../../util/map-concurrent.ts';
-import { decodeBlob, encodeBlob } from './blob.ts';
+import { encodeBlob } from './blob.ts';
 import { ChunkStore, datastoreOwner } from './chunk-store.ts';
 import { ignoreMissing } from './damage.ts';
 import type { DataKey, DatastoreKeys } from './data-key.ts';
@@ -26,6 +26,7 @@ import {
   manifestFile,
   newManifest,
   openManifest,
+  readBlob,
   requireValidIndex,
 } from './manifest.ts';
 import { assertNoChunkLost } from './quarantine.ts';
@@ -232,9 +233,8 @@ class FolderBackup implements StoredBackup {
     return this.store.key;
   }
 
-  async blob(name: string): Promise<Buffer | undefined> {
-    const blob = await readFile(this.path(`${name}.blob`)).catch(ignoreMissing);
-    return blob && decodeBlob(blob, this.store.key);
+  blob(name: string): Promise<Buffer | undefined> {
+    return readBlob(this, name, (filename) => readFile(this.path(filename)).catch(ignoreMissing));
   }
 
   async index(filename: string): Promise<Buffer> {

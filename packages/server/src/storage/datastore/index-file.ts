@@ -152,6 +152,10 @@ export class DynamicIndex {
 export const uuidOf = (file: Buffer): string =>
   file.subarray(headerOffsets.uuid, headerOffsets.uuid + 16).toString('hex');
 
+/** Returns the disk size that a fixed index file records, or undefined if the file is too short. */
+export const sizeInHeader = (file: Buffer): number | undefined =>
+  file.length < headerSize ? undefined : Number(file.readBigUInt64LE(headerOffsets.size));
+
 /**
  * Yields the chunk digests of a fixed or dynamic index file, for callers that only need to know which chunks
  * are in use.

@@ -7,6 +7,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { decodeBlob, encodeBlob } from './blob.ts';
 import { DamageError } from './damage.ts';
 import type { DataKey, DatastoreKeys } from './data-key.ts';
+import { sha256, sizeInHeader } from './index-file.ts';
 
 export const manifestFile = 'index.json.blob';
 
@@ -126,18 +127,46 @@ function canonicalJson(value: unknown): string {
   return `{${parts.join(',')}}`;
 }
 
-/**
- * Returns the index file if its checksum matches its manifest entry. Throws if the file is missing or does
- * not match.
- */
+/** Returns the index file if it matches its manifest entry. Throws if the file is missing or does not match. */
 export function requireValidIndex(
   files: readonly ManifestEntry[],
   filename: string,
   file: Buffer | undefined,
 ): Buffer {
   const entry = files.find((candidate) => candidate.filename === filename);
-  if (entry && file?.subarray(32, 64).toString('hex') === entry.csum) return file;
-  throw new DamageError(
+  if (!entry || !file) throw missingFile(filename);
+  // The checksum of a fixed index does not cover the disk size.
+  const hasSize = !filename.endsWith('.fidx') || sizeInHeader(file) === entry.size;
+  if (hasSize && file.subarray(32, 64).toString('hex') === entry.csum) return file;
+  throw mismatchedFile(filename);
+}
+
+/**
+ * Returns the content of a blob, or undefined if the manifest does not list it. Rejects if the file that
+ * `load` returns is missing or is not the one in the manifest.
+ */
+export async function readBlob(
+  { files, key }: { readonly files: readonly ManifestEntry[]; readonly key?: DataKey | undefined },
+  name: string,
+  load: (filename: string) => Promise<Buffer | undefined>,
+): Promise<Buffer | undefined> {
+  const entry = files.find(({ filename }) => filename === `${name}.blob`);
+  if (!entry) return undefined;
+  const blob = await load(entry.filename);
+  if (!blob) throw missingFile(entry.filename);
+  // Some third-party clients leave the checksum of a blob empty.
+  if (entry.csum && sha256(blob).toString('hex') !== entry.csum) throw mismatchedFile(entry.filename);
+  return decodeBlob(blob, key);
+}
+
+const missingFile = (filename: string) =>
+  new DamageError(
     msg('backup.indexMissing')`The backup is damaged: '${filename}' is missing. Restore another backup`,
   );
-}
+
+const mismatchedFile = (filename: string) =>
+  new DamageError(
+    msg(
+      'backup.fileMismatch',
+    )`The backup is damaged: '${filename}' does not match the manifest. Restore another backup`,
+  );

@@ -1,6 +1,6 @@
-import { volumeList, volumeUpdate } from '@ryokan/api/methods/storage/storage.ts';
+import { volumeInfo, volumeList, volumeUpdate } from '@ryokan/api/methods/storage/storage.ts';
 import { useState } from 'react';
-import { invalidate } from '../../api/query.ts';
+import { invalidate, useCall } from '../../api/query.ts';
 import { api } from '../../api/session.ts';
 import { type Volume, volumeName } from '../../api/volumes.ts';
 import { AreaField } from '../../forms/fields.tsx';
@@ -16,16 +16,19 @@ export default function VolumeNotesDialog(props: {
 }) {
   const t = useT();
   const { node, storage, volume } = props;
-  const [notes, setNotes] = useState(volume.notes ?? '');
+  // The list of a backup server has only the first line of the notes, and saving that would drop the rest.
+  const stored = useCall(volumeInfo, { node, storage, volume: volume.volid }, { staleTime: 0 });
+  const [edited, setNotes] = useState<string>();
+  const notes = edited ?? stored.data?.notes ?? volume.notes ?? '';
   return (
     <FormDialog
       title={t('content.notesOf', { name: volumeName(volume.volid) })}
       submit={t('action.save')}
-      ready
+      ready={!stored.isPending}
       onClose={props.onClose}
       onSubmit={async () => {
         await api.call(volumeUpdate, { node, storage, volume: volume.volid, notes });
-        await invalidate(volumeList);
+        await Promise.all([invalidate(volumeList), invalidate(volumeInfo)]);
       }}
     >
       <AreaField id="volume-notes" label={t('notes.title')} value={notes} onChange={setNotes} />

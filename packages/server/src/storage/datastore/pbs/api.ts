@@ -34,8 +34,10 @@ export interface ServerCall {
   readonly body?: Buffer;
 }
 
-const responseTimeoutMs = 30_000;
+/** The timeouts of proxmox-backup-client. Listing a large datastore on hard disks takes this long. */
+const responseTimeoutMs = 120_000;
 const connectTimeoutMs = 10_000;
+const keepAliveDelayMs = 120_000;
 const maxResponseBytes = 64 * 1024 ** 2;
 /** Tickets are valid for two hours. They are cached for one hour. */
 const ticketCacheMs = 3_600_000;
@@ -192,6 +194,14 @@ export function serverError({ server }: BackupServer, cause: unknown): RyokanErr
   );
 }
 
+/** Returns true if the error from `serverError` means that the request may succeed on a new connection. */
+export function isConnectionFailure(error: unknown): boolean {
+  if (!(error instanceof RyokanError)) return false;
+  const { cause } = error;
+  // A reverse proxy answers with these statuses while the server restarts.
+  return !(cause instanceof BackupServerHttpError) || [502, 503, 504].includes(cause.status);
+}
+
 const hostOf = (server: string): string => server.replace(/^\[|\]$/g, '');
 
 class ServerAgent extends Agent {
@@ -242,6 +252,8 @@ function open(
     clearTimeout(timer);
     socket.off('error', fail);
     socket.setNoDelay(true);
+    // Detects a lost server during a request that has no timeout.
+    socket.setKeepAlive(true, keepAliveDelayMs);
     done(null, socket);
   });
 }

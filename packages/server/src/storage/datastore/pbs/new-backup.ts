@@ -22,8 +22,8 @@ import {
 import { snapshotTime } from '../snapshots.ts';
 import type { ServerSession } from './session.ts';
 
-/** Maximum number of digests per request. The request body is limited to 512 KiB. */
-const maxDigestsPerRequest = 2048;
+/** A digest and its offset take up to 84 bytes, and servers before 3.4 accept only bodies below 64 KiB. */
+const maxDigestsPerRequest = 512;
 /** Manifest field that holds the backup's UUID, next to the fields that the server maintains. */
 const uuidField = 'ryokan-uuid';
 
@@ -95,7 +95,8 @@ export class NewServerBackup implements NewBackup {
     const unprotected = { [uuidField]: this.uuid };
     const manifest = newManifest({ ...this.wish, files: this.files, key: this.key, unprotected });
     await this.sendBlob(manifestFile, await encodeManifest(manifest));
-    await this.session.change('POST', 'finish');
+    // The server syncs its whole file system first, which can take any amount of time.
+    await this.session.change('POST', 'finish', { idleTimeoutMs: 0 });
   }
 
   close(): void {

@@ -1,20 +1,28 @@
 /**
  * Tests backup and restore against a mock that implements the Proxmox Backup Server protocol. See
  * server-testbed.ts.
+ *
+ * @module-tag safety
  */
+import { randomBytes } from 'node:crypto';
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
+import { afterAll, beforeAll, beforeEach, expect, test, vi } from 'vitest';
 import { run } from '../../../host/process/exec.ts';
+import { encodeBlob } from '../blob.ts';
 import { copyBackup } from '../copy.ts';
 import { DataKey } from '../data-key.ts';
 import { addChunk, addZeros, type NewBackup } from '../datastore.ts';
 import { FolderDatastore } from '../folder-datastore.ts';
 import { chunkSize, DynamicIndex, FixedIndex } from '../index-file.ts';
+import { decodeManifest, encodeManifest } from '../manifest.ts';
 import { BackupServerApi, type BackupServerLogin } from './api.ts';
 import { ServerDatastore } from './server-datastore.ts';
 import { TestBackupServer, type TestCredentials } from './server-testbed.ts';
+
+// Client and server share one thread, and both hash and encrypt every chunk.
+vi.setConfig({ testTimeout: 60_000 });
 
 let credentials: TestCredentials;
 let server: TestBackupServer;
@@ -47,7 +55,11 @@ function datastore({ login, key, ...overrides }: DatastoreOptions = {}): ServerD
     { server: '127.0.0.1', port: server.port, fingerprint },
     login ?? { username: server.token, password: server.secret },
   );
-  return new ServerDatastore(api, { store: 'store', key });
+  return new ServerDatastore(api, {
+    store: 'store',
+    key,
+    retries: { budgetMs: 10_000, sleep: async () => {} },
+  });
 }
 
 /** Returns the chunks of a test disk: a full data chunk, a zero chunk and a short data chunk. */
@@ -103,9 +115,7 @@ test.each([undefined, DataKey.create()])(
     expect(index.zeroDigests(backup).has(index.digest(1).toString('hex'))).toBe(true);
     // A guest that runs directly from its backup must survive a server restart.
     server.dropConnections();
-    await expect
-      .poll(() => backup.chunk(index.digest(2).toString('hex')).then(String, () => ''), { timeout: 5000 })
-      .toBe('the end a');
+    expect(String(await backup.chunk(index.digest(2).toString('hex')))).toBe('the end a');
     backup.close();
   },
 );
@@ -118,10 +128,11 @@ test('discards an unfinished backup on disconnect and allows a new backup to sta
   await expect.poll(() => server.snapshots.length).toBe(0);
   await fill(await store.begin({ type: 'vm', vmid: 100, time: 1_700_000_000 }), disk('a'));
   const [created] = await store.list();
-  await store.setNotes(created?.name ?? '', '日本語');
+  await store.setNotes(created?.name ?? '', '日本語\nsecond line');
   await store.protect(created?.name ?? '', true);
   await store.writeLog(created?.name ?? '', 'all went well');
   expect(await store.list()).toMatchObject([{ notes: '日本語', protected: true }]);
+  expect(await store.info(created?.name ?? '')).toMatchObject({ notes: '日本語\nsecond line' });
   await expect(store.remove(created?.name ?? '')).rejects.toThrow(/protected/);
   await store.protect(created?.name ?? '', false);
   await store.remove(created?.name ?? '');
@@ -171,4 +182,56 @@ test('accepts a password login and rejects a wrong password or an untrusted cert
   await expect(datastore({ fingerprint: undefined }).status()).rejects.toThrow(/not trusted.*fingerprint/);
   const other = server.fingerprint.replace(/^../, (first) => (first === '00' ? '11' : '00'));
   await expect(datastore({ fingerprint: other }).status()).rejects.toThrow(/expected/);
+});
+
+const request = { type: 'vm', vmid: 100, time: 1_700_000_000 } as const;
+
+test('sends the index of a large disk in requests that a server before 3.4 accepts', async () => {
+  const backup = await datastore().begin(request);
+  const index = new FixedIndex(2000 * chunkSize);
+  const target = await backup.beginIndex('drive-scsi0.img', index.size);
+  const { digest } = await addZeros(target, chunkSize);
+  for (let chunk = 0; chunk < index.count; chunk++) index.set(chunk, digest);
+  await target.finish(index);
+  await backup.finish();
+  backup.close();
+  expect(await datastore().list()).toMatchObject([{ name: backup.name }]);
+});
+
+test('uploads 8 incompressible chunks at the same time', async () => {
+  const backup = await datastore().begin(request);
+  const target = await backup.beginIndex('drive-scsi0.img', 8 * chunkSize);
+  await Promise.all(Array.from({ length: 8 }, () => addChunk(target, randomBytes(chunkSize))));
+  backup.close();
+  expect(server.uploads).toBe(8);
+});
+
+test('repeats a download that is cut off, and never reports it as a refusal or as damage', async () => {
+  const created = await datastore().begin(request);
+  await fill(created, disk('a'));
+  const backup = await datastore().open(created.name);
+  const digest = FixedIndex.decode(await backup.index('drive-scsi0.img.fidx'))
+    .digest(2)
+    .toString('hex');
+  server.cutOffDownloads = 2;
+  expect(String(await backup.chunk(digest))).toBe('the end a');
+  server.cutOffDownloads = 100;
+  await expect(backup.chunk(digest)).rejects.toThrow(/in the middle of the answer/);
+  backup.close();
+});
+
+test('rejects a replaced blob, a changed disk size and a removed signature', async () => {
+  const store = datastore({ key: DataKey.create() });
+  const created = await store.begin(request);
+  await fill(created, disk('a'));
+  const files = server.snapshots[0]?.files ?? new Map<string, Buffer>();
+  files.set('qemu-server.conf.blob', await encodeBlob(Buffer.from('name: other\n')));
+  files.get('drive-scsi0.img.fidx')?.writeBigUInt64LE(BigInt(2 * chunkSize + 1), 64);
+  const backup = await store.open(created.name);
+  await expect(backup.blob('qemu-server.conf')).rejects.toThrow(/does not match/);
+  await expect(backup.index('drive-scsi0.img.fidx')).rejects.toThrow(/does not match/);
+  backup.close();
+  const manifest = await decodeManifest(files.get('index.json.blob') as Buffer);
+  files.set('index.json.blob', await encodeManifest({ ...manifest, signature: null }));
+  await expect(store.open(created.name)).rejects.toThrow(/signature/);
 });

@@ -1,10 +1,11 @@
 /** Reads a backup from a Proxmox Backup Server. */
-import { decodeBlob } from '../blob.ts';
+import { Backoff, type RetryPolicy } from '../backoff.ts';
 import { openChunk } from '../chunk-store.ts';
 import type { DataKey, DatastoreKeys } from '../data-key.ts';
 import type { StoredBackup } from '../datastore.ts';
 import { zeroChunkDigests } from '../folder-datastore.ts';
-import { type ManifestEntry, manifestFile, openManifest, requireValidIndex } from '../manifest.ts';
+import { type ManifestEntry, manifestFile, openManifest, readBlob, requireValidIndex } from '../manifest.ts';
+import { isConnectionFailure } from './api.ts';
 import type { ServerSession } from './session.ts';
 
 export class ServerBackup implements StoredBackup {
@@ -13,10 +14,12 @@ export class ServerBackup implements StoredBackup {
    * downloaded.
    */
   private readonly indexes = new Set<string>();
+  private isClosed = false;
 
   private constructor(
     private session: ServerSession,
     private readonly connect: () => Promise<ServerSession>,
+    private readonly retries: RetryPolicy,
     readonly name: string,
     readonly files: readonly ManifestEntry[],
     readonly key: DataKey | undefined,
@@ -26,28 +29,27 @@ export class ServerBackup implements StoredBackup {
     connect: () => Promise<ServerSession>,
     name: string,
     keys: DatastoreKeys,
+    retries: RetryPolicy,
   ): Promise<ServerBackup> {
     const session = await connect();
     try {
       const blob = await session.get('download', { 'file-name': manifestFile });
       const { manifest, key } = await openManifest(blob, keys);
-      return new ServerBackup(session, connect, name, manifest.files, key);
+      return new ServerBackup(session, connect, retries, name, manifest.files, key);
     } catch (error) {
       session.close();
       throw error;
     }
   }
 
-  async blob(name: string): Promise<Buffer | undefined> {
-    const filename = `${name}.blob`;
-    if (!this.files.some((entry) => entry.filename === filename)) return undefined;
-    return decodeBlob(await this.get('download', { 'file-name': filename }), this.key);
+  blob(name: string): Promise<Buffer | undefined> {
+    return readBlob(this, name, (filename) => this.get('download', { 'file-name': filename }));
   }
 
   async index(filename: string): Promise<Buffer> {
     const exists = this.files.some((entry) => entry.filename === filename);
     const file = exists ? await this.get('download', { 'file-name': filename }) : undefined;
-    this.indexes.add(filename);
+    if (exists) this.indexes.add(filename);
     return requireValidIndex(this.files, filename, file);
   }
 
@@ -60,16 +62,28 @@ export class ServerBackup implements StoredBackup {
   }
 
   close(): void {
+    this.isClosed = true;
     this.session.close();
   }
 
   /**
-   * Sends a GET request, reconnecting first if the connection was lost. A guest may run from this backup for
-   * hours.
+   * Sends a GET request, and repeats it on a new connection if the connection fails. A guest may run from this
+   * backup for hours.
    */
   private async get(call: string, query: Readonly<Record<string, string>>): Promise<Buffer> {
-    if (this.session.isClosed) await this.reconnect();
-    return this.session.get(call, query);
+    for (const backoff = new Backoff(this.retries); ; ) {
+      let { session } = this;
+      try {
+        if (session.isClosed && !this.isClosed) await this.reconnect();
+        session = this.session;
+        return await session.get(call, query);
+      } catch (error) {
+        if (this.isClosed || !isConnectionFailure(error)) throw error;
+        // After a timeout, the connection still looks open.
+        session.close();
+        if (!(await backoff.wait())) throw error;
+      }
+    }
   }
 
   private reconnecting: Promise<void> | undefined;
@@ -77,8 +91,12 @@ export class ServerBackup implements StoredBackup {
   private reconnect(): Promise<void> {
     this.reconnecting ??= (async () => {
       const session = await this.connect();
-      for (const index of this.indexes) await session.get('download', { 'file-name': index });
-      this.session = session;
+      try {
+        for (const index of this.indexes) await session.get('download', { 'file-name': index });
+        this.session = session;
+      } finally {
+        if (this.session !== session || this.isClosed) session.close();
+      }
     })().finally(() => {
       this.reconnecting = undefined;
     });

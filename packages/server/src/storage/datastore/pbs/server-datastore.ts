@@ -1,5 +1,6 @@
 /** Datastore implementation backed by one namespace of a Proxmox Backup Server datastore. */
 import type { RyokanError } from '@ryokan/api/errors.ts';
+import { type RetryPolicy, transferRetries } from '../backoff.ts';
 import { encodeBlob } from '../blob.ts';
 import type { DatastoreKeys } from '../data-key.ts';
 import {
@@ -42,6 +43,7 @@ export interface DatastoreStatus {
 export interface ServerDatastoreOptions extends DatastoreKeys {
   readonly store: string;
   readonly namespace?: string | undefined;
+  readonly retries?: RetryPolicy;
 }
 
 export class ServerDatastore implements Datastore {
@@ -73,7 +75,12 @@ export class ServerDatastore implements Datastore {
 
   open(name: string): Promise<StoredBackup> {
     const query = { store: this.options.store, ns: this.options.namespace, ...this.queryOf(name) };
-    return ServerBackup.open(() => ServerSession.open(this.api, 'reader', query), name, this.options);
+    return ServerBackup.open(
+      () => ServerSession.open(this.api, 'reader', query),
+      name,
+      this.options,
+      this.options.retries ?? transferRetries,
+    );
   }
 
   /** Does nothing, because the server removes an unfinished backup when its connection closes. */
@@ -141,7 +148,12 @@ export class ServerDatastore implements Datastore {
 
   async info(name: string): Promise<SnapshotInfo | undefined> {
     const parts = parseSnapshotName(name);
-    return parts && (await this.list(parts.vmid)).find((snapshot) => snapshot.name === name);
+    const listed = parts && (await this.list(parts.vmid)).find((snapshot) => snapshot.name === name);
+    if (!listed || listed.unreadable) return listed;
+    // The list contains only the first line of the notes.
+    const query = { ns: this.options.namespace, ...this.queryOf(name) };
+    const notes = await this.api.call<unknown>(`${this.path}/notes`, { query });
+    return typeof notes === 'string' && notes !== '' ? { ...listed, notes } : listed;
   }
 
   status(): Promise<DatastoreStatus> {

@@ -65,6 +65,8 @@ export class TestBackupServer {
   readonly chunks = new Map<string, Buffer>();
   /** Number of chunks uploaded by clients, including chunks that the server already had. */
   uploads = 0;
+  /** Number of upcoming chunk downloads whose connection ends halfway through the response. */
+  cutOffDownloads = 0;
   readonly token = 'backup@pbs!ryokan';
   readonly secret = 'a token: with / signs';
   readonly user = 'backup@pbs';
@@ -150,6 +152,7 @@ export class TestBackupServer {
     }
     const snapshot = this.find(values);
     assertRequest(snapshot, 'snapshot does not exist', 404);
+    if (endpoint === 'notes' && verb === 'GET') return notes.get(snapshot) ?? '';
     if (endpoint === 'snapshots') {
       assertRequest(!snapshot.protected, 'snapshot is protected');
       this.snapshots.splice(this.snapshots.indexOf(snapshot), 1);
@@ -182,7 +185,7 @@ export class TestBackupServer {
       const session = kind === 'backup' ? this.beginBackup(searchParams) : this.beginReading(searchParams);
       const answer = `HTTP/1.1 101 Switching Protocols\r\nConnection: upgrade\r\nUpgrade: ${protocol}\r\n\r\n`;
       if (head.length > 0) socket.unshift(head);
-      socket.write(answer, () => setImmediate(() => serve(socket, session)));
+      socket.write(answer, () => setImmediate(() => serve(socket, session, this)));
     } catch (error) {
       refuseWith(error instanceof HttpError ? error.status : 500, (error as Error).message);
     }
@@ -224,8 +227,11 @@ export class TestBackupServer {
   }
 }
 
-function serve(socket: Duplex, session: Session): void {
-  const http = performServerHandshake(socket, { settings: { initialWindowSize: 32 * mib } });
+function serve(socket: Duplex, session: Session, server: TestBackupServer): void {
+  const http = performServerHandshake(socket, {
+    maxSessionMemory: 1000,
+    settings: { initialWindowSize: 32 * mib },
+  });
   http.on('error', () => {});
   http.on('close', () => session.end());
   http.on('stream', (stream, headers) => {
@@ -236,6 +242,11 @@ function serve(socket: Duplex, session: Session): void {
       const url = new URL(String(headers[':path']), 'https://server');
       const body = Buffer.concat(parts);
       const isJson = headers['content-type'] === 'application/json';
+      if (isJson && body.length >= 64 * 1024) {
+        // This is the limit of versions before 3.4.
+        stream.respond({ ':status': 400 });
+        return void stream.end('Request body too large');
+      }
       session
         .call(
           `${headers[':method']} ${url.pathname.slice(1)}`,
@@ -244,9 +255,16 @@ function serve(socket: Duplex, session: Session): void {
         )
         .then((answer) => {
           stream.respond({ ':status': 200 });
+          if (url.pathname === '/chunk' && server.cutOffDownloads > 0) {
+            server.cutOffDownloads--;
+            return void stream.write((answer as Buffer).subarray(0, 14), () =>
+              setTimeout(() => server.dropConnections(), 20),
+            );
+          }
           stream.end(Buffer.isBuffer(answer) ? answer : JSON.stringify({ data: answer ?? null }));
         })
         .catch((error: unknown) => {
+          if (stream.destroyed) return;
           stream.respond({ ':status': error instanceof HttpError ? error.status : 500 });
           stream.end(String((error as Error).message));
         });
@@ -471,7 +489,7 @@ const toListEntry = (snapshot: Snapshot) => ({
   ...(snapshot.finished
     ? { size: [...snapshot.files.values()].reduce((sum, file) => sum + file.length, 0) }
     : {}),
-  ...(notes.has(snapshot) ? { comment: notes.get(snapshot) } : {}),
+  ...(notes.has(snapshot) ? { comment: String(notes.get(snapshot)).split('\n')[0] } : {}),
   ...(keys.get(snapshot) === undefined ? {} : { fingerprint: keys.get(snapshot) }),
   files: [...snapshot.files.keys()].map((filename) => ({ filename })),
 });

@@ -12,8 +12,14 @@ const protocols = {
 
 /** HTTP/2 receive window in bytes, large enough to keep several chunks in flight. */
 const windowSize = 64 * 1024 ** 2;
-/** Idle timeout for a request in ms. */
-const idleTimeoutMs = 120_000;
+/**
+ * Node.js counts queued uploads against this limit, and resets new streams above it. The default of 10 MB is
+ * less than three chunks.
+ */
+const maxSessionMegabytes = 2048;
+const readTimeoutMs = 120_000;
+/** On a slow link, a write shows no activity while the uploads ahead of it are sent. */
+const writeTimeoutMs = 1_800_000;
 const maxResponseBytes = 1024 ** 3;
 
 export type SessionQuery = Readonly<Record<string, string | number | undefined>>;
@@ -23,6 +29,8 @@ interface SessionCall {
   readonly body?: Buffer;
   /** Parameters sent as a JSON body because they are too large for the query string. */
   readonly json?: object;
+  /** 0 disables the timeout. */
+  readonly idleTimeoutMs?: number;
 }
 
 export class ServerSession {
@@ -44,6 +52,7 @@ export class ServerSession {
       const socket = await api.upgrade(`/${kind}${queryOf(query)}`, protocols[kind]);
       const http = connect(`https://${api.target.server}`, {
         createConnection: () => socket,
+        maxSessionMemory: maxSessionMegabytes,
         settings: { initialWindowSize: windowSize, enablePush: false },
       });
       // Session errors are reported through the individual requests.
@@ -62,7 +71,7 @@ export class ServerSession {
   }
 
   async get(name: string, query: SessionQuery): Promise<Buffer> {
-    return this.send('GET', name, { query });
+    return this.send('GET', name, { query, idleTimeoutMs: readTimeoutMs });
   }
 
   /** Sends a POST or PUT request and returns the `data` field of the response. */
@@ -75,7 +84,11 @@ export class ServerSession {
     this.http.destroy();
   }
 
-  private send(method: string, name: string, { query = {}, body, json }: SessionCall): Promise<Buffer> {
+  private send(
+    method: string,
+    name: string,
+    { query = {}, body, json, idleTimeoutMs = writeTimeoutMs }: SessionCall,
+  ): Promise<Buffer> {
     const content = json ? Buffer.from(JSON.stringify(json)) : body;
     return new Promise<Buffer>((resolve, reject) => {
       const type = json ? 'application/json' : 'application/octet-stream';
@@ -89,10 +102,14 @@ export class ServerSession {
       );
       let status = 0;
       let length = 0;
+      let announcedLength: number | undefined;
       const parts: Buffer[] = [];
-      stream.setTimeout(idleTimeoutMs, () => stream.close(constants.NGHTTP2_CANCEL));
+      stream.setTimeout(idleTimeoutMs, () =>
+        stream.destroy(new Error(`no answer within ${idleTimeoutMs / 1000} s`)),
+      );
       stream.on('response', (headers) => {
         status = Number(headers[':status']);
+        if (headers['content-length'] !== undefined) announcedLength = Number(headers['content-length']);
       });
       stream.on('data', (part: Buffer) => {
         length += part.length;
@@ -100,15 +117,20 @@ export class ServerSession {
         parts.push(part);
       });
       stream.on('error', reject);
-      let isComplete = false;
+      let hasEnded = false;
       stream.on('end', () => {
-        isComplete = true;
+        hasEnded = true;
       });
       stream.on('close', () => {
         const responseBody = Buffer.concat(parts);
-        if (status === 200 && isComplete) resolve(responseBody);
-        else if (status === 0) reject(new Error('the connection ended before an answer'));
-        else reject(new BackupServerHttpError(status, responseBody.toString('utf8', 0, 1000)));
+        // Node.js also emits 'end' for a stream that was reset or lost its connection.
+        const isComplete =
+          hasEnded && stream.rstCode === constants.NGHTTP2_NO_ERROR && length === (announcedLength ?? length);
+        if (status === 0) reject(new Error('the connection ended before an answer'));
+        else if (status !== 200)
+          reject(new BackupServerHttpError(status, responseBody.toString('utf8', 0, 1000)));
+        else if (isComplete) resolve(responseBody);
+        else reject(new Error('the connection ended in the middle of the answer'));
       });
       if (content) stream.end(content);
     }).catch((cause: unknown) => Promise.reject(serverError(this.api.target, cause)));

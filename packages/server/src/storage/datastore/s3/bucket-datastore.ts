@@ -7,7 +7,7 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { mapConcurrent } from '../../../util/map-concurrent.ts';
-import { decodeBlob, encodeBlob, minBlobBytes } from '../blob.ts';
+import { encodeBlob, minBlobBytes } from '../blob.ts';
 import { openChunk } from '../chunk-store.ts';
 import { damagedFolder, missingChunk } from '../damage.ts';
 import type { DatastoreKeys } from '../data-key.ts';
@@ -25,6 +25,7 @@ import {
   manifestFile,
   type OpenedManifest,
   openManifest,
+  readBlob,
   requireValidIndex,
 } from '../manifest.ts';
 import { infoFromBlob, parseSnapshotName, type SnapshotInfo, unreadableSnapshot } from '../snapshots.ts';
@@ -95,10 +96,7 @@ export class BucketDatastore implements Datastore {
       name,
       files,
       ...(key ? { key } : {}),
-      blob: async (file) => {
-        const blob = await this.get(path(`${file}.blob`));
-        return blob && decodeBlob(blob, key);
-      },
+      blob: (file) => readBlob({ files, key }, file, (filename) => this.get(path(filename))),
       index: async (file) => requireValidIndex(files, file, await this.get(path(file))),
       chunk: async (digest, memory) => {
         const blob = await this.get(chunkKey(digest));

@@ -60,6 +60,8 @@ export const backup = {
   'backup.guestStatus': '状態 = {0}',
   'backup.indexDamaged':
     'バックアップのインデックスが破損しています。別のバックアップをリストアしてください。',
+  'backup.fileMismatch':
+    'バックアップが破損しています。「{0}」がマニフェストと一致しません。別のバックアップをリストアしてください',
   'backup.indexMissing':
     'バックアップが破損しています: 「{0}」がありません。別のバックアップをリストアしてください。',
   'backup.info': '{0}',
