@@ -86,7 +86,7 @@ export async function startObjectStore(program: string): Promise<ObjectStore> {
     const { S3Client } = await import('../../../packages/server/src/storage/datastore/s3/client.ts');
     // An empty PUT to the bucket's URL creates the bucket.
     const make = () =>
-      new S3Client(bucket).put('', Buffer.alloc(0)).then(
+      new S3Client(bucket, { budgetMs: 0 }).put('', Buffer.alloc(0)).then(
         () => true,
         () => false,
       );

@@ -11,6 +11,9 @@ export interface RetryPolicy {
 /** Outlasts a restart of the server or a period of throttling. */
 export const transferRetries: RetryPolicy = { budgetMs: 300_000 };
 
+/** For queries that a user may be waiting for. */
+export const queryRetries: RetryPolicy = { budgetMs: 15_000 };
+
 const firstDelayMs = 400;
 const maxDelayMs = 20_000;
 

@@ -12,7 +12,8 @@ import { guarded } from '../../host/unexpected-errors.ts';
 import { listenForNode, openStream, type StreamAddress } from '../streams/node-stream.ts';
 import { ChunkStore } from './chunk-store.ts';
 import { ignoreMissing } from './damage.ts';
-import type { ObjectStore, StoredObject } from './s3/client.ts';
+import type { ObjectStore } from './s3/client.ts';
+import type { StoredObject } from './s3/responses.ts';
 import { parseSnapshotName, snapshotFolders } from './snapshots.ts';
 
 const maxConnections = 4;
@@ -102,6 +103,10 @@ export class NodeFolder implements ObjectStore {
   async list(prefix: string): Promise<StoredObject[]> {
     const response = await this.fetchPath(`/?${new URLSearchParams({ prefix })}`);
     return JSON.parse(response?.toString('utf8') ?? '[]') as StoredObject[];
+  }
+
+  async *listPages(prefix: string): AsyncGenerator<StoredObject[]> {
+    yield await this.list(prefix);
   }
 
   put = this.refuse;

@@ -5,6 +5,7 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { isDeduplicated } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { queryRetries } from '../datastore/backoff.ts';
 import { keysOf } from '../datastore/data-key.ts';
 import type { Datastore } from '../datastore/datastore.ts';
 import { BackupServerApi } from '../datastore/pbs/api.ts';
@@ -59,6 +60,7 @@ export function createS3Driver({ storage, properties }: StorageConfig, host: Dri
   const store = new BucketDatastore(new S3Client(target), `${endpoint}/${bucket}/${folder}`, {
     prefix: folder === '' ? '' : `${folder.replace(/^\/+|\/+$/g, '')}/`,
     ...keysOf(host),
+    queryClient: new S3Client(target, queryRetries),
     immutableDays: Number(properties['immutable-days'] ?? 0),
     exclusive: (work) => host.exclusive(`bucket-${storage}`, work),
   });

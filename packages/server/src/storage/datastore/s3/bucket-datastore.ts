@@ -36,6 +36,8 @@ export interface BucketOptions extends DatastoreKeys {
   /** Key prefix such as `ryokan/`, or an empty string. */
   readonly prefix: string;
   readonly immutableDays?: number | undefined;
+  /** Client with fewer retries, so that neither an outage nor one failing manifest stalls a listing for minutes. */
+  readonly queryClient?: ObjectStore;
   /** Runs `work` under an exclusive lock. See `DriverHost`. */
   exclusive<T>(work: () => Promise<T>): Promise<T>;
 }
@@ -56,6 +58,10 @@ export class BucketDatastore implements Datastore {
     readonly place: string,
     private readonly options: BucketOptions,
   ) {}
+
+  private get queryClient(): ObjectStore {
+    return this.options.queryClient ?? this.client;
+  }
 
   async begin(request: NewBackupRequest, onName?: (name: string) => void): Promise<NewBackup> {
     return this.withLockRetry(async () => {
@@ -173,7 +179,7 @@ export class BucketDatastore implements Datastore {
     const found: (SnapshotInfo | undefined)[] = [];
     await mapConcurrent(backups.length, listConcurrency, async (number) => {
       const [name, files] = backups[number] as (typeof backups)[number];
-      found[number] = await this.readInfo(name, files).catch((error: unknown) =>
+      found[number] = await this.readInfo(name, files, this.queryClient).catch((error: unknown) =>
         unreadableSnapshot(name, error),
       );
     });
@@ -182,15 +188,18 @@ export class BucketDatastore implements Datastore {
 
   async info(name: string): Promise<SnapshotInfo | undefined> {
     const files = (await this.listBackupFiles(`${name}/`)).get(name);
-    return files && this.readInfo(name, files);
+    return files && this.readInfo(name, files, this.client);
   }
 
   private async readInfo(
     name: string,
     files: ReadonlyMap<string, unknown>,
+    client: ObjectStore,
   ): Promise<SnapshotInfo | undefined> {
     const parts = parseSnapshotName(name);
-    const blob = files.has(manifestFile) ? await this.get(`${name}/${manifestFile}`) : undefined;
+    const blob = files.has(manifestFile)
+      ? await client.get(`${this.options.prefix}${name}/${manifestFile}`)
+      : undefined;
     if (!parts || !blob) return undefined;
     return { ...parts, name, ...(await infoFromBlob(blob)), protected: files.has(protectedFile) };
   }
@@ -208,7 +217,7 @@ export class BucketDatastore implements Datastore {
    * objects.
    */
   async status(): Promise<{ readonly total: number; readonly used: number; readonly avail: number }> {
-    await this.client.list(this.options.prefix + gcNeededMarkerFile);
+    await this.queryClient.list(this.options.prefix + gcNeededMarkerFile);
     return { total: 0, used: 0, avail: 0 };
   }
 

@@ -6,9 +6,10 @@
 import { createHash, createHmac } from 'node:crypto';
 import { Agent as HttpAgent, request as httpRequest, type IncomingHttpHeaders } from 'node:http';
 import { Agent as HttpsAgent, request as httpsRequest } from 'node:https';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
+import { Backoff, type RetryPolicy, transferRetries } from '../backoff.ts';
+import { parseError, parseListPage, retryAfterMs, type StoredObject } from './responses.ts';
 
 export interface Bucket {
   /** URL such as `https://s3.example.com`, including the port if it is not the default. */
@@ -17,11 +18,6 @@ export interface Bucket {
   readonly region: string;
   readonly accessKey: string;
   readonly secretKey: string;
-}
-
-export interface StoredObject {
-  readonly key: string;
-  readonly size: number;
 }
 
 /** Backend of an object-based datastore, either a bucket or a directory on another node. */
@@ -34,6 +30,8 @@ export interface ObjectStore {
   remove(key: string): Promise<void>;
   /** Returns all objects whose keys start with `prefix`, sorted by key. */
   list(prefix: string): Promise<StoredObject[]>;
+  /** Like `list`, for more objects than fit in memory. */
+  listPages(prefix: string): AsyncIterable<StoredObject[]>;
 }
 
 interface S3Response {
@@ -43,7 +41,8 @@ interface S3Response {
 }
 
 const responseTimeoutMs = 60_000;
-const maxAttempts = 4;
+/** Transient errors that S3 reports with status 400 or 409. */
+const transientCodes = ['RequestTimeout', 'SlowDown', 'OperationAborted'];
 const maxConcurrentRequests = 16;
 
 const sha256 = (data: Buffer | string): string => createHash('sha256').update(data).digest('hex');
@@ -59,7 +58,10 @@ export class S3Client implements ObjectStore {
   private readonly url: URL;
   private readonly agent: HttpAgent;
 
-  constructor(private readonly target: Bucket) {
+  constructor(
+    private readonly target: Bucket,
+    private readonly retries: RetryPolicy = transferRetries,
+  ) {
     this.url = new URL(target.endpoint);
     const options = { keepAlive: true, maxSockets: maxConcurrentRequests };
     this.agent = this.url.protocol === 'https:' ? new HttpsAgent(options) : new HttpAgent(options);
@@ -70,7 +72,7 @@ export class S3Client implements ObjectStore {
     const result = await this.send('GET', key, {}, undefined, [200, 404]);
     if (result.status === 200) return result.body;
     // A missing bucket says nothing about the object.
-    if (result.body.includes('<Code>NoSuchBucket<')) throw this.failure(reasonOf(result));
+    if (parseError(result.body).code === 'NoSuchBucket') throw this.failure(reasonOf(result));
     return undefined;
   }
 
@@ -90,23 +92,21 @@ export class S3Client implements ObjectStore {
   /** Returns all objects whose keys start with `prefix`, sorted by key. */
   async list(prefix: string): Promise<StoredObject[]> {
     const found: StoredObject[] = [];
+    for await (const page of this.listPages(prefix)) for (const object of page) found.push(object);
+    return found;
+  }
+
+  async *listPages(prefix: string): AsyncGenerator<StoredObject[]> {
     for (let token: string | undefined = ''; token !== undefined; ) {
       const next: Record<string, string> = token === '' ? {} : { 'continuation-token': token };
       const query = { 'list-type': '2', 'encoding-type': 'url', prefix, ...next };
-      const text = (await this.send('GET', '', query, undefined, [200])).body.toString('utf8');
-      for (const [, part = ''] of text.matchAll(/<Contents>(.*?)<\/Contents>/gs)) {
-        const key = decodeURIComponent(xmlElementText(part, 'Key').replaceAll('+', ' '));
-        found.push({ key, size: Number(xmlElementText(part, 'Size')) });
-      }
-      token =
-        xmlElementText(text, 'IsTruncated') === 'false'
-          ? undefined
-          : xmlElementText(text, 'NextContinuationToken');
+      const page = parseListPage((await this.send('GET', '', query, undefined, [200])).body);
       // Garbage collection would take the objects that a partial list omits for deleted.
-      if (token === '' || !/<\/(\w+:)?ListBucketResult>\s*$/.test(text))
+      if (!page || page.next === token)
         throw this.failure(msg('storage.bucketListIncomplete')`the list of objects is incomplete`);
+      yield page.objects;
+      token = page.next;
     }
-    return found;
   }
 
   /**
@@ -119,15 +119,15 @@ export class S3Client implements ObjectStore {
     body: Buffer | undefined,
     expected: readonly number[],
   ): Promise<S3Response> {
-    for (let attempt = 1; ; attempt++) {
-      const result = await this.sendOnce(method, key, query, body).catch((error: unknown) => {
-        if (attempt < maxAttempts) return undefined;
+    for (const backoff = new Backoff(this.retries); ; ) {
+      const result = await this.sendOnce(method, key, query, body).catch(async (error: unknown) => {
+        if (await backoff.wait()) return undefined;
         throw this.failure(messageOf(error), error);
       });
-      if (result && expected.includes(result.status)) return result;
-      if (result && result.status < 500 && result.status !== 429) throw this.failure(reasonOf(result));
-      if (result && attempt >= maxAttempts) throw this.failure(reasonOf(result));
-      await sleep(200 * 4 ** attempt);
+      if (!result) continue;
+      if (expected.includes(result.status)) return result;
+      if (!isTransient(result) || !(await backoff.wait(retryAfterMs(result.headers['retry-after']))))
+        throw this.failure(reasonOf(result));
     }
   }
 
@@ -199,14 +199,14 @@ export class S3Client implements ObjectStore {
   }
 }
 
-const xmlElementText = (text: string, name: string): string =>
-  (new RegExp(`<${name}>(.*?)</${name}>`, 's').exec(text)?.[1] ?? '')
-    .replaceAll('&quot;', '"')
-    .replaceAll('&lt;', '<')
-    .replaceAll('&gt;', '>')
-    .replaceAll('&amp;', '&');
+/** 501 means that the service does not implement the request, and 507 that it is full. */
+const isTransient = ({ status, body }: S3Response): boolean =>
+  (status >= 500 && status !== 501 && status !== 507) ||
+  status === 408 ||
+  status === 429 ||
+  transientCodes.includes(parseError(body).code);
 
 function reasonOf({ status, body }: S3Response): string {
-  const text = body.toString('utf8', 0, 4000);
-  return `${status} ${xmlElementText(text, 'Code')} ${xmlElementText(text, 'Message')}`.trim();
+  const { code, message } = parseError(body);
+  return `${status} ${code} ${message}`.trim();
 }
