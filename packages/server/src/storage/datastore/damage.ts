@@ -20,6 +20,14 @@ export const corruptChunk = (digest: string): DamageError =>
     msg('backup.chunkDamaged')`The chunk '${digest}' of the datastore is damaged. Restore another backup`,
   );
 
+/** Names the file, because garbage collection cannot continue until the user removes its backup. */
+export const unusableIndex = (path: string): DamageError =>
+  new DamageError(
+    msg(
+      'backup.indexBlocksCollection',
+    )`The index '${path}' is damaged, so it is unknown which chunks are in use. Remove that backup`,
+  );
+
 /** Directory of a datastore with one entry per chunk that a verification found corrupt or missing. */
 export const damagedFolder = '.damaged';
 

@@ -380,3 +380,18 @@ test('garbage collection does not move an empty chunk back over its replacement'
   await collectGarbage(root);
   expect(await verify(running.name)).toEqual([]);
 });
+
+test('garbage collection recovers from a truncated state file and discards an abandoned backup', async () => {
+  const first = await backUp(100, ['one']);
+  await first.finish();
+  const stale = await backUp(101, ['two']);
+  await removeSnapshot(root, first.name);
+  await collectGarbage(root);
+  const [collection = ''] = await stale.store.collections();
+  await truncate(join(stale.store.trash, collection, 'waiting.json'), 5);
+  expect((await collectGarbage(root)).waitsFor).toEqual([stale.name]);
+  await writeFile(join(stale.folder, '.alive'), '2020-01-01T00:00:00.000Z');
+  expect(await collectGarbage(root)).toMatchObject({ chunks: 2, waitsFor: [] });
+  await expect(stale.finish()).rejects.toThrow();
+  expect(await listSnapshots(root)).toEqual([]);
+});

@@ -1,6 +1,6 @@
 /** Datastore implementation that reads and writes backups in a local directory. */
 import { randomBytes } from 'node:crypto';
-import { chown, mkdir, readFile, writeFile } from 'node:fs/promises';
+import { chown, mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { errorCode, syncFolder, writeFileAtomic } from '../../host/files.ts';
 import { mapConcurrent } from '../../util/map-concurrent.ts';
@@ -17,6 +17,7 @@ import type {
   StoredBackup,
 } from './datastore.ts';
 import { collectGarbage } from './garbage-collection.ts';
+import { Heartbeat, heartbeatFile } from './heartbeat.ts';
 import { type DynamicIndex, digestsIn, type FixedIndex, sha256, uuidOf, zerosDigest } from './index-file.ts';
 import {
   addMasterBlob,
@@ -111,6 +112,9 @@ export class NewFolderBackup implements NewBackup {
   private readonly id = randomBytes(16);
   private readonly files: ManifestEntry[] = [];
   private readonly indexes: Buffer[] = [];
+  private readonly heartbeat = new Heartbeat((content) =>
+    writeFile(join(this.folder, heartbeatFile), content),
+  );
 
   constructor(
     readonly store: ChunkStore,
@@ -149,6 +153,7 @@ export class NewFolderBackup implements NewBackup {
     });
     for (const path of [dirname(group), group, join(group, 'owner'), this.folder])
       await chown(path, datastoreOwner.uid, datastoreOwner.gid).catch(() => {});
+    await this.heartbeat.start();
   }
 
   async previous(filename: string): Promise<{ readonly file: Buffer; readonly uuid: string } | undefined> {
@@ -205,9 +210,13 @@ export class NewFolderBackup implements NewBackup {
     const unprotected = this.immutableDays ? immutableFor(this.immutableDays) : {};
     const { wish: request, files, store } = this;
     await writeManifest(this.folder, newManifest({ ...request, files, key: store.key, unprotected }));
+    this.heartbeat.stop();
+    await rm(join(this.folder, heartbeatFile)).catch(() => {});
   }
 
-  close(): void {}
+  close(): void {
+    this.heartbeat.stop();
+  }
 
   private async addIndex(name: string, index: FixedIndex | DynamicIndex): Promise<void> {
     const extension = 'digests' in index ? 'fidx' : 'didx';

@@ -4,7 +4,7 @@
  * 1. Move unreferenced chunks to a trash directory for this run, where readers and backups can still find
  *    them.
  * 2. Wait for the backups that are unfinished at that point, because they may rely on a trashed chunk. The
- *    wait may last until a later run.
+ *    wait may last until a later run. Abandoned backups (heartbeat.ts) are discarded instead.
  * 3. Restore the chunks that an index references by then, and delete the rest.
  * Every step can be interrupted and repeated.
  */
@@ -16,12 +16,15 @@ import { writeFileAtomic } from '../../host/files.ts';
 import { ChunkStore, gcMarkerFile } from './chunk-store.ts';
 import { ignoreMissing } from './damage.ts';
 import type { GarbageCollectionResult } from './datastore.ts';
-import { digestsIn } from './index-file.ts';
+import { DigestSet } from './digest-set.ts';
+import { heartbeatFile, isAbandoned } from './heartbeat.ts';
 import { manifestFile } from './manifest.ts';
-import { snapshotFolders } from './snapshots.ts';
+import { isUnfinished, snapshotFolders } from './snapshots.ts';
 
 /** File in each trash directory that records what the collection is waiting for. */
 const waitingFile = 'waiting.json';
+
+const digestPattern = /^[0-9a-f]{64}$/;
 
 interface PendingCollection {
   /** Names of the backups that were unfinished when the chunks were trashed. */
@@ -41,7 +44,9 @@ export async function collectGarbage(root: string, signal?: AbortSignal): Promis
     () => false,
   );
   try {
-    if (isRequested) await trashUnreferencedChunks(store, signal);
+    const mayHaveWork = isRequested || (await store.collections()).length > 0;
+    const hasDiscarded = mayHaveWork && (await discardAbandonedBackups(root));
+    if (isRequested || hasDiscarded) await trashUnreferencedChunks(store, signal);
     const total = { chunks: 0, bytes: 0, waitsFor: [] as string[] };
     for (const collection of await store.collections()) {
       const { chunks, bytes, waitsFor } = await complete(store, collection, signal);
@@ -56,6 +61,26 @@ export async function collectGarbage(root: string, signal?: AbortSignal): Promis
   }
 }
 
+/** Returns true if a backup was discarded. */
+async function discardAbandonedBackups(root: string): Promise<boolean> {
+  let hasDiscarded = false;
+  for (const name of await listUnfinishedBackups(root)) {
+    const folder = join(root, name);
+    const heartbeat = await readFile(join(folder, heartbeatFile)).catch(ignoreMissing);
+    const modifiedMs = (await stat(folder).catch(ignoreMissing))?.mtimeMs;
+    if (modifiedMs === undefined || !isAbandoned(heartbeat, modifiedMs)) continue;
+    // After the rename, the backup can no longer write its manifest. It may have done so just before.
+    const fenced = `${folder}.abandoned`;
+    await rename(folder, fenced);
+    if (await stat(join(fenced, manifestFile)).catch(ignoreMissing)) await rename(fenced, folder);
+    else {
+      await rm(fenced, { recursive: true });
+      hasDiscarded = true;
+    }
+  }
+  return hasDiscarded;
+}
+
 async function trashUnreferencedChunks(store: ChunkStore, signal: AbortSignal | undefined): Promise<void> {
   const folder = join(store.trash, randomUUID());
   await mkdir(folder, { recursive: true, mode: 0o750 });
@@ -65,7 +90,7 @@ async function trashUnreferencedChunks(store: ChunkStore, signal: AbortSignal | 
     signal?.throwIfAborted();
     for (const name of await readdir(join(store.chunks, group))) {
       const path = join(store.chunks, group, name);
-      if (/^[0-9a-f]{64}$/.test(name)) {
+      if (digestPattern.test(name)) {
         if (!referenced.has(name)) await rename(path, join(folder, name)).catch(ignoreMissing);
       } else if (name.includes('.tmp_')) files.push(`${group}/${name}`);
     }
@@ -87,6 +112,15 @@ async function writeWaiting(
   return waiting;
 }
 
+function parseWaiting(text = ''): PendingCollection | undefined {
+  try {
+    const waiting = JSON.parse(text) as PendingCollection;
+    return Array.isArray(waiting.backups) && Array.isArray(waiting.files) ? waiting : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
 async function complete(
   store: ChunkStore,
   name: string,
@@ -94,8 +128,9 @@ async function complete(
 ): Promise<GarbageCollectionResult> {
   const folder = join(store.trash, name);
   const text = await readFile(join(folder, waitingFile), 'utf8').catch(ignoreMissing);
-  // The file is missing if the collection was interrupted before it recorded the unfinished backups.
-  const waiting = text ? (JSON.parse(text) as PendingCollection) : await writeWaiting(store, folder, []);
+  // The file is missing or truncated if the collection was interrupted. Waiting for the backups that are
+  // unfinished now covers all that it would have named.
+  const waiting = parseWaiting(text) ?? (await writeWaiting(store, folder, []));
   const stillUnfinished = new Set(await listUnfinishedBackups(store.root));
   const waitsFor = waiting.backups.filter((backup) => stillUnfinished.has(backup));
   if (waitsFor.length > 0) return { chunks: 0, bytes: 0, waitsFor };
@@ -103,7 +138,7 @@ async function complete(
   let [chunks, bytes] = [0, 0];
   for (const digest of await readdir(folder)) {
     signal?.throwIfAborted();
-    if (digest === waitingFile) continue;
+    if (!digestPattern.test(digest)) continue;
     const path = join(folder, digest);
     if (referenced.has(digest)) {
       // A backup has stored the chunk again, possibly because the trashed file is incomplete.
@@ -124,8 +159,7 @@ async function complete(
 
 async function listUnfinishedBackups(root: string): Promise<string[]> {
   const names: string[] = [];
-  for (const name of await snapshotFolders(root))
-    if (!(await stat(join(root, name, manifestFile)).catch(ignoreMissing))) names.push(name);
+  for (const name of await snapshotFolders(root)) if (await isUnfinished(root, name)) names.push(name);
   return names;
 }
 
@@ -133,8 +167,8 @@ async function listUnfinishedBackups(root: string): Promise<string[]> {
  * Returns the digests referenced by any index under `root`, including namespaces and host backups created by
  * other tools.
  */
-async function digestsInUse(root: string, signal: AbortSignal | undefined): Promise<ReadonlySet<string>> {
-  const found = new Set<string>();
+async function digestsInUse(root: string, signal: AbortSignal | undefined): Promise<DigestSet> {
+  const found = new DigestSet();
   const visit = async (folder: string): Promise<void> => {
     signal?.throwIfAborted();
     const entries: Dirent[] = (await readdir(folder, { withFileTypes: true }).catch(ignoreMissing)) ?? [];
@@ -144,7 +178,7 @@ async function digestsInUse(root: string, signal: AbortSignal | undefined): Prom
       if (entry.isDirectory()) await visit(path);
       else if (/\.[fd]idx$/.test(entry.name)) {
         const file = await readFile(path).catch(ignoreMissing);
-        if (file) for (const digest of digestsIn(file)) found.add(digest.toString('hex'));
+        if (file) found.addIndex(path, file);
       }
     }
   };

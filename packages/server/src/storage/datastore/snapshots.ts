@@ -17,7 +17,7 @@ import {
   type SnapshotType,
 } from './manifest.ts';
 
-const protectedFile = '.protected';
+export const protectedFile = '.protected';
 
 export interface SnapshotInfo {
   /** Backup name, such as `vm/100/2026-01-31T23:59:59Z`. */
@@ -163,10 +163,15 @@ export async function removeSnapshot(root: string, name: string): Promise<void> 
   }
 }
 
+/** Only a finished backup can be protected, so one that has lost its manifest is neither running nor disposable. */
+export async function isUnfinished(root: string, name: string): Promise<boolean> {
+  const has = (file: string) => stat(join(root, name, file)).catch(ignoreMissing);
+  return !(await has(manifestFile)) && !(await has(protectedFile));
+}
+
 /** Removes the remains of an interrupted backup. Does nothing if the backup is finished. */
 export async function dropUnfinished(root: string, name: string): Promise<void> {
-  const manifest = await stat(join(root, name, manifestFile)).catch(ignoreMissing);
-  if (!manifest) await removeSnapshot(root, name);
+  if (await isUnfinished(root, name)) await removeSnapshot(root, name);
 }
 
 export async function protectSnapshot(root: string, name: string, isProtected: boolean): Promise<void> {

@@ -2,6 +2,7 @@
  * Drivers for remote storages that hold only backups: `pbs` for a Proxmox Backup Server and `s3` for an S3
  * bucket.
  */
+import { createHash } from 'node:crypto';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { isDeduplicated } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -57,12 +58,16 @@ export function createPbsDriver({ storage, properties }: StorageConfig, host: Dr
 export function createS3Driver({ storage, properties }: StorageConfig, host: DriverHost): StorageDriver {
   const { endpoint = '', bucket = '', region = 'us-east-1', prefix: folder = '', username = '' } = properties;
   const target = { endpoint, bucket, region, accessKey: username, secretKey: host.secret('password') ?? '' };
+  const keyPrefix = folder === '' ? '' : `${folder.replace(/^\/+|\/+$/g, '')}/`;
+  // Storages with the same bucket and prefix share chunks. The endpoint is left out, because a service can have several names.
+  const location = createHash('sha256').update(`${bucket}/${keyPrefix}`).digest('hex').slice(0, 16);
   const store = new BucketDatastore(new S3Client(target), `${endpoint}/${bucket}/${folder}`, {
-    prefix: folder === '' ? '' : `${folder.replace(/^\/+|\/+$/g, '')}/`,
+    prefix: keyPrefix,
     ...keysOf(host),
     queryClient: new S3Client(target, queryRetries),
     immutableDays: Number(properties['immutable-days'] ?? 0),
-    exclusive: (work) => host.exclusive(`bucket-${storage}`, work),
+    // Nodes with an earlier version take only the lock of the storage.
+    exclusive: (work) => host.exclusive(`bucket-${storage}`, () => host.exclusive(`s3-${location}`, work)),
   });
   return createBackupOnlyDriver(storage, store);
 }

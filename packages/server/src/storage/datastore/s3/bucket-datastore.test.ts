@@ -7,6 +7,7 @@
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { createS3Driver } from '../../drivers/backup-only.ts';
 import { addChunk } from '../datastore.ts';
 import { DynamicIndex } from '../index-file.ts';
 import { verifyBackup } from '../verify.ts';
@@ -197,3 +198,46 @@ test.each(['corrupt', 'missing'])(
     expect(await verify(store, next.name)).toEqual([]);
   },
 );
+
+test.each([
+  ['an old', '2020-01-01T00:00:00.000Z'],
+  ['a truncated', '20'],
+  ['no', undefined],
+])(
+  'a stale backup with %s heartbeat does not block garbage collection and cannot finish',
+  async (_kind, heartbeat) => {
+    const store = datastore();
+    const kept = await backUp(store, ['kept']);
+    await kept.finish();
+    const stale = await backUp(store, ['lost']);
+    if (heartbeat === undefined) await store.delete(`${stale.name}/.alive`);
+    else await store.put(`${stale.name}/.alive`, Buffer.from(heartbeat));
+    await store.put(`${stale.name}/root.pxar.didx`, Buffer.from('truncated'));
+    await store.put('.collect', Buffer.alloc(0));
+    expect(await store.collect()).toMatchObject({ chunks: 1, waitsFor: [] });
+    await expect(stale.finish()).rejects.toThrow(/discarded/);
+    expect(await verify(store, kept.name)).toEqual([]);
+  },
+);
+
+test('storages with the same bucket and prefix share a lock', async () => {
+  const locksOf = async (storage: string, prefix: string) => {
+    const names: string[] = [];
+    const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+    const { datastore: store } = createS3Driver(
+      { storage, type: 's3', properties: { endpoint, bucket: 'bucket', prefix } },
+      {
+        runFolder: '',
+        secret: () => undefined,
+        exclusive(name, work) {
+          names.push(name);
+          return work();
+        },
+      },
+    );
+    await store?.collect?.();
+    return names;
+  };
+  const [first, same, other] = [await locksOf('a', 'x'), await locksOf('b', '/x/'), await locksOf('c', 'y')];
+  expect([same, other].map((names) => names.some((name) => first.includes(name)))).toEqual([true, false]);
+});

@@ -19,7 +19,6 @@ import type {
   StoredBackup,
 } from '../datastore.ts';
 import { zeroChunkDigests } from '../folder-datastore.ts';
-import { digestsIn } from '../index-file.ts';
 import {
   encodeManifest,
   manifestFile,
@@ -28,9 +27,18 @@ import {
   readBlob,
   requireValidIndex,
 } from '../manifest.ts';
-import { infoFromBlob, parseSnapshotName, type SnapshotInfo, unreadableSnapshot } from '../snapshots.ts';
+import {
+  infoFromBlob,
+  parseSnapshotName,
+  protectedFile,
+  type SnapshotInfo,
+  unreadableSnapshot,
+} from '../snapshots.ts';
 import type { ObjectStore } from './client.ts';
-import { chunkKey, NewBucketBackup } from './new-backup.ts';
+import { collectBucketGarbage } from './garbage-collection.ts';
+import { type BackupFiles, chunkKey, isUnfinished, startedMarkerFile } from './layout.ts';
+import { NewBucketBackup } from './new-backup.ts';
+import type { StoredObject } from './responses.ts';
 
 export interface BucketOptions extends DatastoreKeys {
   /** Key prefix such as `ryokan/`, or an empty string. */
@@ -42,9 +50,6 @@ export interface BucketOptions extends DatastoreKeys {
   exclusive<T>(work: () => Promise<T>): Promise<T>;
 }
 
-/** Marks a backup as started, which protects its chunks from garbage collection. */
-const startedMarkerFile = '.begun';
-const protectedFile = '.protected';
 /** Marker file indicating that backups were removed since the last garbage collection. */
 const gcNeededMarkerFile = '.collect';
 
@@ -66,8 +71,7 @@ export class BucketDatastore implements Datastore {
   async begin(request: NewBackupRequest, onName?: (name: string) => void): Promise<NewBackup> {
     return this.withLockRetry(async () => {
       const names = await this.listBackupFiles(`${request.type}/${request.vmid}/`);
-      for (const [name, files] of names)
-        if (!files.has(manifestFile)) await this.removeAll(name, files.keys());
+      for (const [name, files] of names) if (isUnfinished(files)) await this.removeAll(name, files.keys());
       const last = [...names].filter(([, files]) => files.has(manifestFile)).at(-1)?.[0];
       const own = {
         ...request,
@@ -76,7 +80,22 @@ export class BucketDatastore implements Datastore {
       const backup = new NewBucketBackup(this, own, last, this.options);
       onName?.(backup.name);
       await this.put(`${backup.name}/${startedMarkerFile}`, Buffer.alloc(0));
+      await backup.heartbeat.start();
       return backup;
+    });
+  }
+
+  /** Writes the manifest of a running backup, unless garbage collection has discarded the backup as abandoned. */
+  complete(name: string, manifest: Buffer): Promise<void> {
+    return this.withLockRetry(async () => {
+      if (!(await this.get(`${name}/${startedMarkerFile}`)))
+        throw new RyokanError(
+          'failed',
+          msg(
+            'backup.discarded',
+          )`The backup '${name}' was discarded, because it had stopped writing to the storage for too long. Run the backup again`,
+        );
+      await this.put(`${name}/${manifestFile}`, manifest);
     });
   }
 
@@ -125,7 +144,7 @@ export class BucketDatastore implements Datastore {
 
   async dropUnfinished(name: string): Promise<void> {
     const files = (await this.listBackupFiles(`${name}/`)).get(name);
-    if (files && !files.has(manifestFile)) await this.removeAll(name, files.keys());
+    if (files && isUnfinished(files)) await this.removeAll(name, files.keys());
   }
 
   async writeLog(name: string, text: string): Promise<void> {
@@ -138,35 +157,16 @@ export class BucketDatastore implements Datastore {
 
   collect(signal?: AbortSignal): Promise<GarbageCollectionResult> {
     return this.options.exclusive(async () => {
-      const nothing = { chunks: 0, bytes: 0, waitsFor: [] };
-      if (!(await this.get(gcNeededMarkerFile))) return nothing;
-      const names = await this.listBackupFiles('');
-      const waitsFor = [...names].filter(([, files]) => !files.has(manifestFile)).map(([name]) => name);
-      if (waitsFor.length > 0) return { ...nothing, waitsFor };
-      const used = new Set<string>();
-      for (const [name, files] of names) {
-        for (const file of files.keys()) {
-          signal?.throwIfAborted();
-          if (!/\.[fd]idx$/.test(file)) continue;
-          const index = await this.get(`${name}/${file}`);
-          if (!index)
-            throw new RyokanError(
-              'failed',
-              msg('backup.indexDamaged')`The backup's index is damaged. Restore another backup`,
-            );
-          for (const digest of digestsIn(index)) used.add(digest.toString('hex'));
-        }
-      }
-      let [chunks, bytes] = [0, 0];
-      for (const { key, size } of await this.client.list(`${this.options.prefix}.chunks/`)) {
-        signal?.throwIfAborted();
-        if (used.has(key.slice(-64))) continue;
-        await this.client.remove(key);
-        chunks++;
-        bytes += size;
-      }
-      await this.client.remove(this.options.prefix + gcNeededMarkerFile);
-      return { chunks, bytes, waitsFor };
+      if (!(await this.get(gcNeededMarkerFile))) return { chunks: 0, bytes: 0, waitsFor: [] };
+      const {
+        client,
+        options: { prefix },
+      } = this;
+      const backups = await this.listBackupFiles('');
+      const discard = (name: string) => this.removeAll(name, backups.get(name)?.keys() ?? []);
+      const result = await collectBucketGarbage({ client, prefix, backups, discard }, signal);
+      if (result.waitsFor.length === 0) await client.remove(prefix + gcNeededMarkerFile);
+      return result;
     });
   }
 
@@ -260,25 +260,29 @@ export class BucketDatastore implements Datastore {
     return this.client.put(this.options.prefix + path, data);
   }
 
+  delete(path: string): Promise<void> {
+    return this.client.remove(this.options.prefix + path);
+  }
+
   private async removeAll(name: string, files: Iterable<string>): Promise<void> {
-    // Remove the marker that protects the backup's chunks last.
+    // Remove the marker first, so that the backup cannot finish with some of its files gone.
     const order = [...files].sort(
-      (a, b) => Number(a === startedMarkerFile) - Number(b === startedMarkerFile),
+      (a, b) => Number(b === startedMarkerFile) - Number(a === startedMarkerFile),
     );
     for (const file of order) await this.client.remove(`${this.options.prefix}${name}/${file}`);
   }
 
-  /** Lists the backups under `place`. Maps each backup name to its files and their sizes. */
-  private async listBackupFiles(place: string): Promise<Map<string, Map<string, number>>> {
+  /** Lists the backups under `place`. */
+  private async listBackupFiles(place: string): Promise<BackupFiles> {
     const { prefix } = this.options;
     const places = place === '' ? ['vm/', 'ct/'] : [place];
-    const found = new Map<string, Map<string, number>>();
+    const found: BackupFiles = new Map();
     for (const directory of places)
-      for (const { key, size } of await this.client.list(prefix + directory)) {
-        const path = key.slice(prefix.length);
+      for (const object of await this.client.list(prefix + directory)) {
+        const path = object.key.slice(prefix.length);
         const name = path.slice(0, path.lastIndexOf('/'));
-        const files = found.get(name) ?? new Map<string, number>();
-        if (parseSnapshotName(name)) found.set(name, files.set(path.slice(name.length + 1), size));
+        const files = found.get(name) ?? new Map<string, StoredObject>();
+        if (parseSnapshotName(name)) found.set(name, files.set(path.slice(name.length + 1), object));
       }
     return found;
   }

@@ -2,6 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { encodeBlob } from '../blob.ts';
 import type { NewBackup, NewBackupRequest, NewIndex } from '../datastore.ts';
+import { Heartbeat, heartbeatFile } from '../heartbeat.ts';
 import { type DynamicIndex, digestsIn, type FixedIndex, sha256, uuidOf } from '../index-file.ts';
 import {
   addMasterBlob,
@@ -9,17 +10,16 @@ import {
   entryOf,
   keyFor,
   type ManifestEntry,
-  manifestFile,
   newManifest,
   requireValidIndex,
 } from '../manifest.ts';
 import { assertNoChunkLost, findLostChunk } from '../quarantine.ts';
 import { immutableFor, infoFrom, snapshotTime } from '../snapshots.ts';
 import type { BucketDatastore, BucketOptions } from './bucket-datastore.ts';
-
-export const chunkKey = (digest: string): string => `.chunks/${digest.slice(0, 4)}/${digest}`;
+import { chunkKey } from './layout.ts';
 
 export class NewBucketBackup implements NewBackup {
+  readonly heartbeat = new Heartbeat((content) => this.store.put(`${this.name}/${heartbeatFile}`, content));
   private readonly id = randomBytes(16);
   private readonly files: ManifestEntry[] = [];
   private readonly indexes: Buffer[] = [];
@@ -88,10 +88,15 @@ export class NewBucketBackup implements NewBackup {
     await assertNoChunkLost(this.store, this.indexes);
     const unprotected = immutableDays ? immutableFor(immutableDays) : {};
     const manifest = newManifest({ ...this.request, files: this.files, key, unprotected });
-    await this.store.put(`${this.name}/${manifestFile}`, await encodeManifest(manifest));
+    await this.store.complete(this.name, await encodeManifest(manifest));
+    this.heartbeat.stop();
+    // The backup is complete, and its heartbeat no longer has any effect.
+    await this.store.delete(`${this.name}/${heartbeatFile}`).catch(() => {});
   }
 
-  close(): void {}
+  close(): void {
+    this.heartbeat.stop();
+  }
 
   private async addIndex(name: string, index: FixedIndex | DynamicIndex): Promise<void> {
     const filename = `${name}.${'digests' in index ? 'fidx' : 'didx'}`;

@@ -1,0 +1,51 @@
+/**
+ * The chunks in use, for garbage collection. A `Set` is limited to 16 million entries, so this is a hash table
+ * outside the JavaScript heap. It stores the first 48 bits of each digest: a collision only keeps an unused
+ * chunk.
+ */
+import { DamageError, unusableIndex } from './damage.ts';
+import { digestsIn } from './index-file.ts';
+
+const prefixBytes = 6;
+
+export class DigestSet {
+  /** Open addressing. A slot holds the prefix plus one, or 0 if it is free. */
+  private slots = new Float64Array(1024);
+  private count = 0;
+
+  add(digest: Buffer): void {
+    const value = digest.readUIntBE(0, prefixBytes) + 1;
+    const slot = this.slotOf(value);
+    if (this.slots[slot] === value) return;
+    this.slots[slot] = value;
+    if (++this.count * 4 > this.slots.length * 3) this.grow();
+  }
+
+  /** Adds the chunks of an index file. Throws if the file is corrupt. */
+  addIndex(path: string, file: Buffer): void {
+    try {
+      for (const digest of digestsIn(file)) this.add(digest);
+    } catch (error) {
+      throw error instanceof DamageError ? unusableIndex(path) : error;
+    }
+  }
+
+  /** `digest` is in hex. */
+  has(digest: string): boolean {
+    const value = Number.parseInt(digest.slice(0, 2 * prefixBytes), 16) + 1;
+    return this.slots[this.slotOf(value)] === value;
+  }
+
+  private slotOf(value: number): number {
+    const { slots } = this;
+    let slot = value % slots.length;
+    while (slots[slot] !== 0 && slots[slot] !== value) slot = (slot + 1) % slots.length;
+    return slot;
+  }
+
+  private grow(): void {
+    const old = this.slots;
+    this.slots = new Float64Array(old.length * 2);
+    for (const value of old) if (value !== 0) this.slots[this.slotOf(value)] = value;
+  }
+}

@@ -1,0 +1,36 @@
+/**
+ * Lets garbage collection tell a running backup from one whose node was lost. A running backup regularly
+ * writes the time to a file in its directory. The clock only decides when to give up on a backup: one that is
+ * discarded by mistake fails when it tries to finish.
+ */
+export const heartbeatFile = '.alive';
+
+const intervalMs = 300_000;
+const maxSilenceMs = 3_600_000;
+/** Earlier versions and other programs write no heartbeat, and a first backup over a slow link takes days. */
+const maxAgeWithoutHeartbeatMs = 7 * 86_400_000;
+
+export class Heartbeat {
+  private timer: NodeJS.Timeout | undefined;
+
+  constructor(private readonly write: (content: Buffer) => Promise<void>) {}
+
+  async start(): Promise<void> {
+    const beat = () => this.write(Buffer.from(new Date().toISOString()));
+    await beat();
+    // A failed write is repeated at the next interval.
+    this.timer = setInterval(() => void beat().catch(() => {}), intervalMs).unref();
+  }
+
+  stop(): void {
+    clearInterval(this.timer);
+  }
+}
+
+/** `modifiedMs` is the last change to the unfinished backup. It decides if the heartbeat is missing or corrupt. */
+export function isAbandoned(heartbeat: Buffer | undefined, modifiedMs: number): boolean {
+  const text = heartbeat?.toString('latin1') ?? '';
+  const beatMs = text.endsWith('Z') ? Date.parse(text) : Number.NaN;
+  if (Number.isNaN(beatMs)) return Date.now() - modifiedMs > maxAgeWithoutHeartbeatMs;
+  return Math.abs(Date.now() - beatMs) > maxSilenceMs;
+}

@@ -1,0 +1,68 @@
+/** Removes the chunks of a bucket that no backup references. The caller must hold the lock of the bucket. */
+import { mapConcurrent } from '../../../util/map-concurrent.ts';
+import { unusableIndex } from '../damage.ts';
+import type { GarbageCollectionResult } from '../datastore.ts';
+import { DigestSet } from '../digest-set.ts';
+import { heartbeatFile, isAbandoned } from '../heartbeat.ts';
+import { parseSnapshotName } from '../snapshots.ts';
+import type { ObjectStore } from './client.ts';
+import { type BackupFiles, chunksFolder, isUnfinished } from './layout.ts';
+import type { StoredObject } from './responses.ts';
+
+const removeConcurrency = 8;
+
+export interface CollectedBucket {
+  readonly client: ObjectStore;
+  readonly prefix: string;
+  /** All backups, including unfinished ones. */
+  readonly backups: BackupFiles;
+  /** Removes the files of an unfinished backup and prevents it from finishing. */
+  discard(name: string): Promise<void>;
+}
+
+/** Removes no chunks while a backup is running. Rejects without removing any if an index cannot be read. */
+export async function collectBucketGarbage(
+  bucket: CollectedBucket,
+  signal: AbortSignal | undefined,
+): Promise<GarbageCollectionResult> {
+  const { client, prefix } = bucket;
+  const kept: StoredObject[] = [];
+  const waitsFor: string[] = [];
+  for (const [name, files] of bucket.backups) {
+    if (!isUnfinished(files)) kept.push(...files.values());
+    else if (await isRunning(client, name, files)) waitsFor.push(name);
+    else await bucket.discard(name);
+  }
+  const result = { chunks: 0, bytes: 0, waitsFor };
+  if (waitsFor.length > 0) return result;
+  const used = new DigestSet();
+  for (const { key } of kept) {
+    signal?.throwIfAborted();
+    if (!/\.[fd]idx$/.test(key)) continue;
+    const index = await client.get(key);
+    if (!index) throw unusableIndex(key);
+    used.addIndex(key, index);
+  }
+  for await (const page of client.listPages(prefix + chunksFolder))
+    await mapConcurrent(page.length, removeConcurrency, async (number) => {
+      signal?.throwIfAborted();
+      const { key, size } = page[number] as StoredObject;
+      const digest = /\/([0-9a-f]{64})$/.exec(key)?.[1];
+      if (digest === undefined || used.has(digest)) return;
+      await client.remove(key);
+      result.chunks++;
+      result.bytes += size;
+    });
+  return result;
+}
+
+async function isRunning(
+  client: ObjectStore,
+  name: string,
+  files: ReadonlyMap<string, StoredObject>,
+): Promise<boolean> {
+  const heartbeat = files.get(heartbeatFile);
+  const startMs = (parseSnapshotName(name)?.time ?? 0) * 1000;
+  const modifiedMs = Math.max(...[...files.values()].map((file) => file.modifiedMs ?? startMs));
+  return !isAbandoned(heartbeat && (await client.get(heartbeat.key)), modifiedMs);
+}
