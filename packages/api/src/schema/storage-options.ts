@@ -227,6 +227,19 @@ export const storageServerOptions = {
   ),
   region: name('Region of the bucket (S3). Default: us-east-1.'),
   prefix: name('Folder in the bucket, if the bucket has other content as well (S3).'),
+  'virtual-hosted': Optional(
+    Type.Boolean({
+      default: false,
+      description: 'Address the bucket as BUCKET.s3.example.com instead of s3.example.com/BUCKET (S3).',
+    }),
+  ),
+  proxy: Optional(
+    Type.String({
+      pattern: 'http://[^\\s/?#@]+/?',
+      maxLength: 255,
+      description: 'HTTP proxy without authentication, such as http://proxy.example.com:3128 (S3).',
+    }),
+  ),
   domain: name('Domain of the user (CIFS).'),
   smbversion: Optional(
     Enum(['default', '2.0', '2.1', '3', '3.0', '3.11'], {

@@ -115,7 +115,17 @@ export const storageTypes = {
     content: ['backup'],
     defaultContent: ['backup'],
     required: ['endpoint', 'bucket', 'username'],
-    options: ['password', 'region', 'prefix', 'encryption-key', 'master-pubkey', 'immutable-days'],
+    options: [
+      'password',
+      'region',
+      'prefix',
+      'virtual-hosted',
+      'fingerprint',
+      'proxy',
+      'encryption-key',
+      'master-pubkey',
+      'immutable-days',
+    ],
     shared: true,
   },
   rbd: {

@@ -24,6 +24,7 @@ import type {
   VolumeAttributes,
   VolumeInfo,
 } from '../driver.ts';
+import { isOn } from '../storage-config.ts';
 import { withVolumeRules } from '../volumes.ts';
 import { volumeOf } from './dir/dir-datastore.ts';
 import { StatusCache } from './status-cache.ts';
@@ -57,7 +58,16 @@ export function createPbsDriver({ storage, properties }: StorageConfig, host: Dr
 
 export function createS3Driver({ storage, properties }: StorageConfig, host: DriverHost): StorageDriver {
   const { endpoint = '', bucket = '', region = 'us-east-1', prefix: folder = '', username = '' } = properties;
-  const target = { endpoint, bucket, region, accessKey: username, secretKey: host.secret('password') ?? '' };
+  const target = {
+    endpoint,
+    bucket,
+    region,
+    accessKey: username,
+    secretKey: host.secret('password') ?? '',
+    isVirtualHosted: isOn(properties['virtual-hosted']),
+    fingerprint: properties.fingerprint,
+    proxy: properties.proxy,
+  };
   const keyPrefix = folder === '' ? '' : `${folder.replace(/^\/+|\/+$/g, '')}/`;
   // Storages with the same bucket and prefix share chunks. The endpoint is left out, because a service can have several names.
   const location = createHash('sha256').update(`${bucket}/${keyPrefix}`).digest('hex').slice(0, 16);

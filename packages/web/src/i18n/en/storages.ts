@@ -165,6 +165,9 @@ export const storages = {
   'storageOption.endpoint': 'Endpoint',
   'storageOption.bucket': 'Bucket',
   'storageOption.region': 'Region',
+  'storageOption.virtualHosted': 'Virtual-hosted style',
+  'storageOption.virtualHostedHelp': 'Puts the bucket name in the host name. Some services require this.',
+  'storageOption.proxy': 'HTTP proxy',
   'storageOption.prefix': 'Prefix',
   'storageOption.prefixHelp': 'For a bucket that is also used for other data, or by another cluster.',
 } as const;

@@ -164,6 +164,9 @@ export const storages = {
   'storageOption.endpoint': 'エンドポイント',
   'storageOption.bucket': 'バケット',
   'storageOption.region': 'リージョン',
+  'storageOption.virtualHosted': '仮想ホスト形式',
+  'storageOption.virtualHostedHelp': 'バケット名をホスト名に含めます。一部のサービスで必要です。',
+  'storageOption.proxy': 'HTTP プロキシ',
   'storageOption.prefix': 'プレフィックス',
   'storageOption.prefixHelp': 'バケットに別のデータがある場合や、別のクラスタと共用する場合に指定します。',
 } as const;

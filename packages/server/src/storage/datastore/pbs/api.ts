@@ -2,21 +2,13 @@
  * API client for Proxmox Backup Server. Handles certificate verification, authentication and API requests.
  * Backup data is transferred through session.ts.
  */
-import { Agent, request } from 'node:https';
-import { isIP } from 'node:net';
+import { type Agent, request } from 'node:https';
 import type { Duplex } from 'node:stream';
-import { connect, type TLSSocket } from 'node:tls';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { CertificateError, hostOf, TlsAgent, type TlsServer } from '../tls-agent.ts';
 
-export interface BackupServer {
-  readonly server: string;
-  readonly port: number;
-  /**
-   * SHA-256 fingerprint of the server certificate. If omitted, the certificate must be trusted by this host.
-   */
-  readonly fingerprint?: string | undefined;
-}
+export type BackupServer = Omit<TlsServer, 'proxy'>;
 
 export interface BackupServerLogin {
   /**
@@ -34,10 +26,8 @@ export interface ServerCall {
   readonly body?: Buffer;
 }
 
-/** The timeouts of proxmox-backup-client. Listing a large datastore on hard disks takes this long. */
+/** The timeout of proxmox-backup-client. Listing a large datastore on hard disks takes this long. */
 const responseTimeoutMs = 120_000;
-const connectTimeoutMs = 10_000;
-const keepAliveDelayMs = 120_000;
 const maxResponseBytes = 64 * 1024 ** 2;
 /** Tickets are valid for two hours. They are cached for one hour. */
 const ticketCacheMs = 3_600_000;
@@ -60,7 +50,7 @@ export class BackupServerApi {
     readonly target: BackupServer,
     private readonly login: BackupServerLogin,
   ) {
-    this.agent = new ServerAgent(target);
+    this.agent = new TlsAgent(target, { keepAlive: false });
   }
 
   /**
@@ -198,62 +188,7 @@ export function serverError({ server }: BackupServer, cause: unknown): RyokanErr
 export function isConnectionFailure(error: unknown): boolean {
   if (!(error instanceof RyokanError)) return false;
   const { cause } = error;
+  if (cause instanceof CertificateError) return false;
   // A reverse proxy answers with these statuses while the server restarts.
   return !(cause instanceof BackupServerHttpError) || [502, 503, 504].includes(cause.status);
-}
-
-const hostOf = (server: string): string => server.replace(/^\[|\]$/g, '');
-
-class ServerAgent extends Agent {
-  constructor(private readonly target: BackupServer) {
-    super({ keepAlive: false });
-  }
-
-  override createConnection(
-    _options: unknown,
-    done?: (error: Error | null, stream: Duplex) => void,
-  ): undefined {
-    open(this.target, (error, socket) => done?.(error, socket));
-  }
-}
-
-function open(
-  { server, port, fingerprint }: BackupServer,
-  done: (error: Error | null, socket: TLSSocket) => void,
-): void {
-  const host = hostOf(server);
-  // Accept a certificate that is trusted by this host or that matches the configured fingerprint. The
-  // official Proxmox Backup client uses the same rule.
-  const socket = connect({
-    host,
-    port,
-    rejectUnauthorized: false,
-    ...(isIP(host) ? {} : { servername: host }),
-  });
-  const timer = setTimeout(
-    () => socket.destroy(new Error(`no answer within ${connectTimeoutMs / 1000} s`)),
-    connectTimeoutMs,
-  );
-  const fail = (error: Error) => {
-    clearTimeout(timer);
-    done(error, socket);
-  };
-  socket.once('error', fail);
-  socket.once('secureConnect', () => {
-    const found = socket.getPeerCertificate().fingerprint256 ?? '';
-    if (!socket.authorized && found.toUpperCase() !== fingerprint?.toUpperCase())
-      return void socket.destroy(
-        new Error(
-          fingerprint === undefined
-            ? `its certificate is not trusted. Set its fingerprint (${found.toLowerCase()}) if it is the right one`
-            : `its certificate has the fingerprint ${found.toLowerCase()}, expected ${fingerprint.toLowerCase()}`,
-        ),
-      );
-    clearTimeout(timer);
-    socket.off('error', fail);
-    socket.setNoDelay(true);
-    // Detects a lost server during a request that has no timeout.
-    socket.setKeepAlive(true, keepAliveDelayMs);
-    done(null, socket);
-  });
 }

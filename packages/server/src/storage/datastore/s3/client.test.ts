@@ -1,8 +1,14 @@
 /** Tests how the S3 client retries requests and parses responses. Delays are recorded instead of awaited. */
+
+import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
+import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { createServer, type RequestListener, type Server } from 'node:http';
-import type { AddressInfo } from 'node:net';
-import { afterEach, expect, test } from 'vitest';
+import { createServer as createHttpsServer } from 'node:https';
+import { type AddressInfo, connect } from 'node:net';
+import { join } from 'node:path';
+import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
+import { run } from '../../../host/process/exec.ts';
 import { transferRetries } from '../backoff.ts';
 import { type Bucket, S3Client } from './client.ts';
 import { parseListPage } from './responses.ts';
@@ -75,4 +81,51 @@ test.each([
   '<ListBucketResult><IsTruncated>false</IsTruncated><Contents></ListBucketResult>',
 ])('rejects the incomplete list %j', (text) => {
   expect(parseListPage(Buffer.from(text))).toBeUndefined();
+});
+
+const noRetries = { budgetMs: 0 };
+
+test('sends plain HTTP through a proxy, with the bucket in the host name', async () => {
+  const { endpoint: proxy } = await serve(({ url, headers }, response) =>
+    response.end(`${headers.host} ${url}`),
+  );
+  const target = { ...bucket, endpoint: 'http://localhost:9000', isVirtualHosted: true, proxy };
+  expect(String(await new S3Client(target, noRetries).get('a b'))).toBe(
+    'bucket.localhost:9000 http://bucket.localhost:9000/a%20b',
+  );
+  expect(() => new S3Client({ ...target, endpoint: proxy })).toThrow(/not a valid host name/);
+});
+
+test('accepts a certificate only by its fingerprint or a trusted CA, also through a proxy', async () => {
+  const folder = await mkdtemp('/tmp/ryokan-s3-certificate-');
+  const [key, cert] = [join(folder, 'key'), join(folder, 'cert')];
+  await run('openssl', [
+    ...['req', '-x509', '-nodes', '-subj', '/CN=s3', '-addext', 'subjectAltName=IP:127.0.0.1'],
+    ...['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:prime256v1', '-keyout', key, '-out', cert],
+  ]);
+  const credentials = { key: await readFile(key), cert: await readFile(cert) };
+  const service = createHttpsServer(credentials, (_request, response) => response.end('data'));
+  onTestFinished(async () => {
+    vi.unstubAllEnvs();
+    service.close().closeAllConnections();
+    await rm(folder, { recursive: true });
+  });
+  await once(service.listen(0, '127.0.0.1'), 'listening');
+  const { port } = service.address() as AddressInfo;
+  const { endpoint: proxy } = await serve((_request, response) => response.writeHead(405).end());
+  const tunnels: unknown[] = [];
+  server?.on('connect', ({ url }, client) => {
+    tunnels.push(url);
+    const upstream = connect(port, '127.0.0.1').on('error', () => {});
+    client.on('error', () => {}).write('HTTP/1.1 200 OK\r\n\r\n');
+    client.pipe(upstream).pipe(client);
+  });
+  const get = async (options: Partial<Bucket>) =>
+    String(await new S3Client({ ...bucket, endpoint: `https://127.0.0.1:${port}`, ...options }).get('key'));
+  await expect(get({})).rejects.toThrow(/not trusted/);
+  await expect(get({ proxy, fingerprint: '00' })).rejects.toThrow(/expected 00/);
+  expect(await get({ fingerprint: new X509Certificate(credentials.cert).fingerprint256 })).toBe('data');
+  vi.stubEnv('SSL_CERT_FILE', cert);
+  expect(await get({ proxy })).toBe('data');
+  expect(tunnels).toEqual([`127.0.0.1:${port}`, `127.0.0.1:${port}`]);
 });

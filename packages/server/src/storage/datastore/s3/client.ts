@@ -5,10 +5,11 @@
  */
 import { createHash, createHmac } from 'node:crypto';
 import { Agent as HttpAgent, request as httpRequest, type IncomingHttpHeaders } from 'node:http';
-import { Agent as HttpsAgent, request as httpsRequest } from 'node:https';
+import { request as httpsRequest } from 'node:https';
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { Backoff, type RetryPolicy, transferRetries } from '../backoff.ts';
+import { CertificateError, hostOf, TlsAgent } from '../tls-agent.ts';
 import { parseError, parseListPage, retryAfterMs, type StoredObject } from './responses.ts';
 
 export interface Bucket {
@@ -18,6 +19,12 @@ export interface Bucket {
   readonly region: string;
   readonly accessKey: string;
   readonly secretKey: string;
+  /** Puts the bucket name in the host name instead of the path. */
+  readonly isVirtualHosted?: boolean;
+  /** SHA-256 fingerprint of a certificate that this host does not trust. */
+  readonly fingerprint?: string | undefined;
+  /** URL of an HTTP proxy. */
+  readonly proxy?: string | undefined;
 }
 
 /** Backend of an object-based datastore, either a bucket or a directory on another node. */
@@ -63,8 +70,19 @@ export class S3Client implements ObjectStore {
     private readonly retries: RetryPolicy = transferRetries,
   ) {
     this.url = new URL(target.endpoint);
+    if (target.isVirtualHosted) {
+      const hostname = `${target.bucket}.${this.url.hostname}`;
+      // The setter ignores an invalid name, and requests would then name no bucket at all.
+      this.url.hostname = hostname;
+      if (this.url.hostname !== hostname)
+        throw this.failure(
+          msg('storage.bucketHostName')`'${hostname}' is not a valid host name. Turn off 'virtual-hosted'`,
+        );
+    }
+    const { fingerprint, proxy } = target;
+    const server = { server: this.url.hostname, port: Number(this.url.port || 443), fingerprint, proxy };
     const options = { keepAlive: true, maxSockets: maxConcurrentRequests };
-    this.agent = this.url.protocol === 'https:' ? new HttpsAgent(options) : new HttpAgent(options);
+    this.agent = this.url.protocol === 'https:' ? new TlsAgent(server, options) : new HttpAgent(options);
   }
 
   /** Returns undefined if the object does not exist. */
@@ -121,7 +139,7 @@ export class S3Client implements ObjectStore {
   ): Promise<S3Response> {
     for (const backoff = new Backoff(this.retries); ; ) {
       const result = await this.sendOnce(method, key, query, body).catch(async (error: unknown) => {
-        if (await backoff.wait()) return undefined;
+        if (!(error instanceof CertificateError) && (await backoff.wait())) return undefined;
         throw this.failure(messageOf(error), error);
       });
       if (!result) continue;
@@ -148,20 +166,25 @@ export class S3Client implements ObjectStore {
     query: Readonly<Record<string, string>>,
     body: Buffer = Buffer.alloc(0),
   ): Promise<S3Response> {
-    const path = `/${uriEncode(this.target.bucket)}/${key.split('/').map(uriEncode).join('/')}`;
+    const { bucket, isVirtualHosted, proxy } = this.target;
+    const path = `${isVirtualHosted ? '' : `/${uriEncode(bucket)}`}/${key.split('/').map(uriEncode).join('/')}`;
     const search = Object.entries(query)
       .map(([name, value]) => `${uriEncode(name)}=${uriEncode(value)}`)
       .sort()
       .join('&');
-    const { hostname: host, port } = this.url;
-    const send = this.url.protocol === 'https:' ? httpsRequest : httpRequest;
+    const isHttps = this.url.protocol === 'https:';
+    // Plain HTTP goes to the proxy with an absolute URL. For HTTPS, the agent opens a tunnel.
+    const forwarder = proxy === undefined || isHttps ? undefined : new URL(proxy);
+    const { hostname, port } = forwarder ?? this.url;
+    const location = forwarder ? this.url.origin + path : path;
+    const send = isHttps ? httpsRequest : httpRequest;
     return new Promise((resolve, reject) => {
       const sent = send({
-        host: host.replace(/^\[|\]$/g, ''),
+        host: hostOf(hostname),
         port,
         method,
         agent: this.agent,
-        path: search === '' ? path : `${path}?${search}`,
+        path: search === '' ? location : `${location}?${search}`,
         headers: { ...this.signedHeaders(method, path, search, body), 'Content-Length': String(body.length) },
         timeout: responseTimeoutMs,
       });

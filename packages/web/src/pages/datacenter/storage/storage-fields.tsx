@@ -45,6 +45,8 @@ const optionTexts: Readonly<Record<Exclude<StorageOption, OptionWithoutField>, F
   bucket: { label: 'storageOption.bucket', mono },
   region: { label: 'storageOption.region', placeholder: 'us-east-1', mono },
   prefix: { label: 'storageOption.prefix', help: 'storageOption.prefixHelp', mono },
+  'virtual-hosted': { label: 'storageOption.virtualHosted', help: 'storageOption.virtualHostedHelp' },
+  proxy: { label: 'storageOption.proxy', placeholder: 'http://proxy.example.com:3128', mono },
   datastore: { label: 'storageOption.datastore', mono },
   port: { label: 'storageOption.port' },
   fingerprint: { label: 'storageOption.fingerprint', help: 'storageOption.fingerprintHelp', mono },
@@ -99,7 +101,7 @@ const advanced = new Set<StorageOption>([
   ...(['options', 'subdir', 'smbversion', 'data-pool', 'namespace', 'krbd', 'blocksize'] as const),
   ...(['base', 'mountpoint', 'fill-limit', 'saferemove', 'tagged_only', 'format', 'preallocation'] as const),
   ...(['nocow', 'snapshot-as-volume-chain', 'port', 'region', 'prefix', 'immutable-days'] as const),
-  ...(['prune-backups', 'nodes'] as const),
+  ...(['virtual-hosted', 'proxy', 'prune-backups', 'nodes'] as const),
 ]);
 
 /** Fetches the possible values of an option from a node. */
