@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { mountUnitName } from './mount-unit.ts';
 import { readPoolStatus } from './pool-status.ts';
-import { poolLayout } from './prepare.ts';
+import { isOnDevice, poolLayout } from './prepare.ts';
 
 const request = { name: 'tank', ashift: 12, compression: 'on' };
 const disks = (count: number) => Array.from({ length: count }, (_, i) => `/dev/sd${'abcdefgh'[i]}`);
@@ -33,6 +33,15 @@ it.each([
 it('rejects a disk that is listed twice', () => {
   const devices = ['/dev/sda', '/dev/sda'];
   expect(() => poolLayout({ ...request, raidlevel: 'mirror', devices })).toThrow(/different/);
+});
+
+it.each([
+  ['/dev/sda', ['/dev/sda', '/dev/sda1', '/dev/sda12'], ['/dev/sdaa', '/dev/sdaa1', '/dev/sdap1']],
+  ['/dev/sda1', ['/dev/sda1'], ['/dev/sda', '/dev/sda10']],
+  ['/dev/nvme0n1', ['/dev/nvme0n1', '/dev/nvme0n1p2'], ['/dev/nvme0n10', '/dev/nvme0n10p1']],
+  ['/dev/nvme0n1p1', ['/dev/nvme0n1p1'], ['/dev/nvme0n1p10']],
+])('selects only the mounts of %s and its partitions', (device, own, others) => {
+  expect([...own, ...others].filter((path) => isOnDevice(path, device))).toEqual(own);
 });
 
 it('derives an escaped systemd unit name from the mount point', () => {

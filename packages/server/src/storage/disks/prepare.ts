@@ -58,8 +58,17 @@ async function clearDisk(device: string): Promise<void> {
   const group = rows.find((row) => row.pv_name === device)?.vg_name;
   if (group) await lvm('vgremove', ['--force', group]);
   for (const { point, source } of await readMounts())
-    if (source.startsWith(device)) await run('umount', [point]);
+    if (isOnDevice(source, device)) await run('umount', [point]);
   await wipe(device, { log: () => {} });
+}
+
+/**
+ * Returns true if `path` is the device or one of its partitions. The kernel puts a `p` before the partition
+ * number if the name of the disk ends with a digit.
+ */
+export function isOnDevice(path: string, device: string): boolean {
+  const partitionSuffix = /\d$/.test(device) ? /^p\d+$/ : /^\d+$/;
+  return path === device || (path.startsWith(device) && partitionSuffix.test(path.slice(device.length)));
 }
 
 export async function createVolumeGroup(
