@@ -237,6 +237,22 @@ test('rejects duplicate and reserved snapshot names and the deletion of an unkno
   );
 });
 
+test('removes the chain snapshots of a running guest from oldest to newest', async () => {
+  await admin.run('POST', `${node.path}/qemu`, { vmid: 305, memory: 32, virtio0: 'chain:1,format=qcow2' });
+  const image = join(chainDir, 'images/305/vm-305-disk-0.qcow2');
+  const names = ['aa', 'bb', 'cc'];
+  const eachBlock = (verb: string) => names.map((_, index) => `${verb} -q -P ${index + 1} ${index}M 4k`);
+  for (const [index, name] of names.entries()) {
+    await run('qemu-io', ['-f', 'qcow2', '-c', eachBlock('write')[index] ?? '', image]);
+    await snapshot(305, name);
+  }
+  await admin.run('POST', qemu(305, '/status/start'));
+  for (const name of names) await remove(305, name);
+  await admin.run('POST', qemu(305, '/status/stop'));
+  await run('qemu-io', ['-f', 'qcow2', ...eachBlock('read').flatMap((command) => ['-c', command]), image]);
+  expect(await readdir(parse(image).dir)).toEqual([parse(image).base]);
+});
+
 test('names the disk that prevents snapshots and reports the feature as unavailable', async () => {
   const disks: Record<string, string> = { scsi0: 'local:1,format=raw', tpmstate0: 'chain:4,version=v2.0' };
   for (const [number, key] of Object.keys(disks).entries()) {

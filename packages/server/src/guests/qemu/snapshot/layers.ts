@@ -100,7 +100,9 @@ async function exchangeFile(
   const names = await unusedNodeNames(qmp, key);
   const { file, ...image } = describe(to, { format: layer.name, file: names.file });
   const access = depth === 0 ? {} : { 'read-only': true };
-  await qmp.execute('blockdev-add', { ...(file as JsonObject), ...access, locking });
+  // Only the format node of a lower layer is read-only. A later merge into this layer makes the format node
+  // writable, but QEMU does not pass that on to a file node that was added separately.
+  await qmp.execute('blockdev-add', { ...(file as JsonObject), locking });
   try {
     const backing = layer.backing?.name ?? null;
     await qmp.execute('blockdev-reopen', { options: [{ ...image, ...access, file: names.file, backing }] });
