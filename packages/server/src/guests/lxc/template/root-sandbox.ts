@@ -11,6 +11,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { type RunOptions, type RunResult, run } from '../../../host/process/exec.ts';
 import { type IdRange, withUserNamespace } from '../../../host/process/user-namespace.ts';
+import { withAdminFilter } from './admin-filter.ts';
 
 export interface RootSandbox {
   /**
@@ -28,6 +29,11 @@ export interface RootSandbox {
    * Go programs.
    */
   readonly memory?: number;
+  /**
+   * Gives the program access to the `trusted.*` and `security.*` attributes of a privileged container. See
+   * admin-filter.ts.
+   */
+  readonly allAttributes?: boolean | undefined;
 }
 
 /** Capabilities needed to create files of any owner, mode and type without a user namespace. */
@@ -56,7 +62,7 @@ export async function runInRoot(
   args: readonly string[],
   options: Pick<
     RunOptions,
-    'stdin' | 'stdout' | 'onData' | 'okCodes' | 'signal' | 'onLine' | 'mustWait'
+    'stdin' | 'inputFrom' | 'stdout' | 'onData' | 'okCodes' | 'signal' | 'onLine' | 'mustWait'
   > = {},
 ): Promise<RunResult> {
   await access(bubblewrap).catch((cause: unknown) => {
@@ -66,10 +72,10 @@ export async function runInRoot(
     throw new RyokanError('unsupported', text, { cause });
   });
   const limitArgs = ['--core=0', '--nofile=1024', ...(sandbox.memory ? [`--as=${sandbox.memory}`] : [])];
-  const start = (enter: readonly string[], files: readonly number[]) =>
+  const start = (enter: readonly string[], files: readonly number[], extra: readonly string[] = []) =>
     run(
       '/usr/bin/prlimit',
-      [...limitArgs, bubblewrap, ...bubblewrapArgs(sandbox), '--', ...enter, program, ...args],
+      [...limitArgs, bubblewrap, ...bubblewrapArgs(sandbox), ...extra, '--', ...enter, program, ...args],
       {
         ...options,
         files,
@@ -79,6 +85,8 @@ export async function runInRoot(
         umask: 0o022,
       },
     );
+  if (sandbox.ids.length === 0 && sandbox.allAttributes)
+    return withAdminFilter((filter) => start([], [filter], ['--cap-add', 'CAP_SYS_ADMIN', '--seccomp', '3']));
   if (sandbox.ids.length === 0) return start([], []);
   // Enter the user namespace only after bubblewrap has set up its mounts as host root, because the
   // container's IDs cannot reach the tree's host path.
