@@ -1,7 +1,9 @@
 /**
  * Encodes and decodes tar headers: ustar and pax (POSIX.1-2017, "pax"), and the base-256 numbers of GNU tar.
- * Callers decide which entry types and sizes they accept.
+ * Callers decide which entry types and sizes they accept. Names and keywords may contain any bytes; see
+ * file-name.ts.
  */
+import { decodeName, encodeName } from './file-name.ts';
 
 export const tarBlockBytes = 512;
 /** The two blocks of zeros that end an archive. */
@@ -56,7 +58,7 @@ export const isTarEndBlock = (block: Buffer): boolean => block.every((byte) => b
 /** Decodes a header block. `checksum` is the stored value, to be compared with `tarChecksum`. */
 export function decodeTarHeader(block: Buffer): TarHeader & { readonly checksum: number } {
   const text = (field: Field) => decodeTarString(bytesOf(block, field));
-  const number = (field: Field) => decodeNumber(bytesOf(block, field));
+  const number = (field: Field) => decodeTarNumber(bytesOf(block, field));
   // The GNU format has a different magic and stores timestamps in place of the prefix.
   const prefix = text(fields.magic) === 'ustar' ? text(fields.prefix) : '';
   return {
@@ -80,7 +82,7 @@ export function decodeTarHeader(block: Buffer): TarHeader & { readonly checksum:
  */
 export function encodeTarHeader(header: Pick<TarHeader, 'name' | 'type'> & Partial<TarHeader>): Buffer {
   const block = Buffer.alloc(tarBlockBytes);
-  const write = ([offset, length]: Field, text: string) => block.write(text, offset, length);
+  const write = ([offset, length]: Field, text: string) => encodeName(text).copy(block, offset, 0, length);
   write(fields.name, header.name);
   write(fields.type, header.type);
   write(fields.link, header.link ?? '');
@@ -103,13 +105,13 @@ export function tarChecksum(block: Buffer): number {
 /** Decodes a NUL-terminated string, such as a header field or the body of a GNU long name entry. */
 export function decodeTarString(bytes: Buffer): string {
   const end = bytes.indexOf(0);
-  return bytes.toString('utf8', 0, end < 0 ? bytes.length : end);
+  return decodeName(end < 0 ? bytes : bytes.subarray(0, end));
 }
 
 const octal = (value: number, digits: number): string => value.toString(8).padStart(digits, '0');
 
 /** Decodes a numeric field, which is octal, or base-256 if the top bit of the first byte is set. */
-function decodeNumber(field: Buffer): number {
+export function decodeTarNumber(field: Buffer): number {
   const first = field[0] ?? 0;
   if (first & 0x80) {
     const value = field.subarray(1).reduce((sum, byte) => sum * 256 + byte, first & 0x7f);
@@ -132,7 +134,7 @@ export function decodePaxRecords(body: Buffer): Map<string, Buffer> | undefined 
     const end = start + Number(body.toString('latin1', start, space));
     const equals = body.indexOf(0x3d, space);
     if (!Number.isInteger(end) || end > body.length || equals < 0 || equals >= end - 1) return undefined;
-    records.set(body.toString('utf8', space + 1, equals), body.subarray(equals + 1, end - 1));
+    records.set(decodeName(body.subarray(space + 1, equals)), body.subarray(equals + 1, end - 1));
     start = end;
   }
   return records;
@@ -144,7 +146,8 @@ export const encodePaxRecords = (records: readonly PaxRecord[]): Buffer =>
   Buffer.concat(records.map(encodePaxRecord));
 
 function encodePaxRecord([key, value]: PaxRecord): Buffer {
-  const content = Buffer.concat([Buffer.from(` ${key}=`), Buffer.from(value), Buffer.from('\n')]);
+  const bytes = typeof value === 'string' ? encodeName(value) : value;
+  const content = Buffer.concat([encodeName(` ${key}=`), bytes, Buffer.from('\n')]);
   // The length counts its own digits.
   let length = content.length + 1;
   while (String(length).length + content.length !== length) length = String(length).length + content.length;

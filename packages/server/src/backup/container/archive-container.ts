@@ -23,6 +23,7 @@ import { idRanges } from '../../guests/lxc/ids.ts';
 import { thawContainerUndo } from '../../guests/lxc/lifecycle/freeze.ts';
 import { isRunning, monitorProcess } from '../../guests/lxc/lifecycle/process.ts';
 import { assertContainerSupportsSnapshots } from '../../guests/lxc/snapshot/operations.ts';
+import { allAttributeOptions } from '../../guests/lxc/template/attributes.ts';
 import { runInRoot } from '../../guests/lxc/template/root-sandbox.ts';
 import {
   type ContainerVolume,
@@ -72,10 +73,10 @@ export interface ArchiveContainerOptions {
   readonly asTree?: boolean;
   /**
    * Selects the files to archive. The callback scans `root`, creates `folder` and writes the file `names`
-   * into it: a list of NUL-terminated paths for tar, with each directory listed before its contents. `own` is
-   * the path of the container's original files, which differs from `root` if `root` is a copy.
+   * into it: a list of NUL-terminated paths for tar, with each directory listed before its contents. `root`
+   * holds the container's original files, in the state that is archived, even if tar then reads a copy.
    */
-  readonly choose?: (root: string, folder: string, own: string) => Promise<void>;
+  readonly choose?: (root: string, folder: string) => Promise<void>;
   /**
    * True if `choose` skips files that are unchanged since the last backup, so that reading is expected to be
    * quick.
@@ -111,8 +112,53 @@ export async function archiveContainer(
   for (const { key, value } of excluded)
     task.log(msg('backup.mountExcluded')`excluding mount point ${key} ('${value.mp ?? ''}') from backup`);
   const owner = { services, vmid, ids: idRanges(requireLxcConfig(properties, vmid)) };
-  const readFrom = (tree: TreeSource) => writeTrees(owner, included, output, options, task, tree);
-  const read = (how?: MountArgsProvider) => readFrom({ how });
+  const chosen = stagingPath(services.paths.run);
+  task.undo(stagedFileUndo, { path: chosen });
+  try {
+    await readVolumes(owner, included, options, task, {
+      choose: async (root) => {
+        if (!options.choose) return;
+        await options.choose(root, chosen);
+        await chownToContainerRoot(chosen, owner.ids);
+      },
+      archive: (tree) => writeTrees(owner, included, output, options, task, { ...tree, chosen }),
+    });
+  } finally {
+    await rm(chosen, { recursive: true, force: true });
+  }
+}
+
+interface TreeSteps {
+  /** Runs on the original files while they cannot change. */
+  choose(root: string): Promise<void>;
+  archive(tree: ReadableTree): Promise<void>;
+}
+
+/** The mounted volumes or a temporary copy of their files. */
+interface ReadableTree {
+  readonly root: string;
+  readonly copy?: CopiedTree;
+}
+
+/** Provides a consistent state of the volumes, using a snapshot, a copy or a suspended container. */
+async function readVolumes(
+  owner: VolumeOwner,
+  included: readonly ContainerVolume[],
+  options: ArchiveContainerOptions,
+  task: TaskContext,
+  steps: TreeSteps,
+): Promise<void> {
+  const { services, vmid } = owner;
+  const { properties } = loadLocalGuest(services, 'lxc', vmid).config;
+  const read = async (how?: MountArgsProvider) => {
+    try {
+      const root = await mountVolumes(owner, included, task, how);
+      await steps.choose(root);
+      await steps.archive({ root });
+    } finally {
+      await unmountAll(services.paths, vmid);
+    }
+  };
   if (!isRunning(services.paths, vmid)) return read();
   if (options.mode === 'snapshot' && (await canSnapshot(services, properties, task))) {
     const disks = included.map(({ key, value }) => ({ key, volid: value.volume }));
@@ -127,26 +173,30 @@ export async function archiveContainer(
   // The container may shut down during the first copy pass.
   const suspended = (work: () => Promise<void>) =>
     isRunning(services.paths, vmid) ? whileFrozen(services, vmid, task, work) : work();
-  if (!options.isShort && (await archiveFromCopy(owner, included, options, task, suspended, readFrom)))
-    return;
+  if (!options.isShort && (await archiveFromCopy(owner, included, options, task, suspended, steps))) return;
   await suspended(() => read(mountLiveFileSystems(services, vmid)));
 }
 
 async function archiveFromCopy(
   owner: VolumeOwner,
   volumes: readonly ContainerVolume[],
-  { scratch, limit, choose }: ArchiveContainerOptions,
+  { scratch, limit }: ArchiveContainerOptions,
   task: TaskContext,
   suspended: (work: () => Promise<void>) => Promise<void>,
-  work: (tree: TreeSource) => Promise<void>,
+  steps: TreeSteps,
 ): Promise<boolean> {
   const { services, vmid } = owner;
   try {
     const root = await mountVolumes(owner, volumes, task, mountLiveFileSystems(services, vmid));
     const copyRequest = { root, place: scratch ?? services.paths.root, rate: limit.rate };
-    return await withCopiedTree(owner, copyRequest, task, suspended, async (copy) => {
-      if (!choose) await unmountAll(services.paths, vmid);
-      await work({ copy, own: root });
+    const copyAndChoose = (lastPass: () => Promise<void>) =>
+      suspended(async () => {
+        await lastPass();
+        await steps.choose(root);
+      });
+    return await withCopiedTree(owner, copyRequest, task, copyAndChoose, async (copy) => {
+      await unmountAll(services.paths, vmid);
+      await steps.archive({ root: copy.path, copy });
     });
   } finally {
     await unmountAll(services.paths, vmid);
@@ -219,36 +269,17 @@ function mountLiveFileSystems(services: GuestServices, vmid: number): MountArgsP
   };
 }
 
-/**
- * Source of the files to archive: either the container's volumes, mounted with `how`, or a temporary copy.
- */
-interface TreeSource {
-  readonly how?: MountArgsProvider | undefined;
-  readonly copy?: CopiedTree;
-  /**
-   * Mount path of the original files when reading from a copy. They stay mounted only if `choose` needs them.
-   */
-  readonly own?: string;
-}
-
 async function writeTrees(
   owner: VolumeOwner,
   volumes: readonly ContainerVolume[],
   output: ArchiveOutput,
   { limit, exclude, asTree = false, choose }: ArchiveContainerOptions,
   task: TaskContext,
-  { how, copy, own }: TreeSource,
+  { root, copy, chosen }: ReadableTree & { readonly chosen: string },
 ): Promise<void> {
-  const { services, vmid, ids } = owner;
+  const { vmid, ids } = owner;
   const config = await writeConfig(owner, task);
-  const chosen = stagingPath(services.paths.run);
-  task.undo(stagedFileUndo, { path: chosen });
   try {
-    const root = copy?.path ?? (await mountVolumes(owner, volumes, task, how));
-    if (choose) {
-      await choose(root, chosen, own ?? root);
-      await chownToContainerRoot(chosen, ids);
-    }
     const { blocks, bfree, bsize } = await statfs(root);
     const total = copy?.size ?? (blocks - bfree) * bsize;
     const onData = async (bytes: Buffer) => {
@@ -267,7 +298,7 @@ async function writeTrees(
     const stderrLines: string[] = [];
     const onLine = (line: string) => void (stderrLines.length < 20 && stderrLines.push(line));
     const read = { '/config': config, ...(choose ? { '/chosen': chosen } : {}) };
-    const sandbox = { root, ids, folder: '/', read };
+    const sandbox = { root, ids, folder: '/', read, allAttributes: true };
     await runInRoot(sandbox, '/usr/bin/tar', [...args, ...trees], {
       onData,
       onLine,
@@ -282,8 +313,7 @@ async function writeTrees(
       );
     });
   } finally {
-    await unmountAll(services.paths, vmid);
-    for (const folder of [config, chosen]) await rm(folder, { recursive: true, force: true });
+    await rm(config, { recursive: true, force: true });
   }
 }
 
@@ -291,9 +321,9 @@ async function writeTrees(
  * Options for tar. atime and ctime are omitted because a restore cannot set them, and because a deduplicated
  * backup would otherwise store a file again after it had merely been read.
  */
-const tarOptions = [
+export const tarOptions = [
   ...['--create', '--file=-', '--format=posix', '--sparse', '--numeric-owner', '--sort=name'],
-  ...['--acls', '--xattrs', '--xattrs-include=user.*', '--xattrs-include=security.capability'],
+  ...allAttributeOptions,
   '--pax-option=delete=atime,delete=ctime',
   ...['--warning=no-file-ignored', '--warning=no-xattr-write'],
 ];

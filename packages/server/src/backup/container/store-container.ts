@@ -2,25 +2,18 @@
  * Backs up a container to a datastore. The backup contains the config, the files as a chunked pxar archive,
  * and the catalog that Proxmox Backup Server uses to browse them.
  */
-import { once } from 'node:events';
-import { PassThrough } from 'node:stream';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import type { NewBackup, StoredBackup } from '../../storage/datastore/datastore.ts';
 import { StreamWriter } from '../../storage/datastore/stream.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import { ByteReader } from '../../util/byte-reader.ts';
 import { readableSize } from '../../util/readable-size.ts';
-import {
-  type ArchiveContainerOptions,
-  type ArchiveOutput,
-  archiveContainer,
-  containerDocuments,
-} from './archive-container.ts';
+import { type ArchiveContainerOptions, archiveContainer, containerDocuments } from './archive-container.ts';
 import { journalName } from './changes/journal.ts';
 import { ContainerChanges, lastArchiveIn } from './changes/last-archive.ts';
 import { Catalog } from './pxar/catalog.ts';
 import { writePxar } from './pxar/writer.ts';
+import { TarPipe } from './tar-pipe.ts';
 
 const rootArchive = 'root.pxar';
 
@@ -57,9 +50,10 @@ export async function storeContainer(
   const catalog = new Catalog(names);
   await catalog.begin(`${rootArchive}.didx`);
   // Change detection reads the previous archive and its journal, so both must be intact.
-  const known = last && present[0] && present[2] ? await lastArchiveIn(last, rootArchive) : undefined;
+  const known =
+    last && present[0] && present[2] ? await lastArchiveIn(last, rootArchive, options.exclude) : undefined;
   const changes = new ContainerChanges(known, options.exclude, files, journal);
-  const choose = (root: string, folder: string, own: string) => changes.find(root, folder, task.signal, own);
+  const choose = (root: string, folder: string) => changes.find(root, folder, task.signal);
   const tar = new TarPipe((bytes) => writePxar(bytes, files, catalog, changes));
   try {
     await archiveContainer(
@@ -72,7 +66,8 @@ export async function storeContainer(
     await tar.finish();
     await changes.finish();
   } finally {
-    tar.close();
+    await tar.close();
+    await changes.close();
   }
   await files.finish();
   await names.finish();
@@ -91,34 +86,4 @@ export async function storeContainer(
       'backup.filesStored',
     )`files: ${readableSize(files.taken)}, ${readableSize(files.stored + names.stored)} stored`,
   );
-}
-
-/** Pipes the output of tar to a consumer that reads it as a stream. */
-class TarPipe implements ArchiveOutput {
-  taken = 0;
-  private readonly stream = new PassThrough({ highWaterMark: 1024 ** 2 });
-  private readonly done: Promise<void>;
-
-  constructor(work: (bytes: ByteReader) => Promise<void>) {
-    const bytes = new ByteReader(this.stream);
-    this.done = work(bytes).then(async () => {
-      // Drain the padding that tar writes after the end of the archive to fill its last record.
-      for await (const _rest of bytes.rest());
-    });
-    this.done.catch(() => {});
-  }
-
-  async write(bytes: Buffer): Promise<void> {
-    this.taken += bytes.length;
-    if (!this.stream.write(bytes)) await Promise.race([once(this.stream, 'drain'), this.done]);
-  }
-
-  async finish(): Promise<void> {
-    this.stream.end();
-    await this.done;
-  }
-
-  close(): void {
-    this.stream.destroy();
-  }
 }

@@ -1,6 +1,8 @@
 /**
  * Checks that an archive which reuses unchanged files is byte-identical to an archive created by reading all
  * files.
+ *
+ * @module-tag safety
  */
 import { createReadStream } from 'node:fs';
 import {
@@ -25,7 +27,7 @@ import { StreamWriter } from '../../../storage/datastore/stream.ts';
 import { ByteReader } from '../../../util/byte-reader.ts';
 import { Catalog } from '../pxar/catalog.ts';
 import { writePxar } from '../pxar/writer.ts';
-import { journalName } from './journal.ts';
+import { journalName, readJournal } from './journal.ts';
 import { ContainerChanges, lastArchiveIn, namesFile } from './last-archive.ts';
 import { isBefore } from './unchanged.ts';
 
@@ -82,10 +84,11 @@ async function backUp(
   ];
   const catalog = new Catalog(list);
   await catalog.begin('root.pxar.didx');
-  const known = last === undefined ? undefined : await lastArchiveIn(await datastore.open(last), 'root.pxar');
+  const known =
+    last === undefined ? undefined : await lastArchiveIn(await datastore.open(last), 'root.pxar', exclude);
   const changes = new ContainerChanges(known, exclude, files, notes);
   const chosen = join(folder, `chosen${time}`);
-  await changes.find(root, chosen, new AbortController().signal, tree);
+  await changes.find(tree, chosen, new AbortController().signal);
   await change?.();
   const tar = join(folder, 'tar');
   const options = ['--format=posix', '--sparse', '--pax-option=delete=atime,delete=ctime', `--file=${tar}`];
@@ -94,6 +97,7 @@ async function backUp(
   await run('tar', ['--create', ...options, ...left, `--directory=${root}`, ...which]);
   await writePxar(new ByteReader(createReadStream(tar)), files, catalog, changes);
   await changes.finish();
+  await changes.close();
   for (const [number, writer] of [files, list, notes].entries()) {
     await writer.finish();
     await indexes[number]?.finish(writer.index);
@@ -181,6 +185,31 @@ test('reuses files that were backed up from a copy unless the originals have cha
   expect(second.read).toEqual(['.', './b']);
   expect(second.bytes.equals((await backUp()).bytes)).toBe(true);
 }, 30_000);
+
+test('rereads the files of directories that were swapped while the backup read its copy', async () => {
+  for (const [seed, name] of ['live', 'next'].entries()) {
+    await mkdir(join(tree, name));
+    await writeFile(join(tree, name, 'app'), noise(5_000_000, seed));
+  }
+  // Names that are not UTF-8 must be reused under the same bytes.
+  for (const byte of [0xa0, 0xa2])
+    await writeFile(Buffer.concat([Buffer.from(`${tree}/`), Buffer.of(0x82, byte)]), noise(3_000_000, byte));
+  await waitForSettledTimestamps();
+  const first = await backUp(undefined, [], async () => {
+    await rename(join(tree, 'live'), join(tree, 'old'));
+    await rename(join(tree, 'next'), join(tree, 'live'));
+  });
+  const [second, whole] = [await backUp(first.name), await backUp()];
+  expect(second.read).toEqual(['.', './live', './live/app', './old', './old/app']);
+  expect([second.bytes.equals(whole.bytes), second.listed.equals(whole.listed)]).toEqual([true, true]);
+}, 30_000);
+
+test('ignores a journal without a version, whose archive may have mangled names', async () => {
+  async function* journal() {
+    yield Buffer.from('[]\n["","folder 4096 1 1 2",56]\n[40]\n');
+  }
+  expect((await readJournal(journal(), []).next()).done).toBe(true);
+});
 
 test('sorts a directory and all its contents before its next sibling', () => {
   const paths = ['a-b', 'a/b', 'a', 'a.b', 'a/b/c', 'ab', ''];

@@ -3,7 +3,7 @@
  * the number of archive bytes that belong to the file. The next backup uses it to detect unchanged files and
  * to locate them in the archive.
  *
- * The format is JSON Lines, in archive order. The first line holds the exclude patterns. It is followed by
+ * The format is JSON Lines, in archive order. The first line holds the version and the exclude patterns. Then comes
  * `[path, facts, length]` for each file or directory and `[length]` for the end of a directory. The journal
  * contains no offsets, so most of it is deduplicated.
  */
@@ -28,6 +28,15 @@ export interface JournalItemWithOffset extends JournalItem {
 
 const linesPerWrite = 1000;
 
+/**
+ * A journal of another version is ignored, so that the next backup reads all files. Increase the version
+ * whenever the same files would be archived differently, or the defects of old backups are copied into new
+ * ones. The first version had no number, and its archives lack some names and attributes.
+ */
+const version = 2;
+
+const firstLine = (exclude: readonly string[]): string => JSON.stringify({ version, exclude });
+
 export class JournalWriter {
   private lines: string[];
 
@@ -35,7 +44,7 @@ export class JournalWriter {
     private readonly output: { write(bytes: Buffer): Promise<void> },
     exclude: readonly string[],
   ) {
-    this.lines = [JSON.stringify(exclude)];
+    this.lines = [firstLine(exclude)];
   }
 
   async add({ path, facts, length }: JournalItem): Promise<void> {
@@ -50,8 +59,8 @@ export class JournalWriter {
 }
 
 /**
- * Parses a journal. Yields nothing if it was written with different exclude patterns, because files missing
- * from that backup would be treated as unchanged.
+ * Parses a journal. Yields nothing if it has another version or different exclude patterns, because files
+ * missing from that backup would be treated as unchanged.
  */
 export async function* readJournal(
   pieces: AsyncIterable<Buffer>,
@@ -60,7 +69,7 @@ export async function* readJournal(
   let start = 0;
   let isFirst = true;
   for await (const line of linesOf(pieces)) {
-    if (isFirst && line !== JSON.stringify(exclude)) return;
+    if (isFirst && line !== firstLine(exclude)) return;
     if (!isFirst) {
       const values = JSON.parse(line) as [number] | [string, string, number];
       const item: JournalItem =
@@ -113,6 +122,7 @@ export function fileFingerprint(stats: BigIntStats, settled: bigint): string {
 /** Returns the catalog data of an unchanged file, parsed from its fingerprint. */
 export function parseFingerprint(facts: string): { type: FileType; size: number; time: { seconds: number } } {
   const [type = 'file', size, changed = 0] = facts.split(' ');
-  const seconds = Math.floor(Number(changed) / 1e9);
+  const [time, second] = [BigInt(changed), 1_000_000_000n];
+  const seconds = Number(time / second) - (time % second < 0n ? 1 : 0);
   return { type: type as FileType, size: Number(size), time: { seconds } };
 }

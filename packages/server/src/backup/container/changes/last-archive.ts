@@ -3,7 +3,7 @@
  *
  * The resulting archive is the same as if every file had been read.
  */
-import { mkdir } from 'node:fs/promises';
+import { type FileHandle, mkdir, open, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { StoredBackup } from '../../../storage/datastore/datastore.ts';
 import { DynamicIndex } from '../../../storage/datastore/index-file.ts';
@@ -11,7 +11,7 @@ import { StoredStream } from '../../../storage/datastore/stored-stream.ts';
 import type { StreamWriter } from '../../../storage/datastore/stream.ts';
 import type { LastArchive } from '../pxar/writer.ts';
 import { type JournalItemWithOffset, JournalWriter, journalName, readJournal } from './journal.ts';
-import { findUnchanged, fingerprintAt, isBefore, type UnchangedPart } from './unchanged.ts';
+import { Cursor, findUnchanged, isBefore, type UnchangedPart } from './unchanged.ts';
 
 /** Name of the file that lists the paths for tar to read. */
 export const namesFile = 'names';
@@ -26,17 +26,20 @@ export interface PreviousArchiveStreams {
 
 /**
  * Opens the archive and journal of a backup. Returns undefined if the backup lacks the archive or a journal
- * in Ryokan's format.
+ * that is usable with these exclude patterns.
  */
 export async function lastArchiveIn(
   backup: StoredBackup,
   name: string,
+  exclude: readonly string[],
 ): Promise<PreviousArchiveStreams | undefined> {
   const has = (file: string) => backup.files.some(({ filename }) => filename === `${file}.didx`);
   if (!has(name) || !has(journalName)) return undefined;
   const stream = async (file: string) =>
     new StoredStream(backup, DynamicIndex.decode(await backup.index(`${file}.didx`)));
-  return { archive: await stream(name), journal: await stream(journalName) };
+  const journal = await stream(journalName);
+  const { done } = await readJournal(journal.pieces(0, journal.size), exclude).next();
+  return done ? undefined : { archive: await stream(name), journal };
 }
 
 export class ContainerChanges implements LastArchive {
@@ -45,7 +48,8 @@ export class ContainerChanges implements LastArchive {
   private readonly settled = BigInt(Date.now()) * 1_000_000n - timestampResolutionNs;
   private readonly journal: JournalWriter;
   private parts: UnchangedPart[] = [];
-  private root = '';
+  /** The fingerprints that `find` took. They are kept in a file, because there may be millions. */
+  private scan: { readonly file: FileHandle; readonly cursor: Cursor } | undefined;
   private old: AsyncIterator<JournalItemWithOffset> | undefined;
 
   /** Must be constructed before the container is suspended or snapshotted. */
@@ -59,22 +63,34 @@ export class ContainerChanges implements LastArchive {
   }
 
   /**
-   * Writes the paths of the changed files under `root` to a file in `folder`. If `root` is a copy, `own` is
-   * the path of the container's original files. The originals may keep changing, because their timestamps
-   * will reveal any change.
+   * Writes the paths of the changed files under `root` to a file in `folder`, and takes the fingerprints for the
+   * new journal. The files must be in the state that is archived. A fingerprint taken at any other time could
+   * belong to another file, because renaming a directory does not change the timestamps of the files in it.
    */
-  async find(root: string, folder: string, signal: AbortSignal, own = root): Promise<void> {
-    this.root = own;
+  async find(root: string, folder: string, signal: AbortSignal): Promise<void> {
     await mkdir(folder, { mode: 0o755 });
-    const options = { settled: this.settled, signal };
+    const scanPath = join(folder, 'fingerprints');
+    const file = await open(scanPath, 'w+', 0o600);
+    this.scan = { file, cursor: new Cursor(readJournal(contentOf(file), [])) };
+    await rm(scanPath);
+    const fingerprints = new JournalWriter({ write: (bytes) => file.writeFile(bytes) }, []);
+    const options = { settled: this.settled, fingerprints, signal };
     this.parts = await findUnchanged(root, this.readLast(), join(folder, namesFile), options);
+    await fingerprints.finish();
+    await this.scan.cursor.step();
     this.unchanged = this.parts.reduce((sum, { start, end }) => sum + end - start, 0);
     this.old = this.readLast();
   }
 
-  async note(path: string | undefined, length: number): Promise<void> {
-    if (path === undefined) return this.journal.add({ facts: '', length });
-    await this.journal.add({ path, length, facts: await fingerprintAt(this.root, path, this.settled) });
+  async note(path: string | undefined, length: number): Promise<boolean> {
+    if (path === undefined) {
+      await this.journal.add({ facts: '', length });
+      return false;
+    }
+    const facts = (await this.scan?.cursor.take(path))?.facts ?? '';
+    await this.journal.add({ path, length, facts });
+    // A file with hard links never has a fingerprint.
+    return facts === '';
   }
 
   next(path: string | undefined): UnchangedPart | undefined {
@@ -103,9 +119,22 @@ export class ContainerChanges implements LastArchive {
     return this.journal.finish();
   }
 
+  async close(): Promise<void> {
+    await this.scan?.file.close();
+  }
+
   private readLast(): AsyncGenerator<JournalItemWithOffset> {
     const { journal } = this.last ?? {};
     return readJournal(journal ? journal.pieces(0, journal.size) : emptyStream(), this.exclude);
+  }
+}
+
+async function* contentOf(file: FileHandle): AsyncGenerator<Buffer> {
+  for (let position = 0; ; ) {
+    const { buffer, bytesRead } = await file.read({ buffer: Buffer.allocUnsafe(256 * 1024), position });
+    if (bytesRead === 0) return;
+    position += bytesRead;
+    yield buffer.subarray(0, bytesRead);
   }
 }
 

@@ -5,9 +5,9 @@
  */
 import type { BigIntStats } from 'node:fs';
 import { type FileHandle, lstat, open, readdir } from 'node:fs/promises';
-import { join } from 'node:path';
 import { run } from '../../../host/process/exec.ts';
-import { fileFingerprint, type JournalItemWithOffset, typeOf } from './journal.ts';
+import { decodeName, encodeName } from '../../../util/file-name.ts';
+import { fileFingerprint, type JournalItemWithOffset, type JournalWriter, typeOf } from './journal.ts';
 
 /** A byte range of the previous archive. */
 export interface UnchangedPart {
@@ -33,6 +33,8 @@ const maxConcurrentStats = 64;
 export interface SearchOptions {
   /** See `fileFingerprint`. */
   readonly settled: bigint;
+  /** Receives the fingerprint of every file, in archive order. */
+  readonly fingerprints: JournalWriter;
   readonly signal: AbortSignal;
 }
 
@@ -75,12 +77,12 @@ async function copyBytes(source: FileHandle, from: number, to: number, target: F
 
 /** Compares paths in archive order, in which a directory's contents come before its next sibling. */
 export function isBefore(path: string, other: string): boolean {
-  const key = (text: string) => Buffer.from(text.replaceAll('/', '\0'));
+  const key = (text: string) => encodeName(text.replaceAll('/', '\0'));
   return Buffer.compare(key(path), key(other)) < 0;
 }
 
-/** Iterates over the previous backup's journal in step with the tree walk. */
-class Cursor {
+/** Iterates over a journal in step with a tree walk. Call `step` once to read the first item. */
+export class Cursor {
   next: JournalItemWithOffset | undefined;
   private isOpen = true;
 
@@ -97,7 +99,9 @@ class Cursor {
    * item.
    */
   async take(path: string): Promise<JournalItemWithOffset | undefined> {
-    while (this.next && (this.next.path === undefined || isBefore(this.next.path, path))) await this.step();
+    const isPassed = (other: string | undefined) =>
+      other === undefined || (other !== path && isBefore(other, path));
+    while (this.next && isPassed(this.next.path)) await this.step();
     const found = this.next;
     if (found?.path !== path) return undefined;
     await this.step();
@@ -125,6 +129,7 @@ class Search {
     // The root has no name in an archive and is always rewritten.
     await this.note(Buffer.from('.'));
     await this.last.take('');
+    await this.fingerprint('', stats);
     this.keep((await this.scanDirectory(Buffer.alloc(0), stats)).parts);
     await this.flush();
     return this.parts.sort((a, b) => a.from - b.from);
@@ -134,9 +139,9 @@ class Search {
   private async visit(path: Buffer, stats: BigIntStats, device: bigint): Promise<ListedPart | undefined> {
     const from = this.listed;
     await this.note(Buffer.concat([Buffer.from('./'), path]));
-    const first = path.toString('utf8');
+    const first = decodeName(path);
     const known = await this.last.take(first);
-    const facts = fileFingerprint(stats, this.options.settled);
+    const facts = await this.fingerprint(first, stats);
     const isSame = known !== undefined && facts !== '' && known.facts === facts;
     const end = known ? known.start + known.length : 0;
     if (!stats.isDirectory())
@@ -183,7 +188,13 @@ class Search {
   }
 
   private keep(parts: readonly ListedPart[]): void {
-    this.parts.push(...parts.filter(({ start, end }) => end - start >= minPartBytes));
+    for (const part of parts) if (part.end - part.start >= minPartBytes) this.parts.push(part);
+  }
+
+  private async fingerprint(path: string, stats: BigIntStats): Promise<string> {
+    const facts = fileFingerprint(stats, this.options.settled);
+    await this.options.fingerprints.add({ path, facts, length: 0 });
+    return facts;
   }
 
   private async note(name: Buffer): Promise<void> {
@@ -202,15 +213,10 @@ class Search {
  * Syncs the file system. A write through a memory mapping updates the file's timestamp only if it is the
  * first write since the page was flushed.
  */
-const syncFileSystem = (path: Buffer): Promise<unknown> =>
-  run('sync', ['--file-system', path.toString('utf8')]);
-
-/**
- * Returns the fingerprint of a file for the new journal, or '' if `lstat` fails, for example because the name
- * is not valid UTF-8.
- */
-export const fingerprintAt = (root: string, path: string, settled: bigint): Promise<string> =>
-  lstat(join(root, path), { bigint: true }).then(
-    (stats) => fileFingerprint(stats, settled),
-    () => '',
+async function syncFileSystem(path: Buffer): Promise<void> {
+  // Pass the open directory, because Node.js can only pass UTF-8 in arguments.
+  const folder = await open(path, 'r');
+  await run('sync', ['--file-system', '/proc/self/fd/3'], { files: [folder.fd] }).finally(() =>
+    folder.close(),
   );
+}

@@ -55,7 +55,7 @@ export class AclReader {
   private group: number | undefined;
 
   /** Consumes an ACL record. Records of other types are ignored. */
-  take(type: RecordType, content: Buffer): boolean {
+  take(type: RecordType, content: Buffer): void {
     const value = (place: number) => content.readBigUInt64LE(place * 8);
     const named = (tag: string) => `${tag}:${value(0)}:${textOf(Number(value(1)))}`;
     if (type === 'aclUser') this.named.push(named('user'));
@@ -63,11 +63,10 @@ export class AclReader {
     else if (type === 'aclGroupObj') this.group = Number(value(0));
     else if (type === 'aclDefaultUser') this.standard.push(named('user'));
     else if (type === 'aclDefaultGroup') this.standard.push(named('group'));
-    else if (type === 'aclDefault')
+    else if (type === 'aclDefault') {
       for (const [place, tag] of ['user', 'group', 'other', 'mask'].entries())
         if (value(place) !== unset) this.standard.push(`${tag}::${textOf(Number(value(place)))}`);
-        else return false;
-    return true;
+    }
   }
 
   texts(mode: number): { readonly acl?: string; readonly defaultAcl?: string } {

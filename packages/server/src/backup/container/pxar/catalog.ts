@@ -3,6 +3,8 @@
  * Backup Server uses it to browse the files without reading the archive. Each directory is written after its
  * contents.
  */
+import { encodeName } from '../../../util/file-name.ts';
+import { GrowingBuffer } from '../../../util/growing-buffer.ts';
 import type { FileEntry, FileType } from './file-entry.ts';
 
 const magic = Buffer.from('91fd60f9c46758d5', 'hex');
@@ -19,7 +21,11 @@ const letters: Readonly<Record<FileType, string>> = {
 
 interface ListedFolder {
   readonly name: string;
-  readonly entries: { readonly data: Buffer; readonly start?: number }[];
+  count: number;
+  /** The encoded entries, without the offsets of subdirectories, which are known only when the table is written. */
+  readonly entries: GrowingBuffer;
+  /** For each subdirectory, where its entry ends in `entries` and where its table starts in the catalog. */
+  readonly subfolders: { readonly end: number; readonly start: number }[];
 }
 
 export interface ListedFile extends Pick<FileEntry, 'type' | 'size'> {
@@ -39,28 +45,36 @@ export class Catalog {
   /** Starts the catalog. `archive` is the full archive name, such as `root.pxar.didx`. */
   async begin(archive: string): Promise<void> {
     await this.write(magic);
-    this.open.push({ name: '', entries: [] }, { name: archive, entries: [] });
+    this.enter('');
+    this.enter(archive);
   }
 
   enter(name: string): void {
-    this.open.push({ name, entries: [] });
+    this.open.push({ name, count: 0, entries: new GrowingBuffer(), subfolders: [] });
   }
 
   add(name: string, { type, size, time }: ListedFile): void {
     const facts = type === 'file' ? [encodeVarint(size), encodeSignedVarint(time.seconds)] : [];
-    this.open.at(-1)?.entries.push({ data: Buffer.concat([head(letters[type], name), ...facts]) });
+    this.append(Buffer.concat([head(letters[type], name), ...facts]));
   }
 
   async leave(): Promise<void> {
     const folder = this.open.pop();
     if (!folder) return;
     const start = this.position;
-    const entries = folder.entries.map((entry) =>
-      entry.start === undefined ? entry.data : Buffer.concat([entry.data, encodeVarint(start - entry.start)]),
-    );
-    const table = Buffer.concat([encodeVarint(entries.length), ...entries]);
-    await this.write(Buffer.concat([encodeVarint(table.length), table]));
-    this.open.at(-1)?.entries.push({ data: head('d', folder.name), start });
+    const table = new GrowingBuffer();
+    table.append(encodeVarint(folder.count));
+    let copied = 0;
+    for (const subfolder of folder.subfolders) {
+      table.append(folder.entries.bytes.subarray(copied, subfolder.end));
+      table.append(encodeVarint(start - subfolder.start));
+      copied = subfolder.end;
+    }
+    table.append(folder.entries.bytes.subarray(copied));
+    await this.write(Buffer.concat([encodeVarint(table.length), table.bytes]));
+    this.append(head('d', folder.name));
+    const parent = this.open.at(-1);
+    parent?.subfolders.push({ end: parent.entries.length, start });
   }
 
   /** Writes the archive's directory, the root directory, and finally the offset of the root directory. */
@@ -73,6 +87,13 @@ export class Catalog {
     await this.write(offset);
   }
 
+  private append(entry: Buffer): void {
+    const folder = this.open.at(-1);
+    if (!folder) return;
+    folder.count++;
+    folder.entries.append(entry);
+  }
+
   private async write(data: Buffer): Promise<void> {
     this.position += data.length;
     await this.output.write(data);
@@ -80,7 +101,7 @@ export class Catalog {
 }
 
 const head = (letter: string, name: string): Buffer => {
-  const text = Buffer.from(name);
+  const text = encodeName(name);
   return Buffer.concat([Buffer.from(letter), encodeVarint(text.length), text]);
 };
 

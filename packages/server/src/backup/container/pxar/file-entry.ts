@@ -1,4 +1,7 @@
-/** File metadata shared by tar and pxar archives. */
+/**
+ * File metadata shared by tar and pxar archives. Paths, link targets and attribute names may contain any bytes;
+ * see util/file-name.ts.
+ */
 
 export type FileType = 'file' | 'folder' | 'symlink' | 'hardlink' | 'character' | 'block' | 'fifo';
 

@@ -10,12 +10,14 @@ import { StoredStream } from '../../../storage/datastore/stored-stream.ts';
 import { StreamWriter } from '../../../storage/datastore/stream.ts';
 import { ByteReader } from '../../../util/byte-reader.ts';
 import { tarEnd, tarPadding } from '../../../util/tar.ts';
+import { AclReader } from './acl.ts';
 import { Catalog } from './catalog.ts';
 import type { FileEntry } from './file-entry.ts';
-import { asTree, modeTypes, nameHash, numbers, record } from './format.ts';
-import { pxarAsTar } from './reader.ts';
+import { asTree, modeTypes, nameHash, numbers, record, unset } from './format.ts';
+import { pxarAsTar, readPxar } from './reader.ts';
 import { tarHeader } from './tar-writer.ts';
 import { writePxar } from './writer.ts';
+import { xattrKeywordOf } from './xattr-name.ts';
 
 let folder: string;
 beforeEach(async () => {
@@ -118,6 +120,35 @@ test('reads a split archive whose file contents are in a second stream', async (
   expect((await run('tar', ['-xOf', join(folder, 'a.tar'), './a'])).stdout).toBe('hello');
   const damaged = new StoredStream(backup, contents);
   await expect(pxarAsTar(damaged).next()).rejects.toThrow(/damaged|ends/);
+});
+
+test('reads a directory whose lookup table is larger than any other record may be', async () => {
+  const mode = Buffer.concat([numbers(modeTypes.folder | 0o755), Buffer.alloc(32)]);
+  const folderStart = (name: string) => [record('filename', Buffer.from(`${name}\0`)), record('entry', mode)];
+  const goodbye = (items: number) => record('goodbye', Buffer.alloc(24 * (items + 1)));
+  const bytes = Buffer.concat([
+    ...[record('entry', mode), ...folderStart('mail'), goodbye(700_000)],
+    ...[...folderStart('var'), goodbye(0), goodbye(2)],
+  ]);
+  const read = async (offset: number, length: number) => bytes.subarray(offset, offset + length);
+  const paths = [];
+  for await (const { entry } of readPxar({ size: bytes.length, read } as StoredStream))
+    paths.push(entry.path);
+  expect(paths).toEqual(['', 'mail', 'var']);
+});
+
+test('reads the default ACL entries that follow an unset one', () => {
+  const reader = new AclReader();
+  reader.take('aclDefault', numbers(7, unset, 4, 5));
+  expect(reader.texts(0o755)).toEqual({ defaultAcl: 'user::rwx\nother::r--\nmask::r-x\n' });
+});
+
+test('passes the escaped attribute names of older backups to tar unchanged', () => {
+  expect(['user.rsync.%25stat', 'user.a%3Db', 'user.a=b'].map(xattrKeywordOf)).toEqual([
+    'user.rsync.%25stat',
+    'user.a%3Db',
+    'user.a%3Db',
+  ]);
 });
 
 test('preserves contents and metadata in a round trip from GNU tar to pxar and back', async () => {

@@ -3,13 +3,14 @@
  * that the rest of the container code consumes.
  */
 import type { StoredStream } from '../../../storage/datastore/stored-stream.ts';
-import { tarEnd, tarPadding } from '../../../util/tar.ts';
+import { decodeName } from '../../../util/file-name.ts';
+import { tarBlockBytes, tarEnd, tarPadding } from '../../../util/tar.ts';
 import { AclReader } from './acl.ts';
-import type { FileEntry, FileType } from './file-entry.ts';
+import type { DataRange, FileEntry, FileType } from './file-entry.ts';
 import { modeTypes, type RecordType, recordHeader, recordTypes } from './format.ts';
 import { tarHeader } from './tar-writer.ts';
 
-/** Maximum size of a record other than a file payload. */
+/** Maximum size of a record that is read into memory. File payloads and lookup tables can have any size. */
 const maxRecordBytes = 16 * 1024 ** 2;
 
 const typeNames = new Map<bigint, RecordType>(
@@ -31,7 +32,7 @@ interface FoundFile {
 /** Converts a pxar archive to a tar stream. `contents` is the payload stream of a split archive. */
 export async function* pxarAsTar(archive: StoredStream, contents?: StoredStream): AsyncGenerator<Buffer> {
   for await (const { entry, payload } of readPxar(archive, contents)) {
-    const ranges = payload ? payload.stream.ranges(payload.offset, payload.length) : [];
+    const ranges = payload ? dataRanges(payload) : [];
     yield tarHeader(entry, ranges);
     if (!payload) continue;
     let length = 0;
@@ -42,6 +43,18 @@ export async function* pxarAsTar(archive: StoredStream, contents?: StoredStream)
     yield tarPadding(length);
   }
   yield tarEnd;
+}
+
+/**
+ * Returns the data ranges of a file, widened to whole tar blocks. Holes start wherever a chunk ends, but GNU tar
+ * reads each range from the start of a block, and would put the data of all later ranges in the wrong place.
+ */
+function dataRanges({ stream, offset, length: size }: Payload): DataRange[] {
+  return stream.ranges(offset, size).map((range) => {
+    const start = range.offset - (range.offset % tarBlockBytes);
+    const end = Math.min(size, Math.ceil((range.offset + range.length) / tarBlockBytes) * tarBlockBytes);
+    return { offset: start, length: end - start };
+  });
 }
 
 export async function* readPxar(archive: StoredStream, contents?: StoredStream): AsyncGenerator<FoundFile> {
@@ -61,7 +74,6 @@ export async function* readPxar(archive: StoredStream, contents?: StoredStream):
       continue;
     }
     if (type === 'version' || type === 'prelude') continue;
-    if (length > maxRecordBytes) throw new Error('the archive is damaged');
     // A directory, FIFO or socket has no record after its attributes, so the next name or goodbye record
     // completes it.
     if ((type === 'filename' || type === 'goodbye') && file) {
@@ -75,9 +87,10 @@ export async function* readPxar(archive: StoredStream, contents?: StoredStream):
       if (folders.length === 0) return;
       continue;
     }
+    if (length > maxRecordBytes) throw new Error('the archive is damaged');
     const content = await archive.read(begin, length);
     if (type === 'filename') {
-      const name = content.toString('utf8', 0, content.length - 1);
+      const name = decodeName(content.subarray(0, -1));
       if (name === '' || name === '.' || name === '..' || /[/\0]/.test(name))
         throw new Error('the archive has an impossible file name');
       const folder = folders.at(-1) ?? '';
@@ -123,12 +136,12 @@ class FileBuilder {
     if (type === 'entry' || type === 'oldEntry') this.readMetadata(content, type === 'oldEntry');
     else if (type === 'xattr') {
       const end = content.indexOf(0);
-      this.xattrs.set(content.toString('utf8', 0, end), content.subarray(end + 1));
+      this.xattrs.set(decodeName(content.subarray(0, end)), content.subarray(end + 1));
     } else if (type === 'capabilities') this.xattrs.set('security.capability', content);
-    else if (type === 'symlink') this.link = content.toString('utf8', 0, content.length - 1);
+    else if (type === 'symlink') this.link = decodeName(content.subarray(0, -1));
     else if (type === 'hardlink') {
       this.kind = 'hardlink';
-      this.link = content.toString('utf8', 8, content.length - 1);
+      this.link = decodeName(content.subarray(8, -1));
     } else if (type === 'device') {
       const [major, minor] = [content.readBigUInt64LE(0), content.readBigUInt64LE(8)].map(Number);
       this.device = { major: major ?? 0, minor: minor ?? 0 };

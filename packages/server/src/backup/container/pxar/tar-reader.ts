@@ -1,18 +1,25 @@
-/** Reads archives written by GNU tar with `--format=posix`, including sparse files. */
+/** Reads archives written by GNU tar in the POSIX or GNU format, including sparse files. */
 import type { ByteReader } from '../../../util/byte-reader.ts';
+import { decodeName } from '../../../util/file-name.ts';
 import {
   decodePaxRecords,
   decodePaxTime,
   decodeTarHeader,
+  decodeTarNumber,
   isTarEndBlock,
   type TarHeader,
   tarBlockBytes,
+  tarChecksum,
   tarPaddingBytes,
 } from '../../../util/tar.ts';
 import type { DataRange, FileEntry, FileType } from './file-entry.ts';
+import { xattrNameOf } from './xattr-name.ts';
 
 /** Maximum size of a file's extended header, which includes its attributes. */
 const maxHeaderBytes = 16 * 1024 ** 2;
+
+/** Maximum number of data ranges in a sparse file, which bounds the memory that a damaged map can take. */
+const maxRanges = 20_000_000;
 
 const types: Readonly<Record<string, FileType>> = {
   '0': 'file',
@@ -24,6 +31,7 @@ const types: Readonly<Record<string, FileType>> = {
   '5': 'folder',
   '6': 'fifo',
   '7': 'file',
+  S: 'file',
 };
 
 export interface TarMember {
@@ -39,60 +47,111 @@ export interface TarMember {
 
 const truncated = () => new Error('the archive ends too early');
 
-export async function* readTar(bytes: ByteReader): AsyncGenerator<TarMember> {
-  let records = new Map<string, Buffer>();
+const damagedHeader = () => new Error('a header is damaged');
+
+/** The pax keywords that correspond to the long name and long link entries of the GNU format. */
+const longNameKeywords: Readonly<Record<string, string>> = { L: 'path', K: 'linkpath' };
+
+/** `verifiesChecksums` is for archives that come from a storage instead of directly from tar. */
+export async function* readTar(bytes: ByteReader, verifiesChecksums = false): AsyncGenerator<TarMember> {
+  const records = new Map<string, Buffer>();
   for (;;) {
-    const block = await bytes.read(tarBlockBytes);
-    if (block.length < tarBlockBytes || isTarEndBlock(block)) return;
+    const block = await bytes.readExactly(tarBlockBytes, truncated);
+    if (isTarEndBlock(block)) {
+      // A single block of zeros is a header that was overwritten.
+      if (!isTarEndBlock(await bytes.read(tarBlockBytes))) throw damagedHeader();
+      return;
+    }
     const header = decodeTarHeader(block);
-    if (header.type === 'x' || header.type === 'g') {
-      if (header.size > maxHeaderBytes) throw new Error('a header is too long');
-      const found = decodePaxRecords(await bytes.readExactly(header.size, truncated));
-      if (!found) throw new Error('a header is damaged');
-      if (header.type === 'x') records = found;
-      await bytes.skip(tarPaddingBytes(header.size), truncated);
+    if (verifiesChecksums && header.checksum !== tarChecksum(block)) throw damagedHeader();
+    if ('xgLK'.includes(header.type)) {
+      for (const [key, value] of await readExtendedHeader(bytes, header)) records.set(key, value);
       continue;
     }
     const type = types[header.type];
     if (type === undefined) throw new Error(`a file has the unknown type '${header.type}'`);
+    const gnuSparse = header.type === 'S' ? await readGnuMap(bytes, block) : undefined;
     const end = bytes.position + memberSize(records, header.size);
-    if (Number.isNaN(end)) throw new Error('a header is damaged');
-    const { entry, ranges } = await describe(bytes, header, type, records, end - bytes.position);
+    if (!(end >= bytes.position)) throw damagedHeader();
+    const { size, ranges } = gnuSparse ?? (await readLayout(bytes, records, end - bytes.position));
+    if (!fits({ size, ranges }, end - bytes.position)) throw damagedHeader();
+    const entry = describe(header, type, records, size);
     yield { entry, ranges, data: (length) => bytes.pieces(Math.min(length, end - bytes.position)) };
     await bytes.skip(end - bytes.position + tarPaddingBytes(end), truncated);
-    records = new Map();
+    records.clear();
   }
+}
+
+/** Returns the records that apply to the next file. */
+async function readExtendedHeader(
+  bytes: ByteReader,
+  { type, size }: TarHeader,
+): Promise<Map<string, Buffer>> {
+  if (!(size <= maxHeaderBytes)) throw new Error('a header is too long');
+  const body = await bytes.readExactly(size, truncated);
+  await bytes.skip(tarPaddingBytes(size), truncated);
+  const keyword = longNameKeywords[type];
+  if (keyword) return new Map([[keyword, body.at(-1) === 0 ? body.subarray(0, -1) : body]]);
+  const records = decodePaxRecords(body);
+  if (!records) throw damagedHeader();
+  return type === 'x' ? records : new Map();
+}
+
+/** The size of a file, including holes, and its data ranges. */
+interface Layout {
+  readonly size: number;
+  readonly ranges: readonly DataRange[];
+}
+
+async function readLayout(
+  bytes: ByteReader,
+  records: ReadonlyMap<string, Buffer>,
+  stored: number,
+): Promise<Layout> {
+  if (records.has('GNU.sparse.size')) throw new Error('a sparse file has an obsolete format');
+  if (records.get('GNU.sparse.major')?.toString() === '1')
+    return { size: Number(records.get('GNU.sparse.realsize')?.toString()), ranges: await readMap(bytes) };
+  return { size: stored, ranges: stored > 0 ? [{ offset: 0, length: stored }] : [] };
+}
+
+/** Returns true if the ranges are in order, are inside the file, and add up to `stored` bytes. */
+function fits({ size, ranges }: Layout, stored: number): boolean {
+  let [end, sum] = [0, 0];
+  for (const { offset, length } of ranges) {
+    if (!(offset >= end)) return false;
+    [end, sum] = [offset + length, sum + length];
+  }
+  return end <= size && sum === stored;
 }
 
 const memberSize = (records: ReadonlyMap<string, Buffer>, size: number): number =>
   Number(records.get('size')?.toString() ?? size);
 
-async function describe(
-  bytes: ByteReader,
+function describe(
   header: TarHeader,
   type: FileType,
   records: ReadonlyMap<string, Buffer>,
-  stored: number,
-): Promise<Pick<TarMember, 'entry' | 'ranges'>> {
-  const text = (key: string) => records.get(key)?.toString('utf8');
-  const isSparse = text('GNU.sparse.major') === '1';
-  const ranges = isSparse ? await readMap(bytes) : stored > 0 ? [{ offset: 0, length: stored }] : [];
+  size: number,
+): FileEntry {
+  const text = (key: string) => {
+    const value = records.get(key);
+    return value && decodeName(value);
+  };
   const [acl, defaultAcl] = [text('SCHILY.acl.access'), text('SCHILY.acl.default')];
-  const entry: FileEntry = {
+  return {
     path: plainPath(text('GNU.sparse.name') ?? text('path') ?? header.name),
     type,
     mode: header.mode & 0o7777,
     uid: Number(text('uid') ?? header.uid),
     gid: Number(text('gid') ?? header.gid),
     time: decodePaxTime(text('mtime') ?? String(header.mtime)),
-    size: type !== 'file' ? 0 : isSparse ? Number(text('GNU.sparse.realsize')) : stored,
+    size: type === 'file' ? size : 0,
     link: linkOf(type, text('linkpath') ?? header.link),
     device: { major: header.deviceMajor, minor: header.deviceMinor },
     xattrs: xattrsIn(records),
     ...(acl === undefined ? {} : { acl }),
     ...(defaultAcl === undefined ? {} : { defaultAcl }),
   };
-  return { entry, ranges };
 }
 
 const linkOf = (type: FileType, link: string): string => (type === 'hardlink' ? plainPath(link) : link);
@@ -107,7 +166,7 @@ function xattrsIn(records: ReadonlyMap<string, Buffer>): Map<string, Buffer> {
   const prefix = 'SCHILY.xattr.';
   return new Map(
     [...records].flatMap(([key, value]) =>
-      key.startsWith(prefix) ? [[key.slice(prefix.length), value] as const] : [],
+      key.startsWith(prefix) ? [[xattrNameOf(key.slice(prefix.length)), value] as const] : [],
     ),
   );
 }
@@ -121,6 +180,8 @@ async function readMap(bytes: ByteReader): Promise<DataRange[]> {
   let text = '';
   const isWhole = () => numbers.length > 0 && numbers.length > 2 * (numbers[0] as number);
   while (!isWhole()) {
+    if (text.length > tarBlockBytes || Number.isNaN(numbers[0]) || numbers.length > 2 * maxRanges)
+      throw damagedHeader();
     text += (await bytes.readExactly(tarBlockBytes, truncated)).toString('latin1');
     for (let end = text.indexOf('\n'); end >= 0 && !isWhole(); end = text.indexOf('\n')) {
       numbers.push(Number(text.slice(0, end)));
@@ -131,4 +192,22 @@ async function readMap(bytes: ByteReader): Promise<DataRange[]> {
   for (let place = 1; place < numbers.length; place += 2)
     ranges.push({ offset: numbers[place] as number, length: numbers[place + 1] as number });
   return ranges.filter(({ length }) => length > 0);
+}
+
+/**
+ * Reads the sparse map of the GNU format. The header has four slots of 24 bytes and each extension block has
+ * 21. The byte after the slots is set if another extension block follows.
+ */
+async function readGnuMap(bytes: ByteReader, header: Buffer): Promise<Layout> {
+  const ranges: DataRange[] = [];
+  const number = (block: Buffer, offset: number) => decodeTarNumber(block.subarray(offset, offset + 12));
+  for (let [block, start, end] = [header, 386, 482]; ranges.length <= maxRanges; [start, end] = [0, 504]) {
+    for (let slot = start; slot < end; slot += 24) {
+      const length = number(block, slot + 12);
+      if (length !== 0) ranges.push({ offset: number(block, slot), length });
+    }
+    if (block[end] === 0) return { size: number(header, 483), ranges };
+    block = await bytes.readExactly(tarBlockBytes, truncated);
+  }
+  throw damagedHeader();
 }

@@ -7,6 +7,7 @@ import {
   tarPadding,
 } from '../../../util/tar.ts';
 import type { DataRange, FileEntry, FileType } from './file-entry.ts';
+import { xattrKeywordOf } from './xattr-name.ts';
 
 /** The real name is in the extended header. */
 const placeholderName = './file';
@@ -43,7 +44,7 @@ export function tarHeader(entry: FileEntry, ranges: readonly DataRange[]): Buffe
   if (target !== '') records.push(['linkpath', target]);
   if (entry.acl !== undefined) records.push(['SCHILY.acl.access', entry.acl]);
   if (entry.defaultAcl !== undefined) records.push(['SCHILY.acl.default', entry.defaultAcl]);
-  for (const [key, value] of entry.xattrs) records.push([`SCHILY.xattr.${key}`, value]);
+  for (const [key, value] of entry.xattrs) records.push([`SCHILY.xattr.${xattrKeywordOf(key)}`, value]);
   if (isSparse)
     records.push(
       ['GNU.sparse.major', '1'],

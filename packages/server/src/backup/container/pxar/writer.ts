@@ -1,12 +1,22 @@
 /** Converts a container's tar stream to a pxar archive and its catalog on the fly. */
-import { createHash } from 'node:crypto';
 import type { ByteReader } from '../../../util/byte-reader.ts';
+import { encodeName, parentOf } from '../../../util/file-name.ts';
+import { GrowingBuffer } from '../../../util/growing-buffer.ts';
 import { type JournalItemWithOffset, parseFingerprint } from '../changes/journal.ts';
 import type { UnchangedPart } from '../changes/unchanged.ts';
 import { aclRecords } from './acl.ts';
 import type { Catalog } from './catalog.ts';
 import type { FileEntry } from './file-entry.ts';
-import { asTree, modeTypes, nameHash, numbers, record, recordStart, tailMarker } from './format.ts';
+import {
+  asTree,
+  modeTypes,
+  nameHash,
+  numbers,
+  record,
+  recordHeader,
+  recordStart,
+  tailMarker,
+} from './format.ts';
 import { readTar, type TarMember } from './tar-reader.ts';
 
 export interface PxarOutput {
@@ -16,21 +26,20 @@ export interface PxarOutput {
   zeros(length: number): Promise<void>;
 }
 
-interface Item {
-  readonly hash: bigint;
-  /** Offset of the item's name record. `length` covers the item and all its contents. */
-  readonly start: number;
-  readonly length: number;
-}
-
 interface OpenFolder {
   readonly path: string;
   /** Offset of the directory's name record. `entry` is the offset of the record that holds its mode. */
   readonly start: number;
   readonly entry: number;
-  readonly name: Buffer;
-  readonly items: Item[];
+  readonly name: string;
+  /**
+   * Three 64-bit numbers for each item: the hash of its name, the offset of its name record, and its length
+   * including all its contents.
+   */
+  readonly items: GrowingBuffer;
 }
+
+const itemBytes = 24;
 
 const capabilities = 'security.capability';
 
@@ -38,9 +47,9 @@ const capabilities = 'security.capability';
 export interface LastArchive {
   /**
    * Called for each item written, with its path and length in bytes. `path` is undefined for an
-   * end-of-directory marker.
+   * end-of-directory marker. Resolves to false if the item is known to have no hard links.
    */
-  note(path: string | undefined, length: number): Promise<void>;
+  note(path: string | undefined, length: number): Promise<boolean>;
   /**
    * Consumes and returns the next unchanged part if it sorts before `path`. Pass undefined at the end of the
    * archive to get the remaining parts.
@@ -72,11 +81,8 @@ export async function writePxar(
 
 class PxarWriter {
   private readonly open: OpenFolder[] = [];
-  /**
-   * Offset of each file, used as the target of hard links. Keyed by a hash of the path, because there may be
-   * millions of files.
-   */
-  private readonly fileOffsets = new Map<number, number>();
+  /** Offsets of the files that hard links may refer to, by path. */
+  private readonly fileOffsets = new Map<string, number>();
 
   constructor(
     private readonly output: PxarOutput,
@@ -94,19 +100,19 @@ class PxarWriter {
     await this.leaveUntil(parentOf(part.first));
     const shift = this.output.taken - part.start;
     let depth = 0;
-    let [name, start] = [Buffer.alloc(0), 0];
+    let [name, start] = ['', 0];
     for await (const item of last?.items(part) ?? []) {
       if (item.path === undefined) {
         depth--;
         await this.catalog.leave();
       } else {
-        const own = Buffer.from(item.path.slice(item.path.lastIndexOf('/') + 1));
+        const own = nameOf(item.path);
         if (depth === 0) [name, start] = [own, item.start];
         const facts = parseFingerprint(item.facts);
         if (facts.type === 'folder') {
           depth++;
-          this.catalog.enter(own.toString());
-        } else this.catalog.add(own.toString(), facts);
+          this.catalog.enter(own);
+        } else this.catalog.add(own, facts);
       }
       if (depth === 0) this.note(name, start + shift, item.start + item.length - start);
     }
@@ -117,30 +123,32 @@ class PxarWriter {
     const { path, type } = entry;
     if (path === '') {
       const start = this.output.taken;
-      this.open.push({ path, start, entry: start, name: Buffer.alloc(0), items: [] });
+      this.open.push({ path, start, entry: start, name: '', items: new GrowingBuffer() });
       await this.output.write(Buffer.concat(metadataRecords(entry)));
-      return this.last?.note(path, this.output.taken - start);
+      await this.last?.note(path, this.output.taken - start);
+      return;
     }
     await this.leaveUntil(parentOf(path));
-    const name = Buffer.from(path.slice(path.lastIndexOf('/') + 1));
+    const name = nameOf(path);
     // Read the offset only now, because closing directories has advanced the output.
     const begin = this.output.taken;
-    await this.output.write(record('filename', Buffer.concat([name, Buffer.alloc(1)])));
+    await this.output.write(record('filename', encodeName(`${name}\0`)));
     if (type === 'folder') {
-      this.open.push({ path, start: begin, entry: this.output.taken, name, items: [] });
-      this.catalog.enter(name.toString());
+      this.open.push({ path, start: begin, entry: this.output.taken, name, items: new GrowingBuffer() });
+      this.catalog.enter(name);
       await this.output.write(Buffer.concat(metadataRecords(entry)));
-      return this.last?.note(path, this.output.taken - begin);
+      await this.last?.note(path, this.output.taken - begin);
+      return;
     }
-    this.catalog.add(name.toString(), entry);
+    this.catalog.add(name, entry);
     if (type === 'hardlink') await this.output.write(this.linkTo(entry.link, begin));
     else {
-      this.fileOffsets.set(hashPath(path), begin);
       await this.output.write(Buffer.concat([...metadataRecords(entry), ...contentOf(entry)]));
       if (type === 'file') await this.fill(entry.size, ranges, data);
     }
     this.note(name, begin);
-    await this.last?.note(path, this.output.taken - begin);
+    const mayHaveLinks = (await this.last?.note(path, this.output.taken - begin)) ?? true;
+    if (mayHaveLinks && type !== 'hardlink') this.fileOffsets.set(path, begin);
   }
 
   async finish(): Promise<void> {
@@ -165,9 +173,9 @@ class PxarWriter {
   }
 
   private linkTo(first: string, start: number): Buffer {
-    const place = this.fileOffsets.get(hashPath(first));
+    const place = this.fileOffsets.get(first);
     if (place === undefined) throw new Error(`'${first}' has another name, but is not there itself`);
-    return record('hardlink', Buffer.concat([numbers(start - place), Buffer.from(`${first}\0`)]));
+    return record('hardlink', Buffer.concat([numbers(start - place), encodeName(`${first}\0`)]));
   }
 
   private async leaveUntil(path: string): Promise<void> {
@@ -179,25 +187,37 @@ class PxarWriter {
     const folder = this.open.pop();
     if (!folder) return;
     const start = this.output.taken;
-    const sorted = [...folder.items].sort((a, b) => (a.hash < b.hash ? -1 : a.hash > b.hash ? 1 : 0));
-    const items = asTree(sorted).map((item) => numbers(item.hash, start - item.start, item.length));
-    const length = (items.length + 1) * 24;
-    const tail = numbers(tailMarker, start - folder.entry, length + 16);
-    await this.output.write(Buffer.concat([recordStart('goodbye', length), ...items, tail]));
+    await this.output.write(goodbyeRecord(folder, start));
     await this.last?.note(undefined, this.output.taken - start);
     if (this.open.length === 0) return;
     await this.catalog.leave();
     this.note(folder.name, folder.start);
   }
 
-  private note(name: Buffer, start: number, length = this.output.taken - start): void {
-    this.open.at(-1)?.items.push({ hash: nameHash(name), start, length });
+  private note(name: string, start: number, length = this.output.taken - start): void {
+    this.open.at(-1)?.items.append(numbers(nameHash(encodeName(name)), start, length));
   }
 }
 
-const parentOf = (path: string): string => path.slice(0, Math.max(0, path.lastIndexOf('/')));
+const nameOf = (path: string): string => path.slice(path.lastIndexOf('/') + 1);
 
-const hashPath = (path: string): number => createHash('sha1').update(path).digest().readUIntBE(0, 6);
+/** Returns the lookup table that ends a directory. `start` is the offset of the table. */
+function goodbyeRecord({ items: { bytes }, entry }: OpenFolder, start: number): Buffer {
+  const count = bytes.length / itemBytes;
+  const hashPart = (item: number, offset: number) => bytes.readUInt32LE(item * itemBytes + offset);
+  const sorted = Array.from({ length: count }, (_, item) => item).sort(
+    (a, b) => hashPart(a, 4) - hashPart(b, 4) || hashPart(a, 0) - hashPart(b, 0),
+  );
+  const table = Buffer.alloc((count + 1) * itemBytes);
+  for (const [index, item] of asTree(sorted).entries()) {
+    const place = index * itemBytes;
+    bytes.copy(table, place, item * itemBytes, (item + 1) * itemBytes);
+    // The table holds the distance back to the item instead of its offset.
+    table.writeBigUInt64LE(BigInt(start) - table.readBigUInt64LE(place + 8), place + 8);
+  }
+  numbers(tailMarker, start - entry, table.length + recordHeader).copy(table, count * itemBytes);
+  return record('goodbye', table);
+}
 
 /** Returns the records for the file's mode, owner and attributes. */
 function metadataRecords(entry: FileEntry): Buffer[] {
@@ -213,14 +233,14 @@ function metadataRecords(entry: FileEntry): Buffer[] {
   const kept = xattrs.get(capabilities);
   return [
     record('entry', facts),
-    ...plain.map(([key, value]) => record('xattr', Buffer.concat([Buffer.from(`${key}\0`), value]))),
+    ...plain.map(([key, value]) => record('xattr', Buffer.concat([encodeName(`${key}\0`), value]))),
     ...aclRecords(entry.acl, entry.defaultAcl),
     ...(kept ? [record('capabilities', kept)] : []),
   ];
 }
 
 function contentOf({ type, link, device }: FileEntry): Buffer[] {
-  if (type === 'symlink') return [record('symlink', Buffer.from(`${link}\0`))];
+  if (type === 'symlink') return [record('symlink', encodeName(`${link}\0`))];
   if (type === 'character' || type === 'block')
     return [record('device', numbers(device.major, device.minor))];
   return [];
