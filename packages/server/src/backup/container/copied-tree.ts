@@ -3,18 +3,19 @@
  * first pass copies everything while the container runs. The second pass copies the changes while it is
  * suspended. This keeps the container suspended only briefly instead of for the entire backup.
  */
-import { chown, mkdir, statfs } from 'node:fs/promises';
+import { chown, lstat, mkdir, statfs } from 'node:fs/promises';
 import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { runInRoot } from '../../guests/lxc/template/root-sandbox.ts';
 import type { VolumeOwner } from '../../guests/lxc/volumes/volumes.ts';
 import { readMounts } from '../../host/mount-table.ts';
-import { ExecError, run } from '../../host/process/exec.ts';
+import { ExecError, type RunOptions, run } from '../../host/process/exec.ts';
 import { rootOwner } from '../../host/process/user-namespace.ts';
 import { stagingPath } from '../../storage/uploads/staging.ts';
 import { stagedFileUndo } from '../../storage/uploads/undos.ts';
 import type { TaskContext } from '../../tasks/task.ts';
+import { decodeName, encodeName, parentOf } from '../../util/file-name.ts';
 import { readableSize } from '../../util/readable-size.ts';
 
 export interface CopiedTree {
@@ -71,8 +72,11 @@ export async function withCopiedTree(
     await chown(path, uid, gid);
     task.log(msg('backup.copiesFiles')`copying the files of the running container to '${place}'`);
     const limit = rate === undefined ? [] : [`--bwlimit=${Math.max(1, Math.round(rate / 1024))}`];
-    await synchronize(root, path, ids, { args: limit, okCodes: [0, ...partialTransferCodes] }, task);
-    await suspended(() => synchronize(root, path, ids, { args: [], okCodes: [0] }, task));
+    const trees = { from: root, to: path, ids, signal: task.signal };
+    // Subtract a second, because file timestamps come from a coarser clock.
+    const since = Math.floor(Date.now() / 1000) - 1;
+    await synchronize(trees, limit, [0, ...partialTransferCodes]);
+    await suspended(() => copyChanges(trees, since));
     await work({ path, size });
   } finally {
     await run('rm', ['--recursive', '--force', folder]);
@@ -88,7 +92,13 @@ async function sizeOf(root: string, ids: VolumeOwner['ids'], { signal }: TaskCon
 }
 
 const options = [
-  ...['--archive', '--hard-links', '--acls', '--xattrs', '--sparse', '--numeric-ids', '--delete'],
+  ...['--archive', '--hard-links', '--acls', '--sparse', '--numeric-ids', '--delete'],
+  // The second `--xattrs` includes `user.rsync.*`. The filters match `allAttributeOptions`.
+  ...[
+    '--xattrs',
+    '--xattrs',
+    ...['system.*', 'btrfs.*', 'trusted.SGI_*'].map((name) => `--filter=-x ${name}`),
+  ],
   // Compare timestamps with nanosecond precision, because a file can change twice within a second.
   ...['--modify-window=-1', '--exclude=lost+found'],
 ];
@@ -96,21 +106,85 @@ const options = [
 /** rsync exit codes for unreadable (23) and vanished (24) files. The second pass handles those files. */
 const partialTransferCodes = [23, 24];
 
-async function synchronize(
-  from: string,
-  to: string,
-  ids: VolumeOwner['ids'],
-  { args, okCodes }: { readonly args: readonly string[]; readonly okCodes: readonly number[] },
-  { signal }: TaskContext,
-): Promise<void> {
+interface Trees {
+  readonly from: string;
+  readonly to: string;
+  readonly ids: VolumeOwner['ids'];
+  readonly signal: AbortSignal;
+}
+
+/**
+ * Brings the copy up to date with the suspended container. `since` is the start of the first pass in seconds
+ * since the epoch.
+ */
+export async function copyChanges(trees: Trees, since: number): Promise<void> {
+  const { stale, devices } = await findChanges(trees, since);
+  // rsync would take a file with the same size and mtime for unchanged, so remove what may be out of date.
+  if (stale.length > 0)
+    await runOnTrees(trees, '/usr/bin/xargs', ['--null', 'rm', '--recursive', '--force', '--'], {
+      inputFrom: nameList(stale.map((path) => `/rootfs/${path}`)),
+    });
+  if (devices.length > 0) {
+    // Root of a user namespace can create whiteouts, but only the host can create other device nodes.
+    const args = ['--archive', '--numeric-ids', '--from0', '--files-from=-', '/source/', '/rootfs/'];
+    const inputFrom = nameList(devices.map((path) => `./${path}`));
+    await runOnTrees({ ...trees, ids: [] }, '/usr/bin/rsync', args, { inputFrom });
+  }
+  await synchronize(trees, [], [0]);
+}
+
+/**
+ * Returns the paths whose copies may be out of date, and the device nodes of an unprivileged container other
+ * than whiteouts (0:0).
+ */
+async function findChanges(trees: Trees, since: number): Promise<{ stale: string[]; devices: string[] }> {
+  const args = [
+    ...['/source', '-name', 'lost+found', '-prune', '-o', '('],
+    ...['-newerct', `@${since}`, '-printf', '%y%P\\0', ',', '-type', 'b,c', '-printf', '!%P\\0', ')'],
+  ];
+  const output: Buffer[] = [];
+  await runOnTrees(trees, '/usr/bin/find', args, { onData: async (bytes) => void output.push(bytes) });
+  const changedFolders = new Set<string>();
+  const stale: string[] = [];
+  const devices: string[] = [];
+  // find prints a directory directly before its contents.
+  for (const line of Buffer.concat(output).toString('latin1').split('\0').slice(0, -1)) {
+    const [kind, path] = [line[0], decodeName(Buffer.from(line.slice(1), 'latin1'))];
+    if (kind === '!') {
+      if (trees.ids.length > 0 && (await lstat(encodeName(`${trees.from}/${path}`))).rdev !== 0)
+        devices.push(path);
+      continue;
+    }
+    if (stale.length > 0 && path.startsWith(`${stale.at(-1)}/`)) continue;
+    // Renaming a directory changes its ctime and that of its parent, but not the ctime of the files in it.
+    if (kind !== 'd' || (path !== '' && changedFolders.has(parentOf(path)))) stale.push(path);
+    else changedFolders.add(path);
+  }
+  return { stale, devices };
+}
+
+async function* nameList(paths: readonly string[]): AsyncGenerator<Buffer> {
+  for (const path of paths) yield encodeName(`${path}\0`);
+}
+
+async function synchronize(trees: Trees, args: readonly string[], okCodes: readonly number[]): Promise<void> {
+  const { from } = trees;
   const mounted = (await readMounts()).map(({ point }) => point);
   const own = mounted.filter((point) => point === from || point.startsWith(`${from}/`));
   // Flush first, so that the timestamps reflect changes that programs made in memory.
   await run('sync', ['--file-system', from, ...own]);
-  // An unprivileged container cannot create device nodes. Only the host can.
-  const all = [...options, ...(ids.length > 0 ? ['--no-devices'] : []), ...args, '/source/', '/rootfs/'];
-  const sandbox = { root: to, ids, folder: '/', read: { '/source': from } };
-  await runInRoot(sandbox, '/usr/bin/rsync', all, { okCodes, signal }).catch((error: unknown) => {
+  await runOnTrees(trees, '/usr/bin/rsync', [...options, ...args, '/source/', '/rootfs/'], { okCodes });
+}
+
+/** Runs a program in a sandbox with the original files at `/source` and the copy at `/rootfs`. */
+async function runOnTrees(
+  { from, to, ids, signal }: Trees,
+  program: string,
+  args: readonly string[],
+  streams: Pick<RunOptions, 'okCodes' | 'inputFrom' | 'onData'>,
+): Promise<void> {
+  const sandbox = { root: to, ids, folder: '/', read: { '/source': from }, allAttributes: true };
+  await runInRoot(sandbox, program, args, { ...streams, signal }).catch((error: unknown) => {
     if (!(error instanceof ExecError) || signal.aborted) throw error;
     const reason = error.stderr.split('\n').find(Boolean) ?? error.message;
     throw new RyokanError(

@@ -1,0 +1,76 @@
+/**
+ * Tests the second pass of the temporary copy, and the sandbox that it runs in.
+ *
+ * @module-tag safety
+ */
+import { mkdir, mkdtemp, readFile, rename, rm, stat, utimes, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { runInRoot } from '../../guests/lxc/template/root-sandbox.ts';
+import { run } from '../../host/process/exec.ts';
+import type { IdRange } from '../../host/process/user-namespace.ts';
+import { copyChanges } from './copied-tree.ts';
+
+let folder: string;
+let from: string;
+let to: string;
+beforeEach(async () => {
+  folder = await mkdtemp('/tmp/ryokan-copied-tree-');
+  [from, to] = [join(folder, 'from'), join(folder, 'to')];
+  for (const path of [from, to]) await mkdir(path);
+});
+afterEach(() => rm(folder, { recursive: true }));
+
+const copy = (since: number, ids: readonly IdRange[] = []) =>
+  copyChanges({ from, to, ids, signal: new AbortController().signal }, since);
+
+test('copies files again that were replaced by others with the same size and mtime', async () => {
+  const write = async (path: string, content: string) => {
+    await writeFile(join(from, path), content);
+    await utimes(join(from, path), 1, 1);
+  };
+  for (const name of ['live', 'next']) {
+    await mkdir(join(from, name));
+    await write(`${name}/app`, name);
+  }
+  await write('file', 'old');
+  await copy(0);
+  const since = Math.ceil(Date.now() / 1000);
+  await sleep(since * 1000 + 50 - Date.now());
+  await rename(join(from, 'live'), join(from, 'old'));
+  await rename(join(from, 'next'), join(from, 'live'));
+  await write('file', 'new');
+  await copy(since);
+  const read = (path: string) => readFile(join(to, path), 'utf8');
+  expect(await Promise.all(['live/app', 'old/app', 'file'].map(read))).toEqual(['next', 'live', 'new']);
+});
+
+test('copies all extended attributes of a privileged container', async () => {
+  const names = ['security.NTACL', 'trusted.overlay.opaque', 'user.rsync.%stat'];
+  await mkdir(join(from, 'srv'));
+  for (const name of names) await run('setfattr', ['-n', name, '-v', 'y', join(from, 'srv')]);
+  await copy(0);
+  const { stdout } = await run('getfattr', ['--match=-', 'srv'], { cwd: to });
+  expect(stdout.trim().split('\n').slice(1)).toEqual(names);
+});
+
+test('copies the whiteouts and other device nodes of an unprivileged container', async () => {
+  await run('mknod', [join(from, 'whiteout'), 'c', '0', '0']);
+  await run('mknod', [join(from, 'null'), 'c', '1', '3']);
+  await run('chown', ['--recursive', '100000:100000', from, to]);
+  await copy(0, [{ container: 0, host: 100_000, count: 65_536 }]);
+  const devices = await Promise.all(['whiteout', 'null'].map((name) => stat(join(to, name))));
+  expect(devices.map((stats) => [stats.isCharacterDevice(), stats.rdev, stats.uid])).toEqual([
+    [true, 0, 100_000],
+    [true, 0x103, 100_000],
+  ]);
+});
+
+test('denies the system calls for namespaces in a sandbox that has access to all attributes', async () => {
+  const unshare = runInRoot({ root: to, ids: [], allAttributes: true }, '/usr/bin/unshare', [
+    '--uts',
+    'true',
+  ]);
+  await expect(unshare).rejects.toThrow(/Function not implemented/);
+});
