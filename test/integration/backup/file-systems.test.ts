@@ -1,9 +1,12 @@
-/** Tests reading files from file systems in VM backups that 7-Zip does not support. */
-import { mkdir, mkdtemp, open, readFile, rm, stat, truncate, writeFile } from 'node:fs/promises';
+/** Tests reading files from the file systems in VM backups. */
+import { mkdir, mkdtemp, open, readFile, rm, stat, symlink, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { extract, listFolder } from '../../../packages/server/src/backup/files/file-system.ts';
+import { addExtractedTree, folderArchive } from '../../../packages/server/src/backup/files/folder-archive.ts';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
+import { decodeName, encodeName } from '../../../packages/server/src/util/file-name.ts';
+import { encodeTarHeader, tarEnd } from '../../../packages/server/src/util/tar.ts';
 
 let folder: string;
 const { signal } = new AbortController();
@@ -52,4 +55,51 @@ test.each([
   await extract(image, 'etc', { folder: out }, signal);
   expect((await readFile(join(out, 'etc/ssh', name))).equals(content)).toBe(true);
   expect((await stat(join(out, 'etc/empty'))).size).toBe(0);
+});
+
+test.each(['ext4', 'btrfs'])(
+  'keeps names that are not UTF-8 and lists dangling links on %s',
+  async (kind) => {
+    const [tree, image, out] = [
+      join(folder, `${kind}-tree`),
+      join(folder, `${kind}-odd`),
+      join(folder, `${kind}-odd-out`),
+    ];
+    const directory = decodeName(Buffer.of(0x82, 0xa0));
+    const names = [decodeName(Buffer.from('M\xfcller', 'latin1')), ' a\\b\r'];
+    await mkdir(encodeName(`${tree}/${directory}`), { recursive: true });
+    for (const name of names) await writeFile(encodeName(`${tree}/${directory}/${name}`), content);
+    await symlink('/nowhere', encodeName(`${tree}/${directory}/link`));
+    await run('truncate', ['--size=120M', image]);
+    await run(`mkfs.${kind}`, ['-q', kind === 'ext4' ? '-d' : '--rootdir', tree, image]);
+    const listed = await listFolder(image, directory, signal);
+    expect(listed.map(({ type, name }) => `${type} ${name}`).sort()).toEqual(
+      ['link link', ...names.map((name) => `file ${name}`)].sort(),
+    );
+    await mkdir(out);
+    await extract(image, directory, { folder: out }, signal);
+    for (const name of names)
+      expect((await readFile(encodeName(`${out}/${directory}/${name}`))).equals(content)).toBe(true);
+    const file = await open(`${out}.tar`, 'w+');
+    const archive = folderArchive(file, 'tar');
+    await addExtractedTree(archive, `${out}/${directory}`, 'top', signal);
+    await archive.finish();
+    await file.close();
+    expect((await run('tar', ['-tvf', `${out}.tar`])).stdout).toContain(
+      kind === 'ext4' ? 'top/link -> /nowhere' : 'top/RYOKAN-NOT-EXTRACTED.txt',
+    );
+  },
+);
+
+test('lists a directory whose 7-Zip listing is larger than the limit for collected output', async () => {
+  const image = join(folder, 'many.tar');
+  const file = await open(image, 'w');
+  const names = Array.from({ length: 40_000 }, (_, number) => `mail/${String(number).padStart(90, '0')}`);
+  await file.writeFile(Buffer.concat([...names.map((name) => encodeTarHeader({ name, type: '0' })), tarEnd]));
+  await file.close();
+  expect((await listFolder(image, 'mail', signal)).length).toBe(names.length);
+});
+
+test('fails instead of showing an unreadable btrfs directory as empty', async () => {
+  await expect(listFolder(join(folder, 'btrfs'), 'missing', signal)).rejects.toThrow(/cannot be read/);
 });

@@ -14,6 +14,7 @@ import type { UndoTable } from '../tasks/undo.ts';
 import type { RateLimit } from '../util/rate-limit.ts';
 import type { CompressedFile } from './compress.ts';
 import type { FoundFile } from './files/file-system.ts';
+import type { FolderArchive } from './files/folder-archive.ts';
 import type { BackupSettings } from './options.ts';
 import type { BackupSource } from './restore/source.ts';
 import type { BackupServices } from './services.ts';
@@ -163,13 +164,11 @@ export interface BootTestOptions {
 export interface FileBrowser {
   list(scratch: string, location: PathInBackup): Promise<BackupEntry[]>;
   extract(scratch: string, location: PathInBackup, target: ExtractTarget): Promise<void>;
-  /** Converts a path in the backup to the path at which `extract` creates the entry in a target folder. */
-  extractedPath(place: string): string;
 }
 
 export interface PathInBackup {
   readonly backup: BackupSource;
-  /** Path inside the backup, or '' for the top level. */
+  /** Path inside the backup, or '' for the top level. It may contain any bytes; see util/file-name.ts. */
   readonly place: string;
   readonly signal: AbortSignal;
 }
@@ -179,5 +178,5 @@ export interface BackupEntry extends Omit<FoundFile, 'type'> {
   readonly type: FoundFile['type'] | 'disk';
 }
 
-/** A file descriptor for the content of a file, or a folder into which a directory is extracted recursively. */
-export type ExtractTarget = { readonly file: number } | { readonly folder: string };
+/** A file descriptor for the content of a file, or an archive that receives a directory recursively. */
+export type ExtractTarget = { readonly file: number } | { readonly archive: FolderArchive };

@@ -32,3 +32,9 @@ const programs: Readonly<Record<Compression, string>> = {
 export function tarDecompressOptions(compression: Compression | undefined): string[] {
   return compression === undefined ? [] : [`--use-compress-program=${programs[compression]}`];
 }
+
+/** Returns the program and arguments that decompress stdin to stdout. */
+export const decompressCommand = (compression: Compression): string[] => [
+  ...programs[compression].split(' '),
+  '-d',
+];

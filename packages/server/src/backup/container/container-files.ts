@@ -1,117 +1,174 @@
-/**
- * Reads files from a container backup by running tar in a sandbox. Every request scans the entire archive.
- */
+/** Reads files from a container backup. Every request scans the entire archive, which also verifies it. */
 
-import { chmod, open } from 'node:fs/promises';
-import { compressionOf, tarDecompressOptions } from '../../host/archive-compression.ts';
-import { type RunOptions, run } from '../../host/process/exec.ts';
+import { ftruncate, write } from 'node:fs';
+import { open } from 'node:fs/promises';
+import { promisify } from 'node:util';
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { compressionOf, decompressCommand } from '../../host/archive-compression.ts';
+import { run } from '../../host/process/exec.ts';
 import { sandboxed } from '../../host/process/sandbox.ts';
-import { withStreamPipe } from '../../host/process/stream-pipe.ts';
-import { stagingPath } from '../../storage/uploads/staging.ts';
+import { ByteReader } from '../../util/byte-reader.ts';
+import { encodeName, parentOf } from '../../util/file-name.ts';
 import type { FoundFile } from '../files/file-system.ts';
-import type { BackupSource } from '../restore/source.ts';
-import type { ExtractTarget, FileBrowser, PathInBackup } from '../strategy.ts';
+import type { FolderArchive } from '../files/folder-archive.ts';
+import { filesUnreadable } from '../files/image-program.ts';
+import type { FileBrowser, PathInBackup } from '../strategy.ts';
+import { configFolder } from './archive-container.ts';
+import type { FileEntry } from './pxar/file-entry.ts';
+import { readTar, type TarMember } from './pxar/tar-reader.ts';
 import { storedFiles } from './restore-container.ts';
+import { TarPipe } from './tar-pipe.ts';
 
 const memoryLimitBytes = 2 * 1024 ** 3;
 
-/** Directory in the archive that holds the config. It is not part of the container's files. */
-const hiddenConfigDir = 'etc/vzdump';
-
 /** A path in a container backup is the path in the container, such as `etc/motd`. */
-export const containerFiles: FileBrowser = { list, extract, extractedPath: (place) => place };
+export const containerFiles: FileBrowser = {
+  list: (_scratch, location) => list(location),
+  extract: (_scratch, location, target) =>
+    'file' in target ? extractFile(location, target.file) : extractFolder(location, target.archive),
+};
 
-async function list(scratch: string, { backup, place: folder, signal }: PathInBackup): Promise<FoundFile[]> {
+async function list(location: PathInBackup): Promise<FoundFile[]> {
   const found = new Map<string, FoundFile>();
-  const onLine = (line: string, stream: 'stdout' | 'stderr') => {
-    const entry = stream === 'stdout' ? parseTarLine(line) : undefined;
-    if (!entry) return;
-    const { path, ...file } = entry;
-    const inside = folder === '' ? path : path.startsWith(`${folder}/`) ? path.slice(folder.length + 1) : '';
-    if (inside !== '' && !inside.includes('/') && path !== hiddenConfigDir)
-      found.set(inside, { ...file, name: inside });
+  const links = new LinksByTarget();
+  const add = (path: string, { type, size, time }: FileEntry) => {
+    const name = path.slice(path.lastIndexOf('/') + 1);
+    const kind = type === 'file' || type === 'folder' ? type : type === 'symlink' ? 'link' : 'other';
+    found.set(name, { name, type: kind, size, time: time.seconds });
   };
-  const args = ['--list', '--verbose', '--numeric-owner', '--full-time', '--quoting-style=escape'];
-  await runTar(backup, scratch, args, { signal, onLine });
+  await scan(location, ({ entry }) => {
+    if (entry.path === '' || parentOf(entry.path) !== location.place) return;
+    if (entry.type === 'hardlink') links.add(entry);
+    else add(entry.path, entry);
+  });
+  await links.resolve(location, ({ entry }, paths) => {
+    for (const path of paths) add(path, entry);
+  });
   return [...found.values()];
 }
 
-async function extract(
-  scratch: string,
-  { backup, place, signal }: PathInBackup,
-  target: ExtractTarget,
-): Promise<void> {
-  const member = ['--no-wildcards', `./${place}`];
-  if ('file' in target) {
-    await runTar(backup, scratch, ['--extract', '--to-stdout', ...member], { signal, stdout: target.file });
-    return;
-  }
-  await chmod(target.folder, 0o700);
-  const args = ['--extract', '--no-same-owner', '--no-same-permissions', '--directory=/out', ...member];
-  await runTar(backup, scratch, args, { signal }, { '/out': target.folder });
+async function extractFile(location: PathInBackup, file: number): Promise<void> {
+  const links = new LinksByTarget();
+  await scan(location, async (member) => {
+    if (member.entry.path !== location.place) return;
+    if (member.entry.type === 'hardlink') links.add(member.entry);
+    else await writeContent(member, file);
+  });
+  await links.resolve(location, (member) => writeContent(member, file));
 }
 
-async function runTar(
-  backup: BackupSource,
-  scratch: string,
-  args: readonly string[],
-  options: Pick<RunOptions, 'signal' | 'onLine' | 'stdout'>,
-  write: Readonly<Record<string, string>> = {},
-): Promise<void> {
-  const tar = async (unpack: readonly string[], stdin: number) => {
-    const command = await sandboxed({ read: {}, write, memory: memoryLimitBytes }, '/usr/bin/tar', [
-      ...unpack,
-      '--file=-',
-      ...args,
-    ]);
-    // Accept exit code 2, because the sandbox cannot create device nodes and they are not needed.
-    await run(command.program, command.args, {
-      ...options,
-      stdin,
-      waitForExitOnAbort: true,
-      okCodes: [0, 2],
-    });
+/** Writes the content of a file, or the target of a symbolic link. Holes stay sparse. */
+async function writeContent({ entry, ranges, data }: TarMember, file: number): Promise<void> {
+  let position = 0;
+  const append = async (bytes: Buffer) => {
+    for (let rest = bytes; rest.length > 0; ) {
+      const { bytesWritten } = await promisify(write)(file, rest, 0, rest.length, position);
+      rest = rest.subarray(bytesWritten);
+      position += bytesWritten;
+    }
   };
-  if (typeof backup !== 'string')
-    return withStreamPipe(stagingPath(scratch), storedFiles(backup), (file) => tar([], file));
-  const file = await open(backup, 'r');
+  // If the archive has a name twice, the last file wins, as it does in a restore.
+  await promisify(ftruncate)(file, 0);
+  if (entry.type === 'symlink') return append(encodeName(entry.link));
+  for (const { offset, length } of ranges) {
+    position = offset;
+    for await (const bytes of data(length)) await append(bytes);
+  }
+  await promisify(ftruncate)(file, entry.size);
+}
+
+async function extractFolder(location: PathInBackup, archive: FolderArchive): Promise<void> {
+  const { place } = location;
+  const relative = (path: string) => path.slice(place.lastIndexOf('/') + 1);
+  const add = (member: TarMember, path: string, link = member.entry.link) =>
+    archive.add({ ...member, entry: { ...member.entry, path: relative(path), link } });
+  const links = new LinksByTarget();
+  await scan(location, async (member) => {
+    const { path, type, link } = member.entry;
+    if (!isWithin(path, place)) return;
+    if (type !== 'hardlink') await add(member, path);
+    else if (isWithin(link, place)) await add(member, path, relative(link));
+    else links.add(member.entry);
+  });
+  // The data of these files is stored under a name outside the directory.
+  await links.resolve(location, async (member, [first = '', ...others]) => {
+    await add(member, first);
+    const link = { ...member, ranges: [], entry: { ...member.entry, type: 'hardlink' as const, size: 0 } };
+    for (const path of others) await add(link, path, relative(first));
+  });
+}
+
+const isWithin = (path: string, folder: string): boolean => path === folder || path.startsWith(`${folder}/`);
+
+/** Collects hard links. An archive has their type, size and data only under the first name of the file. */
+class LinksByTarget {
+  private readonly paths = new Map<string, string[]>();
+
+  add({ path, link }: FileEntry): void {
+    const others = this.paths.get(link);
+    if (others) others.push(path);
+    else this.paths.set(link, [path]);
+  }
+
+  /** Scans the archive again and calls `visit` with each target and the paths of its links. */
+  async resolve(
+    location: PathInBackup,
+    visit: (target: TarMember, paths: readonly string[]) => Promise<void> | void,
+  ): Promise<void> {
+    if (this.paths.size === 0) return;
+    await scan(location, async (member) => {
+      const paths = this.paths.get(member.entry.path);
+      if (!paths || member.entry.type === 'hardlink') return;
+      this.paths.delete(member.entry.path);
+      await visit(member, paths);
+    });
+    const [missing] = this.paths.keys();
+    if (missing !== undefined) throw filesUnreadable(`the target '${missing}' of a hard link is missing`);
+  }
+}
+
+/** Calls `visit` for each of the container's files. The config in the archive is not one of them. */
+async function scan(
+  { backup, signal }: PathInBackup,
+  visit: (member: TarMember) => Promise<void> | void,
+): Promise<void> {
+  const work = async (bytes: ByteReader) => {
+    for await (const member of readTar(bytes, true)) {
+      signal.throwIfAborted();
+      const { path } = member.entry;
+      if (path.split('/').includes('..')) throw new Error('the archive has an impossible file name');
+      if (!isWithin(path, configFolder)) await visit(member);
+    }
+  };
   try {
-    await tar(tarDecompressOptions(await compressionOf(file)), file.fd);
+    if (typeof backup === 'string') await readArchiveFile(backup, signal, work);
+    else await work(new ByteReader(storedFiles(backup)));
+  } catch (error) {
+    if (signal.aborted || error instanceof RyokanError || !(error instanceof Error)) throw error;
+    throw filesUnreadable(error.message, error);
+  }
+}
+
+async function readArchiveFile(
+  path: string,
+  signal: AbortSignal,
+  work: (bytes: ByteReader) => Promise<void>,
+): Promise<void> {
+  const file = await open(path, 'r');
+  const tar = new TarPipe(work);
+  try {
+    const compression = await compressionOf(file);
+    const [name, ...options] = compression === undefined ? ['cat'] : decompressCommand(compression);
+    const { program, args } = await sandboxed(
+      { read: {}, memory: memoryLimitBytes },
+      `/usr/bin/${name}`,
+      options,
+    );
+    const onData = (bytes: Buffer) => tar.write(bytes);
+    await run(program, args, { stdin: file.fd, onData, signal, waitForExitOnAbort: true });
+    await tar.finish();
   } finally {
+    await tar.close();
     await file.close();
   }
-}
-
-/**
- * Parses a line such as `-rw-r--r-- 0/0 5 2026-01-31 10:20:30 ./etc/motd`. A symbolic link is followed by
- * ` -> target`.
- */
-export function parseTarLine(
-  line: string,
-): (Omit<FoundFile, 'name'> & { readonly path: string }) | undefined {
-  const [, kind, size, date, time, rest = ''] =
-    /^(.)\S+ +\S+ +([\d,]+) (\d{4}-\d\d-\d\d) (\d\d:\d\d:\d\d)(?:\.\d+)? (.*)$/.exec(line) ?? [];
-  if (kind === undefined) return undefined;
-  const [name = ''] = kind === 'l' ? rest.split(' -> ') : kind === 'h' ? rest.split(' link to ') : [rest];
-  const path = unescaped(name).replace(/^\.\//, '').replace(/\/$/, '');
-  if (path === '' || path === '.') return undefined;
-  const types = { d: 'folder', l: 'link', '-': 'file', h: 'file' } as const;
-  const type = types[kind as keyof typeof types] ?? 'other';
-  // The sandbox has no time zone configured, so timestamps are in UTC.
-  const seconds = Math.floor(Date.parse(`${date}T${time}Z`) / 1000);
-  return { path, type, size: /^\d+$/.test(size ?? '') ? Number(size) : 0, time: seconds };
-}
-
-const escapes: Readonly<Record<string, string>> = { n: '\n', t: '\t', r: '\r', '\\': '\\', ' ': ' ' };
-
-/**
- * Decodes the escapes that tar uses for special characters: C-style escapes and octal bytes such as `\346`.
- */
-function unescaped(text: string): string {
-  const bytes: Buffer[] = [];
-  for (const [part] of text.matchAll(/\\[0-7]{3}|\\.|[^\\]+/gs)) {
-    if (/^\\[0-7]{3}$/.test(part)) bytes.push(Buffer.from([Number.parseInt(part.slice(1), 8)]));
-    else bytes.push(Buffer.from(part.startsWith('\\') ? (escapes[part.slice(1)] ?? part.slice(1)) : part));
-  }
-  return Buffer.concat(bytes).toString('utf8');
 }

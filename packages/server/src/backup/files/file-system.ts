@@ -2,13 +2,12 @@
  * Reads files from a guest's file system by running 7-Zip in a sandbox, so that the host kernel never mounts
  * data written by a guest.
  */
-import { RyokanError } from '@ryokan/api/errors.ts';
-import { msg } from '@ryokan/api/text.ts';
-import { ExecError, run } from '../../host/process/exec.ts';
-import { sandboxed } from '../../host/process/sandbox.ts';
+import { decodeName } from '../../util/file-name.ts';
 import { extractByGrub, listByGrub, needsGrub } from './grub-files.ts';
+import { runOnImage } from './image-program.ts';
 
 export interface FoundFile {
+  /** May contain any bytes; see util/file-name.ts. */
   readonly name: string;
   readonly type: 'file' | 'folder' | 'link' | 'other';
   readonly size: number;
@@ -17,19 +16,33 @@ export interface FoundFile {
 }
 
 const program = '/usr/bin/7zz';
-const limits = { memory: 4 * 1024 ** 3, cpu: 600 };
+/** Without this option, the alternate data streams of NTFS are appended to the content of a file. */
+const noStreams = '-sns-';
 
 /** Lists a directory of the file system in `image`, such as `etc/ssh`, or '' for the root. */
 export async function listFolder(image: string, folder: string, signal: AbortSignal): Promise<FoundFile[]> {
   if (await needsGrub(image)) return listByGrub(image, folder, signal);
   const prefix = folder === '' ? '' : `${folder}/`;
   const includeArgs = folder === '' ? [] : [`-i!${prefix}*`];
-  const args = ['l', '-slt', '-ba', '-sccUTF-8', ...includeArgs, `-x!${prefix}*/*`, '--', '/image'];
-  const { stdout } = await runOn(image, args, signal);
-  return parseListing(stdout).flatMap(({ path, ...file }) => {
-    const name = path.slice(prefix.length);
-    return path.startsWith(prefix) && name !== '' && !name.includes('/') ? [{ ...file, name }] : [];
-  });
+  const found: FoundFile[] = [];
+  const take = (blocks: Buffer) => {
+    for (const { path, ...file } of parseListing(decodeName(blocks))) {
+      const name = path.slice(prefix.length);
+      if (path.startsWith(prefix) && name !== '' && !name.includes('/')) found.push({ ...file, name });
+    }
+  };
+  // Parse the listing as it arrives, because it is many times larger than the result.
+  let rest: Buffer = Buffer.alloc(0);
+  const onData = async (bytes: Buffer) => {
+    const pending = Buffer.concat([rest, bytes]);
+    const end = pending.lastIndexOf('\n\n') + 1;
+    take(pending.subarray(0, end));
+    rest = pending.subarray(end);
+  };
+  const args = [...includeArgs, `-x!${prefix}*/*`, '--', '/image'];
+  await runOnImage(image, [program, 'l', '-slt', '-ba', '-sccUTF-8', noStreams], args, { signal, onData });
+  take(rest);
+  return found;
 }
 
 /**
@@ -43,40 +56,13 @@ export async function extract(
   signal: AbortSignal,
 ): Promise<void> {
   if (await needsGrub(image)) return extractByGrub(image, path, target, signal);
-  if ('file' in target) {
-    await runOn(image, ['x', '-so', '-spd', '--', '/image', path], signal, { stdout: target.file });
-    return;
-  }
-  const args = ['x', '-y', '-spd', '-snld20', '-o/out', '--', '/image', path];
-  await runOn(image, args, signal, { write: { '/out': target.folder } });
+  const [args, output] =
+    'file' in target
+      ? [['-so'], { stdout: target.file }]
+      : [['-y', '-snld20', '-o/out'], { out: target.folder }];
+  const command = [program, 'x', '-spd', noStreams, ...args, '--', '/image'];
+  await runOnImage(image, command, [path], { signal, ...output });
 }
-
-async function runOn(
-  image: string,
-  args: readonly string[],
-  signal: AbortSignal,
-  { stdout, write }: { readonly stdout?: number; readonly write?: Readonly<Record<string, string>> } = {},
-) {
-  const sandbox = { ...limits, read: { '/image': image }, ...(write ? { write } : {}) };
-  const command = await sandboxed(sandbox, program, args);
-  const options = { signal, waitForExitOnAbort: true, ...(stdout === undefined ? {} : { stdout }) };
-  // Exit code 1 is a warning, for example about a dangling symbolic link.
-  return run(command.program, command.args, { ...options, okCodes: [0, 1] }).catch((cause: unknown) => {
-    if (!(cause instanceof ExecError) || signal.aborted) throw cause;
-    const isUnknown = /Cannot open the file as archive|Can not open/i.test(cause.stderr);
-    throw new RyokanError(
-      isUnknown ? 'unsupported' : 'failed',
-      isUnknown
-        ? msg(
-            'backup.unknownFileSystem',
-          )`this file system cannot be read without its system: possible are ext2 to ext4, XFS, btrfs, NTFS, FAT, APFS, HFS+ and SquashFS. Start the VM from its backup instead (live-restore)`
-        : msg('backup.fileSystemFailed')`the files in the backup cannot be read: ${lastLine(cause.stderr)}`,
-      { cause },
-    );
-  });
-}
-
-const lastLine = (text: string): string => text.trim().split('\n').at(-1) ?? '';
 
 interface Listed extends Omit<FoundFile, 'name'> {
   readonly path: string;
@@ -87,7 +73,7 @@ export function parseListing(text: string): Listed[] {
   return text.split(/\n\n+/).flatMap((block) => {
     const values = new Map(
       block.split('\n').flatMap((line) => {
-        const [, key, value] = /^([\w ]+) = ?(.*)$/.exec(line) ?? [];
+        const [, key, value] = /^([\w ]+) = ?(.*)$/s.exec(line) ?? [];
         return key === undefined ? [] : [[key, value ?? ''] as const];
       }),
     );

@@ -1,9 +1,8 @@
-/** Tests the parsing of partition tables, LVM metadata and the file listings of 7-Zip, tar and GRUB. */
+/** Tests the parsing of partition tables, LVM metadata and the file listings of 7-Zip and GRUB. */
 import { expect, test, vi } from 'vitest';
 import type { ServedDisk } from '../../storage/nbd/server.ts';
-import { parseTarLine } from '../container/container-files.ts';
 import { parseListing } from './file-system.ts';
-import { parseGrubListing } from './grub-files.ts';
+import { parseGrubListings } from './grub-files.ts';
 import { parseMetadata, volumesIn } from './lvm.ts';
 import { partsOf } from './partitions.ts';
 import { SlicedDisk } from './sliced-disk.ts';
@@ -177,7 +176,7 @@ test('reads several slices as a single contiguous disk', async () => {
   ]);
 });
 
-test("parses 7-Zip, tar and GRUB listings regardless of the node's time zone", () => {
+test("parses 7-Zip and GRUB listings regardless of the node's time zone", () => {
   vi.stubEnv('TZ', 'Asia/Tokyo');
   const text = `Path = etc
 Folder = +
@@ -202,15 +201,15 @@ Symbolic Link = motd
     { path: 'etc/link', type: 'link' },
   ]);
   const time = Date.UTC(2026, 0, 31, 10, 20, 30) / 1000;
-  expect(parseTarLine('-rw-r--r-- 0/0 5 2026-01-31 10:20:30.5 ./etc/a -> b')).toMatchObject({
-    size: 5,
-    time,
-  });
   const listing =
-    'DIR          20260131102030 日本 語/\n5            20260131102030 a b\n0 20260131102030 ../\n';
-  expect(parseGrubListing(listing)).toEqual([
+    'DIR          20260131102030 日本 語/\n5            20260131102030 a\nb\n0 20260131102030 ../\n\n';
+  const names = '日本 語/ dangling a\nb ../ \n';
+  expect(parseGrubListings(listing, names)).toEqual([
     { name: '日本 語', type: 'folder', size: 0, time },
-    { name: 'a b', type: 'file', size: 5, time },
+    { name: 'dangling', type: 'link', size: 0 },
+    { name: 'a\nb', type: 'file', size: 5, time },
   ]);
+  expect(parseGrubListings('\n', '\n')).toEqual([]);
+  expect(parseGrubListings(listing.slice(0, -1), names)).toBeUndefined();
   vi.unstubAllEnvs();
 });

@@ -2,14 +2,15 @@
  * Reads files from XFS and btrfs, which 7-Zip does not support, by running GRUB's file system drivers in the
  * same sandbox.
  */
-import { mkdir, open, utimes } from 'node:fs/promises';
-import { join } from 'node:path';
-import { type RunOptions, run } from '../../host/process/exec.ts';
-import { type Sandbox, sandboxed } from '../../host/process/sandbox.ts';
+import { mkdir, open, stat, utimes, writeFile } from 'node:fs/promises';
+import { decodeName, displayName, encodeName } from '../../util/file-name.ts';
 import type { FoundFile } from './file-system.ts';
+import { filesUnreadable, runOnImage } from './image-program.ts';
 
 const program = '/usr/bin/grub-fstest';
-const limits = { memory: 4 * 1024 ** 3, cpu: 600 };
+
+/** File in a downloaded directory that lists the entries which could not be extracted. */
+const notExtractedFile = 'RYOKAN-NOT-EXTRACTED.txt';
 
 /** Magic strings of XFS and btrfs, with their offsets. */
 const signatures = [
@@ -35,24 +36,49 @@ const grubPath = (path: string): string => `(loop0)/${path}`;
 
 export async function listByGrub(image: string, folder: string, signal: AbortSignal): Promise<FoundFile[]> {
   const place = grubPath(folder === '' ? '' : `${folder}/`);
-  const { stdout } = await grub(image, program, ['/image', 'ls', '--', '-l', place], { signal });
-  return parseGrubListing(stdout);
+  const list = async (...options: string[]) => {
+    const output: Buffer[] = [];
+    const onData = async (bytes: Buffer) => void output.push(bytes);
+    await runOnImage(image, [program, '/image', 'ls', '--', ...options], [place], { signal, onData });
+    return decodeName(Buffer.concat(output));
+  };
+  const found = parseGrubListings(await list('-l'), await list());
+  if (!found) throw filesUnreadable(`the directory '/${displayName(folder)}' is missing or damaged`);
+  return found;
 }
 
 /**
- * Parses lines such as `300000       20261224094006 name`. A directory has `DIR` instead of a size, and a
- * slash after its name. Symbolic links are listed as their targets.
+ * Combines the two listings of GRUB, neither of which is sufficient. Returns undefined if one is incomplete:
+ * `grub-fstest ls` always exits with 0, but prints a final newline only if it has read the whole directory.
+ *
+ * `long` has entries such as `300000       20261224094006 name`. A directory has `DIR` instead of a size, and
+ * a slash after its name. Symbolic links to files are listed as their targets, and all other links are left
+ * out. `short` has all names in the same order, but only separates them with spaces.
  */
-export function parseGrubListing(text: string): FoundFile[] {
-  return text.split('\n').flatMap((line) => {
+export function parseGrubListings(long: string, short: string): FoundFile[] | undefined {
+  if (!/(?:^|\n)\n$/.test(long) || !/(?:^| )\n$/.test(short)) return undefined;
+  const found: FoundFile[] = [];
+  const names = ` ${short.slice(0, -1)}`;
+  let position = 0;
+  const addLinksUpTo = (end: number) => {
+    for (const name of names.slice(position, end).split(' ').filter(Boolean))
+      found.push({ name, type: 'link', size: 0 });
+  };
+  // A name may contain newlines, so split only where the next entry starts.
+  for (const line of long === '\n' ? [] : long.slice(0, -2).split(/\n(?=(?:DIR|\d+) +\d{14} )/)) {
     const [, size, year, month, day, hour, minute, second, name = '', slash] =
-      /^(DIR|\d+) +(\d{4})(\d\d)(\d\d)(\d\d)(\d\d)(\d\d) (.+?)(\/?)$/.exec(line) ?? [];
-    // A corrupt or malicious file system can contain arbitrary names.
-    if (size === undefined || name === '.' || name === '..' || name.includes('/')) return [];
+      /^(DIR|\d+) +(\d{4})(\d\d)(\d\d)(\d\d)(\d\d)(\d\d) (.+?)(\/?)$/s.exec(line) ?? [];
+    const start = names.indexOf(` ${name}${slash} `, position);
+    if (size === undefined || start < 0) return undefined;
+    addLinksUpTo(start);
+    position = start + ` ${name}${slash}`.length;
     const parts = [Number(month) - 1, day, hour, minute, second].map(Number) as [number, number, number];
     const time = Date.UTC(Number(year), ...parts) / 1000;
-    return [{ name, type: slash ? 'folder' : 'file', size: Number(size) || 0, time }];
-  });
+    found.push({ name, type: slash ? 'folder' : 'file', size: Number(size) || 0, time });
+  }
+  addLinksUpTo(names.length);
+  // A corrupt or malicious file system can contain arbitrary names.
+  return found.filter(({ name }) => name !== '.' && name !== '..' && !name.includes('/'));
 }
 
 export async function extractByGrub(
@@ -61,33 +87,27 @@ export async function extractByGrub(
   target: { readonly file: number } | { readonly folder: string },
   signal: AbortSignal,
 ): Promise<void> {
-  if ('file' in target) {
-    await grub(image, program, ['/image', 'cat', grubPath(path)], { signal, stdout: target.file });
-    return;
-  }
-  const files = new Map<string, number>();
+  if ('file' in target)
+    return runOnImage(image, [program, '/image', 'cat'], [grubPath(path)], { signal, stdout: target.file });
+  const hostPath = (file: string) => encodeName(`${target.folder}/${file}`);
+  const files = new Map<string, FoundFile>();
+  const links: string[] = [];
   const folders = [path];
   for (const folder of folders) {
-    await mkdir(join(target.folder, folder), { recursive: true });
-    for (const { name, type, time = 0 } of await listByGrub(image, folder, signal)) {
-      if (type === 'folder') folders.push(`${folder}/${name}`);
-      else files.set(`${folder}/${name}`, time);
+    await mkdir(hostPath(folder), { recursive: true });
+    for (const file of await listByGrub(image, folder, signal)) {
+      if (file.type === 'folder') folders.push(`${folder}/${file.name}`);
+      else if (file.type === 'link') links.push(`/${folder}/${file.name}\n`);
+      else files.set(`${folder}/${file.name}`, file);
     }
   }
+  if (links.length > 0) await writeFile(hostPath(`${path}/${notExtractedFile}`), encodeName(links.join('')));
   // `grub-fstest` copies only one file per invocation.
-  const xargsArgs = ['--null', '--no-run-if-empty', '--max-args=2', '--max-procs=2', program, '/image', 'cp'];
-  const input = [...files.keys()].map((file) => `${grubPath(file)}\0/out/${file}\0`).join('');
-  await grub(image, '/usr/bin/xargs', xargsArgs, { signal, input }, { '/out': target.folder });
-  for (const [file, time] of files) await utimes(join(target.folder, file), time, time);
-}
-
-async function grub(
-  image: string,
-  executable: string,
-  args: readonly string[],
-  options: Pick<RunOptions, 'signal' | 'stdout' | 'input'>,
-  write: Sandbox['write'] = {},
-) {
-  const command = await sandboxed({ ...limits, read: { '/image': image }, write }, executable, args);
-  return run(command.program, command.args, { ...options, waitForExitOnAbort: true });
+  const names = [...files.keys()].flatMap((file) => [grubPath(file), `/out/${file}`]);
+  await runOnImage(image, [program, '/image', 'cp'], names, { signal, out: target.folder, namesPerRun: 2 });
+  for (const [file, { size, time = 0 }] of files) {
+    if ((await stat(hostPath(file))).size !== size)
+      throw filesUnreadable(`'/${displayName(file)}' is incomplete`);
+    await utimes(hostPath(file), time, time);
+  }
 }

@@ -2,10 +2,15 @@
  * Reads files from the disks in a VM backup. A path has the form `drive-scsi0/1/etc/motd`: the disk, a partition or
  * logical volume, and the file.
  */
+import { mkdir } from 'node:fs/promises';
+import { basename } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { run } from '../../host/process/exec.ts';
 import type { ServedDisk } from '../../storage/nbd/server.ts';
+import { stagingPath } from '../../storage/uploads/staging.ts';
 import { extract, listFolder } from '../files/file-system.ts';
+import { addExtractedTree } from '../files/folder-archive.ts';
 import { partsOf } from '../files/partitions.ts';
 import { withServedFile } from '../files/served-file.ts';
 import type { BackupSource } from '../restore/source.ts';
@@ -33,14 +38,22 @@ export const vmFiles: FileBrowser = {
 
   async extract(scratch, { backup, place, signal }, target) {
     const { disk = '', part = '', path } = splitBackupPath(place);
-    await withDisk(scratch, backup, disk, async (image) =>
-      withServedFile(scratch, await requirePart(image, part), signal, (served) =>
-        extract(served, path, target, signal),
-      ),
-    );
+    const extractTo = (output: Parameters<typeof extract>[2]) =>
+      withDisk(scratch, backup, disk, async (image) =>
+        withServedFile(scratch, await requirePart(image, part), signal, (served) =>
+          extract(served, path, output, signal),
+        ),
+      );
+    if ('file' in target) return extractTo(target);
+    const folder = stagingPath(scratch);
+    await mkdir(folder, { mode: 0o700 });
+    try {
+      await extractTo({ folder });
+      await addExtractedTree(target.archive, `${folder}/${path}`, basename(path), signal);
+    } finally {
+      await run('rm', ['--recursive', '--force', folder]);
+    }
   },
-
-  extractedPath: (place) => splitBackupPath(place).path,
 };
 
 function splitBackupPath(place: string) {

@@ -9,6 +9,7 @@ import { notBackupError, withBackup } from '../../../backup/restore/source.ts';
 import type { BackupEntry, PathInBackup } from '../../../backup/strategy.ts';
 import { authorizeVolumeRead } from '../../../storage/volume-access.ts';
 import { volumeIdOf } from '../../../storage/volume-requests.ts';
+import { decodeName, displayName, encodeName } from '../../../util/file-name.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { FileReply } from '../../dispatcher.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
@@ -25,7 +26,7 @@ export function fileRestoreHandlers(table: HandlerTable, services: DaemonService
     const entries = await inBackup(params, call, (location) => listBackupPath(paths, location));
     return entries.map(({ name, type, size, time }) => ({
       filepath: encoded(place === '' ? name : `${place}/${name}`),
-      text: name,
+      text: displayName(name),
       type: entryTypeCodes[type],
       leaf: type !== 'disk' && type !== 'folder',
       size,
@@ -55,13 +56,11 @@ export function fileRestoreHandlers(table: HandlerTable, services: DaemonService
   }
 }
 
-const encoded = (path: string): string => Buffer.from(path).toString('base64');
+const encoded = (path: string): string => encodeName(path).toString('base64');
 
 function decoded(text: string): string {
   if (text === '/') return '';
-  const path = Buffer.from(text, 'base64')
-    .toString('utf8')
-    .replace(/^\/+|\/+$/g, '');
+  const path = decodeName(Buffer.from(text, 'base64')).replace(/^\/+|\/+$/g, '');
   if (!path.includes('\0') && !path.split('/').some((part) => part === '..' || part === '.')) return path;
   throw new ParameterError({ filepath: msg('backup.badPath')`not a path in a backup` });
 }

@@ -44,6 +44,8 @@ export const backup = {
   'backup.encrypted':
     'バックアップは、ストレージにない鍵で暗号化されています。「pvesm set STORAGE --encryption-key」で鍵を設定してから、再試行してください。',
   'backup.endedEarly': '起動が完了する前にゲストが自動的に終了しました',
+  'backup.fileIncomplete':
+    '「{0}」は {1} バイトありますが、バックアップから読み取れたのは {2} バイトです。フォルダごとダウンロードするか、ディスク全体をリストアしてください。',
   'backup.fileSystemFailed': 'バックアップ内のファイルを読み取れません: {0}',
   'backup.fileTooLarge':
     '「{0}」は {1} バイトあります。バックアップに保存できるのは {2} バイトまでです。仮想マシンのメモを短くしてください。',

@@ -1,0 +1,65 @@
+/** Creates the tar or zip archive in which a directory of a backup is downloaded. */
+import { createReadStream } from 'node:fs';
+import { type FileHandle, lstat, readdir, readlink } from 'node:fs/promises';
+import { decodeName, encodeName } from '../../util/file-name.ts';
+import { tarEnd, tarPadding } from '../../util/tar.ts';
+import type { FileEntry } from '../container/pxar/file-entry.ts';
+import type { TarMember } from '../container/pxar/tar-reader.ts';
+import { tarHeader } from '../container/pxar/tar-writer.ts';
+import { ZipWriter } from './zip-writer.ts';
+
+export interface FolderArchive {
+  /** The target of a hard link must have been added before. */
+  add(member: TarMember): Promise<void>;
+  finish(): Promise<void>;
+}
+
+export function folderArchive(file: FileHandle, format: 'tar' | 'zip'): FolderArchive {
+  if (format === 'zip') return new ZipWriter(file);
+  return {
+    async add({ entry, ranges, data }) {
+      const stored = ranges.reduce((sum, { length }) => sum + length, 0);
+      await file.writeFile(tarHeader(entry, ranges));
+      if (stored === 0) return;
+      for await (const bytes of data(stored)) await file.writeFile(bytes);
+      await file.writeFile(tarPadding(stored));
+    },
+    finish: () => file.writeFile(tarEnd),
+  };
+}
+
+/**
+ * Adds the files that `extract` of file-system.ts has created at `source` to the archive, under the name
+ * `path`. Symbolic links are not followed.
+ */
+export async function addExtractedTree(
+  archive: FolderArchive,
+  source: string,
+  path: string,
+  signal: AbortSignal,
+): Promise<void> {
+  signal.throwIfAborted();
+  const hostPath = encodeName(source);
+  const stats = await lstat(hostPath);
+  const type = stats.isDirectory() ? 'folder' : stats.isSymbolicLink() ? 'symlink' : 'file';
+  const size = stats.isFile() ? stats.size : 0;
+  const link = type === 'symlink' ? decodeName(await readlink(hostPath, 'buffer')) : '';
+  const entry: FileEntry = {
+    path,
+    type,
+    size,
+    mode: stats.mode & 0o777,
+    uid: 0,
+    gid: 0,
+    time: { seconds: Math.floor(stats.mtimeMs / 1000), nanoseconds: 0 },
+    // 7-Zip puts its output directory in front of absolute link targets.
+    link: link.replace(/^\/out(?=\/)/, ''),
+    device: { major: 0, minor: 0 },
+    xattrs: new Map(),
+  };
+  const ranges = size > 0 ? [{ offset: 0, length: size }] : [];
+  await archive.add({ entry, ranges, data: () => createReadStream(hostPath, { signal }) });
+  if (type !== 'folder') return;
+  for (const name of (await readdir(hostPath, 'buffer')).map(decodeName))
+    await addExtractedTree(archive, `${source}/${name}`, `${path}/${name}`, signal);
+}
