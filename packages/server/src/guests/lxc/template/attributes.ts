@@ -1,3 +1,6 @@
+/** Keeps the extended attributes of a container's files in backups and restores. */
+import { msg, type Text } from '@ryokan/api/text.ts';
+
 /**
  * tar options that keep ACLs and all extended attributes, such as Samba's `security.NTACL` and the
  * `trusted.overlay.*` of Docker. Attributes that describe the file system are left out: `btrfs.*`, and
@@ -7,3 +10,27 @@ export const allAttributeOptions: readonly string[] = [
   ...['--acls', '--xattrs', '--xattrs-exclude=trusted.SGI_*'],
   ...['user', 'trusted', 'security'].map((namespace) => `--xattrs-include=${namespace}.*`),
 ];
+
+/**
+ * Counts the attributes that tar could not set, for example because the container is unprivileged. tar's exit
+ * status does not reflect them.
+ */
+export class LostAttributes {
+  private count = 0;
+  private first = '';
+
+  /** Returns true if the line of tar's error output reports such an attribute. */
+  take(line: string): boolean {
+    const problem = /: (Cannot set '.*' extended attribute .*)/.exec(line)?.[1];
+    if (problem === undefined) return false;
+    if (this.count++ === 0) this.first = problem.slice(0, 300);
+    return true;
+  }
+
+  get warning(): Text | undefined {
+    if (this.count === 0) return undefined;
+    return msg(
+      'backup.attributesLost',
+    )`${this.count} extended attributes were not restored. Some need a privileged container or another storage. The first error: ${this.first}`;
+  }
+}
