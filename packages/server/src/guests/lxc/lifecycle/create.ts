@@ -100,6 +100,7 @@ async function populateVolumes(
       ...(content ? { content } : {}),
       pace,
       ignoresErrors,
+      isBackup: restores,
       // Skip the guest config that is embedded in backups.
       exclude: restores ? ['./etc/vzdump', 'etc/vzdump'] : [],
       root,

@@ -15,6 +15,7 @@ import { withStreamPipe } from '../../../host/process/stream-pipe.ts';
 import { type IdRange, rootOwner } from '../../../host/process/user-namespace.ts';
 import { stagingPath } from '../../../storage/uploads/staging.ts';
 import { readableSize } from '../../../util/readable-size.ts';
+import { allAttributeOptions, LostAttributes } from './attributes.ts';
 import { isOciArchive, unpackOciImage } from './oci-image.ts';
 import type { ContainerProgram } from './oci-program.ts';
 import { runInRoot } from './root-sandbox.ts';
@@ -39,6 +40,8 @@ export interface UnpackOptions {
   /** Called with the fraction of the archive that has been read, from 0 to 1. */
   readonly onProgress?: (fraction: number) => void;
   readonly log: (line: AnyText) => void;
+  /** True for a backup, whose extended attributes are all restored. */
+  readonly isBackup?: boolean;
   /** Archive members to skip. */
   readonly exclude?: readonly string[];
   /** Maximum number of files, directories and links in the archive. Defaults to two million. */
@@ -205,7 +208,9 @@ async function unpackTree(
     await freeBytes(root),
   );
   const stopped = new AbortController();
+  const lost = new LostAttributes();
   const handleLine = (line: string, stream: 'stdout' | 'stderr') => {
+    if (stream === 'stderr' && lost.take(line)) return;
     limits.processLine(line, stream);
     if (limits.problem) stopped.abort();
   };
@@ -218,8 +223,9 @@ async function unpackTree(
   try {
     const excluded = (options.exclude ?? []).map((member) => `--exclude=${member}`);
     const args = [...tarDecompressOptions(compression), ...tarOptions, ...excluded];
+    if (options.isBackup) args.push(...allAttributeOptions, '--warning=xattr-write');
     await withLinePipe(names, (stdout) =>
-      runInRoot({ root, ids, memory }, '/usr/bin/tar', args, {
+      runInRoot({ root, ids, memory, allAttributes: options.isBackup }, '/usr/bin/tar', args, {
         stdin: file,
         stdout,
         mustWait: options.mustWait,
@@ -237,6 +243,7 @@ async function unpackTree(
     options.log(msg('lxc.unpackErrorsIgnored')`ignoring an error: ${textOf(problem)}`);
   } finally {
     stopMeter();
+    if (lost.warning) options.log(lost.warning);
   }
 }
 
