@@ -80,10 +80,19 @@ describe.each(['volume.remove', 'copy.settle', 'qemu.settle-move'])('%s', (name)
     expect(await exists()).toBe(true);
   });
 
-  test('keeps the volume when a configuration is damaged', async () => {
-    await place('here', 200, 'garbage');
-    expect(await undo(name)).toContain('is damaged');
-    expect(await exists()).toBe(true);
+  test.each([`scsi0 ${volid}`, `scsi0: none\nscsi0: ${volid}`, 'garbage vm-100-disk-0.raw'])(
+    'keeps a volume that the damaged configuration %j may name',
+    async (text) => {
+      await place('here', 200, text);
+      expect(await undo(name)).toContain('is damaged');
+      expect(await exists()).toBe(true);
+    },
+  );
+
+  test('deletes a volume that a damaged configuration does not name', async () => {
+    await place('here', 200, 'memory: 1\nmemory: 2\nscsi0: local:200/vm-200-disk-0.raw');
+    await undo(name);
+    expect(await exists()).toBe(false);
   });
 
   test('deletes the local copy that a failed migration left on the target', async () => {

@@ -63,7 +63,8 @@ function findReference(
     const ignored = guest.node === settings.node && guest.vmid === discarded?.vmid ? discarded : undefined;
     if (ignored && ignored.snapshot === undefined) continue;
     const { file, problems } = salvageConfigFile(text);
-    if (problems.length > 0)
+    // The parser drops the lines that it cannot read, so search the raw text of a damaged config.
+    if (problems.length > 0 && text.includes(fileNameOf(volid)))
       return msg(
         'task.volumeUseUnknown',
       )`volume '${volid}' was kept because the configuration '${path}' is damaged and may refer to it`;
@@ -82,11 +83,16 @@ function findReference(
  * the ID of a linked clone also contains the name of its base image.
  */
 function refersTo({ description: _notes, ...properties }: ConfigProperties, volid: string): boolean {
-  const { storage, name } = parseVolumeId(volid);
-  const file = name.slice(name.lastIndexOf('/') + 1);
+  const { storage } = parseVolumeId(volid);
+  const file = fileNameOf(volid);
   return Object.values(properties)
     .flatMap((value) => value.split(/[,=\s]/))
     .some((word) => word.startsWith(`${storage}:`) && word.split(/[:/]/).includes(file));
+}
+
+function fileNameOf(volid: string): string {
+  const { name } = parseVolumeId(volid);
+  return name.slice(name.lastIndexOf('/') + 1);
 }
 
 /** The guest's node may have reused the name for a volume that is not in the configuration yet. */
