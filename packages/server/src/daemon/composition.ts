@@ -53,6 +53,7 @@ import { networkUndos } from '../network/nat-bridge.ts';
 import { joinUndos } from '../node/join/join-task.ts';
 import type { Services } from '../node/services.ts';
 import { requestReplicaRemoval } from '../replication/jobs.ts';
+import { forgetMissingReplicaVolumes } from '../replication/target/missing-volumes.ts';
 import { promoteReplica } from '../replication/target/promote.ts';
 import { diskUndos } from '../storage/disks/prepare.ts';
 import { loadExternalDrivers } from '../storage/external-drivers.ts';
@@ -126,6 +127,7 @@ export async function createCore(options: CoreOptions): Promise<Core> {
     node: settings.node,
     log,
     logToTask: options.logToTask,
+    forgetMissingVolumes: (storageId, vmid) => forgetMissingReplicaVolumes(services, storageId, vmid),
   });
   const tasks = options.tasks({ db, clusterLog, undos, paths, settings, log });
   const services: Services = {

@@ -56,6 +56,11 @@ export interface StorageManager {
   assertContentAllowed(storage: string, content: ContentType): void;
   list(storage: string, filter?: { content?: ContentType; vmid?: number }): Promise<Volume[]>;
   info(volid: string): Promise<Volume>;
+  /**
+   * Must be awaited before a driver is asked directly to create a volume for `vmid`, because the new volume may reuse
+   * the name of a removed one. The methods of this interface call it themselves.
+   */
+  beforeCreate(storage: string, vmid: number): Promise<void>;
   allocate(storage: string, request: AllocateRequest): Promise<string>;
   remove(volid: string): Promise<void>;
   path(volid: string): Promise<string>;

@@ -53,6 +53,11 @@ export interface StorageManagerOptions {
   readonly log: Logger;
   /** Writes a line to the log of the running task. */
   readonly logToTask?: ((line: AnyText) => void) | undefined;
+  /**
+   * Drops the records that this node keeps about volumes of `vmid` that no longer exist on the storage. Runs after a
+   * volume is removed and before one is created. A rejection cancels the creation.
+   */
+  readonly forgetMissingVolumes?: (storage: string, vmid: number) => Promise<void>;
   /** Overrides the registered storage types in tests. */
   readonly types?: StorageTypes;
 }
@@ -86,6 +91,7 @@ class Manager implements StorageManager {
   readonly node: string;
   private readonly log: Logger;
   private readonly types: StorageTypes;
+  private readonly forgetMissingVolumes: StorageManagerOptions['forgetMissingVolumes'];
   private readonly waiting: SpaceWaitReporter;
   /** Storages whose status query timed out and is still pending. */
   private readonly unresponsive = new Set<string>();
@@ -100,6 +106,7 @@ class Manager implements StorageManager {
     this.node = node;
     this.log = log;
     this.types = types;
+    this.forgetMissingVolumes = options.forgetMissingVolumes;
     this.waiting = new SpaceWaitReporter(logToTask);
   }
 
@@ -206,9 +213,14 @@ class Manager implements StorageManager {
     );
   }
 
+  async beforeCreate(storage: string, vmid: number): Promise<void> {
+    await this.forgetMissingVolumes?.(storage, vmid);
+  }
+
   async allocate(storage: string, request: AllocateRequest): Promise<string> {
     assertNotDryRun(`a change of '${storage}'`);
     const driver = await this.driver(storage);
+    await this.beforeCreate(storage, request.vmid);
     const volid = await createAndReportOnce(storage, request.onPlaced, (onPlaced) =>
       driver.allocate({ ...request, onPlaced }),
     );
@@ -221,8 +233,14 @@ class Manager implements StorageManager {
 
   async remove(volid: string): Promise<void> {
     assertNotDryRun(`a change of '${volid}'`);
-    const { driver, name } = await this.resolve(volid);
+    const { storage, driver, name } = await this.resolve(volid);
     await withVolumeIdInErrors(volid, driver.remove(name));
+    try {
+      await this.forgetMissingVolumes?.(storage, ownerOf(volid));
+    } catch (error) {
+      // The removal has succeeded, and `beforeCreate` tries again before the name is reused.
+      this.log.warn({ volid, problem: messageOf(error) }, 'the records of a removed volume were not updated');
+    }
   }
 
   async path(volid: string): Promise<string> {
@@ -268,6 +286,7 @@ class Manager implements StorageManager {
   async linkedClone(volid: string, vmid: number, options: LinkedCloneOptions = {}): Promise<string> {
     assertNotDryRun(`a change of '${volid}'`);
     const { storage, driver, name } = await this.resolve(volid);
+    await this.beforeCreate(storage, vmid);
     const clone = await createAndReportOnce(storage, options.onPlaced, (onPlaced) =>
       withVolumeIdInErrors(volid, driver.linkedClone(name, vmid, { ...options, onPlaced })),
     );
@@ -281,6 +300,7 @@ class Manager implements StorageManager {
   async rename(volid: string, vmid: number, options: RenameOptions = {}): Promise<string> {
     assertNotDryRun(`a change of '${volid}'`);
     const { storage, driver, name } = await this.resolve(volid);
+    await this.beforeCreate(storage, vmid);
     const changes = isEncrypted(volid) && ownerOf(volid) !== vmid;
     // Add the new owner's key before the rename, so that the disk can be opened no matter where the operation
     // is interrupted.

@@ -74,6 +74,25 @@ export const applyIncrement = (
     concurrentWork,
   );
 
+/** Converts an increment for the volumes `all` into one for their subset `kept`. */
+export async function* partsForVolumes(
+  parts: AsyncIterable<IncrementPart>,
+  all: readonly string[],
+  kept: readonly string[],
+): AsyncGenerator<IncrementPart> {
+  for await (const part of parts) {
+    if (isMark(part)) {
+      const disks = part.snapshot.disks.filter(({ volid }) => kept.includes(volid));
+      const sizes = kept.map((volid) => part.sizes[all.indexOf(volid)] ?? 0);
+      yield { snapshot: { ...part.snapshot, disks }, sizes };
+      continue;
+    }
+    const volid = all[part.disk];
+    if (volid === undefined) throw new Error('the increment names a disk that does not exist');
+    if (kept.includes(volid)) yield { ...part, disk: kept.indexOf(volid) };
+  }
+}
+
 async function applyUpToMark(
   disks: WrittenDisks,
   parts: AsyncIterator<IncrementPart>,

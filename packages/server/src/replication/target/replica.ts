@@ -23,7 +23,7 @@ import type { TaskContext } from '../../tasks/task.ts';
 import { ByteReader } from '../../util/byte-reader.ts';
 import { readRecords } from '../increment.ts';
 import { type ReplicationJob, reverseJob } from '../jobs.ts';
-import { applyIncrement } from './apply-increment.ts';
+import { applyIncrement, partsForVolumes } from './apply-increment.ts';
 import { type ReplicaSnapshot, replicaSnapshots } from './snapshots.ts';
 import { removeReplicaCheckpoint, rollBackToReplicaCheckpoint } from './tree-snapshots.ts';
 
@@ -126,7 +126,9 @@ export async function mergeIncrement(
   } else if (replica?.trees) await removeReplicaCheckpoint(services, job, replica.volumes);
   if (pending && replica) {
     const parts = readRecords(new ByteReader(createReadStream(files.increment)));
-    await applyIncrement(services, pending.volumes, parts, task);
+    // The name of a volume that was freed in the meantime may belong to another disk now.
+    const kept = pending.volumes.filter((volid) => replica.volumes.includes(volid));
+    await applyIncrement(services, kept, partsForVolumes(parts, pending.volumes, kept), task);
     await writeReplica(paths, job, withPointInTime(replica, pending));
   }
   await rm(files.pending, { force: true });

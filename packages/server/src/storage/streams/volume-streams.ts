@@ -172,6 +172,7 @@ export async function receiveVolume(
   if (request.content !== undefined) return receiveFile(services, request, request.content, bytes, task);
   if (format === 'zfs') {
     const { streams } = await storage.driver(storageId);
+    await storage.beforeCreate(storageId, vmid);
     const placed = (own: string) => (base === undefined ? onPlaced(`${storageId}:${own}`) : undefined);
     const wanted = { vmid, format: request.volume, onPlaced: placed };
     const named = { ...(name === undefined ? {} : { name }), ...(base === undefined ? {} : { base }) };
