@@ -6,15 +6,11 @@
  * once the guest is unlocked. By then, either the guest has moved or the copy is no longer needed.
  */
 import { parseVolumeId, withoutBase } from '@ryokan/api/schema/volume-id.ts';
+import { replicationCfg } from '../config-store/documents/replication-config.ts';
 import { changeSections } from '../config-store/documents/section-document.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import type { Guest } from '../guests/guest.ts';
-import {
-  type ReplicationJob,
-  replicationCfg,
-  replicationJobs,
-  replicationState,
-} from '../replication/jobs.ts';
+import { type ReplicationJob, replicationJobs, replicationState } from '../replication/jobs.ts';
 import { updateForMigration } from '../replication/run.ts';
 import { replicaContents } from '../replication/source/volumes.ts';
 import { mapName } from './name-mapping.ts';

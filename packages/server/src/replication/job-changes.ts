@@ -2,10 +2,11 @@
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { Membership } from '../cluster/membership.ts';
+import { replicationCfg } from '../config-store/documents/replication-config.ts';
 import { changeSections, type Section, withValues } from '../config-store/documents/section-document.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import { guestOwner } from '../guests/core/guest-store.ts';
-import { type ReplicationJob, replicationCfg, replicationJobs, requireReplicationJob } from './jobs.ts';
+import { type ReplicationJob, replicationJobs, requireReplicationJob } from './jobs.ts';
 
 /** Values by their key in `replication.cfg`. Undefined values are ignored. */
 type JobOptions = Readonly<Record<string, unknown>>;

@@ -11,6 +11,11 @@ import { withoutBase } from '@ryokan/api/schema/volume-id.ts';
 import { msg, type Text, type TextsByProperty } from '@ryokan/api/text.ts';
 import { datacenterOption } from '../config-store/documents/datacenter-options.ts';
 import {
+  type JobSection,
+  replicationCfg,
+  replicationJobSections,
+} from '../config-store/documents/replication-config.ts';
+import {
   changeSections,
   formatSections,
   parseSections,
@@ -19,8 +24,6 @@ import {
   withValues,
 } from '../config-store/documents/section-document.ts';
 import { type ConfigStore, ConflictError } from '../config-store/store.ts';
-
-export const replicationCfg = 'replication.cfg';
 
 export interface ReplicationJob {
   readonly id: string;
@@ -71,14 +74,10 @@ const defaultSchedule = '*/15';
 const retryDelaysMinutes = [5, 10, 15, 30];
 
 export function replicationJobs(store: Pick<ConfigStore, 'get'>): ReplicationJob[] {
-  return parseSections(store.get(replicationCfg)?.text ?? '').flatMap((section) => {
-    const target = sectionValue(section, 'target');
-    const vmid = Number(/^(\d+)-\d+$/.exec(section.id)?.[1]);
-    return section.type === 'local' && target !== undefined && vmid ? [jobOf(section, vmid, target)] : [];
-  });
+  return replicationJobSections(store).map(jobOf);
 }
 
-function jobOf(section: Section, vmid: number, target: string): ReplicationJob {
+function jobOf({ section, vmid, target }: JobSection): ReplicationJob {
   const value = (key: string) => sectionValue(section, key);
   const isOn = (key: string) => value(key) !== undefined && value(key) !== '0';
   const rate = Number(value('rate'));

@@ -119,8 +119,21 @@ async function removeCopy(services: GuestServices, job: ReplicationJob, task: Ta
   if (target === services.settings.node) return deleteReplicationJob(services.store, id, task.user);
   const keep = removal === 'local';
   const path = `/nodes/${target}/replication/${id}/arrival${keep ? '?keep=1' : ''}`;
-  await callNode(services, target, { method: 'DELETE', path }, task.signal);
-  if (!keep) task.log(msg('replication.removed')`removed the copy of guest ${job.vmid} on node '${target}'`);
+  // Older nodes always respond with null.
+  const result = await callNode<{ kept: boolean } | null>(
+    services,
+    target,
+    { method: 'DELETE', path },
+    task.signal,
+  );
+  if (result?.kept)
+    task.warn(
+      msg(
+        'replication.copyKept',
+      )`The copy of guest ${job.vmid} on node '${target}' was kept because it may be the last copy of its data. If you no longer need it, remove its volumes there with 'pvesm free'`,
+    );
+  else if (!keep)
+    task.log(msg('replication.removed')`removed the copy of guest ${job.vmid} on node '${target}'`);
   await deleteReplicationJob(services.store, id, task.user);
 }
 

@@ -10,8 +10,8 @@ afterEach(() => vi.useRealTimers());
 test('postpones a job until the backup of its guest has finished', async () => {
   const store = new MemoryStore();
   const text = 'local: 100-0\n\ttarget pve2\n\tsource pve1\n';
-  await store.commit([], [{ path: 'replication.cfg', text }]);
   await registerGuest(store, 'qemu', 'pve1', 100, 'lock: backup\n', 'test');
+  await store.commit([], [{ path: 'replication.cfg', text }]);
   const run = vi.fn(async () => {});
   const services = { store, settings: { node: 'pve1' }, paths: dataPaths('/nowhere') };
   const always = () => true;

@@ -252,6 +252,9 @@ export const replicaRemove = defineMethod({
     id: id(),
     keep: Optional(Type.Boolean({ description: 'Only forget that it is a copy; its volumes stay.' })),
   }),
-  returns: Null(),
+  returns: Type.Union([
+    Type.Object({ kept: Type.Boolean({ description: 'The copy was not removed.' }) }),
+    Type.Null(),
+  ]),
   ...nodesOnly,
 });

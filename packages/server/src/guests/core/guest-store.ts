@@ -3,6 +3,7 @@
 import { digestMismatch, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { configDigest } from '../../config-store/digest.ts';
+import { leftoverJobReason } from '../../config-store/documents/replication-config.ts';
 import { type ConfigStore, ConflictError } from '../../config-store/store.ts';
 import { guestFirewall } from '../../network/firewall/documents.ts';
 import {
@@ -139,7 +140,7 @@ export function claimGuest(
   return registerGuest(store, type, node, vmid, serializeConfigFile(newConfigFile({ lock })), author);
 }
 
-/** Registers a guest with the given config text, stored verbatim. Throws 'exists' if the VMID is taken. */
+/** Registers a guest with the given config text, stored verbatim. Throws 'exists' if a guest or a leftover replication job has the VMID. */
 export async function registerGuest(
   store: ConfigStore,
   type: GuestType,
@@ -149,6 +150,8 @@ export async function registerGuest(
   author: string,
 ): Promise<void> {
   const path = guestPath(type, node, vmid);
+  const reason = guestOwner(store, vmid) ? undefined : leftoverJobReason(store, vmid);
+  if (reason) throw new RyokanError('exists', reason, { context: { vmid } });
   try {
     await store.commit(
       [

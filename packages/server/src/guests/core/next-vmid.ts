@@ -3,6 +3,7 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { datacenterOption } from '../../config-store/documents/datacenter-options.ts';
+import { replicationJobSections } from '../../config-store/documents/replication-config.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
 import type { StorageManager } from '../../storage/manager.ts';
 import { usedVmids } from './guest-store.ts';
@@ -24,12 +25,12 @@ export function nextVmid(used: ReadonlySet<number>, range: string | undefined): 
   );
 }
 
-/** Returns the lowest free VMID that has no leftover disks from an earlier guest. */
+/** Returns the lowest free VMID that has no leftover disks or replication jobs from an earlier guest. */
 export async function unusedVmid(
   { store, storage }: VmidServices,
   used: ReadonlySet<number> = usedVmids(store),
 ): Promise<number> {
-  const taken = new Set(used);
+  const taken = new Set([...used, ...replicationJobSections(store).map(({ vmid }) => vmid)]);
   for (;;) {
     const vmid = nextVmid(taken, datacenterOption(store, 'next-id'));
     if ((await leftoverVolumes(storage, vmid)).length === 0) return vmid;

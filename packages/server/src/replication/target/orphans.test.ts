@@ -4,6 +4,7 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { MemoryStore } from '../../config-store/memory-store.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { registerGuest } from '../../guests/core/guest-store.ts';
+import { unusedVmid } from '../../guests/core/next-vmid.ts';
 import { removeWithVolumes } from '../../guests/core/removal.ts';
 import { dataPaths } from '../../host/paths.ts';
 import { replicationJobs, requestReplicaRemoval } from '../jobs.ts';
@@ -18,6 +19,7 @@ let services: GuestServices;
 beforeEach(async () => {
   volumes.add(volid);
   const storage = {
+    configs: () => [],
     remove: async (id: string) => void volumes.delete(id),
     async info(id: string) {
       if (!volumes.has(id)) throw new RyokanError('not-found', id);
@@ -76,7 +78,7 @@ test('a later job with the same ID neither overwrites nor removes an orphaned re
   await runScheduler();
   const offer = { vmid: 100, volumes: [], hadGuest: true };
   await expect(prepareReplicaVolumes(services, '100-0', offer, {} as never)).rejects.toThrow(/last copy/);
-  await removeReplica(services, '100-0');
+  expect(await removeReplica(services, '100-0')).toBe(false);
   expect(volumes).toContain(volid);
   volumes.clear();
   const { replica } = await prepareReplicaVolumes(services, '100-0', offer, {} as never);
@@ -84,8 +86,8 @@ test('a later job with the same ID neither overwrites nor removes an orphaned re
 });
 
 test('removes the replica of a guest that was destroyed while the target was offline', async () => {
-  await addJob();
   await registerGuest(services.store, 'qemu', 'pve1', 100, '', 'test');
+  await addJob();
   const source = {
     ...services,
     settings: { node: 'pve1' },
@@ -98,4 +100,23 @@ test('removes the replica of a guest that was destroyed while the target was off
   } as never);
   await runScheduler();
   expect(volumes).not.toContain(volid);
+});
+
+test.each(['', '\tremove_job local\n'])(
+  'a new guest cannot inherit a leftover job with %j',
+  async (extra) => {
+    const create = () => registerGuest(services.store, 'qemu', 'pve1', 100, '', 'test');
+    await addJob(extra);
+    expect(await unusedVmid(services)).toBe(101);
+    await expect(create()).rejects.toThrow(/replication job '100-0'/);
+    await runScheduler();
+    await create();
+    expect(volumes).toContain(volid);
+  },
+);
+
+test('the VMID of a destroyed guest can be reused at once', async () => {
+  await addJob();
+  await requestReplicaRemoval(services.store, 100, 'test');
+  await expect(registerGuest(services.store, 'qemu', 'pve1', 100, '', 'test')).resolves.toBeUndefined();
 });

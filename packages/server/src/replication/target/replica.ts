@@ -193,13 +193,15 @@ export async function becomeReplica(
 /**
  * Removes a replica with its volumes; call it only at the user's request. A replica that has become the guest stays until the
  * guest starts (promote.ts). An orphaned replica stays too, because the request concerns a later job with the same ID.
+ * Returns false if the replica stays.
  */
-export async function removeReplica(services: GuestServices, job: string): Promise<void> {
+export async function removeReplica(services: GuestServices, job: string): Promise<boolean> {
   const { paths, store, settings } = services;
   const replica = readReplica(paths, job);
-  if (replica?.isOrphaned) return;
-  if (replica && guestOwner(store, replica.vmid)?.node === settings.node) return;
+  if (replica?.isOrphaned) return false;
+  if (replica && guestOwner(store, replica.vmid)?.node === settings.node) return false;
   if (replica?.trees) await removeReplicaCheckpoint(services, job, replica.volumes);
   for (const volid of replica?.volumes ?? []) await removeVolumeIfExists(services, volid);
   await removeReplicaMetadata(paths, job);
+  return true;
 }

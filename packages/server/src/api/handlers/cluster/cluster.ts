@@ -26,6 +26,7 @@ import {
   type Options,
   readOptions,
 } from '../../../config-store/documents/options-document.ts';
+import { leftoverJobReason } from '../../../config-store/documents/replication-config.ts';
 import { knownTags } from '../../../guests/core/config/tag-rules.ts';
 import { guestOwner } from '../../../guests/core/guest-store.ts';
 import { leftoverVolumes } from '../../../guests/core/leftover-volumes.ts';
@@ -87,6 +88,8 @@ export function clusterHandlers(table: HandlerTable, services: DaemonServices): 
         throw new ParameterError({
           vmid: msg('guest.vmidTaken')`${owner.type === 'qemu' ? 'VM' : 'CT'} ${vmid} already exists`,
         });
+      const reason = leftoverJobReason(store, vmid);
+      if (reason) throw new ParameterError({ vmid: reason });
       if ((await leftoverVolumes(services.storage, vmid)).length > 0)
         throw new ParameterError({
           vmid: msg(

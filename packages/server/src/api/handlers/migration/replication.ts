@@ -16,6 +16,7 @@ import {
   replicationUpdate,
 } from '@ryokan/api/methods/migration/replication.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
+import { replicationCfg } from '../../../config-store/documents/replication-config.ts';
 import { sectionsDigest } from '../../../config-store/documents/section-document.ts';
 import { guestOwner } from '../../../guests/core/guest-store.ts';
 import type { Services } from '../../../node/services.ts';
@@ -29,7 +30,6 @@ import {
   deleteReplicationJob,
   nextSync,
   type ReplicationJob,
-  replicationCfg,
   replicationJobs,
   replicationState,
   requireReplicationJob,
@@ -96,7 +96,8 @@ export function replicationHandlers(table: HandlerTable, services: DaemonService
     return endpoint ? streamAddressOf(endpoint) : null;
   });
   table.on(replicaRemove, async ({ id, keep }) => {
-    await (keep ? removeReplicaMetadata(paths, id) : removeReplica(services, id));
+    if (keep) await removeReplicaMetadata(paths, id);
+    else if (!(await removeReplica(services, id))) return { kept: true };
     return null;
   });
 }

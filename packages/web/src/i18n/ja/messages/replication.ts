@@ -1,5 +1,7 @@
 /** Japanese messages about guest replication. */
 export const replication = {
+  'replication.copyKept':
+    'ノード「{1}」にあるゲスト {0} のコピーは、データの最後のコピーである可能性があるため残しました。不要な場合は、そのノードで「pvesm free」を実行してボリュームを削除してください。',
   'replication.copyNotWhole':
     '{1} {2} のディスク {0} のコピーは、レプリケーションが途中で終わったため不完全です。元のノードにマイグレーションして戻すか、バックアップからリストアしてください。',
   'replication.copyTooOld':
@@ -24,6 +26,8 @@ export const replication = {
   'replication.recoverAfterLeave':
     'ゲスト {0} のコピーはこのノードに残ります: {1}。このコピーからゲストを復旧するには、ノード「{2}」の電源がオフであることを確認してから、「pvecm recover-guests {3} --powered-off 1」を実行してください。',
   'replication.recovered': '{0} {1} は、{2} 分前のコピーから続行します',
+  'replication.vmidHasJob':
+    'VMID {0} は使用できません。以前のゲストのレプリケーションジョブ「{1}」が残っており、ノード「{2}」にそのゲストの最後のコピーがある可能性があります。別の VMID を選ぶか、そのノードがオンラインになってジョブを終了するまで待ってください。ノードが復帰しない場合は、「pvesr delete {3} --force 1」を実行してください。',
   'replication.removed': 'ノード「{1}」にあるゲスト {0} のコピーを削除しました',
   'replication.reversed':
     'ゲスト {0} はこのノードで続行します。ジョブ「{1}」は今後、ノード「{2}」にコピーします',

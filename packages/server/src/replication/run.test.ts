@@ -1,0 +1,22 @@
+import { expect, test, vi } from 'vitest';
+import { callNode } from '../cluster/rpc/node-calls.ts';
+import { MemoryStore } from '../config-store/memory-store.ts';
+import { runReplication } from './run.ts';
+
+vi.mock('../cluster/rpc/node-calls.ts');
+
+test.each([
+  [null, 'removed the copy'],
+  [{ kept: true }, 'was kept'],
+])('logs the outcome of a job removal when the target responds with %j', async (response, expected) => {
+  vi.mocked(callNode).mockResolvedValue(response);
+  const store = new MemoryStore();
+  await store.commit(
+    [],
+    [{ path: 'replication.cfg', text: 'local: 100-0\n\ttarget pve2\n\tremove_job full\n' }],
+  );
+  const lines: string[] = [];
+  const log = (line: unknown) => lines.push(String(line));
+  await runReplication({ store, settings: { node: 'pve1' } } as never, '100-0', { log, warn: log } as never);
+  expect(lines).toEqual([expect.stringContaining(expected)]);
+});
