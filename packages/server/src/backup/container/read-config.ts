@@ -6,6 +6,10 @@ import { sandboxed } from '../../host/process/sandbox.ts';
 import type { BackupSource } from '../restore/source.ts';
 import { configFolder } from './archive-container.ts';
 
+/** tar has one exit code for all errors, and also reports a missing member if the archive is damaged before it. */
+const onlyNotFound =
+  /^(?:\S*tar: Ignoring unknown extended header .*\n)*\S*tar: \S+: Not found in archive\n\S*tar: Exiting with .*\s*$/;
+
 /** Returns a config file from a container backup, or undefined if the backup does not contain it. */
 export async function readContainerConfig(
   source: BackupSource,
@@ -23,7 +27,7 @@ export async function readContainerConfig(
   try {
     return (await run(command.program, command.args, signal ? { signal } : {})).stdout;
   } catch (error) {
-    if (error instanceof ExecError && /Not found in archive/.test(error.stderr)) return undefined;
+    if (error instanceof ExecError && onlyNotFound.test(error.stderr)) return undefined;
     throw error;
   }
 }

@@ -4,8 +4,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { open } from 'node:fs/promises';
-import { Readable } from 'node:stream';
-import { RyokanError } from '@ryokan/api/errors.ts';
+import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { type Compression, compressionOf } from '../../host/archive-compression.ts';
 import { ByteReader } from '../../util/byte-reader.ts';
@@ -18,7 +17,10 @@ const decompressors: Readonly<Record<Compression, readonly [string, ...string[]]
   lzo: ['lzop', '--decompress', '--stdout'],
 };
 
-/** Passes the decompressed content to `work`, which does not have to read all of it. */
+/**
+ * Passes the decompressed content to `work`, which does not have to read all of it. The checksum is at the end of the
+ * file, so the data is verified only once `work` has read to the end: that last read rejects if the decompressor failed.
+ */
 export async function withDecompressed<T>(
   path: string,
   signal: AbortSignal | undefined,
@@ -41,17 +43,24 @@ export async function withDecompressed<T>(
     child.stderr?.on('data', (data) => {
       if (stderr.length < 4000) stderr += String(data);
     });
-    const ended = once(child, 'close').catch((error: unknown) => {
-      stderr = String(error);
-    });
+    const ended = once(child, 'close').then(
+      ([code, killedBy]) => {
+        if (code === 0) return undefined;
+        return code === null ? notFinished(program, String(killedBy)) : unreadable(stderr);
+      },
+      (error: unknown) => notFinished(program, messageOf(error)),
+    );
+    async function* verifiedOutput(): AsyncGenerator<Buffer> {
+      yield* child.stdout ?? [];
+      const failure = await ended;
+      if (failure) throw failure;
+    }
     const stop = () => child.kill('SIGKILL');
     signal?.addEventListener('abort', stop, { once: true });
     try {
-      return await work(new ByteReader(child.stdout ?? Readable.from([])));
+      return await work(new ByteReader(verifiedOutput()));
     } catch (error) {
       signal?.throwIfAborted();
-      // If the decompressor failed, its stderr explains why the stream ended early.
-      if (child.exitCode) throw unreadable(stderr, error);
       throw error;
     } finally {
       signal?.removeEventListener('abort', stop);
@@ -64,11 +73,18 @@ export async function withDecompressed<T>(
   }
 }
 
-const unreadable = (stderr: string, cause: unknown) =>
+const unreadable = (stderr: string) =>
   new RyokanError(
     'failed',
     msg(
       'backup.unpackFailed',
     )`The backup is damaged and cannot be decompressed: ${stderr.trim().split('\n').at(-1) ?? ''}. Restore another backup`,
-    { cause },
+  );
+
+const notFinished = (program: string, reason: string) =>
+  new RyokanError(
+    'failed',
+    msg(
+      'backup.decompressorFailed',
+    )`The backup could not be decompressed because ${program} did not run to its end: ${reason}. Check that the program is installed and that the node has free memory`,
   );

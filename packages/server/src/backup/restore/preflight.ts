@@ -5,7 +5,7 @@ import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
 import { assertGuestUnlocked, type GuestType, salvageGuest } from '../../guests/core/guest-store.ts';
 import type { BackupServices } from '../services.ts';
 import { backupStrategies } from '../strategies.ts';
-import { type BackupSource, guestTypeOf } from './source.ts';
+import { type BackupSource, guestTypeOf, noConfig } from './source.ts';
 
 /** The error for each type of backup when it is restored as the other type of guest. */
 const wrongTypeTexts: Readonly<Record<GuestType, Text>> = {
@@ -13,7 +13,7 @@ const wrongTypeTexts: Readonly<Record<GuestType, Text>> = {
   lxc: msg('backup.ofContainer')`This is the backup of a container. Restore it with pct restore`,
 };
 
-/** Returns the config in a backup. Throws if the backup is of another type of guest. */
+/** Returns the config in a backup. Throws if there is none, or if the backup is of another type of guest. */
 export async function configToRestore(
   source: BackupSource,
   type: GuestType,
@@ -22,7 +22,9 @@ export async function configToRestore(
   const found = guestTypeOf(source);
   if (found !== type) throw new RyokanError('parameter', wrongTypeTexts[found]);
   const { restorer } = backupStrategies[type];
-  return restorer.parseConfig((await restorer.readConfig(source, signal)) ?? '');
+  const text = await restorer.readConfig(source, signal);
+  if (text === undefined) throw noConfig();
+  return restorer.parseConfig(text);
 }
 
 /**

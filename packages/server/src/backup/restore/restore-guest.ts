@@ -75,11 +75,12 @@ export async function commitRestore(
   task: TaskContext,
 ): Promise<void> {
   const { store, settings } = services;
+  // Reading can fail, so it must happen before the present guest is replaced.
+  const firewall = await readFirewall();
   const present = readGuest(store, strategy.driver.type, settings.node, vmid);
   const replacement = { before: present.file, restored: config, backedUp };
   const { kept, old } = await keepOldVolumes(services, strategy, vmid, replacement, keepReplacedDays, task);
   await writeGuest(store, present, kept, task.user);
-  const firewall = await readFirewall();
   if (firewall !== undefined)
     await store.commit([], [{ path: guestFirewall(vmid), text: firewall }], { author: task.user });
   // The guest is complete. A failure while removing the old volumes must not roll it back.

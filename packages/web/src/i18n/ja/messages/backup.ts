@@ -34,6 +34,8 @@ export const backup = {
   'backup.damaged':
     'バックアップが展開後の {0} バイト目で破損しています: {1}。別のバックアップをリストアしてください。',
   'backup.damagedParts': '破損: {0}',
+  'backup.decompressorFailed':
+    '{0} が最後まで実行されなかったため、バックアップを展開できませんでした: {1}。プログラムがインストールされていることと、ノードに空きメモリがあることを確認してください。',
   'backup.diskExcluded': '対象外のディスク: 「{0}」「{1}」 (backup=no)',
   'backup.diskIncluded': '対象のディスク: 「{0}」「{1}」',
   'backup.diskMissing':
