@@ -7,6 +7,7 @@ import { storagesIn } from '../../guests/core/owned-volumes.ts';
 import { guestFirewall } from '../../network/firewall/documents.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { RateLimit } from '../../util/rate-limit.ts';
+import { backupState, updateBackupState } from '../guest-state.ts';
 import { backupStrategies } from '../strategies.ts';
 import type { BackupStrategy, RestoredGuest, RestoreOptions } from '../strategy.ts';
 import { configToRestore } from './preflight.ts';
@@ -85,5 +86,6 @@ export async function commitRestore(
     await store.commit([], [{ path: guestFirewall(vmid), text: firewall }], { author: task.user });
   // The guest is complete. A failure while removing the old volumes must not roll it back.
   task.keep();
+  if (backupState(store, vmid).liveRestore) await updateBackupState(store, vmid, { liveRestore: undefined });
   await removeOldVolumes(services, old, task);
 }

@@ -1,4 +1,4 @@
-/** Removes guests that exist only for the duration of a task, such as boot tests and incomplete restores. */
+/** Removes guests that exist only for the duration of a boot test. */
 
 import { allProperties } from '../../guests/core/config/config-change.ts';
 import { guestLock } from '../../guests/core/guest-lock.ts';

@@ -1,21 +1,35 @@
-/** Live restore starts a VM immediately from a deduplicated backup and copies its disks while it runs. */
+/**
+ * Live restore starts a VM immediately from a deduplicated backup and copies its disks while it runs. The disks hold
+ * the only copy of what the guest writes meanwhile, so a failed live restore keeps the VM and can be resumed.
+ */
 
-import { RyokanError } from '@ryokan/api/errors.ts';
+import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { isDeduplicated, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
+import type { GuestDisk } from '../../guests/core/driver.ts';
+import { guestLock } from '../../guests/core/guest-lock.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
-import { guestOwner } from '../../guests/core/guest-store.ts';
+import { guestOwner, readGuest } from '../../guests/core/guest-store.ts';
 import { type Mirror, waitForBlockJobs } from '../../guests/qemu/copy/block-jobs.ts';
 import { withQmp } from '../../guests/qemu/lifecycle/power.ts';
 import { startVm } from '../../guests/qemu/lifecycle/start.ts';
 import { imageNode } from '../../guests/qemu/qmp/block-graph.ts';
 import { mustWaitFor } from '../../storage/waiting-for-space.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import type { RateLimit } from '../../util/rate-limit.ts';
-import { type RestoreRequest, restoreAndCommit, withRestoreOptions } from '../restore/restore-guest.ts';
-import { commitTemporaryGuest } from '../restore/temporary-guest.ts';
-import { withOverlays } from './overlays.ts';
-import type { NewDisk } from './restore-vm.ts';
+import { RateLimit } from '../../util/rate-limit.ts';
+import { backupState, updateBackupState } from '../guest-state.ts';
+import { configToRestore } from '../restore/preflight.ts';
+import { volumesIn } from '../restore/replaced-volumes.ts';
+import {
+  commitRestore,
+  type RestoreRequest,
+  restoreAndCommit,
+  restoreGuest,
+  withRestoreOptions,
+} from '../restore/restore-guest.ts';
+import { withBackup, withStoredBackup } from '../restore/source.ts';
+import { whileServed, withOverlays } from './overlays.ts';
+import { stopLiveRestore, stopLiveRestoreUndo } from './stop-live-restore.ts';
 import { vmStrategy } from './strategy.ts';
 
 /**
@@ -38,32 +52,112 @@ export function assertLiveRestorable({ store }: GuestServices, vmid: number, arc
   );
 }
 
-/** Starts the VM and streams its disks from the backup. A file that is given by its path is restored as usual. */
-export function restoreLive(
+/** Returns whether the VM has an unfinished live restore of this backup. A copy on another storage counts too. */
+export function canResumeLiveRestore(
+  { store, settings }: GuestServices,
+  vmid: number,
+  archive: string,
+): boolean {
+  const { liveRestore } = backupState(store, vmid);
+  if (!liveRestore || guestOwner(store, vmid)?.node !== settings.node || !isDeduplicated(archive))
+    return false;
+  return parseVolumeId(liveRestore.archive).name === parseVolumeId(archive).name;
+}
+
+/**
+ * Starts the VM and streams its disks from the backup. A file that is given by its path is restored as usual, and so
+ * is a template, which cannot run.
+ */
+export async function restoreLive(
   services: GuestServices,
   request: RestoreRequest,
   task: TaskContext,
 ): Promise<void> {
-  const { vmid } = request;
-  return withRestoreOptions(services, request, task, (options) => {
+  const { vmid, archive } = request;
+  if (canResumeLiveRestore(services, vmid, archive)) return resumeLiveRestore(services, request, task);
+  const { template } = await withBackup(services.storage, archive, async (source) => ({
+    ...(await configToRestore(source, 'qemu', task.signal)),
+    ...request.changes,
+  }));
+  if (template === '1') return restoreGuest(services, request, task);
+  await withRestoreOptions(services, request, task, (options) => {
     const { source, limit } = options;
     if (typeof source === 'string') return restoreAndCommit(services, vmStrategy, vmid, options, task);
     return withOverlays(services, vmid, { ...options, source }, task, async (restored, disks) => {
-      // The VM cannot run without this process yet, so it is removed on failure.
-      await commitTemporaryGuest(services, vmStrategy, vmid, restored, task);
-      await startVm(services, vmid, {}, task);
-      task.log(msg('backup.liveRestore')`the VM is running; its disks are restored meanwhile`);
-      await streamDisks(services, vmid, disks, limit, task);
-      // The VM no longer depends on the backup.
-      task.keep();
+      await commitRestore(services, vmStrategy, vmid, restored, undefined, task);
+      const volumes = disks.map(({ volid }) => volid);
+      await updateBackupState(services.store, vmid, { liveRestore: { archive, volumes } });
+      await runFromBackup(services, request, limit, task);
     });
   });
+}
+
+function resumeLiveRestore(
+  services: GuestServices,
+  request: RestoreRequest,
+  task: TaskContext,
+): Promise<void> {
+  const { vmid, archive } = request;
+  return withStoredBackup(services.storage, archive, (source) =>
+    guestLock(services, 'qemu', vmid, task, async () => {
+      // The task that held the lock may have completed the restore.
+      if (!canResumeLiveRestore(services, vmid, archive)) return;
+      const limit = new RateLimit(request.limitFor(storagesOf(overlaysOf(services, vmid))));
+      await whileServed(services, vmid, source, () => runFromBackup(services, request, limit, task));
+    }),
+  );
+}
+
+/** Returns the attached disks that are still backed by the backup. */
+function overlaysOf({ store, settings }: GuestServices, vmid: number): GuestDisk[] {
+  const { properties } = readGuest(store, 'qemu', settings.node, vmid).file;
+  const volumes = backupState(store, vmid).liveRestore?.volumes ?? [];
+  return volumesIn(vmStrategy.driver, properties).filter(
+    ({ key, volid }) => volumes.includes(volid) && !key.startsWith('unused'),
+  );
+}
+
+const storagesOf = (disks: readonly GuestDisk[]) => disks.map(({ volid }) => parseVolumeId(volid).storage);
+
+/** The caller must hold the guest lock and serve the backup. */
+async function runFromBackup(
+  services: GuestServices,
+  { vmid, archive }: RestoreRequest,
+  limit: RateLimit,
+  task: TaskContext,
+): Promise<void> {
+  task.log(
+    msg(
+      'backup.liveResumeHint',
+    )`if this task does not complete, VM ${vmid} is stopped and keeps the data that it has written. Keep the backup, and resume with: qmrestore ${archive} ${vmid} --live-restore 1`,
+  );
+  try {
+    await startVm(services, vmid, {}, task);
+    // Replace the undo steps of the start, which would kill QEMU before it has flushed the guest's writes.
+    task.keep();
+    task.undo(stopLiveRestoreUndo, { vmid });
+    task.log(msg('backup.liveRestore')`the VM is running; its disks are restored meanwhile`);
+    await streamDisks(services, vmid, overlaysOf(services, vmid), limit, task);
+  } catch (cause) {
+    // Stop QEMU while the backup is still being served, so that the guest does not see more read errors.
+    await stopLiveRestore(services, vmid, task);
+    task.signal.throwIfAborted();
+    throw new RyokanError(
+      'failed',
+      msg(
+        'backup.liveRestoreFailed',
+      )`The live restore is incomplete: ${textOf(cause)}. VM ${vmid} is stopped and keeps the data that it has written. Resume with: qmrestore ${archive} ${vmid} --live-restore 1`,
+      { cause },
+    );
+  }
+  task.keep();
+  await updateBackupState(services.store, vmid, { liveRestore: undefined });
 }
 
 async function streamDisks(
   services: GuestServices,
   vmid: number,
-  disks: readonly NewDisk[],
+  disks: readonly GuestDisk[],
   { rate }: RateLimit,
   task: TaskContext,
 ): Promise<void> {
@@ -77,10 +171,7 @@ async function streamDisks(
       jobs.push({ job, nodes: [] });
     }
     const onProgress = (fraction: number) => task.progress(fraction, msg('task.restoring')`restoring`);
-    const mustWait = mustWaitFor(
-      services.storage,
-      disks.map(({ volid }) => parseVolumeId(volid).storage),
-    );
+    const mustWait = mustWaitFor(services.storage, storagesOf(disks));
     await waitForBlockJobs(qmp, jobs, ['concluded'], { signal: task.signal, onProgress, mustWait });
     for (const { job } of jobs) await qmp.execute('job-dismiss', { id: job });
   });

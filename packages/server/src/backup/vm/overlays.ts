@@ -22,13 +22,7 @@ export async function withOverlays<T>(
   task: TaskContext,
   work: (restored: RestoredGuest, disks: readonly NewDisk[]) => Promise<T>,
 ): Promise<T> {
-  const { source } = options;
-  const served = new Map<string, StoredDisk>();
-  for (const device of disksIn(source).keys()) served.set(device, await diskIn(source, device));
-  // Create the socket next to the VM's own sockets, where its QEMU process is allowed to access it.
-  const socket = join(services.paths.qemuRun, `${vmid}.restore`);
-  const server = await NbdServer.listen(socket, served);
-  try {
+  return whileServed(services, vmid, options.source, async (socket) => {
     const disks: NewDisk[] = [];
     const layOver = async (disk: NewDisk) => {
       const image = await services.storage.path(disk.volid);
@@ -37,7 +31,24 @@ export async function withOverlays<T>(
       await run('qemu-img', ['rebase', '-u', '-f', 'qcow2', '-F', 'raw', '-b', backing, image]);
       disks.push(disk);
     };
-    return await work(await restoreVmDisks(services, vmid, { ...options, layOver }, task), disks);
+    return work(await restoreVmDisks(services, vmid, { ...options, layOver }, task), disks);
+  });
+}
+
+/** Serves the disks of a backup while `work` runs, on the socket that the VM's overlays refer to. */
+export async function whileServed<T>(
+  { paths }: GuestServices,
+  vmid: number,
+  source: StoredBackup,
+  work: (socket: string) => Promise<T>,
+): Promise<T> {
+  const served = new Map<string, StoredDisk>();
+  for (const device of disksIn(source).keys()) served.set(device, await diskIn(source, device));
+  // Create the socket next to the VM's own sockets, where its QEMU process is allowed to access it.
+  const socket = join(paths.qemuRun, `${vmid}.restore`);
+  const server = await NbdServer.listen(socket, served);
+  try {
+    return await work(socket);
   } finally {
     server.close();
   }

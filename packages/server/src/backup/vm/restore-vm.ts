@@ -40,8 +40,8 @@ export type RestoreDisksOptions = Pick<RestoreOptions, 'source' | 'storage' | 'l
 
 interface RestoreVmOptions extends RestoreOptions {
   /**
-   * If set, the new disks are not filled. This callback turns each into an overlay on the backup instead. See
-   * overlays.ts.
+   * If set, the new disks are not filled, except for `stateDiskKeys`. This callback turns each into an overlay on
+   * the backup instead. See overlays.ts.
    */
   readonly layOver?: ((disk: NewDisk) => Promise<void>) | undefined;
 }
@@ -59,6 +59,9 @@ interface Target extends MappedDisk {
   readonly size: number;
 }
 
+/** These small disks cannot be overlays: swtpm needs a raw file, and the EFI variables are not an ordinary drive. */
+const stateDiskKeys: readonly string[] = ['tpmstate0', 'efidisk0'];
+
 /** Implements `restoreVolumes` for VMs. */
 export function restoreVmDisks(
   services: GuestServices,
@@ -70,10 +73,13 @@ export function restoreVmDisks(
     const { properties, disks, problems } = configFromBackup(source.config);
     for (const problem of problems)
       task.warn(msg('backup.configProblem')`configuration in the backup: ${problem}`);
-    const targets = options.layOver
-      ? await makeDisks(services, vmid, source, disks, options, task)
-      : await fillDisks(services, vmid, source, disks, options, task);
-    if (options.layOver) for (const target of targets) await options.layOver(target);
+    const { layOver } = options;
+    const layered = layOver ? disks.filter(({ key }) => !stateDiskKeys.includes(key)) : [];
+    const copied = disks.filter((disk) => !layered.includes(disk));
+    const overlays = await makeDisks(services, vmid, source, layered, options, task);
+    for (const overlay of overlays) await layOver?.(overlay);
+    const fillOptions = { source: options.source, storage: options.storage, limit: options.limit };
+    const targets = [...overlays, ...(await fillDisks(services, vmid, source, copied, fillOptions, task))];
     const keys = targets.map(({ key }) => key);
     const wanted = options.isolated ? isolatedVmConfig(properties, keys) : properties;
     const config = newConfigFile(await configValues(services, vmid, wanted, targets, options, task));
@@ -149,7 +155,7 @@ async function makeDisk(
       )`Storage '${storage}' has no images in the format qcow2, which starting from a backup needs. Choose a storage of type dir, nfs or cifs`,
     );
   const format: VolumeFormat =
-    disk.key === 'tpmstate0' && !layOver ? 'raw' : (known ?? capabilities.imageFormats[0] ?? 'raw');
+    disk.key === 'tpmstate0' ? 'raw' : (known ?? capabilities.imageFormats[0] ?? 'raw');
   const volid = await services.storage.allocate(storage, {
     vmid,
     format,

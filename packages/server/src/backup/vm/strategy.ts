@@ -6,6 +6,7 @@ import { stopFleecing, stopFleecingUndo } from '../../guests/qemu/point-in-time/
 import type { BackupStrategy } from '../strategy.ts';
 import { vmBootTester } from './boot-tester.ts';
 import { vmRestorer } from './restore-vm.ts';
+import { stopLiveRestore, stopLiveRestoreUndo } from './stop-live-restore.ts';
 import { vmFiles } from './vm-files.ts';
 import { vmWriter } from './writer.ts';
 
@@ -20,6 +21,12 @@ export const vmStrategy: BackupStrategy = {
     undos.onLocal(stopFleecingUndo, (args) => {
       const vmid = Number(args.vmid);
       return withGuestLockForUndo(services, 'qemu', vmid, () => stopFleecing(services, vmid, logFor(vmid)));
+    });
+    undos.onLocal(stopLiveRestoreUndo, (args) => {
+      const vmid = Number(args.vmid);
+      return withGuestLockForUndo(services, 'qemu', vmid, () =>
+        stopLiveRestore(services, vmid, logFor(vmid)),
+      );
     });
   },
 };

@@ -5,7 +5,8 @@ import type { ParamsOf } from '@ryokan/api/method.ts';
 import type { qemuCreate } from '@ryokan/api/methods/qemu/qemu.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { type RestoreRequest, restoreGuest } from '../../../backup/restore/restore-guest.ts';
-import { assertLiveRestorable, restoreLive } from '../../../backup/vm/live-restore.ts';
+import { assertLiveRestorable, canResumeLiveRestore, restoreLive } from '../../../backup/vm/live-restore.ts';
+import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import type { ConfigChange } from '../../../guests/core/config/config-change.ts';
 import { authorizeTagChange } from '../../../guests/core/permissions.ts';
 import { isVolumeKey, parseVmConfigChange } from '../../../guests/qemu/config-change.ts';
@@ -14,18 +15,27 @@ import type { Services } from '../../../node/services.ts';
 import type { UndoRecord } from '../../../tasks/node-db.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import type { Call } from '../../handler-table.ts';
+import { authorizeBackupRead } from '../../policy/backup-access.ts';
 import { bandwidthLimitFor } from '../../policy/bandwidth-limit.ts';
+import { authorizePoolUse } from '../../policy/pool-access.ts';
 import { checkRestore } from '../../policy/restore-access.ts';
 
 type RestoreParams = ParamsOf<typeof qemuCreate> & { readonly archive: string };
 
-export function checkVmRestore(
+export async function checkVmRestore(
   services: Services,
   params: RestoreParams,
   change: ConfigChange,
   call: Call,
 ): Promise<UndoRecord[]> {
   authorizeRestoreOverrides(services, call, params, change);
+  if (params['live-restore'] && canResumeLiveRestore(services, params.vmid, params.archive)) {
+    call.authorize(`/vms/${params.vmid}`, ['VM.Allocate', 'VM.Backup'], true);
+    authorizePoolUse(services, call, params.pool);
+    await authorizeBackupRead(services.storage, params.archive, call);
+    skipInDryRun(`resumes the live restore of '${params.archive}'`);
+    return [];
+  }
   if (params['live-restore']) assertLiveRestorable(services, params.vmid, params.archive);
   return checkRestore(services, 'qemu', params, call);
 }

@@ -84,6 +84,10 @@ export const backup = {
   'backup.liveReplaces':
     'live-restore は新しい仮想マシンを作成します。使用されていない VMID を選択してください。',
   'backup.liveRestore': '仮想マシンを起動しました。ディスクのリストアは続行中です',
+  'backup.liveRestoreFailed':
+    'ライブリストアは完了していません: {0}。VM {1} は停止しており、書き込まれたデータは保持されています。次のコマンドで再開してください: qmrestore {2} {3} --live-restore 1',
+  'backup.liveResumeHint':
+    'このタスクが完了しなかった場合、VM {0} は停止し、書き込まれたデータは保持されます。バックアップを削除せずに、次のコマンドで再開してください: qmrestore {1} {2} --live-restore 1',
   'backup.missingClusters': '「{0}」の一部がありません',
   'backup.mode': 'バックアップモード: {0}',
   'backup.modeFailure': 'このモードは利用できません: {0}',
