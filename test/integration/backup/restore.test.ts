@@ -75,3 +75,22 @@ test('an interrupted live restore of a VM with a TPM keeps the written data and 
   await run('qemu-io', ['-f', 'qcow2', ...reads, pathOf((await config('qemu', 461)).scsi0)]);
   await expect(admin.run('POST', `${node.path}/qemu`, request)).rejects.toThrow(/makes a new VM/);
 }, 120_000);
+
+test('a passed-through disk does not block a backup, and only root restores it', async () => {
+  const host = join(folder, 'host.raw');
+  await writeFile(host, Buffer.alloc(4096));
+  const disks = ['--scsi0', 'local:0.01', '--scsi1', `${host},backup=0`, '--scsi2', host];
+  await node.cli('qm', 'create', '462', '--memory', '32', ...disks);
+  const upid = await admin.call<string>('POST', `${node.path}/vzdump`, { vmid: 462, storage: 'local' });
+  const { exitstatus, log } = await admin.waitForTask(upid);
+  expect(exitstatus).toMatch(/^WARNINGS/);
+  expect(log.filter((line) => /is not backed up/.test(line))).toEqual([expect.stringContaining('scsi2')]);
+  const archive = await backUp(462);
+  await admin.waitForTask(await admin.call<string>('POST', `${node.path}/qemu`, { vmid: 463, archive }));
+  expect(Object.keys(await config('qemu', 463)).filter((key) => /^scsi\d/.test(key))).toEqual(['scsi0']);
+  await node.cli('qmrestore', archive, '463', '--force', '1', '--keep-replaced', '1');
+  expect(await config('qemu', 463)).toMatchObject({
+    scsi1: expect.stringContaining(host),
+    unused0: expect.stringContaining('vm-463-disk-0'),
+  });
+});

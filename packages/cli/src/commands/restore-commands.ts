@@ -15,6 +15,7 @@ const params = {
   unique: { type: 'boolean' },
   start: { type: 'boolean' },
   'live-restore': { type: 'boolean' },
+  'keep-replaced': { type: 'integer' },
   bwlimit: { type: 'integer' },
 } as const;
 
@@ -27,6 +28,9 @@ const paramHelp = {
   unique: { description: 'Give the guest new MAC addresses.' },
   start: { description: 'Start the guest afterwards.' },
   'live-restore': { description: 'Start the VM immediately and restore its disks while it is running.' },
+  'keep-replaced': {
+    description: 'With --force, keep the replaced disks as unused disks for this many days.',
+  },
   bwlimit: { description: 'Limit in KiB/s.' },
 };
 
@@ -35,16 +39,11 @@ const resolveArchive = (text: string): string =>
   /^[^/]+:/.test(text) || text === '-' ? text : resolve(text);
 
 async function restore(session: Session, parsed: ParsedArguments, kind: 'qemu' | 'lxc'): Promise<number> {
+  const { archive: _archive, ...options } = parsed.params;
   const archive = resolveArchive(singleParam(parsed, 'archive') ?? '');
-  const given = ['vmid', 'storage', 'pool', 'force', 'unique', 'start', 'live-restore', 'bwlimit'].flatMap(
-    (name) => {
-      const value = singleParam(parsed, name);
-      return value === undefined ? [] : [[name, value]];
-    },
-  );
   const source = kind === 'qemu' ? { archive } : { ostemplate: archive, restore: '1' };
   const path = `/nodes/${encodeURIComponent(session.localNode)}/${kind}`;
-  const { data } = await session.api.call('POST', path, { ...Object.fromEntries(given), ...source });
+  const { data } = await session.api.call('POST', path, { ...options, ...source });
   if (upidNode(data) === undefined) return exitCode.ok;
   return followAndReport(session, data as string, session.output.quiet ? () => {} : session.system.out);
 }

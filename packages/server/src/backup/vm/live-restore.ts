@@ -12,7 +12,7 @@ import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { guestOwner, readGuest } from '../../guests/core/guest-store.ts';
 import { type Mirror, waitForBlockJobs } from '../../guests/qemu/copy/block-jobs.ts';
 import { withQmp } from '../../guests/qemu/lifecycle/power.ts';
-import { startVm } from '../../guests/qemu/lifecycle/start.ts';
+import { assertVmStartable, startVm } from '../../guests/qemu/lifecycle/start.ts';
 import { imageNode } from '../../guests/qemu/qmp/block-graph.ts';
 import { mustWaitFor } from '../../storage/waiting-for-space.ts';
 import type { TaskContext } from '../../tasks/task.ts';
@@ -102,6 +102,7 @@ function resumeLiveRestore(
     guestLock(services, 'qemu', vmid, task, async () => {
       // The task that held the lock may have completed the restore.
       if (!canResumeLiveRestore(services, vmid, archive)) return;
+      assertVmStartable(services, vmid, false);
       const limit = new RateLimit(request.limitFor(storagesOf(overlaysOf(services, vmid))));
       await whileServed(services, vmid, source, () => runFromBackup(services, request, limit, task));
     }),

@@ -240,6 +240,14 @@ async function restoreExcludedDrive(
     const { size: _size, ...empty } = drive;
     return formatDrive(key, { ...empty, file: 'none' });
   }
+  if (drive.file.startsWith('/') && task.user !== 'root@pam') {
+    task.warn(
+      msg(
+        'backup.rootMount',
+      )`${key}: only root@pam can restore a directory or device of the node; it is left out`,
+    );
+    return undefined;
+  }
   if (isCdrom(drive) || !refersToVolume(drive)) return text;
   task.log(msg('backup.diskNotIncluded')`${key}: the backup does not include this disk`);
   return undefined;

@@ -1,17 +1,18 @@
 /** Writes the backup of a VM: the disks at one point in time, and the config files that describe them. */
 
+import { qemuVolumeKeys } from '@ryokan/api/schema/qemu-config.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
+import { msg } from '@ryokan/api/text.ts';
 import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
 import type { GuestDisk } from '../../guests/core/driver.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import type { Guest } from '../../guests/guest.ts';
-import { disksOf } from '../../guests/qemu/copy/guest-disks.ts';
-import { parseDrive } from '../../guests/qemu/drive-value.ts';
+import { isCdrom, parseDrive, refersToVolume } from '../../guests/qemu/drive-value.ts';
 import { type ReadVmOptions, readVm } from '../../guests/qemu/point-in-time/read-vm.ts';
 import { guestFirewall } from '../../network/firewall/documents.ts';
 import { RateLimit, type ReadLimits } from '../../util/rate-limit.ts';
 import type { BackupSettings } from '../options.ts';
-import type { BackupWriter, DiskCoverage, WriteRequest } from '../strategy.ts';
+import type { BackupWriter, DiskCoverage, TaskLog, WriteRequest } from '../strategy.ts';
 import { archiveVm } from './archive-vm.ts';
 import { configForBackup, deviceOf } from './disk-map.ts';
 import { lastDisks, storeVm } from './store-vm.ts';
@@ -26,7 +27,7 @@ export const vmWriter: BackupWriter = {
   async writeArchive(services, request, output, task) {
     const { vmid } = request.guest;
     const pace = readLimitsOf(request.settings);
-    await readVm(services, vmid, readOptions(request), task, async (content) =>
+    await readVm(services, vmid, readOptions(request, task), task, async (content) =>
       archiveVm(vmid, content, await configFiles(services, request.guest, content.disks), output, pace, task),
     );
   },
@@ -34,7 +35,7 @@ export const vmWriter: BackupWriter = {
   async writeDeduplicated(services, request, { backup }, task) {
     const { vmid } = request.guest;
     const pace = readLimitsOf(request.settings);
-    const options = readOptions(request);
+    const options = readOptions(request, task);
     const keys = options.disks.map(({ key }) => key);
     const last = await lastDisks(backup, keys);
     const since = new Map([...last].map(([key, { uuid }]) => [key, uuid]));
@@ -53,11 +54,18 @@ export const vmWriter: BackupWriter = {
   },
 };
 
-/** A backup includes every disk that does not have `backup=0`. */
+/** A backup includes every storage volume that does not have `backup=0`. It excludes passed-through disks. */
 function coverage(properties: ConfigProperties): DiskCoverage {
-  const disks = disksOf(properties);
-  const isIncluded = ({ key }: GuestDisk) => parseDrive(key, properties[key] ?? '').backup !== false;
-  return { included: disks.filter(isIncluded), excluded: disks.filter((disk) => !isIncluded(disk)) };
+  const included: GuestDisk[] = [];
+  const excluded: GuestDisk[] = [];
+  for (const key of qemuVolumeKeys) {
+    const text = properties[key];
+    if (text === undefined) continue;
+    const drive = parseDrive(key, text);
+    if (isCdrom(drive)) continue;
+    (refersToVolume(drive) && drive.backup !== false ? included : excluded).push({ key, volid: drive.file });
+  }
+  return { included, excluded };
 }
 
 const readLimitsOf = ({ rate, workers }: BackupSettings): ReadLimits => ({
@@ -65,8 +73,16 @@ const readLimitsOf = ({ rate, workers }: BackupSettings): ReadLimits => ({
   workers,
 });
 
-function readOptions({ guest, settings, restart }: WriteRequest): ReadVmOptions {
-  const { included, excluded } = coverage(guest.config.properties);
+function readOptions({ guest, settings, restart }: WriteRequest, task: TaskLog): ReadVmOptions {
+  const { properties } = guest.config;
+  const { included, excluded } = coverage(properties);
+  for (const { key, volid } of excluded)
+    if (parseDrive(key, properties[key] ?? '').backup !== false)
+      task.warn(
+        msg(
+          'backup.hostDiskSkipped',
+        )`${key}: '${volid}' is a device or file of the node and is not backed up. Set backup=0 on the disk to confirm this`,
+      );
   // By default, fleecing uses the storage of the first disk. The overwritten data needs the same space on any storage.
   const [first] = included;
   const scratch = settings.scratch ?? (first ? parseVolumeId(first.volid).storage : 'local');

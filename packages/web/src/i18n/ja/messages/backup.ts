@@ -64,6 +64,8 @@ export const backup = {
   'backup.guestShutDown': 'バックアップ中にゲストがシャットダウンしたため、停止処理を行います',
   'backup.guestStarts': '{0} {1} ({2}) のバックアップを開始します',
   'backup.guestStatus': '状態 = {0}',
+  'backup.hostDiskSkipped':
+    '{0}: 「{1}」はノードのデバイスまたはファイルのため、バックアップされません。問題がなければ、ディスクに backup=0 を設定してください。',
   'backup.indexDamaged':
     'バックアップのインデックスが破損しています。別のバックアップをリストアしてください。',
   'backup.fileMismatch':
