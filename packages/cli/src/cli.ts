@@ -10,7 +10,7 @@ import { pveshCommands, pveshUsage } from './commands/pvesh-help.ts';
 import { complete } from './completion.ts';
 import { errorText, exitCode, exitCodeOf, UsageError } from './errors.ts';
 import { commandHelp, commonHelp, type DescribedCommand, groupHelp, synopsis } from './help.ts';
-import type { LocalCommand } from './local-command.ts';
+import { type LocalCommand, specOf } from './local-command.ts';
 import type { CliManifest, CliMethod } from './manifest.ts';
 import { outputOptions } from './output/render.ts';
 import { runMethod } from './run-method.ts';
@@ -100,7 +100,7 @@ function findCommand(manifest: CliManifest, group: string, words: readonly strin
     const name = [group, ...words.slice(0, count)].join(' ');
     const rest = words.slice(count);
     const local = localCommands.find((candidate) => candidate.spec.words === name);
-    if (local) return { spec: local.spec, rest, local };
+    if (local) return { spec: specOf(manifest, local), rest, local };
     const method = manifest.methods.find(
       (candidate) => candidate.command === name || candidate.aliases?.includes(name),
     );

@@ -5,6 +5,7 @@ import { commandGroups, localCommands } from './commands/local-commands.ts';
 import { childrenOf, isPveshVerb, methodAt, pathSpec, pveshVerbs } from './commands/pvesh.ts';
 import { filesDirective } from './completion-scripts.ts';
 import { describedCommands } from './help.ts';
+import { inheritedMethod, specOf } from './local-command.ts';
 import type { CliMethod, ParamDef } from './manifest.ts';
 import { paramKey } from './manifest.ts';
 import { isRecord, outputOptions } from './output/render.ts';
@@ -91,7 +92,12 @@ function commandFor(system: System, group: string, words: readonly string[]): Fo
       (candidate) => candidate.command === name || candidate.aliases?.includes(name),
     );
     const rest = words.slice(count);
-    if (local) return { spec: local.spec, rest, text: (param) => local.paramHelp[param]?.description ?? '' };
+    if (local) {
+      const inherited = inheritedMethod(manifest, local);
+      const text: Describe = (param) =>
+        local.paramHelp[param]?.description ?? (inherited ? methodTexts(system, inherited)(param) : '');
+      return { spec: specOf(manifest, local), rest, text };
+    }
     if (method) return { spec: commandOf(manifest, method), rest, text: methodTexts(system, method) };
   }
   return undefined;

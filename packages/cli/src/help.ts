@@ -1,6 +1,7 @@
 /** Generates help text: the command list of a group and the parameter reference of a command. */
 import { type CommandSpec, commandOf, commonOptionHelp, commonOptions } from './command.ts';
 import { localCommands } from './commands/local-commands.ts';
+import { inheritedMethod, specOf } from './local-command.ts';
 import type { CliHelp, CliManifest, ParamDef, ParamHelp } from './manifest.ts';
 import { wrap } from './output/width.ts';
 
@@ -34,10 +35,11 @@ export function describedCommands(manifest: CliManifest, help: CliHelp): Describ
   });
   const own = localCommands.map(
     (local): DescribedCommand => ({
-      spec: local.spec,
+      spec: specOf(manifest, local),
       description: local.description,
       aliases: [],
-      paramHelp: (name) => local.paramHelp[name] ?? {},
+      paramHelp: (name) =>
+        local.paramHelp[name] ?? help.defs[inheritedMethod(manifest, local)?.params[name] ?? -1] ?? {},
     }),
   );
   return [...fromRegistry, ...own].sort((a, b) => (a.spec.words < b.spec.words ? -1 : 1));

@@ -3,7 +3,7 @@
  *
  * @module-tag safety
  */
-import { chmod, mkdir, mkdtemp, readdir, readFile, rm, truncate, writeFile } from 'node:fs/promises';
+import { chmod, mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -93,4 +93,97 @@ test('a passed-through disk does not block a backup, and only root restores it',
     scsi1: expect.stringContaining(host),
     unused0: expect.stringContaining('vm-463-disk-0'),
   });
+});
+
+const configEntry = (...lines: string[]): TarEntry => ({
+  name: './etc/vzdump/pct.conf',
+  content: ['arch: amd64', 'ostype: unmanaged', ...lines, ''].join('\n'),
+});
+const smallRoot = 'rootfs: local:100/vm-100-disk-0.raw,size=8M';
+
+/** Stores a container archive as a backup of the given guest and returns its volume ID. */
+async function writeArchive(vmid: number, bytes: Buffer): Promise<string> {
+  const name = `vzdump-lxc-${vmid}-2026_01_31-01_02_03.tar`;
+  await mkdir(join(node.dataDir, 'storage/dump'), { recursive: true });
+  await writeFile(join(node.dataDir, 'storage/dump', name), bytes);
+  return `local:backup/${name}`;
+}
+
+const restore = (vmid: number, archive: string, ...options: string[]) =>
+  node.cli('pct', 'restore', String(vmid), archive, ...options);
+
+test('a damaged container archive does not replace the present volume', async () => {
+  const entries = [configEntry(smallRoot, 'unprivileged: 1'), { name: 'a' }, { name: 'b', content: 'whole' }];
+  const intact = tarOf(entries);
+  await restore(470, await writeArchive(470, intact));
+  const { rootfs = '' } = await config('lxc', 470);
+  // The padding exceeds a tar record, so that tar could stop before the checksum.
+  const wrongChecksum = gzipSync(Buffer.concat([intact, Buffer.alloc(4 * 1024 ** 2)]));
+  wrongChecksum.fill(1, wrongChecksum.length - 8, wrongChecksum.length - 4);
+  const zeroedHeaders = Buffer.from(intact).fill(0, 1024, 2048);
+  for (const damaged of [wrongChecksum, zeroedHeaders, intact.subarray(0, -1024)]) {
+    const archive = await writeArchive(470, damaged);
+    await expect(restore(470, archive, '--force', '1')).rejects.toThrow(/cannot be unpacked/);
+  }
+  expect(await config('lxc', 470)).toMatchObject({ rootfs });
+  await restore(470, await writeArchive(470, wrongChecksum), '--force', '1', '--ignore-unpack-errors', '1');
+  expect(await config('lxc', 470)).toMatchObject({ unused0: rootfs.split(',')[0] });
+  const noConfig = { vmid: 471, restore: 1, ostemplate: await writeArchive(471, tarOf([{ name: 'a' }])) };
+  await expect(admin.call('POST', `${node.path}/lxc`, noConfig)).rejects.toThrow(/no guest configuration/);
+});
+
+test('restores a container template with more hard links than inodes and a missing hook script', async () => {
+  const links = Array.from({ length: 3000 }, (_, i): TarEntry => ({ name: `l${i}`, type: '1', target: 'a' }));
+  const options = configEntry(
+    smallRoot,
+    'unprivileged: 1',
+    'template: 1',
+    'hookscript: local:snippets/gone.sh',
+  );
+  const { stdout } = await restore(472, await writeArchive(472, tarOf([options, { name: 'a' }, ...links])));
+  expect(stdout).toMatch(/hook script 'local:snippets\/gone.sh' is not available/);
+  await restore(473, await backUp(472, 'store'));
+  expect(await config('lxc', 473)).toMatchObject({
+    template: 1,
+    rootfs: expect.stringContaining('base-473'),
+  });
+});
+
+test('pct restore allocates the volumes that its options specify', async () => {
+  const volumes = [
+    'rootfs: gone:subvol-100-disk-0,size=8M',
+    'mp0: gone:subvol-100-disk-1,mp=/srv,backup=1,size=8M',
+  ];
+  const large = { name: 'srv/log', content: 'x'.repeat(12 * 1024 ** 2) };
+  const archive = await writeArchive(474, tarOf([configEntry(...volumes, 'unprivileged: 1'), large]));
+  await expect(restore(474, archive, '--storage', 'local')).rejects.toThrow(
+    /Choose larger ones with --rootfs/,
+  );
+  await restore(474, archive, '--rootfs', '0.01', '--mp0', 'local:0.03125,mp=/srv', '--hostname', 'other');
+  const { rootfs = '', mp0, hostname } = await config('lxc', 474);
+  expect([hostname, ...(mp0?.split(',') ?? [])]).toEqual(
+    expect.arrayContaining(['other', 'backup=1', 'size=32M']),
+  );
+  await expect(restore(474, archive, '--force', '1', '--rootfs', rootfs)).rejects.toThrow(
+    /only writes to new volumes/,
+  );
+});
+
+/** Creates a user who has the given role on each path. */
+async function userWith(name: string, roles: Record<string, string>): Promise<ApiSession> {
+  const [userid, password] = [`${name}@pve`, 'a-long-password'];
+  await admin.call('POST', '/access/users', { userid, password });
+  for (const [path, role] of Object.entries(roles))
+    await admin.call('PUT', '/access/acl', { path, roles: role, users: userid });
+  return logIn(node.url, userid, password);
+}
+
+test('a privileged container stays privileged, and restoring it requires Sys.Modify', async () => {
+  const device: TarEntry = { name: 'random', type: '3', device: [1, 8] };
+  const archive = await writeArchive(475, tarOf([configEntry(smallRoot), device]));
+  const user = await userWith('restorer', { '/vms': 'PVEVMAdmin', '/storage': 'PVEDatastoreUser' });
+  const request = { vmid: 475, restore: 1, ostemplate: archive };
+  await expect(user.call('POST', `${node.path}/lxc`, request)).rejects.toThrow(/Sys.Modify/);
+  await restore(475, archive);
+  expect(await config('lxc', 475)).not.toHaveProperty('unprivileged');
 });

@@ -14,7 +14,6 @@ const params = {
   force: { type: 'boolean' },
   unique: { type: 'boolean' },
   start: { type: 'boolean' },
-  'live-restore': { type: 'boolean' },
   'keep-replaced': { type: 'integer' },
   bwlimit: { type: 'integer' },
 } as const;
@@ -52,14 +51,24 @@ const required = ['vmid', 'archive'];
 
 export const restoreCommands: readonly LocalCommand[] = [
   {
-    spec: { words: 'qmrestore', args: ['archive', 'vmid'], params, required, implied: [] },
+    spec: {
+      words: 'qmrestore',
+      args: ['archive', 'vmid'],
+      params: { ...params, 'live-restore': { type: 'boolean' } },
+      required,
+      implied: [],
+    },
     description: 'Restores a virtual machine from its backup.',
     paramHelp,
     run: (session, parsed) => restore(session, parsed, 'qemu'),
   },
   {
     spec: { words: 'pct restore', args: ['vmid', 'archive'], params, required, implied: [] },
-    description: 'Restores a container from its backup.',
+    description: 'Restores a container from its backup. Container options override those in the backup.',
+    inherits: {
+      method: 'lxc.create',
+      except: ['node', 'ostemplate', 'restore', 'password', 'ssh-public-keys'],
+    },
     paramHelp,
     run: (session, parsed) => restore(session, parsed, 'lxc'),
   },

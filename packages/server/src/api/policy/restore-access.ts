@@ -6,13 +6,19 @@
 import { stat } from 'node:fs/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { assertReplaceable, assertStoragesExist, configToRestore } from '../../backup/restore/preflight.ts';
+import {
+  assertReplaceable,
+  assertStoragesExist,
+  configToRestore,
+  targetStorages,
+} from '../../backup/restore/preflight.ts';
 import { withBackup } from '../../backup/restore/source.ts';
 import { skipInDryRun } from '../../config-store/dry-run.ts';
+import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
 import { claimGuest, type GuestType, guestOwner } from '../../guests/core/guest-store.ts';
-import { storagesIn } from '../../guests/core/owned-volumes.ts';
 import { authorizeAllocateSpace, authorizeOnGuest } from '../../guests/core/permissions.ts';
 import { guestDrivers } from '../../guests/drivers.ts';
+import { isUnprivileged } from '../../guests/lxc/ids.ts';
 import type { Services } from '../../node/services.ts';
 import type { UndoRecord } from '../../tasks/node-db.ts';
 import type { Call } from '../handler-table.ts';
@@ -27,6 +33,8 @@ export interface RestoreParams {
   readonly storage?: string | undefined;
   readonly pool?: string | undefined;
   readonly force?: boolean | undefined;
+  /** Config options that override the values in the backup. */
+  readonly changes?: ConfigProperties | undefined;
 }
 
 /** Authorizes and validates a restore, then either reserves the VMID or checks that the existing guest may be replaced. */
@@ -36,7 +44,7 @@ export async function checkRestore(
   params: RestoreParams,
   call: Call,
 ): Promise<UndoRecord[]> {
-  const { vmid, archive, storage, pool, force } = params;
+  const { vmid, archive, pool, force } = params;
   const { store, settings } = services;
   const owner = guestOwner(store, vmid);
   const replaces = owner !== undefined && force === true;
@@ -49,13 +57,8 @@ export async function checkRestore(
   const properties = await withBackup(services.storage, archive, (source) =>
     configToRestore(source, type, call.signal),
   );
-  guestDrivers[type].permissions.authorizeDevices(call, properties);
+  authorizeRestoredConfig(services, type, properties, params, call);
   const driver = guestDrivers[type];
-  const storageIds = storage === undefined ? storagesIn(properties, driver) : [storage];
-  if (storage === undefined) assertStoragesExist(services, storageIds);
-  authorizeAllocateSpace(call, ...storageIds);
-  for (const storageId of storageIds)
-    services.storage.assertContentAllowed(storageId, driver.volumes.content);
   if (replaces) {
     assertReplaceable(services, type, vmid, owner);
     skipInDryRun(`replaces ${driver.label} ${vmid} and its disks by the backup '${archive}'`);
@@ -65,6 +68,25 @@ export async function checkRestore(
   await claimGuest(store, type, settings.node, vmid, call.user);
   skipInDryRun(`restores '${archive}'`);
   return [{ name: 'guest.remove-claim', args: { vmid } }];
+}
+
+/** Throws unless the caller may create a guest with this config, and its volumes can be allocated. */
+export function authorizeRestoredConfig(
+  services: Services,
+  type: GuestType,
+  backup: ConfigProperties,
+  target: Pick<RestoreParams, 'storage' | 'changes'>,
+  call: Call,
+): void {
+  const driver = guestDrivers[type];
+  const properties = { ...backup, ...target.changes };
+  driver.permissions.authorizeDevices(call, properties);
+  if (type === 'lxc' && !isUnprivileged(properties)) call.authorize('/', ['Sys.Modify']);
+  const storageIds = targetStorages(type, backup, target);
+  if (target.storage === undefined) assertStoragesExist(services, storageIds);
+  authorizeAllocateSpace(call, ...storageIds);
+  for (const storageId of storageIds)
+    services.storage.assertContentAllowed(storageId, driver.volumes.content);
 }
 
 /** Throws unless the backup exists and the caller may read it. */

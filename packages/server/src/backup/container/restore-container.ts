@@ -1,5 +1,6 @@
 /** Creates the volumes and the config of a container from its backup, using the code that unpacks templates. */
 
+import { textOf } from '@ryokan/api/errors.ts';
 import { lxcMountKeys, lxcNetFields, lxcNetKeys } from '@ryokan/api/schema/lxc-config.ts';
 import { formatPropertyString } from '@ryokan/api/schema/property-string.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
@@ -11,10 +12,12 @@ import {
 } from '../../guests/core/config/config-file.ts';
 import { parseSize } from '../../guests/core/config/disk-size.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { approveScript, scriptDigest } from '../../guests/core/hookscript.ts';
 import { loadLocalGuest } from '../../guests/guest.ts';
 import { lxcDriver } from '../../guests/lxc/driver.ts';
 import { provisionContainer } from '../../guests/lxc/lifecycle/create.ts';
 import { completeNetDevice, parseNetDevice } from '../../guests/lxc/net-device.ts';
+import { containerVolumes } from '../../guests/lxc/volumes/task-mount.ts';
 import {
   formatVolume,
   parseVolume,
@@ -70,8 +73,17 @@ async function restoreVolumes(
       )`${key}: the backup does not include this volume; the current one stays attached`,
     );
   // Retained volumes are not mounted while the archive is unpacked, so the restore cannot write to them.
-  const toCreate = Object.fromEntries(Object.entries(properties).filter(([key]) => !(key in retained)));
-  const wanted = { ...newValues(services, toCreate, options, task), ...changes };
+  const toCreate = Object.fromEntries(
+    Object.entries(properties).filter(([key]) => !(key in retained || key in changes)),
+  );
+  const wanted = {
+    ...newValues(services, toCreate, options, task),
+    ...withSavedVolumeOptions(changes, properties),
+  };
+  const { hookscript } = toCreate;
+  if (hookscript !== undefined && task.user === 'root@pam' && (await scriptDigest(services, hookscript)))
+    await approveScript(services, hookscript);
+  let isComplete = true;
   const change = { set: wanted, delete: [], revert: [], force: false };
   const values = await provisionContainer(
     services,
@@ -82,6 +94,10 @@ async function restoreVolumes(
       storage,
       pace: limit.rate === undefined ? undefined : (bytes) => limit.throttle(bytes, task.signal),
       ignoresErrors,
+      onIgnoredError(line) {
+        isComplete = false;
+        task.warn(line);
+      },
       ...(typeof source === 'string'
         ? { archive: source }
         : { archive: source.name, content: storedFiles(source) }),
@@ -93,9 +109,25 @@ async function restoreVolumes(
   );
   return {
     config: newConfigFile({ ...values, ...retained }),
-    backedUp,
-    readFirewall: () => readContainerConfig(source, 'pct.fw', task.signal),
+    // The present volumes may hold the files that could not be unpacked, so they are not replaced.
+    backedUp: isComplete ? backedUp : {},
+    readFirewall: () =>
+      readContainerConfig(source, 'pct.fw', task.signal).catch((error: unknown) => {
+        if (isComplete || task.signal.aborted) throw error;
+        task.warn(msg('lxc.unpackErrorsIgnored')`ignoring an error: ${textOf(error)}`);
+        return undefined;
+      }),
   };
+}
+
+/** A volume that is only given another storage or size keeps its other options, above all `backup=1`. */
+function withSavedVolumeOptions(changes: ConfigProperties, backup: ConfigProperties): ConfigProperties {
+  const merged = containerVolumes(changes).flatMap(({ key, value }) => {
+    const { size: _size, ...saved } = salvageVolume(key, backup[key] ?? '') ?? value;
+    const isSameMount = saved.mp === value.mp && volumeKind(saved) === 'volume';
+    return isSameMount ? [[key, formatVolume(key, { ...saved, ...value })]] : [];
+  });
+  return { ...changes, ...Object.fromEntries(merged) };
 }
 
 /**

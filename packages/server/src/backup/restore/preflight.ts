@@ -3,6 +3,7 @@ import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
 import { assertGuestUnlocked, type GuestType, salvageGuest } from '../../guests/core/guest-store.ts';
+import { storagesIn } from '../../guests/core/owned-volumes.ts';
 import type { BackupServices } from '../services.ts';
 import { backupStrategies } from '../strategies.ts';
 import { type BackupSource, guestTypeOf, noConfig } from './source.ts';
@@ -25,6 +26,20 @@ export async function configToRestore(
   const text = await restorer.readConfig(source, signal);
   if (text === undefined) throw noConfig();
   return restorer.parseConfig(text);
+}
+
+/** Returns the storages that a restore writes to. A volume in `changes` takes the place of the one in the backup. */
+export function targetStorages(
+  type: GuestType,
+  backup: ConfigProperties,
+  {
+    storage,
+    changes = {},
+  }: { readonly storage?: string | undefined; readonly changes?: ConfigProperties | undefined },
+): string[] {
+  const { driver } = backupStrategies[type];
+  if (storage === undefined) return storagesIn({ ...backup, ...changes }, driver);
+  return [...new Set([storage, ...storagesIn(changes, driver)])];
 }
 
 /**

@@ -20,7 +20,9 @@ export async function restoreConfig(
   const text = await restorer.readConfig(source, task.signal);
   if (text === undefined) throw noConfig();
   const backup = restorer.parseConfig(text);
-  const isDisk = (key: string) => driver.config.isVolumeKey(key) || driver.config.unusedKeys.includes(key);
+  // These options describe the disks too: who owns their files, and whether they are base volumes.
+  const isDisk = (key: string) =>
+    driver.config.isVolumeKey(key) || [...driver.config.unusedKeys, 'unprivileged', 'template'].includes(key);
   const only = (properties: ConfigProperties, disks: boolean) =>
     Object.fromEntries(Object.entries(properties).filter(([key]) => isDisk(key) === disks));
   await updateGuestConfigFile(services, vmid, task.user, (file) => ({

@@ -1,17 +1,22 @@
 /** Restores a guest from a backup, either as a new guest or in place of an existing one. */
 
+import { RyokanError, textOf } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
+import { makeTemplate } from '../../guests/core/copy/template.ts';
 import { guestLock } from '../../guests/core/guest-lock.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { type GuestType, readGuest, writeGuest } from '../../guests/core/guest-store.ts';
-import { storagesIn } from '../../guests/core/owned-volumes.ts';
+import { approveScript, scriptDigest } from '../../guests/core/hookscript.ts';
 import { guestFirewall } from '../../network/firewall/documents.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { RateLimit } from '../../util/rate-limit.ts';
 import { backupState, updateBackupState } from '../guest-state.ts';
 import { backupStrategies } from '../strategies.ts';
 import type { BackupStrategy, RestoredGuest, RestoreOptions } from '../strategy.ts';
-import { configToRestore } from './preflight.ts';
+import { configToRestore, targetStorages } from './preflight.ts';
 import { keepOldVolumes, removeOldVolumes } from './replaced-guest.ts';
+import { volumesIn } from './replaced-volumes.ts';
 import { withBackup } from './source.ts';
 
 export interface RestoreRequest extends Omit<RestoreOptions, 'source' | 'limit' | 'isolated'> {
@@ -24,14 +29,42 @@ export interface RestoreRequest extends Omit<RestoreOptions, 'source' | 'limit' 
 }
 
 /** Restores into a VMID that is either reserved or belongs to a stopped guest, which is replaced. */
-export function restoreGuest(
+export async function restoreGuest(
   services: GuestServices,
   request: RestoreRequest,
   task: TaskContext,
 ): Promise<void> {
-  return withRestoreOptions(services, request, task, (options) =>
-    restoreAndCommit(services, backupStrategies[request.type], request.vmid, options, task),
+  const { type, vmid } = request;
+  const strategy = backupStrategies[type];
+  await withRestoreOptions(services, request, task, (options) =>
+    restoreAndCommit(services, strategy, vmid, options, task),
   );
+  const { properties } = readGuest(services.store, type, services.settings.node, vmid).file;
+  const { hookscript, template } = properties;
+  if (hookscript !== undefined && (await scriptDigest(services, hookscript)) === undefined)
+    task.warn(
+      msg(
+        'backup.hookscriptMissing',
+      )`the hook script '${hookscript}' is not available on this node. Add it, or remove the option 'hookscript', before you start the guest`,
+    );
+  if (template === '1') await restoreBaseVolumes(services, strategy, vmid, properties, task);
+}
+
+/** Converts the disks of a restored template to base volumes, which linked clones need. */
+async function restoreBaseVolumes(
+  services: GuestServices,
+  { driver }: BackupStrategy,
+  vmid: number,
+  properties: ConfigProperties,
+  task: TaskContext,
+): Promise<void> {
+  for (const { key } of volumesIn(driver, properties)) {
+    if (driver.config.unusedKeys.includes(key)) continue;
+    await makeTemplate(services, driver, vmid, key, task.user, task).catch((error: unknown) => {
+      if (!(error instanceof RyokanError) || error.code !== 'unsupported') throw error;
+      task.warn(msg('backup.fullClonesOnly')`the template only supports full clones: ${textOf(error)}`);
+    });
+  }
 }
 
 /** The caller must hold the guest lock. */
@@ -54,11 +87,9 @@ export function withRestoreOptions(
   work: (options: RestoreOptions) => Promise<void>,
 ): Promise<void> {
   return withBackup(services.storage, archive, async (source) => {
-    const storages =
-      options.storage === undefined
-        ? storagesIn(await configToRestore(source, type, task.signal), backupStrategies[type].driver)
-        : [options.storage];
+    const storages = targetStorages(type, await configToRestore(source, type, task.signal), options);
     const limit = new RateLimit(limitFor(storages));
+    if (options.changes.hookscript !== undefined) await approveScript(services, options.changes.hookscript);
     await guestLock(services, type, vmid, task, () => work({ ...options, source, limit }));
   });
 }

@@ -51,7 +51,7 @@ function lifecycleHandlers(table: HandlerTable, services: Services): void {
       const change = changeOf(params);
       if (params['ha-managed']) call.authorize('/', ['Sys.Console']);
       keysOf(params);
-      if (restore) return checkContainerRestore(services, params, change, call);
+      if (restore) return checkContainerRestore(services, params, call);
       if (force)
         throw new ParameterError({
           force: msg('lxc.forceWithoutRestore')`only a backup can replace a container`,

@@ -6,8 +6,15 @@ import type { lxcCreate } from '@ryokan/api/methods/lxc/lxc.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { type RestoreRequest, restoreGuest } from '../../../backup/restore/restore-guest.ts';
 import type { ConfigChange } from '../../../guests/core/config/config-change.ts';
+import { authorizeTagChange } from '../../../guests/core/permissions.ts';
 import { changeOf } from '../../../guests/lxc/config-change.ts';
 import { authorizeLxcCreate } from '../../../guests/lxc/permissions.ts';
+import {
+  formatVolume,
+  newVolumeRequest,
+  parseVolume,
+  volumeKind,
+} from '../../../guests/lxc/volumes/volume-value.ts';
 import type { Services } from '../../../node/services.ts';
 import type { UndoRecord } from '../../../tasks/node-db.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
@@ -20,17 +27,41 @@ type RestoreParams = ParamsOf<typeof lxcCreate>;
 export function checkContainerRestore(
   services: Services,
   params: RestoreParams,
-  change: ConfigChange,
   call: Call,
 ): Promise<UndoRecord[]> {
-  const disk = Object.keys(change.set).find((key) => /^(?:rootfs|mp\d+)$/.test(key));
-  if (disk !== undefined)
-    throw new ParameterError({
-      [disk]: msg('backup.noOtherVolume')`volumes come from the backup; resize or add them afterwards`,
-    });
+  const change = overridesOf(params);
   if (Object.keys(change.set).length > 0) authorizeLxcCreate(call, params, change);
+  authorizeTagChange(services, call, undefined, change.set.tags);
   const { vmid, ostemplate: archive, storage, pool, force } = params;
-  return checkRestore(services, 'lxc', { vmid, archive, storage, pool, force }, call);
+  return checkRestore(services, 'lxc', { vmid, archive, storage, pool, force, changes: change.set }, call);
+}
+
+/** Returns the options that override the backup's config. */
+function overridesOf(params: RestoreParams): ConfigChange {
+  const change = changeOf(params);
+  const set = Object.entries(change.set).map(([key, text]) => [
+    key,
+    /^(?:rootfs|mp\d+)$/.test(key) ? requireNewVolume(key, text, params.storage) : text,
+  ]);
+  return { ...change, set: Object.fromEntries(set) };
+}
+
+/**
+ * Adds the storage to a size-only value. Throws for an existing volume, because a failed restore could not revert what
+ * it had unpacked there. Nothing is unpacked into a mount point with a directory or device of the node.
+ */
+function requireNewVolume(key: string, text: string, storage = 'local'): string {
+  const given = parseVolume(key, text);
+  const value = /^\d+(\.\d+)?$/.test(given.volume)
+    ? { ...given, volume: `${storage}:${given.volume}` }
+    : given;
+  if (newVolumeRequest(value) || (key !== 'rootfs' && volumeKind(value) !== 'volume'))
+    return formatVolume(key, value);
+  throw new ParameterError({
+    [key]: msg(
+      'backup.newVolumeOnly',
+    )`a restore only writes to new volumes. Specify STORAGE:SIZE, with the size in GiB`,
+  });
 }
 
 export function runContainerRestore(
@@ -44,7 +75,7 @@ export function runContainerRestore(
     archive: params.ostemplate,
     storage: params.storage,
     unique: params.unique === true,
-    changes: changeOf(params).set,
+    changes: overridesOf(params).set,
     keepReplaced: params['keep-replaced'],
     ignoresErrors: params['ignore-unpack-errors'],
     limitFor: bandwidthLimitFor(services, task.user, 'restore', params.bwlimit),

@@ -6,7 +6,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { lxcMountKeys, lxcNetFields, lxcNetKeys } from '@ryokan/api/schema/lxc-config.ts';
 import { formatPropertyString } from '@ryokan/api/schema/property-string.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
-import { msg, type Text } from '@ryokan/api/text.ts';
+import { type AnyText, msg, type Text } from '@ryokan/api/text.ts';
 import { stagedFileUndo } from '../../../storage/uploads/undos.ts';
 import { mustWaitFor } from '../../../storage/waiting-for-space.ts';
 import type { ConfigChange } from '../../core/config/config-change.ts';
@@ -36,8 +36,10 @@ export interface CreateOptions {
   /** See `UnpackOptions`. */
   readonly pace?: ((bytes: number) => Promise<void>) | undefined;
   readonly ignoresErrors?: boolean | undefined;
+  readonly onIgnoredError?: ((line: AnyText) => void) | undefined;
   /**
-   * True when restoring a backup. The initial setup is skipped so that the restored system stays unchanged.
+   * True when restoring a backup. The defaults for new containers and the initial setup are skipped so that the
+   * restored system stays unchanged. The caller is responsible for the hook script.
    */
   readonly restores?: boolean;
   /** Default storage for volumes that specify only a size. */
@@ -66,7 +68,7 @@ export async function provisionContainer(
   context: ChangeContext,
 ): Promise<Record<string, string>> {
   const values = withDefaults(services, options);
-  if (values.hookscript !== undefined) await approveScript(services, values.hookscript);
+  if (values.hookscript !== undefined && !options.restores) await approveScript(services, values.hookscript);
   const ids = idRanges(requireLxcConfig(withoutVolumes(values), vmid));
   if (ids.length === 0) {
     context.warn(
@@ -93,13 +95,14 @@ async function populateVolumes(
   context: ChangeContext,
 ): Promise<void> {
   const { services, vmid, ids } = owner;
-  const { archive, content, pace, ignoresErrors, restores = false } = options;
+  const { archive, content, pace, ignoresErrors, onIgnoredError, restores = false } = options;
   await withMounted(owner, values, context, async (root) => {
     const { program } = await unpackTemplate({
       archive,
       ...(content ? { content } : {}),
       pace,
       ignoresErrors,
+      onIgnoredError,
       isBackup: restores,
       // Skip the guest config that is embedded in backups.
       exclude: restores ? ['./etc/vzdump', 'etc/vzdump'] : [],
@@ -169,8 +172,12 @@ function managedByNode(key: string, text: string): string {
 }
 
 /** Returns the config values with defaults applied. The volumes are not allocated yet. */
-function withDefaults(services: GuestServices, { change, storage }: CreateOptions): Record<string, string> {
-  const values: Record<string, string> = { memory: '512', swap: '512', unprivileged: '1', ...change.set };
+function withDefaults(
+  services: GuestServices,
+  { change, storage, restores }: CreateOptions,
+): Record<string, string> {
+  const defaults = restores ? {} : { memory: '512', swap: '512', unprivileged: '1' };
+  const values: Record<string, string> = { ...defaults, ...change.set };
   values.rootfs ??= `${storage ?? 'local'}:${defaultRootSizeGib}`;
   values.rootfs = withStorage(values.rootfs, storage);
   for (const key of lxcNetKeys) {

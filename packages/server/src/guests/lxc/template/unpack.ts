@@ -3,7 +3,7 @@
  * (root-sandbox.ts) that exposes only the container's root file system. See
  * docs/decisions/0012-container-trees.md.
  */
-import { chmod, chown, open, readdir, readFile, stat, statfs } from 'node:fs/promises';
+import { chmod, chown, type FileHandle, open, readdir, readFile, stat, statfs } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
@@ -19,6 +19,14 @@ import { allAttributeOptions, LostAttributes } from './attributes.ts';
 import { isOciArchive, unpackOciImage } from './oci-image.ts';
 import type { ContainerProgram } from './oci-program.ts';
 import { runInRoot } from './root-sandbox.ts';
+import {
+  backupTooLarge,
+  damagedBackup,
+  diskTooSmall,
+  explain,
+  firstComplaint,
+  unusable,
+} from './unpack-errors.ts';
 
 export type { IdRange };
 
@@ -30,6 +38,13 @@ export interface UnpackOptions {
   readonly pace?: ((bytes: number) => Promise<void>) | undefined;
   /** Log extraction errors and skip the affected files instead of failing. */
   readonly ignoresErrors?: boolean | undefined;
+  /** Receives the error that `ignoresErrors` has suppressed. Defaults to `log`. */
+  readonly onIgnoredError?: ((line: AnyText) => void) | undefined;
+  /**
+   * True for a backup. It is confined like a template and must be intact to its last byte, but only the file system
+   * limits its size and its number of files. All of its extended attributes are restored.
+   */
+  readonly isBackup?: boolean;
   /** Mount point of the container's empty root file system. */
   readonly root: string;
   /** ID mapping of the container. Empty for a privileged container. */
@@ -40,8 +55,6 @@ export interface UnpackOptions {
   /** Called with the fraction of the archive that has been read, from 0 to 1. */
   readonly onProgress?: (fraction: number) => void;
   readonly log: (line: AnyText) => void;
-  /** True for a backup, whose extended attributes are all restored. */
-  readonly isBackup?: boolean;
   /** Archive members to skip. */
   readonly exclude?: readonly string[];
   /** Maximum number of files, directories and links in the archive. Defaults to two million. */
@@ -133,8 +146,10 @@ export async function unpackTemplate(options: UnpackOptions): Promise<UnpackedTe
       options.pace
         ? unpackStream(file.createReadStream({ start: 0, autoClose: false }), compression)
         : unpackTree(name, file.fd, compression, options);
+    if (options.isBackup && compression === undefined && !(await hasEndMarker(file)))
+      failOrIgnore(damagedBackup(name, msg('backup.cutOff')`it is truncated`), options);
     const program =
-      compression === undefined && (await isOciArchive(archive, signal))
+      compression === undefined && !options.isBackup && (await isOciArchive(archive, signal))
         ? await unpackImage(name, options)
         : await unpack();
     const entries = (await readdir(root)).filter((entry) => entry !== 'lost+found');
@@ -144,6 +159,23 @@ export async function unpackTemplate(options: UnpackOptions): Promise<UnpackedTe
   } finally {
     await file.close();
   }
+}
+
+/** A tar archive ends with two empty blocks. tar itself accepts an archive that is truncated between two files. */
+async function hasEndMarker(file: FileHandle): Promise<boolean> {
+  const marker = Buffer.alloc(1024);
+  const start = (await file.stat()).size - marker.length;
+  return (
+    start >= 0 && (await file.read(Buffer.alloc(marker.length), { position: start })).buffer.equals(marker)
+  );
+}
+
+function failOrIgnore(
+  problem: RyokanError,
+  { ignoresErrors, log, onIgnoredError = log }: UnpackOptions,
+): void {
+  if (!ignoresErrors || problem.code === 'no-space') throw problem;
+  onIgnoredError(msg('lxc.unpackErrorsIgnored')`ignoring an error: ${textOf(problem)}`);
 }
 
 async function* paced(
@@ -201,12 +233,11 @@ async function unpackTree(
   compression: Compression | undefined,
   options: UnpackOptions,
 ): Promise<undefined> {
-  const { root, ids, signal } = options;
-  const limits = new Limits(
-    options.maxEntries ?? defaultMaxEntries,
-    await freeFiles(root),
-    await freeBytes(root),
-  );
+  const { root, ids, signal, isBackup } = options;
+  // Hard links need no inode and compressed data needs less space, so these estimates would refuse valid backups.
+  const limits = isBackup
+    ? new Limits(Infinity, Infinity, Infinity)
+    : new Limits(options.maxEntries ?? defaultMaxEntries, await freeFiles(root), await freeBytes(root));
   const stopped = new AbortController();
   const lost = new LostAttributes();
   const handleLine = (line: string, stream: 'stdout' | 'stderr') => {
@@ -224,6 +255,8 @@ async function unpackTree(
     const excluded = (options.exclude ?? []).map((member) => `--exclude=${member}`);
     const args = [...tarDecompressOptions(compression), ...tarOptions, ...excluded];
     if (options.isBackup) args.push(...allAttributeOptions, '--warning=xattr-write');
+    // Otherwise tar stops at the first empty blocks, which damage can produce, before the checksum has been verified.
+    if (isBackup) args.push('--ignore-zeros');
     await withLinePipe(names, (stdout) =>
       runInRoot({ root, ids, memory, allAttributes: options.isBackup }, '/usr/bin/tar', args, {
         stdin: file,
@@ -236,11 +269,14 @@ async function unpackTree(
     options.log(msg('lxc.unpacked')`extracted ${limits.entries} files from '${name}'`);
   } catch (error) {
     if (signal?.aborted) throw error;
-    if (limits.problem) throw limits.problem(name);
+    if (limits.problem) throw isBackup ? backupTooLarge(name) : limits.problem(name);
     if (!(error instanceof ExecError)) throw error;
-    const problem = explain(name, error, limits.complaints);
-    if (!options.ignoresErrors || problem.code === 'no-space') throw problem;
-    options.log(msg('lxc.unpackErrorsIgnored')`ignoring an error: ${textOf(problem)}`);
+    const { complaints, isDiskFull } = limits;
+    if (isDiskFull) throw isBackup ? backupTooLarge(name) : diskTooSmall(name);
+    failOrIgnore(
+      isBackup ? damagedBackup(name, firstComplaint(error, complaints)) : explain(name, error, complaints),
+      options,
+    );
   } finally {
     stopMeter();
     if (lost.warning) options.log(lost.warning);
@@ -250,6 +286,7 @@ async function unpackTree(
 /** Enforces the extraction limits by parsing tar's output. */
 class Limits {
   entries = 0;
+  isDiskFull = false;
   /** The first error lines from tar. These contain the cause, unlike the last ones. */
   readonly complaints: string[] = [];
   problem: ((name: string) => RyokanError) | undefined;
@@ -281,6 +318,7 @@ class Limits {
     }
     // Abort early, because tar would otherwise try every remaining file.
     if (/: No space left on device$/.test(line)) this.tooManyFiles();
+    if (/No space left on device|Disk quota exceeded|Wrote only/.test(line)) this.isDiskFull = true;
     const records = /^tar: checkpoint (\d+)$/.exec(line)?.[1];
     if (records === undefined) {
       if (this.complaints.length < 20) this.complaints.push(line);
@@ -325,52 +363,4 @@ function startMeter(file: number, onProgress: UnpackOptions['onProgress']): () =
   // The file may be closed during a poll.
   const timer = setInterval(() => void poll().catch(() => {}), 250);
   return () => clearInterval(timer);
-}
-
-function unusable(name: string, problem: string, cause?: unknown): RyokanError {
-  return new RyokanError(
-    'unsupported',
-    msg('lxc.templateUnusable')`'${name}' is not a usable container template: ${problem}`,
-    { cause },
-  );
-}
-
-/** Maps tar errors to user-facing explanations. The first match wins. */
-const errorExplanations: readonly (readonly [RegExp, string])[] = [
-  [
-    /Cannot mknod: Operation not permitted/,
-    'it has device nodes outside /dev, which an unprivileged container cannot have',
-  ],
-  [
-    /does not look like a tar archive|not in (gzip|lzop) format|File format not recognized|unsupported format|not a bzip2 file/,
-    'it is not a tar archive',
-  ],
-  [
-    /Memory usage limit|Frame requires too much memory|Memory exhausted|Cannot allocate memory/,
-    'reading it takes too much memory',
-  ],
-  [/[Uu]nexpected (EOF|end)|premature end|truncated/, 'it is incomplete; download it again'],
-  [/Cannot change ownership|Invalid argument/, "it has owners that are outside the container's id range"],
-  [
-    /Child (returned status|died)|crc error|corrupt|invalid compressed data|Skipping to next header|data integrity/i,
-    'it is damaged; download it again',
-  ],
-];
-
-function explain(name: string, error: ExecError, complaints: readonly string[]): RyokanError {
-  const stderrText = complaints.join('\n');
-  if (/No space left on device|Disk quota exceeded|Wrote only/.test(stderrText)) {
-    const text = msg(
-      'lxc.diskTooSmall',
-    )`The container's disk is too small for the template '${name}'. Choose a larger disk.`;
-    return new RyokanError('no-space', text, { cause: error });
-  }
-  const explanation = errorExplanations.find(([pattern]) => pattern.test(stderrText))?.[1];
-  // gzip's error output starts with an empty line.
-  const first =
-    complaints
-      .find((line) => line.trim() !== '')
-      ?.replace(/^tar: /, '')
-      .slice(0, 300) ?? error.message;
-  return unusable(name, explanation === undefined ? first : `${explanation} (${first})`, error);
 }

@@ -56,6 +56,7 @@ export const backup = {
   'backup.filesStored': 'ファイル: {0}、保存 {1}',
   'backup.filesUnchanged': '{0} は前回のバックアップから変更されていないため、読み取りませんでした',
   'backup.filesUnreadable': 'CT {0} のファイルを読み取れませんでした: {1}',
+  'backup.fullClonesOnly': 'このテンプレートでは完全クローンのみ作成できます: {0}',
   'backup.guestDone': '{0} {1} のバックアップが完了しました ({2})',
   'backup.guestFailed': 'エラー: {0} のバックアップに失敗しました: {1}',
   'backup.guestMoved':
@@ -64,6 +65,8 @@ export const backup = {
   'backup.guestShutDown': 'バックアップ中にゲストがシャットダウンしたため、停止処理を行います',
   'backup.guestStarts': '{0} {1} ({2}) のバックアップを開始します',
   'backup.guestStatus': '状態 = {0}',
+  'backup.hookscriptMissing':
+    'フックスクリプト「{0}」はこのノードで使用できません。ゲストを起動する前に、スクリプトを追加するか、オプション「hookscript」を削除してください。',
   'backup.hostDiskSkipped':
     '{0}: 「{1}」はノードのデバイスまたはファイルのため、バックアップされません。問題がなければ、ディスクに backup=0 を設定してください。',
   'backup.indexDamaged':
@@ -99,6 +102,8 @@ export const backup = {
   'backup.mountIncluded': '対象のマウントポイント: {0} (「{1}」)',
   'backup.mountRetained':
     '{0}: このボリュームはバックアップに含まれていないため、現在のボリュームを引き続き使用します',
+  'backup.newVolumeOnly':
+    'リストア先には新しいボリュームだけを指定できます。ストレージ:サイズ (GiB) の形式で指定してください。',
   'backup.noBootTest': '起動を報告できるゲストエージェントがないため、起動テストは行いません',
   'backup.noChecksums':
     'アーカイブには比較するチェックサムがありません。「vzdump boot-test」で確認してください。',
@@ -111,8 +116,6 @@ export const backup = {
   'backup.noGuestsHere': 'このノードには対象のゲストがありません',
   'backup.noOtherDisk':
     'ディスクはバックアップからリストアされます。ほかのディスクは後から追加してください。',
-  'backup.noOtherVolume':
-    'ボリュームはバックアップからリストアされます。サイズの変更や追加は後から行ってください。',
   'backup.noOverlay':
     'ストレージ「{0}」は qcow2 形式に対応していないため、バックアップから直接起動できません。種類が dir、nfs、cifs のストレージを選択してください。',
   'backup.noSchedule': 'ジョブにはスケジュールが必要です。例: 「daily」',
@@ -120,6 +123,8 @@ export const backup = {
     'リカバリキーがないため、ノードの設定はバックアップされません。ノードで root として「vzdump recovery-key」を実行して作成してください。',
   'backup.noRoomToUnpack':
     'ディスクをノードのデータフォルダに展開できません。空き容量は {0} です。空き容量を増やすか、「vzdump restore-disk」でディスクをリストアしてください。',
+  'backup.notUnpackable':
+    'バックアップ「{0}」を展開できません: {1}。別のバックアップをリストアするか、--ignore-unpack-errors を指定して残りのファイルをリストアしてください。',
   'backup.notUnpacked':
     '「{0}」はアーカイブ内のディスクのため、ファイルを読み取る前に展開が必要です: pvesh create /nodes/NODE/vzdump/unpack-disk --volume VOLUME --disk {1}',
   'backup.nothingToUnpack': '「{0}」は仮想マシンのアーカイブではありません。ファイルはそのまま読み取れます。',
@@ -216,6 +221,8 @@ export const backup = {
   'backup.volumeNotIncluded':
     '{0}: このボリュームはバックアップに含まれていないため、空のボリュームを作成しました',
   'backup.volumePreserved': '「{0}」はバックアップで置き換えられないため、未使用ディスクとして残します',
+  'backup.volumeTooSmall':
+    'バックアップ「{0}」のファイルがコンテナのボリュームに収まりません。--rootfs ストレージ:サイズ または --mpN ストレージ:サイズ,mp=パス で、より大きいボリュームを指定してください。',
   'backup.waitsForMigration': 'ゲスト {0} はマイグレーション中です。完了後にバックアップします',
   'backup.originalStorageMissing':
     'バックアップ内のディスクはストレージ「{0}」にありましたが、このストレージは存在しません。ディスクのストレージを選択してください',
