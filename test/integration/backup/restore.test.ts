@@ -187,3 +187,27 @@ test('a privileged container stays privileged, and restoring it requires Sys.Mod
   await restore(475, archive);
   expect(await config('lxc', 475)).not.toHaveProperty('unprivileged');
 });
+
+test('a boot test needs the permissions of a restore and leaves no cloud-init volume behind', async () => {
+  const disks = { scsi0: 'local:0.01', ide2: 'local:cloudinit' };
+  await admin.run('POST', `${node.path}/qemu`, { vmid: 480, memory: 32, ...disks });
+  const volume = await backUp(480);
+  const user = await userWith('tester', { '/vms': 'PVEVMAdmin', '/storage/store': 'PVEDatastoreUser' });
+  const post = (path: string, params: object) => user.call('POST', `${node.path}/${path}`, { ...params });
+  await expect(post('vzdump/boot-test', { volume })).rejects.toThrow(/storage\/local/);
+  await expect(post('vzdump', { vmid: 480, storage: 'store', 'boot-test': 'all' })).rejects.toThrow(
+    /storage\/local/,
+  );
+  await expect(post('qemu', { vmid: 481, archive: volume, 'ha-managed': 1 })).rejects.toThrow(/Sys.Console/);
+  const images = async () =>
+    (await admin.get<{ volid: string }[]>(`${node.path}/storage/local/content?content=images`)).map(
+      ({ volid }) => volid,
+    );
+  const before = await images();
+  const bootTest = { volume, marker: 'never said', timeout: 600 };
+  const upid = await admin.call<string>('POST', `${node.path}/vzdump/boot-test`, bootTest);
+  await expect.poll(() => node.guestPid(100), { timeout: 30_000 }).toBeDefined();
+  await admin.call('DELETE', `${node.path}/tasks/${upid}`);
+  await admin.waitForTask(upid);
+  expect(await images()).toEqual(before);
+});

@@ -12,10 +12,11 @@ import {
   configToRestore,
   targetStorages,
 } from '../../backup/restore/preflight.ts';
-import { withBackup } from '../../backup/restore/source.ts';
+import { guestTypeOf, withBackup } from '../../backup/restore/source.ts';
+import type { BackupGuest } from '../../backup/run.ts';
 import { skipInDryRun } from '../../config-store/dry-run.ts';
 import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
-import { claimGuest, type GuestType, guestOwner } from '../../guests/core/guest-store.ts';
+import { claimGuest, type GuestType, guestOwner, salvageGuest } from '../../guests/core/guest-store.ts';
 import { authorizeAllocateSpace, authorizeOnGuest } from '../../guests/core/permissions.ts';
 import { guestDrivers } from '../../guests/drivers.ts';
 import { isUnprivileged } from '../../guests/lxc/ids.ts';
@@ -70,8 +71,37 @@ export async function checkRestore(
   return [{ name: 'guest.remove-claim', args: { vmid } }];
 }
 
+/** A boot test restores a temporary guest, so it needs the permissions of a restore. */
+export async function authorizeBootTest(
+  services: Services,
+  volume: string,
+  storage: string | undefined,
+  call: Call,
+): Promise<void> {
+  const type = guestTypeOf(volume);
+  const properties = await withBackup(services.storage, volume, (source) =>
+    configToRestore(source, type, call.signal),
+  );
+  authorizeRestoredConfig(services, type, properties, { storage }, call);
+}
+
+/** Like `authorizeBootTest`, for a backup run. The current configs stand in for backups that do not exist yet. */
+export function authorizeBootTestsOfRun(
+  services: Services,
+  guests: readonly BackupGuest[],
+  call: Call,
+): void {
+  if (call.isRoot) return;
+  for (const { type, vmid } of guests) {
+    // The run skips guests that the caller may not back up.
+    if (!call.can(`/vms/${vmid}`, ['VM.Backup'])) continue;
+    const { properties } = salvageGuest(services.store, type, services.settings.node, vmid).file;
+    authorizeRestoredConfig(services, type, properties, {}, call);
+  }
+}
+
 /** Throws unless the caller may create a guest with this config, and its volumes can be allocated. */
-export function authorizeRestoredConfig(
+function authorizeRestoredConfig(
   services: Services,
   type: GuestType,
   backup: ConfigProperties,

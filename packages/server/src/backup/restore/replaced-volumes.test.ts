@@ -4,8 +4,10 @@ import {
   type GuestConfigFile,
   newConfigFile,
 } from '../../guests/core/config/config-file.ts';
+import type { GuestServices } from '../../guests/core/guest-services.ts';
 import type { GuestType } from '../../guests/core/guest-store.ts';
 import { backupStrategies } from '../strategies.ts';
+import { keepOldVolumes } from './replaced-guest.ts';
 import { classifyOldVolumes } from './replaced-volumes.ts';
 
 const disk = (index: number) => `local:100/vm-100-disk-${index}.raw`;
@@ -60,4 +62,13 @@ test('a restore preserves mount points that are excluded, new or mounted at anot
     savedStates: [],
     preserved: [2, 3, 4].map(disk),
   });
+});
+
+test('a restore fails if no unusedN key is free for a volume that it must keep', async () => {
+  const strategy = backupStrategies.qemu;
+  const unused = strategy.driver.config.unusedKeys.map((key, index) => [key, disk(index + 2)]);
+  const before = newConfigFile({ scsi1: disk(1), ...Object.fromEntries(unused) });
+  const replacement = { before, restored: newConfigFile({}), backedUp: {} };
+  const kept = keepOldVolumes({} as GuestServices, strategy, 100, replacement, undefined, { log() {} });
+  await expect(kept).rejects.toThrow(/cannot hold more unused disks/);
 });

@@ -1,6 +1,5 @@
 /** Removes guests that exist only for the duration of a boot test. */
 
-import { allProperties } from '../../guests/core/config/config-change.ts';
 import { guestLock } from '../../guests/core/guest-lock.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { guestOwner, salvageGuest } from '../../guests/core/guest-store.ts';
@@ -11,7 +10,6 @@ import type { TaskContext } from '../../tasks/task.ts';
 import type { UndoContext } from '../../tasks/undo.ts';
 import { backupStrategies } from '../strategies.ts';
 import type { BackupStrategy, RestoredGuest, TaskLog } from '../strategy.ts';
-import { isOwnedBy, volumesIn } from './replaced-volumes.ts';
 import { commitRestore } from './restore-guest.ts';
 
 /** Undo step that stops a temporary guest and removes it with its disks. Arguments: `{ vmid }`. */
@@ -45,9 +43,7 @@ export async function dropGuest(
     const { driver } = backupStrategies[owner.type];
     await driver.lifecycle.kill(services, vmid, context);
     const { file } = salvageGuest(store, owner.type, settings.node, vmid);
-    const volumes = allProperties(file)
-      .flatMap((properties) => volumesIn(driver, properties).map(({ volid }) => volid))
-      .filter((volid) => isOwnedBy(volid, vmid));
+    const volumes = driver.config.ownedVolumes(vmid, file);
     for (const volid of volumes)
       if (undo && (await volumeExists(services, volid))) await assertUnused(services, volid, undo, { vmid });
     await removeWithVolumes(services, driver, vmid, new Set(volumes), context);

@@ -44,7 +44,7 @@ import { authorizeVolumeRead } from '../../../storage/volume-access.ts';
 import { volumeIdOf } from '../../../storage/volume-requests.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 import { authorizeBackup, authorizePrune, requireReadableBackup } from '../../policy/backup-access.ts';
-import { checkRestore } from '../../policy/restore-access.ts';
+import { authorizeBootTest, authorizeBootTestsOfRun, checkRestore } from '../../policy/restore-access.ts';
 
 export function backupHandlers(table: HandlerTable, services: Services): void {
   const { storage } = services;
@@ -58,6 +58,8 @@ export function backupHandlers(table: HandlerTable, services: Services): void {
       authorizeBackup(call, params);
       const settings = backupSettings(params, storage);
       const vmids = guestsToBackUp(services, params).map(({ vmid }) => vmid);
+      if (params['test-only'] || (params['boot-test'] ?? 'off') !== 'off')
+        authorizeBootTestsOfRun(services, guestsToBackUp(services, params), call);
       await storage.driver(settings.storage);
       if (params.protected) {
         const manages = call.can(`/storage/${settings.storage}`, ['Datastore.Allocate']);
@@ -107,10 +109,9 @@ export function backupHandlers(table: HandlerTable, services: Services): void {
           'forbidden',
           msg('access.rootParameter')`only root may use this option: ${'script'}`,
         );
-      if (targetStorage !== undefined)
-        call.authorize(`/storage/${targetStorage}`, ['Datastore.AllocateSpace']);
       const vmid = await requireReadableBackup(storage, volume, call);
       call.authorize(`/vms/${vmid}`, ['VM.Backup']);
+      await authorizeBootTest(services, volume, targetStorage, call);
       if (onScreen !== undefined) await assertTesseractInstalled();
       if (script !== undefined && !skipInDryRun(`approves the hook script '${script}'`))
         await approveScript(services, script);

@@ -52,9 +52,9 @@ function lifecycleHandlers(table: HandlerTable, services: Services): void {
     async check(params, call) {
       const change = parseVmConfigChange(params);
       const { archive } = params;
+      if (params['ha-managed']) call.authorize('/', ['Sys.Console']);
       if (archive !== undefined) return checkVmRestore(services, { ...params, archive }, change, call);
       authorizeVmCreate(call, params, change);
-      if (params['ha-managed']) call.authorize('/', ['Sys.Console']);
       authorizeTagChange(services, call, undefined, change.set.tags);
       authorizePoolUse(services, call, params.pool);
       authorizeAllocateSpace(call, params.storage, params['import-working-storage']);
