@@ -169,6 +169,7 @@ test('runs commands and copies files with pct exec, push and pull', async () => 
   await pct('push', '200', file, '/root/here', '--perms', '0600');
   expect(await pct('exec', '200', '--', 'stat', '-c', '%a %s', '/root/here')).toBe('600 8\n');
   await pct('pull', '200', '/root/here', `${file}.back`);
+  await expect(pct('pull', '200', '/root/missing', `${file}.back`)).rejects.toMatchObject({ code: 1 });
   expect(await readFile(`${file}.back`, 'utf8')).toBe('content\n');
   await expect(pct('exec', '200', '--', 'sh', '-c', 'exit 7')).rejects.toMatchObject({ code: 7 });
   await rm(file);

@@ -3,9 +3,24 @@
  * on containers of the local node.
  */
 import { type StdioOptions, spawn } from 'node:child_process';
-import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { randomUUID } from 'node:crypto';
+import {
+  closeSync,
+  existsSync,
+  fchmodSync,
+  fchownSync,
+  fsyncSync,
+  mkdtempSync,
+  openSync,
+  readFileSync,
+  realpathSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import type { ParsedArguments } from '../arguments.ts';
 import { exitCode, LocalError, UsageError } from '../errors.ts';
 import { type LocalCommand, singleParam } from '../local-command.ts';
@@ -111,7 +126,7 @@ const pullCommand: LocalCommand = {
   },
   run: (session, parsed) => {
     const command = ['--', '/bin/cat', '--', singleParam(parsed, 'path') ?? ''];
-    return withFile(singleParam(parsed, 'destination') ?? '', 'w', (file) =>
+    return replaceOnSuccess(singleParam(parsed, 'destination') ?? '', (file) =>
       attach(session, parsed, command, ['ignore', file, 'inherit']),
     );
   },
@@ -208,7 +223,37 @@ async function assertRunning(session: Session, id: string): Promise<void> {
   throw new LocalError(`CT ${id} does not run; start it first: pct start ${id}`);
 }
 
-async function withFile<T>(path: string, flags: 'r' | 'w', work: (file: number) => Promise<T>): Promise<T> {
+/**
+ * Lets `write` fill a temporary file, which replaces the file at `path` only if the exit code is 0. Devices and pipes,
+ * such as /dev/stdout, are written directly.
+ */
+async function replaceOnSuccess(path: string, write: (file: number) => Promise<number>): Promise<number> {
+  const present = existsSync(path) ? statSync(path) : undefined;
+  if (present && (!present.isFile() || /^\/dev\/(?:std|fd\/)/.test(path))) return withFile(path, 'w', write);
+  const target = present ? realpathSync(path) : path;
+  const staged = join(dirname(target), `.pct-pull-${randomUUID()}`);
+  try {
+    return await withFile(staged, 'wx', async (file) => {
+      if (present) {
+        fchownSync(file, present.uid, present.gid);
+        fchmodSync(file, present.mode & 0o777);
+      }
+      const code = await write(file);
+      if (code !== exitCode.ok) return code;
+      fsyncSync(file);
+      renameSync(staged, target);
+      return code;
+    });
+  } finally {
+    rmSync(staged, { force: true });
+  }
+}
+
+async function withFile<T>(
+  path: string,
+  flags: 'r' | 'w' | 'wx',
+  work: (file: number) => Promise<T>,
+): Promise<T> {
   let file: number;
   try {
     file = openSync(path, flags);
