@@ -109,14 +109,14 @@ function resumeLiveRestore(
   );
 }
 
-/** Returns the attached disks that are still backed by the backup. */
+/** Returns the disks that are still backed by the backup. */
 function overlaysOf({ store, settings }: GuestServices, vmid: number): GuestDisk[] {
   const { properties } = readGuest(store, 'qemu', settings.node, vmid).file;
   const volumes = backupState(store, vmid).liveRestore?.volumes ?? [];
-  return volumesIn(vmStrategy.driver, properties).filter(
-    ({ key, volid }) => volumes.includes(volid) && !key.startsWith('unused'),
-  );
+  return volumesIn(vmStrategy.driver, properties).filter(({ volid }) => volumes.includes(volid));
 }
+
+const isDetached = ({ key }: GuestDisk) => key.startsWith('unused');
 
 const storagesOf = (disks: readonly GuestDisk[]) => disks.map(({ volid }) => parseVolumeId(volid).storage);
 
@@ -138,7 +138,8 @@ async function runFromBackup(
     task.keep();
     task.undo(stopLiveRestoreUndo, { vmid });
     task.log(msg('backup.liveRestore')`the VM is running; its disks are restored meanwhile`);
-    await streamDisks(services, vmid, overlaysOf(services, vmid), limit, task);
+    const disks = overlaysOf(services, vmid).filter((disk) => !isDetached(disk));
+    await streamDisks(services, vmid, disks, limit, task);
   } catch (cause) {
     // Stop QEMU while the backup is still being served, so that the guest does not see more read errors.
     await stopLiveRestore(services, vmid, task);
@@ -152,7 +153,13 @@ async function runFromBackup(
     );
   }
   task.keep();
-  await updateBackupState(services.store, vmid, { liveRestore: undefined });
+  // A disk that was detached after an earlier failure can still be completed once it is attached again.
+  const volumes = overlaysOf(services, vmid)
+    .filter(isDetached)
+    .map(({ volid }) => volid);
+  await updateBackupState(services.store, vmid, {
+    liveRestore: volumes.length > 0 ? { archive, volumes } : undefined,
+  });
 }
 
 async function streamDisks(
