@@ -1,6 +1,6 @@
 /** Implements `qmrestore` and `pct restore`, which restore guests from backups. */
 import { resolve } from 'node:path';
-import type { ParsedArguments } from '../arguments.ts';
+import type { ParamValues, ParsedArguments } from '../arguments.ts';
 import { exitCode } from '../errors.ts';
 import { type LocalCommand, singleParam } from '../local-command.ts';
 import type { Session } from '../session.ts';
@@ -40,7 +40,7 @@ const resolveArchive = (text: string): string =>
 async function restore(session: Session, parsed: ParsedArguments, kind: 'qemu' | 'lxc'): Promise<number> {
   const { archive: _archive, ...options } = parsed.params;
   const archive = resolveArchive(singleParam(parsed, 'archive') ?? '');
-  const source = kind === 'qemu' ? { archive } : { ostemplate: archive, restore: '1' };
+  const source: ParamValues = kind === 'qemu' ? { archive } : { ostemplate: archive, restore: '1' };
   const path = `/nodes/${encodeURIComponent(session.localNode)}/${kind}`;
   const { data } = await session.api.call('POST', path, { ...options, ...source });
   if (upidNode(data) === undefined) return exitCode.ok;

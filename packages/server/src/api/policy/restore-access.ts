@@ -19,7 +19,6 @@ import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
 import { claimGuest, type GuestType, guestOwner, salvageGuest } from '../../guests/core/guest-store.ts';
 import { authorizeAllocateSpace, authorizeOnGuest } from '../../guests/core/permissions.ts';
 import { guestDrivers } from '../../guests/drivers.ts';
-import { isUnprivileged } from '../../guests/lxc/ids.ts';
 import type { Services } from '../../node/services.ts';
 import type { UndoRecord } from '../../tasks/node-db.ts';
 import type { Call } from '../handler-table.ts';
@@ -111,7 +110,7 @@ function authorizeRestoredConfig(
   const driver = guestDrivers[type];
   const properties = { ...backup, ...target.changes };
   driver.permissions.authorizeDevices(call, properties);
-  if (type === 'lxc' && !isUnprivileged(properties)) call.authorize('/', ['Sys.Modify']);
+  driver.permissions.authorizeRestore?.(call, properties);
   const storageIds = targetStorages(type, backup, target);
   if (target.storage === undefined) assertStoragesExist(services, storageIds);
   authorizeAllocateSpace(call, ...storageIds);

@@ -1,18 +1,16 @@
 /** @module-tag safety */
+import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { constants, gzipSync, zstdCompressSync } from 'node:zlib';
 import { expect, onTestFinished, test } from 'vitest';
 import { withDecompressed } from './decompress.ts';
 
 const content = randomBytes(300_000);
 
-test.each([
-  ['gzip', gzipSync(content)],
-  ['zstd', zstdCompressSync(content, { params: { [constants.ZSTD_c_checksumFlag]: 1 } })],
-])('rejects a %s file whose checksum does not match', async (_name, compressed) => {
+test.each(['gzip', 'zstd'])('rejects a %s file whose checksum does not match', async (program) => {
+  const compressed = execFileSync(program, ['--stdout'], { input: content });
   const folder = await mkdtemp(join(tmpdir(), 'ryokan-decompress-'));
   onTestFinished(() => rm(folder, { recursive: true }));
   const path = join(folder, 'archive');

@@ -213,6 +213,8 @@ export interface PermissionRules {
   authorizeChange(services: GuestServices, caller: Caller, vmid: number, change: ConfigChange): void;
   /** Checks the bridges and host devices in the config of a cloned or restored guest. */
   authorizeDevices(caller: Caller, properties: ConfigProperties): void;
+  /** Checks what else a guest that is restored with this config requires. */
+  authorizeRestore?(caller: Caller, properties: ConfigProperties): void;
 }
 
 /** The processes of a guest and their resources on this node. */

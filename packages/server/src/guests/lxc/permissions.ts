@@ -147,4 +147,7 @@ export const containerPermissions: PermissionRules = {
   authorizeCreate: authorizeLxcCreate,
   authorizeChange: authorizeLxcChange,
   authorizeDevices: authorizeLxcNetDevices,
+  authorizeRestore(caller, properties) {
+    if (!isUnprivileged(properties)) caller.authorize('/', ['Sys.Modify']);
+  },
 };

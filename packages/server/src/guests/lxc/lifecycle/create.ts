@@ -176,7 +176,7 @@ function withDefaults(
   services: GuestServices,
   { change, storage, restores }: CreateOptions,
 ): Record<string, string> {
-  const defaults = restores ? {} : { memory: '512', swap: '512', unprivileged: '1' };
+  const defaults: Record<string, string> = restores ? {} : { memory: '512', swap: '512', unprivileged: '1' };
   const values: Record<string, string> = { ...defaults, ...change.set };
   values.rootfs ??= `${storage ?? 'local'}:${defaultRootSizeGib}`;
   values.rootfs = withStorage(values.rootfs, storage);
