@@ -25,6 +25,8 @@ export interface RetentionCandidate {
   /** Seconds since the epoch. */
   readonly ctime: number;
   readonly protected?: boolean | undefined;
+  /** Users rename an archive in order to keep it, so it is neither removed nor counted. */
+  readonly renamed?: boolean | undefined;
 }
 
 type Rule = readonly [key: Exclude<keyof Retention, 'keep-all'>, period: (time: Date) => string];
@@ -66,7 +68,7 @@ export function markBackups(backups: readonly RetentionCandidate[], retention: R
   const groups = new Map<string, RetentionCandidate[]>();
   for (const backup of backups) {
     const { type, vmid } = backup;
-    if (type === undefined || vmid === undefined) marks.set(backup, 'renamed');
+    if (type === undefined || vmid === undefined || backup.renamed) marks.set(backup, 'renamed');
     else if (backup.protected) marks.set(backup, 'protected');
     else groups.set(`${type} ${vmid}`, [...(groups.get(`${type} ${vmid}`) ?? []), backup]);
   }

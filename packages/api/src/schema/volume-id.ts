@@ -326,15 +326,30 @@ function snippet(file: string): FileName {
   return { kind: 'file', content: 'snippets', file, format: 'snippet' };
 }
 
-/** Extracts the VMID and creation time from a name such as `vzdump-qemu-100-2026_01_31-23_59_59.vma.zst`. */
+/**
+ * Extracts the VMID and creation time from a name such as `vzdump-qemu-100-2026_01_31-23_59_59.vma.zst`. A renamed
+ * archive keeps its VMID as long as the name starts in the same way.
+ */
 function parseBackupFileName(file: string): { vmid?: number; ctime?: number } {
-  const match = /^vzdump-(?:qemu|lxc)-([1-9][0-9]{2,8})-(\d{4})_(\d\d)_(\d\d)-(\d\d)_(\d\d)_(\d\d)\./.exec(
-    file,
-  );
-  if (!match) return {};
-  const [vmid, year, month, day, hour, minute, second] = match.slice(1).map(Number) as [number, ...number[]];
-  const time = new Date(year!, month! - 1, day, hour, minute, second).getTime();
-  return { vmid, ctime: Math.floor(time / 1000) };
+  const [, vmid, rest = ''] = /^vzdump-(?:qemu|lxc)-([1-9][0-9]{2,8})-(.*)$/.exec(file) ?? [];
+  if (vmid === undefined) return {};
+  const match = /^(\d{4})_(\d\d)_(\d\d)-(\d\d)_(\d\d)_(\d\d)/.exec(rest);
+  if (!match) return { vmid: Number(vmid) };
+  const [year, month, day, hour, minute, second] = match.slice(1).map(Number) as [
+    number,
+    number,
+    ...number[],
+  ];
+  const time = new Date(year, month - 1, day, hour, minute, second).getTime();
+  return { vmid: Number(vmid), ctime: Math.floor(time / 1000) };
+}
+
+const standardArchiveName =
+  /^backup\/vzdump-(?:qemu|lxc)-\d+-\d{4}_\d\d_\d\d-\d\d_\d\d_\d\d\.(?:tgz|(?:tar|vma)(?:\.(?:gz|lzo|zst|bz2))?)$/;
+
+/** Returns true unless the volume name of a backup has exactly the form that a backup run gives it. */
+export function isRenamedBackup(name: string): boolean {
+  return !isDeduplicated(name) && !standardArchiveName.test(name);
 }
 
 /**

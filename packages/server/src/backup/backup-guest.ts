@@ -150,7 +150,7 @@ async function assertBelowRetentionLimit(
   const { 'keep-all': _all, ...counts } = retention;
   const maxBackups = Object.values(counts).reduce<number>((sum, count) => sum + Number(count ?? 0), 0);
   const present = await markedBackups(storage, settings.storage, {}, { type, vmid });
-  if (present.filter(({ mark }) => mark !== 'protected').length < maxBackups) return;
+  if (present.filter(({ mark }) => mark === 'keep').length < maxBackups) return;
   throw new RyokanError(
     'state',
     msg(

@@ -19,6 +19,7 @@ import type { TaskContext } from '../tasks/task.ts';
 import { readableSize } from '../util/readable-size.ts';
 import { retentionOf } from './options.ts';
 import { pruneBackups } from './prune.ts';
+import { guestTypeOf } from './restore/source.ts';
 import { otherNodeOf, sendBackups } from './send-backups.ts';
 import { snapshotUndo } from './write-backup.ts';
 
@@ -130,7 +131,9 @@ async function copyFrom(
   }
   const retention = retentionOf(storages, to, undefined);
   if (!keepsAll(retention) && problems.length === 0) {
-    await pruneBackups(storages, to, retention, {}, task);
+    // Other guests on the target may belong to jobs with a longer retention, so only the copied guests are pruned.
+    for (const { name, vmid } of new Map(missing.map((backup) => [guestOf(backup), backup])).values())
+      await pruneBackups(storages, to, retention, { type: guestTypeOf(name), vmid }, task);
     await collectStorageGarbage(storages, to, task);
   }
   if (problems.length === 0) return;

@@ -2,7 +2,7 @@
 
 import { textOf } from '@ryokan/api/errors.ts';
 import { type Mark, markBackups, type Retention, type RetentionCandidate } from '@ryokan/api/retention.ts';
-import { isDeduplicated, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
+import { isDeduplicated, isRenamedBackup, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestType } from '../guests/core/guest-store.ts';
 import type { StorageManager, Volume } from '../storage/manager.ts';
@@ -76,22 +76,13 @@ export async function pruneBackups(
   }
 }
 
-/**
- * Derives a backup's guest and creation time from its name. Neither is available if the backup has been
- * renamed.
- */
-export function backupOf({
-  volid,
-  vmid,
-  ctime = 0,
-  immutableUntil = 0,
-  ...volume
-}: Volume): RetentionCandidate {
+/** Derives a backup's guest from its name. The guest is unknown if the start of the name has been changed. */
+function backupOf({ volid, vmid, ctime = 0, immutableUntil = 0, ...volume }: Volume): RetentionCandidate {
   const isProtected = volume.protected || immutableUntil * 1000 > Date.now();
   const { name } = parseVolumeId(volid);
   const named = /^backup\/vzdump-(qemu|lxc)-/.exec(name)?.[1] as GuestType | undefined;
   const type = isDeduplicated(name) ? guestTypeOf(name) : named;
   return vmid === undefined || type === undefined
     ? { volid, ctime, protected: isProtected }
-    : { volid, type, vmid, ctime, protected: isProtected };
+    : { volid, type, vmid, ctime, protected: isProtected, renamed: isRenamedBackup(name) };
 }

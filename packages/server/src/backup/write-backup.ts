@@ -50,7 +50,8 @@ export async function writeArchive(
  */
 async function timeAfterLast({ storage }: GuestServices, request: WriteRequest): Promise<Date> {
   const { vmid, driver } = request.guest;
-  const [last] = await markedBackups(storage, request.settings.storage, {}, { type: driver.type, vmid });
+  const present = await markedBackups(storage, request.settings.storage, {}, { type: driver.type, vmid });
+  const last = present.find(({ mark }) => mark !== 'renamed');
   return new Date(Math.max(request.begin.getTime(), ((last?.ctime ?? 0) + 1) * 1000));
 }
 

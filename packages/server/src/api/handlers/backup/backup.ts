@@ -40,7 +40,7 @@ import type { Services } from '../../../node/services.ts';
 import { mayStopTask } from '../../../status/task-access.ts';
 import { collectStorageGarbage } from '../../../storage/datastore/free-space.ts';
 import { assertBelowProtectedBackupLimit } from '../../../storage/protection-limit.ts';
-import { authorizeVolumeRead } from '../../../storage/volume-access.ts';
+import { authorizeVolumeRead, mayReadVolume } from '../../../storage/volume-access.ts';
 import { volumeIdOf } from '../../../storage/volume-requests.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 import { authorizeBackup, authorizePrune, requireReadableBackup } from '../../policy/backup-access.ts';
@@ -176,10 +176,17 @@ export function backupHandlers(table: HandlerTable, services: Services): void {
 }
 
 function pruneHandlers(table: HandlerTable, { storage }: Services): void {
-  table.on(prunePreview, async ({ storage: name, type, vmid, ...params }) => {
+  table.on(prunePreview, async ({ storage: name, type, vmid, ...params }, call) => {
     const retention = retentionOf(storage, name, params['prune-backups']);
     const marked = await markedBackups(storage, name, retention, { type, vmid });
-    return marked.map(({ volid, ctime, mark, type: kind = 'unknown', vmid: owner }) => ({
+    const visible = marked.filter(({ vmid: owner }) =>
+      mayReadVolume(call, {
+        storage: name,
+        content: 'backup',
+        ...(owner === undefined ? {} : { vmid: owner }),
+      }),
+    );
+    return visible.map(({ volid, ctime, mark, type: kind = 'unknown', vmid: owner }) => ({
       volid,
       ctime,
       mark,
