@@ -90,6 +90,7 @@ describe('calendar events', () => {
     ['12:00 CET', 'follows'],
     ['utc', "'utc' is no day"],
     ['*/0', 'step of 0'],
+    ['*/00', 'step of 0'],
     ['mon 12:00 x', 'follows'],
     ['1-2-3-4', 'no date'],
     ['5..1:00', 'not between'],

@@ -137,7 +137,7 @@ function parseNumberSet(text: string, min: number, max: number): ReadonlySet<num
     const from = any ? min : Number(first);
     const to = any || (step !== undefined && last === undefined) ? max : Number(last ?? first);
     if (from < min || to > max || from > to) throw new Error(`'${part}' is not between ${min} and ${max}`);
-    if (step === '0') throw new Error(`'${part}' has a step of 0`);
+    if (Number(step) === 0) throw new Error(`'${part}' has a step of 0`);
     for (let value = from; value <= to; value += Number(step ?? 1)) found.add(value);
   }
   return found;
