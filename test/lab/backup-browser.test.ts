@@ -152,7 +152,7 @@ test('a test-only job checks the newest backups, and the page shows guests that 
     },
     { timeout: 120, every: 500, what: 'the end of the job' },
   );
-  expect(status).toBe('OK');
+  expect(status).toMatch(/^WARNINGS/);
   await page.getByRole('button', { name: 'Guests', exact: true }).click();
   await page.getByText('Never tested').waitFor();
   await screenshot(page, 'backup/6-guests');

@@ -1,12 +1,13 @@
 /** Creates and changes backup jobs in `jobs.cfg`, and starts them when they are due. */
-import { ParameterError } from '@ryokan/api/errors.ts';
+import { messageOf, ParameterError } from '@ryokan/api/errors.ts';
 import type { ParamsOf } from '@ryokan/api/method.ts';
 import { backupRun } from '@ryokan/api/methods/backup/backup.ts';
 import type { backupJobCreate } from '@ryokan/api/methods/backup/backup-jobs.ts';
-import { backupOptions } from '@ryokan/api/schema/backup-options.ts';
+import { type BackupOptions, backupOptions } from '@ryokan/api/schema/backup-options.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { requireValid } from '@ryokan/api/validate.ts';
+import { readMembers } from '../cluster/members-document.ts';
 import {
   type Section,
   sectionValue,
@@ -16,8 +17,9 @@ import {
 import type { ConfigStore } from '../config-store/store.ts';
 import type { JobType } from '../tasks/job-scheduler.ts';
 import { changeJob, claimRun, createJob } from '../tasks/jobs.ts';
-import { reportMissed } from './report.ts';
-import { guestsToBackUp } from './run.ts';
+import { workerEnded } from '../tasks/run-task.ts';
+import { reportMissed, reportRun } from './report.ts';
+import { guestsToBackUp, selectsNoGuest } from './run.ts';
 import type { BackupServices } from './services.ts';
 
 /** Section type of a backup job in `jobs.cfg`. */
@@ -92,21 +94,41 @@ function withSettings(job: Section, settings: JobSettings): Section {
 
 /** Returns the scheduler job type for backups. Each node runs the job for its own guests. */
 export function backupJobType(services: BackupServices): JobType {
-  const { settings, tasks } = services;
+  const { store, settings, tasks } = services;
+  const nodeOf = (job: Section) => sectionValue(job, 'node') ?? settings.node;
+  const isKnown = (node: string) =>
+    node === settings.node || Object.hasOwn(readMembers(store)?.nodes ?? {}, node);
+  const isForOtherNode = (job: Section) => nodeOf(job) !== settings.node && isKnown(nodeOf(job));
   return {
     type: jobSectionType,
     node: settings.node,
     async start(job) {
-      if ((sectionValue(job, 'node') ?? settings.node) !== settings.node) return;
-      const options = optionsOf(job);
-      if (guestsToBackUp(services, options).length === 0) return;
-      const params = { ...options, node: settings.node, 'job-id': job.id };
-      await tasks.start(backupRun, params, 'root@pam');
+      if (isForOtherNode(job)) return;
+      if (!isKnown(nodeOf(job)))
+        throw new Error(`the job is restricted to node '${nodeOf(job)}', which does not exist`);
+      const params = { ...optionsOf(job), node: settings.node, 'job-id': job.id };
+      // A job that selects no guest on any node still runs, so that it ends with a warning.
+      if (guestsToBackUp(services, params).length === 0 && !selectsNoGuest(services, params)) return;
+      const { status } = await tasks.wait(await tasks.start(backupRun, params, 'root@pam'));
+      // A run sends its own notification, unless its worker dies.
+      if (status === String(workerEnded)) throw new Error(status);
+    },
+    async failed(job, error) {
+      if (isForOtherNode(job)) return;
+      const outcome = { results: [], warnings: [], problem: messageOf(error) };
+      await reportRun(services, { ...recipientsOf(job), 'job-id': job.id }, outcome);
     },
     async missed(job, due) {
-      if (guestsToBackUp(services, optionsOf(job)).length > 0) await reportMissed(services, job, due);
+      if (isForOtherNode(job) || guestsToBackUp(services, optionsOf(job)).length === 0) return;
+      await reportMissed(services, job, due);
     },
   };
+}
+
+/** Returns a job's notification options without validating the others, which may be why it failed. */
+function recipientsOf(job: Section): BackupOptions {
+  const mailto = sectionValue(job, 'mailto');
+  return mailto && sectionValue(job, 'notification-mode') !== 'notification-system' ? { mailto } : {};
 }
 
 /** Converts a job's options to the parameters of a backup call. */

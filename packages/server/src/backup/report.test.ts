@@ -4,7 +4,10 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { MemoryStore } from '../config-store/memory-store.ts';
 import type { NotificationEvent } from '../notifications/match.ts';
+import type { TaskContext } from '../tasks/task.ts';
+import { backupJobType } from './jobs.ts';
 import { reportMissed, reportRun } from './report.ts';
+import { runBackup } from './run.ts';
 import type { BackupServices } from './services.ts';
 
 let root: string;
@@ -36,7 +39,7 @@ test('summarizes a run with the result or error of each guest', async () => {
     { vmid: 101, duration: 2, problem: 'the storage is full' },
     { vmid: 102, duration: 0, node: 'pve2' },
   ];
-  await reportRun(services, { 'job-id': 'nightly' }, results);
+  await reportRun(services, { 'job-id': 'nightly' }, { results, warnings: [] });
   const [{ target, event } = { target: undefined, event: undefined }, ...others] = await sent();
   expect([target, others]).toEqual(['mail-to-root', []]);
   expect(event).toMatchObject({ severity: 'error', subject: 'Backup on pve1 failed' });
@@ -51,12 +54,12 @@ test('summarizes a run with the result or error of each guest', async () => {
 
 test("emails a job's recipients only on failure when mailnotification is set to failure", async () => {
   const options = { mailto: 'a@example.com, b@example.com', mailnotification: 'failure' } as const;
-  await reportRun(services, options, [good]);
+  await reportRun(services, options, { results: [good], warnings: [] });
   expect(await sent()).toEqual([]);
-  await reportRun(services, options, [good], 'somebody stopped it');
+  await reportRun(services, options, { results: [good], warnings: [], problem: 'interrupted' });
   const [message] = await sent();
   expect(JSON.stringify(message?.target)).toContain('b@example.com');
-  expect(message?.event.text).toContain('The run ended early: somebody stopped it');
+  expect(message?.event.text).toContain('The run failed: interrupted');
 });
 
 test('reports a missed run with its scheduled time', async () => {
@@ -65,4 +68,48 @@ test('reports a missed run with its scheduled time', async () => {
   const [message] = await sent();
   expect(message?.event).toMatchObject({ severity: 'error', subject: 'Backup on pve1 missed' });
   expect(message?.event.text).toMatch(/'Every night' was due at 2026-01-31 22:00:00/);
+});
+
+const task = { user: 'root@pam', log() {}, warn() {} } as unknown as TaskContext;
+
+test('reports a run whose storage does not exist', async () => {
+  const assertContentAllowed = () => {
+    throw new Error("storage 'gone' does not exist");
+  };
+  Object.assign(services, { storage: { assertContentAllowed } });
+  await expect(runBackup(services, { all: true, storage: 'gone' }, task)).rejects.toThrow('gone');
+  expect(await sent()).toMatchObject([
+    { event: { severity: 'error', text: expect.stringContaining('gone') } },
+  ]);
+});
+
+test('reports a selection that matches no guest as a warning', async () => {
+  const storage = { assertContentAllowed() {}, config: () => ({ properties: {} }), list: async () => [] };
+  Object.assign(services, { storage });
+  await runBackup(services, { tags: 'typo', 'test-only': true }, task);
+  const text = expect.stringContaining('WARNING: the selection matches no guest');
+  expect(await sent()).toMatchObject([{ event: { severity: 'warning', text } }]);
+});
+
+test('starts a job without guests on this node only if no other node has any', async () => {
+  const started: unknown[] = [];
+  const tasks = { start: async () => started.push('run'), wait: async () => ({ status: 'OK' }) };
+  Object.assign(services, { tasks });
+  const job = { type: 'vzdump', id: 'nightly', lines: [['all', '1']] as const };
+  await backupJobType(services).start(job);
+  await services.store.commit([], [{ path: 'vmlist/100', text: 'qemu pve2\n' }]);
+  await backupJobType(services).start(job);
+  expect(started).toEqual(['run']);
+});
+
+test('reports a job whose worker died or whose node does not exist', async () => {
+  const wait = async () => ({ status: 'the worker process ended unexpectedly' });
+  Object.assign(services, { tasks: { start: async () => 'UPID', wait } });
+  const type = backupJobType(services);
+  for (const lines of [[], [['node', 'gone']]] as const) {
+    const job = { type: 'vzdump', id: 'nightly', lines: [['all', '1'] as const, ...lines] };
+    await type.start(job).catch((error: unknown) => type.failed?.(job, error));
+  }
+  const reasons = (await sent()).map(({ event }) => /worker process|'gone'/.exec(event.text)?.[0]);
+  expect(reasons.sort()).toEqual(["'gone'", 'worker process']);
 });

@@ -1,4 +1,4 @@
-/** Sends notifications about completed and missed backup runs. */
+/** Sends notifications about completed, failed and missed backup runs. */
 
 import type { BackupOptions } from '@ryokan/api/schema/backup-options.ts';
 import { type Section, sectionValue } from '../config-store/documents/section-document.ts';
@@ -23,6 +23,19 @@ export interface GuestResult {
   readonly node?: string | undefined;
 }
 
+/** What a run has produced so far. The run fills it in, so that it can be reported after any error. */
+export interface RunOutcome {
+  results: GuestResult[];
+  readonly warnings: string[];
+  /** Error message of the run as a whole. */
+  problem?: string;
+}
+
+export const hasFailed = ({ problem, test = 'ok' }: GuestResult): boolean =>
+  problem !== undefined || test !== 'ok';
+
+const verdicts = { error: 'failed', warning: 'finished with warnings', info: 'successful' } as const;
+
 /**
  * Sends the notification for a run. A job with `mailto` emails those addresses directly, as in earlier
  * releases of Proxmox VE.
@@ -30,22 +43,21 @@ export interface GuestResult {
 export async function reportRun(
   services: BackupServices,
   options: BackupOptions & { readonly 'job-id'?: string | undefined },
-  results: readonly GuestResult[],
-  problem?: string,
+  outcome: RunOutcome,
 ): Promise<void> {
   const { node } = services.settings;
-  const isBad = ({ problem: reason, test = 'ok' }: GuestResult) => reason !== undefined || test !== 'ok';
-  const isFailed = problem !== undefined || results.some(isBad);
+  const isFailed = outcome.problem !== undefined || outcome.results.some(hasFailed);
+  const severity = isFailed ? 'error' : outcome.warnings.length > 0 ? 'warning' : 'info';
   const event: NotificationEvent = {
-    severity: isFailed ? 'error' : 'info',
+    severity,
     time: Date.now(),
     fields: fieldsOf(node, options['job-id']),
-    subject: `Backup on ${node} ${isFailed ? 'failed' : 'successful'}`,
-    text: formatRunReport(node, results, problem),
+    subject: `Backup on ${node} ${verdicts[severity]}`,
+    text: formatRunReport(node, outcome),
   };
   const { mailto, mailnotification = 'always', 'notification-mode': mode = 'auto' } = options;
   if (mode === 'notification-system' || (mode === 'auto' && !mailto)) return notify(services, event);
-  if (mailto && (isFailed || mailnotification === 'always'))
+  if (mailto && (severity !== 'info' || mailnotification === 'always'))
     await notifyAddresses(services, mailto.split(/[,;\s]+/).filter(Boolean), event);
 }
 
@@ -70,11 +82,7 @@ const fieldsOf = (node: string, job: string | undefined) => ({
   ...(job === undefined ? {} : { 'job-id': job }),
 });
 
-export function formatRunReport(
-  node: string,
-  results: readonly GuestResult[],
-  problem: string | undefined,
-): string {
+function formatRunReport(node: string, { results, warnings, problem }: RunOutcome): string {
   const rows = results.map((result) => {
     if (result.node !== undefined)
       return `${result.vmid}: migrated to node '${result.node}', which backs it up`;
@@ -88,6 +96,7 @@ export function formatRunReport(
       result.test === undefined ? '' : result.test === 'ok' ? ', boots' : `, DOES NOT BOOT: ${result.test}`;
     return `${result.vmid}${name}: ${end}${test}${result.volid === undefined ? '' : `\n    ${result.volid}`}`;
   });
-  const head = problem === undefined ? [] : [`The run ended early: ${problem}`, ''];
-  return `${[...head, `Node: ${node}`, '', ...rows, '', 'The log is in the task list of the node.'].join('\n')}\n`;
+  const head = problem === undefined ? [] : [`The run failed: ${problem}`, ''];
+  const warningRows = warnings.map((warning) => `WARNING: ${warning}`);
+  return `${[...head, `Node: ${node}`, '', ...rows, ...warningRows, '', 'The log is in the task list of the node.'].join('\n')}\n`;
 }

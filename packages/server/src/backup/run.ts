@@ -6,12 +6,14 @@ import { type AnyText, msg, withTexts } from '@ryokan/api/text.ts';
 import { readUserConfig } from '../access/access-documents.ts';
 import { poolOf } from '../access/pools.ts';
 import { callNode } from '../cluster/rpc/node-calls.ts';
+import { sectionValue } from '../config-store/documents/section-document.ts';
 import { type GuestType, guestOwner, salvageGuest, usedVmids } from '../guests/core/guest-store.ts';
 import { guestDrivers } from '../guests/drivers.ts';
 import { collectStorageGarbage } from '../storage/datastore/free-space.ts';
+import { jobs } from '../tasks/jobs.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import { backupGuest } from './backup-guest.ts';
-import { testBackups, testNewest } from './boot-test/run-tests.ts';
+import { assertTestsPassed, testBackups, testNewest } from './boot-test/run-tests.ts';
 import { copyBackups } from './copy-backups.ts';
 import { type BackupState, updateBackupState } from './guest-state.ts';
 import { type HookPhase, hookOf } from './hook.ts';
@@ -19,7 +21,7 @@ import { selectionOf, vmidsIn } from './job-selection.ts';
 import { storeNodeCopy } from './node-config/node-copy.ts';
 import { backupSettings } from './options.ts';
 import { dequeueGuests, isMigratedOrMigrating } from './queue.ts';
-import { type GuestResult, reportRun } from './report.ts';
+import { type GuestResult, type RunOutcome, reportRun } from './report.ts';
 import { isOnDiskOf } from './same-disk.ts';
 import type { BackupServices } from './services.ts';
 
@@ -32,7 +34,11 @@ type BackupRunRequest = BackupOptions & { readonly 'job-id'?: string | undefined
 
 /** Returns the selected guests on this node. Throws if the request has no selection at all. */
 export function guestsToBackUp(services: BackupServices, options: BackupRunRequest): BackupGuest[] {
-  const { store, settings } = services;
+  return selectedGuests(services, options, services.settings.node);
+}
+
+/** Returns the selected guests on `node`, or in the whole cluster if it is undefined. */
+function selectedGuests({ store }: BackupServices, options: BackupRunRequest, node?: string): BackupGuest[] {
   const { vmid, pool, tags, all, exclude } = options;
   if (!vmid && pool === undefined && !tags && !all && !exclude) {
     throw new RyokanError(
@@ -45,7 +51,7 @@ export function guestsToBackUp(services: BackupServices, options: BackupRunReque
   const guests: BackupGuest[] = [];
   for (const id of [...usedVmids(store)].sort((a, b) => a - b)) {
     const owner = guestOwner(store, id);
-    if (owner?.node !== settings.node) continue;
+    if (!owner || (node !== undefined && owner.node !== node)) continue;
     const guestTags = tags ? salvageGuest(store, owner.type, owner.node, id).file.properties.tags : undefined;
     if (isSelected({ vmid: id, node: owner.node, pool: poolOf(config, id), tags: guestTags }))
       guests.push({ type: owner.type, vmid: id });
@@ -61,9 +67,42 @@ function missingGuests({ store }: BackupServices, { vmid, pool }: BackupRunReque
   return pool === undefined ? [...vmidsIn(vmid)].filter((id) => !guestOwner(store, id)) : [];
 }
 
+/**
+ * Returns true if no node has a guest to back up for this request. A node without selected guests is normal in a
+ * cluster, unless the job is restricted to that node.
+ */
+export function selectsNoGuest(services: BackupServices, options: BackupRunRequest): boolean {
+  const job = jobs(services.store).find(({ id }) => id === options['job-id']);
+  return selectedGuests(services, options, job && sectionValue(job, 'node')).length === 0;
+}
+
+/** Performs a run and sends one notification about it, however it ends. */
 export async function runBackup(
   services: BackupServices,
   options: BackupRunRequest,
+  task: TaskContext,
+): Promise<void> {
+  const outcome: RunOutcome = { results: [], warnings: [] };
+  const warn = (line: AnyText) => {
+    outcome.warnings.push(String(line));
+    task.warn(line);
+  };
+  try {
+    await performRun(services, options, outcome, { ...task, warn });
+  } catch (error) {
+    outcome.problem = messageOf(error);
+    throw error;
+  } finally {
+    await reportRun(services, options, outcome).catch((error: unknown) =>
+      task.warn(msg('backup.notNotified')`the notification could not be sent: ${textOf(error)}`),
+    );
+  }
+}
+
+async function performRun(
+  services: BackupServices,
+  options: BackupRunRequest,
+  outcome: RunOutcome,
   task: TaskContext,
 ): Promise<void> {
   const settings = backupSettings(options, services.storage);
@@ -72,10 +111,24 @@ export async function runBackup(
     ({ vmid }) =>
       task.user === 'root@pam' || services.access.privileges(task.user, `/vms/${vmid}`).has('VM.Backup'),
   );
-  if (options['test-only']) return testNewest(services, options, settings.storage, guests, task);
+  if (selectsNoGuest(services, options))
+    task.warn(
+      msg('backup.emptySelection')`the selection matches no guest. Check the IDs, pool, tags and node`,
+    );
+  if (options['test-only']) {
+    const missing = missingGuests(services, options).map((vmid) => ({
+      vmid,
+      duration: 0,
+      problem: `guest ${vmid} does not exist`,
+    }));
+    for (const { problem } of missing) task.warn(problem);
+    const tested = await testNewest(services, options['boot-test'], settings.storage, guests, task);
+    outcome.results = [...missing, ...tested];
+    return assertTestsPassed(outcome.results);
+  }
   const hook = hookOf(services, settings, task);
   const failures: { readonly guest: string; readonly reason: AnyText }[] = [];
-  let results: GuestResult[] = [];
+  const { results } = outcome;
   const fail = (guest: string, reason: AnyText) => {
     failures.push({ guest, reason });
     task.log(msg('backup.guestFailed')`ERROR: Backup of ${guest} failed - ${reason}`);
@@ -135,22 +188,18 @@ export async function runBackup(
     await storeNodeCopy(services, settings.storage, task);
     await collectStorageGarbage(services.storage, settings.storage, task);
   };
-  const report = (problem?: string) =>
-    reportRun(services, options, results, problem).catch((error: unknown) =>
-      task.warn(msg('backup.notNotified')`the notification could not be sent: ${textOf(error)}`),
-    );
   const phase = await withNodeBackupLock(services, settings.lockWait, task, work).then(
     (): HookPhase => (failures.length === 0 ? 'job-end' : 'job-abort'),
     async (error: unknown) => {
       await hook('job-abort').catch((problem) => task.warn(textOf(problem)));
-      await report(messageOf(error));
       throw error;
     },
   );
   const which = options['boot-test'] ?? 'off';
-  if (which !== 'off') results = await testBackups(services, which, results, task);
+  if (which !== 'off') outcome.results = await testBackups(services, which, results, task);
   const copyProblem = await copyTo(services, options, settings.storage, results, task);
-  await report(copyProblem);
+  // A failed guest or hook takes precedence as the error of the task, which must not hide this one.
+  if (copyProblem !== undefined) outcome.warnings.push(copyProblem);
   await hook(phase);
   const [failure] = failures;
   if (failure) {

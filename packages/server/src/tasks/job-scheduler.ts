@@ -18,6 +18,8 @@ export interface JobType {
   readonly node?: string;
   /** Starts a run. It may resolve before the run finishes. */
   start(job: Section): Promise<unknown>;
+  /** Called if a due run could not be claimed, for example without a quorum, or if `start` rejected. */
+  failed?(job: Section, error: unknown): Promise<unknown>;
   /**
    * Called for a run that became due while the node was down and will not be repeated. `due` is in ms since
    * the epoch.
@@ -110,7 +112,12 @@ export class JobScheduler {
 
   private async run(job: Section, time: number): Promise<void> {
     const type = this.typeOf(job);
-    if (type && (await claimRun(this.store, job, time, type.node))) await type.start(job);
+    try {
+      if (type && (await claimRun(this.store, job, time, type.node))) await type.start(job);
+    } catch (error) {
+      await type?.failed?.(job, error);
+      throw error;
+    }
   }
 
   private arm(): void {

@@ -93,5 +93,8 @@ export async function runTask(
 /** The exit status of a task that was stopped. */
 export const interrupted = msg('task.interrupted')`interrupted by signal`;
 
+/** The exit status of a task whose worker died. */
+export const workerEnded = msg('task.workerEnded')`the worker process ended unexpectedly`;
+
 /** Formats the last line of a failed task's log. */
 export const taskError = (status: AnyText): Text => msg('task.error')`TASK ERROR: ${status}`;

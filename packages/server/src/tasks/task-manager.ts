@@ -16,7 +16,7 @@ import { DeferredUndos } from './deferred-undos.ts';
 import type { LogLine, ToDaemon } from './messages.ts';
 import { inlinePrefix, type NodeDb, type UndoRecord } from './node-db.ts';
 import { killProcessGroup } from './process-group.ts';
-import { interrupted, taskError } from './run-task.ts';
+import { interrupted, taskError, workerEnded } from './run-task.ts';
 import { removeTaskLog, TaskLogWriter, taskLogPath, taskLogTexts } from './task-log.ts';
 import type { TaskFilter, TaskRow, Tasks } from './tasks.ts';
 import { deferredPrefix, type UndoRecords, type UndoTable, undoRecords } from './undo.ts';
@@ -357,7 +357,7 @@ export class TaskManager implements Tasks {
         const writer = new TaskLogWriter(logFolder, row.upid);
         await killProcessGroup(row.pid, row.pstart);
         await undos.runAll(db, row.upid, (line) => writer.line(line), { interrupted: true });
-        const status = msg('task.workerEnded')`the worker process ended unexpectedly`;
+        const status = workerEnded;
         writer.line(taskError(status));
         db.endTask(row.upid, status, now());
       }

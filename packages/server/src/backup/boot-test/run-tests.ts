@@ -2,11 +2,12 @@
 
 import { randomInt } from 'node:crypto';
 import { messageOf, RyokanError, textOf } from '@ryokan/api/errors.ts';
-import { isDeduplicated } from '@ryokan/api/schema/volume-id.ts';
+import type { BackupOptions } from '@ryokan/api/schema/backup-options.ts';
+import { isDeduplicated, isRenamedBackup, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg, withTexts } from '@ryokan/api/text.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { updateBackupState } from '../guest-state.ts';
-import { type GuestResult, reportRun } from '../report.ts';
+import { type GuestResult, hasFailed } from '../report.ts';
 import { withBackup } from '../restore/source.ts';
 import type { BackupGuest } from '../run.ts';
 import type { BackupServices } from '../services.ts';
@@ -27,17 +28,11 @@ export async function testBackups(
   results: readonly GuestResult[],
   task: TaskContext,
 ): Promise<GuestResult[]> {
-  const isTestable = ({ vmid, volid }: GuestResult) =>
-    volid !== undefined && strategyFor(volid).bootTester.canDetectBoot(services, vmid);
-  const testable = results.filter(isTestable);
-  if (testable.length === 0) {
-    task.log(
-      msg(
-        'backup.noBootTest',
-      )`INFO: no boot test: none of the guests has a guest agent that could report that it is up`,
-    );
-    return [...results];
-  }
+  const backups = results.filter(({ volid }) => volid !== undefined);
+  const testable = backups.filter((result) => isBootTestable(services, result));
+  if (which === 'all' || testable.length === 0)
+    for (const { vmid } of backups.filter((result) => !testable.includes(result))) warnNotBooted(vmid, task);
+  if (testable.length === 0) return [...results];
   const chosen = new Set(which === 'all' ? testable : [testable[randomInt(testable.length)]]);
   const tested: GuestResult[] = [];
   for (const result of results)
@@ -45,18 +40,28 @@ export async function testBackups(
   return tested;
 }
 
+const isBootTestable = (services: BackupServices, { vmid, volid }: GuestResult): boolean =>
+  volid !== undefined && strategyFor(volid).bootTester.canDetectBoot(services, vmid);
+
+const warnNotBooted = (vmid: number, task: TaskContext): void =>
+  task.warn(
+    msg(
+      'backup.notBootTested',
+    )`the backup of guest ${vmid} was not boot-tested: the VM has no guest agent that could report that it is up`,
+  );
+
 /** Runs a test-only job, which tests the newest backup on the storage for every guest or for a random one. */
 export async function testNewest(
   services: BackupServices,
-  options: Parameters<typeof reportRun>[1],
+  requested: BackupOptions['boot-test'],
   storage: string,
   guests: readonly BackupGuest[],
   task: TaskContext,
-): Promise<void> {
+): Promise<GuestResult[]> {
   const volumes = await services.storage.list(storage, { content: 'backup' });
   const newest = guests.map(({ vmid }): GuestResult => {
     const own = volumes
-      .filter((volume) => volume.vmid === vmid)
+      .filter((volume) => volume.vmid === vmid && !isRenamedBackup(parseVolumeId(volume.volid).name))
       .sort((a, b) => (a.ctime ?? 0) - (b.ctime ?? 0));
     const last = own.at(-1);
     // A selected guest that has no backup counts as a failed test.
@@ -64,17 +69,30 @@ export async function testNewest(
       ? { vmid, duration: 0, volid: last.volid, size: last.size }
       : { vmid, duration: 0, test: 'no backup' };
   });
-  const which = options['boot-test'] === 'random' ? 'random' : 'all';
+  const which = requested === 'random' ? 'random' : 'all';
   const chosen =
     which === 'all' || newest.length === 0 ? newest : [newest[randomInt(newest.length)] as GuestResult];
   const verified: GuestResult[] = [];
   for (const result of chosen) verified.push(await verifyResult(services, result, task));
-  const isBad = ({ test = 'ok' }: GuestResult) => test !== 'ok';
-  const intact = verified.filter((result) => !isBad(result));
-  const results = [...verified.filter(isBad), ...(await testBackups(services, 'all', intact, task))];
-  await reportRun(services, options, results);
-  const failed = results.filter(isBad).map(({ vmid }) => `guest ${vmid}`);
-  if (failed.length === 0) return task.log(msg('backup.tested')`INFO: ${results.length} backups tested`);
+  for (const { vmid } of chosen.filter(({ volid }) => volid === undefined))
+    task.warn(msg('backup.nothingToTest')`guest ${vmid} has no backup on storage '${storage}'`);
+  const hasChecksums = ({ volid = '' }: GuestResult) => isDeduplicated(volid);
+  // Unless the job asks for boot tests, intact checksums are enough for a VM whose boot cannot be detected.
+  const needsBoot = (result: GuestResult) =>
+    !hasFailed(result) &&
+    ((requested ?? 'off') !== 'off' || !hasChecksums(result) || isBootTestable(services, result));
+  const booted = await testBackups(services, 'all', verified.filter(needsBoot), task);
+  const results = [...verified.filter((result) => !needsBoot(result)), ...booted];
+  const count = results.filter(
+    (result) => result.volid !== undefined && (result.test !== undefined || hasChecksums(result)),
+  ).length;
+  task.log(msg('backup.tested')`INFO: ${count} backups tested`);
+  return results;
+}
+
+export function assertTestsPassed(results: readonly GuestResult[]): void {
+  const failed = results.filter(hasFailed).map(({ vmid }) => `guest ${vmid}`);
+  if (failed.length === 0) return;
   throw new RyokanError(
     'failed',
     msg('backup.testsFailed')`the backups of ${failed.join(', ')} did not pass their test; the log says why`,

@@ -45,6 +45,8 @@ export const backup = {
   'backup.diskNotShown': 'バックアップ内のディスクを開けません: {0}',
   'backup.diskOfVm': '1 つのディスクのリストアは、仮想マシンのバックアップでのみ使用できます',
   'backup.diskRestored': 'バックアップの「{0}」を VM {1} の未使用ディスクとしてリストアしました: 「{2}」',
+  'backup.emptySelection':
+    '選択条件に一致するゲストがありません。ID、プール、タグ、ノードを確認してください。',
   'backup.encrypted':
     'バックアップは、ストレージにない鍵で暗号化されています。「pvesm set STORAGE --encryption-key」で鍵を設定してから、再試行してください。',
   'backup.endedEarly': '起動が完了する前にゲストが自動的に終了しました',
@@ -125,8 +127,11 @@ export const backup = {
     'ディスクをノードのデータフォルダに展開できません。空き容量は {0} です。空き容量を増やすか、「vzdump restore-disk」でディスクをリストアしてください。',
   'backup.notUnpackable':
     'バックアップ「{0}」を展開できません: {1}。別のバックアップをリストアするか、--ignore-unpack-errors を指定して残りのファイルをリストアしてください。',
+  'backup.notBootTested':
+    '起動を報告できるゲストエージェントがないため、ゲスト {0} のバックアップの起動テストは行っていません',
   'backup.notUnpacked':
     '「{0}」はアーカイブ内のディスクのため、ファイルを読み取る前に展開が必要です: pvesh create /nodes/NODE/vzdump/unpack-disk --volume VOLUME --disk {1}',
+  'backup.nothingToTest': 'ゲスト {0} のバックアップがストレージ「{1}」にありません',
   'backup.nothingToUnpack': '「{0}」は仮想マシンのアーカイブではありません。ファイルはそのまま読み取れます。',
   'backup.noScreenReader':
     '画面のテキストの読み取りに必要なパッケージ tesseract-ocr がインストールされていません。ノードで apt install tesseract-ocr を実行してください。',
