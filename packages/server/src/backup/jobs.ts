@@ -16,8 +16,9 @@ import {
 } from '../config-store/documents/section-document.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import type { JobType } from '../tasks/job-scheduler.ts';
-import { changeJob, claimRun, createJob } from '../tasks/jobs.ts';
+import { changeJob, claimRun, createJob, jobs, removeJob } from '../tasks/jobs.ts';
 import { workerEnded } from '../tasks/run-task.ts';
+import { vmidsIn } from './job-selection.ts';
 import { reportMissed, reportRun } from './report.ts';
 import { guestsToBackUp, selectsNoGuest } from './run.ts';
 import type { BackupServices } from './services.ts';
@@ -60,11 +61,37 @@ export async function updateBackupJob(
   await changeJob(store, jobSectionType, id, edit, author);
 }
 
+/** Removes a destroyed guest from the `vmid` and `exclude` lists of all jobs. Removes a job that listed only this guest. */
+export async function purgeFromBackupJobs(store: ConfigStore, vmid: number, author: string): Promise<void> {
+  const lists = (job: Section, key: string) => vmidsIn(sectionValue(job, key)).has(vmid);
+  const others = (job: Section, key: string) =>
+    [...vmidsIn(sectionValue(job, key))].filter((id) => id !== vmid);
+  const without = (job: Section, key: string) => {
+    if (!lists(job, key)) return job;
+    const rest = others(job, key);
+    return withValues(job, { [key]: rest.length > 0 ? [rest.join(',')] : undefined });
+  };
+  const edit = (job: Section) => {
+    const changed = without(without(job, 'vmid'), 'exclude');
+    // `exclude` alone selects all other guests, which must continue when the list becomes empty.
+    return hasSelection(changed) ? changed : withValues(changed, { all: ['1'] });
+  };
+  for (const job of jobs(store, jobSectionType)) {
+    if (lists(job, 'vmid') && others(job, 'vmid').length === 0 && sectionValue(job, 'pool') === undefined)
+      await removeJob(store, jobSectionType, job.id, author);
+    else if (lists(job, 'vmid') || lists(job, 'exclude'))
+      await changeJob(store, jobSectionType, job.id, edit, author);
+  }
+}
+
+const hasSelection = (job: Section): boolean =>
+  ['vmid', 'pool', 'tags', 'exclude'].some((key) => sectionValue(job, key) !== undefined) ||
+  sectionValue(job, 'all') === '1';
+
 function assertJobComplete(job: Section): void {
-  const has = (key: string) => sectionValue(job, key) !== undefined;
-  if (!has('schedule'))
+  if (sectionValue(job, 'schedule') === undefined)
     throw new ParameterError({ schedule: msg('backup.noSchedule')`a job needs a schedule, such as 'daily'` });
-  if (['vmid', 'pool', 'tags', 'exclude'].some(has) || sectionValue(job, 'all') === '1') return;
+  if (hasSelection(job)) return;
   throw new ParameterError({
     vmid: msg('backup.jobWithoutGuests')`select guests by ID, a pool, tags, or all`,
   });
@@ -82,7 +109,11 @@ function withSettings(job: Section, settings: JobSettings): Section {
   const selectionModes = ['vmid', 'pool', 'tags', 'all'] as const;
   const selectionMode = selectionModes.find((key) => settings[key]);
   const others = selectionMode === undefined ? [] : selectionModes.filter((key) => key !== selectionMode);
+  // The exclusions of the previous mode would silently leave out guests that the new one selects.
+  const isNewMode =
+    selectionMode !== undefined && selectionMode !== 'all' && sectionValue(job, selectionMode) === undefined;
   return withValues(job, {
+    ...(isNewMode ? { exclude: undefined } : {}),
     ...Object.fromEntries(others.map((key) => [key, undefined])),
     ...Object.fromEntries(
       given

@@ -3,6 +3,7 @@
 import { lxcDestroy } from '@ryokan/api/methods/lxc/lxc.ts';
 import { qemuDestroy } from '@ryokan/api/methods/qemu/qemu.ts';
 import { forgetGuest } from '../../../access/acl.ts';
+import { purgeFromBackupJobs } from '../../../backup/jobs.ts';
 import { planDestroy } from '../../../guests/core/destroy.ts';
 import type { DestroyOptions, GuestDriver } from '../../../guests/core/driver.ts';
 import { authorizeSkiplock } from '../../../guests/core/permissions.ts';
@@ -22,7 +23,10 @@ export function destroyHandlers(table: HandlerTable, services: Services): void {
   const { qemu, lxc } = guestDrivers;
   table.onTask(qemuDestroy, {
     ...handlerFor(services, qemu),
-    plan: (params, call) => planDestroy(services, qemu, params.vmid, optionsOf(params), call.user),
+    async plan(params, call) {
+      await planDestroy(services, qemu, params.vmid, optionsOf(params), call.user);
+      if (params.purge) await purgeFromBackupJobs(services.store, params.vmid, call.user);
+    },
   });
   table.onTask(lxcDestroy, handlerFor(services, lxc));
 }
@@ -43,7 +47,9 @@ function handlerFor(
       const { vmid } = params;
       await withLockedGuest(services, { type, vmid }, task, (guest) => guest.destroy(optionsOf(params)));
       await forgetGuest(store, vmid, task.user);
-      if (params.purge) await purgeResource(store, vmid, task.user);
+      if (!params.purge) return;
+      await purgeResource(store, vmid, task.user);
+      await purgeFromBackupJobs(store, vmid, task.user);
     },
   };
 }
