@@ -33,7 +33,7 @@ import {
 import { guestsToBackUp, runBackup } from '../../../backup/run.ts';
 import { strategyFor } from '../../../backup/strategies.ts';
 import { assertBackupIntact } from '../../../backup/verify.ts';
-import { skipInDryRun } from '../../../config-store/dry-run.ts';
+import { isInDryRun, skipInDryRun } from '../../../config-store/dry-run.ts';
 import { approveScript } from '../../../guests/core/hookscript.ts';
 import { loadLocalGuest, withLockedGuest } from '../../../guests/guest.ts';
 import type { Services } from '../../../node/services.ts';
@@ -71,6 +71,7 @@ export function backupHandlers(table: HandlerTable, services: Services): void {
         await approveScript(services, params.script);
     },
     plan(params) {
+      if (params.stop) return;
       for (const { vmid } of guestsToBackUp(services, params)) skipInDryRun(`backs up guest ${vmid}`);
     },
     run: async (params, task) => {
@@ -219,6 +220,7 @@ async function stopBackups({ tasks }: Services, call: Call): Promise<void> {
   const { rows } = tasks.list({ source: 'active', typefilter: 'vzdump' });
   const stopped = rows.filter((row) => mayStopTask(call, row));
   for (const { upid } of stopped) await tasks.stop(upid);
+  if (isInDryRun()) return;
   const timeoutSignal = AbortSignal.timeout(stopTimeoutMs);
   await Promise.allSettled(stopped.map(({ upid }) => tasks.wait(upid, timeoutSignal)));
 }
