@@ -22,6 +22,8 @@ export interface RetentionCandidate {
   /** Undefined if the file name does not identify the guest. Such files are never removed. */
   readonly type?: 'qemu' | 'lxc' | undefined;
   readonly vmid?: number | undefined;
+  /** Distinguishes guests that have used the same VMID. The rules apply to each of them separately. */
+  readonly owner?: string | undefined;
   /** Seconds since the epoch. */
   readonly ctime: number;
   readonly protected?: boolean | undefined;
@@ -67,10 +69,11 @@ export function markBackups(backups: readonly RetentionCandidate[], retention: R
   const marks = new Map<RetentionCandidate, Mark>();
   const groups = new Map<string, RetentionCandidate[]>();
   for (const backup of backups) {
-    const { type, vmid } = backup;
+    const { type, vmid, owner = '' } = backup;
+    const guest = `${type} ${vmid} ${owner}`;
     if (type === undefined || vmid === undefined || backup.renamed) marks.set(backup, 'renamed');
     else if (backup.protected) marks.set(backup, 'protected');
-    else groups.set(`${type} ${vmid}`, [...(groups.get(`${type} ${vmid}`) ?? []), backup]);
+    else groups.set(guest, [...(groups.get(guest) ?? []), backup]);
   }
   for (const group of groups.values()) {
     if (keepsAll(retention)) for (const backup of group) marks.set(backup, 'keep');

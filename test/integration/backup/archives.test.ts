@@ -3,7 +3,7 @@
  *
  * @module-tag safety
  */
-import { chmod, mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
+import { chmod, mkdir, mkdtemp, readdir, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
@@ -134,7 +134,10 @@ test('backs up a running VM with an I/O thread through temporary copies and remo
   await admin.run('POST', qemu(410, '/status/start'));
   // Simulate a backup made while the clock was wrong. The new backup must still sort as the newer one.
   const archive = (time: string) => `vzdump-qemu-410-2040_01_01-${time}.vma.gz`;
-  await writeFile(join(node.dataDir, 'storage/dump', archive('00_00_00')), '');
+  await backUp({ vmid: 410, compress: 'gzip' });
+  const dump = join(node.dataDir, 'storage/dump');
+  const [earlier = ''] = (await readdir(dump)).filter((name) => /-410-.*\.gz$/.test(name));
+  await rename(join(dump, earlier), join(dump, archive('00_00_00')));
   await backUp({ vmid: 410, compress: 'gzip', 'prune-backups': 'keep-last=1' });
   expect((await readdir(join(node.dataDir, 'storage/images/410'))).length).toBe(1);
   const volid = `local:backup/${archive('00_00_01')}`;

@@ -305,6 +305,10 @@ export const qemuInternalFields = {
       Type.Object({
         'creation-qemu': text('QEMU version that it was created with.', { pattern: '\\d+(\\.\\d+)+' }),
         ctime: number('When it was created, in seconds since the epoch.', { minimum: 0 }),
+        uid: text('Permanent ID of the guest. Unlike a VMID, it is never reused.'),
+        rtime: number('When it got its uid in this cluster, in milliseconds since the epoch.', {
+          minimum: 0,
+        }),
       }),
     ),
   ),

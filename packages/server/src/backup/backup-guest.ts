@@ -59,7 +59,7 @@ export async function backupGuest(
       await services.storage.setAttributes(volid, { notes });
     }
     if (settings.protected) await services.storage.setAttributes(volid, { protected: true });
-    const filter = { type, vmid };
+    const filter = { type, vmid, sameGuestAs: volid };
     if (settings.remove && !keepsAll(settings.retention))
       await pruneBackups(services.storage, settings.storage, settings.retention, filter, log);
   } catch (error) {

@@ -132,8 +132,10 @@ async function copyFrom(
   const retention = retentionOf(storages, to, undefined);
   if (!keepsAll(retention) && problems.length === 0) {
     // Other guests on the target may belong to jobs with a longer retention, so only the copied guests are pruned.
-    for (const { name, vmid } of new Map(missing.map((backup) => [guestOf(backup), backup])).values())
-      await pruneBackups(storages, to, retention, { type: guestTypeOf(name), vmid }, task);
+    for (const { name, vmid } of new Map(missing.map((backup) => [guestOf(backup), backup])).values()) {
+      const sameGuestAs = formatVolumeId(to, `backup/${name}`);
+      await pruneBackups(storages, to, retention, { type: guestTypeOf(name), vmid, sameGuestAs }, task);
+    }
     await collectStorageGarbage(storages, to, task);
   }
   if (problems.length === 0) return;

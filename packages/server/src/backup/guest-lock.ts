@@ -6,6 +6,7 @@
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { assertGuestUnlocked, updateGuestConfigFile, withoutConfigLock } from '../guests/core/guest-store.ts';
+import { withUid } from '../guests/core/identity.ts';
 import type { LockedGuest } from '../guests/guest.ts';
 import { loadLocalGuest, withLockedGuest } from '../guests/guest.ts';
 import type { TaskContext } from '../tasks/task.ts';
@@ -33,7 +34,8 @@ export async function whileLocked<T>(
     task.undo(unlockUndo, { vmid });
     await updateGuestConfigFile(services, vmid, task.user, (present) => {
       assertGuestUnlocked(present.properties, type);
-      return { ...present, properties: { ...present.properties, lock: 'backup' } };
+      // A guest from an earlier release gets its uid here, in time for the backup to contain it.
+      return { ...present, properties: { ...withUid(services.store, present.properties), lock: 'backup' } };
     });
     try {
       return await work(guest);

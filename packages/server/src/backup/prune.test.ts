@@ -5,8 +5,9 @@
  */
 import { parseVolumeName } from '@ryokan/api/schema/volume-id.ts';
 import { expect, test } from 'vitest';
+import { identityOf } from '../guests/core/identity.ts';
 import type { StorageManager } from '../storage/manager.ts';
-import { markedBackups } from './prune.ts';
+import { markedBackups, type PruneFilter } from './prune.ts';
 
 test('lists renamed archives for their guest, but neither removes nor counts them', async () => {
   const names = [
@@ -19,4 +20,53 @@ test('lists renamed archives for their guest, but neither removes nor counts the
   const storages = { list } as unknown as StorageManager;
   const marked = await markedBackups(storages, 'local', { 'keep-last': 1 }, { vmid: 101 });
   expect(marked.map(({ mark }) => mark)).toEqual(['renamed', 'renamed', 'keep', 'renamed']);
+});
+
+/** Returns the marks for keep-last=1 of backups with these configs, oldest first. An error is a read error. */
+async function marksOf(configs: readonly (string | Error)[], filter: PruneFilter = {}): Promise<string[]> {
+  const names = configs.map((_, index) => nameOf(index));
+  const open = async (name: string) => {
+    const config = configs[names.indexOf(name)] ?? '';
+    if (config instanceof Error) throw config;
+    return { name, blob: async () => Buffer.from(config), close() {} };
+  };
+  const storages = {
+    list: async () =>
+      names.map((name) => ({ ...parseVolumeName(`backup/${name}`), volid: `store:backup/${name}` })),
+    driver: async () => ({ datastore: { open } }),
+  } as unknown as StorageManager;
+  return (await markedBackups(storages, 'store', { 'keep-last': 1 }, filter))
+    .map(({ mark }) => mark)
+    .reverse();
+}
+
+const nameOf = (index: number) => `ct/100/2026-01-0${index + 1}T00:00:00Z`;
+const after = (index: number) => ({ sameGuestAs: `store:backup/${nameOf(index)}` });
+const [first, second] = [
+  'hostname: web\nmeta: ctime=1,uid=aaa\n',
+  'hostname: web\nmeta: ctime=2,later=1,uid=bbb\n',
+];
+
+test('a new backup does not prune those of the previous guest with its VMID', async () => {
+  expect(await marksOf([first, first, second, second], after(3))).toEqual(['keep', 'keep', 'remove', 'keep']);
+  const legacy = 'hostname: web\n';
+  expect(await marksOf([legacy, legacy, second], after(2))).toEqual(['keep', 'keep', 'keep']);
+});
+
+test('pruning a storage keeps the newest backup of each guest, and pruning a guest covers only that one', async () => {
+  const configs = [first, first, second, second];
+  expect(await marksOf(configs)).toEqual(['remove', 'keep', 'remove', 'keep']);
+  const guest = identityOf({ meta: 'uid=bbb' });
+  expect(await marksOf(configs, { guest })).toEqual(['keep', 'keep', 'remove', 'keep']);
+});
+
+test('prunes the backups from before a guest had a uid, unless they differ from it', async () => {
+  const configs = ['hostname: mail\n', 'hostname: web\n', 'hostname: web\nmeta: uid=aaa\n'];
+  expect(await marksOf(configs, after(2))).toEqual(['keep', 'remove', 'keep']);
+});
+
+test('keeps unreadable backups, and all older ones if the new backup is unreadable', async () => {
+  const error = new Error('EIO');
+  expect(await marksOf([error, first, first], after(2))).toEqual(['keep', 'remove', 'keep']);
+  expect(await marksOf([first, first, error], after(2))).toEqual(['keep', 'keep', 'keep']);
 });

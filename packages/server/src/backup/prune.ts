@@ -3,22 +3,34 @@
 import { textOf } from '@ryokan/api/errors.ts';
 import { type Mark, markBackups, type Retention, type RetentionCandidate } from '@ryokan/api/retention.ts';
 import { isDeduplicated, isRenamedBackup, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
-import { msg } from '@ryokan/api/text.ts';
+import { type AnyText, msg } from '@ryokan/api/text.ts';
 import type { GuestType } from '../guests/core/guest-store.ts';
+import type { GuestIdentity } from '../guests/core/identity.ts';
 import type { StorageManager, Volume } from '../storage/manager.ts';
 import type { TaskContext } from '../tasks/task.ts';
+import { mapConcurrent } from '../util/map-concurrent.ts';
+import { ownerKey, readBackupIdentity } from './backup-identity.ts';
 import { guestTypeOf } from './restore/source.ts';
 
 export interface PruneFilter {
   readonly type?: GuestType | undefined;
   readonly vmid?: number | undefined;
+  /** Volume ID of a backup. Only the backups of the same guest are pruned, not those of others with its VMID. */
+  readonly sameGuestAs?: string | undefined;
+  /** Like `sameGuestAs`, but files that are not archives are pruned too, because they belong to no other guest. */
+  readonly guest?: GuestIdentity | undefined;
 }
 
 export interface MarkedBackup extends RetentionCandidate {
   readonly mark: Mark;
   /** Why the backup cannot be read. */
   readonly unreadable?: string | undefined;
+  /** Why the backup's guest could not be determined. Such a backup is kept. */
+  readonly problem?: AnyText;
 }
+
+/** Number of backups whose config is read at the same time. */
+const maxConcurrentReads = 4;
 
 /**
  * Returns the backups with their retention marks, newest first. A guest with an unreadable backup keeps all of
@@ -28,8 +40,10 @@ export async function markedBackups(
   storages: StorageManager,
   storage: string,
   retention: Retention,
-  { type, vmid }: PruneFilter = {},
+  filter: PruneFilter = {},
+  signal = new AbortController().signal,
 ): Promise<MarkedBackup[]> {
+  const { type, vmid } = filter;
   const all = (
     await storages.list(storage, { content: 'backup', ...(vmid === undefined ? {} : { vmid }) })
   ).map((volume) => ({ ...backupOf(volume), unreadable: volume.unreadable }));
@@ -40,9 +54,64 @@ export async function markedBackups(
   wanted.sort((a, b) => b.ctime - a.ctime);
   const marks = markBackups(wanted, retention);
   const uncertain = new Set(wanted.filter(({ unreadable }) => unreadable).map((backup) => backup.vmid));
-  return wanted.map((backup, index) => {
+  const marked = wanted.map((backup, index): MarkedBackup => {
     const mark = marks[index] ?? 'keep';
     return { ...backup, mark: mark === 'remove' && uncertain.has(backup.vmid) ? 'keep' : mark };
+  });
+  // Reading a config takes time, so backups are only attributed to guests where something would be removed.
+  const expiring = new Set(marked.filter(({ mark }) => mark === 'remove').map((backup) => backup.vmid));
+  const revised = new Map<string, MarkedBackup>();
+  for (const id of expiring) {
+    const group = marked.filter((backup) => backup.vmid === id && backup.mark !== 'renamed');
+    for (const backup of await markPerGuest(storages, group, retention, filter, signal))
+      revised.set(backup.volid, backup);
+  }
+  return marked.map((backup) => revised.get(backup.volid) ?? backup);
+}
+
+/** Applies the retention separately to each guest that has used the VMID of these backups. */
+async function markPerGuest(
+  storages: StorageManager,
+  backups: readonly MarkedBackup[],
+  retention: Retention,
+  { sameGuestAs, guest }: PruneFilter,
+  signal: AbortSignal,
+): Promise<MarkedBackup[]> {
+  const identities = new Map<string, GuestIdentity | undefined>();
+  const problems = new Map<string, AnyText>();
+  const toRead = backups.filter(({ volid, mark }) => mark !== 'protected' || volid === sameGuestAs);
+  await mapConcurrent(toRead.length, maxConcurrentReads, async (index) => {
+    const volid = toRead[index]?.volid ?? '';
+    try {
+      identities.set(volid, await readBackupIdentity(storages, volid, signal));
+    } catch (error) {
+      signal.throwIfAborted();
+      problems.set(volid, textOf(error));
+    }
+  });
+  const target = sameGuestAs === undefined ? guest : identities.get(sameGuestAs);
+  const known = [target, ...backups.map(({ volid }) => identities.get(volid))].flatMap(
+    (identity) => identity ?? [],
+  );
+  const isCovered = (identity: GuestIdentity | undefined) => {
+    if (!identity || !target) return sameGuestAs === undefined;
+    return ownerKey(identity, known) === ownerKey(target, known);
+  };
+  const covered = backups.flatMap((backup) => {
+    const identity = identities.get(backup.volid);
+    if (!identities.has(backup.volid) || !isCovered(identity)) return [];
+    return [{ ...backup, owner: identity && ownerKey(identity, known) }];
+  });
+  const marks = markBackups(covered, retention);
+  const expired = new Set(covered.filter((_, index) => marks[index] === 'remove').map(({ volid }) => volid));
+  return backups.map((backup) => {
+    if (backup.mark === 'protected') return backup;
+    const problem = problems.get(backup.volid);
+    return {
+      ...backup,
+      mark: expired.has(backup.volid) ? 'remove' : 'keep',
+      ...(problem === undefined ? {} : { problem }),
+    };
   });
 }
 
@@ -57,7 +126,15 @@ export async function pruneBackups(
   filter: PruneFilter,
   task: Pick<TaskContext, 'log' | 'warn' | 'signal'>,
 ): Promise<void> {
-  const marked = await markedBackups(storages, storage, retention, filter);
+  const marked = await markedBackups(storages, storage, retention, filter, task.signal);
+  for (const { volid, problem } of marked) {
+    if (problem === undefined) continue;
+    task.warn(
+      msg(
+        'backup.ownerUnknown',
+      )`backup '${volid}' is exempt from retention, because its configuration cannot be read: ${problem}`,
+    );
+  }
   for (const { volid, unreadable } of marked)
     if (unreadable)
       task.warn(

@@ -9,8 +9,9 @@ import type { Member, Members } from './members-document.ts';
  * Never remove or reuse a name.
  * - `news`: the node streams its resources and tasks to its peers, and presents its certificate when calling
  *   them.
+ * - `guest-uid`: the node accepts `uid` and `rtime` in the `meta` key of a guest config.
  */
-export const ownFeatures = ['news'] as const;
+export const ownFeatures = ['news', 'guest-uid'] as const;
 
 export type Feature = (typeof ownFeatures)[number];
 

@@ -13,6 +13,7 @@ import {
 import { parseSize } from '../../guests/core/config/disk-size.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { approveScript, scriptDigest } from '../../guests/core/hookscript.ts';
+import { withoutUid } from '../../guests/core/identity.ts';
 import { loadLocalGuest } from '../../guests/guest.ts';
 import { lxcDriver } from '../../guests/lxc/driver.ts';
 import { provisionContainer } from '../../guests/lxc/lifecycle/create.ts';
@@ -177,7 +178,7 @@ function newValues(
   task: TaskContext,
 ): Record<string, string> {
   const values: Record<string, string> = {};
-  for (const [key, text] of Object.entries(properties)) {
+  for (const [key, text] of Object.entries(unique ? withoutUid(properties) : properties)) {
     if (omittedKeyPattern.test(key)) continue;
     if (key === 'rootfs' || (lxcMountKeys as readonly string[]).includes(key)) {
       const value = parseVolume(key, text);

@@ -8,6 +8,7 @@ import { guestLock } from '../../guests/core/guest-lock.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { type GuestType, readGuest, writeGuest } from '../../guests/core/guest-store.ts';
 import { approveScript, scriptDigest } from '../../guests/core/hookscript.ts';
+import { withRestoredIdentity } from '../../guests/core/identity.ts';
 import { guestFirewall } from '../../network/firewall/documents.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { RateLimit } from '../../util/rate-limit.ts';
@@ -112,7 +113,8 @@ export async function commitRestore(
   const present = readGuest(store, strategy.driver.type, settings.node, vmid);
   const replacement = { before: present.file, restored: config, backedUp };
   const { kept, old } = await keepOldVolumes(services, strategy, vmid, replacement, keepReplacedDays, task);
-  await writeGuest(store, present, kept, task.user);
+  const properties = withRestoredIdentity(store, present.file.properties, kept.properties);
+  await writeGuest(store, present, { ...kept, properties }, task.user);
   if (firewall !== undefined)
     await store.commit([], [{ path: guestFirewall(vmid), text: firewall }], { author: task.user });
   // The guest is complete. A failure while removing the old volumes must not roll it back.

@@ -8,6 +8,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { type ConfigProperties, newConfigFile } from '../../guests/core/config/config-file.ts';
 import { formatSize } from '../../guests/core/config/disk-size.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { withoutUid } from '../../guests/core/identity.ts';
 import { createCloudInitDrive } from '../../guests/qemu/cloud-init/drive.ts';
 import {
   formatDrive,
@@ -212,7 +213,7 @@ async function configValues(
   if (values.vmgenid !== undefined) values.vmgenid = randomUUID();
   if (unique && values.smbios1 !== undefined)
     values.smbios1 = values.smbios1.replace(/uuid=[^,]*/, `uuid=${randomUUID()}`);
-  return { ...values, ...changes };
+  return { ...(unique ? withoutUid(values) : values), ...changes };
 }
 
 /**

@@ -7,6 +7,7 @@ import { type GuestConfigFile, newConfigFile } from '../../guests/core/config/co
 import { replaceVolume } from '../../guests/core/copy/volume-switch.ts';
 import type { GuestDriver } from '../../guests/core/driver.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { withoutUid } from '../../guests/core/identity.ts';
 import type { EgressPolicy } from '../../host/net/egress-policy.ts';
 import { sendFormats, sendVolume } from '../../storage/streams/volume-streams.ts';
 import type { TaskContext } from '../../tasks/task.ts';
@@ -56,9 +57,12 @@ export function volumesOf(
   });
 }
 
-/** Returns the config without its lock and snapshots, and with all CD-ROM drives emptied. */
+/**
+ * Returns the config without its lock and snapshots, and with all CD-ROM drives emptied. The uid is left out too,
+ * because the target cluster may run a release that rejects it.
+ */
 export function withoutDiscs(driver: GuestDriver, file: GuestConfigFile): GuestConfigFile {
-  const own = Object.entries(file.properties).flatMap(([key, text]) => {
+  const own = Object.entries(withoutUid(file.properties)).flatMap(([key, text]) => {
     if (['lock', 'parent', 'vmstate'].includes(key)) return [];
     const isDisc = driver.config.isVolumeKey(key) && text.includes('media=cdrom');
     return [[key, isDisc ? 'none,media=cdrom' : text] as const];

@@ -22,7 +22,7 @@ import { assertTesseractInstalled } from '../../../backup/boot-test/screen-text.
 import { assertBackupsCopyable, copyBackups, fetchBackups } from '../../../backup/copy-backups.ts';
 import { vmidsIn } from '../../../backup/job-selection.ts';
 import { backupSettings, defaultOptions, retentionOf } from '../../../backup/options.ts';
-import { markedBackups, pruneBackups } from '../../../backup/prune.ts';
+import { markedBackups, type PruneFilter, pruneBackups } from '../../../backup/prune.ts';
 import { restoreConfig } from '../../../backup/restore/restore-config.ts';
 import {
   guestTypeOf,
@@ -35,6 +35,7 @@ import { strategyFor } from '../../../backup/strategies.ts';
 import { assertBackupIntact } from '../../../backup/verify.ts';
 import { isInDryRun, skipInDryRun } from '../../../config-store/dry-run.ts';
 import { approveScript } from '../../../guests/core/hookscript.ts';
+import { currentIdentity } from '../../../guests/core/identity.ts';
 import { loadLocalGuest, withLockedGuest } from '../../../guests/guest.ts';
 import type { Services } from '../../../node/services.ts';
 import { mayStopTask } from '../../../status/task-access.ts';
@@ -176,10 +177,16 @@ export function backupHandlers(table: HandlerTable, services: Services): void {
   pruneHandlers(table, services);
 }
 
-function pruneHandlers(table: HandlerTable, { storage }: Services): void {
+function pruneHandlers(table: HandlerTable, { storage, store }: Services): void {
+  // A VMID refers to the guest that has it now. If it is free, it covers each of its earlier guests separately.
+  const filterOf = (type: PruneFilter['type'], vmid: number | undefined): PruneFilter => ({
+    type,
+    vmid,
+    guest: vmid === undefined ? undefined : currentIdentity(store, vmid),
+  });
   table.on(prunePreview, async ({ storage: name, type, vmid, ...params }, call) => {
     const retention = retentionOf(storage, name, params['prune-backups']);
-    const marked = await markedBackups(storage, name, retention, { type, vmid });
+    const marked = await markedBackups(storage, name, retention, filterOf(type, vmid), call.signal);
     const visible = marked.filter(({ vmid: owner }) =>
       mayReadVolume(call, {
         storage: name,
@@ -202,12 +209,12 @@ function pruneHandlers(table: HandlerTable, { storage }: Services): void {
     },
     async plan({ storage: name, type, vmid, ...params }) {
       const retention = retentionOf(storage, name, params['prune-backups']);
-      for (const { volid, mark } of await markedBackups(storage, name, retention, { type, vmid }))
+      for (const { volid, mark } of await markedBackups(storage, name, retention, filterOf(type, vmid)))
         if (mark === 'remove') skipInDryRun(`removes '${volid}'`);
     },
     async run({ storage: name, type, vmid, ...params }, task) {
       const retention = retentionOf(storage, name, params['prune-backups']);
-      await pruneBackups(storage, name, retention, { type, vmid }, task);
+      await pruneBackups(storage, name, retention, filterOf(type, vmid), task);
       await collectStorageGarbage(storage, name, task);
     },
   });

@@ -15,6 +15,7 @@ import type { GuestDisk, GuestDriver, VolumeOperations } from '../driver.ts';
 import { guestLock } from '../guest-lock.ts';
 import type { GuestServices } from '../guest-services.ts';
 import { assertGuestUnlocked, readGuest, writeGuest } from '../guest-store.ts';
+import { withNewIdentity } from '../identity.ts';
 import type { LimitFor } from './bandwidth.ts';
 import { isBaseVolume } from './base-volume.ts';
 import {
@@ -69,7 +70,12 @@ export async function cloneGuest(
     const properties = await driver.cloning.finish(services, request, plan, volumes, task);
     const claimed = readGuest(services.store, driver.type, services.settings.node, newid);
     await copyFirewall(services, vmid, newid, task.user);
-    await writeGuest(services.store, claimed, newConfigFile(properties), task.user);
+    await writeGuest(
+      services.store,
+      claimed,
+      newConfigFile(withNewIdentity(services.store, properties)),
+      task.user,
+    );
   });
 }
 

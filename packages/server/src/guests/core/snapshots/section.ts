@@ -7,6 +7,7 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ConfigProperties, GuestConfigFile } from '../config/config-file.ts';
+import { withUidOf } from '../identity.ts';
 
 /**
  * Config keys that are not copied into a snapshot: the state of operations in progress, and unused volumes.
@@ -116,7 +117,7 @@ export function withoutSnapshot(file: GuestConfigFile, name: string): GuestConfi
 }
 
 /**
- * Returns the config as it was in the snapshot, with the current description and no pending changes. The
+ * Returns the config as it was in the snapshot, with the current description and uid and no pending changes. The
  * caller must preserve any volumes that were added after the snapshot.
  */
 export function rolledBack(file: GuestConfigFile, name: string, vmgenid: string): GuestConfigFile {
@@ -130,7 +131,11 @@ export function rolledBack(file: GuestConfigFile, name: string, vmgenid: string)
   // A new generation ID tells the guest that it was rolled back, so that it does not reuse random numbers or
   // IDs.
   if (properties.vmgenid !== undefined && properties.vmgenid !== '0') properties.vmgenid = vmgenid;
-  return { ...file, properties, pending: { properties: {}, delete: {} } };
+  return {
+    ...file,
+    properties: withUidOf(file.properties, properties),
+    pending: { properties: {}, delete: {} },
+  };
 }
 
 export interface SnapshotRow {

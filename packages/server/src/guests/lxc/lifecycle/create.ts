@@ -14,6 +14,7 @@ import { newConfigFile } from '../../core/config/config-file.ts';
 import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
 import { readGuest, writeGuest } from '../../core/guest-store.ts';
 import { approveScript } from '../../core/hookscript.ts';
+import { withNewIdentity } from '../../core/identity.ts';
 import { requireLxcConfig } from '../config.ts';
 import { volumeOf } from '../config-change.ts';
 import { idRanges } from '../ids.ts';
@@ -57,7 +58,7 @@ export async function createContainer(
 ): Promise<void> {
   const values = await provisionContainer(services, vmid, options, context);
   const claimed = readGuest(services.store, 'lxc', services.settings.node, vmid);
-  await writeGuest(services.store, claimed, newConfigFile(values), 'create');
+  await writeGuest(services.store, claimed, newConfigFile(withNewIdentity(services.store, values)), 'create');
 }
 
 /** Creates and populates the container's volumes. Returns the config values to store. */

@@ -17,6 +17,7 @@ import { generateUniqueMac } from '../../core/config/mac-address.ts';
 import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
 import { readGuest, writeGuest } from '../../core/guest-store.ts';
 import { approveScript } from '../../core/hookscript.ts';
+import { withNewIdentity } from '../../core/identity.ts';
 import { newestHardware } from '../command-line/hardware-version.ts';
 import { pinMachine } from '../command-line/machine-pin.ts';
 import { assertDistinctVolumes, planVolumes, prepareDrive } from '../disks.ts';
@@ -46,7 +47,7 @@ export async function createVm(
   }
   values.boot ??= defaultBoot(values);
   const claimed = readGuest(services.store, 'qemu', services.settings.node, vmid);
-  await writeGuest(services.store, claimed, newConfigFile(values), 'create');
+  await writeGuest(services.store, claimed, newConfigFile(withNewIdentity(services.store, values)), 'create');
 }
 
 /** Dry-run counterpart of `createVm`. Reports the planned writes and actions, omitting generated values. */

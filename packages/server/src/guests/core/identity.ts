@@ -1,0 +1,99 @@
+/**
+ * The permanent identity of a guest: `uid` in the `meta` key of its config. Backups contain the config, so they can be
+ * attributed to their guest after its VMID has been reused.
+ */
+import { randomInt } from 'node:crypto';
+import { everyNodeHas } from '../../cluster/features.ts';
+import { readMembers } from '../../cluster/members-document.ts';
+import type { ConfigStore } from '../../config-store/store.ts';
+import type { ConfigProperties } from './config/config-file.ts';
+import { guestOwner, salvageGuest, usedVmids } from './guest-store.ts';
+
+export interface GuestIdentity {
+  readonly uid: string | undefined;
+  /** Config values that rarely change and differ between guests. They attribute the backups that have no uid. */
+  readonly fingerprint: string;
+}
+
+/** Reads one member of a property string. Unlike the schema, this tolerates members from later versions. */
+const memberOf = (text: string | undefined, name: string): string | undefined =>
+  text
+    ?.split(',')
+    .find((member) => member.startsWith(`${name}=`))
+    ?.slice(name.length + 1);
+
+const uidOf = ({ meta }: ConfigProperties): string | undefined => memberOf(meta, 'uid');
+
+export function identityOf(properties: ConfigProperties): GuestIdentity {
+  const { meta, smbios1, net0, hostname, name } = properties;
+  const distinctive = memberOf(smbios1, 'uuid') ?? memberOf(net0, 'hwaddr') ?? hostname ?? name;
+  return { uid: uidOf(properties), fingerprint: JSON.stringify([memberOf(meta, 'ctime'), distinctive]) };
+}
+
+/** Sets members of `meta`, or removes those that are undefined. */
+function withMeta(
+  { meta, ...properties }: ConfigProperties,
+  changes: Readonly<Record<string, string | undefined>>,
+): ConfigProperties {
+  const kept = (meta?.split(',') ?? []).filter(
+    (member) => !Object.hasOwn(changes, member.split('=')[0] ?? ''),
+  );
+  const added = Object.entries(changes).flatMap(([name, value]) =>
+    value === undefined ? [] : [`${name}=${value}`],
+  );
+  const members = [...kept, ...added];
+  return members.length === 0 ? properties : { ...properties, meta: members.join(',') };
+}
+
+export const withoutUid = (properties: ConfigProperties): ConfigProperties =>
+  withMeta(properties, { rtime: undefined, uid: undefined });
+
+/** Returns a config that replaces `current`, such as that of a snapshot, with the uid of `current`. */
+export const withUidOf = (current: ConfigProperties, properties: ConfigProperties): ConfigProperties =>
+  withMeta(properties, { rtime: memberOf(current.meta, 'rtime'), uid: uidOf(current) });
+
+/** Nodes without the feature refuse to start a VM whose `meta` has a uid. */
+function supportsUids(store: ConfigStore): boolean {
+  const members = readMembers(store);
+  return members === undefined || everyNodeHas(members, 'guest-uid');
+}
+
+const base32 = 'abcdefghijklmnopqrstuvwxyz234567';
+
+const randomUid = (): string => Array.from({ length: 20 }, () => base32[randomInt(base32.length)]).join('');
+
+const assignUid = (store: ConfigStore, properties: ConfigProperties, uid = randomUid()): ConfigProperties =>
+  supportsUids(store) ? withMeta(properties, { rtime: String(Date.now()), uid }) : withoutUid(properties);
+
+/** Returns the config for a new guest or a clone. Its creation time keeps it from matching an older fingerprint. */
+export function withNewIdentity(store: ConfigStore, properties: ConfigProperties): ConfigProperties {
+  if (!supportsUids(store)) return withoutUid(properties);
+  return assignUid(store, withMeta(properties, { ctime: String(Math.floor(Date.now() / 1000)) }));
+}
+
+/** Adds a uid to the config of an existing guest that has none. Its fingerprint stays the same. */
+export const withUid = (store: ConfigStore, properties: ConfigProperties): ConfigProperties =>
+  uidOf(properties) === undefined ? assignUid(store, properties) : properties;
+
+/**
+ * Returns the config of a restored guest. A guest that is replaced keeps its uid. Otherwise the backup's uid is used,
+ * unless another guest has it.
+ */
+export function withRestoredIdentity(
+  store: ConfigStore,
+  current: ConfigProperties,
+  restored: ConfigProperties,
+): ConfigProperties {
+  if (uidOf(current) !== undefined) return withUidOf(current, restored);
+  const uid = uidOf(restored);
+  return assignUid(store, restored, uid !== undefined && isUidFree(store, uid) ? uid : undefined);
+}
+
+const isUidFree = (store: ConfigStore, uid: string): boolean =>
+  [...usedVmids(store)].every((vmid) => currentIdentity(store, vmid)?.uid !== uid);
+
+/** Returns the identity of the guest that has this VMID on any node, or undefined if there is none. */
+export function currentIdentity(store: ConfigStore, vmid: number): GuestIdentity | undefined {
+  const owner = guestOwner(store, vmid);
+  return owner && identityOf(salvageGuest(store, owner.type, owner.node, vmid).file.properties);
+}
