@@ -5,7 +5,9 @@ import { messageOf, RyokanError, textOf } from '@ryokan/api/errors.ts';
 import type { BackupOptions } from '@ryokan/api/schema/backup-options.ts';
 import { isDeduplicated, isRenamedBackup, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg, withTexts } from '@ryokan/api/text.ts';
+import { currentIdentity } from '../../guests/core/identity.ts';
 import type { TaskContext } from '../../tasks/task.ts';
+import { readBackupIdentity } from '../backup-identity.ts';
 import { updateBackupState } from '../guest-state.ts';
 import { type GuestResult, hasFailed } from '../report.ts';
 import { withBackup } from '../restore/source.ts';
@@ -59,16 +61,17 @@ export async function testNewest(
   task: TaskContext,
 ): Promise<GuestResult[]> {
   const volumes = await services.storage.list(storage, { content: 'backup' });
-  const newest = guests.map(({ vmid }): GuestResult => {
-    const own = volumes
+  const newest: GuestResult[] = [];
+  for (const { vmid } of guests) {
+    const last = volumes
       .filter((volume) => volume.vmid === vmid && !isRenamedBackup(parseVolumeId(volume.volid).name))
-      .sort((a, b) => (a.ctime ?? 0) - (b.ctime ?? 0));
-    const last = own.at(-1);
+      .sort((a, b) => (a.ctime ?? 0) - (b.ctime ?? 0))
+      .at(-1);
     // A selected guest that has no backup counts as a failed test.
-    return last
-      ? { vmid, duration: 0, volid: last.volid, size: last.size }
-      : { vmid, duration: 0, test: 'no backup' };
-  });
+    if (!last || (await isOfOtherGuest(services, vmid, last.volid, task)))
+      newest.push({ vmid, duration: 0, test: 'no backup' });
+    else newest.push({ vmid, duration: 0, volid: last.volid, size: last.size });
+  }
   const which = requested === 'random' ? 'random' : 'all';
   const chosen =
     which === 'all' || newest.length === 0 ? newest : [newest[randomInt(newest.length)] as GuestResult];
@@ -88,6 +91,18 @@ export async function testNewest(
   ).length;
   task.log(msg('backup.tested')`INFO: ${count} backups tested`);
   return results;
+}
+
+/** Returns true if the backup is of an earlier guest with this VMID. An unreadable backup is left for the test to report. */
+async function isOfOtherGuest(
+  { storage, store }: BackupServices,
+  vmid: number,
+  volid: string,
+  task: TaskContext,
+): Promise<boolean> {
+  const saved = await readBackupIdentity(storage, volid, task.signal).catch(() => undefined);
+  const current = currentIdentity(store, vmid);
+  return saved?.uid !== undefined && current?.uid !== undefined && saved.uid !== current.uid;
 }
 
 export function assertTestsPassed(results: readonly GuestResult[]): void {
