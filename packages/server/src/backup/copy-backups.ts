@@ -18,8 +18,8 @@ import type { StreamAddress } from '../storage/streams/node-stream.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import { readableSize } from '../util/readable-size.ts';
 import { retentionOf } from './options.ts';
-import { pruneBackups } from './prune.ts';
 import { guestTypeOf } from './restore/source.ts';
+import { pruneBackups } from './retention/prune.ts';
 import { otherNodeOf, sendBackups } from './send-backups.ts';
 import { snapshotUndo } from './write-backup.ts';
 

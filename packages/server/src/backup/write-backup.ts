@@ -13,7 +13,7 @@ import { stagedFileUndo } from '../storage/uploads/undos.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import { readableSize } from '../util/readable-size.ts';
 import { CompressedFile, compressionSuffixes, storageFull } from './compress.ts';
-import { markedBackups } from './prune.ts';
+import { markedBackups } from './retention/prune.ts';
 import { backupStrategies } from './strategies.ts';
 import type { WriteRequest } from './strategy.ts';
 

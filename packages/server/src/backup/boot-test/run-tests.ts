@@ -7,10 +7,10 @@ import { isDeduplicated, isRenamedBackup, parseVolumeId } from '@ryokan/api/sche
 import { msg, withTexts } from '@ryokan/api/text.ts';
 import { currentIdentity } from '../../guests/core/identity.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import { readBackupIdentity } from '../backup-identity.ts';
 import { updateBackupState } from '../guest-state.ts';
 import { type GuestResult, hasFailed } from '../report.ts';
 import { withBackup } from '../restore/source.ts';
+import { readBackupIdentity } from '../retention/backup-identity.ts';
 import type { BackupGuest } from '../run.ts';
 import type { BackupServices } from '../services.ts';
 import { strategyFor } from '../strategies.ts';

@@ -22,7 +22,6 @@ import { assertTesseractInstalled } from '../../../backup/boot-test/screen-text.
 import { assertBackupsCopyable, copyBackups, fetchBackups } from '../../../backup/copy-backups.ts';
 import { vmidsIn } from '../../../backup/job-selection.ts';
 import { backupSettings, defaultOptions, retentionOf } from '../../../backup/options.ts';
-import { markedBackups, type PruneFilter, pruneBackups } from '../../../backup/prune.ts';
 import { restoreConfig } from '../../../backup/restore/restore-config.ts';
 import {
   guestTypeOf,
@@ -30,6 +29,7 @@ import {
   parseBackupVolume,
   withBackup,
 } from '../../../backup/restore/source.ts';
+import { markedBackups, type PruneFilter, pruneBackups } from '../../../backup/retention/prune.ts';
 import { guestsToBackUp, runBackup } from '../../../backup/run.ts';
 import { strategyFor } from '../../../backup/strategies.ts';
 import { assertBackupIntact } from '../../../backup/verify.ts';

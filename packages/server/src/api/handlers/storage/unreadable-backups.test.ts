@@ -6,7 +6,7 @@
 import { rm, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { pruneBackups } from '../../../backup/prune.ts';
+import { pruneBackups } from '../../../backup/retention/prune.ts';
 import { Testbed } from './storage-testbed.ts';
 
 let bed: Testbed;

@@ -4,13 +4,13 @@ import { textOf } from '@ryokan/api/errors.ts';
 import { type Mark, markBackups, type Retention, type RetentionCandidate } from '@ryokan/api/retention.ts';
 import { isDeduplicated, isRenamedBackup, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
-import type { GuestType } from '../guests/core/guest-store.ts';
-import type { GuestIdentity } from '../guests/core/identity.ts';
-import type { StorageManager, Volume } from '../storage/manager.ts';
-import type { TaskContext } from '../tasks/task.ts';
-import { mapConcurrent } from '../util/map-concurrent.ts';
+import type { GuestType } from '../../guests/core/guest-store.ts';
+import type { GuestIdentity } from '../../guests/core/identity.ts';
+import type { StorageManager, Volume } from '../../storage/manager.ts';
+import type { TaskContext } from '../../tasks/task.ts';
+import { mapConcurrent } from '../../util/map-concurrent.ts';
+import { guestTypeOf } from '../restore/source.ts';
 import { ownerKey, readBackupIdentity } from './backup-identity.ts';
-import { guestTypeOf } from './restore/source.ts';
 
 export interface PruneFilter {
   readonly type?: GuestType | undefined;

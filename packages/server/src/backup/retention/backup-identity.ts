@@ -1,10 +1,10 @@
 /** Determines which guest a backup belongs to. Its name only has the VMID, which several guests may have used. */
 import { open } from 'node:fs/promises';
-import { type GuestIdentity, identityOf } from '../guests/core/identity.ts';
-import { compressionOf } from '../host/archive-compression.ts';
-import type { StorageManager } from '../storage/manager.ts';
-import { noConfig, withBackup } from './restore/source.ts';
-import { strategyFor } from './strategies.ts';
+import { type GuestIdentity, identityOf } from '../../guests/core/identity.ts';
+import { compressionOf } from '../../host/archive-compression.ts';
+import type { StorageManager } from '../../storage/manager.ts';
+import { noConfig, withBackup } from '../restore/source.ts';
+import { strategyFor } from '../strategies.ts';
 
 /**
  * Reads the identity from the config in a backup. Returns undefined for a file that is not an archive, such as an

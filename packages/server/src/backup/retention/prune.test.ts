@@ -5,8 +5,8 @@
  */
 import { parseVolumeName } from '@ryokan/api/schema/volume-id.ts';
 import { expect, test } from 'vitest';
-import { identityOf } from '../guests/core/identity.ts';
-import type { StorageManager } from '../storage/manager.ts';
+import { identityOf } from '../../guests/core/identity.ts';
+import type { StorageManager } from '../../storage/manager.ts';
 import { markedBackups, type PruneFilter } from './prune.ts';
 
 test('lists renamed archives for their guest, but neither removes nor counts them', async () => {
