@@ -18,6 +18,7 @@ afterEach(() => bed.cleanup());
 async function backUp(vmid: number): Promise<string> {
   const { datastore } = await bed.services.storage.driver('local');
   const backup = await datastore?.begin({ type: 'ct', vmid, time: 1000 });
+  await backup?.addBlob('pct.conf', Buffer.from('hostname: web\n'));
   await backup?.finish();
   return `local:backup/${backup?.name}`;
 }
