@@ -113,8 +113,11 @@ export interface StoredBackup {
   chunk(digest: string, memory?: Buffer): Promise<Buffer>;
   /** Returns the possible digests of an all-zero chunk of `length` bytes. */
   zeros(length: number): readonly string[];
-  /** Records a corrupt or missing chunk and moves it away without deleting it, so that the next backup stores it again. */
-  quarantine?(digest: string): Promise<void>;
+  /**
+   * Records a corrupt or missing chunk and moves it away without deleting it, so that the next backup stores it
+   * again. Storage driver packages depend on this name.
+   */
+  condemn?(digest: string): Promise<void>;
   /** Records the result of a verification. */
   noteVerification?(state: 'ok' | 'failed', upid: string): Promise<void>;
   close(): void;

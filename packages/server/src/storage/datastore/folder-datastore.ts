@@ -259,7 +259,7 @@ class FolderBackup implements StoredBackup {
     return zeroChunkDigests(length, this.store.key);
   }
 
-  quarantine(digest: string): Promise<void> {
+  condemn(digest: string): Promise<void> {
     return this.store.quarantine(digest);
   }
 

@@ -48,7 +48,7 @@ export async function verifyBackup(
     if (!result) damagedFiles.push(filename);
   }
   // The quarantine comes first: it is what stops new backups from reusing the chunks.
-  for (const digest of damagedChunks) await backup.quarantine?.(digest);
+  for (const digest of damagedChunks) await backup.condemn?.(digest);
   await backup.noteVerification?.(damagedFiles.length === 0 ? 'ok' : 'failed', upid);
   return damagedFiles;
 }

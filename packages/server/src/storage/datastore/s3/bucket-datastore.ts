@@ -129,7 +129,7 @@ export class BucketDatastore implements Datastore {
         throw missingChunk(digest);
       },
       zeros: (length) => zeroChunkDigests(length, key),
-      quarantine: async (digest) => {
+      condemn: async (digest) => {
         const blob = await this.get(chunkKey(digest));
         // S3 cannot rename. The copy is outside `.chunks/`, where garbage collection would remove it.
         const copy = `${damagedFolder}/${digest}`;
