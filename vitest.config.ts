@@ -5,7 +5,8 @@ import { labGuestFolder, safetyTag, suites } from './scripts/test/suites.ts';
 /** One project for each suite in scripts/test/suites.ts. `./ryokan test` selects the projects and files. */
 export default defineConfig({
   test: {
-    // Integration tests mostly wait for emulated guests, and their timeouts allow for one other file at most.
+    // Integration tests mostly wait for emulated guests. Their timeouts assume that at most one other test
+    // file runs at the same time.
     maxWorkers: 2,
     sequence: { sequencer: LongestFirstSequencer },
     projects: suites.map(({ name, include, needsRoot, env }) => ({
@@ -18,7 +19,7 @@ export default defineConfig({
         pool: 'forks',
         ...(needsRoot
           ? { testTimeout: 300_000, hookTimeout: 300_000, setupFiles: ['scripts/test/set-log-folder.ts'] }
-          : // Loading the same modules for each file would double the time. Unit tests must not leave state behind.
+          : // Isolation would reload the same modules for each file and double the run time. Without isolation, unit tests must not leave state behind.
             { isolate: false }),
       },
     })),

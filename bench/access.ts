@@ -50,8 +50,8 @@ export async function access(context: BenchContext): Promise<Measured[]> {
 }
 
 /**
- * Returns a user.cfg with all kinds of ACL entries for one user: on single guests, through groups, on pools,
- * and entries that deny access.
+ * Returns a user.cfg that gives one user every kind of ACL entry: entries on single guests, entries through
+ * groups, entries on pools, and entries that deny access.
  */
 function userConfigText(): string {
   const lines = ['user:ann@pve:1:0:::::', 'group:ops:ann@pve:', 'group:dev:ann@pve:'];

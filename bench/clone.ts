@@ -160,8 +160,8 @@ done\n`,
 }
 
 /**
- * Shell-quotes an argument from the command line of guest 7300 and adapts it to the script's guest `$vmid`,
- * whose sockets and image are in `folder`.
+ * Takes an argument from the command line of guest 7300, rewrites it for the script's guest `$vmid` and
+ * shell-quotes it. That guest's sockets and image are in `folder`.
  */
 function quoted(word: string, node: TestNode, folder: string): string {
   const moved = word

@@ -186,8 +186,8 @@ async function loadIn(context: BrowserContext, url: string, shows: string | unde
 }
 
 /**
- * Returns a page script that checks for `text` once per animation frame. It uses nothing that the Content
- * Security Policy would have to allow.
+ * Returns a page script that checks for `text` once per animation frame. The script works without relaxing
+ * the Content Security Policy.
  */
 const watchForText = (text: string): string => `
   window.benchShown = new Promise((resolve) => {

@@ -26,9 +26,9 @@ const rounds = 5;
 const duration = 1000;
 const connectionCounts = [8, 1];
 /**
- * Minimum number of connections for the rate target to apply. A single connection waits for each response, so
- * it measures latency instead. That latency is about twice Fastify's, because a request passes through two
- * processes.
+ * The rate target applies only to runs with at least this many connections. A single connection waits for
+ * each response, so it measures latency instead. That latency is about twice Fastify's, because a request
+ * passes through two processes.
  */
 const minConnectionsForTarget = 8;
 /**

@@ -11,8 +11,9 @@ const memoryLimits: Readonly<Record<number, number>> = { 0: 200, 1000: 260 };
 
 const runningGuests = 10;
 /**
- * Time to wait before measuring CPU usage, in seconds. It lets the firmware finish and a new worker replace
- * those that ran the start tasks, which takes about 0.4 s of CPU time about 7 s after the last task.
+ * Time to wait before measuring CPU usage, in seconds. The wait lets the firmware finish. It also covers the
+ * start of a new worker, which replaces the workers that ran the start tasks. That happens about 7 s after
+ * the last task and takes about 0.4 s of CPU time.
  */
 const settleSeconds = 15;
 const cpuSampleSeconds = 20;

@@ -234,8 +234,8 @@ async function migrateManually(
     target.close();
     await killQemu(child);
     const cleanupStartedAt = performance.now();
-    // Include the time to remove the source disk. Remove the copy instead, which has the same size and is no
-    // longer needed.
+    // The measured time must include removing the source disk. The copy is removed in its place, because the
+    // copy has the same size and is no longer needed.
     rmSync(copy, { force: true });
     return moved + performance.now() - cleanupStartedAt;
   } finally {

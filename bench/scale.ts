@@ -91,8 +91,8 @@ const isComplete = (rows: readonly Row[]): boolean =>
   rows.filter(({ type, status }) => type === 'node' && status === 'online').length === count;
 
 /**
- * Samples the age of the oldest node row, in seconds. All nodes run on this machine, so a row's age is the
- * difference between the machine's current uptime and the uptime in the row.
+ * Samples the age of the oldest node row, in seconds. All nodes run on this machine and share its uptime. The
+ * age of a row is therefore the current uptime minus the uptime in the row.
  */
 async function oldestRows(sessions: readonly ApiSession[]): Promise<number[]> {
   const ages: number[] = [];

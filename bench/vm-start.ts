@@ -86,8 +86,8 @@ function figures(ours: readonly Started[], rawTimes: readonly number[]): Measure
       name: 'call to task seen in the list',
       unit: 'ms',
       ours: spread(listed),
-      // Always met, because `timedStart` fetches the task list right after the response and throws if the
-      // task is missing.
+      // This target is always met. `timedStart` fetches the task list right after the response and throws if
+      // the task is missing.
       target: { text: 'at once: first list after the answer', met: true },
     },
   ];

@@ -18,7 +18,7 @@ test.each(units)('%s runs a command of the built program', (unit) => {
   expect(commandTable.flat().map(({ name }) => name)).toContain(commands[0]);
 });
 
-test('the help names only commands of the tables and of the command line client', () => {
+test('the help text lists exactly the commands from the command tables and the CLI', () => {
   const named = [...helpText(allCommands).matchAll(/\.\/ryokan ([\w|-]+)/g)].flatMap(([, words = '']) =>
     words.split('|'),
   );
@@ -30,12 +30,12 @@ test('command names are unique across both tables', () => {
   expect(names).toEqual([...new Set(names)]);
 });
 
-test('the launcher reads an up-to-date copy of the tables', () => {
+test("the launcher's generated copy of the command tables is up to date", () => {
   const committed = readFileSync(inProject('scripts', 'commands.sh'), 'utf8');
   expect(committed, "run './ryokan generate'").toBe(launcherCommands());
 });
 
-test('the launcher prints the help of the tables', () => {
+test('the launcher prints the help text that is generated from the command tables', () => {
   expect(execFileSync(inProject('ryokan'), ['help'], { encoding: 'utf8' })).toBe(
     `${helpText(allCommands)}\n`,
   );

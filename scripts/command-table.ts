@@ -1,6 +1,6 @@
 /**
- * The development commands of `./ryokan`. After changing this table, including a help text, run
- * `./ryokan generate`, which updates the copy that the launcher reads.
+ * The development commands of `./ryokan`. Run `./ryokan generate` after any change to this table, even to a
+ * help text. That command updates the copy that the launcher reads.
  */
 import type { CommandTable } from '@ryokan/admin/command.ts';
 import { buildCommand } from './build/prepare.ts';

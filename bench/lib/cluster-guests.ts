@@ -14,8 +14,8 @@ const batchSize = 30;
 
 export interface ClusterGuests {
   /**
-   * Data directory of the node whose config store is used for the writes, in the same way as by the node's
-   * own processes.
+   * Data directory of the node whose config store receives the writes. The store is accessed in the same way
+   * as the node's own processes access it.
    */
   readonly dataDir: string;
   readonly nodes: readonly string[];

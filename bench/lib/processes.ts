@@ -44,8 +44,8 @@ export function cpuSeconds(pids: readonly number[]): number {
 }
 
 /**
- * Polls the child processes of `parent` that have the given name. `stop` returns the highest peak memory
- * usage among them, in bytes.
+ * Polls the memory usage of the child processes of `parent` that are called `name`. `stop` returns the
+ * highest peak of any of these processes, in bytes.
  */
 export function trackPeakMemory(parent: number, name: string): { stop(): number } {
   let highest = 0;

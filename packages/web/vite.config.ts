@@ -50,8 +50,8 @@ function isNeededAtStartup(module: string, modules: Modules): boolean {
 }
 
 /**
- * Splits a group into a chunk needed at startup and a chunk shared by later pages, so that the first page
- * does not wait for the whole group.
+ * Splits a group of modules into two chunks, so that the first page does not wait for the whole group. One
+ * chunk is needed at startup, and the other is shared by later pages.
  */
 const splitChunkName = (group: string) => (id: string, modules: Modules) =>
   isNeededAtStartup(id, modules) ? group : `${group}-later`;

@@ -141,7 +141,10 @@ async function buildPart(
   writeFileSync(stamp, wanted);
 }
 
-/** Creates dist/ if it is missing. After `sudo ./ryokan up`, it belongs to root. */
+/**
+ * Creates dist/ if it is missing, and throws if it is not writable. After `sudo ./ryokan up`, dist/ belongs
+ * to root.
+ */
 function assertDistWritable(): void {
   const dist = inProject('dist');
   try {
@@ -180,7 +183,8 @@ export function filesBelow(path: string, options: { tests?: boolean } = {}): str
 const entry = (name: keyof typeof programs) => ({ in: inProject(programs[name]), out: name });
 
 async function buildAdmin(): Promise<void> {
-  // Marks the programs as ES modules in a copy of dist/, which has no package.json above it.
+  // Add a package.json that marks the programs as ES modules. An installed copy of dist/ has no package.json
+  // in a parent directory.
   replaceFile(inProject('dist', 'package.json'), '{ "type": "module" }\n');
   await bundle(adminPrograms.map(entry), inProject('dist'));
   for (const unit of filesBelow(inProject('packaging')).filter((path) => path.endsWith('.service')))
@@ -201,8 +205,8 @@ async function buildPrograms(): Promise<void> {
 }
 
 /**
- * Removes chunks of older builds after a day. A running node may still load chunks of the build that it
- * started from.
+ * Removes the chunks of older builds after a day. They are kept that long because a running node may still
+ * load chunks of the build that it was started from.
  */
 function removeOldChunks(dist: string, present: ReadonlySet<string>): void {
   for (const path of readdirSync(dist).map((name) => join(dist, name))) {

@@ -22,7 +22,8 @@ export function readPackageList(path: string, release: string = debianRelease())
 }
 
 /**
- * Returns the first alternative in an entry such as `a [12] | b` that is not restricted to another release.
+ * Picks a package from an entry such as `a [12] | b`. Returns the first alternative that applies to the given
+ * release.
  */
 export function packageFor(entry: string, release: string): string | undefined {
   const matching = entry
@@ -100,9 +101,9 @@ async function disableLxcBridge(): Promise<void> {
 }
 
 /**
- * Masks the systemd service that the etcd-server package would start, in the same way as systemctl. A node
- * runs etcd itself, and only when it is in a cluster. Machines that already had the package keep their
- * service.
+ * Masks the systemd service that the etcd-server package would start, in the same way as systemctl does. A
+ * node runs its own etcd process, and only while the node is in a cluster. If the package was already
+ * installed, its service is left alone.
  */
 async function maskEtcdService(): Promise<void> {
   await symlink('/dev/null', '/etc/systemd/system/etcd.service').catch((error: unknown) => {

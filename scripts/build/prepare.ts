@@ -8,7 +8,10 @@ import { ensurePackages, readPackageList } from './debian.ts';
 const ensureNodePackages = () =>
   ensurePackages(readPackageList(inProject('packaging', 'debian-packages.txt')));
 
-/** Without an installation, builds only the `ryokan` program. Uses no network if nothing is missing. */
+/**
+ * Builds only the `ryokan` program if `installation` is undefined. Does not use the network if nothing is
+ * missing.
+ */
 export async function prepareCheckout(installation: Installation | undefined): Promise<void> {
   if (installation === 'node') {
     const packages = ensureNodePackages();

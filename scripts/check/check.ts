@@ -115,8 +115,8 @@ function readAudit(text: string): AuditReport | undefined {
 }
 
 /**
- * Checks that every program the code runs belongs to a package that is installed with the product or its
- * tests.
+ * Checks that every program that the code runs is provided by a package that is installed with the product or
+ * its tests.
  */
 async function programPackages(): Promise<string | undefined> {
   const owners = readProgramPackages(readFileSync(inProject('packaging', 'programs.txt'), 'utf8'));
@@ -143,8 +143,8 @@ async function programPackages(): Promise<string | undefined> {
 }
 
 /**
- * Checks that each option of a mutating method is either tested with another user's resource or classified as
- * unable to refer to one.
+ * Checks that every option of a mutating method is classified. An option must either be tested with another
+ * user's resource, or be listed as unable to refer to such a resource.
  */
 async function checkOwnershipCoverage(): Promise<string | undefined> {
   const missing = unclassifiedOptions();

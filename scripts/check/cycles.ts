@@ -1,4 +1,7 @@
-/** Finds import cycles that exist at run time. In a cycle, a module can see another one uninitialized. */
+/**
+ * Finds import cycles that exist at run time. A module in a cycle can access another module before that
+ * module is initialized.
+ */
 import { loadTimeImportsOf, resolveImport, type SourceFile } from './imports.ts';
 
 /** Returns each cycle as a list of paths that starts and ends with the same file. */

@@ -1,6 +1,6 @@
 /**
- * Checks which files may import which, as described in docs/architecture.md. Type imports count too, because
- * a type from a higher module couples the two modules just as a function does.
+ * Checks the import rules described in docs/architecture.md. Type imports count too, because importing a type
+ * from a higher module couples the two modules just as importing a function does.
  */
 import { importsOf, isTestCode, resolveImport, type SourceFile } from './imports.ts';
 
@@ -25,7 +25,9 @@ const packageImports: Readonly<Record<string, readonly string[]>> = {
 /** Packages whose code also runs in browsers. */
 const browserPackages = new Set(['api', 'web']);
 
-/** The folders of packages/server/src. A module may import only the modules that follow it. */
+/**
+ * The folders of packages/server/src. A module may import only the modules that come after it in this list.
+ */
 export const serverModules: readonly string[] = [
   'bin',
   'daemon',
@@ -54,7 +56,10 @@ export const serverModules: readonly string[] = [
   'util',
 ];
 
-/** Code that parses untrusted input without privileges, and the only parts of the server it may import. */
+/**
+ * Unprivileged code that parses untrusted input. Each entry lists the only parts of the server that the code
+ * may import.
+ */
 const confined = [
   {
     files: ['gateway/', 'bin/gateway.ts'],
@@ -70,7 +75,10 @@ const confined = [
 
 const composition = ['guests/drivers.ts', 'daemon/', 'bin/'];
 
-/** Implementations behind an interface, and the only code that may import them directly. */
+/**
+ * Implementations that are hidden behind an interface. Each entry lists the only code that may import the
+ * implementation directly.
+ */
 const encapsulated = [
   {
     files: 'guests/qemu/',

@@ -18,7 +18,7 @@ const length = 20_000;
 /** Time limit for a single match. */
 const timeLimitMs = 100;
 
-/** Patterns that are slow on long input but never receive any, with the reason. */
+/** Patterns that are slow on long input but only ever receive short input. Each entry gives the reason. */
 const shortInputPatterns: Readonly<Record<string, string>> = {
   '\\{([^}]+)\\}': 'paths of method records and of configuration, written by us',
   '\\s*\\\\\\n\\s*': "the node's own /etc/network/interfaces, which only root writes",

@@ -28,10 +28,11 @@ export async function staleGenerated(): Promise<string | undefined> {
   return stale.length === 0 ? undefined : `not up to date: ${stale.join(', ')}; run './ryokan generate'`;
 }
 
-/** Returns the path and the wanted content of each generated file that differs from it. */
+/** Returns the path and expected content of each generated file that is out of date. */
 async function changedFiles(): Promise<Array<[string, string]>> {
   const folder = inProject('dist', 'scripts');
-  // Separate bundles, because the order of the API reference depends on the order in which modules load.
+  // Use a separate bundle for each entry point, because the order of the API reference depends on the order
+  // in which modules load.
   const entries = ['generate', 'launcher-commands'].map((name) => ({
     in: inProject('scripts', 'generate', `${name}.ts`),
     out: name,

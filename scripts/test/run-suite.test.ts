@@ -28,7 +28,7 @@ const fixtures: Readonly<Record<string, string>> = {
   hook: `
     beforeAll(() => { if (attempt === 1) throw new Error('no setup'); });
     test('after the hook', () => {});`,
-  // The tag is assembled here, so that it does not apply to this file.
+  // Build the tag from parts, so that vitest does not apply it to this test file.
   safety: `
     /** @module-${'tag'} ${safetyTag} */
     test('invariant', () => expect(attempt).toBe(2));`,

@@ -35,7 +35,7 @@ describe('suite table', () => {
     expect(Object.keys(select('release'))).toEqual(suites.map((suite) => suite.name));
   });
 
-  test('has a test on the host for every test file that runs in a lab guest', () => {
+  test('has a host-side test that launches each test file meant for a lab guest', () => {
     const { lab = [], integration = [] } = select('release');
     const sources = [...lab, ...integration].map((file) => readFileSync(inProject(file), 'utf8')).join('\n');
     for (const file of allFiles.filter((path) => path.startsWith(labGuestFolder)))
@@ -57,7 +57,7 @@ describe('suite table', () => {
     ).toEqual([]);
   });
 
-  test('crosses every area in the quick tier, within its time budget', () => {
+  test("covers every area in the quick tier without exceeding the tier's time budget", () => {
     for (const area of Object.keys(areas))
       expect(
         select(area).integration?.some((file) => file in quickFiles),
@@ -77,7 +77,7 @@ describe('selectTests', () => {
     expect(others).toEqual({});
   });
 
-  test('selects exactly the other integration tests for remaining', () => {
+  test("selects exactly the integration tests outside the quick tier for 'remaining'", () => {
     const { integration = [], ...others } = select('remaining');
     expect([...integration, ...Object.keys(quickFiles)].sort()).toEqual(
       select('integration').integration?.toSorted(),
@@ -85,7 +85,7 @@ describe('selectTests', () => {
     expect(others).toEqual({});
   });
 
-  test('selects both the area and the long suite for cluster', () => {
+  test("selects both the cluster integration tests and the long cluster suite for 'cluster'", () => {
     const { integration, cluster } = select('cluster');
     expect(integration).toContain('test/integration/cluster/fencing.test.ts');
     expect(cluster).toEqual(allFiles.filter((file) => file.startsWith('test/cluster/')));

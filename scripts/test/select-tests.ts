@@ -27,8 +27,8 @@ const tiers: Readonly<Record<'quick' | 'remaining' | 'release', Selector>> = {
 };
 
 /**
- * The first argument can be a tier, an area or a suite. The other arguments are parts of paths, and each must
- * match a file. Throws a `Problem` that lists the valid names otherwise.
+ * The first argument can be a tier, an area or a suite. The other arguments are path fragments, and each must
+ * match a file. If an argument matches nothing, throws a `Problem` that lists the valid names.
  */
 export function selectTests(
   args: readonly string[],
@@ -62,7 +62,7 @@ export function findTestFiles(): string[] {
   return ['packages', 'scripts', 'test'].flatMap(below);
 }
 
-/** An argument that follows an option without `=` is the value of that option. */
+/** If an option has no `=`, the next argument is taken as its value. */
 function splitArguments(args: readonly string[]): { words: string[]; options: string[] } {
   const isOption = (arg: string, index: number) =>
     arg.startsWith('-') || /^-[^=]*$/.test(args[index - 1] ?? '');

@@ -3,8 +3,8 @@ import { BaseSequencer, type TestSpecification } from 'vitest/node';
 import { quickFiles, slowFiles } from './suites.ts';
 
 /**
- * Starts the longest files first, so that a run does not end with one worker idle. Vitest does the same from
- * its cache of earlier runs, which a fresh clone does not have.
+ * Starts the longest files first, so that a run does not end with one worker idle. Vitest does the same based
+ * on its cache of earlier runs, but a fresh clone has no such cache.
  */
 export class LongestFirstSequencer extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {

@@ -16,7 +16,7 @@ export interface Suite {
 const overridable = (defaults: Record<string, string>): Record<string, string> =>
   Object.fromEntries(Object.entries(defaults).map(([name, value]) => [name, process.env[name] ?? value]));
 
-/** If several suites include a file, a path on the command line runs it in the first of them. */
+/** If a file belongs to several suites and is selected by its path, it runs in the first of those suites. */
 export const suites: readonly Suite[] = [
   {
     name: 'unit',
@@ -67,8 +67,9 @@ export const labGuestFolder = 'test/lab/inside/';
 
 /**
  * Vitest tag for tests of a safety invariant: no data loss, fencing, no guest on two nodes, permissions, no
- * lockout, and compatibility with old data. Add it as a module tag to the comment at the top of the file. Such
- * a file is never retried, because a rare failure is exactly what it exists to find.
+ * lockout, and compatibility with old data. Add the tag as a module tag to the comment at the top of the
+ * file. A tagged file is never retried, because a retry would hide the rare failures that these tests are
+ * meant to find.
  */
 export const safetyTag = 'safety';
 
@@ -90,8 +91,9 @@ export const areas: Readonly<Record<string, readonly string[]>> = {
 };
 
 /**
- * The quick tier: the integration tests that `./ryokan test` runs by default, with their approximate durations
- * in seconds on two cores without KVM. It crosses every area and favors tests against data loss.
+ * The quick tier, which is the set of integration tests that `./ryokan test` runs by default. The values are
+ * approximate durations in seconds on two cores without KVM. The tier covers every area and favors tests that
+ * guard against data loss.
  */
 export const quickFiles: Readonly<Record<string, number>> = {
   'test/browser/first-vm.test.ts': 23,
@@ -129,8 +131,9 @@ export const quickFiles: Readonly<Record<string, number>> = {
 };
 
 /**
- * Limit for the sum of `quickFiles`, in seconds. With two files at a time, this leaves enough of the promised
- * ten minutes for the build, the unit tests and building the test images.
+ * Limit for the sum of `quickFiles`, in seconds. The default test run must finish in ten minutes. With two
+ * files running at a time, this limit leaves enough time for the build, the unit tests and building the test
+ * images.
  */
 export const quickBudgetSeconds = 660;
 

@@ -28,7 +28,10 @@ export default class SummaryReporter implements Reporter {
     if (file) writeFileSync(file, JSON.stringify(results));
   }
 
-  /** Writes the errors and console output of a failed file and returns the folder. Deletes other logs. */
+  /**
+   * Writes the errors and console output of a failed file to its log folder and returns the folder. If the
+   * file passed, deletes the folder instead.
+   */
   #saveLog(module: TestModule): string | undefined {
     const folder = logFolderOf(module.relativeModuleId);
     if (!folder) return undefined;

@@ -50,7 +50,7 @@ describe('printTestSummary', () => {
     expect(output).toMatch(/x > y\n\n1 passed, 1 failed, 0 skipped\n$/);
   });
 
-  test('counts flaky tests above the last line without failing the run', () => {
+  test('prints the flaky count just above the totals line and does not fail the run', () => {
     expect(printTestSummary([result({ passed: ['a'], flaky: ['x > y'], logFolder: '/logs' })])).toBe(0);
     expect(output).toMatch(/x > y.*\/logs\n\n1 flaky\n1 passed, 0 failed, 0 skipped\n$/s);
   });

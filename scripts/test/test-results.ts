@@ -30,7 +30,8 @@ export interface FinalResult extends FileResult {
 /** Combines both tries of a file. `logFolder` of the result refers to the first try. */
 export function mergeRetry(first: FileResult, retry: FileResult): FinalResult {
   const wasSkipped = ({ skipped }: FileResult, test: string) => skipped.some(({ name }) => name === test);
-  // A failed `beforeAll` hook skips the tests, so they too pass only on the second try.
+  // A failed `beforeAll` hook skips the tests. Tests that were skipped on the first try and pass on the
+  // second therefore also count as flaky.
   const isFlaky = (name: string) => first.failed.includes(name) || wasSkipped(first, name);
   const failed = [...retry.failed, ...first.failed.filter((name) => wasSkipped(retry, name))];
   const flaky = retry.passed.filter(isFlaky);
@@ -39,7 +40,7 @@ export function mergeRetry(first: FileResult, retry: FileResult): FinalResult {
     passed: retry.passed.filter((name) => !isFlaky(name)),
     failed,
     skipped: retry.skipped.filter(({ name }) => !failed.includes(name)),
-    // If no test accounts for the first failure, an `afterAll` hook caused it.
+    // If no individual test failed on the first try, the failure came from an `afterAll` hook.
     flaky: failed.length + flaky.length === 0 ? first.failed : flaky,
   };
 }

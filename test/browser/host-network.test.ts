@@ -154,9 +154,9 @@ test('a firewall rule that locks the browser out is reverted, and the page repor
   const newUrl = url('203.0.113.10');
   await logInByForm(page, { url: newUrl, adminPassword: () => machine.adminPassword() });
   await page.goto(`${newUrl}/node/machine/firewall`);
-  // Simulate a provider NAT whose public address changes. The rule is submitted from one address and blocks
-  // another, so no check on the node can predict the lockout. The browser then moves to the blocked address
-  // and loses its old connections.
+  // Simulate a provider NAT whose public address changes. The browser submits the rule from one address, and
+  // the rule blocks a second address. No check on the node can therefore predict the lockout. The browser
+  // then moves to the blocked address and loses its old connections.
   await machine.outside.run('ip', 'address', 'add', '203.0.113.2/24', 'dev', 'out0');
   const move = async () => {
     const routeArgs = ['203.0.113.0/24', 'dev', 'out0', 'src', '203.0.113.2'];

@@ -242,7 +242,7 @@ describe.concurrent.each([0, 1] as const)('window %i', (window) => {
   const as = checkAllVariants ? allVariants : contrastingVariants[window];
 
   test(
-    'finds no problems on its share of the pages',
+    'finds no problems on the pages assigned to this window',
     async () => {
       const { page, context, problems } = await openPage(browser, { ...as[0], session });
       const faults: Record<string, readonly string[]> = {};

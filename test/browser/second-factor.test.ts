@@ -81,7 +81,7 @@ test('registers a security key and logs in with it after the password', async ()
   await waitForLogin();
 });
 
-test('adds an authenticator app with its secret and a code, and shows new recovery keys once', async () => {
+test('adds an authenticator app using its secret and a code, and shows new recovery keys only once', async () => {
   await page.goto(`${baseUrl}/account/factors`);
   await page.getByRole('button', { name: 'Add authenticator app' }).click();
   await dialog().getByRole('img', { name: 'QR code' }).waitFor();

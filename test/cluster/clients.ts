@@ -13,7 +13,10 @@ export interface Endpoint {
   readonly url: string;
 }
 
-/** Config documents used as registers. Each has a digest and a free-form `description`. */
+/**
+ * Config documents that the test uses as compare-and-set registers. Each has a digest and a free-form
+ * `description`.
+ */
 const registers = {
   options: { path: '/cluster/options', make: undefined },
   mapping: {

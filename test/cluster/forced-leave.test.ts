@@ -40,7 +40,7 @@ test('a forced leave keeps the replica, and the printed command recovers the gue
   await sleep(7000);
   await target.cli((/'(pvecm recover-guests .*)'/.exec(output)?.[1] ?? '').split(' '));
   await target.cli(['qm', 'start', '100']);
-  // A guard that still listed the VM would kill it within a second.
+  // If the VM were still on the guard's list, the guard would kill it within a second.
   await sleep(3000);
   expect(await target.cli(['qm', 'status', '100'])).toContain('running');
 }, 300_000);

@@ -97,8 +97,8 @@ test('migrates a VM, puts it under HA, and shows its recovery after a node failu
   // Both the current state and the requested state must be "Started".
   const isStarted = () => row.getByText('Started', { exact: true }).nth(1).waitFor({ timeout: 30_000 });
   await row.getByText('pve2').waitFor({ timeout: 30_000 });
-  // Until the guest is shown as started, its node may be running it without a guard, and the cluster could
-  // not prove that it has stopped there.
+  // Wait until the guest is shown as started. Before that, the guest may be running without a guard, and the
+  // cluster could not prove that it has stopped after a node failure.
   await isStarted();
   await screenshot(page, 'ha/2-protected');
 

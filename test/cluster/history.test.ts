@@ -51,7 +51,7 @@ test('reports no violations for a consistent history', () => {
   expect(check({ changes, reads, creations }, 'd', ['x'])).toEqual([]);
 });
 
-test('reports a lost acknowledged change together with the change that replaced it', () => {
+test('reports an acknowledged change that was lost, along with the change that overwrote it', () => {
   const changes = [change(0, '', 'a'), change(2, 'a', 'b'), change(4, 'a', 'c', { outcome: 'unknown' })];
   const found = violations(
     { changes, reads: [], creations: [] },

@@ -1,7 +1,7 @@
 /**
  * Jepsen-style consistency checker for the history recorded by cluster clients. Each change to a register is
- * a compare-and-set that writes a unique value, so the changes that took effect form a single chain from the
- * last value back to the first.
+ * a compare-and-set that writes a unique value. The changes that took effect therefore form a single chain
+ * from the last value back to the first.
  */
 
 /** A recorded call. All times are in milliseconds on the same clock. */
@@ -13,7 +13,7 @@ interface Call {
 
 export interface Change extends Call {
   readonly register: string;
-  /** The value that the client had read, and whose digest it sent. */
+  /** The value that the client had read. The client sent this value's digest with the change. */
   readonly from: string;
   readonly to: string;
   /**
@@ -103,8 +103,8 @@ function chainTo(changes: readonly Change[], last: string): Map<string, number> 
 }
 
 /**
- * Checks ordering. A node must never return a value older than one it has already acknowledged or returned,
- * and changes must take effect in real-time order.
+ * Checks ordering. Once a node has acknowledged or returned a value, it must never return an older value.
+ * Changes must also take effect in real-time order.
  */
 function outOfOrder(
   register: string,
@@ -120,8 +120,8 @@ function outOfOrder(
   ];
   const ended = [...calls].sort((a, b) => a.call.end - b.call.end);
   /**
-   * Newest value seen so far in each scope. Reads are scoped per node, because a read may lag behind other
-   * nodes.
+   * Newest value seen so far in each scope. Reads are scoped per node, because one node may lag behind the
+   * others.
    */
   const newest = new Map<string, (typeof calls)[number]>();
   const found: Violation[] = [];

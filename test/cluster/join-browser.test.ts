@@ -1,7 +1,7 @@
 /**
- * Forms a cluster in the browser. Root creates the cluster on one node and pastes the join information into
- * the other, which reports any problems before changing anything. Runs in English and Japanese and takes
- * screenshots.
+ * Forms a cluster in the browser. Root creates the cluster on one node and pastes the join information into a
+ * second node. The second node reports any problems before changing anything. Runs in English and Japanese
+ * and takes screenshots.
  */
 import { writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -17,7 +17,7 @@ import { projectRoot } from '../support/node/node.ts';
 const folder = join(tmpdir(), `ryb-${process.pid}`);
 const lab = (...words: string[]) =>
   run(join(projectRoot, 'ryokan'), ['lab', ...words, '--data', folder], { timeout: 300_000 });
-/** Root password of the lab machines only. They get their own shadow file for it. */
+/** Root password that is valid only on the lab machines, which get their own shadow file. */
 const password = 'root of the lab';
 const longTimeout = { timeout: 90_000 };
 

@@ -1,7 +1,7 @@
 /**
- * Cuts a node's power at various points while it joins or is promoted to a voter. The cluster must keep
- * working, and the node must become a full member once it is powered on again, at worst by repeating the join
- * command.
+ * Cuts a node's power at various points while the node joins or is promoted to a voter. The cluster must keep
+ * working. Once powered on again, the node must become a full member, even if the join command has to be
+ * repeated.
  */
 import { rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

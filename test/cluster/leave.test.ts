@@ -17,8 +17,8 @@ const lab = (...words: string[]) =>
   run(join(projectRoot, 'ryokan'), ['lab', ...words, '--data', folder], { timeout: 300_000 });
 const waitOptions = { timeout: 60_000, interval: 250 };
 /**
- * Maximum time for which writes may stall while the voters change, because the etcd members restart one at a
- * time.
+ * Maximum time for which writes may stall while the set of voters changes. Writes stall because the etcd
+ * members restart one at a time.
  */
 const maxPauseMs = 15_000;
 

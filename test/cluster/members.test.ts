@@ -118,7 +118,7 @@ test('tolerates the failure of either network when there are two', async () => {
   await waitForVoters();
 });
 
-test('rejects a removed node even on a member that was powered off during the removal', async () => {
+test('a removed node is rejected even by a member that was powered off during the removal', async () => {
   const copy = join(folder, 'stolen');
   cpSync(join(fourth.data, 'pki'), copy, { recursive: true });
   expect(await probeEtcd(copy, second)).toContain('let in');

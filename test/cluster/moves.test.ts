@@ -164,7 +164,7 @@ test('the migration precondition lists the guests affected by resource affinity 
   await node('pve1').cli(['ha-manager', 'rules', 'remove', 'pair']);
 });
 
-/** Extracts part of the certificate by which guest software identifies its TPM. */
+/** Extracts part of the TPM's certificate, which guest software uses to identify the TPM. */
 function tpmCertificate(state: Buffer): Buffer {
   const manufacturer = state.indexOf('Ryokan');
   expect(manufacturer).toBeGreaterThan(0);

@@ -22,8 +22,10 @@ const waitOptions = { timeout: 40_000, interval: 250 };
 afterAll(() => Promise.all([first, second, newcomer].map((node) => node.stop())));
 
 /**
- * Checks that each node reports the guests and the state of all nodes, accepts a change that reaches all
- * nodes, and can forward calls to the others.
+ * Checks that each node:
+ * - reports the guests and the state of all nodes
+ * - accepts a change, which then reaches all nodes
+ * - can forward calls to the other nodes
  */
 async function expectClusterHealthy(): Promise<void> {
   for (const node of nodes) {

@@ -76,8 +76,8 @@ test.each(['store', 'local'])(
     try {
       const send = 'dd if=/dev/zero of=/dev/sda bs=1M count=1 seek=8 conv=fsync; echo wr""itten\n';
       await waitForSerialOutput(console, /written/, { send, timeout: 120 });
-      // By now the backup needs to stop fleecing, which would block QEMU on the frozen storage. Check that
-      // the guest stays responsive.
+      // By now the backup has to stop fleecing. Doing so while the storage is frozen would block QEMU, so
+      // check that the guest stays responsive.
       for (let time = 0; time < 24; time += 3) {
         await sleep(3000);
         expect(await inGuest(console, 'echo alive')).toBe('alive');

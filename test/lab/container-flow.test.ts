@@ -82,8 +82,8 @@ const identity = 'hostname && cat /sys/class/net/eth0/address /etc/machine-id';
 const keyOf = async (vmid: number, key: string) => String((await lab.config(vmid))[key]);
 
 /**
- * Asserts the size of the root file system. A raw image reports its size in `df`. A subvolume is limited by a
- * quota, which is visible only when it is exceeded.
+ * Asserts the size of the root file system. For a raw image, `df` reports the size. A subvolume is limited by
+ * a quota, which the container notices only when it exceeds the quota.
  */
 async function expectRootfsSize(vmid: number, storage: string, gigabytes: number): Promise<void> {
   expect(await keyOf(vmid, 'rootfs')).toContain(`size=${gigabytes}G`);
@@ -158,8 +158,8 @@ async function runLifecycle(
   expect(other?.filter((text) => original?.includes(text))).toEqual([]);
   expect(await lab.inside(copy, 'cat /root/mine')).toBe('mine');
 
-  // Growing a mounted file system on an image needs a capability that the kernel may not grant to root on the
-  // node, so stop the container first.
+  // Stop the container before growing an image. Growing a mounted file system needs a capability that even
+  // root on the node may lack.
   if (request.storage !== 'pool') await client.stop(copy);
   await client.grow(copy);
   if (request.storage !== 'pool') await client.start(copy);

@@ -12,7 +12,7 @@ beforeAll(async () => {
 });
 afterAll(() => guest?.stop());
 
-test('a hung freeze times out after a minute, and the snapshot is taken unfrozen with a warning', async () => {
+test('a hung freeze times out after a minute, and the snapshot proceeds without freezing, with a warning', async () => {
   await guest.hang();
   const began = Date.now();
   const { log, exitstatus } = await guest.snapshot('late', 150);

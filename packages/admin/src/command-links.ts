@@ -19,8 +19,8 @@ const system: Folders = {
 };
 
 /**
- * Links the commands only for the node in the default data directory, because that is the node they use
- * without `--data`.
+ * Creates the links only if this node uses the default data directory. Without `--data`, the commands always
+ * talk to that node.
  */
 export function linkCommands(paths: DataPaths): void {
   const commands = checkoutCommandsFolder();

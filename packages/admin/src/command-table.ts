@@ -15,7 +15,7 @@ import { checkUp, up } from './commands/up.ts';
 import { checkWitness, witness } from './commands/witness.ts';
 import { checkLab, lab } from './lab/lab.ts';
 
-/** Also receives every command line that does not start with a name in the table. */
+/** This command also handles every command line that does not start with a command name from the table. */
 export const clientCommand: Command = {
   name: 'cli',
   help: [

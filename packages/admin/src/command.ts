@@ -1,12 +1,14 @@
-/** The shape of a command table, and the help text that is derived from one. */
+/** Types for command tables, and the help text that is generated from a table. */
 
 export interface HelpEntry {
-  /** The command line without the program name. A line break continues it on the next line. */
+  /**
+   * The command line without the program name. It may contain line breaks, which start a continuation line.
+   */
   readonly usage: string;
   readonly description: string;
 }
 
-/** The Debian packages and built files that a command runs. */
+/** Selects the set of Debian packages and build outputs that a command needs. */
 export type Installation = 'node' | 'witness';
 
 export interface Command {
@@ -19,23 +21,27 @@ export interface Command {
   // The remaining fields tell `./ryokan` how to prepare a checkout. The built program ignores them.
 
   /**
-   * The command sets up a bare machine with one of these architectures, so `./ryokan` checks the machine and
-   * may install Node.js.
+   * Set if the command can set up a fresh machine. Lists the supported architectures. `./ryokan` then checks
+   * the machine and may install Node.js.
    */
   readonly setsUp?: ReadonlyArray<'x86_64' | 'aarch64'>;
   /**
-   * The command acts on a node that is already running, so it uses the existing build even if the sources
-   * have changed. If there is no build, `./ryokan` builds the program or reports that no node is running.
+   * Set if the command acts on a node that is already running. Such a command uses the existing build even if
+   * the sources have changed. The value selects what `./ryokan` does if there is no build: build the program,
+   * or report that no node is running.
    */
   readonly ifNotBuilt?: 'build' | 'not-running';
   /**
-   * Returns the installation that the command needs, if any. Throws if the command would reject its arguments
-   * or the machine, so that the user does not have to wait for the installation to learn that.
+   * Returns the installation that the command needs, if any. Throws if the arguments are invalid or the
+   * machine is unsuitable, so that the user sees the error before the installation starts.
    */
   readonly preflight?: (args: string[]) => Promise<Installation | undefined> | Installation | undefined;
 }
 
-/** Commands in the order of the help text, which separates the groups with a blank line. */
+/**
+ * Groups of commands, in the order in which the help text lists them. The help text puts a blank line between
+ * groups.
+ */
 export type CommandTable = ReadonlyArray<readonly Command[]>;
 
 export const findCommand = (table: CommandTable, name: string): Command | undefined =>

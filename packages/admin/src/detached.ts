@@ -8,14 +8,14 @@ import { daemonFlags, mallocTrimEnv } from '@ryokan/server/host/process/heap-tun
 import { type Ready, readReady } from './node-settings.ts';
 import { note, Problem } from './terminal.ts';
 
-/** Interval at which a slow startup is reported while waiting continues. */
+/** Interval between progress messages while waiting for a slow startup. */
 const reportIntervalMs = 60_000;
 /** After this many reports, stop waiting and leave the daemon running. */
 const maxReports = 10;
 
 /**
- * Shell wrapper that waits for a line on stdin before it execs the daemon. This allows handing over the PID
- * file first.
+ * Shell wrapper that waits for a line on stdin before it execs the daemon. This lets the parent transfer the
+ * PID file before the daemon runs.
  */
 const gate = 'read -r go && exec "$@" </dev/null';
 

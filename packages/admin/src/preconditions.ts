@@ -16,8 +16,11 @@ import { Problem } from './terminal.ts';
 const minFreeBytes = 500 * 1024 * 1024;
 
 /**
- * Checks that the data directory belongs to Ryokan or is empty, that its socket paths are short enough, that
- * the system users can reach it, and that no node is running on it.
+ * Checks that:
+ * - the data directory is empty or belongs to Ryokan
+ * - the socket paths in it are short enough
+ * - the system users can access it
+ * - no node is running on it
  */
 export function checkDataFolder(paths: DataPaths): void {
   const tooLong = socketPathProblem(paths.root);
@@ -45,8 +48,9 @@ export function checkDataFolder(paths: DataPaths): void {
 }
 
 /**
- * Returns the entries of a directory unless it is already a data directory. The PID file is created first, so
- * its presence indicates a first start that is in progress or was killed.
+ * Returns the entries of the directory, or an empty list if it is already a Ryokan data directory. A
+ * directory with a PID file also counts as Ryokan's. That file is created first, so it marks a first start
+ * that is in progress or was killed.
  */
 function foreignFiles(paths: DataPaths): string[] {
   const ours = storedSettings(paths) !== undefined || existsSync(daemonPidFile(paths));
@@ -117,9 +121,9 @@ async function portHolder(port: number): Promise<string | undefined> {
 }
 
 /**
- * Checks that there is enough free space for a new node. An existing node always starts, using its reserved
- * space if the disk is full, because it is needed to delete data and shut down guests. Returns a warning if
- * such a node is low on space.
+ * Checks that there is enough free space for a new node. An existing node always starts, because the user
+ * needs it to delete data and shut down guests. If the disk is full, the node uses its reserved space.
+ * Returns a warning if an existing node is low on space.
  */
 export async function checkSpace(paths: DataPaths): Promise<string | undefined> {
   const mib = (bytes: number) => Math.floor(bytes / 1024 / 1024);

@@ -6,7 +6,10 @@ import { installedPath } from '@ryokan/server/host/install-layout.ts';
 
 export const isSystemdRunning = (): boolean => existsSync('/run/systemd/system');
 
-/** Writes the unit `name`, passing `options` to the command that its template names. Returns its path. */
+/**
+ * Writes the unit file `name` from its template and returns the file's path. `options` are passed to the
+ * command that the unit runs.
+ */
 export async function writeUnit(name: `${string}.service`, options: readonly string[]): Promise<string> {
   const template = readFileSync(installedPath(`systemd/${name}`), 'utf8');
   const path = join('/etc/systemd/system', name);

@@ -92,8 +92,8 @@ export function textOf(error: unknown): AnyText {
 }
 
 /**
- * Message IDs for a confirmation that was rejected because the connection predates the change or the change
- * has not taken effect yet.
+ * IDs of the errors for a confirmation that came too early: either the connection was opened before the
+ * change, or the change has not taken effect yet.
  */
 const prematureConfirmationIds: ReadonlySet<string | undefined> = new Set([
   'network.oldConnection',

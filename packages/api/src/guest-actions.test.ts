@@ -89,7 +89,7 @@ describe('action states', () => {
       for (const entry of guestActions(state)) expect(entry.reason === undefined).toBe(entry.allowed);
     }
   });
-  it('report the most permanent reason for a refusal', () => {
+  it('give the longest-lasting reason when an action is refused for several reasons', () => {
     expect(guestAction('remove', { status: 'running', protection: 1 }).reason?.key).toBe('protected');
     expect(guestAction('remove', { status: 'running' }).reason?.key).toBe('still-running');
     expect(guestAction('start', { status: 'running' }).reason?.key).toBe('already-running');

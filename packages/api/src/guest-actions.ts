@@ -127,8 +127,8 @@ export function guestActions(state: GuestState): ActionState[] {
 }
 
 /**
- * Returns whether an action is allowed, or the reason why not. If several reasons apply, the most permanent
- * one is reported.
+ * Returns whether an action is allowed, or the reason why not. If several reasons apply, returns the one that
+ * is likely to last longest, such as `protected` before `still-running`.
  */
 export function guestAction(action: GuestAction, state: GuestState): ActionState {
   const rule = actionRules[action];

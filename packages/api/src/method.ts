@@ -54,9 +54,10 @@ export type Permission =
    */
   | { readonly realmOf: string; readonly privs: readonly Privilege[] }
   /**
-   * Requires one of the privileges on /access/groups, or on `/access/groups/<group>` for a group of the user
-   * named by this parameter. If `groups` is set, the caller must also manage each group in the request's
-   * `groups` parameter. With `create`, the user has no groups yet, so only that parameter is checked.
+   * Requires one of the privileges on /access/groups, or on `/access/groups/<group>` for any group that the
+   * target user belongs to. `userGroup` names the parameter that holds the target user. If `groups` is set,
+   * the caller must also manage each group in the request's `groups` parameter. With `create`, the user has
+   * no groups yet, so only the `groups` parameter is checked.
    */
   | {
       readonly userGroup: string;
@@ -94,8 +95,8 @@ export interface Method<P extends TObject = TObject, R extends TSchema = TSchema
   readonly returns: R;
   readonly permission: Permission;
   /**
-   * Forwards the request to the node named by this parameter. If `check-node` is omitted, the node that
-   * received the request handles it.
+   * Forwards the request to the node named by this parameter. The `check-node` parameter is optional. If a
+   * request omits it, the node that received the request handles it.
    */
   readonly proxyTo?: 'node' | 'check-node';
   /**

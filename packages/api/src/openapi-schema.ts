@@ -58,8 +58,8 @@ function descriptionField(text: string | undefined): Json {
 }
 
 /**
- * Builds an object schema from parameters. Each numbered family (`net0`, `net1`, ...) becomes one pattern
- * property. If `open` is true, additional properties are allowed.
+ * Builds an object schema from parameters. Each group of numbered parameters (`net0`, `net1`, ...) becomes
+ * one pattern property. If `open` is true, additional properties are allowed.
  */
 export function objectSchema(
   properties: Record<string, TSchema>,
@@ -91,7 +91,10 @@ interface Family {
   readonly schema: TSchema;
 }
 
-/** Separates numbered families, which carry the `family` keyword, from ordinary properties. */
+/**
+ * Separates numbered parameters such as `net0` and `net1` from ordinary properties. Numbered parameters carry
+ * the `family` keyword.
+ */
 export function splitFamilies(properties: Record<string, TSchema>): {
   single: Record<string, TSchema>;
   families: Family[];
@@ -154,8 +157,8 @@ function propertyString(schema: TSchema, fields: TObject): Json {
 }
 
 /**
- * Deduplicates property strings that several operations use, such as disks and network devices, by moving
- * each into a component named after the parameter. Otherwise half of the document would be duplicates.
+ * Moves each property string that several operations use, such as a disk or network device, into a shared
+ * component named after the parameter. Otherwise half of the document would be duplicates.
  */
 export function deduplicatePropertyStrings(schemas: Json): void {
   const uses = new Map<string, { count: number; key: string; area: string }>();

@@ -84,7 +84,7 @@ test('requires a CSRF token with a ticket for writes, and no authentication for 
   expect(document.paths['/access/ticket']?.post?.security).toEqual([]);
 });
 
-test('collapses a numbered family of parameters into one pattern property', () => {
+test('describes numbered parameters such as net0 and net1 with one pattern property', () => {
   const create = document.components.schemas['qemu.create.parameters'] as {
     properties: Json;
     patternProperties: Record<string, Json>;

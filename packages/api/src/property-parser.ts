@@ -1,6 +1,7 @@
 /**
- * The parser behind schema/property-string.ts. It takes the field validator as an argument, because the two are
- * mutually recursive: a value can be a property string, and a property string consists of values.
+ * The parser behind schema/property-string.ts. The field validator is passed in as an argument, because
+ * parser and validator call each other: a value can be a property string, and a property string consists of
+ * values.
  */
 import type { Static, TObject, TSchema } from '@sinclair/typebox';
 import type { Checked } from './check-value.ts';

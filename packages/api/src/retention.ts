@@ -1,7 +1,7 @@
 /**
- * Decides which backups to keep, using the retention rules of Proxmox VE. The rules apply in a fixed order,
- * each to the backups that earlier rules have not kept. A period does not count against a rule if it has no
- * backup or if an earlier rule already covers it.
+ * Decides which backups to keep, using the retention rules of Proxmox VE. The rules apply in a fixed order.
+ * Each rule considers only the backups that earlier rules have not kept. A period, such as a day or week,
+ * does not use up a rule's count if the period has no backup or an earlier rule already covers it.
  */
 
 export type Mark = 'keep' | 'remove' | 'protected' | 'renamed';

@@ -10,7 +10,10 @@ export interface ServerEvent {
   readonly data: string;
 }
 
-/** A comment, which parsers ignore. Proxies and browsers drop connections that stay idle. */
+/**
+ * Keepalive that is sent because proxies and browsers drop idle connections. It is a comment, so parsers
+ * ignore it.
+ */
 export const keepAliveComment = ': alive\n\n';
 
 /** Formats an event with a JSON payload. JSON contains no line breaks, so one `data` field is enough. */
@@ -29,7 +32,10 @@ export class ServerEventParser {
   /** `maxEventLength` is in characters. Ryokan never sends events longer than the default. */
   constructor(private readonly maxEventLength = 256 * 1024 * 1024) {}
 
-  /** Returns the events that this chunk completes. Throws if an unfinished event exceeds the maximum length. */
+  /**
+   * Parses a chunk and returns the events that are now complete. Throws if an unfinished event exceeds the
+   * maximum length.
+   */
   push(chunk: Uint8Array): ServerEvent[] {
     const text = this.decoder.decode(chunk, { stream: true });
     if (text === '') return [];

@@ -79,7 +79,7 @@ describe('options', () => {
     expect(() => parse('qm create', '100', '--net', 'virtio')).toThrow(
       "option '--net' is ambiguous: --net0, --net1, --net2, --net3",
     );
-    // In a value position, an abbreviated option name is treated as the value.
+    // An abbreviated option name that follows another option is treated as that option's value.
     expect(parse('qm set', '100', '--description', '--mem').params.description).toBe('--mem');
   });
 

@@ -191,7 +191,7 @@ function lookUp(spec: CommandSpec, name: string): ResolvedOption | undefined {
   return spec.open && /^[a-z]/i.test(name) ? { name, def: { type: 'string' }, common: false } : undefined;
 }
 
-/** Returns all option names, with families such as `net[n]` expanded to `net0`, `net1` and so on. */
+/** Returns all option names. Numbered options such as `net[n]` are expanded to `net0`, `net1` and so on. */
 const optionNames = (params: Params): string[] =>
   Object.entries(params).flatMap(([key, { family }]) =>
     family === undefined ? [key] : Array.from({ length: family }, (_, i) => key.replace('[n]', String(i))),

@@ -237,7 +237,7 @@ describe('tasks', () => {
     expect(await running).toEqual({ code: 0, out: 'a\nb\n', err: '' });
   });
 
-  it('stops its own task on Ctrl-C but only detaches from a followed task', async () => {
+  it('on Ctrl-C, stops a task that the command started, but only detaches from a task that it watches', async () => {
     const upid = start();
     let interrupt = () => {};
     const onInterrupt = (handler: () => void) => {

@@ -57,7 +57,10 @@ async function candidates(system: System, group: string, given: readonly string[
   return commandWords(system, group, groups, words);
 }
 
-/** Extracts `--data DIR` from the words. `words` is undefined if the directory itself is being completed. */
+/**
+ * Extracts `--data DIR` from the command line. The returned `words` is undefined if DIR is the word being
+ * completed.
+ */
 function extractDataOption(given: readonly string[]): { words?: string[]; data?: string } {
   const words = [...given];
   const at = words.indexOf('--data');
@@ -198,8 +201,8 @@ function positionals(spec: CommandSpec, words: readonly string[]): string[] {
 }
 
 /**
- * Returns the options that are not on the command line yet. For a numbered family, returns only the first
- * unused index.
+ * Returns the options that are not on the command line yet. For numbered options such as `net[n]`, returns
+ * only the first unused index.
  */
 function optionNames(spec: CommandSpec, before: readonly string[], text: Describe): Candidate[] {
   const used = new Set(before.map((word) => word.split('=', 1)[0]));

@@ -10,7 +10,7 @@ describe('CLI manifest', () => {
   const { manifest, help } = testManifest();
   const create = manifest.methods.find((method) => method.command === 'qm create');
 
-  it('collapses a numbered family into one parameter with a count', () => {
+  it('stores numbered parameters such as net0 and net1 as one parameter with a count', () => {
     if (!create) throw new Error('qm create is missing');
     const params = paramsOf(manifest, create);
     expect(Object.keys(params)).toEqual([

@@ -13,7 +13,7 @@ export interface ParamDef {
   /** Named format of the API, such as `pve-vmid`; names ending in `-list` take several values. */
   readonly format?: string;
   readonly enum?: readonly string[];
-  /** Size of a numbered family. For example, `net[n]` with a size of 32 accepts net0 to net31. */
+  /** Number of valid indexes of a numbered parameter. For example, `net[n]` with 32 accepts net0 to net31. */
   readonly family?: number;
 }
 
@@ -88,8 +88,8 @@ export function paramsOf(manifest: CliManifest, method: CliMethod): Params {
 }
 
 /**
- * Returns the key in `params` for an option name. This is the name itself, or a family key such as `net[n]`
- * for `net3`.
+ * Returns the key in `params` for an option name. The key is the name itself, except for numbered options:
+ * `net3` has the key `net[n]`.
  */
 export function paramKey(params: Params, name: string): string | undefined {
   if (Object.hasOwn(params, name)) return name.endsWith(']') ? undefined : name;

@@ -34,7 +34,8 @@ export const taskExitCode = (status: string): number =>
 /** Maximum time to wait for an unreachable daemon to come back. */
 const reconnectTimeoutMs = 30_000;
 /**
- * Polling intervals. The slow one applies while the event stream is connected, and the fast one otherwise.
+ * Polling intervals. The slow interval applies while the event stream is connected, and the fast interval
+ * otherwise.
  */
 const slowPollMs = 5000;
 const fastPollMs = 250;
@@ -46,7 +47,7 @@ export interface FollowOptions {
 
 /**
  * Follows a task until it finishes and passes its log lines to `write`. The first Ctrl-C asks the task to
- * stop. The second one detaches and leaves it running.
+ * stop. A second Ctrl-C detaches and leaves the task running.
  */
 export async function followTask(
   session: Session,

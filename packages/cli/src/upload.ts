@@ -84,8 +84,8 @@ async function upload(session: Session, parsed: ParsedArguments): Promise<number
 type Send = (phase: 'begin' | 'commit', params: ParamValues) => Promise<unknown>;
 
 /**
- * Returns a function that sends the `begin` and `commit` requests of an upload, which normally come from the
- * gateway.
+ * Returns a function that sends the `begin` and `commit` requests of an upload. For HTTPS uploads, the
+ * gateway sends these requests.
  */
 function sender(session: Session, storage: string, size: number): Send {
   const node = encodeURIComponent(session.localNode);

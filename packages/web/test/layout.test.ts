@@ -204,7 +204,7 @@ describe('cluster', () => {
   });
 });
 
-test('a load balancing plan runs after confirmation and is empty afterward', async () => {
+test('runs a load balancing plan after confirmation, and then proposes no further migrations', async () => {
   await withServer(20, async (server) => {
     const { page } = await open(server, '/datacenter/ha');
     await page.getByRole('button', { name: 'Migrate these guests' }).click();
@@ -271,7 +271,7 @@ describe('error toast', () => {
 });
 
 describe('multiple browser tabs', () => {
-  test('share one event stream, which another tab takes over when its owner closes', async () => {
+  test('share one event stream, and another tab takes over when the tab that owns the stream closes', async () => {
     await withServer(20, async (server) => {
       const { page: first } = await open(server, '/qemu/101/summary');
       await expect.poll(() => server.data.listeners()).toBe(1);
@@ -295,8 +295,8 @@ describe('multiple browser tabs', () => {
       await rename('seen-by-both', second);
       expect(server.data.listeners()).toBe(1);
       await first.close();
-      // The server may still count the closed tab's stream, so an event sent now can be lost. Resend until
-      // one arrives.
+      // The server may not have noticed yet that the closed tab's stream has ended, so an event sent now can
+      // be lost. Resend the event until the page receives it.
       const heading = second.getByRole('heading', { name: 'seen-by-the-second' });
       await expect
         .poll(
@@ -322,8 +322,8 @@ describe('multiple browser tabs', () => {
       // Block the first tab for longer than the test runs. It is destroyed when the context closes.
       void first.evaluate('for (const end = Date.now() + 60_000; Date.now() < end;);').catch(() => undefined);
       await expect.poll(() => server.data.listeners(), { timeout: 20_000 }).toBe(2);
-      // Retry, because the page refetches everything when it opens the new stream, and the old name can
-      // arrive after the first event.
+      // Retry the event. The page refetches everything when it opens the new stream, and a response with the
+      // old name can arrive after the first event.
       const heading = second.getByRole('heading', { name: 'seen-all-the-same' });
       const renamed = async () => {
         server.data.emit('resource', {

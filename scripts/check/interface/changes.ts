@@ -97,7 +97,7 @@ class Comparison {
     ];
   }
 
-  /** Reports changes to a result schema that a client of the old schema could not read. */
+  /** Reports changes to a result schema that would break a client written for the old schema. */
   #returned(name: string, oldPlace: number, nowPlace: number): string[] {
     const [old, now] = this.#shapes(oldPlace, nowPlace);
     if (old.type !== undefined && old.type !== now.type)

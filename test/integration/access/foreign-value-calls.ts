@@ -1,6 +1,6 @@
 /**
  * Checks that API methods reject references to other users' resources. A restricted user calls every mutating
- * method on their own resources and sets one option at a time to a resource of another user (see
+ * method on that user's own resources. In each call, one option refers to another user's resource (see
  * foreign-values.ts). All calls are dry runs.
  */
 import { mkdir, writeFile } from 'node:fs/promises';
@@ -177,7 +177,7 @@ export async function findForeignValueProblems(node: TestNode, admin: ApiSession
   return problems.sort();
 }
 
-/** Extra parameters that a method needs to get as far as checking the option under test. */
+/** Extra parameters that a method needs in order to reach the check of the option under test. */
 const baseParameters: Readonly<Record<string, Parameters>> = {
   'backup.run': { storage: 'mine', vmid: '200' },
   'bulk.suspend': { vms: '200' },

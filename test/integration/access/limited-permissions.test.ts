@@ -159,7 +159,7 @@ function events(session: ApiSession): { text(): string; ended(): boolean; end():
 }
 
 describe('events', () => {
-  test('omits guests whose permissions were revoked and closes the stream of a disabled user', async () => {
+  test('omits guests that the user may no longer see, and closes the stream of a disabled user', async () => {
     const revokedUser = await makeUser('gone@pve', [['/vms/300', 'PVEVMUser']]);
     const stream = events(revokedUser);
     await waitFor(() => stream.text().includes('hello'), { timeout: 5, what: 'the stream' });

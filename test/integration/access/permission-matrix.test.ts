@@ -1,8 +1,11 @@
 /**
- * The permission matrix. Calls every method in the registry anonymously, as a user without permissions, with
- * exactly the permissions in its definition (for each alternative), and with a token that has one privilege
- * fewer than its user. Expectations are generated from the method definitions, with exceptions listed in
- * permissions-expected.ts.
+ * The permission matrix. Calls every method in the registry:
+ * - anonymously
+ * - as a user without permissions
+ * - with exactly the permissions in the method's definition (for each alternative)
+ * - with a token that has one privilege fewer than its user
+ *
+ * Expectations are generated from the method definitions, with exceptions listed in permissions-expected.ts.
  *
  * Permissions are granted without propagation, so a rule is only satisfied on its own path. Requests that
  * should be allowed are sent as dry runs. Requests that should be denied are sent for real.
@@ -244,7 +247,7 @@ function casesOf(method: Method): Case[] {
   );
 }
 
-test('has no exception for a method that does not exist', () => {
+test('the exception lists name only methods that exist', () => {
   const listedIds = [
     methodSamples,
     unprivilegedStatusExceptions,
@@ -263,7 +266,7 @@ const snapshotState = () =>
     ].map((path) => admin.get(path)),
   );
 
-test('allows exactly the declared permissions, and returns 403 to a token with one privilege fewer', async () => {
+test('accepts a token with exactly the declared privileges, and returns 403 if any privilege is missing', async () => {
   const restricted = methods.filter(
     ({ permission, transport }) => !allowsAnyUser(permission) && transport !== 'upload',
   );
@@ -294,7 +297,7 @@ test('allows exactly the declared permissions, and returns 403 to a token with o
   expect(await snapshotState()).toEqual(before);
 });
 
-test('allows parameter-dependent requests with all required privileges, and denies them if one is missing', async () => {
+test('allows a request whose privileges depend on its parameters only if the caller has all of them', async () => {
   const failures: string[] = [];
   for (const { what, verb, path, params, needs } of parameterPermissionCases(node.path)) {
     if (needs === 'root') {

@@ -1,6 +1,6 @@
 /**
  * Expectations that the permission matrix cannot derive from the method registry, each with its reason. The
- * test fails if an entry is obsolete, or if a new method needs one.
+ * test fails if an entry is obsolete, or if a new method lacks a required entry.
  */
 
 import type { Grant } from '../../support/access/permission-alternatives.ts';
@@ -42,8 +42,8 @@ export const methodSamples: Readonly<Record<string, Readonly<Record<string, stri
 const checkedInHandler = 'whom it is about stands in the parameters: the handler asks for the rights';
 
 /**
- * Methods open to any logged-in user normally return 200 with filtered results for a GET and 403 for a write
- * if the user has no permissions. These are the exceptions.
+ * Some methods are open to any logged-in user. For a user without permissions, they normally return 200 with
+ * filtered results for a GET, and 403 for a write. This table lists the exceptions.
  */
 export const unprivilegedStatusExceptions: Readonly<Record<string, Exception>> = {
   'access.permissionWho': { status: 403, reason: checkedInHandler },
@@ -78,8 +78,8 @@ const incoming: Grant = { path: '/', privs: ['Sys.Incoming'] };
 const space: Grant = { path: '/storage/local', privs: ['Datastore.AllocateSpace'] };
 
 /**
- * Privileges that a handler checks in addition to the rule in its method definition, for the parameters that
- * the matrix uses.
+ * Privileges that a handler checks in addition to the rule in its method definition. The list covers only the
+ * parameters that the permission matrix sends.
  */
 export const extraHandlerGrants: Readonly<
   Record<string, { readonly grants: readonly Grant[]; readonly reason: string }>

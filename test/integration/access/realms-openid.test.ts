@@ -219,7 +219,7 @@ describe('login validation', () => {
     expect((await logIn('ann')).user).toBe('ann@sso');
   });
 
-  it('rejects a provider address that the user who configured the realm may not connect to', async () => {
+  it('rejects a provider address that is off limits to the user who configured the realm', async () => {
     // Simulates a host name that resolved to a permitted address when the realm was configured.
     const values = { 'issuer-url': `${provider.issuer}/` };
     await changeRealm(store, 'sso', { values, remove: [], reach: 'network' }, 'test');

@@ -203,7 +203,8 @@ describe.skipIf(slapdSkipReason !== '')(
           draftRealm('ads', 'ad', { server1: '127.0.0.1', port: server.port, domain: 'ryokan.test' }),
           undefined,
         );
-        // OpenLDAP accepts only DNs, so the invalid DN error shows that the client sent the principal name.
+        // OpenLDAP accepts only DNs. The invalid DN error therefore proves that the client sent a user
+        // principal name instead of a DN.
         await expect(checkDirectoryPassword(settings, 'ann', 'x')).rejects.toThrow('reports an invalid DN');
         // A name that contains an @ is sent unchanged. This test uses a DN with an @ in it.
         const dn = userDn('eve@ryokan.test');
@@ -365,7 +366,7 @@ describe.skipIf(slapdSkipReason !== '')(
         expect(config().groups.get('staff-corp')?.users).toEqual(new Set(['ann@corp', 'bob@corp']));
       });
 
-      it('removes vanished ACLs, properties and entries only as remove-vanished specifies', async () => {
+      it('removes vanished ACLs, properties and entries only if remove-vanished lists them', async () => {
         await addRealm(ldap({ ...people, ...attributes, filter: '(|(uid=ann)(uid=temp*))' }));
         await server.change(async (client) => {
           const entry = { objectClass: 'inetOrgPerson', cn: 'x', sn: 'x', mail: 'temp@ryokan.test' };

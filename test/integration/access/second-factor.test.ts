@@ -56,9 +56,9 @@ const parseChallenge = (ticket: string) =>
 
 let steps = 0;
 /**
- * Returns an unused TOTP code: the current code on the first call, then the next. The server accepts one time
- * step before and after the current one (RFC 6238, section 5.2, as in Proxmox VE), so each code stays valid
- * for at least 30 s, even on a busy machine.
+ * Returns an unused TOTP code. The first call returns the current code, and the next call returns the code of
+ * the following time step. The server accepts one time step before and after the current step (RFC 6238,
+ * section 5.2, as in Proxmox VE). Each code therefore stays valid for at least 30 s, even on a busy machine.
  */
 const freshCode = () => key.generate({ timestamp: Date.now() + 30_000 * steps++ });
 
@@ -257,7 +257,8 @@ describe('cookie sessions', () => {
       CSRFPreventionToken: jsonOf<Login>(answer).data.CSRFPreventionToken,
     });
     expect(await session(renewed)).toBe(before);
-    // A script could omit the `Ryokan-Session` header, so the response must not contain the ticket even then.
+    // A script could omit the `Ryokan-Session` header. The response must not contain the ticket in that case
+    // either.
     const responseWithoutHeader = await renewed.request('PUT', '/access/sessions/current');
     expect(sessionCookie(responseWithoutHeader)).toMatch(/^PVEAuthCookie=PVE%3Acarl%40pve/);
     expect(responseWithoutHeader.body.toString()).not.toMatch(/ticket|PVE:/);

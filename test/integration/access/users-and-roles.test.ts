@@ -71,7 +71,7 @@ describe('permission explanations', () => {
     expect(await status(ann, guest(100))).toBe(200);
   });
 
-  test('lets users query their own permissions, and those of others only on paths they administer', async () => {
+  test("lets users query their own permissions, and other users' permissions only on paths they administer", async () => {
     expect((await explain('ann@pve', '/nodes', 'Sys.Audit', ann)).granted).toBe(0);
     const about = { userid: 'admin@pve', path: '/vms/100', privilege: 'VM.Audit' };
     expect((await ann.request('GET', '/access/permissions/why', about)).status).toBe(403);

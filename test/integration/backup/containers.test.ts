@@ -165,7 +165,8 @@ test('falls back to suspend mode for a running container on a storage without sn
     backUp(350, ...options, '--bwlimit', '4000'),
     expectIdleIoPriority(lab.admin, lab.node.path, ['tar', 'zstd']),
   ]);
-  // The suspension is short because only the files that changed since the first copy are read during it.
+  // The container is suspended only briefly, because the second pass reads only the files that changed since
+  // the first copy.
   expect(log).toMatch(/trying 'suspend' mode instead.*copying the files.*was suspended for [012] seconds/s);
   expect((await readdir(lab.node.dataDir)).filter((name) => name.startsWith('.staging'))).toEqual([]);
   expect(log).toMatch(/excluding mount point mp1/);
@@ -255,7 +256,7 @@ test('a forced restore keeps the volumes that the backup does not contain', asyn
   await lab.power(355, 'stop');
 });
 
-test('a boot test cannot write to a bind mount of the original', async () => {
+test('a boot test cannot write to a bind mount of the original container', async () => {
   await createPlain(356);
   await lab.power(356, 'start');
   await lab.inside(356, 'echo "echo booted > /shared/state" > /etc/rc.local && chmod +x /etc/rc.local');
@@ -268,7 +269,8 @@ test('a boot test cannot write to a bind mount of the original', async () => {
   expect(log).toMatch(/the guest was up after/);
   expect(await readdir(shared)).toEqual([]);
   await expectNothingLeft(356, 1);
-  // The original does write there, so the empty directory above is meaningful.
+  // Verify that the original container does write to the shared directory. Otherwise the check for an empty
+  // directory above would prove nothing.
   await lab.power(356, 'start');
   await expect.poll(() => readdir(shared), { timeout: 20_000 }).toEqual(['state']);
   await lab.power(356, 'stop');

@@ -32,7 +32,8 @@ beforeAll(async () => {
   node = await startNode();
   admin = await node.admin();
   folder = await mkdtemp('/tmp/ryokan-datastore-');
-  // A later test creates a node's data directory inside this one, so it must be traversable.
+  // A later test creates a node's data directory inside this directory, so other users must be able to
+  // traverse it.
   await chmod(folder, 0o711);
   await node.addStorage({ storage: 'store', type: 'dir', path: folder, content: 'backup', deduplicate: 1 });
   const tiny = await buildTinyGuest(testCacheDir());
@@ -342,7 +343,7 @@ test('restores single files from a VMA archive after its disk is unpacked', asyn
   expect(unpacked).toEqual([expect.stringMatching(/^[0-9a-f]{64}$/)]);
 });
 
-test('restores a single disk, restores only the config, and keeps the disks of a replaced guest', async () => {
+test('restores a single disk or only the config, and keeps the old disks of an overwritten guest', async () => {
   const post = (path: string, params: object) => admin.run('POST', `${node.path}/${path}`, { ...params });
   const volume = (await backups()).find((backup) => backup.volid.includes('/444/'))?.volid ?? '';
   await post('vzdump/restore-disk', { volume, vmid: 440, disk: 'scsi0' });

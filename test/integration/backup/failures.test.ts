@@ -104,7 +104,7 @@ test('reports a full backup storage and leaves the guest running', async () => {
   expect(stdout).toBe('');
 });
 
-test('fails a second backup with lockwait=0 and cleans up when the first one is stopped', async () => {
+test('fails a second backup with lockwait=0, and cleans up when the first backup is stopped', async () => {
   const upid = await startSlowBackup();
   const second = await admin.waitForTask(await begin({ lockwait: 0 }));
   expect(second.exitstatus).toMatch(/can't lock 'vzdump'.*held by UPID/);
@@ -154,7 +154,8 @@ test('does not throttle a guest that writes much faster than the backup reads', 
   expect(
     await inGuest(console, 'dd if=/dev/zero of=/dev/sda bs=1M count=12 2>/dev/null; sync; echo done'),
   ).toBe('done');
-  // At its bandwidth limit, the backup takes 10 s for the 20 MB. The guest must finish sooner.
+  // At its bandwidth limit, the backup takes 10 s for the 20 MB. The guest must finish in less time than
+  // that.
   expect(performance.now() - startedAt).toBeLessThan(9000);
   const disk = await readFile(join(node.dataDir, 'storage/images/420/vm-420-disk-0.raw'));
   expect(disk.subarray(0, 1024 ** 2).equals(Buffer.alloc(1024 ** 2))).toBe(true);

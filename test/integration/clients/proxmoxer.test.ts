@@ -71,7 +71,7 @@ describe('login', () => {
     expect(result).toEqual({ password: refused, user: refused, realm: refused, odd: 'was let in' });
   });
 
-  test('allows token reads and writes, but rejects ticket-only calls, wrong secrets and removed tokens', async () => {
+  test('allows reads and writes with a token, but rejects ticket-only calls and wrong or removed tokens', async () => {
     const result = await runCheck<Record<string, unknown> & { wrong_secret: Failure }>('token');
     expect(result).toMatchObject({
       full_id: 'admin@pve!check',

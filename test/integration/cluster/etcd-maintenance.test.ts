@@ -76,7 +76,7 @@ test('reports the health of each member, including one that is down', async () =
   ]);
 });
 
-test("the leader's node makes a full database writable again", async () => {
+test("the leader's node makes a full etcd database writable again", async () => {
   const server = await start('--quota-backend-bytes', String(16 * 1024 ** 2));
   const fill = async () => {
     for (let i = 0; i < 40; i++) await write(server, '/a', 1024 ** 2);

@@ -1,7 +1,7 @@
 /**
- * Tests fencing with two nodes that run guard and heartbeat processes against a real etcd, with short
- * timeouts and without daemons or real guests. The partitioned node must kill its guests before the other
- * node fences it, and must rejoin afterwards.
+ * Tests fencing with two nodes that run guard and heartbeat processes against a real etcd. The test uses
+ * short timeouts and has no daemons or real guests. The partitioned node must kill its guests before the
+ * other node fences it, and must rejoin afterwards.
  *
  * @module-tag safety
  */

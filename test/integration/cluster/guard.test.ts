@@ -186,7 +186,7 @@ test('kills guests at the deadline when heartbeats fail, and allows starts again
     timeout: 10,
     what: 'the news that all are gone',
   });
-  // No guest is left that could do harm, so the guard keeps feeding the watchdog.
+  // All guests have been killed, so no reset is needed and the guard keeps feeding the watchdog.
   const before = watchdogLog.length;
   await sleep(1500);
   expect(watchdogLog.slice(before)).toMatch(/^F+$/);
@@ -204,7 +204,7 @@ test('kills guests at the deadline when heartbeats fail, and allows starts again
   expect((stat?.utime ?? 0) + (stat?.stime ?? 0)).toBeLessThan(50);
 });
 
-test('stops feeding the watchdog and resets the node when a guest can only be fenced by a reset', async () => {
+test('stops feeding the watchdog and resets the node when killing a guest is not enough to fence it', async () => {
   await queryGuard('guests 100! 101');
   setHeartbeat(true);
   await waitForPhase('alive');

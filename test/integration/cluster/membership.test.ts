@@ -80,7 +80,7 @@ describe('cluster membership changes', () => {
     await vi.waitFor(async () => expect((await membershipStatus(first)).behind).toEqual([]), waitOptions);
   });
 
-  test("revokes a removed node's access, reports the removal and lets it run standalone with its guests", async () => {
+  test('a removed node loses access, reports its removal and can run standalone with its guests', async () => {
     const copy = mkdtempSync(join(tmpdir(), 'ryokan-stolen-'));
     try {
       cpSync(join(second.data, 'pki'), join(copy, 'pki'), { recursive: true });
@@ -107,7 +107,7 @@ describe('cluster membership changes', () => {
     await vi.waitFor(async () => expect(await first.cli('pvecm', 'nodes')).toContain('pve2'), waitOptions);
   });
 
-  test('lets a node leave and rejoin immediately, while processes still know its old certificates', async () => {
+  test('lets a node leave and rejoin immediately, although running processes still have its old certificates', async () => {
     await second.cli('pvecm', 'leave');
     await joinCluster(second, first);
     expect(await second.cli('qm', 'config', '101')).toContain('memory: 64');

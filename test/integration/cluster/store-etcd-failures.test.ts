@@ -146,8 +146,9 @@ describe.skipIf(etcdMissing())('network failures between the store and etcd', ()
     const revision = await store.commit(condition, [{ path: 'a', text: '2' }]);
     expect(proxy.lost()).toBe(1);
     expect(store.get('a')).toEqual({ path: 'a', text: '2', revision });
-    // A commit that creates a document first queries the end of its history. Match on `request_put` to drop
-    // the response to the write instead of the response to that query.
+    // A commit that creates a document first queries the end of the document's history, and then writes.
+    // Match on `request_put`, so that the proxy drops the response to the write and not the response to the
+    // query.
     proxy.dropResponseTo('request_put');
     await store.commit([{ path: 'b', revision: 0 }], [{ path: 'b', text: '1' }]);
     expect(proxy.lost()).toBe(2);
@@ -200,7 +201,7 @@ describe.skipIf(etcdMissing())('network failures between the store and etcd', ()
     const [etcd, restored] = [await server(), await server()];
     const proxy = await relay(etcd.endpoints[0] ?? '');
     const store = await open([proxy.endpoint]);
-    // Simulates a restore, which advances the revision beyond any that a node has seen.
+    // Simulates a restore, which advances the revision past every revision that the nodes have seen.
     const advanceRevision = async (node: ConfigStore) => {
       for (let i = 0; i < 20; i++) await put(node, 'a', `${i}`);
     };

@@ -42,7 +42,7 @@ describe.skipIf(missing)('single etcd member', () => {
     await store.close();
   });
 
-  test('isolates stores when one prefix starts with the other', async () => {
+  test('keeps two stores isolated when one key prefix is a prefix of the other', async () => {
     const options = fresh();
     const [store, other] = await Promise.all([
       openClusterNode(options),

@@ -53,7 +53,7 @@ describe.skipIf(etcdMissing())('conversion of a standalone config store to a clu
     );
   });
 
-  test('redirects processes that already have the store open to the cluster without losing writes', async () => {
+  test('switches processes that have the store open over to the cluster without losing writes', async () => {
     const [daemon, worker] = [store('a.db'), store('a.db', false)];
     for (let i = 0; i < 200; i++) await put(daemon, `nodes/a/qemu-server/${100 + i}.conf`, 'memory: 512\n');
     const stop = new AbortController();

@@ -60,7 +60,7 @@ test('leaves non-hotpluggable changes pending and rejects invalid ones', async (
   await expect(lab.set(200, { mp1: '/tmp/../etc,mp=/x' })).rejects.toThrow("'..'");
 });
 
-test('keeps a failed network hotplug pending with its reason, while the device keeps working', async () => {
+test('leaves a failed network hotplug pending with a reason, and the device keeps working', async () => {
   const { net0 } = await lab.config(200);
   const reason = /tag=5: bridge 'vmbr0' has no physical port/;
   await expect(lab.set(200, { net0: `${net0},tag=5` })).rejects.toThrow(
@@ -75,7 +75,8 @@ test('keeps a failed network hotplug pending with its reason, while the device k
     reason: expect.stringMatching(reason),
   });
   expect((await lab.node.cli('pct', 'pending', '200')).stdout).toMatch(reason);
-  // A different name requires a new device. The bridge does not exist, so the old device must be kept.
+  // Changing the interface name requires a new device. Creating that device fails because the bridge does not
+  // exist, so the old device must be kept.
   await expect(lab.set(200, { net0: 'name=lan0,bridge=nosuchbr,ip=192.0.2.10/24' })).rejects.toThrow(
     /hotplug problem - bridge 'nosuchbr' does not exist/,
   );

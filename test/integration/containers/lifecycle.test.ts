@@ -69,7 +69,7 @@ test('manages the container lifecycle with pct', async () => {
   await expectNothingLeft(101);
 });
 
-test('keeps a container running across a daemon restart, and cleans up one that exited in between', async () => {
+test('keeps a container running across a daemon restart, and cleans up a container that exited meanwhile', async () => {
   await lab.create(102, { start: 1 });
   const { pid } = await lab.status(102);
   await node.down();

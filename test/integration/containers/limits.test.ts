@@ -26,7 +26,7 @@ const memory = () => limit('memory.limit_in_bytes', 'memory.max');
 const quota = () => limit('cpu.cfs_quota_us', 'cpu.max');
 const cpus = () => limit('cpuset.cpus', 'cpuset.cpus');
 
-test("applies the limits on start and places the container's processes below them", async () => {
+test("applies the limits on start and runs the container's processes in a child of the limited cgroup", async () => {
   expect(memory()).toBe(String(64 * 1024 ** 2));
   expect(quota()).toMatch(/^200000/);
   const { pid } = await lab.status(300);

@@ -120,7 +120,7 @@ async function archiveOf(layers: readonly Buffer[], config: object = {}): Promis
   await run('tar', ['-cf', archive, '-C', layout, '.']);
 }
 
-it('unpacks an image with an unknown user and unusable command and environment, and reports each problem', async () => {
+it('unpacks an image and reports its unknown user, invalid command and invalid environment', async () => {
   await archiveOf([tarOf([{ name: 'file' }])], {
     User: 'nobody',
     Cmd: [`"it's"`],

@@ -51,7 +51,7 @@ test('fails a template build when the mirror does not respond, and suggests anot
   expect(left).toEqual([]);
 });
 
-test('hotplugs and unplugs mount points, and leaves the removal of a busy one pending', async () => {
+test('hotplugs and unplugs mount points, and leaves the unplug pending if the mount point is busy', async () => {
   await lab.set(400, { mp0: 'local:0.05,mp=/srv/some data/here' });
   expect(await pending()).toEqual([]);
   expect(await inside('echo x > "/srv/some data/here/file"; stat -c %u "/srv/some data/here"')).toBe('0');
@@ -76,7 +76,7 @@ test('hotplugs and unplugs mount points, and leaves the removal of a busy one pe
   );
 });
 
-test('hotplugs host directories and enforces read-only against container root, also after a reboot', async () => {
+test('hotplugs host directories and keeps them read-only even for container root, also after a reboot', async () => {
   const shared = join(lab.folder, 'shared');
   await mkdir(shared);
   await writeFile(join(shared, 'note'), 'from the node\n');
@@ -207,7 +207,7 @@ test('allows mounting /proc with nesting and warns about unsupported features', 
   await expect(inside('busybox mknod /tmp/null c 1 3')).rejects.toThrow('not permitted');
 });
 
-test('can suspend and stop a container with a corrupt config, and repairs it as the error describes', async () => {
+test('suspends and stops a container with a corrupt config, then repairs the config as the error suggests', async () => {
   const path = `nodes/${lab.node.name}/lxc/400.conf`;
   await editStored(lab.node, path, (text) => `what is this\n${text}`);
   const { error } = await eventually('the damage', async () => {
@@ -237,7 +237,8 @@ test('can suspend and stop a container with a corrupt config, and repairs it as 
   expect((await putDocument(lab.admin, `${good}mp9: /etc,mp=/x\n`)).reason).toMatch(/only root/);
   await lab.node.cli('pvesh', 'set', document, '--text', good);
   expect((await putDocument(lab.admin, good)).reason).toMatch(/CT 400 is not damaged/);
-  // Only root may edit an intact config document, to add lines for which there is no API option.
+  // Only root may edit a config document that is not damaged. Editing is the way to add lines that have no
+  // API option.
   vi.stubEnv('EDITOR', 'sed -i $alxc.environment:RAW=line');
   await lab.node.cli('pct', 'edit', '400');
   vi.unstubAllEnvs();
@@ -245,7 +246,7 @@ test('can suspend and stop a container with a corrupt config, and repairs it as 
   expect(await inside('tr "\\0" "\\n" < /proc/1/environ')).toContain('RAW=line');
 });
 
-test('imports a Proxmox VE container config with pct and rejects it in qm', async () => {
+test('imports a Proxmox VE container config with pct, while qm rejects the same config', async () => {
   const file = join(lab.node.dataDir, '409.conf');
   const text =
     'arch: amd64\nostype: debian\nrootfs: local:409/vm-409-disk-0.raw,size=8G\nlxc.environment.runtime: A=1\n\n[pve:pending]\nmemory: 64\n';
@@ -332,7 +333,7 @@ test('cleans up a suspended container when it is stopped or its monitor is kille
   await lab.waitForCleanup(401);
 });
 
-test('does not pin unrelated host mounts in a running container, but keeps the submounts of a bind mount', async () => {
+test('a running container keeps the submounts of a bind mount, but does not keep other host mounts busy', async () => {
   const node = join(lab.folder, 'mounts');
   const image = join(lab.node.dataDir, 'image');
   await writeFile(image, '');
@@ -354,7 +355,7 @@ test('does not pin unrelated host mounts in a running container, but keeps the s
     await run('umount', [join(node, 'used/inner one')]);
     await run('mount', ['-t', 'tmpfs', 'tmpfs', join(node, 'used')]);
     expect(await lab.inside(401, 'cat "/used/inner one/file"')).toBe('inner');
-    // A file system that is mounted after the start can still be hotplugged.
+    // A file system that the host mounts after the container has started can still be hotplugged.
     await run('mount', ['-o', 'loop', image, join(node, 'disk')]);
     await lab.node.cli('pct', 'set', '401', '--mp1', `${node}/disk,mp=/disk`);
     expect(await lab.inside(401, 'ls /disk')).toBe('lost+found');

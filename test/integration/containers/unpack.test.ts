@@ -211,7 +211,7 @@ describe('unpacking a malicious archive', () => {
     });
   });
 
-  it('rejects device nodes for an unprivileged container and creates them outside /dev for a privileged one', async () => {
+  it('rejects device nodes for unprivileged containers, and skips only those in /dev for privileged ones', async () => {
     await writeMaliciousArchive(
       { name: 'disk', type: '4', device: [8, 0] },
       { name: 'dev/sda', type: '4', device: [8, 0] },
@@ -256,8 +256,8 @@ describe('unpacking a malicious archive', () => {
     const tree = await createSampleTree();
     await writeFile(join(tree, 'noise'), randomBytes(300_000));
     await run('tar', [...options, archive, '-C', tree, '.']);
-    // tar pads an archive with zeros to a full record, so an uncompressed one must be cut in the middle of
-    // its data.
+    // tar pads an archive with zeros to a full record. To damage an uncompressed archive, the cut must
+    // therefore be in the middle of the data.
     const { size } = await stat(archive);
     await truncate(archive, options.includes('-cf') && options.length === 1 ? 150_000 : size - missing);
   }
@@ -320,7 +320,8 @@ describe('interrupted unpacking', () => {
       await writeFile(archive, tarOf([{ name: 'large', content: 'x'.repeat(12 * 1024 ** 2) }]));
       expect(await unpack().catch((error: unknown) => error)).toMatchObject({ code: 'no-space' });
       await rm(join(root, 'large'), { force: true });
-      // Use far more files than fit. Unless it is stopped, tar would try every one of them.
+      // Use far more files than the file system can hold. Unless tar is stopped at the first failure, it
+      // would try to unpack every file.
       await writeFile(archive, tarOf(Array.from({ length: 20_000 }, (_, i) => ({ name: `f${i}` }))));
       expect(await unpack().catch((error: unknown) => error)).toMatchObject({
         code: 'no-space',

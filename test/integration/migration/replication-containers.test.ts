@@ -46,7 +46,7 @@ describe('container replication', () => {
     }
   });
 
-  test('replicates a running container and migrates it with the changes since the last run', async () => {
+  test('replicates a running container and sends only the changes since the last run on migration', async () => {
     await runInContainer(first, 'echo zero > /file');
     await first.cli('pct', 'snapshot', '100', 'early');
     await runInContainer(first, 'echo one > /file');

@@ -189,7 +189,8 @@ describe('VM replication', () => {
     test('recovers the VM after a node failure, dropping snapshots that were not replicated', async () => {
       await second.cli('qm', 'snapshot', '200', 'late');
       await second.cli('qm', 'stop', '200');
-      // Kill only the daemon. Its etcd keeps running, because one of two nodes has no quorum on its own.
+      // Kill only the daemon and keep its etcd running, because one node of a two-node cluster has no quorum
+      // on its own.
       await second.kill('daemon');
       const recovered = await first.cli('pvecm', 'recover-guests', 'pve2', '--powered-off', '1');
       expect(recovered).toContain("Snapshot 'late' of VM 200 was taken after the last replication");

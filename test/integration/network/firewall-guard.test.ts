@@ -79,7 +79,7 @@ test('logs connections only while log_nf_conntrack is set', async () => {
   expect(log()).toHaveLength(lines);
 });
 
-test('applies a corrected config, removes the rules with the last guest and keeps unrelated tables', async () => {
+test('applies a corrected config, unloads rules that are no longer needed and keeps unrelated tables', async () => {
   await write('firewall/100.fw', '[OPTIONS]\nenable: 1\npolicy_in: ACCEPT\n');
   await lab.call('node', 'applyFirewall');
   expect(await rules()).not.toContain('8080');

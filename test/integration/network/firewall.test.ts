@@ -115,7 +115,7 @@ test('starts a guest with its rules loaded, allowing only DHCP inbound', async (
   expect(await status()).toMatchObject({ guest: 1, cards: ['net0'], problems: [] });
 });
 
-test('protects the node with the same datacenter option, and lets replies reach the guest', async () => {
+test('enabling the datacenter firewall also protects the node, and replies still reach the guest', async () => {
   expect(await runInGuest('ping -c 1 -W 1 10.77.0.1')).toMatch(/100% packet loss/);
   await admin.call('POST', '/cluster/firewall/rules', {
     type: 'in',

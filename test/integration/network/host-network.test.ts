@@ -77,7 +77,7 @@ const waitForPing = (address: string) =>
     what: withTrialState(`an answer of ${address}`),
   });
 
-test('shows a change as a diff, applies it and keeps it after a confirmation without a login', async () => {
+test('shows a change as a diff, applies it, and keeps it once confirmed by an unauthenticated request', async () => {
   await setBridge({ cidr6: '2001:db8::10/64' });
   const { diff, problems } = await change();
   expect(diff).toEqual([
@@ -185,7 +185,7 @@ test('treats polling of the task status by a public API client as confirmation',
   expect(await machine.inside.run('ip', '-br', 'link')).toContain('vmbr1');
 }, 60_000);
 
-test("reverts a browser's firewall rules unless a new connection confirms them, even without the daemon", async () => {
+test('reverts firewall rules set in a browser unless confirmed on a new connection, even with no daemon', async () => {
   await admin.call('PUT', '/cluster/firewall/options', { enable: 1 });
   const browser = new ApiSession(machine.url, { ...admin.headers, 'Ryokan-Confirms': '1' });
   const block = (dport: number, session = browser) =>
@@ -211,7 +211,7 @@ test("reverts a browser's firewall rules unless a new connection confirms them, 
   );
   expect(String((await once(secure, 'data'))[0])).toMatch(/^HTTP.* older than the change/);
   secure.destroy();
-  // A change from another client has to wait, because a revert would undo it too.
+  // A change from another client has to wait, because reverting the trial would undo that change too.
   const other = block(7003, admin);
   expect(await Promise.race([other, sleep(500, 'it waits')])).toBe('it waits');
   // The rules are loaded shortly after the response, so retry. Each attempt uses a new connection.
@@ -241,7 +241,7 @@ test("reverts a browser's firewall rules unless a new connection confirms them, 
   await admin.call('PUT', '/cluster/firewall/options', { enable: 0 });
 }, 60_000);
 
-test('releases a DHCP address on revert, and keeps it after a confirmation at the new address', async () => {
+test('releases a DHCP lease on revert, and keeps the lease if the change is confirmed at the new address', async () => {
   const leased = '198.51.100.60';
   const server = ['--conf-file', '--port=0', '--no-ping', '--leasefile-ro', '--user=root', '--pid-file'];
   const range = `--dhcp-range=${leased},${leased},1h`;

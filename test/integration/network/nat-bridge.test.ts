@@ -24,7 +24,8 @@ beforeAll(async () => {
   await lab.inside('node', 'ip', 'address', 'add', '203.0.113.1/24', 'dev', 'side');
   await lab.inside('other', 'ip', 'address', 'add', '203.0.113.2/24', 'dev', 'eth0');
   await lab.inside('other', 'ip', 'route', 'add', 'default', 'via', '203.0.113.1');
-  // Forward replies from `other`, so that only the firewall rules separate it from the outside.
+  // Enable forwarding for replies from `other`, so that only the firewall rules separate `other` from the
+  // outside.
   await lab.inside('node', 'sh', '-c', 'echo 1 > /proc/sys/net/ipv4/conf/side/forwarding');
   await lab.connect('node', 'guestport', 'guest', 'eth0');
 });
@@ -140,7 +141,8 @@ describe.sequential('NAT bridge', () => {
       'hostname:tester',
     );
     expect(out).toContain('dns 10.77.2.1');
-    // Probing for an address conflict would take 3 s on its own, so it must be disabled.
+    // Probing for an address conflict alone would take 3 s. This time limit therefore verifies that probing
+    // is disabled.
     expect(performance.now() - begin).toBeLessThan(2500);
     const leases = await lab.call<Array<{ mac: string; address: string; hostname?: string }>>(
       'node',

@@ -297,7 +297,7 @@ describe('login', () => {
     expect(header.status).toBe(200);
   });
 
-  test('accepts API tokens without CSRF and with either separator, but enforces privsep and ticket-only methods', async () => {
+  test('accepts API tokens with either separator and no CSRF token, but enforces privsep and ticket-only calls', async () => {
     const { value } = await admin.call<{ value: string }>('POST', '/access/users/admin@pve/token/t1', {
       privsep: 0,
     });

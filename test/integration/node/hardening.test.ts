@@ -62,8 +62,7 @@ test('the HSTS header on pages and API responses follows the datacenter option w
     (await headersOf('/'))['strict-transport-security'],
     (await headersOf('/api2/json/version', admin.headers))['strict-transport-security'],
   ];
-  // HSTS is off by default, because it would lock browsers out of a new node, whose certificate they do not
-  // trust.
+  // HSTS is off by default. Browsers do not trust the certificate of a new node, so HSTS would lock them out.
   expect(await hstsHeaders()).toEqual([undefined, undefined]);
   for (const [options, header] of [
     [{ hsts: 31_536_000 }, 'max-age=31536000'],
@@ -104,8 +103,8 @@ test("a cross-origin page cannot open a console with the user's cookie", async (
   const cookie = { Cookie: admin.headers.Cookie ?? '' };
   expect(await upgrade(path, { ...cookie, Origin: 'https://evil.example' })).toBe(refusal);
   expect(await upgrade(path, { ...cookie, Origin: 'null' })).toBe(refusal);
-  // Requests from the node's own origin or without an Origin header get as far as the ticket check. The
-  // ticket here is invalid.
+  // Requests from the node's own origin, and requests without an Origin header, pass the origin check. They
+  // then fail because the ticket is invalid.
   expect(await upgrade(path, { ...cookie, Origin: node.url })).not.toBe(refusal);
   expect(await upgrade(path, cookie)).not.toBe(refusal);
 });

@@ -96,6 +96,6 @@ test('lists only the commands of the product in its help', async () => {
   expect(help).not.toContain('ryokan build');
 });
 
-test('passes an unknown word to the command line client and returns its exit code', async () => {
+test("passes an unknown command to the CLI and returns the CLI's exit code", async () => {
   await expect(ryokan('nonsense')).rejects.toThrow(/unknown command.*nonsense/);
 });

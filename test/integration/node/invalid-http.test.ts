@@ -127,7 +127,7 @@ describe('client that disconnects', () => {
     await expectPromptResponse();
   });
 
-  test('leaves either a complete guest or none after sending the whole request', async () => {
+  test('after sending the whole request leaves either a complete guest or no guest', async () => {
     const form = formOf({ vmid: 301, name: 'left-early', memory: 128, scsi0: 'local:1' });
     const connection = await openRaw(node.port);
     connection.socket.write(

@@ -26,8 +26,8 @@ beforeAll(async () => {
   admin = await node.admin();
 });
 afterAll(async () => {
-  // The container's cgroups are named after the recorded node name, so they must be removed before the next
-  // run.
+  // Remove the container's cgroups before the next run. They are named after the recorded node, so every run
+  // uses the same names.
   await admin?.request('POST', `${node.path}/lxc/200/status/stop`);
   await node?.stop();
   if (root) await rm(root, { recursive: true, force: true });

@@ -88,7 +88,8 @@ test("filters resources by the user's permissions and applies ACL changes immedi
   expect(vmids(await rows(singleVmUser))).toEqual([firstVmid]);
   const nobody = await user('nobody', {});
   expect(vmids(await rows(nobody))).toEqual([]);
-  // The node is listed without metrics, even after the list was built for an administrator.
+  // A user without permissions sees the node without metrics, even after the list has been built for an
+  // administrator.
   expect((await rows(nobody)).find((row) => row.type === 'node')?.maxmem).toBeUndefined();
   expect((await rows(admin)).find((row) => row.type === 'node')?.maxmem).toBeGreaterThan(0);
   const restrictedAdmin = await user('most', { '/': 'PVEAdmin', [`/vms/${firstVmid}`]: 'NoAccess' });

@@ -33,7 +33,7 @@ afterAll(async () => {
   await rmdir(mount);
 });
 
-test('allows logins, stopping and deleting guests, and a daemon restart on a full disk, and shows a warning', async () => {
+test('with a full disk, shows a warning and still allows login, guest stop and delete, and daemon restart', async () => {
   const before = await node.admin();
   for (const vmid of [100, 101])
     await before.run('POST', `${node.path}/qemu`, { vmid, memory: 32, scsi0: 'local:0.01' });

@@ -17,8 +17,8 @@ import { waitForSerialOutput } from '../../support/vm/serial-shell.ts';
 const missing = await oldReleaseMissing(releaseCommits.format1);
 
 /**
- * The container ID differs from the one in old-data.test.ts, which may run concurrently with the same node
- * name and would share its cgroup.
+ * Use a different container ID than old-data.test.ts. That test may run concurrently with the same node name,
+ * and containers with the same ID would share a cgroup.
  */
 const guests = ['qemu/100', 'qemu/106', 'lxc/202'];
 

@@ -37,7 +37,8 @@ afterAll(async () => {
 
 async function subject(properties: Record<string, string> = {}): Promise<ConformanceSubject> {
   const path = join(mounted, String(++subjects));
-  // Each subject gets its own subvolume, so cleanup can delete all its contents at once.
+  // Each storage under test gets its own subvolume, so that cleanup can delete all of the storage's contents
+  // at once.
   await createSubvolume(path);
   const config = { storage: 'pool', type: 'btrfs', properties: { path, ...properties } };
   const driver = createBtrfsDriver(config);

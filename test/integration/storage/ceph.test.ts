@@ -80,7 +80,7 @@ it('fences a client that still has the disk open and lets the next client write 
   await driver.remove(disk);
 }, 60_000);
 
-it('keeps snapshots and clones of an encrypted disk encrypted, each with the key of its guest', async () => {
+it('encrypts the snapshots and clones of an encrypted disk with the key of the guest that owns them', async () => {
   const store = new MemoryStore();
   const text = `rbd: ceph\n\tpool disks\n\tmonhost ${cluster.monitor}\n\tcontent images\n`;
   const keyring = { path: 'priv/ceph/ceph.keyring', text: cluster.keyring };

@@ -15,7 +15,9 @@ import type { StorageDriver } from '../../../packages/server/src/storage/driver.
 import { createDirDriver } from '../../../packages/server/src/storage/drivers/dir/dir.ts';
 
 const MiB = 1024 * 1024;
-/** UID and GID of Debian's `nobody`, which owns no files. It plays the user that guests run as. */
+/**
+ * UID and GID of Debian's `nobody`, which owns no files. The tests use it as the account that guests run as.
+ */
 const nobody = 65534;
 
 let folder: string;

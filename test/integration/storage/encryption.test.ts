@@ -1,6 +1,6 @@
 /**
- * Tests encrypted disks: the data on the storage, which keys can open it, and that a running guest does not
- * expose its key.
+ * Tests encrypted disks: what is stored on the storage, which keys can open a disk, and that a running guest
+ * does not expose its key.
  *
  * @module-tag safety
  */
@@ -71,7 +71,7 @@ it('stores a disk encrypted and keeps its data when it is reassigned to another 
   await expect(attempt).rejects.toThrow(/Invalid password/);
 }, 60_000);
 
-it('sends a disk decrypted, or encrypted with its snapshots for the same guest only', async () => {
+it('streams a disk decrypted, and allows an encrypted stream with snapshots only for the same guest', async () => {
   // Fakes a backend that has its own stream format, as ZFS does.
   const dir = storageTypes.dir as StorageType;
   const create: DriverFactory = (config, host) => {
@@ -118,7 +118,7 @@ let node: TestNode | undefined;
 let admin: ApiSession;
 afterAll(() => node?.stop());
 
-/** Runs a qemu-io read or write on a disk of a running guest, which sees the same data as the guest. */
+/** Runs a qemu-io read or write on a disk of a running guest. qemu-io sees the same data as the guest. */
 async function inGuest(vmid: number, disk: string, command: string): Promise<void> {
   const socket = node?.guestSocket(vmid, 'qmp') ?? '';
   const output = await qmp(socket, 'human-monitor-command', {

@@ -206,7 +206,7 @@ describe('OVA', () => {
     await admin.run('POST', `${node.path}/qemu/300/status/stop`);
   });
 
-  test('can be deleted as a volume, but its members cannot', async () => {
+  test('can be deleted as a volume, but the files inside it cannot be deleted individually', async () => {
     const member = encodeURIComponent('import/web.ova/disk1.vmdk');
     expect((await admin.request('DELETE', `${local()}/content/${member}`)).status).not.toBe(200);
     expect(await imports()).toEqual(['web.ova']);

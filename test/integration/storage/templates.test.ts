@@ -215,7 +215,7 @@ describe('OCI registry', () => {
     expect((await send('UPPER/../x')).errors).toHaveProperty('reference');
   });
 
-  it("does not let a user who is not a node administrator connect to the node's own addresses", async () => {
+  it("lets only node administrators connect to the node's own addresses", async () => {
     const user = 'outside@pve';
     const refused = /no permission to make this node connect/;
     const reference = `${registry.host}/team/app`;
@@ -233,7 +233,7 @@ describe('OCI registry', () => {
     expect(await filesOnDisk()).toEqual([]);
   });
 
-  it('is reachable from a sandbox without network access only through the egress proxy', async () => {
+  it('can be reached from a sandbox that has no network, but only through the egress proxy', async () => {
     const fetches = (target: string) =>
       `fetch(${target}).then((r) => r.text()).then(console.log, (e) => console.log(String(e.cause)))`;
     const direct = fetches(`'http://${registry.host}/v2/'`);

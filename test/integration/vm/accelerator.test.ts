@@ -60,7 +60,7 @@ describe.skipIf(!kvm)('under KVM', () => {
   const options = () =>
     ({ stateFile: join(folder, 'state.json'), setting: 'auto', cpu: defaultKvmCpu }) as const;
 
-  it('decides within 3 s and leaves no process behind', async () => {
+  it('chooses the accelerator within 3 s and leaves no process behind', async () => {
     const result = await loadAccelerator(options());
     expect(result.tookMs).toBeLessThan(3_000);
     console.log(`KVM on this machine: ${JSON.stringify(result)}`);

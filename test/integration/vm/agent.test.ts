@@ -1,6 +1,6 @@
 /**
  * Tests the guest agent API with real QEMU and a real qemu-ga, including an agent that hangs. The guest has
- * no agent, so the test runs qemu-ga on the host and puts its socket in place of the agent channel.
+ * no agent, so the test runs qemu-ga on the host. The socket of that qemu-ga replaces the VM's agent socket.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';

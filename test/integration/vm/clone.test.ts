@@ -68,7 +68,7 @@ test('a full clone gets its own data, MAC address and UUIDs', async () => {
   expect(await containsPattern(clone.scsi0, 0x11)).toBe(true);
 });
 
-test('cloning a running VM leaves it running with no block jobs behind', async () => {
+test('cloning a running VM keeps the VM running and leaves no block jobs behind', async () => {
   await admin.run('POST', qemu(300, '/status/start'));
   await admin.run('POST', qemu(300, '/clone'), { newid: 302 });
   expect(await containsPattern((await config(302)).scsi0, 0x12)).toBe(true);
@@ -132,7 +132,7 @@ test('moves a disk without being throttled by its I/O limits, and keeps the limi
     format: 'raw',
     delete: 1,
   });
-  // At the disk's write limit, the move would take 48 s.
+  // If the disk's write limit applied to the move, the move would take 48 s.
   expect(performance.now() - startedAt).toBeLessThan(30_000);
   expect(await writeLimitsMib()).toEqual([1]);
   await admin.run('POST', qemu(303, '/config'), {
@@ -206,7 +206,7 @@ test('clones the disks and config of a snapshot to another storage and format', 
   expect(linked.reason).toMatch(/^Linked clone feature is not supported for drive 'scsi0'/);
 });
 
-test('clones EFI variables from a running VM, moves them when stopped, and clones TPM state only when stopped', async () => {
+test('clones the EFI disk of a running VM, then moves the EFI disk and clones TPM state once it is stopped', async () => {
   await admin.run('DELETE', qemu(330, '/snapshot/then'));
   // Freeze the CPU before its first instruction, so that the EFI variables cannot change between the two
   // copies.

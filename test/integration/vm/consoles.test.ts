@@ -170,7 +170,7 @@ describe('terminal', () => {
     socket.close();
   });
 
-  test('hands the serial console to a second client and notifies the first', async () => {
+  test('hands the serial console over to a second client and notifies the first client', async () => {
     const windows = [];
     for (let count = 0; count < 2; count++) {
       const opened = await admin.call<ConsoleProxy>('POST', `${node.path}/qemu/100/termproxy`);

@@ -1,7 +1,7 @@
 /**
- * Tests disk copies that are interrupted at any point by a killed worker or a stopped task while the guest is
- * writing. The guest must keep running without data loss, nothing of the copy may remain, and the config must
- * match QEMU's state.
+ * Tests disk copies that are interrupted while the guest is writing. At various points, the worker is killed
+ * or the task is stopped. The guest must keep running without data loss, nothing of the copy may remain, and
+ * the config must match QEMU's state.
  *
  * @module-tag safety
  */
@@ -61,9 +61,9 @@ afterAll(async () => {
 });
 
 /**
- * Guest script that writes an increasing counter to both disks in turn, syncing each write, and random data
- * all over the first disk. In a consistent copy, the counter on the second disk is never ahead of the one on
- * the first.
+ * Guest script that writes an increasing counter to both disks in turn and syncs each write. The script also
+ * writes random data all over the first disk. In a consistent copy, the second disk's counter is never ahead
+ * of the first disk's counter.
  */
 const writer = `i=0
 while [ ! -e /tmp/enough ]; do
@@ -130,7 +130,8 @@ async function assertDataIntact(): Promise<void> {
     ['scsi1', scsi1],
   ] as const) {
     const [guest, image] = await checksums(disk, value);
-    // On a mismatch, read both again to show which side changes.
+    // On a mismatch, read both checksums again to show whether the guest's view or the image is still
+    // changing.
     const again = guest === image ? [] : await checksums(disk, value);
     expect([disk, guest, again]).toEqual([disk, image, []]);
   }
@@ -167,7 +168,10 @@ const kill = (upid: string) => {
 };
 const stop = (upid: string) => admin.request('DELETE', `${node.path}/tasks/${encodeURIComponent(upid)}`);
 
-/** Waits until QEMU is copying. Uses the daemon's QMP connection, because the task holds the other one. */
+/**
+ * Waits until QEMU is copying. Uses the daemon's QMP connection, because the task occupies QEMU's other QMP
+ * socket.
+ */
 const waitForCopyProgress = () =>
   waitFor(
     async () => {
@@ -182,7 +186,7 @@ const moveParams = async (): Promise<Parameters> => {
   return { disk: 'scsi0', storage: 'local', format, delete: 1 };
 };
 
-/** Interrupts a task while QEMU is copying for it, and asserts that the task fails. */
+/** Interrupts a task while QEMU is copying the task's disk, and asserts that the task fails. */
 async function interruptCopy(upid: string, end: (upid: string) => unknown): Promise<void> {
   await waitForCopyProgress();
   await end(upid);
@@ -236,8 +240,8 @@ test('keeps all data on one of the two images when the worker of a move is kille
     await sleep(80 + round * 200);
     kill(upid);
     await admin.waitForTask(upid, 60);
-    // If the worker died after the switch but before removing the source, the source remains as an unused
-    // disk.
+    // If the worker died after switching to the copy but before removing the source volume, the source
+    // remains as an unused disk.
     const { unused0 } = await config(300);
     if (unused0 !== undefined) await admin.call('PUT', qemu(300, '/unlink'), { idlist: 'unused0', force: 1 });
     await assertNoCopyLeftovers();
@@ -254,8 +258,8 @@ test('includes concurrent writes in an uninterrupted live move', async () => {
 
 test('clones all disks of a running guest at the same point in time', async () => {
   await startWriter();
-  // The limit must exceed the guest's write rate. Both disks share it, and a copy that never catches up never
-  // finishes.
+  // The bandwidth limit must exceed the guest's write rate. Both disks share the limit, and the copy finishes
+  // only if it catches up with the guest's writes.
   await admin.run('POST', qemu(300, '/clone'), { newid: 301, full: 1, bwlimit: 8 * slowBwlimit });
   await assertNoCopyLeftovers();
   const { scsi0, scsi1 } = await config(301);

@@ -104,7 +104,7 @@ describe('hook script', () => {
     await expect(act('start')).rejects.toThrow(/failed in phase pre-start: exit code 1/);
   });
 
-  test('does not run a modified script on stop after the option was removed from the running guest', async () => {
+  test('does not run a modified script on stop, even if hookscript was unset while the guest was running', async () => {
     const record = join(node.dataDir, 'phases');
     await rm(record, { force: true });
     await writeFile(script(), '#!/bin/sh\nexit 0\n');

@@ -194,7 +194,8 @@ test('changes the bridge, rate limit and link state of a network device without 
   const index = await shell.run('cat /sys/class/net/eth0/ifindex');
   await put(300, { net0: `${net0},bridge=vmbr1,rate=2` });
   expect([await masterOf(), await isRateLimited()]).toEqual(['vmbr1', true]);
-  // The same MAC address in lowercase, as other hypervisors write it, must not replace the device.
+  // Other hypervisors write MAC addresses in lowercase. Setting the same address in lowercase must not
+  // replace the device.
   await put(300, { net0: `${net0.toLowerCase()},bridge=vmbr1,link_down=1` });
   await shell.waitForOutput('cat /sys/class/net/eth0/carrier', /^0$/m);
   expect(await isRateLimited()).toBe(false);
@@ -270,7 +271,7 @@ test('completes a pending unplug when the guest releases the device later', asyn
 });
 
 test('unplugs a CPU', async () => {
-  // This test must be the last to use VM 300, because TCG in QEMU 7.2 does not survive long after a CPU is
+  // This test must be the last to use VM 300, because under TCG, QEMU 7.2 crashes soon after a CPU is
   // unplugged.
   await put(300, { vcpus: 1 });
   expect(await pendingKeys(300)).toEqual([]);
@@ -279,7 +280,7 @@ test('unplugs a CPU', async () => {
   await stop(300);
 });
 
-test('keeps an unplug that the guest ignores pending with a reason, and applies it on the next start', async () => {
+test('if the guest ignores an unplug, leaves it pending with a reason and applies it on the next start', async () => {
   // Without an operating system, the guest never acknowledges a PCI unplug request.
   await admin.run('POST', `${node.path}/qemu`, { vmid: 325, memory: 64, net0: 'virtio', tablet: 1 });
   await admin.run('POST', qemu(325, '/status/start'));
@@ -318,7 +319,7 @@ test('leaves no device behind when a hotplug fails', async () => {
   await stop(326);
 });
 
-test('applies 20 concurrent updates, but accepts only one of 20 that share a digest', async () => {
+test('applies all of 20 concurrent updates, but only one of them if they share a digest', async () => {
   await admin.run('POST', `${node.path}/qemu`, { vmid: 330, memory: 64 });
   const keys = Array.from({ length: 20 }, (_, number) => `net${number}`);
   await Promise.all(keys.map((key) => put(330, { [key]: 'virtio' })));

@@ -160,7 +160,7 @@ describe('guest that hangs while the daemon starts', () => {
 });
 
 describe('volumes', () => {
-  test('completes a pending forced removal on the next start', async () => {
+  test('deletes a force-removed disk of a running VM on the next start', async () => {
     await create(403, { scsi0: 'local:1', scsi1: 'local:1' });
     await admin.run('POST', qemu(403, '/status/start'));
     await admin.call('PUT', qemu(403, '/unlink'), { idlist: 'scsi1', force: 1 });

@@ -111,8 +111,8 @@ describe('lifecycle', () => {
     await store.commit([], [{ path, text: `${doc?.text}lock: backup\n` }]);
     await store.close();
     expect((await admin.request('POST', qemu(201, '/status/start'))).reason).toBe('VM is locked (backup)');
-    // An administrator may remove a stale lock, also with an API token.
-    // test/integration/access/limited-permissions.test.ts covers users who may not.
+    // An administrator may remove a stale lock, even with an API token.
+    // test/integration/access/limited-permissions.test.ts covers users who lack that permission.
     await admin.call('PUT', qemu(201, '/config'), { delete: 'lock', skiplock: 1 });
     await act(201, 'start');
     await act(201, 'stop');
@@ -165,7 +165,7 @@ describe('hardware versions', () => {
   const version = async (vmid: number) =>
     Number((await admin.get<Record<string, unknown>>(qemu(vmid, '/config')))['hardware-version']);
 
-  test('keeps the old layout for a VM that predates hardware versions, and for its snapshots and clones', async () => {
+  test('keeps the old device layout for a VM without a hardware version, and for its snapshots and clones', async () => {
     await create(240, board);
     await admin.run('POST', qemu(240, '/snapshot'), { snapname: 'before' });
     const store = openSqliteStore(join(node.dataDir, 'config.db'));
@@ -183,7 +183,7 @@ describe('hardware versions', () => {
     }
   });
 
-  test('uses the Proxmox VE layout for a new VM', async () => {
+  test('uses the Proxmox VE device layout for a new VM', async () => {
     await create(242, board);
     expect([await busAtStart(242), await version(242)]).toEqual(['pcidmi', 2]);
     const { stdout } = await node.cli('qm', 'showcmd', '242', '--pretty');

@@ -309,7 +309,7 @@ describe('custom CPU models', () => {
     expect((await operator.request('DELETE', `${models}/fast`)).status).toBe(403);
   });
 
-  test('are passed to QEMU and still allow CPU hotplug after the model is deleted', async () => {
+  test('are passed to QEMU, and CPU hotplug still works after the model is deleted', async () => {
     await create(110, { cpu: 'custom-fast,flags=-rdtscp', cores: 2, vcpus: 1, hotplug: 'cpu' });
     await act(110, 'start');
     const line = await commandLine(110);

@@ -1,7 +1,7 @@
 /**
- * Tests that the firmware boots from the configured device. The boot sector of the accelerator self-test is
- * put on each kind of disk, and makes QEMU exit with a known code. A UEFI boot is detected by a write to its
- * variable store.
+ * Tests that the firmware boots from the configured device. Each kind of disk gets the boot sector of the
+ * accelerator self-test, which makes QEMU exit with a known code. A UEFI boot is detected by a write to the
+ * UEFI variable store.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import {
@@ -56,8 +56,8 @@ function start(properties: Properties): ChildProcess {
 }
 
 /**
- * Boots with the debug exit device that the boot sector uses and without the firmware menu. Returns QEMU's
- * exit code.
+ * Boots the VM and returns QEMU's exit code. The VM gets the debug exit device that the boot sector uses, and
+ * the firmware menu is disabled.
  */
 function bootExitCode(properties: Properties, timeoutMs = 30_000): Promise<number | null> {
   const args = '-device isa-debug-exit,iobase=0xf4,iosize=1 -boot menu=off -no-reboot';

@@ -260,8 +260,8 @@ function makeVolumes(args: readonly string[]): void {
 }
 
 /**
- * Follows a block node chain down to its file and creates that file. The format comes from the innermost node
- * that is not a plain wrapper (`throttle` or `raw`).
+ * Follows a chain of block nodes down to its file and creates that file. The format is the driver of the
+ * innermost node, not counting the plain wrappers `throttle` and `raw`.
  */
 function makeVolume(node: Node, format: string | undefined, size = 64 * 1024 * 1024): void {
   if (node.file) {

@@ -116,8 +116,8 @@ describe('snapshot with memory', () => {
 });
 
 test('restores a guest without corruption when its CPUs were busy during the snapshot', async () => {
-  // If QEMU misses memory writes of an emulated guest that runs during the save, the guest kernel crashes
-  // within seconds of the rollback.
+  // An emulated guest keeps running while its memory is saved. If QEMU misses any of the guest's memory
+  // writes, the guest kernel crashes within seconds of the rollback.
   const countKernelErrors = () => shell('dmesg | grep -cE "corruption|Oops|BUG:"');
   const before = await countKernelErrors();
   await shell('while [ ! -e /tmp/enough ]; do ls -R /sys; cat /proc/self/maps; done >/dev/null 2>&1 & true');

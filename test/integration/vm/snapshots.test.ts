@@ -158,7 +158,8 @@ describe.each(mechanisms)('disks on $storage', ({ storage, vmid, images, snapsho
       await snapshot(vmid, name);
     }
     await write(90, true);
-    // Remove a middle snapshot, the topmost, the middle of the remaining ones, and then the lowest.
+    // Remove the snapshots in this order: one from the middle, the topmost, the middle of the remaining
+    // snapshots, and the lowest.
     for (const name of ['bb', 'dd', 'aa', 'right']) {
       await remove(vmid, name);
       await write(91, true, 8 * 65536);
@@ -264,7 +265,7 @@ test('names the disk that prevents snapshots and reports the feature as unavaila
   }
 });
 
-test('takes a live chain snapshot of an iothread disk on QEMU 9+, and names the disk on older versions', async () => {
+test("snapshots a running VM's iothread disk in a volume chain on QEMU 9+, and rejects it on older QEMU", async () => {
   const disk = 'chain:1,format=qcow2,iothread=1';
   await admin.run('POST', `${node.path}/qemu`, { vmid: 304, memory: 32, virtio0: disk, start: 1 });
   const major = Number.parseInt(

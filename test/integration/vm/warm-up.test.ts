@@ -1,6 +1,6 @@
 /**
- * Tests the warm-up that an idle worker runs to speed up its task. The warm-up must work on a real node and
- * leave nothing behind.
+ * Tests the warm-up that an idle worker runs so that its next task is faster. The warm-up must work on a real
+ * node and leave nothing behind.
  */
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';

@@ -73,9 +73,9 @@ const [node, guest] = ['198.51.100.10', '203.0.113.20'];
 /** Time allowed for confirming a change, including the time that ifupdown2 needs to apply it. */
 const confirmTimeoutSeconds = 25;
 /**
- * Time within which the node and its guests must be reachable again. The promised 60 seconds include 45 for
- * the confirmation. The tests use a shorter confirmation timeout because this emulated machine is ten times
- * slower than a real one.
+ * Time within which the node and its guests must be reachable again. Ryokan guarantees 60 seconds, of which
+ * 45 are the confirmation timeout. The tests use a shorter confirmation timeout, because this emulated
+ * machine is ten times slower than a real machine.
  */
 const maxOutageSeconds = 60;
 

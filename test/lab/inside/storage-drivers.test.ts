@@ -126,8 +126,8 @@ describe('file servers', () => {
   beforeAll(startFileServers);
 
   /**
-   * Returns a factory that creates a new directory on the server for each test. `properties` maps the
-   * directory name to the storage properties that address it.
+   * Returns a factory that creates a new directory on the server for each test. `properties` takes the
+   * directory name and returns the storage properties that point to that directory.
    */
   const shareFixture =
     (type: 'nfs' | 'cifs', properties: (name: string) => Record<string, string>, secrets = {}) =>
@@ -233,8 +233,8 @@ describe('iscsi', () => {
 });
 
 /**
- * Copies disks between all pairs of the given storages. Also adds a directory storage, because transfers from
- * another node pass through one.
+ * Copies disks between all pairs of the given storages. A directory storage is added to the set, because
+ * transfers from another node pass through a directory storage.
  */
 async function copyPairs(sections: Readonly<Record<string, string>>, documents = {}): Promise<void> {
   const folder = '/srv/pairs';

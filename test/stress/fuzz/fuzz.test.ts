@@ -26,8 +26,8 @@ const seed = Number(process.env.RYOKAN_FUZZ_SEED ?? Math.floor(Date.now() / 86_4
 const count = Number(process.env.RYOKAN_FUZZ_CALLS ?? 2000);
 const responseTimeoutMs = 5000;
 /**
- * Time limit for a request that waits for a task to release a guest lock, as in the public API, and then
- * fails with the name of that task.
+ * Time limit for a request that finds the guest locked. As in the public API, the request waits for the task
+ * that holds the lock, and then fails with the name of that task.
  */
 const lockedResponseTimeoutMs = 12_000;
 /** One in this many requests is a login. Logins are rare because their responses are deliberately slow. */

@@ -19,8 +19,8 @@ export interface FuzzContext {
 }
 
 /**
- * Returns plausible values for the named parameter, such as objects that exist on the node. Without them, a
- * request would never get past the first check.
+ * Returns plausible values for the named parameter, such as objects that exist on the node. Without such
+ * values, a request would never get past the first check.
  */
 function knownValues(name: string, context: FuzzContext): readonly Value[] | undefined {
   const lists: Readonly<Record<string, readonly Value[]>> = {
@@ -75,8 +75,8 @@ function knownValues(name: string, context: FuzzContext): readonly Value[] | und
 }
 
 /**
- * Parameters that name a location on the host or the network. They only get valid values, because the node
- * would carry out a malicious value as a legitimate request from an administrator.
+ * Parameters that name a location on the host or the network. The fuzzer gives them only valid values,
+ * because the node would treat a malicious value as a legitimate request from an administrator and act on it.
  */
 const locationParameters = new Set([
   'path',

@@ -1,13 +1,13 @@
 /**
  * Model of the node's expected state. Tracks the set of states that each subject (a user, guest or file) may
- * be in. An acknowledged change leaves only the new state. A change without a response leaves both the old
- * and the new state possible.
+ * be in. After an acknowledged change, only the new state is possible. After a change that got no response,
+ * both the old and the new state are possible.
  */
 export class Facts {
   readonly #states = new Map<string, ReadonlySet<string>>();
   /**
-   * States added by `allow` while a change was in flight. They stay possible, because the response may have
-   * been sent before the `allow` call and arrived after it.
+   * States that `allow` added while a change was in flight. These states remain possible after the change is
+   * acknowledged, because the node may have sent the response before the `allow` call.
    */
   readonly #meanwhile = new Map<string, Set<string>>();
   /** Recent changes, newest last. Included in the error message when a round fails. */

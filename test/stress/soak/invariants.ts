@@ -7,8 +7,8 @@ import { absent } from './facts.ts';
 import type { SoakContext } from './workloads.ts';
 
 /**
- * Matches harmless leftovers that the node removes on its next start: files that a killed process was writing
- * and empty guest image directories.
+ * Matches harmless leftovers that the node removes on its next start: empty guest image directories, and
+ * files that a killed process was writing.
  */
 const removedOnNextStart = /^(half written: run\/|folder of nobody: )/;
 

@@ -13,8 +13,8 @@ import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { waitFor } from '../node/wait.ts';
 
 /**
- * Reason to skip these tests, or '' if Samba is installed. The packages are not part of the standard test
- * setup, because under systemd they start a file server that is reachable from the network.
+ * Reason to skip these tests, or '' if Samba is installed. The Samba packages are not part of the standard
+ * test setup. Under systemd, they would start a file server that is reachable from the network.
  */
 export const activeDirectorySkipReason =
   existsSync('/usr/sbin/samba') && existsSync('/usr/share/samba/setup/ad-schema')

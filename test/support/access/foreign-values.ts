@@ -1,8 +1,8 @@
 /**
- * Lists the options of mutating methods through which a caller could reference another user's resources. Each
- * option has a value that the caller owns, which must be accepted, and foreign values, which must be denied.
- * permissions.test.ts tries all of them. `./ryokan check` fails for any option that is neither listed as a
- * reference nor exempted.
+ * Lists the options of mutating methods that could be used to reference another user's resources. Each option
+ * has two kinds of test values. A value that the caller owns must be accepted, and foreign values must be
+ * denied. permissions.test.ts tries all of them. `./ryokan check` fails for any option that is neither listed
+ * as a reference nor exempted.
  */
 import { allMethods, type Method } from '../../../packages/api/src/method.ts';
 
@@ -23,13 +23,13 @@ export interface Reference {
 }
 
 /**
- * The test fixture (see test/integration/access/foreign-value-calls.ts) has a resource named `mine` and one
- * named `theirs` of each kind. The caller owns VMs 200 and 202 and container 201, but not guests 100 and 101.
- * On the bridge `vmbr8`, the caller may only use VLAN 5.
+ * For each kind of resource, the test fixture has one named `mine` and one named `theirs` (see
+ * test/integration/access/foreign-value-calls.ts). The caller owns VMs 200 and 202 and container 201, but not
+ * guests 100 and 101. On the bridge `vmbr8`, the caller may only use VLAN 5.
  */
 /**
- * For options that share a name with a reference but do not point to an owned resource. For example, the
- * `pool` of a storage is a Ceph or ZFS pool.
+ * Marks an option that has the same name as a resource reference but does not point to anything a user owns.
+ * For example, the `pool` of a storage is a Ceph or ZFS pool.
  */
 const notOwned: Reference = { foreign: [] };
 const storage: Reference = { own: 'mine', foreign: ['theirs'] };
@@ -151,8 +151,8 @@ export const references: Readonly<Record<string, Reference>> = {
 };
 
 /**
- * Exempted options, grouped by the reason why they cannot reference another user's resource, or by the test
- * that covers them instead.
+ * Exempted options. Each group names either the reason why its options cannot reference another user's
+ * resource, or the test that covers them instead.
  */
 const exemptOptions: Readonly<Record<string, string>> = {
   'a text, a number or a switch of the object itself':
@@ -244,8 +244,8 @@ function referenceOf(
 }
 
 /**
- * Returns a test case for each option of a mutating method that references a resource. Numbered families
- * contribute only their first member.
+ * Returns a test case for each option of a mutating method that references a resource. For numbered options
+ * such as `net0` and `net1`, only the first is tested.
  */
 export function foreignCases(methods: readonly Method[] = allMethods()): ForeignCase[] {
   return methods

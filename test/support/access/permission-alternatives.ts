@@ -22,7 +22,10 @@ export interface PermissionAlternative {
 
 type Fill = (template: string) => string;
 
-/** For each ACL root, the allocate privilege that `modifyPath` accepts in place of Permissions.Modify. */
+/**
+ * For each top-level ACL path, the allocate privilege that `modifyPath` accepts in place of
+ * Permissions.Modify.
+ */
 const allocatePrivileges: Readonly<Record<string, string>> = {
   vms: 'VM.Allocate',
   storage: 'Datastore.Allocate',
@@ -30,8 +33,8 @@ const allocatePrivileges: Readonly<Record<string, string>> = {
 };
 
 /**
- * Returns all alternatives that satisfy `rule`. `named` holds a group and the realm of the user that the
- * request parameters refer to.
+ * Returns all alternatives that satisfy `rule`. The request parameters may refer to a user. `named` holds
+ * that user's realm and one of that user's groups.
  */
 export function permissionAlternatives(
   rule: Permission,

@@ -128,7 +128,8 @@ export const axeVisualRules: readonly string[] = [
  * to the named rules. Terminal text is excluded because the guest controls its colors.
  */
 export async function accessibilityFindings(page: Page, rules?: readonly string[]): Promise<AxeFinding[]> {
-  // axe survives client-side navigation. Loading it again for each page would also discard its compiled code.
+  // axe stays loaded across client-side navigation. Loading it again for each page would discard its compiled
+  // code.
   if (await page.evaluate('window.axe === undefined')) await page.evaluate(axeSource);
   const options = { resultTypes: ['violations'], ...(rules ? { runOnly: rules } : {}) };
   const result = await page.evaluate<AxeResult>(

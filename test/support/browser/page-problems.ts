@@ -53,8 +53,8 @@ export const allVariants: VariantSequence = [
 ];
 
 /**
- * Maximum cumulative layout shift. This is half of the 0.1 threshold of Core Web Vitals (web.dev). It is not
- * enforced on phones, where a single late line shifts the page by that much.
+ * Maximum cumulative layout shift. This is half of the 0.1 threshold of Core Web Vitals (web.dev). The limit
+ * is not enforced on phones, where a single line that renders late already reaches it.
  */
 const maxLayoutShift = 0.05;
 
@@ -161,8 +161,8 @@ async function showVariant(page: Page, { locale, colorScheme = 'light', viewport
 }
 
 /**
- * Navigates to a page and inspects it. An error is reported as a fault of this page only, and `isLost` tells
- * the caller to do a full load for the next page.
+ * Navigates to a page and inspects it. An error is reported as a fault of this page only. After an error,
+ * `isLost` tells the caller to open the next page with a full load.
  */
 export async function visit(
   page: Page,

@@ -139,8 +139,8 @@ export function restDriver(lab: ContainerLab, template: string): ContainerDriver
 }
 
 /**
- * Creates a driver that uses proxmoxer. It has no WebSocket support, so the test connects to the terminal
- * that proxmoxer requested.
+ * Creates a driver that uses proxmoxer. proxmoxer has no WebSocket support, so it only requests the terminal,
+ * and the test itself connects to that terminal.
  */
 export function proxmoxerDriver(lab: ContainerLab, template: string): ContainerDriver {
   const runStep = <T>(vmid: number, step: string, extraArgs: object = {}) =>

@@ -129,8 +129,8 @@ export class ContainerLab {
 
 /**
  * Starts a node for container tests. `name` must be unique across tests, because it is part of the
- * containers' cgroup names. Without `natBridge`, the node shares the network of this machine. Only then can
- * it use cgroups, because `ip netns exec` hides them.
+ * containers' cgroup names. Without `natBridge`, the node shares the network of this machine. With
+ * `natBridge`, the node cannot use cgroups, because `ip netns exec` hides them.
  */
 export async function openContainerLab(
   name: string,
@@ -147,8 +147,8 @@ export async function openContainerLab(
 
 /**
  * Mounts a btrfs file system on a loop device, for tests that need volume snapshots. Call this before opening
- * the lab, because a node with its own network namespace does not see later mounts. Remove it after closing
- * the lab. `size` uses the syntax of truncate(1).
+ * the lab, because a node with its own network namespace does not see later mounts. Remove the file system
+ * after closing the lab. `size` uses the syntax of truncate(1).
  */
 export async function mountBtrfs(
   size = '1500M',

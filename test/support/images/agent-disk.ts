@@ -1,8 +1,8 @@
 /**
- * Builds an ext4 disk for the tiny test guest that contains a real guest agent and its libraries. To start
+ * Builds an ext4 disk with a real guest agent and its libraries, for use with the tiny test guest. To start
  * the agent, run `mount /dev/sda /disk && sh /disk/start` in the guest. The agent uses the second serial port
- * (`agent: enabled=1,type=isa`), because the shell uses the first. It freezes /disk, and a freeze request
- * hangs as long as /tmp/hang exists.
+ * (`agent: enabled=1,type=isa`), because the shell uses the first. On a freeze request, the agent freezes
+ * /disk. The request hangs as long as /tmp/hang exists.
  */
 import { chmod, copyFile, mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -13,8 +13,8 @@ const program = '/usr/sbin/qemu-ga';
 const loader = 'ld-linux-x86-64.so.2';
 
 /**
- * The agent runs from a copy in memory, because reading its files for the first time would block while the
- * disk is frozen.
+ * Run the agent from a copy in memory. While the disk is frozen, the first read of any of the agent's files
+ * would block.
  */
 const start = `cp -r /disk/agent /tmp/agent
 mkdir -p /var/run

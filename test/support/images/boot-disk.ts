@@ -60,8 +60,8 @@ export async function writeBootDisk(disk: BootDisk): Promise<void> {
 }
 
 /**
- * Returns the size in bytes of the kernel and initrd plus 16 MiB for boot loaders and FAT overhead, rounded
- * up to whole MiB.
+ * Returns the size of the boot partition in bytes, rounded up to whole MiB. The partition holds the kernel
+ * and initrd, plus 16 MiB for boot loaders and FAT overhead.
  */
 async function bootPartitionSize(disk: BootDisk): Promise<number> {
   const files = await Promise.all([disk.kernel, disk.initrd].map(async (file) => (await stat(file)).size));

@@ -63,7 +63,8 @@ const files: Readonly<Record<string, string>> = {
     '[Match]\nName=en* eth*\n\n[Network]\nDHCP=ipv4\n\n[DHCPv4]\nClientIdentifier=mac\nUseDNS=no\n',
   'etc/initramfs-tools/modules': `${initrdModules.join('\n')}\n`,
   'etc/initramfs-tools/conf.d/ryokan': 'MODULES=list\nCOMPRESS=gzip\nFSTYPE=ext4\n',
-  // Unpacking documentation and translations would cost more than the rest of the image.
+  // Exclude documentation and translations. Unpacking them would cost more than unpacking the rest of the
+  // image.
   'etc/dpkg/dpkg.cfg.d/small':
     'path-exclude=/usr/share/doc/*\npath-exclude=/usr/share/man/*\npath-exclude=/usr/share/locale/*\n',
 };
@@ -73,8 +74,8 @@ const commandLine = `root=PARTUUID=${rootPartUuid} ro console=tty0 console=ttyS0
 interface Variant {
   readonly name: string;
   /**
-   * Extra packages, installed with apt-get along with the kernel because debootstrap cannot resolve all their
-   * dependencies.
+   * Extra packages. They are installed with apt-get together with the kernel, because debootstrap cannot
+   * resolve all their dependencies.
    */
   readonly extra: readonly string[];
   readonly files: Readonly<Record<string, string>>;

@@ -1,8 +1,8 @@
 /**
  * Builds a real installer ISO for end-to-end tests. It uses the kernel, initrd and boot menus of the Debian
  * installer from the package debian-installer-<release>-netboot-amd64. That package is laid out for TFTP, and
- * its menus refer to files as `debian-installer/amd64/…`. Placing the same tree at the root of the CD
- * therefore works for both boot loaders.
+ * its menus refer to files as `debian-installer/amd64/…`. The same tree is placed at the root of the CD, so
+ * these paths work for both boot loaders.
  */
 import { copyFile, cp, mkdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -82,8 +82,8 @@ async function addBiosLoader(tree: string): Promise<void> {
 }
 
 /**
- * Installs the CD build of GRUB, which searches for the volume that contains /.disk/info and reads
- * boot/grub/grub.cfg from it.
+ * Installs the CD build of GRUB. That build finds the volume that contains /.disk/info and reads
+ * boot/grub/grub.cfg from that volume.
  */
 async function addUefiLoader(tree: string): Promise<void> {
   const image = join(tree, 'efi.img');

@@ -69,8 +69,8 @@ async function checkoutDisk(path: string): Promise<void> {
     const program = ['--link', '--archive', '--parents', `--target-directory=${root}`];
     await run('xargs', ['--null', 'cp', ...program], { cwd: projectRoot, input: files.join('\0') });
     for (const name of ['node_modules', 'dist']) await run('cp', [...program, name], { cwd: projectRoot });
-    // PatternFly accounts for 80% of all files, and the built Web UI in dist/ already contains the parts it
-    // needs.
+    // Remove PatternFly, which accounts for 80% of all files. The built Web UI in dist/ already contains the
+    // required parts.
     await rm(join(root, 'node_modules/@patternfly'), { recursive: true });
     await writeFileSystem(path, root, 'checkout', 3072);
   } finally {

@@ -129,9 +129,9 @@ async function zfsModules(cacheDir: string, image: string): Promise<string> {
 const systemRoot = '/system';
 
 /**
- * Returns a shell script that prepares the host's root file system for running on the lab kernel. It mounts
- * an overlay whose writable layer is on `disk`, so changes survive a reboot. `packages` is an optional tar
- * archive with extra files for the overlay.
+ * Returns a shell script that prepares the host's root file system for use with the lab kernel. The script
+ * mounts an overlay with its writable layer on `disk`, so changes survive a reboot. `packages` is an optional
+ * tar archive with extra files for the overlay.
  */
 export const systemScript = (disk: string, packages?: string): string => `
 modprobe -a overlay 8021q bonding openvswitch bridge veth nf_tables nf_conntrack
@@ -184,8 +184,8 @@ export async function bundleInside(name: string): Promise<string> {
 }
 
 /**
- * Compiles quick-fork.c, a preload library that makes `fork` behave like `vfork` for Node.js in a lab. There,
- * copying the memory map accounts for most of the cost of spawning a process.
+ * Compiles quick-fork.c, a preload library that makes `fork` behave like `vfork` for Node.js in a lab. In a
+ * lab, most of the cost of spawning a process comes from copying the memory map.
  */
 export async function buildQuickFork(): Promise<string> {
   const built = join(projectRoot, 'test-output/quick-fork.so');

@@ -1,8 +1,9 @@
 /**
- * Runs the system from kernel-lab.ts on User-Mode Linux, a kernel that runs as a host process. It needs no
- * virtualization and executes programs natively, so file server tests take a tenth of the time they need on
- * an emulated CPU. LVM tests gain less, because spawning processes is the most expensive operation here. The
- * kernel has device mapper and the NFS, CIFS and iSCSI clients and servers, but no ZFS and only one CPU.
+ * Runs the system from kernel-lab.ts on User-Mode Linux, a kernel that runs as a host process. User-Mode
+ * Linux needs no virtualization and executes programs natively. File server tests therefore run ten times
+ * faster than on an emulated CPU. LVM tests gain less, because spawning processes is the most expensive
+ * operation on this kernel. The kernel has device mapper and the NFS, CIFS and iSCSI clients and servers. It
+ * has no ZFS and only one CPU.
  */
 import { appendFileSync } from 'node:fs';
 import { mkdir, mkdtemp, readdir, rm, symlink, truncate, writeFile } from 'node:fs/promises';

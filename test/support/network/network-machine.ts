@@ -1,7 +1,10 @@
 /**
- * A simulated host whose network config a test can change. It consists of a network namespace with the real
- * ifupdown2 and its own /etc, an external network with a gateway, and a guest on its bridge. It is limited to
- * the features of the host kernel, so VLANs and bonds are tested in the kernel lab.
+ * A simulated host whose network config a test can change. It consists of:
+ * - a network namespace with the real ifupdown2 and its own /etc
+ * - an external network with a gateway
+ * - a guest on the host's bridge
+ *
+ * Only the features of the host kernel are available, so VLANs and bonds are tested in the kernel lab.
  */
 import { existsSync } from 'node:fs';
 import { chmod, cp, mkdir, mkdtemp, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
@@ -15,8 +18,8 @@ import { createNamespace, type NetworkNamespace } from './network-namespace.ts';
 import { openPortRelay, type PortRelay } from './port-relay.ts';
 
 /**
- * Command prefix that bind-mounts the machine's private directories over those of the host, for one command
- * only.
+ * Command prefix that bind-mounts the machine's private directories over the host's directories. The mounts
+ * apply only to that command.
  */
 const privateMountsPrefix = [
   'sh',
@@ -39,7 +42,7 @@ exec "$@"`,
 export interface NetworkPlan {
   /** Content of the machine's /etc/network/interfaces. */
   readonly interfaces: string;
-  /** Ports connected to the external network. Their peers there are named out0, out1, … */
+  /** Ports connected to the external network. Their peer devices in that network are named out0, out1, … */
   readonly ports: readonly string[];
   /** `ip -batch` lines that configure the external network, whose gateway is 198.51.100.1. */
   readonly externalSetup: readonly string[];
@@ -78,8 +81,8 @@ export const onePort: NetworkPlan = {
 };
 
 /**
- * Downloads and extracts packages, and returns their directory. Installing them would replace the network
- * management of the test host.
+ * Downloads and extracts packages, and returns their directory. The packages are not installed, because they
+ * would replace the test host's network manager.
  */
 export async function packageFiles(names: readonly string[]): Promise<string> {
   const { stdout } = await run('apt-cache', ['show', '--no-all-versions', ...names]);

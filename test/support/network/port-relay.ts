@@ -1,7 +1,7 @@
 /**
  * Exposes a TCP port inside a network namespace without setting up a network link. A listener on 127.0.0.1
- * forwards connections over a Unix socket, which is not confined to a network namespace, to a small relay
- * process inside.
+ * forwards connections over a Unix socket to a small relay process inside the namespace. This works because
+ * Unix socket files are not confined to a network namespace.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';

@@ -1,8 +1,8 @@
 /**
- * Preload script for the processes of a test node (see faults.ts) that can inject a fault at any step of a
- * task. It is active only in worker processes, after they receive a job and while a fault plan exists. A step
- * is an external side effect: a QMP command, a spawned program, a change to an image file or a config commit.
- * Consecutive identical steps, as in a polling loop, count as one.
+ * Preload script that can inject a fault at any step of a task on a test node (see faults.ts). The script is
+ * active only in a worker process that has received a job, and only while a fault plan exists. A step is an
+ * external side effect: a QMP command, a spawned program, a change to an image file or a config commit.
+ * Consecutive identical steps, as in a polling loop, count as one step.
  */
 import childProcess, { type ChildProcess } from 'node:child_process';
 import fs from 'node:fs';

@@ -18,7 +18,10 @@ import { build } from 'esbuild';
  * - `kill-after`: the worker is killed right after the step.
  */
 export const faultActions = ['fail', 'cut', 'stall', 'cancel', 'kill', 'kill-after'] as const;
-/** `halt` suspends the worker before it spawns a program, until it is killed or receives SIGCONT. */
+/**
+ * The additional action `halt` suspends the worker just before it spawns a program. The worker stays
+ * suspended until it is killed or receives SIGCONT.
+ */
 export type FaultAction = (typeof faultActions)[number] | 'halt';
 
 export interface FaultPlan {

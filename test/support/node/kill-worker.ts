@@ -2,8 +2,8 @@ import { isAlive } from '../../../packages/server/src/host/process/procfs.ts';
 import { sleep, waitFor } from './wait.ts';
 
 /**
- * Kills the worker process of a task. The worker may already be idle and waiting for its next task, so this
- * also gives the daemon time to notice the exit. Otherwise the daemon could assign a task to the dead worker.
+ * Kills the worker process of a task, and gives the daemon time to notice the exit. The worker may already be
+ * idle, and without the wait the daemon could assign the next task to the dead worker.
  */
 export async function killWorker(upid: string): Promise<void> {
   const worker = Number.parseInt(upid.split(':')[2] ?? '', 16);

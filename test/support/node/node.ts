@@ -138,8 +138,8 @@ export class TestNode {
   }
 
   /**
-   * Creates a storage as root@pam, the only user who may choose directories like the ones that tests use.
-   * Rejects with `ExecError` on failure.
+   * Creates a storage as root@pam. Other users may not choose the directories that tests use. Rejects with
+   * `ExecError` on failure.
    */
   async addStorage(definition: Parameters): Promise<void> {
     const options = Object.entries(definition).flatMap(([key, value]) => [`--${key}`, String(value)]);
@@ -201,7 +201,10 @@ export class TestNode {
       await rm(this.dataDir, { recursive: true, force: true, maxRetries: 10, retryDelay: 200 });
   }
 
-  /** Copies the daemon's log to the log folder of the test file, which the runner keeps if the file fails. */
+  /**
+   * Copies the daemon's log to the log folder of the test file. The test runner keeps that folder if the file
+   * fails.
+   */
   async #saveDaemonLog(): Promise<void> {
     const folder = process.env.RYOKAN_TEST_LOGS;
     if (!folder) return;

@@ -28,8 +28,8 @@ export interface Recorded {
 const filesWithRecordedRoot = ['data/config.db', 'data/node.db'];
 
 /**
- * Unpacks the archive to a new directory and returns its path. The path has the same length as
- * `recordedRoot`, so that it can be replaced in place in the database files.
+ * Unpacks the archive to a new directory and returns its path. The new path has the same length as
+ * `recordedRoot`, so that it can overwrite the recorded path directly in the database files.
  */
 export async function unpackOldData(): Promise<string> {
   const root = `/tmp/ryn-${randomBytes(4).toString('hex')}`;

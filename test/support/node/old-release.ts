@@ -50,8 +50,8 @@ async function buildOldRelease(folder: string, commit: string): Promise<void> {
   await rm(modules, { recursive: true });
   await mkdir(modules);
   for (const name of runtimePackages) {
-    // Dereference symlinks, because checkouts can share packages through links and the cached release
-    // outlives them.
+    // Dereference symlinks. Checkouts can share packages through symlinks, and the cached release may outlive
+    // the link targets.
     const options = { recursive: true, dereference: true };
     await cp(join(projectRoot, 'node_modules', name), join(modules, name), options);
   }

@@ -61,7 +61,7 @@ export function requestHead(
 
 /**
  * Sends `total` zero bytes in 1 MiB chunks, stopping early if the server closes the connection. Returns the
- * number of bytes sent, which is more than the server has read because the kernel buffers some of them.
+ * number of bytes sent. The server may have read fewer bytes, because the kernel buffers some of them.
  */
 export async function sendZeros(connection: RawConnection, total: number): Promise<number> {
   const zeros = Buffer.alloc(1024 * 1024);

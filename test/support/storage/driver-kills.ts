@@ -1,7 +1,7 @@
 /**
- * Crash tests for storage drivers. After the process that modifies a storage is killed, listing must work,
- * every volume must have its data and be removable, and nothing may leak. The whole process group is killed,
- * just as the node kills the children of a dead worker.
+ * Crash tests for storage drivers. Each test kills a process while it modifies a storage. Afterward, listing
+ * must work, every volume must have its data and be removable, and nothing may leak. The whole process group
+ * is killed, just as the node kills the children of a dead worker.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';

@@ -42,7 +42,7 @@ export async function findWeed(): Promise<string | undefined> {
   }
 }
 
-/** Returns `count` free ports. SeaweedFS also uses the port 10000 above each one for its internal calls. */
+/** Returns `count` free ports. For each port N, SeaweedFS also uses port N + 10000 for its internal calls. */
 async function freePorts(count: number): Promise<number[]> {
   const servers = await Promise.all(
     Array.from({ length: count }, async () => {

@@ -197,8 +197,8 @@ export function agentPowerTests(getGuest: () => AgentGuest): void {
 
   test('suspends to RAM and resumes, and keeps running when suspend to disk is impossible', async () => {
     for (const mode of ['suspend-disk', 'suspend-hybrid']) {
-      // The agent returns an error right away if it can tell that the mode is unsupported. Otherwise it
-      // tries, and the request reports OK if no error arrives before the timeout.
+      // If the agent can tell that the mode is unsupported, it returns an error right away. Otherwise it
+      // attempts the operation, and the request reports OK unless an error arrives before the timeout.
       expect((await postCommand(mode)).reason).toMatch(/^(OK$|Agent error: )/);
       await waitForGuestAgent(getGuest());
       expect((await state()).qmpstatus).toBe('running');

@@ -87,8 +87,8 @@ export class Terminal {
 
 /**
  * Opens a terminal with `termproxy`: the serial port of a VM (`…/qemu/100`), the console of a container or
- * the shell of a node. Pass `proxyResponse` to reuse a `termproxy` response that another client of the same
- * user obtained.
+ * the shell of a node. If another client of the same user has already called `termproxy`, pass its response
+ * as `proxyResponse`.
  */
 export async function openTerminal(
   session: ApiSession,

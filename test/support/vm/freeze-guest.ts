@@ -113,7 +113,10 @@ export class FreezeGuest {
     await this.#answering();
   }
 
-  /** Asserts that the file systems are thawed, both according to the agent and by completing a write. */
+  /**
+   * Asserts that the file systems are thawed. The agent must report them as thawed, and a write must
+   * complete.
+   */
   async assertThawed(): Promise<void> {
     await waitFor(async () => (await this.#agent('fsfreeze-status')) === 'thawed', {
       timeout: 30,

@@ -137,7 +137,7 @@ export interface PictureSimilarity {
   readonly equal: number;
   /**
    * Like `equal`, but ignores pixels that have the first picture's most common color. A text screen is almost
-   * entirely background, so a blank canvas would be 95% equal to it despite having no text.
+   * entirely background, so `equal` would be 95% even for a blank canvas.
    */
   readonly equalContent: number;
 }

@@ -52,8 +52,10 @@ export async function readReports(path: string): Promise<WrittenRecord[]> {
 }
 
 /**
- * Checks the reports against the disk and describes each violation: a reported record that is missing from
- * the disk, a record that was written twice, or a boot that kept writing after the next boot started.
+ * Checks the guest's reports against the disk and describes each violation:
+ * - A reported record is missing from the disk.
+ * - A record was written twice.
+ * - One instance of the guest kept writing after the next instance had booted.
  */
 export async function findRecordViolations(
   image: string,

@@ -31,7 +31,7 @@ export function screenText(picture: Picture): string {
     for (let x = 0; x + cellWidth <= picture.width; ) {
       const narrow = known.get(glyphAt(picture, x, y, 8));
       const wide = x + 16 <= picture.width ? known.get(glyphAt(picture, x, y, 16)) : undefined;
-      // Half of a wide character may look like a narrow one.
+      // Half of a wide character may look like a narrow character.
       const isWide = wide !== undefined && wide !== '\u3000';
       line += isWide ? wide : (narrow ?? '?');
       x += isWide ? 16 : 8;

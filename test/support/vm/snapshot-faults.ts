@@ -14,15 +14,15 @@ export interface Operation {
   /** Returns whether the operation has taken effect. */
   readonly isDone: (guest: SnapshotGuest) => Promise<boolean>;
   /**
-   * The word saved in the snapshot. After the operation, the guest may hold this word instead of the most
-   * recent one.
+   * The marker word that the snapshot contains. After the operation, the guest may hold this word instead of
+   * the most recently stored word.
    */
   readonly snapshotWord?: string;
 }
 
 /**
- * Snapshot names. The tests create and delete the first snapshot and roll back to the second, which also
- * stores its own name as the word.
+ * Snapshot names. The tests create and delete `temporarySnapshot`, and roll back to `rollbackSnapshot`. The
+ * marker word saved in `rollbackSnapshot` is the snapshot's own name.
  */
 const temporarySnapshot = 'made';
 const rollbackSnapshot = 'kept';
@@ -134,7 +134,7 @@ export async function injectFaultAtStep(
   const broken = await faults.disarm();
   const after = `after ${name}, step ${step} (${broken}): ${action}, '${exitstatus}'\n${log.join('\n')}`;
   if (process.env.RYOKAN_TEST_VERBOSE) console.log(new Date().toISOString(), after);
-  // Remove any volume that a warning tells the user to remove manually.
+  // If a warning tells the user to remove a volume manually, remove that volume.
   const [, orphanedVolume] = /failed to remove the saved memory '(.*)', which/.exec(log.join('\n')) ?? [];
   if (orphanedVolume !== undefined) await guest.removeVolume(orphanedVolume);
   const failed = log.filter((line) => line.startsWith('failed to revert'));

@@ -21,7 +21,7 @@ import { inGuest, waitForTinyGuestBoot } from './serial-shell.ts';
 const vmid = 700;
 /**
  * The volume-chain disk does not use an I/O thread, because QEMU 7.2 cannot change the layers of a disk that
- * does.
+ * has an I/O thread.
  */
 const disks = { sda: 'scsi0', vda: 'virtio0' } as const;
 
@@ -229,8 +229,8 @@ export class SnapshotGuest {
   }
 
   /**
-   * Asserts that the guest is running, that no job or migration is active, and that QEMU has exactly the
-   * images of the backing chain open.
+   * Asserts that the guest is running and that no job or migration is active. Also asserts that QEMU has all
+   * images of the backing chain open, and no others.
    */
   async #assertQemuConsistent(after: string): Promise<void> {
     const qmp = await QmpConnection.open(this.node.guestSocket(vmid, 'qmp'));

@@ -10,7 +10,7 @@ import { LabNode, watchdogOf } from '../lab/lab-cluster.ts';
 import { Machine } from '../lab/lab-machine.ts';
 
 const [, , folder = '', name = ''] = process.argv;
-// Do not use `LabCluster`, which only knows the nodes that have been started before.
+// Do not use `LabCluster` here, because it only knows about nodes that have been started at least once.
 const node = new LabNode(name, folder, new Machine('switch', folder));
 
 /** Timeout in ms, or 0 while the watchdog is disarmed. */

@@ -15,7 +15,10 @@ import { pathsOf, runningDaemon } from '../node-settings.ts';
 import { note, Problem, parseOptions, printLine } from '../terminal.ts';
 import { leaveHa, stopBackups } from './shutdown-guests.ts';
 
-/** Time for the daemon to exit gracefully, and for guests to shut down unless --timeout is given. */
+/**
+ * Time that the daemon gets to exit gracefully. `guestTimeoutSeconds` is the default for --timeout, the time
+ * that guests get to shut down.
+ */
 const daemonTimeoutSeconds = 30;
 const guestTimeoutSeconds = 120;
 

@@ -80,9 +80,9 @@ export async function up(args: string[]): Promise<number> {
 }
 
 /**
- * Creates DATA/run and claims the PID file in it, which locks out a second node on the same data directory.
- * If two start at once, the loser fails here, before it has registered any rollback step that could harm the
- * winner.
+ * Creates DATA/run and claims the PID file there, which prevents a second node from using the same data
+ * directory. If two nodes start at once, one of them fails here. At this point it has not registered any
+ * rollback step that could harm the other node.
  */
 async function claim(paths: DataPaths, undos: Undos): Promise<void> {
   const created = [
@@ -124,8 +124,8 @@ async function ensureBridge(paths: DataPaths, undos: Undos): Promise<void> {
 }
 
 /**
- * Starts the daemon, or hands over to bin/ryokan.sh, which then execs it. Returns false if the
- * daemon is running but not ready yet.
+ * Starts the daemon. In foreground mode, returns control to bin/ryokan.sh, which then execs the daemon.
+ * Returns false if the daemon is running but not ready yet.
  */
 async function start(paths: DataPaths, detach: boolean): Promise<boolean> {
   await rm(paths.ready, { force: true });

@@ -221,8 +221,8 @@ export class LabCluster {
 }
 
 /**
- * Waits until all voters have been promoted, which happens one at a time in the background. Until then,
- * losing a node could stop the others.
+ * Waits until all etcd voters have been promoted, which happens one at a time in the background. Until then,
+ * losing one node could cost the cluster its quorum.
  */
 async function waitForVoters(node: LabNode): Promise<void> {
   const rows = async (path: string) =>

@@ -19,8 +19,8 @@ import { signalProcess, waitForExit } from '@ryokan/server/host/process/terminat
 import { Problem } from '../terminal.ts';
 
 /**
- * Script of the init process. It remounts /sys, which shows the network devices of the namespace that mounted
- * it, and binds the host's cgroups below it. It then reaps orphaned processes.
+ * Script of the init process. It remounts /sys, because sysfs shows the network devices of the namespace that
+ * mounted it. It then bind-mounts the host's cgroups under /sys and reaps orphaned processes.
  */
 const initScript = `
 hostname "$1" &&

@@ -150,9 +150,9 @@ function parseNumberSet(text: string, min: number, max: number): ReadonlySet<num
 const maxSearchDays = 41 * 366;
 
 /**
- * Returns the first occurrence later than `after`, or undefined if there is none. Both are in ms since the
- * epoch. A time that a daylight saving change skips does not occur on that day, and a time that it repeats
- * occurs only once.
+ * Returns the first occurrence later than `after`, or undefined if there is none. Both times are in ms since
+ * the epoch. If a daylight saving change skips the scheduled time, the event does not fire that day. If the
+ * change repeats the time, the event fires only once.
  */
 export function nextEvent(event: CalendarEvent, after: number): number | undefined {
   const clock = event.utc ? utcClock : localClock;

@@ -77,8 +77,9 @@ export const Digest = () =>
 export const Subdirs = () => Type.Array(Type.Object({ subdir: Type.String() }));
 
 /**
- * Returns optional properties for a family of numbered keys such as net0..net31, to be spread into an object
- * schema. Each key is tagged with `family` so that the documentation can collapse them into `net[n]`.
+ * Returns optional properties for a series of numbered keys such as net0..net31, to be spread into an object
+ * schema. Each key is tagged with `family`, so that the documentation can show the whole series as one
+ * `net[n]` entry.
  */
 export function family<const N extends string, const C extends number, S extends TSchema>(
   name: N,

@@ -294,8 +294,8 @@ export function tryParseFileName(content: FileContent, file: string): FileName |
 }
 
 /**
- * Parses a name such as `vm/100/2026-01-31T23:59:59Z`, which is the directory that indexes the chunks of a
- * deduplicated backup.
+ * Parses the name of a deduplicated backup, such as `vm/100/2026-01-31T23:59:59Z`. The name is the path of
+ * the directory that holds the backup's chunk indexes.
  */
 function deduplicatedBackup(file: string): FileName | undefined {
   const [, type, vmid, time = ''] =

@@ -1,6 +1,6 @@
 /**
- * Determines when the remote login session of this CLI process began. A remote session only proves that the
- * network worked at that time.
+ * Determines when the remote login session of this CLI process began. A remote session proves that the
+ * network worked when the session began, but not that new connections still work.
  */
 import type { System } from '../system.ts';
 

@@ -85,8 +85,8 @@ export const readUserConfig: (store: ConfigStore) => UserConfigView = cachedRead
 );
 
 /**
- * Parses `text`, or returns the shared cached value if its text is identical. The cache may be newer or older
- * than `text`.
+ * Returns the shared cached config if it was parsed from the same text, and otherwise parses `text`. The
+ * comparison is needed because the cache may be newer or older than `text`.
  */
 function userConfigOf(store: ConfigStore, text: string): UserConfigView {
   const known = userConfigs.get(store)?.known;
@@ -113,7 +113,7 @@ export const readEndedSessions: (store: ConfigStore) => EndedSessions = cachedRe
 /** The mutable state that an edit operates on. */
 export interface AccessState {
   readonly config: UserConfig;
-  /** The config before the edit, which determines the permissions of the editing user. */
+  /** The config before the edit. The editing user's permissions are checked against this config. */
   readonly before: UserConfigView;
   readonly shadow: Shadow;
   readonly secrets: TokenSecrets;
@@ -125,7 +125,10 @@ export interface AccessState {
 /** Document paths, in the order that `parseState` and `textsOf` use. */
 const documents = [userCfg, shadowCfg, tokenCfg, tfaCfg, sessionsCfg];
 
-/** The texts that this process last wrote. They are cached because formatting thousands of users is slow. */
+/**
+ * The document texts from this process's last write. They are cached because formatting thousands of users is
+ * slow.
+ */
 const lastWrittenTexts = new WeakMap<ConfigStore, readonly string[]>();
 
 /** Maximum number of attempts when an edit conflicts with concurrent writes. */

@@ -185,7 +185,7 @@ describe('password login', () => {
     expect(access.authenticate({ ticket: second.ticket }, false).user).toBe('admin@pve');
   });
 
-  it('rate-limits a user at one address after ten failures without affecting other logins', async () => {
+  it('rate-limits one user and address pair after ten failures without affecting other logins', async () => {
     await addUser('bob@pve');
     const login = (user: string, given: string, remote: string) =>
       access.login({ username: user, password: given }, { remote, agent: '' });

@@ -318,8 +318,8 @@ export class AccessService implements AccessControl {
 }
 
 /**
- * Returns whether a password has the form of a ticket. No real password does, and tickets must not reach
- * realms or their logs.
+ * Returns whether a password looks like a ticket. Real passwords never have this form, and tickets must not
+ * reach realms or their logs.
  */
 const looksLikeTicket = (text: string): boolean => /^PVE:[^\s:]+:[0-9A-F]{8}::/.test(text);
 

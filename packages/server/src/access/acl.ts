@@ -62,8 +62,9 @@ const byKey = ([a]: readonly [string, unknown], [b]: readonly [string, unknown])
 
 /**
  * Grants or revokes roles. A caller without Permissions.Modify may be authorized through an allocation
- * privilege, such as VM.Allocate on a guest. Such callers can only grant and revoke privileges that they hold
- * themselves, and can only propagate those that propagate for them.
+ * privilege, such as VM.Allocate on a guest. Such a caller can grant and revoke only privileges that the
+ * caller holds. The caller can grant a privilege with propagation only if the caller's own privilege
+ * propagates.
  */
 export async function changeAcl(store: ConfigStore, change: AclChange, author: string): Promise<void> {
   const path = normalizeAclPath(change.path);
@@ -82,8 +83,8 @@ export async function changeAcl(store: ConfigStore, change: AclChange, author: s
         else flags.set(role, change.propagate);
       }
     }
-    // An entry can override other entries on a path, so adding or removing it can change more privileges than
-    // the role contains.
+    // An entry can override other entries on a path. Adding or removing an entry can therefore affect
+    // privileges that are not part of its role.
     const subjects = [...change.users, ...change.tokens, ...change.groups.map((group) => `@${group}`)];
     const after = { ...config };
     for (const subject of subjects) authorizePrivilegeChange(before, after, author, subject, path);
@@ -134,8 +135,8 @@ function authorizeRoleChange(
 }
 
 /**
- * Returns the role sets to modify. Throws RyokanError 'not-found' for an unknown user, group or token, unless
- * an existing entry for it is being removed.
+ * Returns the role sets to modify. Throws RyokanError 'not-found' for an unknown user, group or token.
+ * Removing an existing entry is allowed even if its subject is unknown.
  */
 function findTargets(config: UserConfig, path: string, change: AclChange): RoleFlags[] {
   const node = aclNode(config, path);

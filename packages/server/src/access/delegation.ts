@@ -24,8 +24,8 @@ const ordinaryPrivileges: ReadonlySet<Privilege> = new Set(
 );
 
 /**
- * Privilege name prefixes that have an effect under each top-level path. Roles such as PVEAuditor also
- * contain privileges that have no effect there, and those must not cause a rejection.
+ * For each top-level path, the prefixes of the privileges that have an effect under that path. Roles such as
+ * PVEAuditor also contain privileges that have no effect there. Those privileges must not cause a rejection.
  */
 const relevantPrefixes: Readonly<Record<string, readonly string[]>> = {
   vms: ['VM.', 'Sys.Modify', 'Permissions.Modify'],
@@ -55,8 +55,8 @@ function canGrant(
 }
 
 /**
- * Returns a predicate that tests whether a privilege is covered by the User.Modify privilege that `actor` has
- * on groups.
+ * Returns a predicate that tests whether `actor` may grant a privilege by virtue of having User.Modify on
+ * groups.
  */
 function coveredByUserModify(
   config: UserConfigView,
@@ -77,7 +77,10 @@ function coveredByUserModify(
     });
 }
 
-/** Returns all privileges of a user or group that have an effect on their path. */
+/**
+ * Returns the privileges of a user or group, omitting those that have no effect on the path where they are
+ * granted.
+ */
 const relevantPrivilegesOf = (config: UserConfigView, subject: string): PathPrivilege[] =>
   Object.entries(effectivePermissions(config, subject)).flatMap(([path, held]) =>
     [...held]
@@ -128,9 +131,9 @@ export function authorizeManageRealm(config: UserConfigView, actor: string, real
 }
 
 /**
- * Checks a change to ACL rules, roles or pools. Throws RyokanError 'forbidden' if `subject` gains a privilege
- * on `path` that `actor` could not grant, or loses Permissions.Modify on `path` when `actor` does not have it
- * there.
+ * Checks a change to ACL rules, roles or pools. Throws RyokanError 'forbidden' in two cases:
+ * - `subject` gains a privilege on `path` that `actor` could not grant.
+ * - `subject` loses Permissions.Modify on `path`, and `actor` does not have Permissions.Modify there.
  */
 export function authorizePrivilegeChange(
   before: UserConfigView,

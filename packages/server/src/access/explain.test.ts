@@ -32,7 +32,7 @@ const effects = (user: string, path: string, privilege: Parameters<typeof explai
 type Rows = readonly (readonly [rule: string, effect: RuleEffect])[];
 
 describe('explain', () => {
-  it('reports the granting rule and the rules that it replaces', () => {
+  it('reports the rule that grants the privilege and the inherited rules that are overridden', () => {
     const { granted, reason, needed } = explain(config, 'ann@pve', '/vms/100', 'VM.Console');
     expect({ granted, needed }).toEqual({ granted: true, needed: [] });
     expect(String(reason)).toBe("VM.Console is granted by role PVEVMUser for user 'ann@pve' on /vms");
@@ -111,7 +111,7 @@ describe('explain', () => {
     expect(all.checks.map(({ subject }) => subject)).toEqual(['ann@pve']);
   });
 
-  it('checks no rules for root@pam, but does for its privilege-separated tokens', () => {
+  it('consults no ACL rules for root@pam, except for its privilege-separated tokens', () => {
     expect(explain(config, 'root@pam', '/vms/1', 'VM.Audit')).toMatchObject({ granted: true, checks: [] });
     expect(explain(config, 'root@pam!sep', '/', 'VM.Audit').checks.map(({ subject }) => subject)).toEqual([
       'root@pam!sep',

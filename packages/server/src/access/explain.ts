@@ -44,7 +44,10 @@ export interface RequiredChange {
   readonly path: string;
   /** Candidate roles, smallest first. Any one of them is sufficient. */
   readonly roles: readonly string[];
-  /** Roles to assign as well, because a new rule on this path replaces the rules that currently apply. */
+  /**
+   * Roles that currently apply and must be assigned again, because a new rule on this path overrides the
+   * current rules.
+   */
   readonly keep: readonly string[];
 }
 

@@ -186,7 +186,7 @@ describe('privileges', () => {
     );
   });
 
-  it('reports the privileges held on all paths, taking deeper rules into account', () => {
+  it('reports the privileges that a user has on every path, excluding those revoked on a subpath', () => {
     const everywhere = (user: string) => [...privilegesOnAllPaths(config, user)].sort();
     expect(everywhere('root@pam')).toEqual([...all].sort());
     expect(everywhere('root@pam!full')).toEqual([...all].sort());
@@ -200,7 +200,7 @@ describe('privileges', () => {
     expect(everywhere('root@pam!gone')).toEqual([]);
   });
 
-  it('limits the privileges held on all paths to those that every deeper rule grants', () => {
+  it('counts a privilege as held on every path only if each rule on a subpath also grants it', () => {
     const deeper = parseUserConfig(`
 user:ann@pve:1:0:::::
 user:bob@pve:1:0:::::

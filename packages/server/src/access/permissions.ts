@@ -78,8 +78,8 @@ interface Grant {
 }
 
 /**
- * The grants that one path's rules give a user or token, on the path itself and on its subpaths. Undefined
- * means that no rule applies.
+ * What the ACL rules on one path grant to a user or token. `here` applies to the path itself and `below` to
+ * its subpaths. Undefined means that no rule applies.
  */
 interface Rules {
   readonly here: Grant | undefined;

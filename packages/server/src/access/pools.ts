@@ -72,8 +72,8 @@ export async function changePool(
 }
 
 /**
- * Throws unless `author` could grant the permissions that users of the pool gain on its new members. This
- * includes permissions that `author` gains.
+ * Adding members to a pool gives the pool's users permissions on those members. Throws unless `author` could
+ * grant these permissions directly. The check also covers permissions that `author` would gain.
  */
 function authorizeMemberChange(
   before: UserConfigView,

@@ -266,7 +266,8 @@ const readers: Readonly<Record<'user' | 'token' | 'role' | 'group' | 'pool' | 'a
     if (path === undefined) return 'invalid path';
     if (propagate !== '0' && propagate !== '1') return 'invalid propagate flag';
     for (const role of splitList(roles)) {
-      // Keep the rule. Without it, a broader rule on a parent path would apply again.
+      // Keep the rule even if its role does not exist. Without the rule, a broader rule on a parent path
+      // would apply again.
       if (rolePrivileges(config, role) === undefined) {
         config.problems.push(`user.cfg: access rule on ${path}: there is no role '${role}'`);
       }

@@ -66,7 +66,7 @@ it('records logins with the user name and refusal reason but never the password'
   expect(JSON.stringify(events)).not.toMatch(/secret one|123456|my secret password/);
 });
 
-it('records a read only if it was refused to an identified caller', () => {
+it('records a read request only if it was refused and the caller was identified', () => {
   const method = methodOf('version');
   const forbidden = new RyokanError('forbidden', 'Permission check failed');
   trail.record(head('GET', '/api2/json/version'), remote, { user: 'ann@pve', method });
@@ -79,7 +79,7 @@ it('records a read only if it was refused to an identified caller', () => {
   expect(events).toMatchObject([{ result: 'refused', method: 'GET' }]);
 });
 
-it('does not record a confirmation that the UI will retry over a new connection', () => {
+it('does not record a premature confirmation, which the UI retries over a new connection', () => {
   const method = methodOf('nodes.firewall.keep');
   const keep = (text: Text) =>
     trail.record(head('PUT', '/api2/json/nodes/pve1/firewall/pending-change'), remote, {
@@ -103,7 +103,7 @@ it('rate-limits refusal records per address', () => {
   expect(events.filter(({ from }) => from === '192.0.2.9')).toHaveLength(1);
 });
 
-it('finds every secret parameter in the registry marked as `secret`', () => {
+it('requires every parameter that holds a secret to be marked as `secret` in its schema', () => {
   const unmarked = allMethods().flatMap(({ id, params }) =>
     Object.entries(params.properties)
       .filter(([name, schema]) => isSecretParameter(name, schema) && schema.secret !== true)

@@ -71,8 +71,8 @@ export class AuditTrail {
   }
 
   /**
-   * Counts a refusal. Returns the number of earlier refusals that were skipped, or undefined if this one must
-   * be skipped too.
+   * Counts a refusal. Returns the number of earlier refusals that were not logged, or undefined if this
+   * refusal must not be logged either.
    */
   private countRefusal(remote: string): number | undefined {
     const now = Date.now();

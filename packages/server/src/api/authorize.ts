@@ -83,8 +83,8 @@ export function authorizePermissionChange(path: string, caller: Pick<Caller, 'ca
 }
 
 /**
- * Throws unless the caller is `user`. An API token does not count as its owner, so it cannot act on the
- * owner's account.
+ * Throws unless the caller is `user`. An API token does not count as the user who owns it, so a token cannot
+ * act on that user's account.
  */
 function authorizeSelf(user: string, caller: Caller, users: UserDirectory): void {
   assertUserExists(user, users);
@@ -138,7 +138,8 @@ function authorizeAny(
       return authorize(part, params, caller, users);
     } catch (error) {
       if (!(error instanceof RyokanError)) throw error;
-      // No other rule can succeed for a user that does not exist, so report that error to the caller.
+      // If the target user does not exist, no other rule can succeed either, so report that error to the
+      // caller.
       if (error.code === 'not-found') throw error;
     }
   }

@@ -101,7 +101,10 @@ export interface DispatcherParts {
   readonly idempotentCalls?: IdempotentCalls;
   readonly forwarder?: Forwarder;
   readonly forwardingTokens?: ForwardingTokens;
-  /** Returns the method to run in place of an authorized call, or undefined to run the call as requested. */
+  /**
+   * Lets another method handle a call after the call is authorized. Returns that method, or undefined to run
+   * the call as requested.
+   */
   readonly redirect?: (method: Method, params: Record<string, unknown>) => Redirection | undefined;
 }
 

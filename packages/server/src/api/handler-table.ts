@@ -87,20 +87,20 @@ export type CallHandler<M extends Method> = (
 export type TaskPreparation = readonly UndoRecord[] | void;
 
 /**
- * Describes a call for a dry run. Makes the same store writes as the handler, and reports other side effects
- * through the dry-run module (config-store/dry-run.ts). An error that it throws is reported as blocking the
- * call. For a task, it runs after `check`.
+ * Simulates a call for a dry run. It makes the same store writes as the handler, and reports other side
+ * effects through config-store/dry-run.ts. If it throws, the error is reported as the reason why the call is
+ * blocked. For a task, it runs after `check`.
  */
 export type Plan<M extends Method> = (params: ParamsOf<M>, call: Call) => void | Promise<void>;
 
 export interface TaskHandler<M extends Method> {
   /**
-   * Runs in the daemon before the task is created. An error that it throws becomes the response. Returns undo
-   * records for any changes it made, so that they are rolled back if the task fails.
+   * Runs in the daemon before the task is created. If it throws, the error is sent as the response. Returns
+   * undo records for any changes it made, so that they are rolled back if the task fails.
    */
   readonly check?: (params: ParamsOf<M>, call: Call) => TaskPreparation | Promise<TaskPreparation>;
   readonly plan?: Plan<M>;
-  /** Runs in a worker process. An error that it throws becomes the task's exit status. */
+  /** Runs in a worker process. If it throws, the error becomes the task's exit status. */
   readonly run: (params: ParamsOf<M>, task: TaskContext) => Promise<void>;
   /** Builds the response once the task is visible. By default the response is the UPID. */
   readonly buildResponse?: (upid: string, params: ParamsOf<M>, call: Call) => Promise<ResultOf<M>>;

@@ -38,8 +38,8 @@ export async function createBackupJob(
   const job = withSettings({ type: jobSectionType, id, lines: [] }, settings);
   assertJobComplete(job);
   await createJob(store, job, author);
-  // Record the creation time as the last run on every node. Runs missed while a node is down are counted
-  // from this time.
+  // Record the job's creation time as its last run on every node. This is the starting point for detecting
+  // runs that a node missed while it was down.
   const nodes = Object.keys(services.membership.members?.nodes ?? { [services.settings.node]: true });
   for (const node of nodes) await claimRun(store, job, Date.now(), node);
 }

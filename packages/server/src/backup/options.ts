@@ -35,7 +35,7 @@ export interface BackupSettings {
   readonly remove: boolean;
   /** Patterns of container files to leave out. */
   readonly exclude: readonly string[];
-  /** Whether to leave out a container's temporary files too. */
+  /** Whether to also exclude a container's temporary files. */
   readonly usesStandardExcludes: boolean;
   /** Whether to skip reading container files that have not changed. */
   readonly findsChanges: boolean;
@@ -49,7 +49,7 @@ export interface BackupSettings {
   readonly scratch: string | undefined;
 }
 
-/** The values of the options that a request omits. */
+/** Defaults for the options that a request omits. */
 export const defaultOptions = {
   mode: 'snapshot',
   compress: 'zstd',

@@ -23,7 +23,7 @@ export interface GuestResult {
   readonly node?: string | undefined;
 }
 
-/** What a run has produced so far. The run fills it in, so that it can be reported after any error. */
+/** Results of a run so far. The run fills it in, so that it can be reported after any error. */
 export interface RunOutcome {
   results: GuestResult[];
   readonly warnings: string[];

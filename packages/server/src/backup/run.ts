@@ -306,7 +306,7 @@ function withNodeBackupLock(
   return locks.with('vzdump', work, { timeout: minutes * 60_000, signal: task.signal });
 }
 
-/** Returns a task that scales the progress of one guest to its share of the run. */
+/** Wraps a task so that the progress of one guest is scaled to that guest's share of the whole run. */
 function withScaledProgress(task: TaskContext, index: number, count: number): TaskContext {
   return {
     ...task,

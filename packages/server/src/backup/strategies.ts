@@ -1,4 +1,7 @@
-/** The backup strategy of each guest type. The shared flow reaches vm/ and container/ only through this table. */
+/**
+ * Backup strategies by guest type. The shared backup code accesses vm/ and container/ only through this
+ * table.
+ */
 import type { GuestType } from '../guests/core/guest-store.ts';
 import { containerStrategy } from './container/strategy.ts';
 import { type BackupSource, guestTypeOf } from './restore/source.ts';

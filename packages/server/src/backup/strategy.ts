@@ -1,7 +1,7 @@
 /**
- * Everything about backups that differs between VMs and containers. A strategy moves data and answers questions
- * about its formats. Locking, retention, replacing a guest and removing volumes are part of the shared flow, so
- * that each rule that protects data is implemented once.
+ * Interface for the parts of backup and restore that differ between VMs and containers. A strategy moves data
+ * and knows its own formats. Locking, retention, replacing a guest and removing volumes are in the shared
+ * code, so that each rule that protects data is implemented only once.
  */
 
 import type { ConfigProperties, GuestConfigFile } from '../guests/core/config/config-file.ts';
@@ -35,11 +35,11 @@ export interface BackupStrategy {
 export type TaskLog = Pick<TaskContext, 'log' | 'warn'>;
 
 export interface BackupWriter {
-  /** File extension of an archive, without that of the compression. */
+  /** File extension of an archive, without the compression suffix. */
   readonly archiveExtension: string;
   /** Backup type in a datastore, as Proxmox Backup Server names it. */
   readonly datastoreType: 'vm' | 'ct';
-  /** True if child processes read the guest's data, so that they need the backup's I/O priority too. */
+  /** True if child processes read the guest's data. They then need the backup's I/O priority too. */
   readonly readsInChildProcesses: boolean;
   coverage(properties: ConfigProperties): DiskCoverage;
   writeArchive(
@@ -73,8 +73,8 @@ export interface WriteRequest {
 
 export interface BackupRestorer {
   /**
-   * Returns the guest's config as it is stored in the backup, without reading the disks. If there is none, the
-   * result is undefined for a container, and the promise rejects for a VM.
+   * Returns the guest's config as it is stored in the backup, without reading the disks. If the backup has no
+   * config, resolves to undefined for a container and rejects for a VM.
    */
   readConfig(source: BackupSource, signal: AbortSignal): Promise<string | undefined>;
   /** Parses the result of `readConfig` and skips invalid lines. */
@@ -89,7 +89,10 @@ export interface BackupRestorer {
     options: RestoreOptions,
     task: TaskContext,
   ): Promise<RestoredGuest>;
-  /** Returns whether the volume that is `saved` in a backup can take the place of the `current` one under `key`. */
+  /**
+   * Returns whether the backed-up volume can replace the guest's current volume under `key`. `saved` and
+   * `current` are the two config values.
+   */
   replacesVolume(key: string, current: string, saved: string): boolean;
 }
 
@@ -103,8 +106,9 @@ export interface RestoreOptions {
   /** Config options that override the values in the backup. */
   readonly changes: ConfigProperties;
   /**
-   * Restores only the options on the strategy's allow list, for a temporary guest that boots while the original may
-   * be running. An option that is added later thus cannot give it access to the node or to the original's data.
+   * Restores only the options on the strategy's allow list. This is for a temporary guest that boots while
+   * the original may be running. With an allow list, options added in future versions cannot give that guest
+   * access to the node or to the original's data.
    */
   readonly isolated?: boolean;
   /** Number of days to keep the volumes of the replaced guest. */
@@ -116,7 +120,7 @@ export interface RestoreOptions {
 /** A guest whose volumes have been restored, but whose config has not been stored yet. */
 export interface RestoredGuest {
   readonly config: GuestConfigFile;
-  /** The entries of the backup's config whose data the backup contains. */
+  /** Entries of the backed-up config for the disks whose data is in the backup. */
   readonly backedUp: ConfigProperties;
   /** Returns the firewall rules in the backup, if there are any. */
   readFirewall(): Promise<string | undefined>;
@@ -125,7 +129,7 @@ export interface RestoredGuest {
 export interface BootTester {
   /** Returns whether a boot of the guest can be detected without a marker or a script. */
   canDetectBoot(services: GuestServices, vmid: number): boolean;
-  /** Like `restoreVolumes`, but the volumes only have to be usable until `work` ends. */
+  /** Like `restoreVolumes`, but for temporary volumes that are needed only while `work` runs. */
   withVolumes<T>(
     services: GuestServices,
     vmid: number,

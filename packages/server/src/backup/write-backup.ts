@@ -57,7 +57,7 @@ async function timeAfterLast({ storage }: GuestServices, request: WriteRequest):
 
 /**
  * Returns the directory for the archive. The task writes there directly, even on network storage, because the
- * driver's process is only meant for short calls.
+ * storage driver's helper process is only meant for short calls.
  */
 async function archiveFolder({ storage }: GuestServices, id: string): Promise<string> {
   const driver = await storage.driver(id);

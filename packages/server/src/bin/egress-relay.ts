@@ -1,7 +1,7 @@
 /**
- * Runs a program that has no network access and relays its connections from a loopback port to the node's
- * proxy socket (host/net/egress-proxy.ts). The proxy is all that the program can reach, whichever addresses
- * it requests.
+ * Runs a program that has no network access, and relays its connections from a loopback port to the node's
+ * proxy socket (host/net/egress-proxy.ts). The program can reach only the proxy, no matter which addresses it
+ * requests.
  *
  * Arguments: the program, followed by its arguments.
  */

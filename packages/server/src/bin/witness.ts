@@ -1,7 +1,7 @@
 /**
- * A witness is a machine that only adds a vote to a cluster. It runs etcd and maintains it in the same way as
- * the nodes do. `./ryokan witness` starts it as `node dist/witness.js --data DIR`. It is first run once with
- * `--join`, which reads the join token from stdin, joins the cluster and exits.
+ * Entry point of a witness, a machine that only adds a vote to a cluster. The witness runs and maintains etcd
+ * in the same way as a node. `./ryokan witness` starts this program as `node dist/witness.js --data DIR`. The
+ * first run uses `--join`, which reads the join token from stdin, joins the cluster and exits.
  */
 import { parseArgs } from 'node:util';
 import { RyokanError } from '@ryokan/api/errors.ts';

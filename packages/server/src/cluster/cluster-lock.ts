@@ -1,8 +1,8 @@
 /**
- * Cluster-wide locks for resources that several nodes can modify and that no store protects, such as the
- * metadata of a volume group on a SAN. A lock is a document that its holder renews periodically. Clocks are
- * never compared between nodes. A waiter takes over the lock once it has seen no renewal for `expiry` ms on
- * its own clock.
+ * Cluster-wide locks for resources that several nodes can modify and that have no locking of their own, such
+ * as the metadata of a volume group on a SAN. A lock is a document that its holder renews periodically.
+ * Clocks are never compared between nodes. A waiter takes over the lock once it has seen no renewal for
+ * `expiry` ms on its own clock.
  */
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';

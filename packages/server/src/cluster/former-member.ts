@@ -1,6 +1,7 @@
 /**
- * Lets a node detect that it was removed from its cluster. Its peers no longer trust it, which looks like a
- * network failure, so it asks their API whether its CA belongs to a removed node.
+ * Lets a node detect that it was removed from its cluster. After a removal, the peers no longer trust the
+ * node, which looks like a network failure. The node therefore asks the peers' API whether its CA belongs to
+ * a removed node.
  */
 
 import { readTextIfPresent } from '../host/files.ts';

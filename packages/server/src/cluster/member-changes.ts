@@ -40,7 +40,7 @@ export function markLeaving(members: Members, name: string, how: 'removed' | 'le
   return member ? setMember(members, name, { ...member, leaving: how }) : members;
 }
 
-/** Performs the last step of a removal, after which no node trusts these members. */
+/** Performs the last step of removing members. Afterward, no node trusts them. */
 export async function forgetMembers(store: ConfigStore, names: readonly string[]): Promise<void> {
   const time = Math.floor(Date.now() / 1000);
   const former = Object.entries(readMembers(store)?.nodes ?? {}).filter(

@@ -33,8 +33,8 @@ export interface Member {
    */
   readonly authority?: string;
   /**
-   * Set while the member is being removed, which completes once another node has taken over its vote. With
-   * `left`, the node takes its guests along and the cluster deletes their configs.
+   * Set while the member is being removed. The removal completes once another node has taken over the
+   * member's vote. `left` means that the node keeps its guests, and the cluster deletes their configs.
    */
   readonly leaving?: 'removed' | 'left';
   /** Supported features (see features.ts). Absent for nodes running the first release. */
@@ -43,7 +43,7 @@ export interface Member {
 
 /** A node that was removed. */
 export interface FormerMember {
-  /** Digest of the node's CA, which the node uses to ask whether it was removed. */
+  /** Digest of the node's CA. The node presents this digest when it asks whether it was removed. */
   readonly authority: string;
   /** Removal time in seconds since the epoch. */
   readonly time: number;
@@ -84,9 +84,9 @@ export const allMembers = ({ nodes, witness }: Members): ReadonlyMap<string, Mem
 const maxVoters = 5;
 
 /**
- * Returns the voting members: an odd number of them, chosen in join order. Two voters tolerate no more
- * failures than one and lose quorum if either fails. The second node therefore becomes a voter only together
- * with a third node or a witness.
+ * Returns the voting members. Their number is always odd, and they are chosen in join order. Two voters would
+ * tolerate no more failures than a single voter, and would lose quorum if either failed. The second node
+ * therefore becomes a voter only together with a third node or a witness.
  */
 export function votersOf({ nodes, witness }: Members): string[] {
   const names = Object.keys(nodes)

@@ -188,8 +188,8 @@ export class Membership {
   }
 
   /**
-   * First phase of a join. Creates this node's identity and calls `requestAdmission` to have a member admit
-   * it.
+   * First phase of a join. Creates this node's identity and calls `requestAdmission`, which asks an existing
+   * member to admit this node.
    */
   async apply(
     self: Self,
@@ -212,8 +212,8 @@ export class Membership {
   }
 
   /**
-   * Second phase of a join. `uploadOwnData` copies this node's data into the cluster while the node still has
-   * its own config. The cluster's config then replaces it atomically.
+   * Second phase of a join. First, `uploadOwnData` copies this node's data into the cluster while the node
+   * still uses its own config. Then the cluster's config atomically replaces the node's config.
    */
   async enter(
     endpoints: readonly string[],
@@ -279,9 +279,10 @@ export class Membership {
   }
 
   /**
-   * This node goes on alone, with its guests and the settings that it has; the cluster forgets it and its guests. `force`: without
-   * asking the others, which are gone for good. `recoverable`: guests of other nodes whose configuration this node keeps.
-   * Returns the path of the configuration as it was.
+   * Makes this node standalone. The node keeps its guests and its current settings, and the cluster forgets
+   * the node and those guests. `force` skips contacting the other nodes, for when they are permanently gone.
+   * `recoverable` lists guests of other nodes whose config this node keeps. Returns the path of a backup of
+   * the previous config.
    */
   async leave(force: boolean, recoverable: ReadonlySet<number> = new Set()): Promise<string> {
     const { store, settings } = this.parts;
@@ -463,13 +464,16 @@ const isClusterDocument = (path: string): boolean =>
     path,
   );
 
-/** Returns the VMID that a guest's configuration, claim or firewall document belongs to, and NaN for other documents. */
+/**
+ * Returns the VMID for the path of a guest config, VMID claim or guest firewall config. Returns NaN for other
+ * documents.
+ */
 const guestOfDocument = (path: string): number =>
   Number(/^(?:vmlist|firewall|nodes\/[^/]+\/(?:qemu-server|lxc))\/(\d+)(?:\.fw|\.conf)?$/.exec(path)?.[1]);
 
 /**
- * Returns whether a leaving node keeps this document. It drops documents about the cluster, other nodes and
- * their guests.
+ * Returns whether a node that leaves the cluster keeps this document. The node drops documents about the
+ * cluster, other nodes and their guests.
  */
 function isOwn(path: string, store: Pick<ConfigStore, 'get'>, node: string): boolean {
   if (isClusterDocument(path)) return false;

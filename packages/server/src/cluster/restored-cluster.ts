@@ -1,8 +1,8 @@
 /**
  * Restores a backup as the config of the whole cluster. `./ryokan restore-config --cluster` leaves a marker
- * file next to config.db. A node that finds the marker at startup creates a new etcd cluster from these
- * documents and notifies the other nodes, which discard their data and follow. A restore is an
- * administrator's decision, so the most recent restore overrides any majority.
+ * file next to config.db. If a node finds the marker at startup, it creates a new etcd cluster from the
+ * restored documents and notifies the other nodes. They discard their data and join the new cluster. A
+ * restore is an administrator's decision, so the most recent restore overrides any majority.
  */
 import { messageOf } from '@ryokan/api/errors.ts';
 import { isForCluster, removeClusterMark } from '../config-store/backup-files.ts';

@@ -1,7 +1,7 @@
 /**
- * Presents the config as the file tree known from /etc/pve: documents by path, symlinks to this node's
- * guests, and VMID ownership in `.vmlist`. Each change is one transaction, which also updates `vmlist/<vmid>`
- * when a guest is created, deleted or moved.
+ * Presents the config as a file tree like /etc/pve in Proxmox VE. The tree has the documents under their
+ * paths, symlinks to this node's guests, and the owner of each VMID in `.vmlist`. Each change is one
+ * transaction. When a guest is created, deleted or moved, that transaction also updates `vmlist/<vmid>`.
  */
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { secretPath, signingKeyPath } from '../access/auth/cluster-keys.ts';
@@ -162,8 +162,8 @@ export class ConfigTree {
   }
 
   /**
-   * Returns the condition that a new guest's VMID is unused in the whole cluster. Throws if it is already
-   * taken.
+   * Returns a transaction condition that requires the new guest's VMID to be unused in the whole cluster.
+   * Throws if the VMID is already taken.
    */
   private claim(path: string): Condition {
     const vmid = parseGuestPath(path)?.vmid ?? 0;
@@ -203,8 +203,8 @@ export class ConfigTree {
 }
 
 /**
- * Hides internal documents. Guest ownership is shown in `.vmlist` instead, and the others coordinate cluster
- * members.
+ * Returns true for internal documents, which are not shown. Guest ownership appears in `.vmlist` instead. The
+ * other hidden documents are only used for coordination between cluster members.
  */
 const isHidden = (path: string): boolean => /^(vmlist|cluster-trust|cluster-turn)(\/|$)/.test(path);
 

@@ -35,8 +35,9 @@ interface Handle {
   /** Revision of the document when it was read, or 0 for a new file. */
   revision: number;
   /**
-   * `emptied` means truncated but not yet written to. An empty file is stored only on the last close, because
-   * content that follows may still be rejected.
+   * `emptied` means that the file was truncated and nothing has been written since. The empty content is
+   * stored only on the last close. Storing it earlier would lose the old content if a later write is
+   * rejected.
    */
   state: 'as stored' | 'emptied' | 'written';
   /** True if this open created the file. The file is not in the store until it is closed. */

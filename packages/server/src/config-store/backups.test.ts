@@ -110,7 +110,7 @@ describe('missing or corrupt config store', () => {
   });
 });
 
-test('backs up the store on the first start of a different version only', async () => {
+test('backs up the store at startup only when the Ryokan version has changed', async () => {
   await prepareConfigDb(paths, '1', log);
   expect(configBackups(paths.configBackups)).toEqual([]);
   await write('old');

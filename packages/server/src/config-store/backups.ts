@@ -24,8 +24,8 @@ const day = 24 * 3600 * 1000;
 const checkIntervalMs = 3600 * 1000;
 
 /**
- * Checks the store before the daemon opens it. Throws with recovery advice if it is missing or corrupt. Takes
- * a backup if it was last opened by a version other than `build`.
+ * Checks the store before the daemon opens it. Throws with recovery advice if the store is missing or
+ * corrupt. Takes a backup if the store was last opened by a version other than `build`.
  */
 export async function prepareConfigDb(paths: DataPaths, build: string, log: Logger): Promise<void> {
   assertConfigDbIntact(paths);

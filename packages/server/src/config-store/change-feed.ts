@@ -5,7 +5,7 @@ import type { Change } from './store.ts';
 interface Watch {
   readonly prefix: string;
   readonly onChange: (changes: readonly Change[]) => void;
-  /** Number of the last transaction published before the watch was registered. */
+  /** Sequence number of the last transaction that was published before this watch was registered. */
   readonly after: number;
 }
 

@@ -132,8 +132,8 @@ export class NodeStore implements ConfigStore {
   async history(path: string, limit = defaultHistoryLimit): Promise<HistoryEntry[]> {
     const own = await this.#copy.history(path, limit);
     if (!this.isClustered || this.#options.refusal?.()) return own;
-    // Merge both sources. Only the local replica has history from before the cluster, and only etcd has
-    // history from before this node joined.
+    // Merge both sources. Only the local replica has the history from this node's time as a standalone node.
+    // Only etcd has the cluster's history from before this node joined.
     const all = new Map(own.map((entry) => [entry.revision, entry]));
     const shared = await this.#cluster()
       .history(path, limit)
@@ -185,7 +185,10 @@ export class NodeStore implements ConfigStore {
     return !this.isClustered || this.#cluster().follower.verify();
   }
 
-  /** Waits until this node's copy has every change committed before the call. Rejects with 'unavailable' without a quorum. */
+  /**
+   * Waits until the local replica has every change that was committed before this call. Rejects with
+   * 'unavailable' without quorum.
+   */
   async catchUp(): Promise<void> {
     if (this.removed !== undefined) throw removedError();
     if (!this.isClustered) return;

@@ -8,9 +8,9 @@ import type { Connection } from './sqlite/replica.ts';
 export const prefix = '/ryokan';
 
 /**
- * Processes reuse their connection as long as these settings are unchanged, so the settings include a digest
- * of the certificates. A node that leaves and rejoins has the same endpoints, but they no longer accept its
- * old certificate.
+ * Returns this node's etcd connection settings. They include a digest of the certificates, because processes
+ * keep their connection until the settings change. After a node leaves and rejoins, the endpoints are the
+ * same but no longer accept the node's old certificate.
  */
 export function ownConnection(paths: DataPaths, endpoints: readonly string[]): Connection {
   const { ca, cert } = clusterFiles(paths);

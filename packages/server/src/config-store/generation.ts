@@ -15,8 +15,9 @@ import {
 import { baseOf, withBase } from './sqlite/replica.ts';
 
 /**
- * Raises all document revisions above `own`, the joining node's last revision. Its processes would otherwise
- * treat lower revisions as already seen. Raising the base makes all replicas reload.
+ * Raises all document revisions above `own`, the joining node's last revision. Otherwise the processes on
+ * that node would treat the lower revisions as already seen. Raising the revision base makes all replicas
+ * reload.
  */
 export async function raiseRevisions(
   client: EtcdClient,

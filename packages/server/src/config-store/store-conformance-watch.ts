@@ -138,7 +138,7 @@ function otherHandles({ store, second }: StoreFixture): void {
     expect(texts()).toEqual(['a=1', 'a=2', 'a=3']);
   });
 
-  test('gives a new watch no earlier changes while an older watch is catching up', async () => {
+  test('does not deliver earlier changes to a new watch while an older watch is catching up', async () => {
     const other = await second();
     const first = record(store(), '');
     await put(other, 'a', '1');
@@ -182,7 +182,7 @@ function callbacks({ store, second }: StoreFixture): void {
     expect(ended.calls).toEqual([]);
   });
 
-  test('keeps the same order for all watchers when a callback commits and watches', async () => {
+  test('delivers changes in the same order to all watchers when a callback commits and adds a watch', async () => {
     const commits: Promise<number>[] = [];
     const inner: (() => string[])[] = [];
     const before = record(store(), '');

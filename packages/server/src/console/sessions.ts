@@ -1,7 +1,7 @@
 /**
- * Tracks console sessions. Creating a session returns a ticket and a port number (only an identifier, nothing
- * listens on it). A WebSocket that presents both receives a token, which connects it to the console's target
- * through the relay socket.
+ * Tracks console sessions. Creating a session returns a ticket and a port number. The port is only an
+ * identifier, and nothing listens on it. A WebSocket client that presents both receives a token. The token
+ * connects the client to the console's target through the relay socket.
  */
 
 import { randomBytes } from 'node:crypto';
@@ -36,8 +36,8 @@ export interface ConsoleSession {
   readonly target: ConsoleTarget;
   readonly onEnd: () => void;
   /**
-   * Returns whether the owner may still use the console. The owner is initially the caller that requested the
-   * console, and later the caller that connected to it.
+   * Returns whether the console's owner may still use it. The owner is the caller who requested the console
+   * until a client connects. From then on, the owner is the connected caller.
    */
   isStillAuthorized: () => boolean;
   /** The relay connection attached to this session. */
@@ -187,8 +187,8 @@ export class ConsoleSessions {
   }
 
   /**
-   * Gives this session an exclusive backend, and notifies and disconnects the previous client. Waiting
-   * silently for the backend would look like a hang.
+   * Gives this session sole use of an exclusive backend. The previous client is notified and disconnected.
+   * Waiting for that client to leave would look like a hang to the user.
    */
   private takeOver(session: ConsoleSession): void {
     const { exclusive } = session.target;

@@ -5,7 +5,8 @@ import { openTerminal } from './shell.ts';
 test('ignores resizes and input after the program has exited', async () => {
   const terminal = await openTerminal('/bin/true', []);
   terminal.resume();
-  // Keep trying both before and after the exit is detected, because the file descriptor is closed in between.
+  // Keep sending input and resizes both before and after the exit is detected, because the file descriptor is
+  // closed at some point in between.
   const end = performance.now() + 300;
   while (performance.now() < end) {
     terminal.resize(120, 40);

@@ -4,8 +4,8 @@
  * pvespiceproxy:<seconds, 8 hex digits>:<vmid>:<node>:<port>::<40 random hex digits>
  *
  * A viewer opens a separate connection for each channel (display, input, sound and so on), so a ticket can be
- * reused until it expires. The SPICE password is checked separately. Tickets are kept in memory with the
- * requesting caller, whose session and permissions the connections depend on.
+ * reused until it expires. The SPICE password is checked separately. Each ticket is kept in memory together
+ * with the caller who requested it. Connections last only as long as that caller's session and permissions.
  */
 import { randomBytes } from 'node:crypto';
 import type { ConsoleCaller } from './sessions.ts';

@@ -4,7 +4,7 @@ import type { Logger } from '../host/log.ts';
 export interface BackgroundService {
   /** Identifies the service in the log. */
   readonly name: string;
-  /** Omitted for a resource that was opened when it was created. */
+  /** Omitted if the resource is already open once it has been constructed. */
   start?(): void | Promise<void>;
   /** Omitted for a step that leaves nothing running. Never called if `start` failed. */
   stop?(): void | Promise<void>;
@@ -13,8 +13,8 @@ export interface BackgroundService {
 export type Stop = () => void | Promise<void>;
 
 /**
- * Starts each service after the previous one has started, and returns a function that stops them in reverse
- * order. If a service fails to start, stops those before it and rejects with its error.
+ * Starts the services one at a time and returns a function that stops them in reverse order. If a service
+ * fails to start, stops the services that were already started and rejects with the start error.
  */
 export async function startServices(
   services: readonly BackgroundService[],
@@ -43,13 +43,13 @@ export async function startServices(
   return stopAll;
 }
 
-/** Returns the service for a component with `open` and `close` methods. */
+/** Wraps a component that has `open` and `close` methods as a service. */
 export const fromComponent = (
   name: string,
   component: { open(): void | Promise<void>; close(): void | Promise<void> },
 ): BackgroundService => ({ name, start: () => component.open(), stop: () => component.close() });
 
-/** Returns the service for a function that starts some work and returns the function that stops it. */
+/** Wraps a start function as a service. The start function must return a function that stops the work. */
 export function fromStarter(name: string, start: () => Stop | Promise<Stop>): BackgroundService {
   let stop: Stop | undefined;
   return {

@@ -15,7 +15,7 @@ const bootQuorumTimeoutMs = 60_000;
 export async function bootGuests({ accelerator, services }: Daemon): Promise<void> {
   try {
     await accelerator.test(services.settings.accelerator);
-    // A guest cannot start while it has the lock of an interrupted task.
+    // Wait for the undos first, because a guest cannot start while an interrupted task still has it locked.
     await services.tasks.undosSettled();
     await startGuestsAfterBoot(services);
   } catch (error) {

@@ -1,4 +1,7 @@
-/** The ways in which clients reach the daemon, and the announcement that they can. */
+/**
+ * Opens the daemon's sockets, starts the gateway, and writes the ready file that signals that clients can
+ * connect.
+ */
 import { chmodSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { hasInitialPassword } from '../access/auth/initial-password.ts';

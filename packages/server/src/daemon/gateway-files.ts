@@ -19,8 +19,8 @@ export interface GatewayFiles {
  * is running does not affect them, so a restarted gateway stays compatible with its daemon.
  */
 export async function installGatewayFiles(folder: string): Promise<GatewayFiles> {
-  // The .mjs extension marks the file as an ES module, because the package.json that does this for dist/ is
-  // not copied.
+  // The .mjs extension marks the file as an ES module. In dist/, a package.json does that, but it is not
+  // copied.
   const placed = { program: join(folder, 'gateway.mjs'), webRoot: join(folder, 'web') };
   await rm(folder, { recursive: true, force: true });
   await makeFolder(folder);

@@ -35,8 +35,8 @@ export interface LiveState {
 }
 
 /**
- * Creates the components and wires them together. They depend on each other, because a guest change updates
- * its resource row and that row shows the guest's metrics.
+ * Creates the components and wires them together. They depend on each other: a guest change updates the
+ * guest's resource row, and that row includes the guest's metrics.
  */
 export function createLiveState(services: Services, events: EventHub): LiveState {
   const { settings, store, log } = services;

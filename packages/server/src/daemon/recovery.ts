@@ -22,7 +22,8 @@ export async function releaseUnusedClaims(services: DaemonServices, cluster: Und
     )
       await sleep(2000, undefined, { ref: false });
   }).catch((error: unknown) => log.error({ err: error }, 'unused VMID claims could not be released'));
-  // In a cluster the sweep waits for a quorum, which must not delay the start.
+  // In a cluster, the sweep waits for quorum. Do not await it there, so that it cannot delay the node's
+  // start.
   if (!cluster.isClustered) await sweep;
 }
 

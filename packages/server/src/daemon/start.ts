@@ -72,7 +72,7 @@ const buildName = (): string =>
 function backgroundServices(daemon: Daemon, pidFile: string): BackgroundService[] {
   const { core, services } = daemon;
   const { paths, settings, store, log } = services;
-  /** A step whose failure is logged and does not prevent the start. */
+  /** Creates a step that logs its failure instead of preventing the node from starting. */
   const bestEffort = (name: string, run: () => Promise<unknown>, failure: string): BackgroundService => ({
     name,
     start: async () => void (await run().catch((error: unknown) => log.error({ err: error }, failure))),
@@ -82,7 +82,8 @@ function backgroundServices(daemon: Daemon, pidFile: string): BackgroundService[
     { name: 'pid file', stop: () => releasePidFile(pidFile) },
     { name: 'node database', stop: () => core.db.close() },
     { name: 'config store', stop: () => store.close() },
-    // Closes after everything that is audited, and before the store, in which it saves its checkpoint.
+    // The audit log closes after all audited services. It closes before the store, because it saves its
+    // checkpoint there.
     { name: 'audit log', stop: () => services.audit.close() },
     { name: 'sessions', stop: () => services.access.close() },
     // The space reserve and the daily backup come before recovery, which writes to the databases.
@@ -90,15 +91,17 @@ function backgroundServices(daemon: Daemon, pidFile: string): BackgroundService[
     fromStarter('config backups', () => backUpDaily(paths, log)),
     fromStarter('login watch', () => closeStreamsOnRevocation(services)),
 
-    // Membership starts etcd, which recovery needs. None of these four waits for the cluster. Membership stops
-    // first, so that it does not restart etcd while the shutdown waits for a defragmentation.
+    // The membership service starts etcd, which recovery needs. None of the next four services waits for the
+    // cluster. Membership is the first of them to stop, so that it does not restart etcd while the shutdown
+    // waits for a defragmentation.
     fromComponent('quorum watch', services.quorum),
     fromComponent('etcd maintenance', services.etcdMaintenance),
     fromComponent('peers', services.peers),
     fromComponent('membership', services.membership),
     fromStarter('ticket keys', () => shareTicketKeys(services)),
 
-    // Must precede the live state, which runs the hook scripts of guests that exited while the daemon was down.
+    // Must start before the live state service, which runs the hook scripts of guests that exited while the
+    // daemon was down.
     bestEffort(
       'approvals',
       () => recordExistingUses(services),
@@ -114,9 +117,11 @@ function backgroundServices(daemon: Daemon, pidFile: string): BackgroundService[
       'the network change on trial could not be looked after',
     ),
     bestEffort('NAT bridge', () => restoreNatBridge(services), 'the NAT bridge could not be restored'),
-    // The rules depend on the node's networks, and must be loaded before the gateway listens or a guest starts.
+    // The firewall rules depend on the node's networks. They must be loaded before the gateway listens or a
+    // guest starts.
     fromComponent('firewall', daemon.firewall),
-    // The sweeps precede the sockets, because they would mistake a new upload for a leftover.
+    // The sweeps run before the sockets open. Otherwise a sweep could mistake a new upload for a leftover
+    // file.
     { name: 'spool sweep', start: () => sweepSpool(core, paths.spool) },
     { name: 'data folder sweep', start: () => sweepDataFolder(core, services) },
 
@@ -124,7 +129,8 @@ function backgroundServices(daemon: Daemon, pidFile: string): BackgroundService[
     ...socketServices(services, createDispatcher(daemon)),
     fromStarter('gateway', () => runGateway(daemon)),
 
-    // The remaining services act on their own, so they run only while the node is recovered and reachable.
+    // The remaining services start work on their own, so they run only after recovery and while the node is
+    // reachable.
     fromStarter('HA rearming', () => keepHaArmed(services, log)),
     fromStarter('replaced disk expiry', () => startReplacedDiskExpiry(services)),
     fromStarter('unpacked disk cleanup', () => startUnpackedDiskCleanup(paths.run)),
@@ -136,7 +142,7 @@ function backgroundServices(daemon: Daemon, pidFile: string): BackgroundService[
       'job scheduler',
       new JobScheduler(store, [realmSyncJobType(services.tasks), backupJobType(services)], log),
     ),
-    // Stops early, so that its process has time to unmount before the daemon exits.
+    // Stops early, so that the FUSE process has time to unmount before the daemon exits.
     fromStarter('config files', () =>
       showConfigFiles({
         program: installedPath('config-files.js'),
@@ -149,7 +155,7 @@ function backgroundServices(daemon: Daemon, pidFile: string): BackgroundService[
     // `ryokan up` waits for this file, so it exists only while all services are running.
     fromStarter('ready file', () => markReady(services)),
     { name: 'login help', start: () => printLoginHelp(services) },
-    // Not awaited, because it can wait for a quorum indefinitely.
+    // Not awaited, because starting the guests can wait indefinitely for quorum.
     { name: 'guest boot', start: () => void bootGuests(daemon) },
   ];
 }

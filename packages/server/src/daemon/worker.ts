@@ -1,7 +1,7 @@
 /**
- * Worker process that connects to the daemon, waits for a job and runs it. It loads and connects in advance,
- * so that a task starts within milliseconds. It survives a daemon restart and reconnects afterwards. After a
- * successful task, the daemon may give it another one instead of letting it exit.
+ * Worker process that connects to the daemon, waits for a job and runs it. The worker loads its code and
+ * connects in advance, so that a task starts within milliseconds. It survives a daemon restart and reconnects
+ * afterward. After a successful task, the daemon may give the worker another task instead of letting it exit.
  */
 import { connect, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';

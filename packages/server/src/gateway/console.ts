@@ -21,7 +21,7 @@ export interface ConsoleContext {
 /** WebSocket ping interval in ms. A dead connection is detected within two intervals. */
 const pingIntervalMs = 30_000;
 
-/** Number of bytes buffered for a slow browser above which the source is paused. */
+/** The source is paused when more than this many bytes are buffered for a slow browser. */
 const highWaterBytes = 1024 * 1024;
 
 export function consoleUpgrades(

@@ -69,8 +69,8 @@ export class NodeRelay {
     refuse: Refuse,
     body?: Buffer,
   ): void {
-    // With keep-alive, a node that rejects an upload midway responds and keeps reading briefly instead of
-    // closing at once.
+    // Use keep-alive, so that the target node does not close the connection at once if it rejects an upload
+    // midway. The node then responds and keeps reading briefly.
     const upstreamRequest = this.open(to, request, body !== undefined, { connection: 'keep-alive' });
     const timer = new ResponseTimer(upstreamRequest);
     response.once('close', () => {

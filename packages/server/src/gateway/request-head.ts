@@ -1,4 +1,4 @@
-/** Describes a request and its connection to the daemon. */
+/** Builds the metadata about a request and its connection that the gateway sends to the daemon. */
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';

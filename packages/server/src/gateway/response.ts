@@ -67,8 +67,8 @@ export function sendReply(
   // The stream failed after its headers were sent. Closing the connection is the only way to signal that.
   if (response.headersSent) return void response.destroy();
   const headers = baseHeaders(head);
-  // During an upload the client must be able to keep sending until it reads the response. In that case
-  // upload.ts closes the connection.
+  // Do not close the connection here during an upload, because the client must be able to keep sending until
+  // it reads the response. upload.ts closes the connection instead.
   if (head.close || (head.status >= 400 && request.complete)) headers.Connection = 'close';
   const finish = (bytes: Buffer) => {
     headers['Content-Length'] = String(bytes.length);

@@ -94,9 +94,9 @@ interface Servers {
 }
 
 /**
- * Serves all protocols on one port. A TLS handshake starts with byte 22, and contains `nodeServerName` if the
- * client is another node. Anything else is plain HTTP, which is either redirected to HTTPS or is a SPICE
- * viewer's CONNECT request for a TLS tunnel.
+ * Serves all protocols on one port. A connection is TLS if its first byte is 22. If the TLS handshake
+ * contains `nodeServerName`, the client is another node. Any other connection is plain HTTP. A plain CONNECT
+ * request from a SPICE viewer opens a TLS tunnel, and other plain requests are redirected to HTTPS.
  */
 function listen(settings: GatewaySettings, { tls, nodes, plain }: Servers): void {
   const front = createServer({ noDelay: true }, (socket) => {

@@ -31,8 +31,8 @@ const uploadPath = /^\/api2\/(?:json|extjs)\/nodes\/([^/?]+)\/storage\/[^/?]+\/u
 /** Idle timeout for an uploading client, in ms. */
 const idleTimeoutMs = 120_000;
 /**
- * Time in ms within which the file part must start. The preceding fields are small, and the client is not yet
- * authenticated.
+ * Timeout in ms for the file part to begin. The fields before it are small, and the client is not
+ * authenticated yet.
  */
 const fieldsTimeoutMs = 30_000;
 
@@ -132,8 +132,8 @@ function receiveLocalUpload(
     const begin = await ask('begin', {});
     if (begin.head.status !== 200 || isFailure(begin.body)) {
       respond(begin.head, begin.body);
-      // Keep reading until shortly after the response is sent (it is delayed for a failed login), so that the
-      // client sees the response instead of a connection reset.
+      // Keep reading until shortly after the response is sent, so that the client sees the response instead
+      // of a connection reset. After a failed login, the response is delayed.
       stream.resume();
       response.once('finish', () => setTimeout(() => request.destroy(), 2000).unref());
       return;

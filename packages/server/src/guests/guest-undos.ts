@@ -41,8 +41,8 @@ function creationUndos(undos: UndoTable, services: GuestServices): void {
     const vmid = Number(args.vmid);
     const owner = guestOwner(services.store, vmid);
     assertNotMoved(services, vmid);
-    // If the config lock is gone, creation had completed. Keep the guest, just as the undo above kept its
-    // volumes.
+    // If the config lock is gone, the creation has completed. Keep the guest in that case, just as the undo
+    // above keeps its volumes.
     if (owner && isBeingCreated(services, vmid))
       await removeGuest(services.store, owner.type, node, vmid, 'undo');
   });
@@ -58,7 +58,7 @@ function volumeUndos(undos: UndoTable, services: GuestServices): void {
     const vmid = Number(args.vmid);
     const owner = guestOwner(services.store, vmid);
     const remove = () => removeUnusedVolume(services, textArg(args, 'volid'), context);
-    // The volume must be removed even if its guest is gone, and then there is no guest to lock.
+    // The volume must be removed even if its guest no longer exists. In that case there is no guest to lock.
     return owner ? withGuestLockForUndo(services, owner.type, vmid, remove) : remove();
   });
   /** Registers an undo that reconciles a guest's config with its volumes. It is skipped if the guest is gone. */

@@ -80,7 +80,7 @@ describe.each([
     await withLockedGuest(services, 100, task, (guest) => guest.stop());
   });
 
-  test('is not destroyed by a task that was checked for the other type', async () => {
+  test('is not destroyed by a task that was started for the other guest type', async () => {
     await register('test1');
     const destroy = withLockedGuest(services, { type: other, vmid: 100 }, task, (guest) =>
       guest.destroy({ unreferenced: false }),
@@ -98,7 +98,7 @@ describe('an unknown VMID', () => {
     });
   });
 
-  test('has its leftover copy removed by the undo, while undos that need its config do nothing', async () => {
+  test('is cleaned up by the copy undo, and skipped by the undos that need a guest config', async () => {
     const images = join(folder, 'storage/images/100');
     await mkdir(images, { recursive: true });
     await writeFile(join(images, 'vm-100-disk-0.raw'), 'x');

@@ -62,12 +62,12 @@ function guestOnNode(
 }
 
 /**
- * Runs `work` while holding the lock of a local guest. Throws 'not-found' if `target` is an unknown VMID.
- * A caller that has checked a guest earlier passes its type too, so that `work` cannot act on a guest of the
- * other type that has taken over the VMID since.
+ * Runs `work` while holding the lock of a local guest. Throws 'not-found' if `target` is an unknown VMID. A
+ * caller that checked the guest earlier should pass its type as well. This prevents `work` from acting on a
+ * guest of the other type that has reused the VMID in the meantime.
  *
- * `config` is read on each access. It is therefore current after an operation has changed it, and a guest
- * with a damaged config can still be stopped.
+ * `config` is read on each access. It therefore reflects changes made by an operation, and a guest with a
+ * damaged config can still be stopped.
  */
 export async function withLockedGuest<T>(
   services: GuestServices,

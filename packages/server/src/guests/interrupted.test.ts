@@ -129,7 +129,7 @@ describe('template conversion', () => {
   });
 
   test.each([0, 1])(
-    'completes a conversion that was interrupted while image %i had both names',
+    'completes a conversion that was interrupted in the middle of renaming image %i',
     async (count) => {
       const path = (name: string) => join(folder, 'storage/images/100', name);
       await killedAfter(count, 'makeBase', async () => {

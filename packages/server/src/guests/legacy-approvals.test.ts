@@ -67,7 +67,7 @@ test("approves existing directories and hook scripts, except paths inside the no
   });
 });
 
-test('lists existing uses for review until root@pam approves them, and records them only once', async () => {
+test('lists existing directories and hook scripts for review until root@pam approves each of them', async () => {
   const listed = async () => (await usesToReview(services)).map(({ kind, id }) => `${kind} ${id}`);
   expect(await listed()).toEqual([...['storage pool', 'mapping docs', 'hookscript local:snippets/hook.sh']]);
   await approveScript(services, 'local:snippets/hook.sh');

@@ -1,7 +1,8 @@
 /**
- * Grandfathers in resources that predate approvals (config-store/documents/approvals.ts) by recording them on
- * the first start. Storages, directory mappings and hook scripts are marked for review, because a non-root
- * user may have configured them. Mount points are not marked, because only root can configure them.
+ * On the first start after an upgrade, approves the resources that were in use before approvals were
+ * introduced (config-store/documents/approvals.ts). Storages, directory mappings and hook scripts are marked
+ * for review, because a non-root user may have configured them. Mount points are not marked, because only
+ * root can configure them.
  */
 
 import { readdir, readFile } from 'node:fs/promises';
@@ -131,7 +132,7 @@ export interface UseToReview {
   readonly kind: 'storage' | 'mapping' | 'hookscript';
   /** Name of the storage or mapping, or volume ID of the script. */
   readonly id: string;
-  /** Directories outside the roots that need no approval. Empty for a script. */
+  /** Directories that need approval because they are outside the allowed roots. Empty for a script. */
   readonly paths: readonly string[];
   /** Command that root runs to approve this use. */
   readonly approve: string;

@@ -1,4 +1,7 @@
-/** The API methods that start and stop each guest type, for their handlers and for code that runs them as tasks. */
+/**
+ * The API methods that start and stop each guest type. Used by their handlers and by code that runs these
+ * methods as tasks.
+ */
 import { lxcReboot, lxcShutdown, lxcStart, lxcStop } from '@ryokan/api/methods/lxc/lxc.ts';
 import { qemuReboot, qemuShutdown, qemuStart, qemuStop } from '@ryokan/api/methods/qemu/qemu.ts';
 

@@ -89,7 +89,7 @@ test('updates sizes and adds orphaned volumes for a container, and ignores bind 
   });
 });
 
-test('adds disks left by an earlier guest with the same VMID only for a storage administrator', async () => {
+test('adds disks left by an earlier guest with the same VMID only if the caller administers the storage', async () => {
   const folder = await mkdtemp(join(tmpdir(), 'ryokan-rescan-'));
   const paths = dataPaths(folder);
   const store = new MemoryStore();

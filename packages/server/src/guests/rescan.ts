@@ -1,7 +1,7 @@
 /**
- * Rescans storages to bring guest configs up to date. Disk sizes are updated from the volumes. Volumes that
- * belong to a guest but are missing from its config are added as unused disks, so that they can be attached
- * or removed.
+ * Rescans storages to bring guest configs up to date. Disk sizes are updated from the volumes. If a volume
+ * belongs to a guest but is missing from the config, it is added as an unused disk. The user can then attach
+ * or remove it.
  */
 
 import { realpath } from 'node:fs/promises';
@@ -33,7 +33,8 @@ export interface RescanOptions {
   /** Reports the changes without applying them. */
   readonly dryrun?: boolean | undefined;
   /**
-   * Returns true if the caller may assign this storage's disks to guests regardless of their previous owner.
+   * Returns true if the caller administers the storage. Such a caller may assign a disk to a guest even if
+   * the disk belonged to an earlier guest.
    */
   readonly administers?: (storage: string) => boolean;
 }
@@ -61,8 +62,8 @@ export async function rescanDisks(
 }
 
 /**
- * Rescans one guest while holding its lock, so that volumes which a task is still creating are not mistaken
- * for orphans.
+ * Rescans one guest while holding the guest lock. Without the lock, a volume that a task is still creating
+ * could be mistaken for an orphan.
  */
 function rescanGuest(
   driver: GuestDriver,
@@ -98,8 +99,8 @@ async function ownVolumes(
   const createdAt = (await store.history(claimPath(vmid), 1))[0]?.time;
   return volumes.filter((volume) => {
     const { volid, ctime } = volume;
-    // `ctime` has a resolution of one second, so a volume created in the same second as the guest counts as
-    // its own.
+    // `ctime` has a resolution of one second, so a volume created in the same second as the guest is treated
+    // as belonging to that guest.
     const older = createdAt !== undefined && ctime !== undefined && (ctime + 1) * 1000 <= createdAt;
     if (!older || driver.config.referencesVolume(file, volid) || administers(parseVolumeId(volid).storage))
       return true;
@@ -113,9 +114,9 @@ async function ownVolumes(
 }
 
 /**
- * Filters out volumes that the config already references under another ID, either through another storage on
- * the same directory or without the base prefix of a linked clone. Listed as unused, such a volume could be
- * deleted while it is in use.
+ * Filters out volumes that the config already references under another ID. The other ID may use a second
+ * storage on the same directory, or omit the base prefix of a linked clone. If such a volume were listed as
+ * unused, it could be deleted while in use.
  */
 async function withoutAliases(
   driver: GuestDriver,
@@ -129,7 +130,7 @@ async function withoutAliases(
   };
   const named = new Set(allProperties(file).flatMap((properties) => volumesIn(driver, properties)));
   const taken = new Set<string>();
-  // A missing volume has no path that another volume could share.
+  // If a volume is missing, use its ID as its location. It has no path that another volume could share.
   for (const volid of named) taken.add(await locationOf(volid).catch(() => volid));
   const remaining: Volume[] = [];
   for (const volume of volumes) {

@@ -50,7 +50,7 @@ test('reports an already running guest as started only once it is guarded', asyn
   expect(writeAgentStatus).toHaveBeenLastCalledWith(expect.objectContaining({ results }));
 });
 
-test('postpones an order until the backup of the guest has finished', async () => {
+test('postpones a manager command until the backup of the guest has finished', async () => {
   const facts = { guarded: true, running: false, backedUp: true };
   const { agent, begin } = agentOf(facts);
   await agent.round();

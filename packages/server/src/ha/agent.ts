@@ -1,7 +1,7 @@
 /**
- * The HA agent executes the manager's orders for the services on this node and reports the results. It starts
- * guests only while the node is protected by the guard process. If heartbeats fail, the guard stops the
- * guests without involving the agent.
+ * The HA agent executes the manager's orders for the services on this node and reports the results. The agent
+ * starts guests only while the node is protected, meaning that the guard process watches the node's
+ * heartbeats. If heartbeats fail, the guard stops the guests without involving the agent.
  */
 import { vmidOf } from './configuration.ts';
 import type { AgentEnv, Outcome, Work } from './env.ts';
@@ -97,7 +97,10 @@ export class Agent {
     return policy === 'conditional' && ending === 'reboot' ? 'restart' : 'shutdown';
   }
 
-  /** Holds the node's protection while services need it, and releases it otherwise. */
+  /**
+   * Keeps the node under the guard's protection while any service needs it, and releases the protection
+   * otherwise.
+   */
   private async protect(services: readonly (readonly [string, ServiceStatus])[]): Promise<void> {
     const { env, options } = this;
     if (this.canReleaseProtection(services)) {
@@ -121,8 +124,8 @@ export class Agent {
   }
 
   /**
-   * Returns whether the protection can be released, because the manager has frozen or moved all services or
-   * HA is disarmed.
+   * Returns whether the node can release the guard's protection. That is the case once the manager has frozen
+   * or moved all services, or HA is disarmed.
    */
   private canReleaseProtection(services: readonly (readonly [string, ServiceStatus])[]): boolean {
     const isFrozen = services.every(([, { state }]) => state === 'freeze' || state === 'error');
@@ -173,8 +176,8 @@ export class Agent {
     const { env } = this;
     if (env.isRunning(sid)) {
       order.failures = 0;
-      // A guest that was already running when it was added to HA counts as started only once the guard knows
-      // about it. Until then, other nodes cannot take it over.
+      // A guest may already be running when it is added to HA. Report it as started only once the guard
+      // covers it, because other nodes cannot take over an unguarded guest.
       if (env.isGuarded(sid)) this.finish(sid, status, exit.done);
       return;
     }
@@ -224,8 +227,8 @@ export class Agent {
     // The manager issued this order assuming that the guest is stopped.
     if (status.state === 'request_start_balance' && env.isRunning(sid))
       return this.finish(sid, status, exit.failed);
-    // A running guest may only migrate to a protected node. The target's agent sees the order too and
-    // acquires its protection.
+    // A running guest may only migrate to a protected node, so wait for the target. The target's agent also
+    // sees this order and puts its node under protection.
     if (status.state === 'migrate' && env.agentStatus(target)?.state !== 'active') {
       if (env.now() - order.since >= this.options.targetTime) this.finish(sid, status, exit.failed);
       return;
@@ -277,8 +280,8 @@ export class Agent {
   }
 
   /**
-   * Returns the state of the current order. A new order replaces the old one, but inherits its running
-   * operation, which has to finish first.
+   * Returns the agent's progress on the current order. A new order replaces the previous order. If an
+   * operation is still running for the previous order, the new order waits for it to finish.
    */
   private orderOf(sid: string, { uid }: ServiceStatus): Order {
     const before = this.orders.get(sid);

@@ -67,10 +67,10 @@ export interface ManagerEnv extends CommonEnv {
   holdManagerLock(): Promise<boolean>;
   releaseManagerLock(): Promise<void>;
   /**
-   * Returns true if it is proven that no HA guest runs on the node and none can start there until the node
-   * sends heartbeats again. The only proofs are a storage fence and the expired timeout of a tested watchdog.
-   * A node that left cleanly (see `releaseProtection`) counts as fenced immediately. An unresponsive node is
-   * not fenced for that reason alone. The call may initiate a storage fence.
+   * Returns true if there is proof that the node runs no HA guest and cannot start any until it sends
+   * heartbeats again. The only proofs are a storage fence and the expired timeout of a tested watchdog. A
+   * node that left cleanly (see `releaseProtection`) counts as fenced immediately. A lack of response alone
+   * is not proof. Calling this method may initiate a storage fence.
    */
   isFenced(node: string): boolean;
   /** Returns the pending lines of `ha/crm_commands`, oldest first. */
@@ -93,8 +93,8 @@ export interface ManagerEnv extends CommonEnv {
     readonly epoch: number;
   }): Promise<boolean>;
   /**
-   * Sends a notification about a failed node. It is called once per failure, unless the manager changes at
-   * the same time.
+   * Sends a notification about a failed node. Called once per failure, unless the manager role moves to
+   * another node at the same time.
    */
   reportFailure(failure: NodeFailure): void;
   /**
@@ -127,16 +127,19 @@ export interface AgentEnv extends CommonEnv {
    */
   holdProtection(): Promise<boolean>;
   /**
-   * Returns whether all nodes can see that this node's guard covers the guest. Other nodes may only take over
-   * such guests, so a guest that was started earlier would not be recovered if its node failed.
+   * Returns whether all nodes can see that this node's guard covers the guest. Other nodes may take over only
+   * guests that are covered. A guest that is started before it is covered would not be recovered if its node
+   * failed.
    */
   isGuarded(sid: Sid): boolean;
   /**
    * Releases the protection cleanly. Does nothing if the node is not protected.
    *
-   * If `keepGuestsRunning` is true, HA guests keep running without a guard, because HA is disarmed or only
-   * the daemon is restarting. The node then never counts as fenced, however long it is silent, until it is
-   * protected again. If it is false, no HA guest runs here, and `isFenced` is immediately true for this node.
+   * Pass true for `keepGuestsRunning` if HA is disarmed or only the daemon is restarting. HA guests then keep
+   * running without a guard. Until the node is protected again, it never counts as fenced, however long it is
+   * silent.
+   *
+   * Pass false if no HA guest runs on this node. `isFenced` is then immediately true for this node.
    */
   releaseProtection(keepGuestsRunning: boolean): Promise<void>;
   /** Returns the pending shutdown or restart of this node or its daemon, or undefined in normal operation. */

@@ -102,7 +102,7 @@ function memoryAfterwards(
   );
 }
 
-/** Returns a function that explains why a guest of the failed node is not started elsewhere. */
+/** Returns a function that explains why a guest from the failed node would not be started on another node. */
 function reasons(
   present: HaClusterState,
   status: ManagerStatus | undefined,

@@ -1,7 +1,7 @@
 /**
- * Disarms HA during a trial of a node's network config, so that a node that briefly loses its connection is
- * not fenced and its guests are not started elsewhere. HA is always rearmed afterward, even if the worker or
- * the daemon was killed.
+ * Disarms HA while a node's network config is on trial. The node may briefly lose its connection, and HA
+ * would otherwise fence it and start its guests elsewhere. HA is always rearmed afterward, even if the worker
+ * or the daemon was killed.
  */
 import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,7 +1,7 @@
 /**
- * If the nodes are connected by a single network, its failure stops all HA guests, because no node can prove
- * that it may keep running them. HA is only enabled in such a cluster after an administrator has accepted
- * this risk.
+ * Guards against enabling HA in a cluster whose nodes are connected by a single network. If that network
+ * fails, no node can prove that it may keep running its HA guests, so all of them are stopped. An
+ * administrator must accept this risk before HA is enabled.
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';

@@ -13,7 +13,7 @@ afterEach(() => rmSync(folder, { recursive: true }));
 const users = { gateway: { uid: 10_001, gid: 10_001 }, guest: { uid: 10_002, gid: 10_002 } };
 const isRoot = process.getuid?.() === 0;
 
-test('creates directories with their owners and modes, and only missing ones on a second call', async (context) => {
+test('creates directories with their owners and modes, and skips existing directories on a second call', async (context) => {
   if (!isRoot) context.skip('only root can give folders away');
   const data = join(folder, 'deep', 'data');
   expect((await makeDataFolders(data, users))[0]).toBe(join(folder, 'deep'));

@@ -39,8 +39,8 @@ export function dataFolders(
     // LXC checks from inside the container that it can traverse this directory.
     [paths.lxcRun, { mode: 0o711, owner: root }],
     [join(paths.log, 'lxc'), { mode: 0o700, owner: root }],
-    // QEMU creates its sockets and PID file here. Access is granted by user rather than group, because QEMU's
-    // only group may be that of /dev/kvm.
+    // QEMU creates its sockets and PID file here. Access is granted by user rather than by group, because
+    // QEMU may belong only to the group that owns /dev/kvm.
     [paths.qemuRun, { mode: 0o700, owner: users.guest }],
   ];
 }

@@ -40,7 +40,7 @@ test('writeFileAtomic sets the mode regardless of the umask', async () => {
   expect(mode(join(folder, 'open'))).toBe('644');
 });
 
-test('concurrent writes to one file leave the complete content of one write', async () => {
+test('after concurrent writes to one file, the file holds the complete content of exactly one write', async () => {
   const path = join(folder, 'race');
   const texts = Array.from({ length: 20 }, (_unused, index) => String(index).repeat(100_000));
   await Promise.all(texts.map((text) => writeFileAtomic(path, text)));

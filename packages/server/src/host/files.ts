@@ -64,8 +64,8 @@ export interface FolderOptions {
 }
 
 /**
- * Creates a directory and its parents if needed, then applies the mode and owner. Returns the topmost
- * directory that was created, which a rollback has to remove, or undefined if all existed.
+ * Creates a directory and any missing parents, then applies the mode and owner. Returns the topmost directory
+ * that was created, so that a rollback can remove it. Returns undefined if the directory already existed.
  */
 export async function ensureDir(path: string, options: FolderOptions = {}): Promise<string | undefined> {
   const mode = options.mode ?? 0o755;

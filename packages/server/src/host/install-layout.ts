@@ -1,6 +1,7 @@
 /**
- * Locates the built programs and their assets. They share one folder, which is dist/ in a checkout and can be
- * copied elsewhere, such as /usr/lib/ryokan. A copy needs only the native npm modules in addition.
+ * Locates the built programs and their assets, which are all in one folder. In a checkout, that folder is
+ * dist/. It can be copied elsewhere, such as to /usr/lib/ryokan. The only other files that a copy needs are
+ * the native npm modules.
  */
 import { existsSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
@@ -33,8 +34,8 @@ export type InstalledFile =
 export const installedPath = (name: InstalledFile): string => join(installFolder(), name);
 
 /**
- * Returns the checkout's bin/ folder, which has a link for each command name. Returns undefined in a copy of
- * the built files, where the package that installed the copy provides the commands.
+ * Returns the checkout's bin/ folder, which has a link for each command name. Returns undefined when running
+ * from an installed copy, because the system package then provides the commands.
  */
 export function checkoutCommandsFolder(): string | undefined {
   const parent = dirname(installFolder());

@@ -12,8 +12,8 @@ export interface MountedSpace {
 
 /**
  * Returns the usage of mount point `point` in the mount namespace of process `pid`, or undefined if the
- * process has exited. A btrfs subvolume with a quota is reported with that size, whereas statfs(2) would
- * report the whole pool.
+ * process has exited. For a btrfs subvolume with a quota, the quota is reported as the total size. statfs(2)
+ * alone would report the size of the whole pool.
  */
 export function mountedSpace(pid: number, point: string): MountedSpace | undefined {
   try {

@@ -30,8 +30,8 @@ export interface NodeSettings {
 const defaultDirs = { data: '/var/lib/ryokan', config: '/etc/pve' };
 
 /**
- * Returns true if this node owns the machine. Nodes with a non-default data directory, as in tests and
- * `./ryokan lab`, share the machine with other nodes.
+ * Returns true if this node has the machine to itself. Nodes with a non-default data directory, as in tests
+ * and `./ryokan lab`, share the machine with other nodes.
  */
 export const ownsMachine = ({ root }: DataPaths): boolean => root === defaultDirs.data;
 

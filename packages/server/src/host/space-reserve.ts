@@ -9,7 +9,10 @@ import { run } from './process/exec.ts';
 
 /** Size of the reserve in bytes, enough for hundreds of config changes and task logs. */
 export const reserveSize = 32 * 1024 * 1024;
-/** Free space threshold. Below it users are warned, and above it a missing reserve is recreated. */
+/**
+ * Free space threshold. Users are warned when free space falls below it. A missing reserve file is recreated
+ * when free space is above it.
+ */
 export const lowSpaceBytes = 512 * 1024 * 1024;
 /** Interval between free space checks, in ms. */
 const checkIntervalMs = 10_000;

@@ -111,7 +111,7 @@ describe('statements', () => {
     expect(() => large.all()).toThrow('too large');
   });
 
-  test('get, all and run complete a RETURNING write and throw its commit error', () => {
+  test('get, all and run each finish a write with RETURNING, and throw if the commit fails', () => {
     database.exec(`INSERT INTO item VALUES ('a', 0), ('b', 0);
       CREATE TABLE label (item TEXT REFERENCES item DEFERRABLE INITIALLY DEFERRED)`);
     const update = database.prepare<[], [string]>('UPDATE item SET size = size + 1 RETURNING name');

@@ -25,8 +25,8 @@ const maxReportsPerMinute = 30;
 /** Tracks which call an async callback belongs to. */
 const calls = new AsyncLocalStorage<{ end: (error: unknown) => void }>();
 /**
- * Errors that are already recorded. An error that fails a call is seen again by that call's error handler and
- * must not be counted twice.
+ * Errors that are already recorded. When an error fails a call, the call's error handler sees the same error
+ * again and must not count it twice.
  */
 const recorded = new WeakSet<object>();
 
@@ -94,7 +94,8 @@ export async function rejectOnCallbackError<Result>(work: () => Promise<Result>)
   try {
     return await calls.run(call, () => Promise.race([work(), failure]));
   } finally {
-    // Shared resources that the call opened, such as a guest connection, can outlive it and fail much later.
+    // Stop forwarding errors to the finished call. Shared resources that the call opened, such as a guest
+    // connection, can outlive the call and fail much later.
     call.end = () => {};
   }
 }

@@ -30,9 +30,11 @@ const importRules: Readonly<Record<GuestType, ImportRules>> = {
 };
 
 /**
- * Registers a guest from config text and returns the referenced volumes that do not exist yet. Unknown keys
- * are preserved, and a VM keeps the virtual hardware that it had. Throws 'failed' with the line number if the
- * text cannot be parsed, 'parameter' if it is for the other guest type, and 'exists' if the VMID is taken.
+ * Registers a guest from config text. Returns the referenced volumes that do not exist yet. Unknown keys are
+ * preserved, and a VM keeps its virtual hardware. Throws:
+ * - 'failed', with the line number, if the text cannot be parsed
+ * - 'parameter' if the config is for the other guest type
+ * - 'exists' if the VMID is taken
  */
 export async function importConfig(
   services: GuestServices,

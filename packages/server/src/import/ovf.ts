@@ -1,7 +1,7 @@
 /**
- * Parses an OVF descriptor (DSP0243 versions 0.9 to 2.x, and the oVirt dialect) into its files, disks,
- * networks and the hardware items of the first virtual system. Mapping these to a VM config is a separate
- * step.
+ * Parses an OVF descriptor (DSP0243 versions 0.9 to 2.x, and the oVirt dialect). The result lists the files,
+ * disks and networks, and the hardware items of the first virtual system. Mapping the result to a VM config
+ * is a separate step.
  */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -234,8 +234,8 @@ function osOf(system: XmlElement): OsHints {
 }
 
 /**
- * Returns the ID of the default deployment configuration, or else of the first one. A descriptor can offer
- * several machine sizes, each with its own items.
+ * Returns the ID of the default deployment configuration, or of the first configuration if there is no
+ * default. A descriptor can offer several machine sizes, each with its own items.
  */
 function defaultConfiguration(envelope: XmlElement): string | undefined {
   const all = children(child(envelope, 'DeploymentOptionSection'), 'Configuration');

@@ -1,6 +1,6 @@
 /** Types for the machine description that the import parser process returns. */
 
-/** Warning types. Those of the public API come first, followed by Ryokan's additions. */
+/** Warning types. The types of the public API come first, followed by Ryokan's additions. */
 export const importWarnings = [
   'cdrom-image-ignored',
   'efi-state-lost',

@@ -1,6 +1,6 @@
 /**
  * Persists metrics in metrics.db. A point is written when its interval ends, and unfinished points are
- * written at shutdown, which amounts to about 50 small writes per guest per day. If the daemon is killed,
+ * written at shutdown. That amounts to about 50 small writes per guest per day. If the daemon is killed,
  * unwritten points are lost.
  */
 import { openSqlite, type SqliteDatabase } from '../host/sqlite.ts';

@@ -52,7 +52,7 @@ test.each([true, false])(
   },
 );
 
-test('fails if the source reclaims the guest while the takeover is being retried', async () => {
+test('fails the takeover if the source node reclaims the guest between retries', async () => {
   const store = await migrating();
   const takeover = takeOverOnTarget(losingResponses(store, 1, false), store, new AbortController().signal);
   const path = guestPath('qemu', 'pve1', 100);

@@ -1,8 +1,8 @@
 /**
- * Transfers ownership of a guest during a migration. Only the node whose directory contains the config may
- * run the guest. The source node locks the config, and the target node takes it over in a single transaction
- * that requires the locked revision. To reclaim the guest, the source removes the lock, which makes the
- * target's transaction fail.
+ * Transfers ownership of a guest during a migration. A guest may run only on the node whose directory
+ * contains its config. The source node locks the config. The target node then takes over the config in a
+ * single transaction, which succeeds only if the locked revision is still current. To reclaim the guest, the
+ * source removes the lock, which makes the target's transaction fail.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -32,8 +32,8 @@ export const lockForMigration = (
 
 export interface PendingMigrationLock {
   /**
-   * Digest of the locked config. It is available before the write completes, so that the target can already
-   * wait for it.
+   * Digest of the locked config. The digest is available before the write completes, so that the target can
+   * start waiting for that config early.
    */
   readonly digest: string;
   readonly written: Promise<StoredGuest>;
@@ -58,9 +58,9 @@ export function beginLock(
 const retryDelayMs = 300;
 
 /**
- * Moves a guest's config from another node to this one. Rejects with 'state' if the source node has reclaimed
- * the guest. If a response is lost, the owner is unknown, and the guest stays paused on both nodes until a
- * retry resolves it or `signal` aborts.
+ * Moves a guest's config from another node to this node. Rejects with 'state' if the source node has
+ * reclaimed the guest. If the response to the transaction is lost, the owner is unknown. The guest then stays
+ * paused on both nodes until a retry determines the owner or `signal` aborts.
  */
 export async function takeOver(
   { store, settings }: Pick<GuestServices, 'store' | 'settings'>,
@@ -69,7 +69,10 @@ export async function takeOver(
   file: GuestConfigFile,
   author: string,
   signal?: AbortSignal,
-  /** Keep the lock, because the guest must start here before the source node may clean up. */
+  /**
+   * If true, the config stays locked after the takeover. Use this if the guest must start on this node before
+   * the source node may clean up.
+   */
   staysLocked = false,
 ): Promise<void> {
   const { vmid } = from;

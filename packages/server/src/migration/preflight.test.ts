@@ -13,7 +13,7 @@ it('lists the bridges of a guest without duplicates', () => {
   expect(bridgesOf(properties)).toEqual(['vmbr0', 'vmbr1']);
 });
 
-it('requires matching CPU flags only for a named model under KVM or a running host or max model', () => {
+it('checks the target CPU only for named models under KVM, or for running VMs with host or max', () => {
   const args = (accelerator: string, cpu: string) => ['-accel', accelerator, '-cpu', cpu];
   expect(neededCpu(args('kvm', 'Haswell,enforce=on'), false)).toEqual({
     accelerator: 'kvm',
@@ -25,7 +25,7 @@ it('requires matching CPU flags only for a named model under KVM or a running ho
   expect(neededCpu(args('tcg,thread=multi', 'max'), true)?.accelerator).toBe('tcg');
 });
 
-it('accepts a mapping that has one healthy device or several devices on the node', () => {
+it('accepts a mapping if its only device on the node is healthy, or if it has several devices there', () => {
   const map = ['node=pve1,id=1234:5678,path=01:00.0', 'node=pve2,id=1234:5678,path=02:00.0'];
   const checks = [{ severity: 'error' }];
   expect(isUsable({ id: 'gpu', map, checks: [] }, 'pve2')).toBe(true);

@@ -128,8 +128,8 @@ async function missingDevices(
 }
 
 /**
- * Returns whether a mapping is usable on the node. A mapping with several devices counts as usable, because
- * one matching device is enough and the node does not report which one has a problem.
+ * Returns whether a mapping is usable on the node. A mapping with several devices on the node always counts
+ * as usable. One working device is enough, and the node does not report which device has a problem.
  */
 export function isUsable(mapping: CheckedMapping | undefined, node: string): boolean {
   if (!mapping) return false;

@@ -19,8 +19,8 @@ interface SourceVolumes {
 }
 
 /**
- * Commits the migration and removes the local volumes. If a replication job continues, its volumes stay and
- * become the replica. `origin` is the locked guest as it was stored on this node.
+ * Commits the migration and removes the local volumes. If a replication job continues, the job's volumes are
+ * kept and become the replica. `origin` is the locked guest as it was stored on this node.
  */
 export async function releaseSource(
   { services, replica, task }: OutgoingMigration,

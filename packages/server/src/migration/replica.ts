@@ -1,9 +1,10 @@
 /**
  * Uses a replica on the target node for a migration, so that only the changes must be sent.
  *
- * If a guest has snapshots on local disks that the storage cannot send as they are, a temporary replication
- * job first seeds the target node with a copy. The job is marked for removal from the start and is removed
- * once the guest is unlocked. By then, either the guest has moved or the copy is no longer needed.
+ * Some storages cannot send a local disk together with its snapshots. For such a disk, a temporary
+ * replication job first creates a copy (a seed) on the target node. The job is marked for removal from the
+ * start and is removed once the guest is unlocked. By then, either the guest has moved or the copy is no
+ * longer needed.
  */
 import { parseVolumeId, withoutBase } from '@ryokan/api/schema/volume-id.ts';
 import { replicationCfg } from '../config-store/documents/replication-config.ts';
@@ -18,7 +19,10 @@ import type { MigrationStrategy, OutgoingMigration, ProposedMigration } from './
 
 export interface TargetReplica {
   readonly job: ReplicationJob;
-  /** True if the replica does not exist yet. It is created for this migration, and its job ends with it. */
+  /**
+   * True if the replica does not exist yet and is created only for this migration. The replication job ends
+   * when the migration ends.
+   */
   readonly isSeed: boolean;
   /** The replicated volumes, including their snapshots. The IDs omit the base volume of a linked clone. */
   readonly volids: readonly string[];
@@ -88,8 +92,8 @@ export async function updateReplica({ services, guest, replica, task }: Outgoing
 }
 
 /**
- * Returns whether the replica can be used as the volume. This requires that the volume keeps its storage, as
- * it always does if a snapshot references it.
+ * Returns whether the target node can use its replica in place of the volume. The volume must stay on the
+ * same storage, which is always the case if a snapshot references the volume.
  */
 export function hasUsableReplica(
   { request, replica }: ProposedMigration,

@@ -37,9 +37,9 @@ export async function waitForLockedConfig(
 }
 
 /**
- * Runs the part of a migration during which this node listens for the source, and withdraws the endpoint
- * afterward. `signal` also aborts if the source node changes the config, because the source can cancel the
- * migration at any time by removing the lock.
+ * Runs the phase of a migration in which this node listens for the source, and withdraws the endpoint
+ * afterward. The source can cancel the migration at any time by removing the lock. `signal` therefore also
+ * aborts if the source node changes the config.
  */
 export async function whileSourceLocked<T>(
   { services, vmid, origin, task }: IncomingMigration,

@@ -23,11 +23,14 @@ export interface MigrationStrategy {
   plan(migration: ProposedMigration): Promise<{ readonly volumes: readonly { readonly storage: string }[] }>;
   /** Transfers the guest. Resolves once the target node owns it and this node has released it. */
   send(migration: OutgoingMigration): Promise<void>;
-  /** Receives the guest and takes ownership. `offer` is the one that `send` has made on the source node. */
+  /** Receives the guest and takes ownership. `offer` is the offer that `send` created on the source node. */
   receive(migration: IncomingMigration, offer: MigrationOffer): Promise<void>;
   /** Starts the migration task with default options, and returns its UPID. */
   startTask(services: MigrationServices, vmid: number, target: string, user: string): Promise<string>;
-  /** False if HA moves a guest that has only shared volumes by transferring its config, without a task. */
+  /**
+   * True if an HA move always needs a migration task. If false, HA moves a guest whose volumes are all shared
+   * by just transferring its config.
+   */
   readonly alwaysNeedsTask: boolean;
   readonly remote: RemoteMigrationStrategy;
 }

@@ -88,7 +88,10 @@ export interface Route {
   readonly gateway?: string;
 }
 
-/** Returns the IPv4 unicast routes of all tables, which excludes the local table's entries. */
+/**
+ * Returns the IPv4 unicast routes of all routing tables. The entries of the `local` table are not unicast
+ * routes and are omitted.
+ */
 export async function routes(): Promise<Route[]> {
   const found = await ipJson<{ dst: string; dev?: string; gateway?: string; type?: string }>([
     '-4',

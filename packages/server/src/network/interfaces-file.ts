@@ -167,8 +167,9 @@ export class InterfacesFile {
   }
 
   /**
-   * Sets the values of an option, or removes it if `values` is empty. Unchanged lines are left alone. New
-   * lines go after the option's last line, or else after the stanza's last option, and copy its indentation.
+   * Sets the values of an option, or removes the option if `values` is empty. Unchanged lines are preserved.
+   * New lines are inserted after the option's last line, or after the stanza's last option if the option is
+   * new. They copy the indentation of the preceding line.
    */
   setValues(stanza: IfaceStanza, key: string, values: readonly string[]): void {
     const { body } = this.entryOf(stanza);
@@ -273,8 +274,9 @@ export class InterfacesFile {
 }
 
 /**
- * Removes and returns the lines at the start of `idle` that belong to the preceding stanza, which are the
- * comments before the first blank line. If there is no blank line, the comments belong to the next stanza.
+ * Removes the preceding stanza's trailing comments from the start of `idle` and returns them. Trailing
+ * comments are the lines before the first blank line. If there is no blank line, the comments belong to the
+ * next stanza.
  */
 function takeTrailingComments(stanza: Stanza, idle: Line[]): Line[] {
   const blank = idle.findIndex((line) => line.text.trim() === '');

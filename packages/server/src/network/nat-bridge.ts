@@ -1,10 +1,11 @@
 /**
- * Manages the NAT bridge, an isolated bridge with a private subnet, DHCP and DNS that gives guests network
- * access without changing the host's network. It consists of a bridge, an nftables table and a dnsmasq.
- * Forwarding is enabled only on the bridge and the default route's interfaces.
+ * Manages the NAT bridge, which gives guests network access without changing the host's network. It is an
+ * isolated bridge with a private subnet, DHCP and DNS. Its parts are a bridge, an nftables table and a
+ * dnsmasq process. Forwarding is enabled only on the bridge and the default route's interfaces.
  *
- * DATA/nat-bridge.json holds the desired state. It is written first, so that `removeNatBridge` can clean up
- * after a crash at any point. None of the parts survive a reboot, so `restoreNatBridge` recreates them.
+ * DATA/nat-bridge.json holds the desired state. The file is written first, so that `removeNatBridge` can
+ * clean up after a crash at any point. None of the parts survive a reboot, so `restoreNatBridge` recreates
+ * them.
  */
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -30,8 +31,8 @@ export interface NatBridge {
   readonly dhcpEnd: string;
   readonly mac: string;
   /**
-   * Interfaces on which forwarding was enabled for this bridge. It is disabled again when the bridge is
-   * removed.
+   * Interfaces on which forwarding was enabled for this bridge. Forwarding is disabled again when the bridge
+   * is removed.
    */
   readonly forwardingEnabled: readonly string[];
 }
@@ -66,8 +67,9 @@ const natUndo = 'nat-bridge.remove';
 const staticAddressCount = 50;
 
 /**
- * Validates a request and returns the node's existing NAT bridge if it matches, or undefined if there is
- * none. Throws 'exists' if the node has a different NAT bridge. Also throws if the name is invalid or taken.
+ * Validates a request for a NAT bridge. Returns the node's existing NAT bridge if it matches the request, or
+ * undefined if the node has no NAT bridge. Throws 'exists' if the node has a different NAT bridge. Also
+ * throws if the name is invalid or taken.
  */
 export function validateNatBridgeRequest(
   host: NatHost,

@@ -13,9 +13,9 @@ export interface NatRules {
   /** Subnet in CIDR notation, such as `10.77.0.0/24`. */
   readonly subnet: string;
   /**
-   * Uplinks on which forwarding is enabled only for this bridge. New connections from them to other
-   * interfaces are dropped, as they were before. DNAT traffic, such as ports published by container engines,
-   * still passes.
+   * Uplinks on which forwarding is enabled only for this bridge. New connections from these uplinks to other
+   * interfaces are dropped, just as they were before forwarding was enabled. DNAT traffic, such as ports
+   * published by container engines, still passes.
    */
   readonly guarded: readonly string[];
 }
@@ -65,9 +65,9 @@ export async function otherRulesExist(): Promise<boolean> {
 }
 
 /**
- * Returns a warning with a remedy for each forward chain of another program that drops by default. An accept
- * in the NAT table cannot override such a chain, so guests would have no outbound access. iptables-legacy
- * rules are not detected.
+ * Finds forward chains of other programs that drop packets by default, and returns a warning with a remedy
+ * for each chain. An accept rule in the NAT table cannot override such a chain, so guests would have no
+ * outbound access. iptables-legacy rules are not detected.
  */
 export async function forwardingWarnings(bridge: string): Promise<AnyText[]> {
   const { stdout } = await run('nft', ['-j', 'list', 'chains']);

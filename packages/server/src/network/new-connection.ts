@@ -1,6 +1,7 @@
 /**
- * Checks that a change that could lock the caller out is confirmed over a connection opened after the change.
- * The firewall accepts established connections, so an older one does not prove that new ones work.
+ * Some changes could lock the caller out. This module checks that the confirmation of such a change uses a
+ * connection that was opened after the change. The firewall accepts established connections, so an older
+ * connection does not prove that new connections work.
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -8,8 +9,8 @@ import { uptime } from '../host/process/procfs.ts';
 import { checkFirewall, type FirewallHost, firewallState } from './firewall/guard.ts';
 
 /**
- * Time that a connection may wait in the accept queue of a busy node. It may be that much older than its
- * timestamp.
+ * Time that a connection may wait in the accept queue of a busy node. A connection can therefore be older
+ * than its timestamp by this much.
  */
 const acceptDelaySeconds = 0.25;
 

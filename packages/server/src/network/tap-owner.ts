@@ -1,8 +1,8 @@
 /**
  * Tracks which node owns a network device. Several nodes can share a network namespace (in tests or with a
- * second installation), and the device of guest 100 has the same name on each. A node therefore stores its
- * data directory in the alias of each device that it creates, and never takes over or removes another node's
- * device while it is in use.
+ * second installation), and the device of guest 100 has the same name on each node. A node therefore stores
+ * the path of its data directory in the alias of each device that it creates. A node never takes over or
+ * removes another node's device while that device is in use.
  */
 import { readFileSync } from 'node:fs';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -34,7 +34,10 @@ export function isOwnDevice(ifname: string, dataDir: string): boolean {
   return !alias.startsWith(aliasPrefix) || alias === ownerAlias(dataDir);
 }
 
-/** Returns true if a process has the tap open, which is exactly when it has a carrier. */
+/**
+ * Returns true if a process has the tap open. The kernel reports a carrier on a tap only while the tap is
+ * open.
+ */
 function isOpened(ifname: string): boolean {
   return readDevice(ifname, 'carrier') === '1';
 }

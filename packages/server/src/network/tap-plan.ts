@@ -15,8 +15,8 @@ export interface TapSettings {
 }
 
 /**
- * Returns the `bridge` batch commands for a port of a VLAN-aware bridge. Without tag and trunks, all VLANs
- * pass tagged, as users expect, and untagged packets belong to VLAN 1.
+ * Returns the `bridge` batch commands for a port of a VLAN-aware bridge. If neither `tag` nor `trunks` is
+ * set, the port passes all VLANs tagged, as users expect. Untagged packets then belong to VLAN 1.
  */
 export function portVlanCommands(ifname: string, { tag, trunks }: Omit<TapSettings, 'bridge'>): string[] {
   const passed = trunks !== undefined && trunks !== '' ? trunks.split(';') : tag ? [] : ['2-4094'];
@@ -36,8 +36,8 @@ export function shaperName(tap: string): string {
 }
 
 /**
- * Minimum burst size. The burst is normally 20 ms worth of traffic, but has to fit the largest packet that
- * the kernel passes on.
+ * Minimum burst size. The burst is normally 20 ms worth of traffic, but it must be large enough for the
+ * largest packet that the kernel forwards.
  */
 const minBurstBytes = 128 * 1024;
 

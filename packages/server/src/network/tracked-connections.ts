@@ -1,7 +1,7 @@
 /**
  * Transfers a guest's conntrack entries during migration, as lines of `conntrack --output save`. The firewall
- * accepts replies only for tracked connections, so the target node would otherwise drop them until the guest
- * sends a packet.
+ * accepts replies only for tracked connections. Without the entries, the target node would drop replies until
+ * the guest sends a packet.
  */
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { networkInterfaces, tmpdir } from 'node:os';

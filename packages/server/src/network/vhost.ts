@@ -1,6 +1,6 @@
 /**
- * Detects vhost-net, with which the kernel handles the packets of a virtio network device without copying
- * them through QEMU.
+ * Detects vhost-net. It lets the kernel handle the packets of a virtio network device without copying them
+ * through QEMU.
  */
 import { closeSync, constants, openSync, statSync } from 'node:fs';
 

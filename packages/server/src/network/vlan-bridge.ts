@@ -1,8 +1,8 @@
 /**
  * Provides guest VLANs on bridges that are not VLAN-aware. Each VLAN gets its own bridge (such as `vmbr0v5`),
  * which is connected to VLAN devices on the physical ports or to an Open vSwitch port. With Open vSwitch,
- * VLAN 0 is used for untagged guests. A VLAN bridge is created for the first guest interface in the VLAN and
- * removed with the last one.
+ * VLAN 0 is used for untagged guests. A VLAN bridge is created when the first guest interface joins the VLAN,
+ * and removed when the last interface leaves.
  */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { RyokanError } from '@ryokan/api/errors.ts';

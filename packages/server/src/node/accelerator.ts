@@ -23,7 +23,10 @@ export class NodeAccelerator {
 
   constructor(
     private readonly paths: DataPaths,
-    /** Returns the CPU model and the account of real VMs, so that the self-test runs as they do. */
+    /**
+     * Returns the CPU model and the user account that real VMs run with, so that the self-test uses the same
+     * settings.
+     */
     private readonly vmSettings: () => Pick<TestOptions, 'cpu' | 'uid' | 'gid'>,
     private readonly onChange: (result: AcceleratorResult) => void,
   ) {}

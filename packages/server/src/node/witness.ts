@@ -56,8 +56,8 @@ async function joinCluster(
 }
 
 /**
- * With `target`, joins that node's cluster with the token from stdin and exits the process. Otherwise starts
- * the witness, which exits on a signal or when the cluster removes it.
+ * If `target` is given, joins that node's cluster with the token from stdin and then exits the process.
+ * Otherwise starts the witness, which runs until it receives a signal or the cluster removes it.
  */
 export async function runWitness(paths: DataPaths, target: WitnessTarget | undefined): Promise<void> {
   const settings = readSettings(paths);
@@ -91,7 +91,7 @@ export async function runWitness(paths: DataPaths, target: WitnessTarget | undef
     });
   };
   for (const signal of ['SIGTERM', 'SIGINT'] as const) process.on(signal, stop);
-  // This interval also keeps the process alive, which the membership timers do not.
+  // This interval also keeps the process alive. The membership timers alone would let the process exit.
   setInterval(() => {
     if (membership.removed !== undefined) {
       log.warn('the cluster has removed this witness');

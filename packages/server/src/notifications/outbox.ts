@@ -21,7 +21,10 @@ interface QueuedNotification {
   readonly event: NotificationEvent;
 }
 
-/** Polling interval of the outbox and, below, the maximum time for which delivery is retried, in ms. */
+/**
+ * Polling interval of the outbox, in ms. The next constant is the maximum time for which delivery is retried,
+ * also in ms.
+ */
 const pollIntervalMs = 20_000;
 const maxRetryAgeMs = 48 * 3600_000;
 

@@ -25,8 +25,8 @@ export interface IncrementRecord {
 }
 
 /**
- * Marks the position in the stream at which the disks match a snapshot, so that the target can take it. The
- * records that follow belong to later states.
+ * Marks the position in the stream at which the disks match a snapshot. The target takes the snapshot at that
+ * position. The records that follow belong to later states.
  */
 export interface SnapshotMark {
   readonly snapshot: ReplicaSnapshot;

@@ -46,7 +46,7 @@ it('retries a failed run with increasing backoff', () => {
   expect(nextSync({ ...disabled, removal: 'full' }, { ...state, failures: 9 })).toBe(0);
 });
 
-it('reports the age of a replica only if it has all disks', () => {
+it('reports the age of a replica only if the replica contains all disks', () => {
   expect(replicaAge(store, 100, 'pve2', ['local:a'])).toBeGreaterThanOrEqual(60_000);
   expect(replicaAge(store, 100, 'pve2', ['local:a', 'local:b'])).toBeUndefined();
   expect(replicaAge(store, 100, 'pve3', ['local:a'])).toBeUndefined();

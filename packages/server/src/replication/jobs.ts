@@ -29,7 +29,9 @@ export interface ReplicationJob {
   readonly id: string;
   readonly vmid: number;
   readonly target: string;
-  /** Node that the guest was on when the job last ran. It becomes the target after a failover. */
+  /**
+   * Node that the guest was on when the job last ran. After a failover, this node becomes the job's target.
+   */
   readonly source: string | undefined;
   readonly schedule: string;
   /** Rate limit in MB/s. */
@@ -57,8 +59,8 @@ export interface ReplicationState {
   /** IDs of the volumes on the target, without the base prefix of linked clones. */
   readonly volumes: readonly string[];
   /**
-   * Node that owned the guest before a failover or migration. Its volumes are older versions of the current
-   * ones.
+   * Node that owned the guest before a failover or migration. That node still has older versions of the
+   * guest's volumes.
    */
   readonly formerNode?: string;
   /**
@@ -125,8 +127,8 @@ const maxAttempts = 20;
  * Swaps a job's source and target after the guest has moved to the target node. `copy` describes the replica
  * that remains on the former source.
  *
- * Without `copy`, this does nothing if the job is already reversed, because the former source may have
- * recorded its replica in the meantime.
+ * If `copy` is omitted and the job is already reversed, nothing is changed. The former source may have
+ * recorded its replica in the meantime, and that record must be kept.
  */
 export async function reverseJob(
   store: ConfigStore,
@@ -161,7 +163,10 @@ export async function reverseJob(
   }
 }
 
-/** Records that the user destroyed the guest. Each target removes its replica when it sees the mark, even if it is offline now. */
+/**
+ * Marks the guest's replication jobs for removal after the user has destroyed the guest. Each target node
+ * removes its replica when it sees the mark. A node that is offline does so later.
+ */
 export async function requestReplicaRemoval(store: ConfigStore, vmid: number, author: string): Promise<void> {
   const ids = replicationJobs(store).flatMap((job) => (job.vmid === vmid && !job.removal ? job.id : []));
   if (ids.length === 0) return;

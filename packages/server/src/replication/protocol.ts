@@ -24,7 +24,10 @@ export interface ReplicaOffer {
   readonly volumes: readonly ReplicaVolume[];
   /** All snapshots that the replica should have, oldest first. Older nodes omit this. */
   readonly snapshots?: readonly ReplicaSnapshot[];
-  /** True if the target node previously owned the guest, so that its volumes are older versions of these. */
+  /**
+   * True if the target node previously owned the guest and therefore has older versions of the offered
+   * volumes.
+   */
   readonly hadGuest: boolean;
   /** CIDR of the network to use. */
   readonly network?: string;

@@ -22,8 +22,8 @@ import { sendReplica } from './source/send.ts';
 import { promoteReplica } from './target/promote.ts';
 
 /**
- * A notification is sent for the first of a series of failures, and again after each further batch of this
- * many.
+ * Number of consecutive failures between notifications. The first failure in a series always triggers a
+ * notification.
  */
 const failuresPerReport = 10;
 
@@ -77,7 +77,7 @@ async function completeFailover(
 ): Promise<void> {
   await withLockedGuest(services, vmid, task, async () => {
     const { store, settings } = services;
-    // A migration that held the lock before us may already have reversed the job.
+    // Read the job again. A migration may have held the lock first and already reversed the job.
     const job = replicationJobs(store).find((candidate) => candidate.id === id);
     if (job?.target !== settings.node || guestOwner(store, vmid)?.node !== settings.node) return;
     try {

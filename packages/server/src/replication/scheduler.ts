@@ -53,7 +53,10 @@ export class ReplicationScheduler {
     }
   }
 
-  /** Ends a job whose guest is missing. The replica is removed only if the job records that the user asked for it. */
+  /**
+   * Ends a job whose guest no longer exists. The replica is removed only if the job records that the user
+   * requested its removal.
+   */
   private forget({ id, removal }: ReplicationJob): void {
     const { services } = this.parts;
     const settleReplica = () => {
@@ -85,8 +88,9 @@ export class ReplicationScheduler {
         due.push({ job, time: 0 });
         continue;
       }
-      // A run would only fail and send a notification. Also, a migration may still need the replica of a job
-      // that is marked for removal (see migration/replica.ts).
+      // Skip a guest that is locked for a backup or migration, because the run would only fail and send a
+      // notification. Also, a migration may still need the replica of a job that is marked for removal (see
+      // migration/replica.ts).
       if (['backup', 'migrate'].includes(lockOf(services, job.vmid) ?? '')) continue;
       const time = nextSync(job, replicationState(store, job.id));
       if (time !== undefined && time <= Date.now() && isOnline(job.target)) due.push({ job, time });

@@ -1,8 +1,8 @@
 /**
  * Streams this node's /cluster/resources rows and tasks to the other nodes, over one long-lived stream per
  * peer. A stream starts with a full snapshot, followed by changes twice per second. An empty update serves as
- * a heartbeat. The gateway disconnects a slow reader, which then starts over, so that it cannot block the
- * others.
+ * a heartbeat. The gateway disconnects a slow reader, so that it cannot block the other readers. That reader
+ * then starts over.
  */
 
 import { formatServerEvent } from '@ryokan/api/server-events.ts';

@@ -79,7 +79,7 @@ describe('storage paths', () => {
     expect(await outcome(assertStorageFoldersAllowed(context, storage(path)))).toBe('state');
   });
 
-  it('allows root@pam a parent of the state directory but rejects volumes that link into it', async () => {
+  it('lets root@pam use a parent of the state directory, but rejects symlinks into the state directory', async () => {
     expect(await define(root, undefined, 'root@pam')).toBe('ok');
     expect(await containsStateDir(context, root)).toBe(true);
     await mkdir(join(root, 'snippets'));

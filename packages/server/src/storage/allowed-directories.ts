@@ -1,7 +1,7 @@
 /**
  * Decides which host directories may be used by storages, directory mappings and mount points. Paths are
- * checked with symlinks resolved, both when they are defined and on every use, because a user with write
- * access could plant a symlink in between.
+ * checked with symlinks resolved. The check runs when a path is defined and again on every use, because a
+ * user with write access could plant a symlink later.
  */
 import { lstat, readlink, realpath } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
@@ -105,8 +105,8 @@ export async function authorizeStorageFolders(
 }
 
 /**
- * Returns the directories of a storage. Returns none for a storage that mounts its own directory, because
- * resolving the path could hang on an unreachable server.
+ * Returns the directories of a storage. Returns an empty list for a storage that mounts its own directory,
+ * because resolving the path could hang on an unreachable server.
  */
 export async function storageFolders(config: StorageConfig): Promise<Folder[]> {
   const { path } = config.properties;
@@ -136,8 +136,8 @@ const defaultContentFolders = {
 };
 
 /**
- * Throws if a directory is not allowed. The first daemon start records approvals for the directories in use.
- * Until then, all of them count as approved.
+ * Throws if a directory is not allowed. Approvals for the directories in use are recorded when the daemon
+ * first starts. Until approvals exist, every directory counts as approved.
  */
 async function assertFoldersAllowed(
   context: FolderContext,

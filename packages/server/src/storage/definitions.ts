@@ -86,8 +86,8 @@ export function showDefinition(config: StorageConfig, digest: string): ShownDefi
 }
 
 /**
- * Separates secrets from the other values. In the plain values, the backup encryption key is replaced by its
- * fingerprint and the master key by a flag.
+ * Separates secrets from the other values. In the returned non-secret values, the backup encryption key is
+ * replaced by its fingerprint, and the master key is replaced by a flag.
  */
 function extractSecrets(values: PropertyValues): ReturnType<typeof withoutSecrets<PropertyValues>> {
   const { plain, fresh } = withoutSecrets(values);
@@ -229,8 +229,9 @@ export async function removeDefinition(context: DefinitionContext, storage: stri
 }
 
 /**
- * Removes this node from the storages that match `uses`, after their backing device has been removed from the
- * node. Deletes a definition if no other node is listed in it. Returns the affected storage IDs.
+ * Removes this node from the storage definitions that match `uses`. Call this after the device behind those
+ * storages has been removed from the node. A definition is deleted if it lists no other node. Returns the
+ * affected storage IDs.
  */
 export async function removeFromNode(
   context: DefinitionContext,

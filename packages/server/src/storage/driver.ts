@@ -45,8 +45,8 @@ export interface StorageCapabilities {
   /** Formats that support linked clones of a snapshot, without a base image. */
   readonly snapshotClone: readonly VolumeFormat[];
   /**
-   * Formats whose linked clones share blocks with their source but do not depend on it. The source can be
-   * removed and is not reported as their parent.
+   * Formats whose linked clones share blocks with the source volume but do not depend on it. The source
+   * volume can be removed, and it is not reported as the clone's parent.
    */
   readonly independentClones: readonly VolumeFormat[];
   readonly resize: boolean;
@@ -79,7 +79,7 @@ export interface StorageStatus {
   readonly provisioned?: number;
   /**
    * True if tasks that write volumes must pause, because guests would lose writes if the pool filled up. Set
-   * by the rules layer that wraps the drivers.
+   * by `withVolumeRules` (volumes.ts), which wraps the drivers.
    */
   readonly nearlyFull?: boolean;
   /**
@@ -143,8 +143,8 @@ export interface AllocateRequest {
    */
   readonly onStaged?: (path: string) => void;
   /**
-   * Called with the volume name as soon as it is assigned. The storage manager calls it exactly once, with
-   * the volume ID.
+   * Called as soon as the volume has its name. A driver passes the volume name. The storage manager passes
+   * the volume ID instead and calls the function exactly once.
    */
   readonly onPlaced?: (name: string) => void;
 }
@@ -173,8 +173,8 @@ export interface ImageSource {
   /** Key for an encrypted image. Added by the storage manager. */
   readonly key?: KeyFile;
   /**
-   * Tells programs that write the image when to pause. The storage manager adds it for storages on which
-   * guests lose data if space runs out.
+   * Tells programs that write to the image when to pause. The storage manager sets this field if guests would
+   * lose data when the storage runs out of space.
    */
   readonly mustWait?: MustWait;
 }
@@ -200,10 +200,10 @@ export interface LiveLayers {
   /** Tells QEMU that the file of a layer has been renamed. */
   moved(depth: number, to: QemuBlockSource): Promise<void>;
   /**
-   * Commits layer `depth` into the layer below, which then takes its place. `replace` is called once both
-   * layers have the same content, and renames the lower file to the name of the upper one. After it returns,
-   * the merged layer is located at `to`. `backing` is the backing file name by which the layer above refers
-   * to the merged layer.
+   * Commits layer `depth` into the layer below. The merged layer then takes the place of layer `depth`.
+   * `replace` is called once both layers have the same content, and must rename the lower file to the upper
+   * file's name. After `replace` returns, the merged layer is located at `to`. `backing` is the backing file
+   * name that the layer above uses for the merged layer.
    */
   commit(depth: number, backing: string, to: QemuBlockSource, replace: () => Promise<void>): Promise<void>;
   /**
@@ -283,8 +283,8 @@ export interface StorageDriver {
    */
   prepare?(name: string): Promise<void>;
   /**
-   * Fences every process that has the image open, so that its writes are rejected and its locks do not block
-   * the next user. Absent if the backend cannot fence a single image.
+   * Fences every process that has the image open. The writes of those processes are rejected, and their locks
+   * do not block the next user of the image. Absent if the backend cannot fence a single image.
    */
   seize?(name: string): Promise<void>;
   /**

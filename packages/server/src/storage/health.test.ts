@@ -4,7 +4,7 @@ import { storageUsageCheck } from './health.ts';
 
 const day = 24 * 3600;
 
-test('warns from 80 % of storage or thin pool metadata usage and estimates when it will be full', async () => {
+test('warns when storage or thin pool metadata usage reaches 80 % and estimates the time until full', async () => {
   const day0 = 1_800_000_000;
   const warningsAfter = async (values: readonly Record<string, number>[]) => {
     const series = new Series();

@@ -1,7 +1,9 @@
 /**
- * Removes files that killed processes left in the node's data directory. Runs at startup and removes a file
- * only if it is provably orphaned: it has a temporary name, no undo record refers to it, and no running task
- * could have created it.
+ * Removes files that killed processes left in the node's data directory. Runs at startup. A file is removed
+ * only if all of these conditions prove that it is orphaned:
+ * - It has a temporary name.
+ * - No undo record refers to it.
+ * - No running task could have created it.
  */
 import { lstat, readdir, rm, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -37,7 +39,8 @@ export async function sweepLeftovers(context: LeftoverContext): Promise<string[]
 }
 
 /**
- * Removes the temporary files of `writeFileAtomic` (`.<name>.<pid>.<number>.tmp`) whose process has exited.
+ * Removes temporary files of `writeFileAtomic` (`.<name>.<pid>.<number>.tmp`) if the process that wrote them
+ * has exited.
  */
 async function sweepTemporary(folder: string): Promise<string[]> {
   const orphaned = (await namesIn(folder)).filter((name) => {
@@ -58,8 +61,8 @@ async function sweepStaged(folder: string, { inUse, oldestTask }: LeftoverContex
     const path = join(folder, name);
     if (!/^\.staging-[0-9a-f]{16,32}(?:\.[a-z0-9]+)?$/.test(name) || inUse.has(path)) continue;
     const stats = await lstat(path).catch(() => undefined);
-    // If the file already has its volume name, the staging name is just another hard link and is safe to
-    // remove.
+    // If the file has already been linked to its final volume name, the staging name is just a second hard
+    // link and is safe to remove.
     if (!stats || stats.birthtimeMs >= oldestTask || (await hasMounts(path))) continue;
     await removeWithSubvolumes(path);
     removed.push(path);

@@ -16,9 +16,9 @@ export interface OrphanServices {
 const guestConfig = /^nodes\/[^/]+\/(?:qemu-server|lxc)\/(\d+)\.conf$/;
 
 /**
- * Returns a predicate that tells whether a volume of the storage is orphaned. A config may refer to a volume
- * through another storage on the same backend, or without the base image prefix of a linked clone. A volume
- * that a running task may have created is never an orphan.
+ * Returns a predicate that tells whether a volume of the storage is orphaned. The predicate also recognizes
+ * indirect references: a config may use another storage on the same backend, or omit the base prefix of a
+ * linked clone. A volume is never an orphan if a running task may have created it.
  */
 export function createOrphanFilter(services: OrphanServices, storage: string): (volume: Volume) => boolean {
   const { store, settings, tasks } = services;

@@ -3,7 +3,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { StorageManager } from './manager.ts';
 
-/** Applies if the storage sets no limit and the user does not manage the storage. */
+/** Default limit. It applies if the storage sets no limit and the user does not manage the storage. */
 const defaultLimit = 5;
 
 /**

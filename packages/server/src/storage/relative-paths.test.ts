@@ -34,7 +34,7 @@ const expectedPaths = () => [
 ];
 
 describe('storage.cfg with absolute paths', () => {
-  it('points to the copy after the data directory was copied', async () => {
+  it('points to the copied storage directory after the data directory is copied', async () => {
     await mkdir(join(root, 'original/storage'), { recursive: true });
     await writeFile(join(root, 'original/config.db'), '');
     await write(join(root, 'original/storage'));
@@ -43,7 +43,7 @@ describe('storage.cfg with absolute paths', () => {
     expect(store.get('storage.cfg')?.text).toMatch(/^# mine\ndir: local\n\tpath storage\n\tcontent images\n/);
   });
 
-  it('follows a moved data directory and makes paths in the current one relative', async () => {
+  it('adapts paths to a moved data directory and makes paths inside the data directory relative', async () => {
     await write(join(root, 'gone/storage'));
     await migrateToRelativePaths(store, paths());
     expect(storagePaths()).toEqual(expectedPaths());

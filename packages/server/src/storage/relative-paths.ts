@@ -50,8 +50,9 @@ const storedPath = (path: string, { storage }: StorageRootPaths): string =>
   isWithin(path, storage) ? relative(dirname(storage), path) : path;
 
 /**
- * Converts absolute paths in an older storage.cfg to relative ones at node startup. The paths may still point
- * to the data directory that this one was copied or renamed from. The rest of the file is left unchanged.
+ * Converts absolute paths in an older storage.cfg to relative paths at node startup. If the data directory
+ * was copied or renamed, the absolute paths may still point to the original location. The rest of the file is
+ * left unchanged.
  */
 export async function migrateToRelativePaths(store: ConfigStore, paths: StorageRootPaths): Promise<void> {
   const text = store.get(storageConfigPath)?.text;
@@ -67,8 +68,9 @@ export async function migrateToRelativePaths(store: ConfigStore, paths: StorageR
 }
 
 /**
- * Returns the path of the `local` storage if it belongs to a previous data directory, meaning that it is next
- * to another node's config.db or no longer exists. Any other path is assumed to be the user's choice.
+ * Returns the path of the `local` storage if that path belongs to a previous data directory. That is the case
+ * if the path is next to another node's config.db or no longer exists. Any other path is assumed to be the
+ * user's choice.
  */
 async function previousStorageFolder(text: string, paths: StorageRootPaths): Promise<string | undefined> {
   const local = parseStorageConfig(text).storages.find(({ storage }) => storage === 'local');

@@ -68,8 +68,8 @@ export async function cifsShares(
     server,
     env,
   );
-  // Every server has an IPC share. If it is missing, the listing failed, although smbclient(1) exits
-  // successfully.
+  // Every server has an IPC share. If the output lacks that share, the listing failed, even though
+  // smbclient(1) exits successfully.
   if (/^IPC\|/m.test(text)) return readCifsShares(text);
   throw new RyokanError(
     'failed',

@@ -32,7 +32,10 @@ export interface StorageDocument {
   readonly problems: readonly string[];
 }
 
-/** Strict, so that the properties after a damaged header are not added to the previous storage. */
+/**
+ * The syntax is strict, so that properties after a damaged section header are not added to the previous
+ * storage.
+ */
 const syntax: SectionSyntax = {
   header: /^([a-z][a-z0-9]*):\s+([a-zA-Z][a-zA-Z0-9\-_.]*[a-zA-Z0-9])\s*$/,
   property: /^\s+([a-zA-Z][a-zA-Z0-9_-]*)(?:\s(.*))?$/,
@@ -145,8 +148,8 @@ const locationProperties = [
 ];
 
 /**
- * Returns an ID that is equal for storages that hold the same volumes. A local storage has a different ID on
- * each node.
+ * Returns an ID for the storage's backend. Two storages have the same ID if they hold the same volumes. A
+ * local storage has a different ID on each node.
  */
 export function backendId(config: StorageConfig, node: string): string {
   const { type, properties } = config;

@@ -63,7 +63,7 @@ beforeEach(async () => {
   });
 });
 
-it('times out once on a hung storage, then reports it inactive without waiting until it responds', async () => {
+it('times out once on a hung storage, then immediately reports it as inactive until it responds again', async () => {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
   const pendingQueries: (() => void)[] = [];
   const waitForQueries = (count: number) => vi.waitFor(() => expect(pendingQueries).toHaveLength(count));
@@ -165,7 +165,7 @@ describe('storages of a node', () => {
     expect(activations).toBe(2);
   });
 
-  it('returns a summary for disabled and unsupported storages and for those of other nodes', async () => {
+  it('returns a summary for storages that are disabled, unsupported or restricted to other nodes', async () => {
     expect(await manager.summary('one')).toMatchObject({
       active: true,
       enabled: true,

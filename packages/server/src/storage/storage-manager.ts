@@ -247,7 +247,8 @@ class Manager implements StorageManager {
     const { driver, name } = await this.resolve(volid);
     const path = driver.path(name);
     const info = await driver.info(name).catch((error: unknown) => {
-      // Return the path of a missing volume too, but reject a volume that resolves outside the storage.
+      // A missing volume is not an error here, and its path is still returned. A volume that resolves outside
+      // the storage is rejected.
       if (!(error instanceof RyokanError) || error.code !== 'not-found') throw error;
     });
     if (info) await driver.prepare?.(name);
@@ -302,8 +303,8 @@ class Manager implements StorageManager {
     const { storage, driver, name } = await this.resolve(volid);
     await this.beforeCreate(storage, vmid);
     const changes = isEncrypted(volid) && ownerOf(volid) !== vmid;
-    // Add the new owner's key before the rename, so that the disk can be opened no matter where the operation
-    // is interrupted.
+    // Add the new owner's key before the rename, so that the disk can still be opened if the operation is
+    // interrupted at any point.
     if (changes) await this.addOwner(volid, ownerOf(volid), vmid);
     const renamed = await createAndReportOnce(storage, options.onPlaced, (onPlaced) =>
       withVolumeIdInErrors(volid, driver.rename(name, vmid, { ...options, onPlaced })),
@@ -466,8 +467,8 @@ const ownerOf = (volid: string): number => parseVolumeName(parseVolumeId(volid).
 const isEncrypted = (volid: string): boolean => parseVolumeName(parseVolumeId(volid).name).format === 'luks';
 
 /**
- * Runs `make`, which returns the name of a new volume, and calls `notify` with its volume ID exactly once. If
- * the driver does not report the name early, `notify` is called when `make` returns.
+ * Runs `make`, which creates a volume and returns its name. `notify` is called exactly once with the volume
+ * ID: as soon as the driver reports the name, or else when `make` returns.
  */
 async function createAndReportOnce(
   storage: string,

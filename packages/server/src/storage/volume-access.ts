@@ -15,9 +15,11 @@ export interface VolumeFacts {
 }
 
 /**
- * Returns true if the caller may read the volume. Storage administrators may read everything, and users with
- * access to the storage may read installation media. Disks and backups require privileges on their guest.
- * Snippets can contain passwords, so they require the privilege to write them.
+ * Returns true if the caller may read the volume:
+ * - Storage administrators may read everything.
+ * - Users with access to the storage may read installation media.
+ * - Disks and backups require privileges on their guest.
+ * - Snippets require the privilege to write snippets, because they can contain passwords.
  */
 export function mayReadVolume(caller: VolumeCaller, { storage, content, vmid }: VolumeFacts): boolean {
   const path = `/storage/${storage}`;
@@ -58,8 +60,8 @@ export function authorizeVolumeRead(caller: VolumeCaller, volume: VolumeFacts): 
 }
 
 /**
- * Checks permission to remove a volume or change its attributes. Storage administrators have it, and for a
- * backup so do users who may back up its guest.
+ * Checks permission to remove a volume or change its attributes. Storage administrators may change any
+ * volume. Users who may back up a guest may also change that guest's backups.
  */
 export function authorizeVolumeChange(caller: VolumeCaller, { storage, content, vmid }: VolumeFacts): void {
   const path = `/storage/${storage}`;
@@ -70,8 +72,8 @@ export function authorizeVolumeChange(caller: VolumeCaller, { storage, content, 
 }
 
 /**
- * Requires permission to see the storage. Call this first, so that other callers cannot learn whether a
- * volume exists.
+ * Requires permission to see the storage. Call this first, so that unauthorized callers cannot learn whether
+ * a volume exists.
  */
 export function authorizeStorageView(caller: VolumeCaller, storage: string): void {
   if (!caller.can(`/storage/${storage}`, ['Datastore.Allocate'])) {

@@ -42,8 +42,8 @@ import {
 } from './images/image-names.ts';
 
 /**
- * Wraps a driver with the volume rules. `fillLimit` is the used fraction above which the storage accepts no
- * new volumes. It is meant for pools where guests lose writes once the pool is full.
+ * Wraps a driver with the volume rules. The storage accepts no new volumes once its used fraction exceeds
+ * `fillLimit`. The limit is meant for pools on which guests lose writes when the pool is full.
  */
 export function withVolumeRules(storage: string, driver: StorageDriver, fillLimit = 1): StorageDriver {
   const checked = new CheckedDriver(storage, driver, fillLimit);

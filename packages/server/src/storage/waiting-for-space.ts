@@ -1,6 +1,6 @@
 /**
- * Pauses tasks that write to a nearly full pool, including tasks that send data from another node, because
- * guests lose writes once their pool is full. All tasks log the pause with the same message.
+ * Pauses tasks that write to a nearly full pool, because guests lose writes once their pool is full. This
+ * includes tasks that send data from another node. All tasks log the pause with the same message.
  */
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import type { MustWait } from '../host/process/pause-when-full.ts';

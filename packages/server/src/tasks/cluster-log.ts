@@ -9,7 +9,7 @@ import type { TaskRow } from './tasks.ts';
 const maxLines = 5000;
 const priorities = { info: 6, error: 3 } as const;
 
-/** Write errors, such as a full disk, never cause a login or task to fail. */
+/** A failure to write the log, for example on a full disk, never causes a login or task to fail. */
 export class ClusterLog {
   constructor(private readonly db: NodeDb) {}
 

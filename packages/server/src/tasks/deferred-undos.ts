@@ -52,7 +52,8 @@ export class DeferredUndos {
       const report = (line: AnyText) =>
         db.task(upid) ? new TaskLogWriter(logFolder, upid).line(line) : log.info(String(line));
       if (!undos.cluster.isClustered) {
-        // The node no longer sees the other nodes' guests, so it cannot tell what they use.
+        // The node has left its cluster and no longer sees the other nodes' guests. It cannot tell which
+        // resources those guests use, so the undos are dropped.
         for (let undo = db.newestUndo(key); undo; undo = db.newestUndo(key)) {
           report(
             msg(
@@ -66,7 +67,10 @@ export class DeferredUndos {
     }
   }
 
-  /** A newer task of the same guest may have reused a volume name that its configuration does not contain yet. */
+  /**
+   * Returns true if the undos must wait for a running task. A newer task of the same guest may have reused a
+   * volume name that is not in the guest's config yet.
+   */
   private isBusy(upid: string, key: string): boolean {
     const numbers = JSON.stringify(this.options.db.undoArgs(key)).match(/\d+/g) ?? ([] as string[]);
     return this.workerTasks().some((task) => task.upid === upid || numbers.includes(task.id));

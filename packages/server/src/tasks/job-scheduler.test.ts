@@ -62,7 +62,7 @@ describe('scheduled jobs', () => {
     );
   });
 
-  it('do not run for times before they were created or changed', async () => {
+  it('do not run for scheduled times that passed before the job was created or changed', async () => {
     await createJob(store, job('one', '10:30'), 'test');
     await minutes(10);
     await store.commit([], [{ path: jobsCfg, text: 'test: one\n\tschedule 10:10\n' }]);

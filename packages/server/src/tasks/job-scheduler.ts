@@ -21,8 +21,8 @@ export interface JobType {
   /** Called if a due run could not be claimed, for example without a quorum, or if `start` rejected. */
   failed?(job: Section, error: unknown): Promise<unknown>;
   /**
-   * Called for a run that became due while the node was down and will not be repeated. `due` is in ms since
-   * the epoch.
+   * Called for a run that became due while the node was down, if the run will not be made up. `due` is in ms
+   * since the epoch.
    */
   missed?(job: Section, due: number): Promise<unknown>;
 }

@@ -15,8 +15,8 @@ const killTimeoutMs = 3000;
  */
 export async function killProcessGroup(pid: number, pstart: number): Promise<void> {
   const leader = processStat(pid);
-  // The PID was reused, so the group no longer exists. The kernel does not reuse a PID while a group with
-  // that ID exists.
+  // If the PID now belongs to another process, the worker's group no longer exists. The kernel does not reuse
+  // a PID while a process group with that ID exists.
   if (leader && leader.startTime !== pstart) return;
   for (const deadline = Date.now() + killTimeoutMs; Date.now() < deadline; await sleep(5)) {
     const members = livingMembers(pid);

@@ -1,6 +1,6 @@
 /**
- * Tests the path of task output from the worker to later readers. Lines are stored in English, and their
- * message IDs are stored separately.
+ * Tests how task output gets from the worker to clients that read the log later. Lines are stored in English,
+ * and their message IDs are stored separately.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -41,7 +41,7 @@ async function openManager(): Promise<TaskManager> {
   return manager;
 }
 
-test('rolls back the preparation in reverse order and records no task if no worker starts', async () => {
+test('undoes the preparation steps in reverse order and records no task if the worker fails to start', async () => {
   const manager = await openManager();
   const undo = ['claim', 'file'].map((what) => ({ name: 'test', args: { what } }));
   const params = { node: 'n', vmid: 100 };
@@ -66,7 +66,8 @@ test('stopping an inline task ends it and calls its stop callback without signal
 test('ends the inline tasks of a dead daemon without killing its process group', async () => {
   const first = await openManager();
   const task = first.inline('vncproxy', '100', 'root@pam', () => {});
-  // Skip `close` to simulate a killed daemon. The test process plays the process group that must survive.
+  // Skip `close` to simulate a killed daemon. The test process acts as the process group that must not be
+  // killed.
   const second = await openManager();
   expect(second.get(task.upid)).toMatchObject({ status: 'the node was stopped' });
   second.close();

@@ -55,7 +55,7 @@ const trimEvery = 500;
 const reconnectTimeoutMs = 5000;
 /** Retry delay if the end of a task could not be recorded. */
 const retryDelayMs = 5000;
-/** How long the daemon's start waits for the undos of interrupted tasks in a cluster. */
+/** In a cluster, how long daemon startup waits for the undos of interrupted tasks. */
 const startupUndoWaitMs = 3000;
 /** Exit status of an inline task whose daemon exited. */
 const daemonEnded = msg('task.daemonEnded')`the node was stopped`;
@@ -85,8 +85,8 @@ export class TaskManager implements Tasks {
   }
 
   /**
-   * Adopts the tasks that survived a daemon restart, cleans up after those that did not, and starts the spare
-   * worker.
+   * Adopts the tasks that survived a daemon restart, cleans up after the tasks that died, and starts the
+   * spare worker.
    */
   async open(): Promise<void> {
     const { db } = this.options;
@@ -99,7 +99,8 @@ export class TaskManager implements Tasks {
     await this.pool.open();
     for (const row of dead) this.running.set(row.upid, { row, worker: undefined, waiters: [] });
     this.recovery = this.recover(dead);
-    // In a cluster the undos wait for other nodes, which may in turn need this daemon.
+    // In a cluster, limit the wait. The undos wait for other nodes, and those nodes may be waiting for this
+    // daemon to start.
     if (this.options.undos.cluster.isClustered)
       await Promise.race([this.recovery, sleep(startupUndoWaitMs, undefined, { ref: false })]);
     else await this.recovery;
@@ -162,12 +163,16 @@ export class TaskManager implements Tasks {
     }
   }
 
-  /** Reverts changes that have no task: a synchronous update, or the preparation of a task that could not start. */
+  /**
+   * Reverts changes that do not belong to a task. These come from a synchronous update, or from preparing a
+   * task that then failed to start.
+   */
   async rollBack(undo: readonly UndoRecord[]): Promise<void> {
     const { db, undos, log } = this.options;
     const key = `daemon:${randomUUID()}`;
     const records = undoRecords(undo);
-    // Only deferred undos are written to node.db, because a full disk must not prevent the others from running.
+    // Only deferred undos are written to node.db, because a full disk must not prevent the remaining undos
+    // from running.
     const deferred: UndoRecord[] = [];
     const updateUndo: UndoRecords['updateUndo'] = (seq, upid, args) => {
       records.updateUndo(seq, upid, args);
@@ -315,8 +320,8 @@ export class TaskManager implements Tasks {
   }
 
   /**
-   * Polls the tasks whose worker was alive at daemon startup but has not reconnected, and cleans up if the
-   * worker has exited. Stops when no such task is left.
+   * Polls tasks whose worker was alive at daemon startup but has not reconnected yet. If such a worker exits,
+   * its task is cleaned up. Polling stops when no such task is left.
    */
   private watchUnconnected(): void {
     const unconnected = () => [...this.running.values()].filter((task) => !task.worker && !task.stop);

@@ -7,14 +7,20 @@ import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { type AnyText, msg, type Text } from '@ryokan/api/text.ts';
 import type { NodeDb, UndoRecord } from './node-db.ts';
 
-/** Precedes the UPID of a deferred undo, so that the record survives when its task clears its undos. */
+/**
+ * Prefix for the UPID in the record of a deferred undo. With the prefix, the record survives when the task
+ * clears its own undo records.
+ */
 export const deferredPrefix = 'deferred:';
 
 export type UndoArgs = UndoRecord['args'];
 export type Undo = (args: UndoArgs, context: UndoContext) => Promise<void>;
 
 export interface UndoContext {
-  /** The task's worker died, or the undo was deferred: other nodes may have taken over its guest since. */
+  /**
+   * True if the task's worker died or the undo was deferred. In both cases, another node may have taken over
+   * the task's guest in the meantime.
+   */
   readonly interrupted: boolean;
   /** Waits until this node's configuration is current. If that fails, the undo is deferred. */
   catchUp(): Promise<void>;
@@ -57,8 +63,8 @@ export class UndoTable {
   }
 
   /**
-   * Defines an undo that must start without a quorum, such as resuming a paused guest. It has to call `catchUp` before it
-   * changes a storage on the basis of the configuration.
+   * Defines an undo that must be able to start without a quorum, such as resuming a paused guest. The undo
+   * must call `catchUp` before it relies on the config to change a storage.
    */
   onLocal(name: string, undo: Undo): void {
     if (this.undos.has(name)) throw new Error(`undo '${name}' is defined twice`);
@@ -70,9 +76,10 @@ export class UndoTable {
   }
 
   /**
-   * Runs the undos of a task, newest first; one that fails is reported and the others still run. A record is deleted after
-   * its undo has run: should this process be killed in between, the next one runs that undo again. An undo that needs the
-   * unreachable cluster is deferred; see deferred-undos.ts.
+   * Runs the undos of a task, newest first. A failed undo is reported, and the remaining undos still run.
+   * Each record is deleted only after its undo has run. If this process is killed in between, the next
+   * process repeats that undo. An undo is deferred if it needs the cluster and the cluster is unreachable.
+   * See deferred-undos.ts.
    */
   async runAll(
     db: UndoRecords,
@@ -81,7 +88,8 @@ export class UndoTable {
     { interrupted = false } = {},
   ): Promise<void> {
     const isRetry = upid.startsWith(deferredPrefix);
-    // After one failure, the older undos are deferred too. That keeps their order and avoids a timeout for each.
+    // Once the cluster is found to be unreachable, defer the older undos too. That preserves their order and
+    // avoids waiting for a timeout on each undo.
     let outage: unknown;
     const catchUp = async () => {
       if (outage) throw outage;

@@ -1,7 +1,7 @@
 /**
- * Manages worker processes and the socket that they connect to. One idle worker is kept as a spare so that a
- * task starts within milliseconds, and it is replaced when it is taken. Each worker runs in its own session,
- * so it survives a daemon restart and reconnects afterwards.
+ * Manages worker processes and the socket that they connect to. One idle worker is kept as a spare, so that a
+ * task starts within milliseconds. When a task takes the spare, a new spare is started. Each worker runs in
+ * its own session, so it survives a daemon restart and reconnects afterwards.
  */
 import { spawn } from 'node:child_process';
 import { rmSync } from 'node:fs';
@@ -46,9 +46,12 @@ const retryDelayMs = 1000;
  * tasks.
  */
 const maxStarting = Math.min(4, Math.ceil(availableParallelism() / 2));
-/** Number of workers that is enough to saturate the machine with short tasks. */
+/** Maximum number of workers while tasks are short. This many workers are enough to saturate the machine. */
 const maxShortTaskWorkers = availableParallelism() + 1;
-/** For this long after a worker finished a task, the pool expects more workers to become free soon. */
+/**
+ * Time window after a worker finishes a task. Within this window, the pool assumes that tasks are short and
+ * that more workers will be free soon.
+ */
 const reuseWindowMs = 1000;
 /** How long a worker that has run a task stays idle waiting for another one. */
 const idleTimeoutMs = 5000;
@@ -120,8 +123,8 @@ export class WorkerPool {
 
   private refill(): void {
     const wanted = this.waiting.length + 1;
-    // Limit the pool while tasks are short. Starting a process takes longer than such a task and uses CPU
-    // time that the running tasks need.
+    // Limit the pool size while tasks are short. Starting a worker takes longer than a short task and uses
+    // CPU time that the running tasks need.
     const hasShortTasks = performance.now() - this.lastReuse < reuseWindowMs;
     const limit = hasShortTasks && this.waiting.length > 0 ? maxShortTaskWorkers : maxWorkers;
     const canStart = () => this.starting < maxStarting && this.connected.size + this.starting < limit;
@@ -199,10 +202,11 @@ export class WorkerPool {
    */
   private trim(): void {
     if (this.closed || performance.now() - this.lastReuse < idleTimeoutMs - timerSlackMs) return;
-    // Without a used worker there is nothing to replace, and only `refill` decides how many workers to start.
+    // If no idle worker has run a task, there is nothing to replace. Leave it to `refill` to decide how many
+    // workers to start.
     if (!this.idle.some((worker) => this.used.has(worker))) return;
     const fresh = this.idle.find((worker) => !this.used.has(worker));
-    // Keep a used worker until the fresh one is ready, so that a new task does not have to wait.
+    // Keep a used worker until the fresh spare is ready, so that a new task does not have to wait.
     if (!fresh && this.starting === 0) this.startOne();
     const kept = [fresh ?? this.idle[0]].filter((worker) => worker !== undefined);
     const rest = this.idle.filter((worker) => !kept.includes(worker));

@@ -1,6 +1,6 @@
 /**
- * Files through which the receiving task tells the daemon its endpoint and learns that the transfer is
- * complete.
+ * Files that the receiving task and the daemon use to communicate. The task publishes its endpoint in them
+ * and learns from them that the transfer is complete.
  */
 import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

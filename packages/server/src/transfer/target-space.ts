@@ -1,6 +1,6 @@
 /**
- * Pauses a copy while a storage of the target node is nearly full, just as local copies on that node are
- * paused.
+ * Pauses a copy to another node while a storage on that node is nearly full. Local copies on that node are
+ * paused in the same way.
  */
 import type { ResultOf } from '@ryokan/api/method.ts';
 import type { nodeStorageStatus } from '@ryokan/api/methods/storage/storage.ts';

@@ -71,8 +71,8 @@ export async function waitForTargetEndpoint(targetTask: TargetTask, upid: string
 }
 
 /**
- * Waits for the target node's task to finish. On success, the guest is on the target node in the same run
- * state as before.
+ * Waits for the target node's task to finish. On success, the guest is on the target node, in the run state
+ * that it had before the transfer.
  */
 export async function waitForTargetTask(targetTask: TargetTask, upid: string): Promise<void> {
   for (;;) {

@@ -1,6 +1,6 @@
 /**
- * Coalesces concurrent calls to a slow operation, such as listing a large storage. All callers that arrive
- * during a run share the next run, so no caller gets a result that predates its call.
+ * Coalesces concurrent calls to a slow operation, such as listing a large storage. Callers that arrive during
+ * a run all share the next run, so every result is at least as recent as the call that requested it.
  */
 export class Coalescer<T> {
   private readonly runs = new Map<string, { current: Promise<unknown>; next?: Promise<T> }>();

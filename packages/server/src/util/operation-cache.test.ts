@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { cachedInOperation, clearOperationCache, withOperationCache } from './operation-cache.ts';
 
-it('caches within an operation until invalidated, and never outside of one', async () => {
+it('caches values within one operation until invalidated, and does not cache outside an operation', async () => {
   let reads = 0;
   const read = () => cachedInOperation('lvs', async () => String(++reads));
   await withOperationCache(async () => {

@@ -9,7 +9,10 @@ export const tarBlockBytes = 512;
 /** The two blocks of zeros that end an archive. */
 export const tarEnd = Buffer.alloc(2 * tarBlockBytes);
 
-/** When decoded, a numeric field is NaN if it is malformed or too large for a safe integer. */
+/**
+ * A tar header. In a decoded header, a numeric field is NaN if the field is malformed or too large for a safe
+ * integer.
+ */
 export interface TarHeader {
   readonly name: string;
   /** The type flag, such as `0` for a regular file or `x` for a pax extended header. */

@@ -120,7 +120,8 @@ function createFollower(listener: StreamListener) {
         connected = true;
         listener.onEvent(message.type, message.data);
       } else if (message.kind === 'live' && !connected) {
-        // No events can be missed after this reply, because this tab is already listening on the channel.
+        // The leader's reply means that the stream is live. This tab is already listening on the channel, so
+        // it cannot miss any later event.
         connected = true;
         listener.onEvent('hello', {});
       } else if (message.kind === 'lost') {

@@ -14,8 +14,9 @@ const retryDelayMs = 200;
 const attemptTimeoutMs = 16_000;
 
 /**
- * Retries `call` until it succeeds over a new connection. The node rejects a call on an older connection and
- * then closes that connection. Rejects with any other error from the node, or with the last error on timeout.
+ * Retries `call` until it succeeds over a new connection. If a call arrives on an older connection, the node
+ * rejects the call and closes that connection. Any other error from the node is rethrown. On timeout, rejects
+ * with the last error.
  */
 export async function retryOnNewConnection<T>(call: (signal: AbortSignal) => Promise<T>): Promise<T> {
   const deadline = Date.now() + totalTimeoutMs;

@@ -6,7 +6,7 @@ const table = {
   '/vms/100': { 'VM.PowerMgmt': 0 },
 } as const;
 
-it('uses the nearest listed path and inherits only propagating privileges', () => {
+it('uses the nearest ancestor path with an entry and inherits only propagating privileges', () => {
   expect(isGranted(table, '/vms/100', 'VM.PowerMgmt')).toBe(true);
   expect(isGranted(table, '/vms/100', 'VM.Audit')).toBe(false);
   expect(isGranted(table, '/vms/200', 'VM.Audit')).toBe(true);

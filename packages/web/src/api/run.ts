@@ -16,8 +16,8 @@ import { outcome, type Task } from './rows.ts';
 import { api } from './session.ts';
 
 /**
- * Tasks started by this tab, by UPID. The value is the page path of the guest that the task creates, if any.
- * A toast reports each task's result on whichever page the user is on.
+ * Tasks started by this tab, by UPID. If a task creates a guest, the value is the path of that guest's page.
+ * A toast reports each task's result, regardless of the current page.
  */
 const trackedTasks = new Map<string, string | undefined>();
 let showTask: (upid: string) => void = () => undefined;

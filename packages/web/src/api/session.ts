@@ -65,7 +65,8 @@ export function useSession(): Session | undefined {
 
 /**
  * The API client used by all pages. A 401 response ends the session, and the app shell then shows the login
- * page. Because 401 responses are delayed, one that belongs to a previous session is ignored.
+ * page. The server delays 401 responses, so a late 401 for a previous session can arrive. Such a response is
+ * ignored.
  */
 export const api = createClient({
   csrf: () => current?.csrf,
@@ -150,7 +151,8 @@ export function didSessionExpire(): boolean {
 export async function logout(): Promise<void> {
   loggedOutExplicitly = true;
   await loginClient
-    // The timeout allows for a rejection, which is delayed by three seconds and also clears the cookie.
+    // The server delays a rejection by three seconds. The timeout is longer than that, because a rejection
+    // also clears the cookie.
     .call(sessionEnd, { id: 'current' }, { signal: AbortSignal.timeout(5000) })
     .catch(() => undefined);
   set(undefined);

@@ -14,7 +14,7 @@ export interface DialogProps {
   readonly focus?: string;
   /** Footer buttons, primary button first. Defaults to a Close button. */
   readonly buttons?: ReactNode;
-  /** Omit this for content that is shown only once, so that only a button can close the dialog. */
+  /** If omitted, only a button can close the dialog. Omit it for content that is shown only once. */
   readonly onClose?: () => void;
   readonly children: ReactNode;
 }

@@ -44,7 +44,7 @@ export function BridgeField(props: {
         value={props.value}
         onChange={props.onChange}
         help={bridgesOnly ? none : props.value === '' ? t('hardware.userNetHelp') : undefined}
-        // If there is no bridge, show that hint instead of the less helpful empty-field error.
+        // If the node has no bridge, show the no-bridge hint instead of the less helpful empty-field error.
         problem={props.problem && ((bridgesOnly ? none : undefined) ?? props.problem)}
         choices={[
           ...bridges.map((bridge) => ({ value: bridge, label: bridge })),

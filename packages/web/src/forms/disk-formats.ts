@@ -5,8 +5,8 @@ export const diskFormats = ['raw', 'qcow2', 'vmdk', 'luks'] as const;
 export type DiskFormat = (typeof diskFormats)[number];
 
 /**
- * Returns the format choices for a new disk: the storage's default and those supported formats that are
- * useful for new disks.
+ * Returns the format choices for a new disk. These are the storage's default format and any other supported
+ * format that is useful for new disks.
  */
 export function newDiskFormats(
   t: Translate,

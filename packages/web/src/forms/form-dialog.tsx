@@ -37,8 +37,8 @@ export interface FormDialogProps {
   /** Title shown above the error message when the call fails. Use '' to show the message without a title. */
   readonly failed?: string;
   /**
-   * Returns a title for errors after which the form cannot be submitted again, and undefined for all other
-   * errors.
+   * Returns a title if the error is final, meaning that the form cannot be submitted again. Returns undefined
+   * for all other errors.
    */
   readonly endedBy?: (error: unknown) => string | undefined;
   /** Content shown above the form, such as a switch between related dialogs. */

@@ -12,8 +12,11 @@ export interface PaletteEntry {
 const limit = 50;
 
 /**
- * Returns the entries that match every word of `text`, best first. A match at the start of the title scores
- * highest, followed by a match at the start of a word, anywhere in the title, and in the keywords.
+ * Returns the entries that match every word of `text`, best first. Matches rank in this order:
+ * 1. at the start of the title
+ * 2. at the start of a word
+ * 3. anywhere in the title
+ * 4. in the keywords
  */
 export function findEntries<E extends PaletteEntry>(entries: readonly E[], text: string): E[] {
   const words = text.toLowerCase().split(/\s+/).filter(Boolean);

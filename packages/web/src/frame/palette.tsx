@@ -153,8 +153,9 @@ function objectEntries(t: Translate, rows: readonly Resource[], onGo: (path: str
 const maxActionGuests = 30;
 
 /**
- * Returns the power actions for the currently open guest. Also includes other guests once the user types an
- * action name, as in `stop web-1`. Actions that require confirmation still ask for it.
+ * Returns the power actions for the currently open guest. Once the user types an action name, as in
+ * `stop web-1`, the actions of other guests are included too. Actions that require confirmation still show
+ * the confirmation dialog.
  */
 function guestEntries(
   t: Translate,
@@ -181,7 +182,8 @@ function guestEntries(
   const [verb = '', ...rest] = text.toLowerCase().trim().split(/\s+/);
   const isActionPrefix = Object.values(powerLabels).some((label) => t(label).toLowerCase().startsWith(verb));
   if (verb.length < 2 || !isActionPrefix) return here;
-  // Labels such as "Shut down" have two words. Drop the label words and match the rest against guests.
+  // Action labels such as "Shut down" can have two words. Remove the label's words from the input and match
+  // the remaining words against the guests.
   const words = rest.filter(
     (word) => !Object.values(powerLabels).some((label) => t(label).toLowerCase().includes(word)),
   );

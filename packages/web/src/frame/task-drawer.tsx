@@ -15,8 +15,8 @@ import { useTaskLink } from './task-link.ts';
 const nowSeconds = () => Math.floor(Date.now() / 1000);
 
 /**
- * Drawer at the bottom of every page that lists running and recent tasks, plus failures without a task.
- * Collapses to a single line.
+ * Drawer at the bottom of every page. It lists running and recent tasks, as well as failed actions that did
+ * not start a task. Collapses to a single line.
  */
 export function TaskDrawer() {
   const t = useT();

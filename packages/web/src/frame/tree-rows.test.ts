@@ -48,7 +48,7 @@ describe('treeRows', () => {
     expect(labels({ collapsed: new Set(['node/a']) })).toEqual(['Datacenter', 'a', 'b', '1000 web']);
     expect(labels({ collapsed: new Set(['datacenter']) })).toEqual(['Datacenter']);
   });
-  it('filters by name, VMID and tag, expands matches and keeps all children of a matching node', () => {
+  it('filters by name, VMID and tag, expands matching rows and shows all children of a matching node', () => {
     expect(labels({ filter: 'PROD', collapsed: new Set(['node/a']) })).toEqual(['Datacenter', 'a', '200 db']);
     expect(labels({ filter: '1000' })).toEqual(['Datacenter', 'b', '1000 web']);
     expect(labels({ filter: 'nothing' })).toEqual(['Datacenter']);

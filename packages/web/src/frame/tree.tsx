@@ -227,7 +227,8 @@ export function pathFor(row: Pick<TreeRow, 'path'>, pathname: string): string {
 function Twisty({ row, onToggle }: { row: TreeRow; onToggle: () => void }) {
   if (!row.expandable) return <span className="ry-twisty" />;
   return (
-    // Hidden from screen readers, because the arrow keys do the same and the row itself has `aria-expanded`.
+    // Hidden from screen readers, because the arrow keys also expand and collapse the row, and the row itself
+    // has `aria-expanded`.
     <span
       className={row.expanded ? 'ry-twisty ry-open' : 'ry-twisty'}
       aria-hidden

@@ -26,8 +26,8 @@ const sources = new Map(
 );
 
 /**
- * Returns the source files that are reachable from main.tsx without passing through a `lazyPage` call that
- * loads `part`.
+ * Returns the source files that can load before the dictionary part `part`. These are the files reachable
+ * from main.tsx without passing through a `lazyPage` call for that part.
  */
 function filesReachableWithout(part: Part): string[] {
   const seen = new Set<string>();

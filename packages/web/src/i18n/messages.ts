@@ -1,7 +1,7 @@
 /**
  * Translates server and API validation messages by ID (see packages/api/src/text.ts). The Japanese catalog
- * covers all messages. The English catalog only replaces messages whose original wording is fixed by the
- * public API and intended for programs.
+ * covers all messages. The English catalog covers only messages whose wording the public API fixes for use by
+ * programs, and replaces them with friendlier text.
  */
 import { type AnyText, localize } from '@ryokan/api/text.ts';
 import type { Language } from '../util/preferences.ts';
@@ -27,9 +27,9 @@ export async function loadMessages(language: Language): Promise<() => void> {
 export const localized = (text: AnyText): string => withFinalPeriod(localize(text, catalog).trim());
 
 /**
- * Adds a final period to a message with several sentences. English messages omit it because the CLI prints
- * them as they are. No period is added if the last sentence contains a colon, because a command or program
- * output may follow it.
+ * Adds a final period to a message with several sentences. The English source messages have no final period,
+ * because the CLI prints them unchanged. No period is added if the last sentence contains a colon, because a
+ * command or program output may follow the colon.
  */
 function withFinalPeriod(text: string): string {
   const last = text.lastIndexOf('. ');

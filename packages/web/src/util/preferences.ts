@@ -52,8 +52,8 @@ export function setPreferences(change: Partial<Preferences>): void {
   try {
     localStorage.setItem(storageKey, JSON.stringify(current));
   } catch {
-    // Storage is unavailable in private mode or when it is full. The preference then lasts until the page is
-    // reloaded.
+    // localStorage is unavailable in private mode or when it is full. The preference then lasts only until
+    // the page is reloaded.
   }
   applyTheme(current.theme);
   for (const listener of listeners) listener();

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { switchLanguage } from '../i18n/index.ts';
 import { describeTask } from './task-text.ts';
 
-// Stub `document`, because switching the language sets it on the root element.
+// Stub `document`, because switching the language sets the language attribute of the root element.
 beforeAll(() => vi.stubGlobal('document', { documentElement: {} }));
 afterAll(() => vi.unstubAllGlobals());
 

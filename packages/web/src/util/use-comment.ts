@@ -1,8 +1,8 @@
 import { type PlainKey, useT } from '../i18n/index.ts';
 
 /**
- * Translation keys for the default comments that the server generates. They no longer match once a user edits
- * the comment.
+ * Translation keys for the default comments that the server generates. A comment that a user has edited no
+ * longer matches and is not translated.
  */
 const builtinComments: Readonly<Record<string, PlainKey>> = {
   'Linux PAM standard authentication': 'comment.pam',

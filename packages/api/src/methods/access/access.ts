@@ -12,7 +12,7 @@ export * from './access-sessions.ts';
 export * from './access-tfa.ts';
 export * from './access-users.ts';
 
-// Defined last, so that the API reference lists these after the permissions that they explain.
+// Exported last, so that the API reference lists the explain methods after the permission methods.
 
 export * from './access-explain.ts';
 

@@ -1,4 +1,4 @@
-/** API methods for the health and restore of the cluster's config store. */
+/** API methods for checking the health of the cluster's config store and for restoring it. */
 import { defineMethod } from '../../method.ts';
 import { Bit, Node, Null, Type } from '../../schema/types.ts';
 

@@ -7,7 +7,9 @@ const aclPath = '/mapping/notifications';
 const audits = { perm: aclPath, privs: ['Mapping.Audit', 'Mapping.Modify'], any: true } as const;
 const uses = { perm: aclPath, privs: ['Mapping.Audit', 'Mapping.Modify', 'Mapping.Use'], any: true } as const;
 const modifies = { perm: aclPath, privs: ['Mapping.Modify'] } as const;
-/** Configuring a server makes the node connect to it, so it requires additional privileges. */
+/**
+ * Configuring a mail server requires additional privileges, because the node then connects to that server.
+ */
 const connects = {
   and: [
     modifies,

@@ -1,6 +1,6 @@
 /**
- * Placeholder API methods for features that this release lacks but that monitoring and automation tools
- * query. They respond like a Proxmox VE node on which the feature is unused.
+ * Placeholder API methods for features that this release does not have. Monitoring and automation tools query
+ * them anyway. The responses match those of a Proxmox VE node that does not use the feature.
  */
 import { defineMethod } from '../../method.ts';
 import { Node, Type } from '../../schema/types.ts';

@@ -1,6 +1,6 @@
 /**
- * Lists the audit log files, which are named `audit-<first seq>.jsonl` and have their own directory, and
- * reads them from newest to oldest record.
+ * Lists the audit log files and reads their records from newest to oldest. The files are named
+ * `audit-<first seq>.jsonl` and are stored in a dedicated directory.
  */
 import { open, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -44,7 +44,7 @@ export async function* linesBackwards(path: string): AsyncGenerator<string> {
         .toString('utf8')
         .split('\n');
       const last = lines.pop() ?? '';
-      // Only the first chunk read can end in an incomplete line. Every later chunk ends with a complete one.
+      // Only the chunk at the end of the file, which is read first, can end in an incomplete line.
       if (!isTail && last !== '') lines.push(last);
       isTail = false;
       yield* lines.reverse();

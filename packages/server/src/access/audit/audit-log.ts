@@ -55,8 +55,8 @@ export class AuditLog {
   private size = 0;
   private end: ChainEnd = chainBegin;
   /**
-   * Lines that have not been written yet. Each has the end of the chain before it, in case it starts a new
-   * file.
+   * Lines that have not been written yet. `before` is the end of the hash chain before the line. It is needed
+   * for the file header if the line starts a new file.
    */
   private waiting: { readonly line: string; readonly before: ChainEnd }[] = [];
   private lost = 0;
@@ -197,8 +197,8 @@ export class AuditLog {
   }
 
   /**
-   * Detects a log that ends before its checkpoint, which means it was truncated. Numbering then continues
-   * after the missing records, and the gap is recorded in the log.
+   * Detects a truncated log, which ends before its checkpoint. In that case, new sequence numbers start after
+   * those of the missing records, and the gap is recorded in the log.
    */
   private async compareWithCheckpoint(): Promise<void> {
     const checkpoint = readChainCheckpoint(this.options.store, this.options.node);
@@ -272,7 +272,7 @@ export function readChainCheckpoint(store: ConfigStore, node: string): ChainEnd 
   }
 }
 
-/** Operation name of the records that report missing records. */
+/** Operation name of a record that reports a gap in the log. */
 export const gapOperation = 'audit.gap';
 
 /** Common fields of the records that the log writes about itself. */

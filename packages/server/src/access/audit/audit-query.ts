@@ -89,8 +89,8 @@ export interface AuditVerdict {
 }
 
 /**
- * Maximum number of problems to report. A modified record causes one problem, but a cut could cause
- * thousands.
+ * Maximum number of problems to report. A modified record causes one problem, but cutting a part out of the
+ * log could cause thousands.
  */
 const maxProblems = 20;
 

@@ -1,6 +1,6 @@
 /**
- * Cluster-wide ticket keys. They are stored in root-only documents so that a login is valid on every node.
- * The cluster adopts the keys of the node that created it, so that node's users stay logged in. A standalone
+ * Cluster-wide ticket keys, which make a login valid on every node. They are stored in root-only documents. A
+ * new cluster adopts the keys of its first node, so that the users of that node stay logged in. A standalone
  * node uses its own key files (keys.ts).
  */
 import { createPrivateKey, generateKeyPairSync, randomBytes } from 'node:crypto';

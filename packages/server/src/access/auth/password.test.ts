@@ -38,7 +38,7 @@ describe('password hashes', { timeout: 60_000 }, () => {
     await expect(verifyPassword('x', hash)).rejects.toThrow(problem);
   });
 
-  it('rejects a password containing NUL, where crypt(3) would truncate it', async () => {
+  it('rejects a password that contains NUL, because crypt(3) would truncate the password', async () => {
     expect(await verifyPassword('secret\0more', systemCrypt('secret', '$5$saltstring'))).toBe(false);
   });
 });

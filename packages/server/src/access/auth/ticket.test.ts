@@ -25,7 +25,7 @@ function withOtherFirstByte(signature: string): string {
 describe('second-factor challenge tickets', () => {
   const payload = { id: 'q', totp: true, recovery: [0, 9] };
 
-  it('are readable by clients and valid for five minutes for one user and generation', () => {
+  it('are readable by clients, expire after five minutes and are bound to a user and session generation', () => {
     const ticket = tickets.challenge('ann@pve', 0, payload);
     const [, text = ''] = ticket.split(':');
     expect(JSON.parse(decodeURIComponent(text.slice('!tfa!'.length)))).toEqual(payload);
@@ -91,7 +91,7 @@ describe('login tickets', () => {
     expect(tickets.readLogin(tickets.login(contentOf('ann@pve')))).toMatchObject(contentOf('ann@pve'));
   });
 
-  it('cannot be a console ticket or belong to an API token', () => {
+  it('are not accepted if issued for a console or for an API token', () => {
     expect(tickets.readLogin(tickets.console('ann@pve', '/vms/100', 5900))).toBeUndefined();
     expect(tickets.readLogin(tickets.login(contentOf('ann@pve!token')))).toBeUndefined();
   });

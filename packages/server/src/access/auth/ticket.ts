@@ -41,7 +41,10 @@ export interface TicketContent {
   readonly user: string;
   /** Session ID (24 hex digits). It is preserved across renewals and is not secret. */
   readonly session: string;
-  /** Number of times that all of the user's sessions had been ended before this login. See sessions/. */
+  /**
+   * Session generation at login. This counter increases each time all of the user's sessions are ended. See
+   * sessions/.
+   */
   readonly generation: number;
 }
 
@@ -90,8 +93,8 @@ export class Tickets {
   }
 
   /**
-   * Issues the ticket that requests a second factor after a correct password. Clients can read `payload` from
-   * the ticket.
+   * Issues the challenge ticket, which a user receives after a correct password if a second factor is
+   * required. Clients can read `payload` from the ticket.
    */
   challenge(user: string, generation: number, payload: object): string {
     const plain = `PVE:!tfa!${encodeURIComponent(JSON.stringify(payload))}:${hex(this.now())}`;

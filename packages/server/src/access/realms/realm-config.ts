@@ -62,9 +62,9 @@ export const realmsDigest = (store: ConfigStore): string => sectionsDigest(store
 export type RealmValues = Readonly<Record<string, string | number | boolean | undefined>>;
 
 /**
- * Ryokan-specific key that is set when a realm's addresses were entered by a user with restricted network
- * reach. The restriction is enforced on every later connection, because DNS may resolve the name differently
- * by then.
+ * Ryokan-specific key that limits the addresses a realm may connect to. It is set when the realm's addresses
+ * were entered by a user who is subject to such a limit. The limit is enforced on every later connection,
+ * because DNS may resolve the name differently by then.
  */
 const reachKey = 'url-reach';
 
@@ -76,7 +76,10 @@ export function realmReach({ options }: RealmConfig): EgressPolicy {
 /** Settings that determine where the node connects. */
 const addressKeys: readonly string[] = ['server1', 'server2', 'port', 'mode', 'secure', 'issuer-url'];
 
-/** Returns `next`, with `reach` recorded in it if any address setting differs from `before`. */
+/**
+ * Returns the section `next`. If any address setting differs from `before`, the egress policy `reach` is
+ * recorded in the result.
+ */
 function withReach(next: Section, before: Section | undefined, reach: EgressPolicy): Section {
   const differs = (key: string) => sectionValue(next, key) !== (before && sectionValue(before, key));
   if (!addressKeys.some(differs)) return next;
@@ -120,7 +123,7 @@ const displayOnlyKeys: readonly string[] = ['comment', 'default', 'order'];
 export interface RealmChange {
   readonly values: RealmValues;
   readonly remove: readonly string[];
-  /** Addresses that the author may make the node connect to. Defaults to 'any'. */
+  /** Egress policy that limits the addresses the author may configure. Defaults to 'any'. */
   readonly reach?: EgressPolicy;
 }
 

@@ -88,8 +88,8 @@ export function splitUserId(user: string): { name: string; realm: string } {
 }
 
 /**
- * Returns the user ID as it is spelled in user.cfg. For a case-insensitive realm, finds the single user whose
- * ID differs only in case. Returns `user` unchanged if it matches exactly or there is no unique match.
+ * Returns the user ID as it is spelled in user.cfg. In a case-insensitive realm, this is the ID that matches
+ * `user` when case is ignored. Returns `user` unchanged if it matches exactly or there is no unique match.
  */
 export function canonicalUserId(store: ConfigStore, config: UserConfigView, user: string): string {
   if (config.users.has(user)) return user;

@@ -23,8 +23,9 @@ export async function validateRealm(
 }
 
 /**
- * Validates an OpenID realm. Any client can make the node contact a realm's provider, so discovery always
- * runs if the caller may only use certain addresses. This rejects a forbidden provider immediately.
+ * Validates an OpenID realm. Once the realm exists, any client can make the node contact its provider. If the
+ * caller is restricted to certain addresses, discovery therefore always runs, so that a forbidden provider is
+ * rejected immediately.
  */
 async function validateOpenIdProvider(draft: RealmConfig, connect: boolean): Promise<void> {
   const { openIdSettings } = await import('./openid/settings.ts');

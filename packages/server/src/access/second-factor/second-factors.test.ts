@@ -117,7 +117,7 @@ describe('TOTP', () => {
     await secondStep(`recovery:${second.toUpperCase()}`);
   });
 
-  it('lets an administrator unlock it', async () => {
+  it("lets an administrator unlock a user's locked TOTP", async () => {
     await addTotp();
     expect(await access.factors.unlock(user, 'root@pam')).toBe(false);
     for (let i = 0; i < totpLimit; i++) await expect(secondStep(`totp:${wrongCode()}`)).rejects.toThrow();

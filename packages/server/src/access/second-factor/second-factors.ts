@@ -187,7 +187,7 @@ interface FactorAttempt {
 
 /**
  * Returns whether the user must provide a second factor. Disabled factors do not count. Factors of an
- * unsupported kind do count, although the user must then log in with another kind.
+ * unsupported kind do count, but the user needs a factor of a supported kind to complete the login.
  */
 function requiresSecondFactor(factors: UserFactors): boolean {
   const listed = [factors.totp, factors.webauthn, factors.u2f, factors.yubico].flatMap((list) => list ?? []);

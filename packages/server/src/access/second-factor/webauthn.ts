@@ -188,8 +188,8 @@ function readResponse<T>(text: string, parameter: string): T {
 }
 
 /**
- * Returns the origin for the library to expect. This is the origin reported by the browser if it belongs to
- * the Web UI, and otherwise `https://<party.id>`.
+ * Returns the origin that the library should expect. If the origin reported by the browser belongs to the Web
+ * UI, returns that origin. Otherwise returns `https://<party.id>`.
  */
 function originOf(party: RelyingParty, clientData: string): string {
   const { origin } = JSON.parse(Buffer.from(clientData, 'base64url').toString('utf8')) as {

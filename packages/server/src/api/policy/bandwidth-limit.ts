@@ -1,4 +1,4 @@
-/** Decides which bandwidth limit applies to the copies of a user. */
+/** Decides which bandwidth limit applies when a user copies volumes. */
 import { bandwidthLimit, type CopyOperation, type LimitFor } from '../../guests/core/copy/bandwidth.ts';
 import type { Services } from '../../node/services.ts';
 

@@ -18,7 +18,8 @@ export async function authorizeMigration(
   const authorizeStorages = (storages: Iterable<string>) => {
     for (const storage of storages) call.authorize(`/storage/${storage}`, ['Datastore.AllocateSpace']);
   };
-  // Authorize the named storages first, because the errors of the plan describe them.
+  // Check permissions on the requested storages first, because errors from planning the migration reveal
+  // details about those storages.
   authorizeStorages(request.storages.values());
   assertMigrationTarget(services, request.target);
   authorizeOptions?.();

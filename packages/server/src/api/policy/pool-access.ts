@@ -1,6 +1,6 @@
 /**
- * Checks that a caller may add a new guest to a pool. Users with permissions on the pool gain them on the
- * guest.
+ * Checks that a caller may add a new guest to a pool. Anyone with permissions on the pool gains the same
+ * permissions on the guest.
  */
 import { assertPoolExists } from '../../access/pools.ts';
 import type { Services } from '../../node/services.ts';

@@ -16,8 +16,8 @@ type LineFilter = (line: string) => boolean;
 export const groupViewPrivileges: readonly Privilege[] = ['User.Modify', 'Sys.Audit', 'Group.Allocate'];
 
 /**
- * Returns a filter for the ACL paths that the caller may see, as in GET /access/acl. Auditors see all paths,
- * and others see those where they may grant permissions.
+ * Returns a filter for the ACL paths that the caller may see, as in GET /access/acl. Auditors see all paths.
+ * Other users see only the paths on which they may grant permissions.
  */
 export function visibleRules(call: Call): (path: string) => boolean {
   const seesAll = call.can('/access', ['Sys.Audit', 'Permissions.Modify'], true);

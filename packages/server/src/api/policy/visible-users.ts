@@ -3,8 +3,9 @@ import type { UserConfigView } from '../../access/user-config.ts';
 import type { Call } from '../handler-table.ts';
 
 /**
- * Returns a filter for the users that the caller may see: the caller, and the members of groups on which the
- * caller has one of the privileges. A privilege on `/access/groups` covers all users.
+ * Returns a filter for the users that the caller may see. Callers see themselves. They also see the members
+ * of each group on which they have one of the given privileges. A privilege on `/access/groups` covers all
+ * users.
  */
 export function visibleUsers(
   config: UserConfigView,

@@ -1,4 +1,7 @@
-/** Checks whether a caller may use a VMID for a new guest, in addition to the permission to create guests. */
+/**
+ * Checks whether a caller may use a particular VMID for a new guest. This check is in addition to the
+ * permission to create guests.
+ */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { leftoverVolumes } from '../../guests/core/leftover-volumes.ts';
@@ -7,8 +10,8 @@ import { mayReadVolume } from '../../storage/volume-access.ts';
 import type { Call } from '../handler-table.ts';
 
 /**
- * Throws 'exists' if an earlier guest left disks under this VMID that the caller may not read. The new guest
- * would become their owner.
+ * Throws 'exists' if an earlier guest left disks under this VMID and the caller may not read those disks. The
+ * new guest would become their owner.
  */
 export async function authorizeVmidUse(
   { storage }: Pick<Services, 'storage'>,

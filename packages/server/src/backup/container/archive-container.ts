@@ -291,8 +291,8 @@ async function writeTrees(
     const points = mounted.flatMap(({ value }) => (value.mp === undefined ? [] : [`.${value.mp}`]));
     const whole = ['--one-file-system', '--directory=/config', `./${configFolder}`];
     const args = [...tarOptions, ...excludeOptions(exclude), ...(asTree ? [] : whole)];
-    // The list may cross file systems, because only the volumes included in the backup are mounted under the
-    // root.
+    // The file list may span several file systems. That is safe, because only volumes that belong in the
+    // backup are mounted under the root.
     const listed = ['--no-recursion', '--null', `--files-from=/chosen/${namesFile}`];
     const trees = ['--directory=/rootfs', ...(choose ? listed : ['.']), ...(asTree ? [] : points)];
     const stderrLines: string[] = [];

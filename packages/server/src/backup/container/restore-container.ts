@@ -132,8 +132,9 @@ function withSavedVolumeOptions(changes: ConfigProperties, backup: ConfigPropert
 }
 
 /**
- * Returns the current mount points that the backup lists under the same key and path, but without their data. They stay
- * attached: with an empty volume in their place, the container would start as if the data were lost.
+ * Returns the container's mount points that appear in the backup's config with the same key and path, but
+ * whose data was not backed up. These volumes stay attached. If empty volumes replaced them, the container
+ * would start as if the data were lost.
  */
 function retainedMounts(
   vmid: number,

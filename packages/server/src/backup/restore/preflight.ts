@@ -8,7 +8,7 @@ import type { BackupServices } from '../services.ts';
 import { backupStrategies } from '../strategies.ts';
 import { type BackupSource, guestTypeOf, noConfig } from './source.ts';
 
-/** The error for each type of backup when it is restored as the other type of guest. */
+/** Error messages, by backup type, for restoring a VM backup as a container or vice versa. */
 const wrongTypeTexts: Readonly<Record<GuestType, Text>> = {
   qemu: msg('backup.ofVm')`This is the backup of a VM. Restore it with qmrestore`,
   lxc: msg('backup.ofContainer')`This is the backup of a container. Restore it with pct restore`,

@@ -17,8 +17,9 @@ import type { BackupStrategy } from '../strategy.ts';
 import { classifyOldVolumes, type Replacement } from './replaced-volumes.ts';
 
 /**
- * Returns the configuration to store and the volumes to remove afterwards. Volumes that the backup does not replace become
- * unused disks. With `days`, so do the replaced ones, until that time has passed.
+ * Returns the config to store and the volumes to remove afterward. Volumes that the backup does not replace
+ * become unused disks. If `days` is set, the replaced volumes are also kept as unused disks for that many
+ * days.
  */
 export async function keepOldVolumes(
   { store }: Pick<GuestServices, 'store'>,
@@ -41,7 +42,8 @@ export async function keepOldVolumes(
     );
   const { replaced: earlier = [] } = backupState(store, vmid);
   if (earlier.length > 0 || expiring.length > 0) {
-    // A disk that was attached again since an earlier restore must not expire when it becomes unused now.
+    // Drop the expiry time of disks that the user has reattached since an earlier restore. They must not
+    // expire, even if this restore makes them unused again.
     const unused = driver.config.unusedKeys.map((key) => replacement.before.properties[key]);
     const stillUnused = earlier.filter(({ volume }) => unused.includes(volume));
     const until = Math.floor(Date.now() / 1000) + (days ?? 0) * 86_400;

@@ -12,7 +12,10 @@ import { classifyOldVolumes } from './replaced-volumes.ts';
 
 const disk = (index: number) => `local:100/vm-100-disk-${index}.raw`;
 
-/** The restored guest has a new volume under every key of the old one, so keys alone decide nothing. */
+/**
+ * Classifies the old volumes. The restored config gets a new volume under every key of the old config, so the
+ * result cannot depend on the keys alone.
+ */
 function classify(type: GuestType, before: GuestConfigFile, backedUp: ConfigProperties) {
   const keys = Object.keys(before.properties);
   const restored = newConfigFile(Object.fromEntries(keys.map((key, index) => [key, disk(50 + index)])));
@@ -39,7 +42,7 @@ test('a restore replaces only the attached VM disks that the backup contains', (
   });
 });
 
-test('a restore preserves a disk that took over the key of a backed-up disk', () => {
+test('a restore preserves a different disk that now uses the config key of a backed-up disk', () => {
   const before = newConfigFile({ scsi0: disk(1), unused0: disk(0) });
   expect(classify('qemu', before, { scsi0: disk(0) }).replaced).toEqual([]);
 });

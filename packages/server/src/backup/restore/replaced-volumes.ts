@@ -10,7 +10,7 @@ export interface Replacement {
   /** The configuration of the guest that is being replaced. */
   readonly before: GuestConfigFile;
   readonly restored: GuestConfigFile;
-  /** The entries of the backup's configuration whose data the backup contains. */
+  /** Entries of the backed-up config for the disks whose data is in the backup. */
   readonly backedUp: ConfigProperties;
 }
 
@@ -54,7 +54,10 @@ export function classifyOldVolumes(
   };
 }
 
-/** A matching key is not enough: the key may have been given to another disk since the backup. */
+/**
+ * Returns whether the backup replaces the volume under `key`. A matching key is not enough, because the key
+ * may have been assigned to another disk since the backup.
+ */
 function backupReplaces(
   { driver, restorer }: BackupStrategy,
   key: string,

@@ -21,7 +21,7 @@ export async function restoreConfig(
   const text = await restorer.readConfig(source, task.signal);
   if (text === undefined) throw noConfig();
   const backup = restorer.parseConfig(text);
-  // These options describe the disks too: who owns their files, and whether they are base volumes.
+  // These options describe the disks too: the owner of their files, and whether they are base volumes.
   const isDisk = (key: string) =>
     driver.config.isVolumeKey(key) || [...driver.config.unusedKeys, 'unprivileged', 'template'].includes(key);
   const only = (properties: ConfigProperties, disks: boolean) =>

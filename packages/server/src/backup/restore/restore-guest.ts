@@ -96,8 +96,8 @@ export function withRestoreOptions(
 }
 
 /**
- * Stores the config and the firewall rules of a restored guest. The volumes that it replaces are removed only
- * afterward, or after `keepReplacedDays`. The caller must hold the guest lock.
+ * Stores the config and the firewall rules of a restored guest. The replaced volumes are removed only after
+ * the config is stored, or after `keepReplacedDays`. The caller must hold the guest lock.
  */
 export async function commitRestore(
   services: GuestServices,

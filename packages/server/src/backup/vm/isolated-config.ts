@@ -26,7 +26,8 @@ export function isolatedVmConfig(
   const allowed: Record<string, string> = {};
   for (const [key, text] of Object.entries(properties)) {
     if (vmOptions.has(key) || numberedVmOptions.test(key) || restoredKeys.includes(key)) allowed[key] = text;
-    // The guest may need the port for its console, but must not reach a device of the node through it.
+    // The guest may need the serial port for its console, but the port must not give it access to a device of
+    // the node.
     else if (/^serial\d+$/.test(key)) allowed[key] = 'socket';
     else if ((qemuVolumeKeys as readonly string[]).includes(key)) {
       const drive = isolatedDrive(key, text);

@@ -50,7 +50,7 @@ test('stores the point-in-time content and rereads only the chunks that the gues
   try {
     const pointInTime = filled(1, 2, 0, 4);
     const path = join(folder, 'image');
-    // Since the point in time, the guest has written to the second chunk and to the hole.
+    // After the backup started, the guest wrote to the second chunk and to the hole.
     await writeFile(path, filled(1, 9, 9, 4));
     const rereadChunks: number[] = [];
     const disk = {

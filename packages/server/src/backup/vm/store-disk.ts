@@ -10,7 +10,7 @@ import type { ReadLimits } from '../../util/rate-limit.ts';
 import { readSize } from './archive-disk.ts';
 
 export interface StoreDiskOptions extends ReadLimits {
-  /** Index of the disk in the last backup, and the changes since then. */
+  /** The disk's chunk index from the last backup, and the ranges that have changed since then. */
   readonly base?: { readonly index: FixedIndex; readonly changes: Pick<NbdClient, 'extents'> };
   readonly direct?: DirectImage;
   readonly signal: AbortSignal;

@@ -36,8 +36,8 @@ const reservedFraction = 0.05;
 const spaceCheckIntervalBytes = 64 * 1024 ** 2;
 
 /**
- * Returns the image path. It depends on the archive's path, mtime and size, so an image is never mistaken for
- * that of another archive.
+ * Returns the image path. It is derived from the archive's path, mtime and size, so that images of different
+ * archives are never confused.
  */
 async function imageOf(run: string, archive: string, device: string): Promise<string> {
   const { mtimeMs, size } = await stat(archive);

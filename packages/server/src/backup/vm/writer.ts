@@ -83,7 +83,8 @@ function readOptions({ guest, settings, restart }: WriteRequest, task: TaskLog):
           'backup.hostDiskSkipped',
         )`${key}: '${volid}' is a device or file of the node and is not backed up. Set backup=0 on the disk to confirm this`,
       );
-  // By default, fleecing uses the storage of the first disk. The overwritten data needs the same space on any storage.
+  // By default, the fleecing images go on the storage of the first disk. They need the same amount of space
+  // on any storage.
   const [first] = included;
   const scratch = settings.scratch ?? (first ? parseVolumeId(first.volid).storage : 'local');
   return { disks: included, excluded, mode: settings.mode, restart, ionice: settings.ionice, scratch };

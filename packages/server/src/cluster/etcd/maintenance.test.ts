@@ -26,7 +26,7 @@ function member(n: number, state: Partial<MemberState> = {}): MemberHealth {
 }
 const mostlyEmpty = { size: 200 * mebibyte, used: 50 * mebibyte };
 
-test("the leader's node defragments mostly empty databases, and its own last", () => {
+test("the leader's node defragments mostly empty etcd databases, and does the leader's database last", () => {
   const members = [member(1, mostlyEmpty), member(2), member(3, mostlyEmpty)];
   expect(nextStep(members, 'pve1')).toMatchObject({ kind: 'defragment', member: { name: 'pve3' } });
   expect(nextStep([member(1, mostlyEmpty), member(2), member(3)], 'pve1')).toMatchObject({

@@ -18,11 +18,14 @@ import { EtcdHealth, type MemberAddress, type MemberHealth, type MemberState } f
 const checkIntervalMs = 60_000;
 /** Number of health checks between two verifications of this node's config replica against etcd. */
 const checksPerVerification = 60;
-/** Smaller databases are not worth blocking a member for. */
+/**
+ * Minimum database size for defragmentation. Defragmenting blocks the member, which is not worthwhile for a
+ * smaller database.
+ */
 const minDefragmentBytes = 64 * 1024 ** 2;
 /**
- * Maximum number of changes that a member may lag behind. A member further behind may be receiving a
- * snapshot, and older etcd versions corrupt the database if it is defragmented at that point.
+ * Maximum number of changes that a member may lag behind during defragmentation. A member further behind may
+ * be receiving a snapshot. Older etcd versions corrupt the database if it is defragmented at that point.
  */
 const maxMemberLag = 1000;
 const defragmentTimeoutMs = 120_000;

@@ -26,7 +26,7 @@ const warningsOf = async (state: Partial<MemberState>) =>
     })).run()
   ).map(({ id, severity }) => `${id} ${severity}`);
 
-test('warns early about a slow disk, a filling config store and an expiring certificate', async () => {
+test('warns early about a slow disk, a config store that is filling up and an expiring certificate', async () => {
   expect(await warningsOf({})).toEqual([]);
   expect(await warningsOf({ fsync: 150 })).toEqual(['cluster-disk-slow warning']);
   expect(await warningsOf({ used: 510 })).toEqual(['cluster-store-full warning']);

@@ -94,8 +94,8 @@ export class EtcdProcess {
       ...['--listen-client-urls', clientUrls(available).join(','), '--advertise-client-urls', clients],
       ...['--listen-peer-urls', peerUrls(available).join(','), '--initial-advertise-peer-urls', peers],
       ...['--initial-cluster', initialCluster, '--initial-cluster-state', isNew ? 'new' : 'existing'],
-      // Cluster and member IDs derive from the token. A random one stops members of an earlier cluster at
-      // these addresses from mistaking this cluster for theirs.
+      // etcd derives the cluster and member IDs from this token. With a random token, members of an earlier
+      // cluster at the same addresses cannot mistake the new cluster for their own.
       ...(isNew ? ['--initial-cluster-token', randomBytes(12).toString('hex')] : []),
       ...['--cert-file', cert, '--key-file', key, '--trusted-ca-file', ca, '--client-cert-auth'],
       ...[
@@ -171,7 +171,8 @@ export class EtcdProcess {
   }
 
   /**
-   * `missing` lists the addresses that etcd does not listen on because the host did not have them at startup.
+   * `missing` lists the configured addresses that the host did not have when etcd started. etcd does not
+   * listen on them.
    */
   private settingsOf(member: Links, missing: readonly string[] = []): string {
     const trusted = createHash('sha256')
@@ -189,8 +190,8 @@ export class EtcdProcess {
 }
 
 /**
- * Returns only the addresses that the host currently has. etcd refuses to start if one is missing, even
- * though the other network may work.
+ * Returns only the addresses that the host currently has. etcd refuses to start if any listen address is
+ * missing, even if the other network works.
  */
 function availableLinks(member: Links): Links {
   const [address, address1] = addressesOf(member).filter(isOwnAddress);

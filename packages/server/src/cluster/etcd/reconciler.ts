@@ -58,13 +58,16 @@ const exitCheckIntervalMs = 500;
 const maxQuickRestarts = 30;
 /** Uptime after which etcd counts as stable and the restart counter is reset. */
 const stableUptimeSeconds = 10;
-/** Delay in ms and maximum number of quick retries after a run that had to wait for another member. */
+/**
+ * Quick retries after a run that had to wait for another member. `time` is the delay in ms, and `most` is the
+ * maximum number of retries.
+ */
 const quickRetry = { time: 1000, most: 30 };
 
-/** How long the node's address must be missing before the node announces a different one. */
+/** How long the node's address must be missing from the host before the node announces a new address. */
 const addressChangeDelayMs = 60_000;
 
-/** Maximum time that a node waits for nodes that joined earlier to become voters first. */
+/** Maximum time that this node waits for its turn to become a voter. Nodes that joined earlier go first. */
 const voterWaitTimeoutMs = 60_000;
 
 export interface EtcdReconcilerOptions {
@@ -130,8 +133,8 @@ export class EtcdReconciler {
   }
 
   /**
-   * Triggers reconciliation. Runs never overlap, and a trigger during a run schedules another one. A failed
-   * run is retried by the next.
+   * Triggers reconciliation. Runs never overlap. A trigger during a run schedules one more run. If a run
+   * fails, the next run retries its work.
    */
   run(): Promise<void> {
     this.isDue = true;
@@ -170,7 +173,8 @@ export class EtcdReconciler {
     if (!members) return;
     const stored = allMembers(members).get(settings.node);
     if (store.removed !== undefined) {
-      // This node is leaving, but it may be the only voter until another node is promoted.
+      // This node is leaving, but keep its etcd running. It may be the only voter until another node is
+      // promoted.
       if (stored) await this.etcd.resume(settings.node, stored);
       return;
     }
@@ -262,7 +266,7 @@ export class EtcdReconciler {
     // A commit returns only after the replica has caught up with all earlier changes.
     await store.commit([], [forgetTrust(settings.node)]);
     await reportTrust(store, settings.node, '', false);
-    // Compare versions instead of checking `isDue`, which the commits above set even if the membership is
+    // Compare versions instead of checking `isDue`. The commits above set `isDue` even if the membership is
     // unchanged.
     const hasChanged = readMembers(store)?.version !== version;
     this.isDue ||= hasChanged;
@@ -293,7 +297,8 @@ export class EtcdReconciler {
       if (member && !member.leaving) continue;
       if (!hasOtherVoter(etcdMember, known)) continue;
       if (await this.expel(etcd, etcdMember, known)) this.isDue = true;
-      // The member that is restarting may need this member's vote for quorum.
+      // Another member is restarting. Keep this node's etcd running, because its vote may be needed for
+      // quorum.
       else await this.etcd.resume(this.parts.settings.node, self);
       return true;
     }
@@ -311,9 +316,9 @@ export class EtcdReconciler {
     const others = otherVoters(member, known);
     const [next] = others;
     if (next) await etcd.transferLeadership(member.id, next.id);
-    // Send the request to the remaining members, because a response from the departing one does not prove
-    // that they applied it. In a two-member cluster, a survivor that missed the removal would wait forever
-    // for the other vote (etcd-io/etcd, issue 10563).
+    // Send the request to the remaining members. A response from the departing member would not prove that
+    // the others have applied the removal. In a two-member cluster, a survivor that missed the removal would
+    // wait forever for the other vote (etcd-io/etcd, issue 10563).
     const urls = others.flatMap(({ clientURLs }) => clientURLs);
     await this.withMembers((remaining) => remaining.remove(member.id), urls);
     await this.restartLock.release();
@@ -341,8 +346,8 @@ export class EtcdReconciler {
     const others = known.filter((member) => member !== mine && !member.isLearner && member.name !== '');
     const isAlone = others.length === 0 || self.leaving !== undefined;
     if (!isAlone && !(await this.restartLock.tryAcquire())) return;
-    // The only voter is changing its address. Give the other nodes time to read the new one before it
-    // restarts.
+    // This member is the only voter and its address is changing. Give the other nodes time to read the new
+    // address before etcd restarts.
     if (mine && hasOtherPeerUrls && others.length === 0) await sleep(1000);
     const next = others.find(({ name }) => allMembers(members).has(name));
     if (mine && next) await etcd.transferLeadership(mine.id, next.id);

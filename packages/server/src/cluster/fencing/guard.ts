@@ -42,7 +42,7 @@ export interface GuardStatus {
 
 export const isGuardRunning = (paths: DataPaths): boolean => readPidFile(pidFile(paths)) !== undefined;
 
-/** Returns the parent directory of all guest cgroups in each hierarchy that can be used to kill them. */
+/** Returns the parent cgroup of all guests, once for each cgroup hierarchy that can be used to kill them. */
 function groupParents(controlGroup: string): string[] {
   const { v1, v2 } = cgroupMounts();
   const mounts = v1.cpu === undefined ? [v2?.path] : [v1.cpu, v1.freezer];

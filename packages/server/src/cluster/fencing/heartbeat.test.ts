@@ -127,7 +127,7 @@ test('the silence limit is the guard deadline plus the watchdog timeout plus a m
   expect(limit).toBe(16);
 });
 
-test('fences a silent node only after the limit and lets it rejoin once its guests are gone', async () => {
+test('fences a silent node only after the silence limit, and lets it rejoin once its guests are gone', async () => {
   const [node1, node2] = nodes;
   node2.heartbeat.guard('100 101');
   await seconds(5);
@@ -151,7 +151,7 @@ test('fences a silent node only after the limit and lets it rejoin once its gues
   expect(node1.liveness.guarded('pve2').has(100)).toBe(true);
 });
 
-test("fences a node that gets no responses soon after its guard's deadline", async () => {
+test("a node that stops receiving heartbeat responses is fenced soon after its guard's deadline", async () => {
   const [, node2] = nodes;
   await seconds(5);
   node2.losesResponses = true;
@@ -199,7 +199,7 @@ test('counts a heartbeat delayed by an election from its send time', async () =>
   expect(counted).toBeLessThan(sent + 100);
 });
 
-test('a guard never counts from a later time than its peers, even when responses are lost', async () => {
+test("a guard's deadline never starts later than the peers' timer, even when responses are lost", async () => {
   const [node1, node2] = nodes;
   for (let round = 0; round < 300; round++) {
     // An arbitrary but deterministic pattern of lost responses.
@@ -225,7 +225,7 @@ test('a stuck watch neither fences a live node nor delays fencing a dead one', a
   expect(fenced()).toEqual([keys.fence('pve2')]);
 });
 
-test('a node that ends as fenced can be replaced at once, but one that ends as open cannot', async () => {
+test("end('fenced') marks the node as fenced immediately, while end('open') never leads to fencing", async () => {
   const [node1, node2, node3] = nodes;
   node2.heartbeat.guard('100');
   node3.heartbeat.guard('100');
@@ -239,7 +239,7 @@ test('a node that ends as fenced can be replaced at once, but one that ends as o
   expect(node1.liveness.guarded('pve3').size).toBe(0);
 });
 
-test('end fails and heartbeats continue when etcd does not respond', async () => {
+test('end() fails and heartbeats continue when etcd does not respond', async () => {
   const [node1] = nodes;
   await seconds(1);
   node1.isPartitioned = true;

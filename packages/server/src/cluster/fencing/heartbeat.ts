@@ -25,8 +25,8 @@ export interface GuardMessages {
   /** Reports a successful heartbeat. `at` is its send time on the monotonic clock, in ns. */
   sent(at: bigint): void;
   /**
-   * Reports that the node was fenced, so other nodes may already be running these guests. The guard replies
-   * with `gone` once none of them runs here.
+   * Reports that this node was fenced, so other nodes may already be running these guests. The guard replies
+   * with `gone` once none of the guests is running on this node.
    */
   fenced(guests: readonly number[]): void;
   log(line: string): void;
@@ -45,11 +45,14 @@ export interface HeartbeatOptions {
 }
 
 /**
- * After this node recovers from an outage, which may have affected all nodes, the others get this long to
- * send a heartbeat before it fences them.
+ * Grace period after this node recovers from an outage. The outage may have affected all nodes, so the other
+ * nodes get this long to send a heartbeat before this node fences them.
  */
 const recoveryGraceMs = 3000;
-/** The next heartbeat does not wait for a slow response. It is sent to another member instead. */
+/**
+ * Timeout for the response to a heartbeat. A slow response does not delay the next heartbeat, which is sent
+ * to another etcd member.
+ */
 const responseTimeoutMs = 4000;
 
 export class Heartbeat {
@@ -134,15 +137,17 @@ export class Heartbeat {
         failure: [read(keys.beat(node)), read(keys.fence(node))],
       });
       if (response?.succeeded) guard.log(`node '${node}' has been silent for too long and is fenced`);
-      // A newer heartbeat exists, or another node fenced it first.
+      // The fence failed, either because a newer heartbeat exists or because another node has already fenced
+      // the silent node.
       for (const { response_range } of response?.succeeded ? [] : (response?.responses ?? []))
         for (const found of response_range?.kvs ?? []) liveness.see(found);
     }
   }
 
   /**
-   * Stops the heartbeats. With `fenced`, no HA guest runs here and other nodes may take them over. With
-   * `open`, HA is disabled and the guests keep running, so no node may take them over.
+   * Stops the heartbeats. `mode` says what happens to this node's HA guests:
+   * - `fenced`: no HA guest is running here, so other nodes may take the guests over.
+   * - `open`: HA is disabled and the guests keep running here, so no node may take them over.
    */
   async end(mode: 'fenced' | 'open'): Promise<boolean> {
     const { node } = this.#parts;

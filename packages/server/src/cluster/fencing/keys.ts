@@ -42,11 +42,15 @@ export interface Beat {
   readonly last?: { readonly revision: number; readonly ago: number };
 }
 
-/** Time without a response that causes no backdating. Elections and slow disks cause such gaps. */
+/**
+ * Heartbeats are not backdated if responses have been missing for less than this time. Elections and slow
+ * disks cause such short gaps.
+ */
 const deductionGraceMs = 2000;
 /**
- * Maximum backdating. After a cluster-wide outage, a node's first heartbeat is backdated by this much, which
- * must leave it a few seconds to send the next one before it is considered silent.
+ * Maximum time by which a heartbeat is backdated. After a cluster-wide outage, a node's first heartbeat is
+ * backdated by this full amount. The node must still have a few seconds left to send its next heartbeat
+ * before it is considered silent.
  */
 const maxDeductionMs = 12_000;
 
@@ -54,9 +58,9 @@ const maxDeductionMs = 12_000;
  * Returns the time in ms by which to backdate a heartbeat. `unanswered` is the time in ms since the last
  * acknowledged heartbeat was sent.
  *
- * A node that can send but not receive keeps writing heartbeats while its guard, which sees no responses,
- * kills its guests. Each of these heartbeats would postpone fencing, so they are backdated. The guard and
- * observers apply the same amount, so no observer ever counts from an earlier time than the guard.
+ * A node that can send but not receive keeps writing heartbeats. Its guard sees no responses and kills the
+ * guests. Each of these heartbeats would postpone fencing, so they are backdated. The guard and the observing
+ * nodes backdate by the same amount, so an observer's timer never starts earlier than the guard's.
  */
 export const deduction = (unanswered: number): number =>
   Math.round(Math.min(Math.max(unanswered - deductionGraceMs, 0), maxDeductionMs));
@@ -74,7 +78,7 @@ export const limits: Beat = { deadline: 9, watchdog: 5 };
 /** Safety margin for watchdog timer rounding and clock drift. */
 const marginSeconds = 2;
 
-/** Returns the silence in ms after which none of the node's HA guests can still be running. */
+/** Returns how long, in ms, a node must be silent before none of its HA guests can still be running. */
 export const silenceLimit = ({ deadline, watchdog }: Beat): number =>
   (deadline + watchdog + marginSeconds) * 1000;
 

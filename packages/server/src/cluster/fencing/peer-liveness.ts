@@ -1,7 +1,8 @@
 /**
- * Tracks the heartbeats of all nodes and measures each node's silence on this process's own clock. A delayed
- * update can only make a silence look shorter, never longer. Code that acts on a silence must compare the
- * last heartbeat's revision in the same transaction, so that it fails if a heartbeat was missed.
+ * Tracks the heartbeats of all nodes and measures how long each node has been silent, using this process's
+ * own clock. A delayed update can only make a silence look shorter, never longer. Code that acts on a silence
+ * must check the last heartbeat's revision in the same transaction. The transaction then fails if there is a
+ * newer heartbeat that this process has not seen.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { EtcdClient } from '../../config-store/etcd/client.ts';
@@ -28,14 +29,17 @@ export interface SeenFence extends Fence {
   readonly revision: number;
 }
 
-/** Some node writes every second, so a watch that is idle for this long has lost its etcd member. */
+/**
+ * At least one node writes a heartbeat every second. A watch that is idle for this long has therefore lost
+ * its etcd member.
+ */
 const watchIdleTimeoutMs = 3000;
 const retryDelayMs = 200;
 /** Number of heartbeat arrival times kept per node. */
 const maxArrivalsPerNode = 10;
 /**
- * Maximum delay that an election can cause. The cap keeps a stopped clock, as on a paused machine, from
- * implying a longer delay.
+ * Maximum time by which an etcd election can delay a heartbeat. Without this cap, a sender whose clock has
+ * stopped, as on a paused machine, would appear to have a longer delay.
  */
 const maxElectionDelayMs = 4000;
 /** Allowance for the resolution of the clock that nodes use for send times. */
@@ -84,8 +88,8 @@ export class PeerLiveness {
   }
 
   /**
-   * Returns the unfenced nodes that have been silent for so long that none of their HA guests can still be
-   * running.
+   * Returns the nodes that are ready to be fenced. They are not fenced yet, and have been silent for so long
+   * that none of their HA guests can still be running.
    */
   silent(): { readonly node: string; readonly revision: number }[] {
     return [...this.#beats]
@@ -121,10 +125,10 @@ export class PeerLiveness {
   }
 
   /**
-   * Returns the latest time at which a heartbeat that arrives now can have been sent. After an election, etcd
-   * may still apply requests that the old leader received seconds ago. Each heartbeat states how long after
-   * an earlier one it was sent, and the earlier one cannot have arrived here before it was sent. Together
-   * these give an upper bound.
+   * Returns an upper bound for the send time of a heartbeat that arrives now. The arrival time can be seconds
+   * too late, because after an election etcd may still apply requests that the old leader received. Each
+   * heartbeat therefore states how long after an earlier heartbeat it was sent. The earlier heartbeat was
+   * sent no later than it arrived here, so its arrival time plus that interval is the bound.
    */
   #latestSending(node: string, now: number, { last }: Beat): number {
     const before = last && this.#seen.get(node)?.find(({ revision }) => revision === last.revision);
@@ -157,8 +161,9 @@ export class PeerLiveness {
   }
 
   /**
-   * Records the results of the `livenessPrefixes` reads in a transaction. A watch stalls for seconds when its
-   * etcd member hangs, and the delayed heartbeats would otherwise be dated too late.
+   * Records the results of a transaction that read the `livenessPrefixes`. The watch alone is not enough. It
+   * stalls for seconds when its etcd member hangs, and the delayed heartbeats would be recorded with too late
+   * a time.
    */
   seeResponses(responses: TransactionResponse['responses'] = []): void {
     const ranges = responses.flatMap(({ response_range }) => response_range ?? []);

@@ -1,7 +1,7 @@
 /**
  * Certificates for TLS between cluster nodes. Each node has its own CA, which signs only that node's
- * certificate and whose key never leaves the node. Nodes trust the CAs of the current members (trust.ts), so
- * removing a node revokes its access even if it keeps its keys.
+ * certificate. The CA key never leaves the node. Nodes trust the CAs of the current members (trust.ts), so a
+ * removed node loses access even if it keeps its keys.
  */
 
 import { createHash, X509Certificate } from 'node:crypto';

@@ -1,7 +1,7 @@
 /**
  * Creates keys, CAs and certificates with openssl. All keys use the P-256 curve, and all values are in PEM
- * format. openssl reads its input from files, which are written to a temporary directory inside `folder`, so
- * that keys never leave the directory that protects them.
+ * format. openssl reads its input from files. These files are written to a temporary directory inside
+ * `folder`, so that keys never leave that protected directory.
  */
 import { generateKeyPairSync, type X509Certificate } from 'node:crypto';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';

@@ -62,8 +62,8 @@ interface Files {
 }
 
 /**
- * Returns whether the certificate matches the key. Files that a power loss left incomplete or mismatched also
- * yield false, so they are recreated.
+ * Returns whether the certificate matches the key. Also returns false if a power loss left the files
+ * incomplete, so that the caller recreates them.
  */
 function isPair(cert: string, key: string): boolean {
   try {

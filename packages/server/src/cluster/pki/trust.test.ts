@@ -54,7 +54,7 @@ describe('cluster trust', () => {
     await expect(verify(clusterFiles(node1Paths).authority)).rejects.toThrow();
   });
 
-  it('lists the members that have not reported the current set of CAs', async () => {
+  it('lists the members that have not yet confirmed the current set of CAs', async () => {
     expect(membersWithStaleTrust(store, members())).toEqual(['one', 'two']);
     await reportTrust(store, 'one', trustedAuthorities(store, members()), false);
     expect(membersWithStaleTrust(store, members())).toEqual(['two']);

@@ -1,7 +1,7 @@
 /**
- * Tracks the CAs that cluster members trust, which are those of all current members in cluster.json. etcd
- * reads them only at startup, so after a change its members restart one at a time. Each member then reports
- * its trusted set in `cluster-trust/<name>`.
+ * Tracks which CAs the cluster members trust. Each member must trust the CAs of all current members in
+ * cluster.json. etcd reads the CAs only at startup, so after a change the etcd members restart one at a time.
+ * Each member then reports its trusted set in `cluster-trust/<name>`.
  */
 import { createHash } from 'node:crypto';
 import { type ConfigStore, ConflictError } from '../../config-store/store.ts';
@@ -13,7 +13,7 @@ export const sharedAuthorityKeyPath = 'priv/cluster-ca.key';
 
 const trustPath = (node: string): string => `cluster-trust/${node}`;
 const restartLockPath = 'cluster-turn';
-/** Time after which the restart lock of a member that has not come back expires. */
+/** The restart lock expires after this time if the restarting member has not come back. */
 const restartLockTimeoutMs = 45_000;
 
 /** Returns the trusted CAs as a PEM bundle, sorted so that every node gets the same result. */
@@ -37,7 +37,10 @@ export function membersWithStaleTrust(store: Pick<ConfigStore, 'get'>, members: 
   );
 }
 
-/** Returns whether the member has ever reported. If not, its join was interrupted or is still in progress. */
+/**
+ * Returns whether the member has ever reported its trusted CAs. If not, its join was interrupted or is still
+ * in progress.
+ */
 export const hasReported = (store: Pick<ConfigStore, 'get'>, name: string): boolean =>
   store.get(trustPath(name)) !== undefined;
 
@@ -60,9 +63,9 @@ export async function reportTrust(
 export const forgetTrust = (node: string) => ({ path: trustPath(node), text: null });
 
 /**
- * Lock that lets only one etcd member restart at a time, and none while a member is being removed. In a
- * two-member cluster, the survivor must apply the removal before it restarts. It would otherwise wait forever
- * for the removed member's vote.
+ * Lock that lets only one etcd member restart at a time. It also blocks restarts while a member is being
+ * removed. In a two-member cluster, the survivor must apply the removal before it restarts. Otherwise it
+ * would wait forever for the removed member's vote.
  */
 export class RestartLock {
   private seen: { readonly revision: number; readonly since: number } | undefined;

@@ -42,7 +42,7 @@ const presented = (pass: string, more: Partial<PresentedForwardingToken> = {}): 
   ...more,
 });
 
-test('a token identifies the caller and is valid once, for one request to one node', () => {
+test('a forwarding token identifies the caller and is valid for a single request to a single node', () => {
   const pass = sender.issue('two', holder, 'GET', url);
   for (const other of [
     presented(pass, { method: 'POST' }),
@@ -59,7 +59,7 @@ test('a token identifies the caller and is valid once, for one request to one no
   expect(() => receiver.accept(presented(pass))).toThrow('not authorized');
 });
 
-test('accepts a token without a client certificate from a node of the first cluster release', () => {
+test('accepts a token without a client certificate if the sender runs the first release with clustering', () => {
   const other = new ForwardingTokens(store, paths, 'older');
   const pass = other.issue('two', holder, 'GET', url);
   expect(() => receiver.accept(presented(pass, { certificate: 'CC:DD' }))).toThrow('not authorized');

@@ -25,8 +25,8 @@ export interface NodeCall {
   /** Path relative to `/api2/json`. */
   readonly path: string;
   /**
-   * Set if the call directly follows a GET. It can then reuse that connection, which the other node has not
-   * closed yet.
+   * Set if the call directly follows a GET. The call can then reuse the connection of the GET, because the
+   * other node has not closed it yet.
    */
   readonly isNext?: boolean;
   /** Parameters for the request body. */

@@ -1,21 +1,22 @@
 /**
- * `priv/approvals.json` lists the exceptions that root@pam has approved: host directories outside the allowed
- * roots for storages and guests, and hook scripts with their content digest. Uses that predate this document
- * are recorded once with the `review` flag (see guests/legacy-approvals.ts).
+ * `priv/approvals.json` lists the exceptions that root@pam has approved. These are hook scripts with their
+ * content digest, and host directories that storages or guests use outside the allowed roots. Scripts and
+ * directories that were in use before approvals were introduced are recorded once with the `review` flag (see
+ * guests/legacy-approvals.ts).
  */
 import { type ConfigStore, update, type Write } from '../store.ts';
 
 export const approvalsPath = 'priv/approvals.json';
 
 export interface FolderApproval {
-  /** Set if the use predates approvals and has not been reviewed yet. */
+  /** Set if the entry was already in use before approvals were introduced and has not been reviewed yet. */
   readonly review?: true;
 }
 
 export interface ScriptApproval extends FolderApproval {
   /**
-   * Hex SHA-256 of the script. Absent if the script was unreadable during the upgrade, in which case its next
-   * run records it.
+   * Hex SHA-256 of the script. Absent if the script was unreadable during the upgrade. In that case, the
+   * digest is recorded when the script next runs.
    */
   readonly sha256?: string;
 }
@@ -35,7 +36,10 @@ export interface Approvals {
 
 const noApprovals: Approvals = { storageFolders: {}, guestFolders: {}, hookscripts: {} };
 
-/** Returns undefined until the first start of a version with approvals has recorded the existing uses. */
+/**
+ * Returns the approvals, or undefined if the document does not exist yet. It is created from the existing
+ * uses when a version that supports approvals first starts.
+ */
 export function readApprovals(store: ConfigStore): Approvals | undefined {
   const text = store.get(approvalsPath)?.text;
   return text === undefined ? undefined : { ...noApprovals, ...(JSON.parse(text) as Partial<Approvals>) };

@@ -120,7 +120,10 @@ export class EtcdClient {
     });
   }
 
-  /** Rejects unless the member that serves the watch responds in time, with or without quorum. */
+  /**
+   * Pings the member that serves the watch. Rejects if that member does not respond in time. The ping does
+   * not need quorum.
+   */
   async ping(path: string, body: object, milliseconds: number): Promise<void> {
     await this.#once(this.#watched, path, body, milliseconds);
   }

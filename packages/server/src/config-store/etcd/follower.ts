@@ -1,8 +1,8 @@
 /**
  * Replicates the cluster's config into this node's local replica by loading a snapshot and then following a
- * watch. Config reads use only the replica, so they keep working without etcd or quorum, and the replica
- * catches up automatically afterward. The daemon follows continuously. Other processes follow only while they
- * wait for their own commit and the daemon is down.
+ * watch. Config reads use only the replica, so they keep working without etcd or quorum. The replica catches
+ * up automatically afterward. The daemon replicates continuously. Another process replicates only if the
+ * daemon is down, and only while it waits for its own commit.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -72,8 +72,9 @@ export class EtcdFollower {
   }
 
   /**
-   * Restarts a watch that may be stuck. Called when a change that etcd has acknowledged does not arrive. A
-   * watch that is merely busy is left alone, because a new one would have to replay the same changes.
+   * Restarts a watch that may be stuck. Called when etcd has acknowledged a change but the watch does not
+   * deliver it. A watch that is merely busy is left alone, because a new watch would have to replay the same
+   * changes.
    */
   renew(): void {
     if (!this.#isTaking && performance.now() - this.#heard > maxSilenceMs) this.#lost?.abort();
@@ -122,7 +123,10 @@ export class EtcdFollower {
     return false;
   }
 
-  /** Reads etcd with a quorum, and returns a function that checks whether the copy has reached that state. */
+  /**
+   * Reads etcd's current state with quorum. Returns a function that checks whether the local replica has
+   * reached that state.
+   */
   async currencyCheck(): Promise<() => boolean> {
     const all = await this.#load(false);
     const present = new Set(all.documents.map(({ path }) => path));
@@ -130,7 +134,9 @@ export class EtcdFollower {
     return () => {
       const state = this.#copy.replica.state();
       if (state?.generation !== all.generation || state.applied < newest) return false;
-      // Keys outside the prefix raise etcd's revision too, so the copy may never reach it. Deletions leave no revision.
+      // Keys outside the prefix also raise etcd's revision, so the replica may never reach that revision. In
+      // that case, compare the paths to detect missed deletions, because a deleted key has no revision to
+      // compare.
       return state.applied >= all.revision || this.#copy.list('').every(({ path }) => present.has(path));
     };
   }

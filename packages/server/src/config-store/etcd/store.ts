@@ -48,11 +48,11 @@ export interface EtcdOptions {
 }
 
 /**
- * If its own commit has not arrived after this time, a process assumes that the daemon is down and follows
- * etcd itself.
+ * If a process's own commit has not reached the replica after this time, the process assumes that the daemon
+ * is down and replicates from etcd itself.
  */
 const selfFollowDelayMs = 300;
-/** If a commit has not arrived after this time, the watch is assumed to be stuck. */
+/** If a commit has not reached the replica after this time, the watch is assumed to be stuck. */
 const stuckWatchTimeoutMs = 1000;
 
 export class EtcdStore {
@@ -100,7 +100,7 @@ export class EtcdStore {
     }
   }
 
-  /** Waits until the copy has every change committed before the call. */
+  /** Waits until the local replica has every change that was committed before this call. */
   async catchUp(): Promise<void> {
     let cause: unknown;
     try {
@@ -255,8 +255,8 @@ export class EtcdStore {
   }
 
   /**
-   * Waits until the replica has the changes that made the transaction fail. An earlier retry would fail for
-   * the same reason.
+   * Waits until the replica has the changes that made the transaction fail. Retrying before then would fail
+   * for the same reason.
    */
   async #caughtUp({ found, at }: Failure, deadline: number): Promise<void> {
     const isVisible = ([path, revision]: [string, number]): boolean => {

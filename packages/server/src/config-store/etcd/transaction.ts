@@ -20,7 +20,7 @@ export interface EtcdLimits {
 
 export const defaultLimits: EtcdLimits = { operations: 128, bytes: 1.5 * 1024 * 1024 };
 
-/** A write with the state that it expects to find. */
+/** A write, together with the document revision and history position that it requires in etcd. */
 export interface PlannedWrite extends Write {
   /** Revision of the document being overwritten, or 0 if it does not exist. */
   readonly known: number;
@@ -43,8 +43,8 @@ export type Outcome = { readonly kind: 'done'; readonly revision: number } | Fai
 export interface Failure {
   readonly kind: 'failed';
   /**
-   * Path of the condition that failed. Undefined if only an unconditionally written document changed after
-   * planning, in which case a retry may succeed.
+   * Path of the condition that failed. Undefined if no condition failed, but a document that is written
+   * without a condition changed after planning. A retry may succeed in that case.
    */
   readonly conflict: string | undefined;
   /** The actual revision of each document, or 0 if it does not exist. */
@@ -168,8 +168,9 @@ function unchanged(key: string, revision: number): Compare {
 }
 
 /**
- * Guards the ring slot when a document is created. An earlier document at this path may have extended the
- * ring since it was read, in which case the next slot is newer than the known end.
+ * Builds the comparison that protects a history slot when a document is created. An earlier document at this
+ * path may have added history entries since the ring was read. The comparison then fails, because the slot is
+ * newer than the known end of the ring.
  */
 function notNewer(slot: string, end: number): Compare {
   return { key: slot, target: 'MOD', result: 'LESS', mod_revision: `${end + 1}` };

@@ -98,7 +98,10 @@ export class Replica {
     return text === undefined ? undefined : (JSON.parse(text) as Connection);
   }
 
-  /** Changes that the cluster makes after removing this node must not be applied. */
+  /**
+   * True once this node has been removed from the cluster. The cluster's later changes must not be applied to
+   * the replica.
+   */
   private get isFrozen(): boolean {
     return this.connection()?.removed !== undefined;
   }
@@ -137,9 +140,9 @@ export class Replica {
 
   /**
    * Replaces the replica with `documents`, the cluster's full content at etcd revision `applied`. `seen` is
-   * the replica's state from before they were read. Returns false if another process has since advanced the
-   * replica past `applied`. Replacing it would lose those changes, because a watch delivers each change only
-   * once.
+   * the replica's state from before the documents were read. Returns false if another process has since
+   * advanced the replica past `applied`. Replacing the replica would then lose the newer changes, because a
+   * watch delivers each change only once.
    */
   replace(
     generation: string,

@@ -8,8 +8,9 @@ import { msg } from '@ryokan/api/text.ts';
 import { recordUnexpected } from '../../host/unexpected-errors.ts';
 
 /**
- * Retry delays for when the log changed but no new commit was readable. SQLite writes the log before the
- * commit becomes visible, and the writer may have died or been stopped before it updated the timestamps.
+ * Delays between retries if the log has changed but no new commit is readable yet. SQLite writes the log
+ * before the commit becomes visible. The writer may also have died or been stopped before it could update the
+ * timestamps.
  */
 const retryDelaysMs = [5, 25, 100, 500, 2000];
 

@@ -7,9 +7,10 @@ export const clientDescriptor = 3;
 export const terminalDescriptor = 4;
 
 /**
- * First message on the terminal descriptor, encoded as JSON with a 32-bit big-endian length prefix. It is
- * followed by the output of the terminal program. In the other direction, the process sends the daemon the
- * same messages that a browser terminal sends after login (see console/term-protocol.ts).
+ * Settings that the daemon sends as the first message on the terminal descriptor, encoded as JSON with a
+ * 32-bit big-endian length prefix. The output of the terminal program follows. In the other direction, the
+ * rendering process sends the same messages as a browser terminal does after login (see
+ * console/term-protocol.ts).
  */
 export interface ConsoleSettings {
   /** VNC password. Only the first 8 bytes are used to authenticate the client. */

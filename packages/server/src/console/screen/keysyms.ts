@@ -39,8 +39,9 @@ const legacyCharsets: Readonly<Record<number, string>> = {
 };
 
 /**
- * Keysyms that deviate from their legacy charset or do not belong to one. Each entry holds the first keysym
- * and the characters for consecutive keysyms. A space marks a keysym to skip.
+ * Keysyms that deviate from their legacy charset or belong to no legacy charset. Each entry describes a run
+ * of consecutive keysyms: the first keysym, and a string with one character per keysym. A space in the string
+ * skips that keysym.
  */
 const exceptionRuns: ReadonlyArray<readonly [number, string]> = [
   [0x47e, '‾'],

@@ -12,7 +12,7 @@ import { Selection } from './selection.ts';
 const minSize = { width: 16, height: 16 };
 const maxSize = { width: 4096, height: 2160 };
 
-/** Number of scrollback lines and, below, the number of lines scrolled per mouse wheel step. */
+/** Number of scrollback lines. The next constant is the number of lines scrolled per mouse wheel step. */
 const scrollback = 1000;
 const wheelLines = 3;
 
@@ -145,8 +145,8 @@ export class TerminalScreen implements Screen {
   }
 
   /**
-   * Scrolls the view. On the alternate screen, which editors use and which has no scrollback, sends cursor
-   * keys instead.
+   * Scrolls the view. The alternate screen, which editors use, has no scrollback, so cursor keys are sent
+   * there instead.
    */
   #scroll(lines: number): void {
     const { buffer, modes } = this.#terminal;

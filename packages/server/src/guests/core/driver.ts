@@ -61,7 +61,7 @@ export interface ConfigRules {
   defaultName(vmid: number): string;
   /** Returns the type-specific fields for guest lists. May throw if a value is invalid. */
   summarize(vmid: number, properties: ConfigProperties): ConfigSummary;
-  /** Carries keys that must not get lost over to a config that replaces `before`. */
+  /** Copies the internal keys that must be preserved from `before` into the replacement config `after`. */
   keepInternalKeys(before: ConfigProperties, after: GuestConfigFile): GuestConfigFile;
 }
 
@@ -71,7 +71,7 @@ export interface VolumeOperations {
   readonly content: 'images' | 'rootdir';
   /** Volume formats that this guest type can use. */
   readonly formats: readonly VolumeFormat[];
-  /** Returns whether a volume of this format supports linked clones that this guest type can use. */
+  /** Returns whether this guest type can use linked clones of a volume in this format. */
   isLinkable(capabilities: StorageCapabilities, format: VolumeFormat, of: 'base' | 'snapshot'): boolean;
   /**
    * Returns the format for a disk copy on a storage, or undefined if the storage supports no format that this
@@ -83,8 +83,8 @@ export interface VolumeOperations {
     wanted: string | undefined,
   ): VolumeFormat | undefined;
   /**
-   * Returns the image size in bytes needed to hold the contents of a volume that has no size, that is, a
-   * directory without a limit.
+   * Returns the image size in bytes that is needed for the contents of a directory volume without a size
+   * limit.
    */
   requiredImageSize(services: GuestServices, volid: string): Promise<number>;
   /**
@@ -125,8 +125,9 @@ export interface SnapshotOperations {
   /** True if a snapshot can include the memory of the running guest. */
   readonly supportsMemory: boolean;
   /**
-   * Snapshots the disks at a single point in time. Must call `enter` before it changes the first disk,
-   * passing the memory state keys if memory is saved too. The caller must hold the guest lock.
+   * Snapshots the disks at a single point in time. The implementation must call `enter` before it changes the
+   * first disk. If memory is saved too, it passes the memory state keys to `enter`. The caller must hold the
+   * guest lock.
    */
   take(
     services: GuestServices,
@@ -169,7 +170,7 @@ export interface PendingSnapshot {
 export interface DiskOperations {
   /** Removes the snapshot from a disk. Succeeds if the snapshot does not exist. */
   remove(disk: GuestDisk, snapshot: string): Promise<void>;
-  /** Undoes the creation of a disk snapshot, whichever stage it had reached. */
+  /** Undoes the creation of a disk snapshot, no matter how far the creation got. */
   abandon(disk: GuestDisk, snapshot: string): Promise<void>;
   /**
    * Cleans up after an interrupted removal so that the running guest and the storage are consistent. The
@@ -180,7 +181,7 @@ export interface DiskOperations {
 
 /** The type-specific steps of `cloneGuest`. */
 export interface CloneOperations {
-  /** Config lock of the new guest until the clone is complete. */
+  /** Value of the `lock` key that the new guest has until the clone is complete. */
   readonly claimLock: 'create' | 'clone';
   /** Throws if the guest cannot be cloned as planned in its current state. */
   assertCloneable(services: GuestServices, request: CloneRequest, plan: ClonePlan): Promise<void>;
@@ -230,7 +231,7 @@ export interface GuestRuntime {
 }
 
 /**
- * Power operations. The `assert` functions are also called before a task is created. For the others, the
+ * Power operations. The `assert` methods are also called before a task is created. For all other methods, the
  * caller must hold the guest lock, which `LockedGuest` guarantees.
  */
 export interface Lifecycle extends GuestRuntime {

@@ -14,13 +14,13 @@ export interface GuestServices {
   readonly locks: Locks;
   readonly log: Logger;
   /**
-   * Runs under the guest lock before every start except that of an incoming migration. Replication uses it to
-   * promote the guest's replica. A rejection cancels the start.
+   * Runs under the guest lock before every start, except when the start is for an incoming migration.
+   * Replication uses this hook to promote the guest's replica. If it rejects, the start is canceled.
    */
   beforeStart(vmid: number, context: ChangeContext): Promise<void>;
   /**
-   * Runs when a guest is being removed, after its volumes and before its config. Replication uses it to have
-   * the guest's replicas removed.
+   * Runs during guest removal, after the volumes are deleted and before the config is deleted. Replication
+   * uses this hook to request the removal of the guest's replicas.
    */
   beforeConfigRemoval(vmid: number, author: string): Promise<void>;
 }

@@ -1,8 +1,8 @@
 /**
- * Starts guests that are under high availability (HA). Another node may take over such a guest at any time,
- * so each start commits a transaction that only one node can win. The guest's process is then placed under
- * the HA guard before it touches a disk. If this node loses contact with the cluster between these steps, the
- * guard kills whatever has been started.
+ * Starts guests that are managed by high availability (HA). Another node may take over such a guest at any
+ * time, so each start commits a transaction that only one node can win. The guest's process is then placed
+ * under the HA guard before it touches a disk. If this node loses contact with the cluster between these
+ * steps, the guard kills any process that has been started.
  */
 
 import { existsSync, mkdirSync, rmdirSync } from 'node:fs';

@@ -77,7 +77,7 @@ export function preStop(services: GuestServices, vmid: number, log: HookLog): Pr
   return tryHook(services, vmid, hookscriptOf(services, vmid), 'pre-stop', log);
 }
 
-/** Runs the post-stop hook once per run of the guest. The caller must hold the guest lock. */
+/** Runs the post-stop hook, at most once each time the guest stops. The caller must hold the guest lock. */
 export async function postStop(
   services: GuestServices,
   runtime: GuestRuntime,
@@ -140,7 +140,7 @@ async function runHook(
   }
 }
 
-/** Throws 'forbidden', with approval instructions for root, unless the digest is approved. */
+/** Throws 'forbidden' unless the digest is approved. The error tells root how to approve the script. */
 async function assertApproved(
   { store }: GuestServices,
   vmid: number,

@@ -137,7 +137,7 @@ export function dirProblems({ path }: DirMap): AnyText[] {
 
 /**
  * Throws 'parameter' if the entries are empty or conflict. A directory mapping allows only one entry per
- * node, whereas multiple devices on a node are alternatives.
+ * node. A device mapping may have several entries per node, which are treated as alternatives.
  */
 export function assertMappingConsistent(kind: MappingKind, map: readonly string[]): void {
   if (map.length === 0)

@@ -45,15 +45,18 @@ export interface VmidServices {
 
 /** Chooses a VMID for requests that do not specify one. */
 export class VmidAssigner {
-  /** VMIDs that have been chosen but not stored yet, so that concurrent callers do not try the same one. */
+  /**
+   * VMIDs that have been chosen but not stored yet. They are tracked so that concurrent callers do not try
+   * the same VMID.
+   */
   readonly #tried = new Set<number>();
 
   constructor(private readonly services: VmidServices) {}
 
   /**
-   * Calls `attempt` with a free VMID, and retries with another one if a different node claimed it first.
-   * `attempt` must claim the VMID in a transaction and, if it is taken, reject with 'exists' and the VMID in
-   * the error context.
+   * Calls `attempt` with a free VMID, and retries with another VMID if a different node claimed it first.
+   * `attempt` must claim the VMID in a transaction. If the VMID is taken, `attempt` must reject with 'exists'
+   * and put the VMID in the error context.
    */
   async assign<Result>(attempt: (vmid: number) => Promise<Result>): Promise<Result> {
     const taken = new Set<number>();

@@ -8,15 +8,18 @@ import { forbiddenTags, tagRules } from './config/tag-rules.ts';
 import type { GuestServices } from './guest-services.ts';
 
 /**
- * ACL paths on which a guest's permissions are checked: the guest's own path and, during creation, the path
- * of its future pool.
+ * ACL paths on which a guest's permissions are checked. One is the guest's own path. During creation, the
+ * path of the pool that the guest will join is checked too.
  */
 export interface GuestAclPaths {
   readonly path: string;
   readonly pool?: string | undefined;
 }
 
-/** Throws RyokanError 'forbidden' unless the caller has the privileges on the guest or on its future pool. */
+/**
+ * Throws RyokanError 'forbidden' unless the caller has the privileges on the guest, or on the pool that the
+ * guest is being created in.
+ */
 export function authorizeOnGuest(
   caller: Caller,
   { path, pool }: GuestAclPaths,

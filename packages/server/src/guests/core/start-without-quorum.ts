@@ -1,7 +1,7 @@
 /**
  * Handles guest starts while the cluster has no quorum. In that state, this node cannot know whether another
- * node has taken over a guest, and two running instances would corrupt a disk that both write to. A guest
- * that only this node can run starts normally. For any other guest, the user must confirm that it is not
+ * node has taken over a guest. Two running instances of a guest would corrupt any disk that both write to. If
+ * only this node can run the guest, it starts normally. Otherwise the user must confirm that the guest is not
  * running elsewhere.
  */
 import { RyokanError } from '@ryokan/api/errors.ts';

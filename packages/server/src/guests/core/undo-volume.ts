@@ -1,4 +1,4 @@
-/** The one rule by which an undo may delete a volume. */
+/** Defines the single rule that decides whether an undo may delete a volume. */
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { isShared } from '../../storage/storage-config.ts';
@@ -8,7 +8,10 @@ import type { GuestServices } from './guest-services.ts';
 import { guestOwner, guestPath, parseGuestPath } from './guest-store.ts';
 import { removeVolumeIfExists, volumeExists } from './owned-volumes.ts';
 
-/** A guest of this node, or one of its snapshots, that is being discarded: its references do not protect the volume. */
+/**
+ * Identifies a local guest or snapshot that is being discarded. References from that guest or snapshot do not
+ * prevent a volume from being deleted.
+ */
 export interface Discarded {
   readonly vmid: number;
   readonly snapshot?: string;
@@ -34,7 +37,7 @@ export async function assertUnused(
   discarded?: Discarded,
 ): Promise<void> {
   const { vmid } = await services.storage.info(volid);
-  // The storage and the guest lock may have taken a long time since the undo started.
+  // Refresh the config first. Waiting for the storage and for the guest lock may have taken a long time.
   await context.catchUp();
   const shared = isShared(services.storage.config(parseVolumeId(volid).storage));
   const reason =
@@ -43,7 +46,10 @@ export async function assertUnused(
   if (reason) throw new UndoSkipped(reason);
 }
 
-/** Throws `UndoSkipped` if the guest is on another node now: its disks and snapshots are that node's to change. */
+/**
+ * Throws `UndoSkipped` if the guest has moved to another node. Only that node may change the guest's disks
+ * and snapshots.
+ */
 export function assertNotMoved({ store, settings }: GuestServices, vmid: number): void {
   const node = guestOwner(store, vmid)?.node;
   if (node !== undefined && node !== settings.node)
@@ -56,7 +62,8 @@ function findReference(
   shared: boolean,
   discarded: Discarded | undefined,
 ): Text | undefined {
-  // On a local storage, the same volume ID on another node is a different volume, such as the source of a migration.
+  // For local storage, search only this node's guests. The same volume ID on another node refers to a
+  // different volume, such as the source of a migration.
   for (const { path, text } of store.list(shared ? 'nodes/' : `nodes/${settings.node}/`)) {
     const guest = parseGuestPath(path);
     if (!guest) continue;
@@ -79,8 +86,9 @@ function findReference(
 }
 
 /**
- * Searches the raw values, so that a drive with invalid or unknown options still counts. Compares path components, because
- * the ID of a linked clone also contains the name of its base image.
+ * Returns whether the properties reference the volume. The raw values are searched, so that a drive with
+ * invalid or unknown options still counts. Path components are compared, because the ID of a linked clone
+ * also contains the name of its base image.
  */
 function refersTo({ description: _notes, ...properties }: ConfigProperties, volid: string): boolean {
   const { storage } = parseVolumeId(volid);
@@ -95,7 +103,10 @@ function fileNameOf(volid: string): string {
   return name.slice(name.lastIndexOf('/') + 1);
 }
 
-/** The guest's node may have reused the name for a volume that is not in the configuration yet. */
+/**
+ * Returns the reason to keep a shared volume whose guest is on another node. That node may have reused the
+ * name for a new volume that is not in the config yet.
+ */
 function findRemoteOwner(
   { store, settings }: GuestServices,
   volid: string,

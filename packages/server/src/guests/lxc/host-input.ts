@@ -5,8 +5,8 @@
 import type { IdRange } from '../../host/process/user-namespace.ts';
 
 /**
- * Staging directory for a container's mounts. It is empty on the host, and each container's mount namespace
- * has its own mounts in it.
+ * Staging directory for a container's mounts. On the host it stays empty. Each container's mount namespace
+ * has its own mounts under this path.
  */
 export const stagingDir = '/run/ryokan-ct';
 

@@ -111,7 +111,7 @@ describe('raw lxc.idmap lines', () => {
   const lxc = 'lxc.idmap: u 0 300000 10\nlxc.idmap: g 0 400000 20';
   const ids = idRanges({ lxc });
 
-  it('make a container unprivileged without the unprivileged key', () => {
+  it('make a container unprivileged even if the `unprivileged` key is not set', () => {
     expect(isUnprivileged({ lxc })).toBe(true);
     expect(isUnprivileged({ lxc: 'lxc.mount.auto: cgroup' })).toBe(false);
     expect(isUnprivileged({ unprivileged: '1' })).toBe(true);

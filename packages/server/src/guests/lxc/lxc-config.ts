@@ -81,8 +81,8 @@ function identity(config: LxcConfig, host: LxcHost): Line[] {
 
 /**
  * Returns the device cgroup rules. Root in a user namespace cannot create device nodes, so an unprivileged
- * container has only the configured devices. It needs rules only if one of them is read-only, because a
- * device node's owner and mode do not prevent root from writing.
+ * container has only the configured devices. Such a container needs rules only if one of its devices is
+ * read-only, because a device node's owner and mode do not prevent root from writing.
  */
 function deviceRules({ ids, devices, cgroupVersion }: LxcHost): Line[] {
   const numbersOf = (rule: string) => rule.split(' ')[1];
@@ -130,8 +130,8 @@ function mounts(config: LxcConfig, host: LxcHost): Line[] {
   const sys = features.force_rw_sys ? 'sys:rw' : 'sys:mixed';
   const entries: string[] = [
     '/sys/fs/fuse/connections sys/fs/fuse/connections none bind,optional',
-    // systemd tries to mount debugfs if it is missing, which fails without host root privileges. The
-    // container cannot read this bind mount.
+    // Bind-mount debugfs, because systemd would otherwise try to mount it, which fails without host root
+    // privileges. The container cannot read this bind mount.
     ...(host.ids.length > 0 ? ['/sys/kernel/debug sys/kernel/debug none bind,optional'] : []),
     ...host.lxcfs.map((path) => `${lxcfsRoot}${path} ${path.slice(1)} none bind,optional`),
     // A nested runtime can mount /proc and /sys only if a fully visible instance of each already exists. With
@@ -172,14 +172,17 @@ function netDevices(config: LxcConfig, host: LxcHost): Line[] {
       ...(netDevice.hwaddr ? ([[`net.${index}.hwaddr`, netDevice.hwaddr]] as const) : []),
       [`net.${index}.mtu`, mtu],
       ...(netDevice['host-managed'] ? addresses(index, netDevice) : []),
-      // `link_down` takes down only the host end, which leaves this end without carrier. This end must stay
-      // up so that it can have a gateway.
+      // `link_down` takes down only the host end of the veth pair, so the container end loses its carrier.
+      // The container end must stay up so that it can have a gateway.
       [`net.${index}.flags`, 'up'],
     ];
   });
 }
 
-/** Returns the static addresses of a host-managed device, which nothing inside the container configures. */
+/**
+ * Returns the static addresses of a host-managed device. LXC must set them, because nothing inside the
+ * container configures such a device.
+ */
 function addresses(index: number, { ip, gw, ip6, gw6 }: LxcNet): Line[] {
   const isStatic = (text: string | undefined): text is string => text?.includes('/') === true;
   return [

@@ -162,9 +162,9 @@ export async function unmountContainer(
 }
 
 /**
- * Removes the config lock of a dead operation. Also unmounts any volumes it left mounted, which a start would
- * otherwise mount a second time. Rejects with 'locked' if a task is still working on the container, because
- * the lock belongs to that task.
+ * Removes the config lock that an interrupted operation left behind. Also unmounts any volumes that the
+ * operation left mounted, because a start would otherwise mount them a second time. Rejects with 'locked' if
+ * a task is still working on the container, because the lock belongs to that task.
  */
 export async function unlockContainer(services: GuestServices, vmid: number, author: string): Promise<void> {
   const work = async () => {

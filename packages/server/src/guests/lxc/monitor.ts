@@ -30,8 +30,8 @@ const pollIntervalMs = 5_000;
 /** Timeout for the LXC monitor process to exit after the container has exited. */
 const monitorExitTimeoutMs = 30_000;
 /**
- * How long the cleanup, and the start after a reboot, wait for the container's lock. A backup can hold the
- * lock for hours.
+ * Maximum time to wait for the container's lock before cleaning up or restarting after a reboot. A backup can
+ * hold the lock for hours.
  */
 const lockTimeoutMs = 24 * 3600_000;
 

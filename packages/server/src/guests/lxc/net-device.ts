@@ -44,7 +44,8 @@ export async function loadContainerFirewall(
 }
 
 /**
- * Returns the firewall's description of a network device, or undefined if it lacks `firewall=1` or a bridge.
+ * Returns a network device in the form that the firewall needs. Returns undefined if the device has no bridge
+ * or no `firewall=1`.
  */
 export function firewallNetDevice(
   vmid: number,

@@ -1,6 +1,6 @@
 /**
- * Checks the privilege that each container option requires. These checks supplement methods whose definition
- * only requires a login.
+ * Checks the privilege that each container option requires. Some method definitions require only a login and
+ * rely on these checks.
  */
 
 import { RyokanError } from '@ryokan/api/errors.ts';

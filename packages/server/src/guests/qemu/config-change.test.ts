@@ -107,7 +107,7 @@ describe('mergeChange on a stopped guest', () => {
     expect(droppedVolumes({ scsi0: disk }, moved.properties)).toEqual([]);
   });
 
-  test('drops the unused entry of an attached disk, so that deleting the entry cannot destroy the disk', () => {
+  test('drops the unusedN entry when its disk is attached, so the disk cannot be deleted through that entry', () => {
     const unused = newConfigFile({ unused0: 'local:100/vm-100-disk-0.qcow2' });
     expect(mergeChange(unused, change({ set: { scsi1: disk } }), false).properties).toEqual({ scsi1: disk });
     const withPendingChange = mergeChange(unused, change({ set: { scsi1: disk } }), true);

@@ -42,7 +42,7 @@ export function describeInvalidVmValues(reading: QemuConfigReading, vmid: number
 
 /**
  * Parses the property string stored under `key`, or returns undefined if the key is not set. Values are
- * normally validated when the config is read. If this one is invalid anyway, throws a 'parameter' error that
+ * normally validated when the config is read. If the value is invalid anyway, throws a 'parameter' error that
  * names the key.
  */
 export function optionOf<T extends TObject>(

@@ -1,6 +1,6 @@
 /**
- * Creates the volume that stores UEFI variables from the firmware's template, and checks that the firmware is
- * installed.
+ * Creates the volume that stores UEFI variables and initializes it from the firmware's template. Also checks
+ * that the firmware is installed.
  */
 
 import { existsSync, statSync } from 'node:fs';
@@ -16,9 +16,10 @@ import { type DriveValue, formatDrive } from './drive-value.ts';
 import { ovmfFolder } from './qemu-facts.ts';
 
 /**
- * Returns a new efidisk0 value with an `efitype` for which firmware is installed, or throws 'failed' if there
- * is none. Debian 13 ships only the 4 MB firmware, so there a drive without a type gets `4m` instead of the
- * legacy default, and `2m` is rejected. Returns the same object if no change is needed.
+ * Returns the value for a new efidisk0, with an `efitype` whose firmware is installed. Throws 'failed' if
+ * there is no such firmware. Debian 13 ships only the 4 MB firmware. On Debian 13, a drive without a type
+ * therefore gets `4m` instead of the legacy default, and `2m` is rejected. Returns the same object if no
+ * change is needed.
  */
 export function withSupportedEfiType(drive: DriveValue, folder = ovmfFolder): DriveValue {
   const choices = drive.efitype === undefined ? [drive, { ...drive, efitype: '4m' }] : [drive];

@@ -1,6 +1,6 @@
 /**
- * Checks the privilege that each VM option requires. These checks supplement methods whose definition only
- * requires a login.
+ * Checks the privilege that each VM option requires. Some method definitions require only a login and rely on
+ * these checks.
  */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -60,7 +60,7 @@ assign(
     'reboot startdate startup tags tdf template',
 );
 
-/** Options that also affect the node, namely its guest startup order and which of its CPUs are used. */
+/** Options that also affect the node, because they set the guest startup order or select host CPUs. */
 const nodeAffectingKeys: ReadonlySet<string> = new Set(['startup', 'affinity']);
 
 /**

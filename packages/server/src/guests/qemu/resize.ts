@@ -20,8 +20,8 @@ import { isRunning } from './lifecycle/process.ts';
 import { rootNode } from './qmp/block-graph.ts';
 
 /**
- * Throws if a new disk is larger than the free space on its storage. Volumes are thin-provisioned, so a
- * smaller disk may still run out of space later, but a larger one could never fit.
+ * Throws if a new disk is larger than the free space on its storage, because such a disk could never fit.
+ * Volumes are thin-provisioned, so a disk that passes this check may still run out of space later.
  */
 export async function assertSpaceForNewDisks(
   services: GuestServices,

@@ -142,8 +142,8 @@ export class ManagerRound {
   }
 
   /**
-   * Advances disarming. It waits for ongoing operations, then freezes or removes all services, and then waits
-   * for the agents to release their protection.
+   * Advances the process of disarming HA. The manager waits for ongoing operations, then freezes or removes
+   * all services, and finally waits for the agents to release their protection.
    */
   private proceedDisarming({ mode, state }: Disarm): void {
     if (state === 'disarmed') return;

@@ -21,7 +21,9 @@ export interface ManagerOptions {
   readonly fenceDelay: number;
   /** Delay before retrying a failed move that the manager itself ordered. */
   readonly moveRetry: number;
-  /** Length of one round of `ha-auto-rebalance-hold-duration`. */
+  /**
+   * Length of one balancing round. The option `ha-auto-rebalance-hold-duration` is counted in these rounds.
+   */
   readonly balanceRound: number;
 }
 

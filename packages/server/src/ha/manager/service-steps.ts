@@ -315,9 +315,9 @@ export class ServiceSteps {
   }
 
   /**
-   * Moves away a service whose anti-affinity blocks `sid` from all its possible nodes. If that service is
-   * blocked too, its blocker is moved first. The remaining moves follow in later rounds while `sid` keeps
-   * waiting.
+   * Frees a node for `sid` by moving away a service that blocks it through an anti-affinity rule. If the
+   * blocking service has nowhere to go either, the service that blocks it is moved first. The remaining moves
+   * follow in later rounds while `sid` keeps waiting.
    */
   private evictBlocker(sid: string, tried = new Set([sid])): boolean {
     const { nodes, placement, services } = this.view;

@@ -120,8 +120,8 @@ export class ServiceTable {
   }
 
   /**
-   * Returns an order ID that is unique among all stored statuses. Reusing an ID from a status that was never
-   * written is harmless.
+   * Returns an order ID that does not occur in any stored manager status. An ID may repeat if an earlier
+   * status was never written, which is harmless.
    */
   private nextUid(): string {
     return `${(this.revision + 1).toString(36)}.${this.orders++}`;

@@ -151,8 +151,8 @@ class RuleCheck {
   }
 
   /**
-   * Expands negative rules to groups. A service that must avoid another service must also avoid the rest of
-   * that service's group.
+   * Applies negative affinity rules to whole groups. If service A must avoid service B, then A must also
+   * avoid every other member of B's group.
    */
   private opponents(groups: ReadonlyMap<string, readonly string[]>): Map<string, Set<string>> {
     const opponents = new Map<string, Set<string>>();
@@ -179,7 +179,8 @@ class RuleCheck {
 }
 
 /**
- * Returns whether `rule` is a positive rule whose group contains two resources that `negative` keeps apart.
+ * Returns whether the positive rule `rule` groups two resources that the rule `negative` requires to be
+ * apart.
  */
 function isViolatedBy(
   negative: ResourceRule,

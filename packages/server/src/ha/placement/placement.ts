@@ -23,8 +23,8 @@ export interface PlacementPreferences {
   /** Nodes to exclude, because the service has to leave them. */
   readonly without?: readonly string[];
   /**
-   * Nodes on which the service failed to start. Another node is chosen only if the rules give it the same
-   * priority.
+   * Nodes on which the service failed to start. These nodes are avoided only if the rules give another node
+   * the same priority.
    */
   readonly failed?: readonly string[];
   /** Node to prefer among equally good ones, usually the service's current or home node. */
@@ -95,8 +95,8 @@ export class Placement {
   }
 
   /**
-   * Returns the services on or moving to the node that this service must be kept apart from. With 'later',
-   * services that are leaving the node are ignored.
+   * Returns the services that must be kept apart from `sid` and are on `node` or moving there. If `when` is
+   * 'later', services that are leaving the node are ignored.
    */
   opponentsOn(sid: string, node: string, when: 'now' | 'later' = 'now'): string[] {
     return [...(this.view.rules.opponents.get(sid) ?? [])].filter((opponent) => {
@@ -139,8 +139,8 @@ export class Placement {
   }
 
   /**
-   * Narrows `nodes` to the node that hosts the most members of the service's group. Returns all of them if
-   * none hosts a member.
+   * Narrows `nodes` to the node that hosts the most members of the service's group. Returns `nodes` unchanged
+   * if no node hosts a member.
    */
   private withCompanions(sid: string, nodes: readonly string[]): readonly string[] {
     const counts = nodes.map((node) => this.membersOn(sid, node));

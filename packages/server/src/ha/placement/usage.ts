@@ -91,9 +91,9 @@ export class Usage {
   }
 
   /**
-   * Returns the cost of running the service on the node. The peak node utilization has the highest weight.
-   * The mean utilization separates the candidates when one node is overloaded anyway. Memory weighs more than
-   * CPU, because it cannot be time-shared.
+   * Returns the cost of running the service on the node. The utilization of the busiest node has the highest
+   * weight. If one node is overloaded regardless of the choice, the mean utilization decides between the
+   * candidates. Memory weighs more than CPU, because memory cannot be time-shared.
    */
   private costOf(sid: string, node: string): number {
     const weight = this.weightOf(sid);

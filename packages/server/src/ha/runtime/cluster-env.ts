@@ -38,7 +38,10 @@ const author = 'ha';
 
 export interface ClusterEnvParts {
   readonly services: HaRuntimeServices;
-  /** Whether another node responds to this one. Used for nodes that have not written a heartbeat yet. */
+  /**
+   * Returns whether the given node responds to requests from this node. Used for nodes that have not written
+   * a heartbeat yet.
+   */
   readonly isOnline: (node: string) => boolean;
   readonly hasQuorum: () => boolean;
   readonly load: () => Load;
@@ -188,9 +191,9 @@ export class ClusterEnv implements Env {
   }
 
   /**
-   * Takes over a guest from a fenced node in two transactions. The first is a write that confirms the node is
-   * still fenced. If the node comes back after that and starts the guest, the guest's epoch changes. The
-   * second transaction checks the old epoch and therefore fails.
+   * Takes over a guest from a fenced node in two transactions. The first transaction confirms that the node
+   * is still fenced. The second moves the guest, provided that the guest's epoch is unchanged. If the node
+   * comes back in between and starts the guest, the epoch changes and the second transaction fails.
    */
   async takeOver({ sid, from, to, epoch }: Parameters<Env['takeOver']>[0]): Promise<boolean> {
     const { store } = this.services;
@@ -227,7 +230,7 @@ export class ClusterEnv implements Env {
   }
 
   reportFailure(failure: NodeFailure): void {
-    // A node that fenced itself has shut down cleanly.
+    // Do not report a node that fenced itself, because that means it shut down cleanly.
     if (this.liveness.fences.get(failure.node)?.by === failure.node) return;
     notify(this.services, failureEvent(failure, Date.now())).catch((error: unknown) =>
       this.log('warning', `nobody was told of the failure of node '${failure.node}': ${messageOf(error)}`),
@@ -253,8 +256,9 @@ export class ClusterEnv implements Env {
   isGuarded = (sid: Sid): boolean => !this.isClustered || this.liveness.guarded(this.node).has(vmidOf(sid));
 
   /**
-   * The guard keeps running on a node without HA guests, because it measures how long the other nodes have
-   * been silent.
+   * Stops the guard only if a shutdown or restart is pending or `keepGuestsRunning` is true. Otherwise the
+   * guard keeps running even without HA guests, because it measures how long the other nodes have been
+   * silent.
    */
   async releaseProtection(keepGuestsRunning: boolean): Promise<void> {
     if (this.isClustered && (this.end !== undefined || keepGuestsRunning))

@@ -54,7 +54,7 @@ export class GuestActions {
   private async execute(work: Work): Promise<Outcome> {
     const { store } = this.services;
     const vmid = vmidOf(work.sid);
-    // The start checks the owner and epoch again in its own transaction (guests/core/ha-start.ts).
+    // The start task checks the owner and epoch again in its own transaction (guests/core/ha-start.ts).
     if (!this.isOurs(work) || epochOf(store, vmid) !== work.epoch) return 'stale';
     if (work.kind === 'start') return this.start(vmid);
     if (work.kind === 'stop') return this.stop(vmid, work.timeout);

@@ -39,8 +39,8 @@ export class HaLoop {
   }
 
   /**
-   * Waits until HA no longer needs this node. Returns false if that takes longer than `timeoutMs`. Call it
-   * before a daemon restart or node shutdown, once `env.ending()` reports it.
+   * Waits until HA no longer needs this node. Returns false if that takes longer than `timeoutMs`. Call this
+   * before a daemon restart or node shutdown, once `env.ending()` reports the restart or shutdown.
    */
   async waitForDone(timeoutMs: number): Promise<boolean> {
     const end = Date.now() + timeoutMs;

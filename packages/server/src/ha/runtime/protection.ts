@@ -1,7 +1,8 @@
 /**
- * Keeps this node's guard process running while the cluster has HA guests, and sends it the list of those
- * guests. A node without HA guests of its own also needs the guard, because its heartbeat process measures
- * how long the other nodes have been silent. On such a node, the guard never kills or resets anything.
+ * Keeps this node's guard process running while the cluster has HA guests, and sends the guard the list of
+ * those guests. Even a node that runs no HA guests needs the guard, because the guard's heartbeat process
+ * measures how long the other nodes have been silent. On such a node, the guard never kills or resets
+ * anything.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { messageOf, RyokanError, textOf } from '@ryokan/api/errors.ts';
@@ -107,7 +108,8 @@ export class Protection {
     const { store, paths, settings } = this.services;
     const guests = haGuests(store);
     if (guests.size === 0 && isGuardRunning(paths)) {
-      // The guard cannot end without the cluster, as after a forced leave, and would keep killing the guests on its old list.
+      // The guard cannot stop without the cluster, for example after a forced leave. Clear its guest list, or
+      // it would keep killing those guests.
       this.listed = undefined;
       await sendGuardRequest(paths, 'guests');
       await this.end('open');
@@ -136,8 +138,8 @@ export class Protection {
   }
 
   /**
-   * Records a single network as accepted if the guard is already running. This lets a cluster that was armed
-   * by an earlier release stay armed after its next reboot.
+   * If the cluster has a single network and the guard is already running, records that the single-network
+   * risk is accepted. A cluster on which an earlier release armed HA then stays armed after its next reboot.
    */
   private keepAcceptance(): void {
     const { store, log } = this.services;

@@ -1,7 +1,7 @@
 /**
- * Identifies guests whose writes can outlive their processes. The host kernel still caches such writes and
- * would flush them over the new owner's data once the network returns. For these guests, the guard lets the
- * watchdog reset the node.
+ * Identifies guests whose disk writes can still arrive after their processes are killed. The host kernel
+ * caches these writes. Once the network returns, the kernel would flush them and overwrite the data that the
+ * guest wrote on its new node. For these guests, the guard lets the watchdog reset the node.
  */
 
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';

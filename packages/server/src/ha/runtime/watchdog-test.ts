@@ -1,7 +1,7 @@
 /**
- * A watchdog is trusted only after it has actually reset its machine, because BIOS settings can disable it
- * and only a real test reveals that. The test writes a marker file and stops feeding the watchdog. The daemon
- * finds the marker after the next boot.
+ * Tests that a watchdog really resets the machine. A watchdog is trusted only after this test, because BIOS
+ * settings can disable it and only a real test reveals that. The test writes a marker file and stops feeding
+ * the watchdog. The daemon finds the marker after the next boot.
  */
 import { spawn } from 'node:child_process';
 import { rm, stat } from 'node:fs/promises';

@@ -4,7 +4,7 @@ import { bytes, serviceOf } from './scenario.ts';
 import type { Simulation } from './simulation.ts';
 import { type Documents, withService } from './world.ts';
 
-/** A delay before either the next group of commands or the next command. */
+/** A delay in a scenario. It applies either to the next group of commands or to the next single command. */
 export interface Pause {
   readonly before: 'group' | 'command';
   readonly seconds: number;

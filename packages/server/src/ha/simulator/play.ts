@@ -53,8 +53,8 @@ export async function play(scenario: Scenario, { timing, log, faults }: PlayOpti
 }
 
 /**
- * Returns the time until the next group after a `delay`. As in the Proxmox VE simulator, the usual rounds
- * between two groups are counted only after the delay.
+ * Returns the time from a `delay` command to the next command group. As in the Proxmox VE simulator, the
+ * usual interval between two groups starts only after the delay.
  */
 const afterDelay = (seconds: number, { round, commands }: Timing): number =>
   Math.ceil(seconds / round) * round + commands - round;

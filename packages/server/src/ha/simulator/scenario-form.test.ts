@@ -37,7 +37,7 @@ it('defaults to three nodes and six disabled services', async () => {
   ]);
 });
 
-it('applies a delay to the next command group but not to the rest of its own group', async () => {
+it("postpones the next command group by a delay, but not the commands in the delay's own group", async () => {
   const service_config = { 'vm:101': { node: 'node1', state: 'started' } };
   const cmdlist = [
     allOn,
@@ -51,7 +51,7 @@ it('applies a delay to the next command group but not to the rest of its own gro
   expect(timeOf(log, 'execute power node3 off')).toBe(400);
 });
 
-it('simulates the failures encoded in the IDs of fa services', async () => {
+it('simulates the failures encoded in the IDs of fake (fa:) services', async () => {
   const service_config = {
     'fa:110': { node: 'node1', state: 'started' },
     'fa:120001': { node: 'node1', state: 'started', max_restart: 0 },

@@ -24,7 +24,10 @@ import type { Documents } from './world.ts';
 export interface Scenario {
   readonly title: string;
   readonly nodes: readonly string[];
-  /** Nodes that are initially powered on. `withoutNetwork` lists those among them that have no network. */
+  /**
+   * Nodes that are initially powered on. `withoutNetwork` lists the powered-on nodes that have no network
+   * connection.
+   */
   readonly on: readonly string[];
   readonly withoutNetwork: readonly string[];
   readonly documents: Documents;

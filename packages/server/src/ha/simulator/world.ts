@@ -37,8 +37,8 @@ export interface SimulatedNode {
   /** Time of the last heartbeat under the guard, or undefined if the node is not protected. */
   beat: number | undefined;
   /**
-   * True if the node released its protection while guests were running, so its silence does not prove that
-   * they are stopped.
+   * True if the node released its protection while guests were running. Missing heartbeats then do not prove
+   * that the guests have stopped.
    */
   unguarded: boolean;
   /** True if the watchdog has fired since the last heartbeat. */
@@ -86,7 +86,7 @@ export class World {
   readonly timing: Timing;
   readonly faults: Faults;
   readonly nodes: ReadonlyMap<string, SimulatedNode>;
-  /** Nodes on which each guest is running. More than one node would corrupt the guest's disk. */
+  /** Nodes on which each guest is running. A guest that ran on more than one node would corrupt its disk. */
   readonly running = new Map<string, Set<string>>();
   /** Failures injected by the scenario, each with its remaining count. */
   readonly failures: { sid: string; kind: Work['kind']; node: string | undefined; left: number }[] = [];
@@ -187,7 +187,7 @@ export class World {
     if (power) return;
     // The watchdog stops when the node loses power.
     node.expired = true;
-    // The tasks that hold its guests' locks die too.
+    // Release the locks of the node's guests, because the tasks that hold them die with the node.
     for (const sid of this.locks.keys()) if (this.ownerOf(sid) === name) this.locks.delete(sid);
     this.endGuests(name);
     for (const job of this.active) if (job.node === name) job.outcome = 'failed';
@@ -234,8 +234,8 @@ export class World {
   }
 
   /**
-   * Runs the transaction that precedes a start. The guest counts as running from then on, because its first
-   * write could come at any time.
+   * Runs the transaction that precedes a guest start. The guest counts as running from then on, because it
+   * could write to its disk at any time.
    */
   private claim(name: string, { sid, epoch }: Work): boolean {
     const node = this.node(name);

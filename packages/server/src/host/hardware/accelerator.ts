@@ -14,7 +14,7 @@ import { parseCpuInfo } from '../process/procfs.ts';
 import { bootSector, exitCodes, exitPort } from './accelerator-boot.ts';
 
 export type Accelerator = 'kvm' | 'tcg';
-/** The node's accelerator setting. `auto` runs the self-test, while the other values are used as given. */
+/** The node's accelerator setting. `auto` runs the self-test. Any other value is used without a test. */
 export type AcceleratorSetting = 'auto' | Accelerator;
 
 export interface AcceleratorResult {
@@ -27,7 +27,8 @@ export interface AcceleratorResult {
 
 export interface TestOptions {
   /**
-   * UID that guests run as. The self-test uses it so that it does not pass only because of root privileges.
+   * UID that guests run as. The self-test runs with this UID, because a test as root could pass even though
+   * guests cannot use KVM.
    */
   readonly uid?: number;
   readonly gid?: number;
@@ -215,7 +216,8 @@ function readCachedResult(stateFile: string): CachedResult | undefined {
     const cached = JSON.parse(readTextIfPresent(stateFile) ?? 'null') as Partial<CachedResult> | null;
     if (cached?.accelerator !== 'kvm' && cached?.accelerator !== 'tcg') return undefined;
     const reason = textFromWire(cached.reason);
-    // Ignore results from older versions, whose reason is not translatable, so that the self-test reruns.
+    // Older versions cached a reason that cannot be translated. Ignore such a result, so that the self-test
+    // reruns.
     if (typeof cached.key !== 'string' || !reason) return undefined;
     return {
       accelerator: cached.accelerator,

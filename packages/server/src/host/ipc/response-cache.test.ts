@@ -3,7 +3,7 @@ import { ReceivedBodyCache, SentBodyCache } from './response-cache.ts';
 
 const large = (byte: number) => Buffer.alloc(10_000, byte);
 
-test('transfers a named body once and again only when it is replaced', () => {
+test('sends a named response body only once, until the body changes', () => {
   const sender = new SentBodyCache();
   const receiver = new ReceivedBodyCache();
   let passed = 0;

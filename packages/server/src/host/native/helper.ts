@@ -10,7 +10,7 @@ import { run } from '../process/exec.ts';
 
 const program = installedPath('ryokan-helper');
 const mountTimeoutMs = 30_000;
-/** A hash specifies its own cost, which can be arbitrarily high. */
+/** Timeout for crypt(3). A password hash specifies its own cost factor, which can be arbitrarily high. */
 const cryptTimeoutMs = 10_000;
 
 export interface MountMove {
@@ -45,8 +45,9 @@ export async function systemCrypt(password: string, setting: string): Promise<st
 }
 
 /**
- * Installs the program that udhcpc calls for each lease in `folder` and returns its path. It is a copy, because
- * the DHCP client may outlive this installation. It is replaced atomically, because it may be running.
+ * Installs the udhcpc lease handler in `folder` and returns its path. udhcpc calls this program for each
+ * lease. The program is copied, because the DHCP client may outlive this installation. The copy is replaced
+ * atomically, because it may be running.
  */
 export function installDhcpLeaseProgram(folder: string): string {
   const path = join(folder, 'dhcp-lease');

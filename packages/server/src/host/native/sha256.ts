@@ -1,7 +1,7 @@
 /**
- * Computes SHA-256 of multi-megabyte buffers on the libuv thread pool with the system's libcrypto. Node.js
- * either hashes on the main thread, which leaves the pool waiting, or first copies the data (Web Crypto),
- * which costs more than hashing it.
+ * Computes SHA-256 of multi-megabyte buffers on the libuv thread pool, using the system's libcrypto. Both
+ * built-in alternatives are slower. Hashing on the main thread leaves the pool idle. Web Crypto first copies
+ * the data, which costs more than hashing it.
  */
 import { callOnThreadPool, type NativeFunction, nativeLibrary } from './ffi.ts';
 

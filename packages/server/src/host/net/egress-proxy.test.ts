@@ -50,7 +50,7 @@ test("applies the user's network restrictions to both GET and CONNECT", async ()
   }
 });
 
-test("reports a blocked address instead of the program's error and removes its socket", async () => {
+test("reports the blocked address instead of the program's error, and removes the proxy socket", async () => {
   const folder = await mkdtemp(join(tmpdir(), 'ryokan-egress-'));
   const work = withEgressProxy('network', 'loopback', async (proxy) => {
     await proxyRequest(proxy, 'CONNECT', host);

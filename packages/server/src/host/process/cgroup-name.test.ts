@@ -19,7 +19,7 @@ test('adds a hash of the data directory to the cgroup name, except for the defau
   expect(uniqueCgroupName('/tmp/a', 'pve1')).not.toBe(uniqueCgroupName('/tmp/b', 'pve1'));
 });
 
-test('keeps the legacy cgroup name while guests run and switches on the first start without any', async () => {
+test('keeps the legacy cgroup name until the node starts with no guests running', async () => {
   const guest = join(paths.qemuRun, '100.pid');
   claimPidFile(guest);
   await chooseControlGroup(paths, 'pve1');

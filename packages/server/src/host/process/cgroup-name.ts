@@ -1,6 +1,7 @@
 /**
- * Chooses the name of the cgroup that holds a node's guests. Nodes on the same machine can have the same name
- * (for example in two labs), so a node with a non-default data directory appends a hash of its path.
+ * Chooses the name of the cgroup that holds a node's guests. Nodes on the same machine can have the same
+ * name, for example in two labs. If a node has a non-default data directory, a hash of that directory's path
+ * is therefore appended to the name.
  */
 
 import { createHash } from 'node:crypto';

@@ -169,11 +169,12 @@ class CgroupV1 implements GuestCgroup {
     for (const folder of this.folders)
       for (const directory of [dirname(folder), folder]) makeFolder(directory, warnings);
     const cpu = this.folderOf('cpu');
-    // Give all guests combined the weight of one host process per CPU. The default would be that of a single
-    // process.
+    // Give the guests' parent cgroup as much weight as one host process per CPU. By default, all guests
+    // together would get only the weight of a single process.
     if (cpu) tryWrite(join(cpu, '..', 'cpu.shares'), String(1024 * availableParallelism()));
     const cpuset = this.mounts.cpuset;
-    // A new cpuset is empty at every level and accepts no processes until both files are set.
+    // In a new cpuset, cpuset.cpus and cpuset.mems are empty at every level. The cpuset accepts no processes
+    // until both are set.
     if (cpuset) for (const file of ['cpuset.cpus', 'cpuset.mems']) inherit(cpuset, this.name, file, warnings);
     return warnings;
   }
@@ -277,8 +278,8 @@ function missingControllerWarning(option: string, controller: string): AnyText {
 }
 
 /**
- * Writes a setting. A failure adds a warning only if the setting was explicitly requested, in which case
- * `option` is its name.
+ * Writes a cgroup setting. `option` is the name of the option if the setting was explicitly requested. Only
+ * in that case does a failure add a warning.
  */
 function set(path: string, value: string, option: string | undefined, warnings: AnyText[]): void {
   const problem = tryWrite(path, value);
@@ -318,8 +319,8 @@ function makeFolder(folder: string, warnings: AnyText[]): void {
 }
 
 /**
- * Walks from `mount` down the path `name` and copies the parent's value of `file` into each level where it is
- * empty.
+ * Walks from `mount` down the path `name`. At each level where `file` is empty, copies the value from the
+ * parent cgroup.
  */
 function inherit(mount: string, name: string, file: string, warnings: AnyText[]): void {
   let folder = mount;

@@ -30,7 +30,7 @@ export interface RunOptions {
   readonly signal?: AbortSignal;
   /**
    * On abort, reject only after the program and all its descendants have exited, so that the caller can
-   * unmount their files. Requires a program whose descendants die with it.
+   * unmount the file systems they used. The descendants must die when the program is killed.
    */
   readonly waitForExitOnAbort?: boolean;
   /** Called for each line of stdout and stderr as it arrives. */
@@ -38,8 +38,8 @@ export interface RunOptions {
   /** Exit codes that count as success. Defaults to 0 only. */
   readonly okCodes?: readonly number[];
   /**
-   * Run the program in its own process group, so that it can finish when this process's group is killed, as
-   * happens to a dead worker.
+   * Run the program in its own process group, so that it can finish even if the caller's process group is
+   * killed. That happens when a worker dies.
    */
   readonly ownProcessGroup?: boolean;
   readonly uid?: number;
@@ -88,8 +88,8 @@ export function run(program: string, args: readonly string[], options: RunOption
   return new Promise((resolve, reject) => {
     if (options.waitForExitOnAbort) options.signal?.throwIfAborted();
     let child: ChildProcess | undefined;
-    // Register before Node.js adds its own abort listener, because the program's children cannot be listed
-    // once it has been killed.
+    // Register this listener before Node.js adds its own abort listener, which kills the program. After the
+    // kill, the program's children can no longer be listed.
     const onAbort = () => killChildren(child?.pid);
     if (options.waitForExitOnAbort) options.signal?.addEventListener('abort', onAbort);
     const spawnOptions: SpawnOptions = {
@@ -165,9 +165,9 @@ export function run(program: string, args: readonly string[], options: RunOption
 }
 
 /**
- * Stops a process, so that it cannot fork again, and kills its children. A child requests its parent-death
- * signal only shortly after the fork, so killing bubblewrap in that window would leave an orphan that waits
- * forever.
+ * Suspends a process with SIGSTOP, so that it cannot fork again, and kills its children. A child sets up its
+ * parent-death signal shortly after the fork. Killing only bubblewrap before that point would leave an orphan
+ * that waits forever.
  */
 function killChildren(pid: number | undefined): void {
   if (pid === undefined) return;
@@ -186,9 +186,9 @@ const stopTimeoutMs = 200;
 const sleepBuffer = new Int32Array(new SharedArrayBuffer(4));
 
 /**
- * Waits until a process is stopped. SIGSTOP does not interrupt a fork in progress, which takes milliseconds
- * with new namespaces, so listing the children right away could miss one. This is synchronous because Node.js
- * kills the program as soon as the caller returns.
+ * Waits until SIGSTOP has taken effect. The signal does not interrupt a fork in progress, and a fork with new
+ * namespaces takes milliseconds. Listing the children right away could therefore miss a child. The wait is
+ * synchronous, because Node.js kills the program as soon as the caller returns.
  */
 function waitForStopped(pid: number): void {
   const end = performance.now() + stopTimeoutMs;

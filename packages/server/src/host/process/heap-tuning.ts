@@ -1,8 +1,8 @@
 /** Reduces the memory footprint of idle Node.js processes. */
 
 /**
- * After Node.js loads a script of several megabytes, glibc stops returning freed memory to the system, which
- * costs about 5 MB per process. Setting this environment variable prevents that.
+ * After Node.js loads a script of several megabytes, glibc stops returning freed memory to the system. That
+ * wastes about 5 MB per process. Setting this environment variable makes glibc keep returning the memory.
  */
 const name = 'MALLOC_TRIM_THRESHOLD_';
 

@@ -7,7 +7,7 @@ const priorityOf = async (id: string | number) =>
   (await run('ionice', ['-p', String(id)])).stdout.trim().replace(/:.*/, '');
 const childPriority = async () => (await run('ionice', [])).stdout.trim().replace(/:.*/, '');
 
-test('lowers the I/O priority of pool threads, and of child processes only on request', async () => {
+test('lowers the I/O priority of the thread pool, and also of child processes if requested', async () => {
   await readFile('/proc/self/stat');
   // A thread from another test may exit during the check. The pool threads are stable.
   const otherThreadPriorities = async () => {

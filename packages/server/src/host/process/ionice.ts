@@ -16,8 +16,9 @@ export const ioniceCommand = (ionice: number, command: readonly string[]): [stri
 ];
 
 /**
- * Runs `work` with the given I/O priority for this process. If `children` is true, child processes started in
- * the meantime inherit the priority. Do not start guests in that case, because they would keep it.
+ * Runs `work` with the given I/O priority for this process. If `children` is true, child processes that start
+ * during `work` inherit the priority. Do not start guests with `children` set, because the guests would keep
+ * that priority.
  */
 export async function withDiskPriority<T>(
   ionice: number,

@@ -1,6 +1,6 @@
 /**
- * Reads a program's output lines in batches by polling a FIFO. For a program that writes each line
- * separately, waking up for every line would cost more than the program's own work per line.
+ * Reads a program's output lines in batches by polling a FIFO. Some programs write each line separately.
+ * Waking up for every line would then cost more than the program spends on producing the line.
  */
 import { closeSync, constants, openSync, readSync, rmSync } from 'node:fs';
 import { StringDecoder } from 'node:string_decoder';

@@ -24,7 +24,7 @@ afterEach(() => {
   rmSync(folder, { recursive: true });
 });
 
-test('grants the PID file to one process and returns the holder to another', () => {
+test('lets one process claim the PID file and tells a second process who holds it', () => {
   expect(claimPidFile(path)).toBeUndefined();
   expect(claimPidFile(path)).toBeUndefined();
   expect(claimPidFile(path, otherPid)?.pid).toBe(process.pid);
@@ -33,7 +33,7 @@ test('grants the PID file to one process and returns the holder to another', () 
   expect(readdirSync(folder)).toEqual(['x.pid']);
 });
 
-test('replaces a PID file with a dead process, a reused PID or invalid content', async () => {
+test('replaces a PID file that names a dead process or a reused PID, or that has invalid content', async () => {
   claimPidFile(path, otherPid);
   other.kill('SIGKILL');
   await once(other, 'exit');

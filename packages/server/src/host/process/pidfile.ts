@@ -83,8 +83,9 @@ function writeTemporary(path: string, pid: number): string {
 }
 
 /**
- * Removes a stale PID file. Another caller may have replaced it since it was read, so the file is renamed and
- * then checked again. If its process is alive, the file is restored and that process is returned.
+ * Removes a stale PID file. Another caller may have replaced the file since it was read, so the file is first
+ * renamed and then checked again. If the renamed file identifies a live process, the file is restored and
+ * that process is returned.
  */
 function evictStale(path: string): ProcessId | undefined {
   const aside = `${path}.${process.pid}.old`;

@@ -13,7 +13,8 @@ export async function withStreamPipe<T>(
   work: (file: number) => Promise<T>,
 ): Promise<T> {
   await run('mkfifo', ['-m', '600', path]);
-  // Opening read-write does not block, and keeps the next two opens from blocking.
+  // Open the FIFO read-write first. That does not block, and it keeps the read-only and write-only opens
+  // below from blocking.
   const both = openSync(path, constants.O_RDWR);
   const from = openSync(path, constants.O_RDONLY);
   const to = await open(path, 'w');

@@ -61,7 +61,7 @@ export async function withUserNamespace<T>(
 
 /**
  * Creates a user namespace and returns its file descriptor. A `cat` process keeps the namespace alive until
- * the descriptor is open. When `cat` echoes its input, `unshare` is known to have created the namespace.
+ * the descriptor is open. The echo from `cat` signals that `unshare` has finished creating the namespace.
  */
 async function openUserNamespace(ids: readonly IdRange[]): Promise<number> {
   const holder = spawn('/usr/bin/unshare', ['--user', '/usr/bin/cat'], { stdio: ['pipe', 'pipe', 'pipe'] });

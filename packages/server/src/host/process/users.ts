@@ -1,7 +1,7 @@
 /**
- * Manages the system users. Guests and the gateway each run as a dedicated user, so that an attacker who
- * escapes either is unprivileged. These users are deliberately local, so lookups read /etc/passwd and
- * /etc/group instead of a directory service.
+ * Manages the system users. Guests and the gateway each run as a dedicated user, so an attacker who breaks
+ * out of a guest or the gateway has no privileges. These users are deliberately local, so lookups read
+ * /etc/passwd and /etc/group instead of a directory service.
  */
 import { readFileSync } from 'node:fs';
 import type { Owner } from '../files.ts';

@@ -33,8 +33,8 @@ export interface ContainerMigrationPlan {
   readonly running: boolean;
   readonly volumes: readonly MovingTree[];
   /**
-   * Volumes that the target node already has. Their names there are the same, except that they omit the base
-   * volume of a linked clone.
+   * Volumes of which the target node already has a replica. A replica has the same name as its volume, but
+   * without the base prefix of a linked clone.
    */
   readonly replicas: readonly string[];
 }

@@ -71,7 +71,7 @@ export async function receiveContainer(migration: IncomingMigration, offer: Cont
     // Remove the replicas of volumes that were migrated to a different storage.
     await removeIfUnreferenced(services, vmid, copied).catch((error: unknown) => task.warn(textOf(error)));
   } catch (error) {
-    // The source node owns the container again, so the local volumes become its replica again.
+    // The source node owns the container again, so turn the local volumes back into a replica.
     if (replication !== undefined && replica) await writeReplica(services.paths, replication, replica);
     throw error;
   }
@@ -154,8 +154,8 @@ async function receiveTrees(
 }
 
 /**
- * Starts the container after the takeover. It stays locked until it is running, so that it can be handed back
- * to the source node if the start fails.
+ * Starts the container after the takeover. The config stays locked until the container is running, so that a
+ * container that fails to start can be handed back to the source node.
  */
 async function startOnTarget(
   services: GuestServices,

@@ -103,8 +103,8 @@ async function sendWhileRunning(sending: SendContext): Promise<void> {
       // The container has exited on its own.
       if (!monitor) return;
       const place = { namespace: monitor.pid, folder: stagePath(volume.key) };
-      // Flush first. Changes made in memory get their mtime at writeback, and only after that does a further
-      // change update the mtime again.
+      // Flush before syncing. A change made in memory gets its mtime at writeback. Until that writeback,
+      // further changes do not update the mtime.
       await flushTree(place);
       await send(sending, volume, { ...place, key: volume.key, isInUse: true });
     }

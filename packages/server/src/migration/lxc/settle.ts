@@ -68,7 +68,7 @@ async function unlockAndRestart(services: GuestServices, vmid: number, wasRunnin
   );
   if (!wasRunning || isRunning(services.paths, vmid)) return;
   const { log, warn } = logOf(services, vmid);
-  // No undo is registered, because the next start cleans up after a failed one.
+  // No undo is registered, because the next start cleans up after a failed start.
   await startContainer(
     services,
     vmid,

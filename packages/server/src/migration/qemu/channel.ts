@@ -12,7 +12,10 @@ import type { QmpClient } from '../../guests/qemu/qmp/client.ts';
 import type { DataPaths } from '../../host/paths.ts';
 import { cpuInfo } from '../../host/process/procfs.ts';
 
-/** QEMU object IDs of the TLS credentials for memory and, on the source, for disks. */
+/**
+ * QEMU object IDs of the TLS credentials. The first is for the memory stream. The second is for disks and is
+ * used only on the source node.
+ */
 export const credentials = 'migration-tls';
 const diskCredentials = 'migration-disk-tls';
 const keyUser = 'migration';
@@ -56,7 +59,10 @@ export const newKey = (): string => randomBytes(32).toString('hex');
 
 const keyFolder = (paths: DataPaths, vmid: number): string => join(paths.qemuRun, `${vmid}.tls`);
 
-/** Writes the key files that QEMU's programs read. Both sides reference this directory in their options. */
+/**
+ * Writes the TLS-PSK key files to the directory from which QEMU and its tools read them. The source and the
+ * target both pass that directory in their options.
+ */
 export function writeKey(paths: DataPaths, vmid: number, key: string): void {
   const folder = keyFolder(paths, vmid);
   const { uid, gid } = guestAccount();
@@ -83,7 +89,7 @@ const credentialsOf = (paths: DataPaths, vmid: number, use: KeyUse) => ({
 export const credentialsOption = (paths: DataPaths, vmid: number, use: KeyUse): string =>
   JSON.stringify(credentialsOf(paths, vmid, use));
 
-/** Loads the migration key that `writeKey` has written into a running QEMU. */
+/** Tells a running QEMU to load the migration key that `writeKey` has written. */
 export async function addCredentials(
   qmp: QmpClient,
   paths: DataPaths,

@@ -23,8 +23,9 @@ export interface CpuRequirements {
 const flagsCache = new Map<string, Promise<readonly string[]>>();
 
 /**
- * Returns the required CPU flags, or undefined if any node will do. This is the case if no CPU type is set,
- * or if a stopped VM uses the host CPU type, which is resolved again at each start.
+ * Returns the required CPU flags, or undefined if the VM can run on any node. There are no requirements if no
+ * CPU type is set. There are also none for a stopped VM with the host CPU type, because that type is resolved
+ * again at each start.
  */
 export async function cpuRequirements(
   services: GuestServices,
@@ -44,8 +45,9 @@ export async function cpuRequirements(
 }
 
 /**
- * Returns the accelerator and CPU model from QEMU's arguments if they constrain the target node. Without KVM,
- * a named model does not, because QEMU omits the same unsupported features on every node.
+ * Returns the accelerator and CPU model from QEMU's arguments if they restrict the choice of target node. A
+ * named CPU model is no restriction without KVM, because QEMU then omits the same unsupported features on
+ * every node.
  */
 export function neededCpu(
   args: readonly string[],

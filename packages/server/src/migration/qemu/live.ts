@@ -120,9 +120,9 @@ const diskTarget = (
 });
 
 /**
- * Kills the local QEMU as soon as the config shows that the target owns the guest, in parallel with the
- * target resuming it. `ended` resolves when the target's task finishes, which may happen before the config
- * update arrives.
+ * Kills the local QEMU as soon as the config shows that the target owns the guest. The target resumes the
+ * guest at the same time. `ended` resolves when the target's task finishes, which may happen before the
+ * config update arrives.
  */
 export async function killSourceAfterHandover(
   { services, vmid, target, task }: SourceState,

@@ -35,6 +35,6 @@ it('lists the host devices of a VM and which of them exist on another node', () 
   ]);
 });
 
-it('lists the devices that block live migration, except those with a live-migration-capable mapping', () => {
+it('lists the devices that block live migration, skipping mapped devices that support it', () => {
   expect(liveMigrationBlockers(store, properties)).toEqual(['hostpci0', 'hostpci1', 'virtiofs0']);
 });

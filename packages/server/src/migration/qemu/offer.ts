@@ -20,15 +20,15 @@ export interface MovingVolume {
   /** True if QEMU sends the volume's contents with the memory, as for the TPM state of a running guest. */
   readonly comesWithMemory?: boolean;
   /**
-   * True if the target node has a replica. It has the same name, except that it omits the base volume of a
-   * linked clone.
+   * True if the target node has a replica of the volume. The replica has the same name, but without the base
+   * prefix of a linked clone.
    */
   readonly isReplica?: boolean;
   /** True for snapshot volumes and unused disks, which the running guest does not have open. */
   readonly isIdle?: boolean;
   /**
-   * Set for a volume that nothing writes to. The target node fetches it with its snapshots in this format and
-   * keeps its name.
+   * Stream format, set only for a volume that is not being written to. The target node fetches the volume and
+   * its snapshots in this format, and keeps the volume's name.
    */
   readonly stream?: StreamFormat;
 }

@@ -214,9 +214,9 @@ async function forward(
 }
 
 /**
- * Hands the fully transferred VM, which is paused on both sides, over to the target. Once the command is
- * sent, only the response shows whether the VM is running there. Without a response the VM stays paused here,
- * because two running copies would be worse than none.
+ * Hands the VM over to the target. At this point the VM is fully transferred and paused on both sides. Once
+ * the command is sent, only the response shows whether the VM is running on the target. Without a response,
+ * the VM stays paused on this node, because two running copies would be worse than none.
  */
 async function handOverToTarget(
   { services, options, tunnel, task }: RemoteSendContext,

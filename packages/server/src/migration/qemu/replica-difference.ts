@@ -29,8 +29,8 @@ interface BlockNodeInfo {
 }
 
 /**
- * Returns the dirty bitmap name for a replication job, or its prefix if the ID is omitted. See
- * guests/qemu/point-in-time/dirty-bitmaps.ts.
+ * Returns the dirty bitmap name for a replication job. If `moment` is omitted, returns the prefix that the
+ * job's bitmap names share. See guests/qemu/point-in-time/dirty-bitmaps.ts.
  */
 export const replicationBitmap = (job: string, moment = ''): string => `ryokan:replication-${job}:${moment}`;
 

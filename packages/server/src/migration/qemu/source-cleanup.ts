@@ -38,15 +38,16 @@ export async function killSourceQemu(services: GuestServices, vmid: number, log:
 
 /**
  * Recovers from an interrupted migration on the source node. The config determines which node owns the guest.
- * Removing the lock in a transaction prevents the target from taking over. If it already has, the local QEMU
- * is killed. Idempotent.
+ * Removing the lock in a transaction prevents the target from taking over. If the target has already taken
+ * over, the local QEMU is killed. Idempotent.
  */
 export async function recoverMigrationSource(services: GuestServices, args: UndoArgs): Promise<void> {
   const vmid = Number(args.vmid);
   const { store, settings, log } = services;
   const isOurs = () => guestOwner(store, vmid)?.node === settings.node;
   const running = vmProcess(services.paths, vmid) !== undefined;
-  // Until all memory has been sent, the guest cannot be running elsewhere, so it is safe to resume it first.
+  // Until all memory has been sent, the guest cannot be running elsewhere. In that case it is safe to resume
+  // the guest before removing the lock.
   const early = running && isOurs() && (await withQmp(services, vmid, isUnfinished));
   if (early) await withQmp(services, vmid, (qmp) => resume(qmp, args.paused !== 1));
   if (isOurs()) {

@@ -201,8 +201,8 @@ class IncomingTunnel {
   }
 
   /**
-   * Allocates an empty volume as the mirror target for a disk in use. `drive` holds the disk's options in the
-   * parsed form that Proxmox VE uses internally.
+   * Allocates an empty volume as the mirror target for a disk that the running VM uses. `drive` holds the
+   * disk's options in the parsed form that Proxmox VE uses internally.
    */
   private async allocateDisk(storage: string, format: VolumeFormat, drive: unknown): Promise<TunnelValues> {
     const { services, driver, vmid, task } = this;

@@ -109,7 +109,7 @@ export async function migrateToCluster(
 }
 
 function prepareStopped(vmid: number, task: TaskContext): RemoteTransfer {
-  // With these arguments the undo only removes the config lock, so it also serves VMs.
+  // With these arguments, the container undo only removes the config lock, so it also works for VMs.
   task.undo(settleContainerUndo, { vmid, running: 0, volids: '' });
   return { placeVolumes: sendVolumes, restoreRunState: async () => {} };
 }

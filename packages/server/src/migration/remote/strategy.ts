@@ -1,6 +1,6 @@
 /**
- * The part of a migration between clusters that depends on the guest type. It concerns only running guests,
- * because stopped guests are all sent alike.
+ * The part of a migration between clusters that depends on the guest type. It covers only running guests,
+ * because stopped VMs and containers are sent in the same way.
  */
 import type { ConfigProperties, GuestConfigFile } from '../../guests/core/config/config-file.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';

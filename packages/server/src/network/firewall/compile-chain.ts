@@ -37,8 +37,8 @@ export function optionsOf(document: FirewallDocument): Record<string, string> {
 }
 
 /**
- * Parses a boolean option. Numbers above 1 count as true, because clients that enable the firewall in two
- * steps store a timestamp.
+ * Parses a boolean option. Numbers above 1 count as true, because some clients enable the firewall in two
+ * steps and store a timestamp in the option.
  */
 export const isOn = (value: string | undefined, fallback: boolean): boolean =>
   value === undefined ? fallback : /^(0*[1-9]\d*|on|yes|true)$/i.test(value);

@@ -162,8 +162,8 @@ function outbound(input: ChainInput, node: FirewallNode): string[] {
     'meta l4proto 2 accept',
     ...natServers(node, 'out'),
     ...rules(input, node, chain),
-    // Regardless of the policy, the node may connect to the management ports in its local networks, which
-    // includes its peers.
+    // Regardless of the policy, the node may connect to the management ports of hosts in its local networks.
+    // Those hosts include its cluster peers.
     ...([4, 6] as const).flatMap((family) => {
       const match = addressMatch('daddr', localRanges(input.cluster, node, family));
       return match === undefined
@@ -218,9 +218,9 @@ const establishedConnections = (options: Record<string, string>): string =>
   `ct state vmap { established : accept, related : accept${isOn(options.nf_conntrack_allow_invalid, false) ? '' : ', invalid : drop'} }`;
 
 /**
- * Accepts TCP connections that were established before connection tracking was active. Conntrack sees their
- * next packet as new, so inbound packets on a connection that the node opened would be dropped until the node
- * sends something. A node that only watches etcd would then miss all changes.
+ * Accepts TCP connections that were established before connection tracking was active. Conntrack treats the
+ * next packet of such a connection as new. If this node opened the connection, inbound packets would be
+ * dropped until the node sends something. A node that only watches etcd would then miss all changes.
  */
 const preexistingConnections = 'ct state new tcp flags & (fin | syn | rst | ack) == ack accept';
 

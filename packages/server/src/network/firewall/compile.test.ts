@@ -57,7 +57,7 @@ test.each([
 const compiled = (change: Partial<FirewallInput>) =>
   compileFirewall({ ...base(), node: undefined, ...change });
 
-test('generates no rules unless the datacenter, guest and network device are all enabled', () => {
+test('generates no rules unless the firewall is enabled for the datacenter, guest and network device', () => {
   const removal = deleteTablesScript('ryokan_fw');
   const off = parseDocument('[OPTIONS]\nenable: 0\n');
   const rules = (change: Partial<FirewallInput>) => compiled(change).text;

@@ -1,7 +1,7 @@
 /**
- * Configures conntrack helpers (option nf_conntrack_helpers). A helper inspects a connection for secondary
- * connections that it negotiates, such as FTP data connections, and marks them as related so that they are
- * accepted. All functions except `usableHelpers` are pure.
+ * Configures conntrack helpers (option nf_conntrack_helpers). Some protocols negotiate secondary connections,
+ * such as FTP data connections. A helper detects these connections and marks them as related, so that the
+ * firewall accepts them. All functions except `usableHelpers` are pure.
  */
 import { nftAccepts } from './kernel-features.ts';
 

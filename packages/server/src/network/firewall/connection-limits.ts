@@ -17,8 +17,9 @@ const keys = [
 ] as const;
 
 /**
- * Applies the limits and saves the original values under the `run` directory. Resolves with a message for
- * each limit that could not be set instead of rejecting, because the rules work without them.
+ * Applies the limits and saves the original values under the `run` directory. Resolves with one message for
+ * each limit that could not be set. Such a failure does not reject, because the firewall rules work without
+ * the limits.
  */
 export async function setConnectionLimits(
   run: string,

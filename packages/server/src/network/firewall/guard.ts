@@ -2,9 +2,9 @@
  * Applies the firewall rules of this node and its running guests.
  *
  * The rules come from the config store. The network devices to protect are listed in
- * DATA/run/firewall/guests/<vmid>.json, where each is added before its tap is created and removed after the
- * tap is gone. Everything is loaded in one nftables transaction under a node-wide lock, so both the daemon
- * and workers can apply rules. Loaded rules stay in effect while the daemon is down.
+ * DATA/run/firewall/guests/<vmid>.json. A device is added to that file before its tap is created, and removed
+ * after the tap is gone. All rules are loaded in one nftables transaction under a node-wide lock, so both the
+ * daemon and workers can apply rules. Loaded rules stay in effect while the daemon is down.
  */
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
@@ -47,7 +47,7 @@ export interface FirewallState {
   readonly problems: readonly CompileProblem[];
   /** Error from nft or the kernel if the rules could not be loaded. */
   readonly failure?: AnyText | undefined;
-  /** Reason why packet logging is not working although rules request it. */
+  /** Reason why packet logging is not working, if any rule has logging enabled. */
   readonly log?: AnyText | undefined;
   /** Kernel capabilities. Undefined while there are no rules to load. */
   readonly features?: BridgeFeatures | undefined;
@@ -230,8 +230,8 @@ async function saveState(paths: Paths, state: FirewallState): Promise<FirewallSt
 }
 
 /**
- * Returns the kernel's capabilities. Probes them if `probe` is set or none are cached, so that periodic
- * checks reuse the last result.
+ * Returns the kernel's capabilities. The kernel is probed only if `probe` is set or no result is cached, so
+ * periodic checks reuse the last result.
  */
 async function kernelFeatures({ paths }: FirewallHost, probe: boolean): Promise<BridgeFeatures> {
   const before = firewallState(paths).features;

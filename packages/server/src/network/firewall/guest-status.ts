@@ -22,8 +22,8 @@ export function guestFirewallStatus(
     ...state.problems
       .filter((problem) => problem.vmid === vmid || problem.vmid === 0)
       .map(({ text }) => text),
-    // Also check the config directly, because rules are not compiled for a guest that is stopped or has its
-    // firewall disabled.
+    // Also check the config directly. The compiler reports no problems for a guest that is stopped or has its
+    // firewall disabled, because it skips that guest's rules.
     ...documentProblems(own).map(
       ({ line, text }) => msg('firewall.problemInLine')`${guestFirewall(vmid)} line ${line}: ${text}`,
     ),

@@ -1,6 +1,6 @@
 /**
  * Checks whether the node's rules would lock out the administrator who is changing them. The check runs
- * before the change is stored, because a lockout from a remote machine cannot be undone from there.
+ * before the change is stored, because a remote administrator who is locked out cannot undo the change.
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { contains, type IpAddress, type IpRange, isLoopback, parsePeerIp } from '@ryokan/api/ip-address.ts';
@@ -42,8 +42,8 @@ export function assertNoLockout(cluster: FirewallDocument, node: FirewallNode, r
 }
 
 /**
- * Returns true if the rules allow neighbor discovery. Without it, new connections keep working for a few
- * seconds while the neighbor cache is valid, which would hide the lockout.
+ * Returns true if the rules allow neighbor discovery. If they block it, new connections still work for a few
+ * seconds until the neighbor cache expires. That delay would hide the lockout.
  */
 function allowsNeighborDiscovery(cluster: FirewallDocument, node: FirewallNode): boolean {
   if (isOn(optionsOf(node.document).ndp, true) || optionsOf(cluster).policy_in === 'ACCEPT') return true;
@@ -93,8 +93,8 @@ function verdictOf(
     return undefined;
   }
   if (rule.type !== 'in' || !matches(cluster, rule, port, source)) return undefined;
-  // The connection's interface, destination address and source port are unknown here. Be conservative and
-  // assume that such conditions match only in blocking rules.
+  // The connection's interface, destination address and source port are unknown here. To be safe, assume that
+  // a condition on these fields matches in a blocking rule and does not match in an ACCEPT rule.
   const unsure = rule.iface !== undefined || rule.dest !== undefined || rule.sport !== undefined;
   if (rule.action === 'ACCEPT') return unsure ? undefined : true;
   return false;

@@ -1,8 +1,8 @@
 /**
- * Applies changes to node firewall rules as a trial, which is reverted unless the caller confirms it over a
- * connection opened after the new rules were loaded.
+ * Applies changes to node firewall rules as a trial. The trial is reverted unless the caller confirms it. The
+ * confirmation must use a connection that was opened after the new rules were loaded.
  *
- * The documents are saved before the first change. A revert keeps changes made by other nodes in the
+ * The documents are saved before the first change. A revert keeps changes that other nodes made in the
  * meantime. The daemon performs the revert (watch.ts), at its next start if necessary. If the daemon is
  * killed, a separate process reloads the previous ruleset so that the node stays reachable.
  */
@@ -25,7 +25,10 @@ import { type DocumentChange, revertDocumentChange } from './revert.ts';
 
 /** Time to confirm a trial, counted from its latest change. */
 export const firewallTrialSeconds = 30;
-/** Seconds after the deadline within which the daemon must revert. After that it is presumed dead. */
+/**
+ * Seconds after the deadline within which the daemon must revert the trial. After that, the daemon is
+ * presumed dead.
+ */
 const graceSeconds = 5;
 
 interface TrialState {
@@ -35,8 +38,8 @@ interface TrialState {
   /** Content of the documents before the trial. */
   readonly documents: Documents;
   /**
-   * Changes made during the trial, oldest first. Absent while a change is in progress, so if the daemon is
-   * killed at that point, the documents are restored in full.
+   * Changes made during the trial, oldest first. The field is absent while a change is in progress. If the
+   * daemon is killed at that point, the revert restores the saved documents in full.
    */
   readonly changes?: readonly DocumentChange[];
 }
@@ -98,8 +101,9 @@ async function tryChange(host: FirewallHost, change: () => Promise<void>): Promi
 }
 
 /**
- * Waits for a running trial to end. Call this before a change that is not part of the trial, because a revert
- * could undo it. A local caller does not need a trial and ends it immediately.
+ * Waits for a running trial to end. Call this before making a change outside the trial, because reverting the
+ * trial could undo that change. For a local caller, who needs no trial, the running trial is ended
+ * immediately.
  */
 export async function waitForFirewallTrialEnd(host: TrialHost, isLocal: boolean): Promise<void> {
   if (isLocal) return end(host);

@@ -41,8 +41,8 @@ export class FirewallWatch {
     for (const prefix of ['firewall/', nodeFirewall(settings.node), membersPath, datacenterOptionsPath]) {
       this.#stops.push(store.watch(prefix, () => this.#schedule()));
     }
-    // Revert an expired trial first, so that rules that caused a lockout before the restart are not loaded
-    // again.
+    // Revert an expired trial first. Its rules may have caused a lockout before the restart and must not be
+    // loaded again.
     if (firewallTrialRemainingMs(this.#host) === 0) await this.#apply(() => revertFirewallTrial(this.#host));
     await this.#apply(() => applyFirewall(this.#host));
     const periodicCheck = async () => {

@@ -55,8 +55,8 @@ export interface InterfaceDefinition extends Partial<Record<OptionField, string>
 }
 
 /**
- * `up` command that emulates the IPv6 method `auto`, which ifupdown2 lacks. Without it, the kernel ignores
- * router advertisements on nodes that forward packets.
+ * `up` command that emulates the IPv6 method `auto`, which ifupdown2 lacks. Without this command, the kernel
+ * ignores router advertisements on nodes that forward packets.
  */
 export const acceptRaCommand = 'sysctl -qw net/ipv6/conf/$IFACE/accept_ra=2';
 

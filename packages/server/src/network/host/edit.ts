@@ -76,8 +76,8 @@ function assertVlanComplete(file: InterfacesFile, iface: string, fields: Interfa
 }
 
 /**
- * Updates an interface, first creating the definition of a physical interface if the file lacks it. `removed`
- * lists the fields to reset to their defaults.
+ * Updates an interface. If it is a physical interface that the file does not define yet, the definition is
+ * created first. `removed` lists the fields to reset to their defaults.
  */
 export function changeInterface(
   file: InterfacesFile,
@@ -122,7 +122,10 @@ export function removeInterface(file: InterfacesFile, iface: string): void {
     );
 }
 
-/** Adds a condone regex to every bridge, so that ifupdown2 keeps the ports of running guests on reload. */
+/**
+ * Adds the guest port pattern to every bridge as ifupdown2's "condone" regex. ifupdown2 then keeps the ports
+ * of running guests on reload.
+ */
 export function keepGuestPorts(file: InterfacesFile): void {
   for (const { iface, type } of definitionsIn(file)) {
     const key = type === 'OVSBridge' ? 'ovs_ports_condone_regex' : 'bridge-ports-condone-regex';
@@ -137,7 +140,10 @@ type Values = { [K in keyof InterfaceFields]: InterfaceFields[K] | null };
 const definedFields = (fields: InterfaceFields): Values =>
   Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined));
 
-/** Maps each field to delete to null. `address` is treated as `cidr`, which also covers the netmask. */
+/**
+ * Returns an object in which each field listed in `removed` is null. `address` is treated as `cidr`, which
+ * also covers the netmask.
+ */
 function cleared(removed: string | undefined): Values {
   const names = splitList(removed ?? '').map((name) =>
     name.replace(/^address(6?)$/, 'cidr$1').replace(/^netmask6?$/, ''),
@@ -171,8 +177,8 @@ function defaultOptions(type: InterfaceType): (readonly [string, string])[] {
 }
 
 /**
- * Adds or removes the accept_ra command in the interface's first stanza. With a separate inet6 stanza,
- * ifupdown2 would also wait for DHCPv6 whenever IPv4 uses DHCP.
+ * Adds or removes the accept_ra command in the interface's first stanza. A separate inet6 stanza is avoided,
+ * because ifupdown2 would then also wait for DHCPv6 whenever IPv4 uses DHCP.
  */
 function setAcceptRouters(file: InterfacesFile, iface: string, on: boolean): void {
   for (const [at, stanza] of file.ifaces(iface).entries()) {

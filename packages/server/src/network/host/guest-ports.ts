@@ -79,9 +79,9 @@ export function vlanSettings(vlans: PortVlans['vlans']): Pick<TapSettings, 'tag'
 }
 
 /**
- * Reconnects devices whose state differs from `before`, and attaches the VLAN bridges to the current ports.
- * Returns a message for each device that was restored or failed. A failure does not reject, so the remaining
- * devices are still restored.
+ * Reconnects the guest devices whose state differs from `before`, and attaches the VLAN bridges to the
+ * current ports. Returns a message for each device that was restored or could not be restored. A failure for
+ * one device does not stop the others from being restored.
  */
 export async function restoreGuestPorts(before: readonly GuestPort[]): Promise<AnyText[]> {
   const lines: AnyText[] = await refreshVlanBridges().catch((error: unknown) => [textOf(error)]);

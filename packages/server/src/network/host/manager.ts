@@ -1,4 +1,7 @@
-/** Detects which program manages the host's network. Ryokan changes the network only if it is ifupdown2. */
+/**
+ * Detects which program manages the host's network. Ryokan changes the network only if that program is
+ * ifupdown2.
+ */
 
 import { accessSync, constants, existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';

@@ -1,7 +1,7 @@
 /**
- * Interface options that ifupdown2 knows (from `ifquery --syntax-help`), plus those of Open vSwitch,
- * interfaces(5) and resolvconf. ifupdown2 ignores all others, so a mistyped `address` would leave the node
- * without an address.
+ * Interface options that ifupdown2 knows (from `ifquery --syntax-help`), plus the options of Open vSwitch,
+ * interfaces(5) and resolvconf. ifupdown2 ignores unknown options, so a typo in the key `address` would leave
+ * the node without an address.
  */
 import { nearest } from '@ryokan/api/nearest.ts';
 
@@ -36,8 +36,8 @@ xfrm-physdev
 const stanzaKeywords = ['iface', 'auto'];
 
 /**
- * Suggests the option that `key` is probably a typo of. Returns undefined for known options and for those
- * without a close match, such as options for custom scripts.
+ * Returns the known option that `key` probably misspells. Returns undefined if `key` is a known option or has
+ * no close match, as with options for custom scripts.
  */
 export function suggestInterfaceOption(key: string): string | undefined {
   const name = key.replaceAll('_', '-');

@@ -53,8 +53,8 @@ export async function problemsOf(
   const found = networkProblems(definitions, {
     file,
     unknownLines,
-    // Exclude virtual interfaces that the active config defines, because they exist only as long as they stay
-    // defined.
+    // Exclude the virtual interfaces that the active config defines. They disappear when their definition is
+    // removed.
     present: links
       .filter(({ name }) => isPhysical(name) || !before.some(({ iface }) => iface === name))
       .map(({ name }) => name),
@@ -69,7 +69,8 @@ export async function problemsOf(
     manyVlanAware: ifupdown2Setting('multiple_vlan_aware_bridge_support') === '1',
   });
   const all = syntaxError ? [...found, { severity: 'error' as const, text: syntaxError }] : found;
-  // Without a draft, drop the other warnings, because they describe the effects of a change.
+  // Without a draft, report only errors and unknown options. All other warnings describe the effects of a
+  // change.
   return draft === undefined
     ? all.filter((problem) => isError(problem) || problem.text.id === 'network.unknownOption')
     : all;

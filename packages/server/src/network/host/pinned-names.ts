@@ -1,6 +1,6 @@
 /**
  * Pins the names of physical interfaces to their MAC addresses. Otherwise a new card or kernel could rename
- * an interface such as eno1, and the config would refer to one that no longer exists.
+ * an interface such as eno1, and the config would refer to a name that no longer exists.
  */
 import { existsSync } from 'node:fs';
 import { readTextIfPresent } from '../../host/files.ts';
@@ -8,8 +8,8 @@ import { run } from '../../host/process/exec.ts';
 import { systemFile, writeSystemFile } from '../../host/system-files.ts';
 
 /**
- * An entry in the output of `ip -json link`. `permaddr` is present only if the current address differs from
- * it, as on bond ports.
+ * An entry in the output of `ip -json link`. `permaddr` is the permanent MAC address. It is present only if
+ * the current address is different, as on bond ports.
  */
 export interface Link {
   readonly ifname: string;
@@ -69,7 +69,8 @@ export async function pinNames(): Promise<string[]> {
     await writeSystemFile(fileOf(name), text);
     written.push(name);
   }
-  // Interfaces whose drivers load from the initramfs are named by its copy of the link files.
+  // Update the initramfs. If an interface's driver loads from the initramfs, the link files in the initramfs
+  // determine the interface's name.
   if (written.length > 0 && existsSync('/usr/sbin/update-initramfs'))
     await run('update-initramfs', ['-u'], { timeout: 600_000 });
   return written;

@@ -11,7 +11,8 @@ import { probePort } from './port-probe.ts';
 import { joinApiVersion } from './preflight.ts';
 
 /**
- * Documents that a joining node checks its own config against for conflicts. None of them contains secrets.
+ * Cluster documents that a joining node compares with its own config to find conflicts. None of these
+ * documents contains secrets.
  */
 const previewDocumentPrefixes = ['cluster.json', 'jobs.cfg', 'storage.cfg', 'user.cfg', 'vmlist/'];
 
@@ -72,8 +73,8 @@ export async function admit(
         'cluster.foreignNode',
       )`Only nodes that run the same version of Ryokan can join. Run 'pvecm add' on the new node`,
     );
-  // Do not wait for the other members to apply the removal. They restart only once, for both the removal and
-  // the new node.
+  // Do not wait for the other members to apply the removal. That way they restart only once, for both the
+  // removal and the new node.
   if (force && membership.hasConflictingMember(name, authority))
     await membership.remove(name, 'removed', () => false);
   const { endpoints, ...admission } = await membership.admit({

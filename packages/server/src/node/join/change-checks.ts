@@ -123,7 +123,7 @@ export async function checkNodeRemoval(
   const rest = [...allMembers(members)].filter(([other]) => other !== name && other !== settings.node);
   const memberChecks = rest.map(async ([other, member]) => {
     const reached = await checkMember(other, addressesOf(member), voters.includes(other));
-    // An unreachable member is only a warning. It learns of the change when it comes back.
+    // An unreachable member causes only a warning. The member picks up the change when it is back online.
     if (reached.state === 'error') return [check('warning', reached.text)];
     return member.port === 0 ? [reached] : [reached, ...(await clockOf(member))];
   });

@@ -94,12 +94,12 @@ describe('merging the config of a joining node', () => {
     expect(writes.get('nodes/pve2/qemu-server/102.conf')).toContain('scsi0: backup-pve2:100/vm-100-disk-0');
   });
 
-  it("restricts the node's own storages to it and adds it to storages that both sides have", () => {
+  it("restricts the joining node's storages to that node, and adds the node to common storages", () => {
     expect(merged('storage.cfg')).toMatch(/dir: local\n(\t.*\n)*\tnodes pve1,pve2\n/);
     expect(merged('storage.cfg')).toMatch(/nfs: backup-pve2\n(\t.*\n)*\tnodes pve2\n/);
   });
 
-  it("imports users but only the permissions on the node's own guests", () => {
+  it("imports users, but imports ACL entries only for the joining node's guests", () => {
     const text = merged('user.cfg');
     expect(text).toContain('user:bob@pve:');
     expect(text).toContain('group:ops-pve2:bob@pve:');
@@ -109,7 +109,7 @@ describe('merging the config of a joining node', () => {
     expect(merged('priv/shadow.cfg')).toBe('bob:$5$bob:\n');
   });
 
-  it('restricts imported jobs to the node and merges its mappings', () => {
+  it("restricts imported jobs to the joining node and merges that node's resource mappings", () => {
     expect(merged('jobs.cfg')).toContain('vzdump: nightly-pve2\n\tvmid 102,200\n\tstorage backup-pve2\n');
     expect(merged('jobs.cfg')).toContain('\tnode pve2\n');
     expect(merged('mapping/usb.cfg')).toMatch(/node=pve1.*\n.*node=pve2/);
@@ -125,7 +125,7 @@ it('renames storages in volume IDs but not in descriptions or MAC addresses', ()
   );
 });
 
-it('finds each volume named after a VMID once, in any section', () => {
+it('lists each volume with a VMID in its name exactly once, from any config section', () => {
   const text =
     'scsi0: local:100/vm-100-disk-0.qcow2,size=1G\nmp0: fast:subvol-100-disk-1,mp=/a\nide2: local:iso/a.iso\n[s]\nscsi0: local:100/vm-100-disk-0.qcow2\nvmstate: local:100/vm-100-state-s.raw\n';
   expect(volumesNamedAfter(text, 100)).toEqual([

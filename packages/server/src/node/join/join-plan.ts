@@ -87,8 +87,8 @@ export function isWithinNode(path: string, { node, own }: Pick<PlanParts, 'node'
 }
 
 /**
- * Returns whether the ACL entry is only the default grant to the admin user. Every node has this entry, so it
- * needs no note.
+ * Returns whether the ACL entry contains only the default grant to the admin user. Every node has this entry,
+ * so the plan does not need to mention it.
  */
 function isDefaultAccess(users: UserConfig, path: string): boolean {
   const entry = users.acl.get(path);

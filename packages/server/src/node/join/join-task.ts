@@ -155,7 +155,10 @@ async function importIntoCluster(
   }
 }
 
-/** Returns commit conditions that protect VMIDs which another node has claimed since the plan was made. */
+/**
+ * Returns commit conditions that prevent overwriting a VMID claim. Another node may have claimed a VMID since
+ * the plan was made.
+ */
 function conditionsFor(writes: readonly Write[], cluster: ConfigStore, node: string) {
   return writes
     .filter(({ path }) => path.startsWith('vmlist/'))

@@ -34,11 +34,12 @@ export async function leaveCluster(services: Services, force: boolean, task: Tas
       checkNodeRemoval(services, { name: settings.node, how: 'left' }, report),
     );
   task.log(msg('cluster.leaving')`'${settings.node}' leaves the cluster; its guests keep running`);
-  // If the other nodes are lost, the replicas here are the last copies, and recovering them
-  // needs the guests' configuration.
+  // If the other nodes are lost, the replicas on this node are the last copies of their guests. Keep the
+  // configs of those guests, because recovery needs them.
   const recoverable = force ? replicatedGuests(services) : new Set<number>();
   const backup = await membership.leave(force, recoverable);
-  // A single node cannot fence the lost one, so HA would block the start of these guests forever.
+  // Remove these guests from HA. A standalone node cannot fence the lost node, so HA would block them from
+  // starting forever.
   for (const vmid of recoverable)
     if (guestOwner(services.store, vmid)?.node !== settings.node)
       await purgeResource(services.store, vmid, task.user);

@@ -102,7 +102,7 @@ function mergeStorages({ node, own, cluster }: Parts, { storages }: Renames): st
   const added = mine
     .map((config) => ({ ...config, storage: storages.get(config.storage) ?? config.storage }))
     .filter(({ storage }) => !known.has(storage))
-    // Restrict the storage to this node, because the other nodes are not known to have it.
+    // Restrict the storage to the joining node, because the other nodes may not have access to it.
     .map((config) => ({ ...config, properties: { ...config.properties, nodes: node } }));
   return formatStorageConfig([...theirs, ...added]);
 }

@@ -76,7 +76,8 @@ export async function checkDisk(folder: string): Promise<Check> {
 export async function checkOwnName(node: string): Promise<Check> {
   const found = await lookup(node).catch(() => undefined);
   if (!found || scopeOf(found.address) === 'loopback')
-    // This is not a warning, because it is normal on hosts set up by the Debian installer.
+    // Report this as 'ok' rather than as a warning, because it is normal on hosts set up by the Debian
+    // installer.
     return check(
       'ok',
       msg(

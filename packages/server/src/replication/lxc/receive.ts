@@ -29,9 +29,9 @@ export interface TreesGreeting {
 }
 
 /**
- * Receives a container's file trees. The source keeps a control connection open for the whole run. On it, the
- * source announces a snapshot whenever all trees match that snapshot, and finally sends the ID of the point
- * in time that the trees have reached.
+ * Receives a container's file trees. The source keeps a control connection open for the whole run. Whenever
+ * all trees match a snapshot, the source announces that snapshot on the control connection. At the end, the
+ * source sends the ID of the point in time that the trees match.
  */
 export async function receiveTrees(incoming: IncomingReplica): Promise<void> {
   const { services, job, offer, replica, fresh, task } = incoming;

@@ -27,7 +27,8 @@ export async function sendTrees(outgoing: OutgoingReplica): Promise<SyncResult> 
     const input = new ByteReader(control);
     const greeting = await readLine(input);
     if (!greeting.startsWith('{') && job.removal !== undefined) throw olderNodeError(job.target);
-    // Nodes on older releases do not accept snapshots, so treat them all as already present.
+    // Nodes on older releases do not accept snapshots. For such a target, treat all snapshots as already
+    // present.
     const known = greeting.startsWith('{') ? (JSON.parse(greeting) as TreesGreeting).snapshots : snapshots;
     const send = (sent: readonly ReplicaVolume[], snapshot?: string) =>
       sendVolumes(outgoing, address, sent, snapshot);

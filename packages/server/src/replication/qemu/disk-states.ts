@@ -27,8 +27,8 @@ export interface SentStates {
 }
 
 /**
- * Returns the first snapshot at or after index `from` that contains the volume. Undefined means the current
- * state.
+ * Returns the first snapshot at or after index `from` that contains the volume. Returns undefined, which
+ * means the current state, if no such snapshot exists.
  */
 const stateFrom = (missing: readonly ReplicaSnapshot[], from: number, { volid }: ReplicaVolume) =>
   missing.slice(from).find((snapshot) => hasDisk(snapshot, volid));
@@ -36,7 +36,10 @@ const stateFrom = (missing: readonly ReplicaSnapshot[], from: number, { volid }:
 const sizeIn = (snapshot: ReplicaSnapshot | undefined, { volid, size }: ReplicaVolume): number =>
   snapshot?.disks.find((disk) => disk.volid === volid)?.size || size;
 
-/** Returns the size in bytes of each volume in its first state at or after snapshot index `from`. */
+/**
+ * Returns the size in bytes of each volume. The size is taken from the first snapshot at or after index
+ * `from` that contains the volume, or else from the current state.
+ */
 export const sizesFrom = (
   { volumes, missing }: Pick<SentStates, 'volumes' | 'missing'>,
   from: number,

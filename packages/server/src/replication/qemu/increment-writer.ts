@@ -16,8 +16,8 @@ export interface SentDisk {
   readonly changes: Pick<NbdClient, 'extents'> | undefined;
   readonly mode: SendMode;
   /**
-   * An earlier state that the target also receives in this run. If set, only the differences from it are
-   * sent.
+   * An earlier state of the disk that the target also receives in this run. If set, only the differences from
+   * that state are sent.
    */
   readonly before?: ReadDisk;
   readonly onProgress: (fraction: number) => void;

@@ -7,8 +7,9 @@ export interface ReplicaGreeting {
   /** Keys of the disks for which the target has no data. */
   readonly fresh: readonly string[];
   /**
-   * Keys of the disks that do not match any point in time, which are the fresh ones and those left by an
-   * interrupted run. Older nodes omit this and report no `moments` in that case.
+   * Keys of the disks that do not match any point in time. These are the disks in `fresh` and the disks left
+   * incomplete by an interrupted run. Older nodes omit this field, and report no `moments` if any disk is
+   * incomplete.
    */
   readonly unfinished?: readonly string[];
   /** Omitted by older nodes, which do not replicate snapshots. */

@@ -116,8 +116,9 @@ async function sendIncrement(
 }
 
 /**
- * Throws if the job needs features that older nodes lack. They accept neither renamed copies (linked clones)
- * nor snapshots, and a replica for a migration must include the snapshots.
+ * Throws if the job needs features that a target on an older release lacks. Such a target accepts neither
+ * linked clones, whose replicas are renamed, nor snapshots. A replica for a migration must include the
+ * snapshots.
  */
 function assertOlderTargetCompatible(guest: Guest, { target, removal }: ReplicationJob): void {
   if (removal === undefined && guest.disks().every(({ volid }) => withoutBase(volid) === volid)) return;
@@ -153,7 +154,8 @@ async function readVolume(
 }
 
 /**
- * Returns, for each disk, the newest point in time that the target has and for which QEMU has a dirty bitmap.
+ * Returns the base for each disk's increment. The base is the newest point in time that exists on the target
+ * and has a dirty bitmap in QEMU.
  */
 async function findSyncPoints(
   services: GuestServices,

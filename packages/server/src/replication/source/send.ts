@@ -28,7 +28,8 @@ export async function sendReplica(
 ): Promise<SyncResult & Pick<ReplicationState, 'volumes'>> {
   const { type } = guest.driver;
   const network = networkOf(services);
-  // A job that runs although it is marked for removal seeds a migration, which needs every volume.
+  // A job that is marked for removal runs only to create the initial copy for a migration. A migration needs
+  // every volume.
   const contents = await replicaContents(services, guest, job.removal !== undefined);
   const offer: ReplicaOffer = {
     vmid: guest.vmid,

@@ -4,7 +4,10 @@ import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { guestOwner } from '../../guests/core/guest-store.ts';
 import { localReplicaJobs, readReplica } from './replica.ts';
 
-/** VMIDs of the guests that this node holds a replica of. Taken from the job IDs, so that an unreadable replica counts too. */
+/**
+ * Returns the VMIDs of the guests that have a replica on this node. The VMIDs come from the job IDs, so
+ * unreadable replicas are included.
+ */
 export const replicatedGuests = ({ paths }: GuestServices): ReadonlySet<number> =>
   new Set(localReplicaJobs(paths).map((id) => Number.parseInt(id, 10)));
 

@@ -31,9 +31,10 @@ export interface CopyVolumes<Disks extends WrittenDisks> {
 }
 
 /**
- * Applies the parts in order. It is safe to repeat this from the start after an interruption, because data of
- * a later state is written only once the preceding snapshots exist. `concurrentWork` receives the disks in
- * their previous state and must finish before the first snapshot is taken.
+ * Applies the parts of an increment in order. After an interruption, it is safe to start again from the
+ * beginning, because data of a later state is written only after the preceding snapshots exist.
+ * `concurrentWork` runs while the first parts are applied. It receives the disks in their previous state and
+ * must finish before the first snapshot is taken.
  */
 export async function applyParts<Disks extends WrittenDisks>(
   copy: CopyVolumes<Disks>,
@@ -112,9 +113,9 @@ async function applyTo(disks: WrittenDisks, record: IncrementRecord): Promise<vo
 }
 
 /**
- * Grows the volumes to the source's sizes, given in bytes with 0 meaning any size. Volumes are never shrunk.
- * If one is too large because the guest was rolled back to a smaller disk, the returned records zero its
- * tail.
+ * Grows the volumes to the source's sizes. Sizes are in bytes, and 0 means any size. Volumes are never
+ * shrunk, so a volume is too large after the guest was rolled back to a smaller disk. Returns the records
+ * that zero the excess part of such volumes.
  */
 export async function fitVolumes(
   { storage }: Pick<GuestServices, 'storage'>,

@@ -16,7 +16,10 @@ import {
   writeReplica,
 } from './replica.ts';
 
-/** Marks new orphans, so that a later guest or job with the same ID does not take them for its own replica. */
+/**
+ * Marks replicas that have become orphaned. Otherwise a later guest or job with the same ID would mistake
+ * such a replica for its own.
+ */
 export async function markOrphanedReplicas(services: GuestServices): Promise<void> {
   for (const id of localReplicaJobs(services.paths))
     await markIfOrphaned(services, id).catch((error: unknown) =>
@@ -28,7 +31,7 @@ export async function markIfOrphaned(services: GuestServices, id: string): Promi
   const { paths, locks, log } = services;
   if (!newOrphan(services, id)) return;
   await locks.with(`replica-${id}`, async () => {
-    // A migration may have been reversing the job while it held the lock.
+    // Check again now that the lock is held. A migration may have reversed the job in the meantime.
     const replica = newOrphan(services, id);
     if (!replica) return;
     await writeReplica(paths, id, { ...replica, isOrphaned: true });
@@ -47,7 +50,10 @@ function newOrphan({ paths, store, settings: { node } }: GuestServices, id: stri
   return hasJob && (owner || job.removal) ? undefined : replica;
 }
 
-/** Throws while an orphaned replica of this VMID has volumes. Forgets orphans whose volumes the user has removed. */
+/**
+ * Throws if an orphaned replica with this VMID still has volumes. Deletes the metadata of orphaned replicas
+ * whose volumes the user has removed.
+ */
 export async function assertNoOrphan(services: GuestServices, vmid: number): Promise<void> {
   const { paths, settings } = services;
   for (const id of localReplicaJobs(paths).filter((id) => id.startsWith(`${vmid}-`))) {

@@ -62,7 +62,7 @@ async function syncConfigWithReplica(
     );
   const lost = lostSnapshots(driver, file, replica);
   for (const name of lost) {
-    // Disks on shared storage still have the snapshot.
+    // Disks on shared storage still have the lost snapshot, so remove it from them too.
     for (const { volid } of disksIn(driver, sectionOf(file, name)))
       await removeReplicaSnapshots(services, volid, (snapshot) => snapshot === name);
     task.warn(
@@ -75,7 +75,8 @@ async function syncConfigWithReplica(
   const present: string[] = [];
   for (const volid of volumes) if (await volumeExists(services, volid)) present.push(volid);
   const described = await withLocalVolumeIds(services, driver, pruned, present);
-  // An orphan may stem from another guest with this VMID, whose disks and snapshots this configuration does not list.
+  // An orphaned replica may come from another guest that had this VMID. The current config does not list that
+  // guest's disks and snapshots, so skip the cleanup below.
   if (replica.isOrphaned) return updateGuestConfigFile(services, vmid, 'replication', () => described);
   // Remove the snapshots that were deleted on the source after the last replication.
   for (const volid of present)

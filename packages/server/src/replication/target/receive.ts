@@ -99,15 +99,16 @@ export function replicaFor(
       wanted?.some((other) => isSameReplicaSnapshot(snapshot, other)) &&
       !volumesIn(snapshot).some((volid) => unfinished.includes(volid)),
   );
-  // If a snapshot older than the replica must be sent again, the recent changes are not enough to rebuild it.
-  // Dropping the known points in time forces a full comparison.
+  // A snapshot that is older than the replica may have to be sent again. Recent changes are not enough to
+  // rebuild such a snapshot. In that case, drop the known points in time to force a full comparison.
   const isOld = ({ name, time }: ReplicaSnapshot) =>
     known?.snapshots === undefined ||
     before.some((existing) => existing.name === name && existing.time === time);
   const resendsOldSnapshot = wanted?.some(
     (snapshot) => isOld(snapshot) && !snapshots.some((other) => isSameReplicaSnapshot(snapshot, other)),
   );
-  // Older nodes assume that a replica with any known point in time has all its disks.
+  // Source nodes on older releases assume that all disks are complete if the replica reports any point in
+  // time.
   const isComparable = wanted !== undefined || unfinished.length === 0;
   return {
     vmid,

@@ -34,8 +34,8 @@ export interface Replica {
   /** Volume IDs without the base prefix of linked clones. */
   readonly volumes: readonly string[];
   /**
-   * Volumes that do not match a point in time yet. If absent, all volumes are unfinished unless `moments` has
-   * entries.
+   * Volumes that do not match a point in time yet. If this field is absent, `moments` decides: all volumes
+   * are unfinished if `moments` is empty, and none otherwise.
    */
   readonly unfinished?: readonly string[];
   /**
@@ -44,13 +44,16 @@ export interface Replica {
    */
   readonly snapshots?: readonly ReplicaSnapshot[];
   /**
-   * State of a container's file trees. It is `syncing` while a run writes to them, and snapshots allow
-   * rolling that back.
+   * State of a container's file trees. The state is `syncing` while a run writes to the trees. Snapshots
+   * allow an interrupted run to be rolled back.
    */
   readonly trees?: 'syncing' | 'whole';
   /** True while a migration is writing to the replica to turn it into the guest itself. */
   readonly isTaken?: boolean;
-  /** Its job or guest disappeared without a removal request. Replication neither overwrites nor removes it: orphans.ts. */
+  /**
+   * True if the replica's job or guest disappeared without a removal request. Replication neither overwrites
+   * nor removes an orphaned replica. See orphans.ts.
+   */
   readonly isOrphaned?: boolean;
 }
 
@@ -185,7 +188,8 @@ export async function becomeReplica(
   await locks.with(`replica-${job.id}`, async () => {
     await writeReplica(paths, job.id, { vmid: job.vmid, moments: [moment], volumes, snapshots });
     const lastSync = Math.floor(Date.now() / 1000);
-    // The recorded source is stale after a migration via a third node, and would leave this replica without a job.
+    // Record this node as the source. After a migration via a third node, the stored source is stale, and
+    // reversing the job with it would leave this replica without a job.
     await reverseJob(store, { ...job, source: settings.node }, { lastSync, lastTry: lastSync, volumes });
   });
 }

@@ -73,7 +73,7 @@ it('forces a disk comparison when an old snapshot must be sent again', () => {
   expect(replicaFor(again, copy, [])).toMatchObject({ snapshots: [two], moments: ['m'] });
 });
 
-it('treats all volumes as unfinished if an older node recorded no point in time', () => {
+it('treats all volumes as unfinished if a replica from an older release has no point in time', () => {
   const begun: Replica = { vmid: 100, moments: [], volumes: [disk, memory] };
   expect(replicaFor(offer, begun, []).unfinished).toEqual([disk, memory]);
 });

@@ -24,8 +24,8 @@ export interface ReplicaSnapshot {
 }
 
 /**
- * Returns the guest's complete snapshots, oldest first. `has` reports whether a volume, named without its
- * clone base, is part of the replica.
+ * Returns the guest's complete snapshots, oldest first. `has` reports whether a volume is part of the
+ * replica. It receives the volume ID without the base prefix of a linked clone.
  */
 export function replicaSnapshots(
   driver: GuestDriver,

@@ -1,7 +1,7 @@
 /**
- * Checkpoints a container replica with storage snapshots before a run, and keeps them until all trees have
- * arrived. An interrupted run is rolled back to the checkpoint, so that the replica always matches one point
- * in time.
+ * Takes storage snapshots of a container replica as a checkpoint before a run. The checkpoint is kept until
+ * all file trees have arrived. An interrupted run is rolled back to the checkpoint, so that the replica
+ * always matches one point in time.
  */
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';

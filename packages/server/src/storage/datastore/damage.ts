@@ -1,9 +1,12 @@
-/** Tells proven damage apart from a failed read, which says nothing about the stored data. */
+/**
+ * Distinguishes proven damage from a failed read. A failed read does not show whether the stored data is
+ * intact.
+ */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { errorCode } from '../../host/files.ts';
 
-/** The storage answered: the data fails its checksum, or it does not exist. */
+/** Error for proven damage. The storage responded, but the data fails its checksum or does not exist. */
 export class DamageError extends RyokanError {
   constructor(message: Text) {
     super('failed', message);

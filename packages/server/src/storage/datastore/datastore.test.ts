@@ -103,7 +103,7 @@ test('lists an encrypted backup without its key but requires the key to read it'
 
 const keyedDigest = (text: string, by: DataKey) => hash(Buffer.concat([Buffer.from(text), by.idKey]));
 
-test('stores a copy of the encryption key that the private master key can decrypt', async () => {
+test('stores a copy of the encryption key that can be decrypted with the private master key', async () => {
   const { publicKey, privateKey } = generateKeyPairSync('rsa', { modulusLength: 3072 });
   const pem = publicKey.export({ type: 'spki', format: 'pem' }).toString();
   expect(parseMasterKey(Buffer.from(pem).toString('base64'))).toBe(pem);

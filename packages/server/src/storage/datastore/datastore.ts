@@ -18,8 +18,9 @@ export interface Datastore {
   /** Location to show in messages, either a directory or a server and datastore name. */
   readonly place: string;
   /**
-   * Starts a backup. The caller must hold the guest lock, so any other unfinished backup of the guest is left
-   * over from an interrupted run. `onName` is called with the backup name before anything is created.
+   * Starts a backup. The caller must hold the guest lock. Any other unfinished backup of the guest must
+   * therefore be left over from an interrupted run. `onName` is called with the backup name before anything
+   * is created.
    */
   begin(request: NewBackupRequest, onName?: (name: string) => void): Promise<NewBackup>;
   /** Opens a backup for reading. Rejects with 'not-found' if it does not exist. */
@@ -45,7 +46,7 @@ export interface NewBackupRequest {
 }
 
 export interface GarbageCollectionResult {
-  /** Number of chunks deleted and, below, the bytes freed. */
+  /** Number of chunks deleted. The next field is the number of bytes freed. */
   readonly chunks: number;
   readonly bytes: number;
   /** Running backups that must end before more space can be freed. */

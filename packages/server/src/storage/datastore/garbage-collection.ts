@@ -143,7 +143,8 @@ async function complete(
     if (referenced.has(digest)) {
       // A backup has stored the chunk again, possibly because the trashed file is incomplete.
       if (await stat(store.path(digest)).catch(ignoreMissing)) continue;
-      // Without the folder, the rename would fail as if the chunk were gone, and the chunk would be removed below.
+      // Create the chunk's directory first. Otherwise the rename would fail as if the chunk were gone, and
+      // the chunk would be deleted below.
       await mkdir(dirname(store.path(digest)), { recursive: true, mode: 0o750 });
       await rename(path, store.path(digest)).catch(ignoreMissing);
     } else {

@@ -53,8 +53,8 @@ export class FixedIndex {
   }
 
   /**
-   * Returns the hex digests that indicate an all-zero chunk on this disk, for both full-size chunks and the
-   * last chunk.
+   * Returns the hex digests that identify an all-zero chunk on this disk. They cover both full-size chunks
+   * and the last chunk, which may be shorter.
    */
   zeroDigests(backup: { zeros(length: number): readonly string[] }): ReadonlySet<string> {
     return new Set([0, this.count - 1].flatMap((chunk) => backup.zeros(this.lengthOf(chunk))));

@@ -24,7 +24,7 @@ afterEach(async () => {
 const signal = new AbortController().signal;
 const exclusive = () => Promise.reject(new Error('not here'));
 
-test('copies an encrypted backup from another node, and denies other files and wrong keys', async () => {
+test('copies an encrypted backup from another node, and rejects wrong keys and requests for other files', async () => {
   const key = DataKey.create();
   const created = await new FolderDatastore(join(root, 'one'), { key }).begin({
     type: 'ct',

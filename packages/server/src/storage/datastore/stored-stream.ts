@@ -4,8 +4,8 @@ import type { DynamicIndex } from './index-file.ts';
 
 const mib = 1024 ** 2;
 /**
- * Chunk sizes at which to check for holes. Long holes are split into chunks of the maximum size, which is 4
- * MiB in Ryokan and 16 MiB in the Proxmox Backup client.
+ * Chunk sizes that may indicate a hole. Long holes are split into chunks of the maximum size, which is 4 MiB
+ * in Ryokan and 16 MiB in the Proxmox Backup client.
  */
 const holeSizes: ReadonlySet<number> = new Set([4 * mib, 16 * mib]);
 

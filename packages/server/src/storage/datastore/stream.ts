@@ -63,7 +63,7 @@ export class Chunker {
 /** Splits a stream into chunks and stores them. */
 export class StreamWriter {
   readonly index = new DynamicIndex();
-  /** Number of input bytes and, below, the number of bytes newly stored after compression. */
+  /** Number of input bytes. The next field is the number of bytes newly stored after compression. */
   taken = 0;
   stored = 0;
   private readonly chunker = new Chunker();

@@ -17,8 +17,8 @@ export interface VerifyOptions {
 }
 
 /**
- * Returns the names of the damaged files and records the result with the backup. Rejects without changing anything if a read
- * fails or the key is missing: the backup may be intact.
+ * Returns the names of the damaged files and records the result with the backup. If a read fails or the key
+ * is missing, the backup may still be intact, so the function rejects without changing anything.
  */
 export async function verifyBackup(
   backup: StoredBackup,

@@ -30,7 +30,8 @@ export const deviceColumns =
   'PATH,TYPE,SIZE,MODEL,SERIAL,VENDOR,WWN,ROTA,TRAN,PTTYPE,PARTTYPE,FSTYPE,LABEL,MOUNTPOINTS';
 
 /**
- * Known users of disks. Holds the volume groups and Ceph OSDs by physical volume, and the imported ZFS pools.
+ * What the node's disks are used for: the volume group and Ceph OSDs on each physical volume, and the
+ * imported ZFS pools.
  */
 export interface DiskOwners {
   readonly volumeGroups: ReadonlyMap<string, string>;
@@ -104,8 +105,8 @@ function kindOf({ path, tran, rota }: BlockDevice): Disk['kind'] {
 }
 
 /**
- * Returns the mount points of a device. Mounts under /run belong to running programs and do not show what the
- * device is for, so they are omitted if there are others.
+ * Returns the mount points of a device. Mounts under /run are omitted if the device has other mounts. They
+ * belong to running programs and do not show what the device is for.
  */
 function mountsOf(device: BlockDevice): string[] {
   const all = (device.mountpoints ?? []).filter((mountpoint) => mountpoint !== null);
@@ -147,15 +148,17 @@ const osdsOn = ({ path, children = [] }: BlockDevice, owners: DiskOwners): numbe
   ...children.flatMap((child) => osdsOn(child, owners)),
 ];
 
-/** Returns the users of the device and of all devices stacked on it. */
+/**
+ * Returns what uses the device or any device stacked on it, such as mount points, volume groups and pools.
+ */
 function usersOf(device: BlockDevice, owners: DiskOwners): string[] {
   const { path, fstype, label, children = [] } = device;
   const own = mountsOf(device);
   const group = owners.volumeGroups.get(path);
   if (group !== undefined) own.push(`volume group ${group}`);
   if (fstype === 'zfs_member' && label && owners.pools.has(label)) own.push(`ZFS pool ${label}`);
-  // A child that is not a partition or logical volume, such as an open LUKS container, RAID array or
-  // multipath device, counts as a user.
+  // The device is also in use if it has a child other than a partition or logical volume, such as an open
+  // LUKS container, a RAID array or a multipath device.
   const stacked = children.filter(({ type }) => type !== 'part' && type !== 'lvm').map((child) => child.path);
   return [...own, ...stacked, ...children.flatMap((child) => usersOf(child, owners))];
 }

@@ -18,7 +18,9 @@ import { zfs } from '../tools/zfs.ts';
 import { type MountUnit, mountUnitName, mountUnitText, readMountUnits, unitFolder } from './mount-unit.ts';
 import { diskLabel, readDisks, requireEmptyDisk, requireIdleDisk, stableDiskPath } from './read.ts';
 
-/** Undo step that wipes a disk that a task had started to set up. Its arguments are `{ device }`. */
+/**
+ * Undo step that wipes a disk after a task failed to finish setting it up. Its arguments are `{ device }`.
+ */
 const clearUndo = 'disk.clear';
 const mib = 1024 ** 2;
 /**

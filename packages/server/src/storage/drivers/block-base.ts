@@ -30,8 +30,8 @@ import { withVolumeRules } from '../volumes.ts';
 import { noSnapshot, snapshotExists } from './dir/dir-snapshots.ts';
 
 /**
- * An image as listed by its backend. `file` is the last component of its name, and `base` is the same for its
- * base image.
+ * An image as listed by its backend. `file` is the last component of the image's name. `base` is the last
+ * component of its base image's name.
  */
 export interface FlatVolume {
   readonly file: string;
@@ -284,7 +284,7 @@ class FlatDriver implements StorageDriver {
 
   /**
    * Serializes name assignment. Concurrent calls would all compete for the same disk number, and only one
-   * would get it.
+   * call would succeed.
    */
   private async place(...args: Parameters<FlatDriver['placeNow']>): Promise<string> {
     const before = this.namingQueue;

@@ -124,8 +124,8 @@ export class LayerSnapshots implements DirSnapshots {
     const chain = chainOf(image, layers);
     const [only] = children;
     if (only && children.length === 1 && !below) {
-      // The bottom layer is usually the largest, so commit the small upper layer into it instead of copying
-      // its data up.
+      // The bottom layer is usually the largest. Commit the small upper layer into the bottom layer, instead
+      // of copying the bottom layer's data up.
       await this.mergeDown(only, deleted, live ? chain.indexOf(only) : -1, live);
       return;
     }

@@ -7,7 +7,10 @@ import { msg } from '@ryokan/api/text.ts';
 
 /** Cache durations and timeout, in ms. */
 export interface StatusTimes {
-  /** How long a successful response and, below, a failure stay cached. */
+  /**
+   * `ttlMs` is how long a successful response stays cached. `failureTtlMs` is how long a failure stays
+   * cached.
+   */
   readonly ttlMs: number;
   readonly failureTtlMs: number;
   /** How long `get` waits for a response. */

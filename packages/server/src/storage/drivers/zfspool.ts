@@ -26,8 +26,8 @@ export const createZfsDriver = (config: StorageConfig): StorageDriver =>
 const mib = 1024 * 1024;
 const baseSnapshot = '__base__';
 /**
- * User property that stores a file system's quota on each snapshot, because a rollback does not restore
- * properties.
+ * ZFS user property that records the file system's quota on each snapshot. It is needed because a rollback
+ * does not restore properties.
  */
 const quotaProperty = 'ryokan:refquota';
 
@@ -284,7 +284,7 @@ const zfsStreams = (pool: ZfsPool): FlatStreams => ({
     }
   },
   async receive(file, base, input, signal) {
-    // Override the mount properties in the stream, because they are those of the sending node.
+    // Override the mount properties in the stream, because they are specific to the sending node.
     const mountArgs = isFileSystem(file) ? ['-x', 'mountpoint', '-o', 'canmount=on'] : [];
     const args = ['receive', ...(base === undefined ? mountArgs : ['-F']), pool.nameOf(file)];
     const received = await unlessTaken(runTool('zfs', args, { inputFrom: input, signal }), /exists/i);

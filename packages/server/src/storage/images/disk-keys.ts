@@ -1,7 +1,7 @@
 /**
- * Per-guest keys for encrypted disks. The keys are kept in the config store, encrypted with a cluster key, so
- * that every node can open a guest's disks. A key is not deleted with its guest, because the disks may remain
- * or be restored from a backup of the storage.
+ * Per-guest keys for encrypted disks. The keys are encrypted with a cluster key and kept in the config store,
+ * so that every node can open a guest's disks. Deleting a guest does not delete its key, because the disks
+ * may remain or be restored from a backup of the storage.
  */
 import { createCipheriv, createDecipheriv, randomBytes } from 'node:crypto';
 import { join } from 'node:path';

@@ -82,9 +82,9 @@ export function assertSnapshotName(snapshot: string): void {
 }
 
 /**
- * Returns true if a storage can hold a disk of `size` bytes, of which `present` bytes are already allocated.
- * Thin storage may be overcommitted, because copied and restored disks are mostly empty. A size above 100
- * times the capacity is assumed to be a typo.
+ * Returns true if a storage can hold a disk of `size` bytes. `present` is the number of bytes that the disk
+ * already occupies. Thin storage may be overcommitted, because copied and restored disks are mostly empty. A
+ * size above 100 times the storage's capacity is assumed to be a typo.
  */
 export const canFitDisk = (
   { total, available }: Pick<StorageStatus, 'total' | 'available'>,

@@ -22,7 +22,10 @@ export interface ServeOptions {
   /** Runtime directory of the node, in which the socket is created. */
   readonly run: string;
   readonly writable?: boolean;
-  /** True if another program has the image open but rarely writes to it, such as a TPM with its state. */
+  /**
+   * True if another program has the image open but rarely writes to it. An example is the state volume of a
+   * running TPM.
+   */
   readonly inUse?: boolean;
   /** I/O priority. See host/process/ionice.ts. */
   readonly ionice?: number | undefined;
@@ -102,8 +105,8 @@ export async function withNewImage<T>(
     const result = await work({
       async write(offset, data) {
         await writeAll(file, offset, data);
-        // Start writeback now, so that disk I/O overlaps with decompressing the next data instead of piling
-        // up for the final sync.
+        // Start writeback now, so that disk I/O overlaps with decompressing the next data. Otherwise all the
+        // I/O would be left for the final sync.
         await beginWriteBack(file, offset, data.length);
       },
       async writeZeroes() {},

@@ -31,14 +31,14 @@ export const diskSizeIn = (format: VolumeFormat, size: number): number =>
   format === 'luks' ? Math.max(0, size - headerSize) : size;
 
 /**
- * Keys are random, so slow key derivation adds no security. Keep it short, so that QEMU does not spend a
- * second on it at every start.
+ * The keys are random, so slow key derivation adds no security. Keep the derivation short, so that QEMU does
+ * not spend a second on it at every start.
  */
 const fastKdfOption = 'iter-time=10';
 
 /**
  * Runs qemu-img and retries if its key derivation benchmark fails. The benchmark measures CPU time, which the
- * kernel counts in ticks, and fails at random if no tick has been counted yet.
+ * kernel counts in ticks. It fails at random when the kernel has not counted a tick yet.
  */
 async function qemuImg(...args: readonly string[]): Promise<void> {
   for (let attempt = 1; ; attempt++) {

@@ -201,8 +201,8 @@ export interface FillImage extends ConvertOptions {
   /** Whether the target already reads as zeros. If not, zeros are written explicitly. */
   readonly zeroed: boolean;
   /**
-   * Set if a guest has the source open. Only a snapshot may be read in that case, because its clusters do not
-   * change while it exists.
+   * Set if a guest has the source image open. In that case only a snapshot may be read, because the clusters
+   * of a snapshot never change.
    */
   readonly inUse?: boolean;
   /** JSON definition of a QEMU object that the images need, such as the key for an encrypted connection. */

@@ -1,8 +1,8 @@
 /**
  * Validates untrusted disk images. An image can refer to other files (a backing file, a data file or
  * extents), which QEMU would open for the guest. A crafted image could thus read any disk on the node, so
- * such images are rejected. The headers are parsed here instead of by a tool, so that nothing acts on them
- * before they are validated.
+ * images with such references are rejected. This module parses the headers itself, so that no tool acts on an
+ * unvalidated header.
  */
 import { type FileHandle, open } from 'node:fs/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -65,8 +65,8 @@ export async function withImageBytes<T>(
 }
 
 /**
- * Detects the format of an image from its first and last bytes, for when its name does not reveal it. An
- * image without a known signature is raw.
+ * Detects the format of an image from its first and last bytes. Used when the file name does not reveal the
+ * format. An image without a known signature is raw.
  */
 export function imageFormatAt(path: string, range?: ByteRange): Promise<ImportableFormat> {
   return withImageBytes(path, range, async (image) => {

@@ -47,7 +47,7 @@ export async function openArchive(path: string): Promise<OpenedArchive> {
   }
 }
 
-/** An archive member, with the detected format if it is a disk without a file extension. */
+/** An archive member. For a disk without a file extension, it includes the detected format. */
 export interface CheckedMember extends TarMember {
   readonly format?: ImportableFormat;
 }

@@ -201,8 +201,8 @@ function reasonOf(error: ExecError): AnyText {
 const openTimeoutMs = 60_000;
 
 /**
- * Serves the image as a raw disk while `work` runs. `folder` is a new directory for the socket and must have
- * a name that the undo step is allowed to remove. The image must be inspected first.
+ * Serves the image as a raw disk while `work` runs. `folder` is a new directory for the socket. Its name must
+ * be a name that the undo step accepts for removal. The image must be inspected first.
  */
 export async function withImageServer<T>(
   image: ForeignImage,
@@ -256,8 +256,8 @@ function acceptsConnections(socket: string): Promise<boolean> {
 }
 
 /**
- * Waits until a server is listening on `socket`. Fails early if `ended`, the exit of the server process,
- * resolves first.
+ * Waits until a server is listening on `socket`. `ended` resolves when the server process exits, in which
+ * case the wait fails early.
  */
 export async function waitForNbdServer(
   socket: string,

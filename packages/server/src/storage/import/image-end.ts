@@ -213,8 +213,8 @@ async function vhdxEnd(image: ImageBytes): Promise<number> {
 }
 
 /**
- * Returns the 32-byte entries of a table, keyed by their leading GUID. `count` is the offset of the entry
- * count.
+ * Returns the 32-byte entries of a table, keyed by their leading GUID. `count` is the byte offset of the
+ * field that holds the number of entries.
  */
 function tableEntries(table: Buffer, count: number, start: number): Map<string, Buffer> {
   const entries = new Map<string, Buffer>();

@@ -20,7 +20,7 @@ import {
 export interface TarMember {
   /** Plain file name. If all members share one top-level directory, it is stripped. */
   readonly name: string;
-  /** Offset of the member's data in the archive and, below, its length in bytes. */
+  /** Byte offset of the member's data in the archive. The next field is the length of the data in bytes. */
   readonly offset: number;
   readonly size: number;
 }

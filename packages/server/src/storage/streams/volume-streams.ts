@@ -48,7 +48,8 @@ export async function sendFormats(
 ): Promise<StreamFormat[]> {
   const { capabilities, streams } = await storage.driver(parseVolumeId(volume.volid).storage);
   const { format, parent } = volume;
-  // A native stream sends an encrypted disk as is, so only the key of its current owner could open the copy.
+  // A native stream contains an encrypted disk unchanged, so the copy could be opened only with the current
+  // owner's key.
   const isTiedToOwnerKey = format === 'luks' && state.base === undefined && !state.withSnapshots;
   const own = streams && !isTiedToOwnerKey ? [streams.format] : [];
   if (state.base !== undefined) return own;

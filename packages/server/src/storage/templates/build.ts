@@ -29,7 +29,10 @@ import {
 const debootstrap = '/usr/sbin/debootstrap';
 const scripts = '/usr/share/debootstrap/scripts';
 
-/** Hides the build's mounts from the host and kills all of its processes when the first one exits. */
+/**
+ * unshare options that hide the build's mounts from the host and kill all build processes when the first
+ * process exits.
+ */
 const unshareOptions = ['--mount', '--pid', '--ipc', '--uts', '--fork', '--kill-child', '--mount-proc', '--'];
 
 /** Paths excluded from the archive, because containers recreate them or apt downloads them again. */
@@ -63,7 +66,7 @@ export async function buildTemplate(
   const folder = stagingPath(paths.run);
   const archive = await newStagingPath(storage, paths, { storage: params.storage, content: 'vztmpl' });
   for (const path of [folder, archive]) task.undo(stagedFileUndo, { path });
-  // The tree has the open permissions of a root file system, so keep it in a directory that only root can
+  // The tree has the permissive modes of a root file system, so keep it in a directory that only root can
   // enter.
   const tree = join(folder, 'tree');
   await mkdir(folder, { mode: 0o700 });

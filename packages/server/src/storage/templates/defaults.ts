@@ -25,7 +25,7 @@ const releases = [
   { version: '12', suite: 'bookworm' },
 ] as const;
 
-/** Each tag tracks the latest release of its version. */
+/** Each tag points to the latest release of that version series. */
 const images = [
   {
     reference: 'docker.io/library/caddy:2',
@@ -94,7 +94,7 @@ export function defaultTemplates(arch = process.arch): DefaultTemplate[] {
 }
 
 /**
- * Returns false for a release that the installed debootstrap is too old to know. If debootstrap is missing,
+ * Returns false if the installed debootstrap is too old to support the release. If debootstrap is missing,
  * the template is still offered and the build reports the problem.
  */
 function isKnownSuite({ from }: DefaultTemplate): boolean {

@@ -101,8 +101,8 @@ const archives: Readonly<Record<Distribution, Archive>> = {
 };
 
 /**
- * Architectures that each node architecture can execute. This matters because package scripts run during the
- * build.
+ * For each node architecture, the architectures whose programs the node can execute. The build must be able
+ * to run the package scripts.
  */
 const runnable: Readonly<Record<string, readonly string[]>> = {
   amd64: ['amd64', 'i386'],

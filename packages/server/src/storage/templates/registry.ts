@@ -119,9 +119,9 @@ interface SkopeoSandbox {
 type SkopeoOptions = Pick<RunOptions, 'signal' | 'timeout' | 'onLine'>;
 
 /**
- * Runs skopeo. A registry can redirect its clients to any address for tokens and layers, so skopeo gets the
- * host network only if the caller may connect to any address. Otherwise, its only network access is through
- * the egress proxy.
+ * Runs skopeo. A registry can redirect its clients to any address for tokens and layers. skopeo therefore
+ * gets the host network only if the caller may connect to every address. Otherwise skopeo can reach the
+ * network only through the egress proxy.
  */
 async function runSkopeo(
   { paths, reach }: RegistryAccess,

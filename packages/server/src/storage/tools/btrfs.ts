@@ -69,8 +69,8 @@ export async function deleteSubvolume(path: string): Promise<void> {
 }
 
 /**
- * Removes a file or directory. Subvolumes directly inside it are deleted as a whole, because removing their
- * files one by one is slow and fails if the subvolume is read-only.
+ * Removes a file or directory. Subvolumes directly inside the directory are deleted as a whole. Removing
+ * their files individually is slow, and fails for a read-only subvolume.
  */
 export async function removeWithSubvolumes(path: string): Promise<void> {
   for (const name of await readdir(path).catch(() => [])) {

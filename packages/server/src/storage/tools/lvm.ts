@@ -19,8 +19,8 @@ const configuration =
  */
 export async function lvm(command: Tool, args: readonly string[], timeout = 120_000): Promise<string> {
   const isReport = /^(?:lv|vg|pv)s$/.test(command);
-  // Run changes in their own process group. Killing one midway could leave devices suspended, and any access
-  // to them would then block forever.
+  // Run commands that change LVM state in their own process group. Killing such a command midway could leave
+  // devices suspended, and any access to those devices would then block forever.
   const options = { timeout, ownProcessGroup: !isReport };
   const work = async () => (await runTool(command, ['--config', configuration, ...args], options)).stdout;
   try {

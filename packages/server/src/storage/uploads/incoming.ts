@@ -30,9 +30,11 @@ export interface IncomingServices {
 }
 
 /**
- * Validates an upload before it starts. Checks the content type, file name and checksum format, that the name
- * is unused, and that `length` bytes fit (if the length is known). If `tmpfilename` is set, also checks that
- * it is a file in the spool directory.
+ * Validates an upload before it starts. Checks that:
+ * - the content type, file name and checksum format are valid
+ * - the name is unused
+ * - `length` bytes fit, if the length is known
+ * - `tmpfilename`, if set, is a file in the spool directory
  */
 export async function checkUpload(
   { storage, paths }: IncomingServices,
@@ -187,7 +189,8 @@ async function finalizeIncomingFile(
   const { content } = params;
   const file = uploadFileName(content, params.filename);
   if (content === 'import') {
-    // Uploaded files are owned by the gateway user, but the inspection sandbox reads files owned by root.
+    // Change the owner to root. Uploaded files belong to the gateway user, and the inspection sandbox can
+    // read them only if root owns them.
     if (process.getuid?.() === 0) await chown(staged, 0, 0);
     await assertImportable(file, staged, task);
   }

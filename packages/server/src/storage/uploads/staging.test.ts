@@ -14,8 +14,8 @@ test('copyFile copies every byte even if the first chunk is read immediately', a
   const source = join(folder, 'source');
   const bytes = Buffer.from('content');
   await writeFile(source, bytes);
-  // Repeat to expose a race that loses the first chunk if it is read before the target is open. It would
-  // affect about one copy in fifty.
+  // Repeat the copy to expose a race: the first chunk is lost if it is read before the target file is open.
+  // The race would affect about one copy in fifty.
   for (let i = 0; i < 300; i++) {
     const target = join(folder, `target-${i}`);
     const progress: number[] = [];

@@ -1,6 +1,6 @@
 /**
  * Stages incoming files. Until a file is complete and verified, it stays in a directory that only root can
- * write to, under a name that is not a valid volume name. A driver then adopts it.
+ * write to. Its temporary name is not a valid volume name. A storage driver then adopts the finished file.
  */
 import { randomBytes } from 'node:crypto';
 import { constants } from 'node:fs';
@@ -44,9 +44,9 @@ export interface StagingMoveOptions {
 }
 
 /**
- * Moves a file to `target`, or copies it if it is on another file system. Returns true if the file was moved.
- * A copy leaves the source in place. Rejects with 'forbidden' if the result is not a regular file with a
- * single link, because in a directory not owned by root the source could be a symlink or a hard link to
+ * Moves a file to `target` and returns true. If `target` is on another file system, copies the file instead,
+ * leaves the source in place and returns false. Rejects with 'forbidden' unless the result is a regular file
+ * with a single link. In a directory that root does not own, the source could be a symlink or a hard link to
  * another file.
  */
 export async function moveIntoStaging(

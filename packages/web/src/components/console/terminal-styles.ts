@@ -1,8 +1,8 @@
 /**
  * Makes xterm.js work under the content security policy, which forbids inline styles. xterm.js writes its
- * colors to `style` elements and style attributes. This module redirects both to CSSOM APIs, which the policy
- * allows because only scripts can use them. The `documentOverride` option is not sufficient, because xterm.js
- * still creates its rows and scrollbar through the page's document.
+ * colors to `style` elements and style attributes. This module redirects both kinds of writes to CSSOM APIs.
+ * The policy allows those APIs, because only scripts can use them. The `documentOverride` option is not
+ * sufficient, because xterm.js still creates its rows and scrollbar through the page's document.
  */
 import type { Terminal } from '@xterm/xterm';
 

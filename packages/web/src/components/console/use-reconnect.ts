@@ -19,9 +19,9 @@ export interface Attempt {
 const maxRetryDelayMs = 15_000;
 
 /**
- * Defers `connect` to the next tick and returns a function that cancels it. React may run an effect twice,
- * and a quick tab switch cleans it up right away. Without the delay, the node would keep an unused console
- * open until it times out.
+ * Defers `connect` to the next tick and returns a function that cancels the call. An effect can be cleaned up
+ * immediately, when React runs it twice or the user switches tabs quickly. Without the delay, the node would
+ * then keep an unused console open until it times out.
  */
 export function connectSoon(connect: () => void): () => void {
   const timeout = setTimeout(connect);

@@ -52,8 +52,8 @@ export function RowMenu(props: {
           entries={typeof entries === 'function' ? entries() : entries}
           onChosen={() => {
             close();
-            // Move the focus to the menu button. A dialog restores the previous focus when it closes, and the
-            // menu item no longer exists by then.
+            // Move the focus to the menu button. When a dialog closes, it returns the focus to the previously
+            // focused element. The menu item no longer exists by then.
             document.getElementById(id)?.focus();
           }}
         />

@@ -77,7 +77,7 @@ export default function OciDialog({ node, storages, header, onClose, onDone }: T
       />
       {tagsError ? <ErrorNotice title={t('oci.tagsFailed')} error={tagsError} /> : null}
       <div className="ry-inline-action">
-        {/* Enter first fetches the tags. Once they are loaded, Enter pulls the image. */}
+        {/* Pressing Enter fetches the tags. Once the tags are loaded, pressing Enter pulls the image. */}
         <Button
           type={tags ? 'button' : 'submit'}
           variant="secondary"

@@ -92,7 +92,7 @@ export function WizardFooter<D extends GuestDraft, S extends string>(props: Prop
             <Button onClick={next} isDisabled={busy}>
               {t('wizard.next')}
             </Button>
-            {/* Hidden on the first step, because the second step has the only choice without a default (the OS or template). */}
+            {/* The create-with-defaults button is hidden on the first step. The user must still choose the OS or template on the second step, which is the only choice without a default. */}
             {index > 0 ? (
               <Button variant="secondary" onClick={() => void create()} isDisabled={busy}>
                 {t('wizard.createWithDefaults')}

@@ -196,8 +196,8 @@ function useNodeSize(name: string): NodeSize {
 }
 
 /**
- * Form for one step. `focused` is set when the user comes from another step, and moves the keyboard focus
- * here.
+ * Form for one step. `focused` is true when the user arrives from another step, in which case the form takes
+ * the keyboard focus.
  */
 function StepForm(props: {
   title: string;
@@ -222,8 +222,8 @@ function StepForm(props: {
 }
 
 /**
- * Fills in the first node and a free VMID. Unless the user has entered a VMID, picks a new one if another
- * guest takes it.
+ * Fills in the first node and a free VMID. If another guest takes the suggested VMID, a new VMID is
+ * suggested. A VMID that the user entered is never replaced.
  */
 function GuestDefaults(props: {
   draft: GuestDraft;

@@ -36,7 +36,10 @@ export interface WizardValue<D> {
   readonly draft: D;
   /** Updates the draft. Pass a function to read the latest draft when other updates may be queued. */
   readonly change: (change: Partial<D> | ((draft: D) => Partial<D>)) => void;
-  /** Errors to display: those on steps that the user has already left, and those returned by the server. */
+  /**
+   * Errors to display: validation errors on the steps that the user has already left, and errors returned by
+   * the server.
+   */
   readonly problems: Problems;
   /** Whether the guest is being created. */
   readonly creating: boolean;

@@ -29,7 +29,7 @@ export interface Schema {
   readonly anyOf?: readonly Schema[];
   readonly oneOf?: readonly Schema[];
   readonly allOf?: readonly Schema[];
-  /** Display name for a family of numbered parameters, such as `net[n]`. */
+  /** Display name for a series of numbered parameters, such as `net[n]` for `net0`, `net1` and so on. */
   readonly 'x-family'?: string;
   /** Schema of the fields in a property string (`key=value,…`). */
   readonly 'x-property-string'?: Schema;
@@ -37,7 +37,7 @@ export interface Schema {
   readonly 'x-requires'?: string;
   /** Whether the `key=` prefix may be omitted for this field. */
   readonly 'x-default-key'?: true;
-  /** Name of the field that this field is an alias for. */
+  /** Name of the field that this alias refers to. */
   readonly 'x-alias'?: string;
 }
 

@@ -38,7 +38,7 @@ describe('operations', () => {
     expect(operationAt(operations, 'GET/nodes/pve1/qemu')).toBeUndefined();
     expect(operationAt(operations, '')).toBeUndefined();
   });
-  it('each belong to one area, with small node areas merged into "nodes"', () => {
+  it('each belong to exactly one area, and small per-node areas are merged into "nodes"', () => {
     const areas = areasOf(operations);
     expect(areas.flatMap((area) => area.operations).length).toBe(operations.length);
     expect(areas.map((area) => area.name)).toContain('nodes/qemu');
@@ -66,7 +66,7 @@ describe('parameters', () => {
       [create[2]?.name, 'body', false],
     ]);
   });
-  it('show a numbered family once, with its property string fields but without aliases', () => {
+  it('show numbered parameters such as net[n] once, with their property string fields but no aliases', () => {
     const netDevice = named('net[n]');
     expect(netDevice?.description).toMatch(/net0 to net31/);
     expect(netDevice?.form).toMatch(/^\[model=\]</);

@@ -104,8 +104,8 @@ export function operationAt(operations: readonly Operation[], address: string): 
 }
 
 /**
- * Returns an operation's parameters in display order: path, required, optional, and finally those shared by
- * many operations.
+ * Returns an operation's parameters in display order: path parameters, required parameters, optional
+ * parameters, and finally the parameters that many operations share.
  */
 export function parametersOf(operation: Operation, document: ApiDocument): Row[] {
   const { parameters = [], requestBody } = operation.source;

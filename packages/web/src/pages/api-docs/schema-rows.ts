@@ -2,7 +2,7 @@
 import type { ApiDocument, Schema } from './document.ts';
 
 export interface Row {
-  /** Field name, or a pattern such as `net[n]` for a family of numbered fields. */
+  /** Field name. Numbered fields such as `net0` and `net1` share one name of the form `net[n]`. */
   readonly name: string;
   readonly required: boolean;
   /** Location in the request. Set only for parameters. */

@@ -4,7 +4,7 @@ import type { Translate } from '../../i18n/index.ts';
 
 /**
  * Returns the tabs that the user has permission to use. For example, a user with only guest permissions does
- * not get empty user and permission lists.
+ * not see the user and permission tabs, which would be empty.
  */
 export function datacenterTabs(t: Translate): PageTab[] {
   const audits = hasAreaPrivilege('dc', 'Sys.Audit');

@@ -92,8 +92,8 @@ function GuestFrame({ guest, tab }: { guest: Guest; tab: string }) {
   const visible = useVisible();
   const current = useCall(kindOf(guest).status, { node, vmid }, { everyMs: visible ? 4_000 : 0 });
   const config = useGuestConfig(guest);
-  // The resource list is updated immediately, so its status wins. Details that it lacks come from the last
-  // status poll.
+  // The status from the resource list takes precedence, because that list is updated immediately. Details
+  // that the list lacks come from the last status poll.
   const sameStatus = current.data?.status === guest.status || guest.status === undefined;
   const { qmpstatus, frozen } = runStateOf(sameStatus ? current.data : undefined);
   const state: GuestState = {

@@ -76,7 +76,9 @@ export function AddTokenDialog({ users, onClose }: { users: readonly string[]; o
   );
 }
 
-/** Shows a token's secret for the only time, along with a curl command for testing it. */
+/**
+ * Shows a token's secret, along with a curl command for testing the token. The secret is never shown again.
+ */
 export function SecretDialog({ id, secret, onClose }: { id: string; secret: string; onClose: () => void }) {
   const t = useT();
   const url = `${window.location.origin}/api2/json/version`;

@@ -47,8 +47,8 @@ const emptyTexts: Readonly<Record<ContentType, PlainKey>> = {
 const TemplateDialog = lazyPage('guests', () => import('../../forms/templates/template-dialog.tsx'));
 
 /**
- * Content types from which a guest can be created, with the wizard's path, the query parameter for the
- * volume, and the link text.
+ * Content types from which a guest can be created. Each entry holds the wizard's path, the query parameter
+ * for the volume, and the link text.
  */
 const createGuestLinks: Readonly<
   Partial<Record<ContentType, { readonly path: string; readonly param: string; readonly title: PlainKey }>>

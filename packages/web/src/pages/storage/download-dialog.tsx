@@ -90,7 +90,7 @@ export default function DownloadDialog(props: {
       />
       {queryError ? <ErrorNotice title={t('download.queryFailed')} error={queryError} /> : null}
       <div className="ry-inline-action">
-        {/* Pressing Enter queries the URL first. Once the metadata has arrived, Enter starts the download. */}
+        {/* Pressing Enter queries the URL. Once the metadata has arrived, pressing Enter starts the download. */}
         <Button
           type={found ? 'button' : 'submit'}
           variant="secondary"

@@ -11,7 +11,7 @@ export interface DirectoryUser {
   readonly dn: string;
   /** The value of user_attr. */
   readonly name: string;
-  /** Values of the properties listed in sync_attributes, where the entry has them. */
+  /** Values of the properties listed in sync_attributes. Properties that the entry lacks are omitted. */
   readonly properties: ReadonlyMap<SyncedProperty, string>;
 }
 

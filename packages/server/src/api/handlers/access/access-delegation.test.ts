@@ -1,5 +1,6 @@
 /**
- * Tests that a caller cannot manage a user, group or role with permissions that the caller could not grant.
+ * Tests that a caller cannot manage a user, group or role if the caller could not grant all of its
+ * permissions.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -143,13 +144,13 @@ describe('a user administrator', () => {
     ).toBeUndefined();
   });
 
-  it('cannot create a user whose leftover ACL entries grant more privileges', async () => {
+  it('cannot create a user who would inherit extra privileges from leftover ACL entries', async () => {
     expect(await refusal('clerk@pve', methods.userCreate, { userid: 'gone@pve' })).toContain(
       "user 'gone@pve'",
     );
   });
 
-  it('limited to one group can manage only members whose permissions come from that group', async () => {
+  it('who is limited to one group cannot manage members that have permissions from elsewhere', async () => {
     const token = (userid: string) => refusal('lead@pve', methods.tokenCreate, { userid, tokenid: 'new' });
     expect(await token('tim@pve')).toBeUndefined();
     expect(await token('sue@pve')).toContain("user 'sue@pve'");
@@ -158,7 +159,7 @@ describe('a user administrator', () => {
 });
 
 describe("changes that affect other users' permissions", () => {
-  it('editing a role requires its new privileges on every path where it is assigned', async () => {
+  it('adding privileges to a role requires holding them on every path where the role is assigned', async () => {
     const change = (privs: string) => refusal('roles@pve', methods.roleUpdate, { roleid: 'Helper', privs });
     expect(await change('VM.Audit,VM.Console')).toContain('grants VM.Console');
     expect(await change('VM.Audit')).toBeUndefined();

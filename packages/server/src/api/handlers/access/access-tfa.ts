@@ -124,7 +124,8 @@ function changeHandlers(table: HandlerTable, { access, store }: Services): void 
     );
     return { id: await factors.addTotp(userid, uri, code, description, call.user) };
   };
-  // The proof for a new factor is single-use, so a dry run only checks the type and permissions.
+  // The code or response that verifies a new factor can be used only once, so a dry run checks only the type
+  // and permissions.
   table.on(tfaAdd, add, {
     plan({ userid, type, password }, call) {
       assertFactorTypeSupported(type);

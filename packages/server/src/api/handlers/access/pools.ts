@@ -73,8 +73,8 @@ const hasStorage = ({ storage }: DaemonServices, name: string): boolean =>
   storage.configs().some((config) => config.storage === name);
 
 /**
- * Updates a pool. Pool membership gives the pool's users permissions on the member, so adding or removing a
- * member requires the privilege to grant permissions on it.
+ * Updates a pool. The users of a pool gain permissions on its members. To add or remove a member, the caller
+ * must therefore be allowed to grant permissions on that member.
  */
 async function change(
   services: DaemonServices,

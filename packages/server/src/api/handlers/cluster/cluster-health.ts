@@ -1,4 +1,7 @@
-/** Handlers for the health of the etcd members, and for following a restore of the cluster config. */
+/**
+ * Handlers that report the health of the etcd members and switch this node to a cluster config that was
+ * restored on another node.
+ */
 import { clusterFollow, clusterHealth } from '@ryokan/api/methods/cluster/cluster-health.ts';
 import { leaderOf, type MemberHealth } from '../../../cluster/etcd/health.ts';
 import type { DaemonServices } from '../../daemon-services.ts';

@@ -68,7 +68,8 @@ export function bulkActionHandlers(table: HandlerTable, services: Services): voi
     check: ({ vms }, call) => authorizeGuests(call, listOf(vms), 'VM.PowerMgmt'),
     run({ vms, node, ...params }, task) {
       const action = suspendAction({}, workersOf(params, 4));
-      // Guests that cannot be suspended get a warning only if the caller has listed them.
+      // Silently skip guests whose type cannot be suspended. If the caller listed such a guest explicitly,
+      // keep it so that it gets a warning.
       const isWanted = (vmid: number) =>
         vms !== undefined || requireGuestOwner(store, vmid).type in action.requests;
       return actOnGuests(services, ofNode(vms, node).filter(isWanted), action, task);
@@ -136,8 +137,8 @@ function balanceHandler(
         const now = await callOwnNode<Balance>(services, call, task.signal);
         return now.moves.map(({ vmid, target }) => [vmid, target] as const);
       };
-      // Migrate sequentially in plan order, because each move improves on the balance left by the previous
-      // one.
+      // Migrate one guest at a time, in plan order, because each move is planned on top of the previous
+      // moves.
       for (const [vmid, target] of moves ? read(moves) : await plan()) {
         if (guestOwner(services.store, vmid)?.node === target) continue;
         task.log(msg('ha.rebalances')`migrating guest ${vmid} to node '${target}'`);

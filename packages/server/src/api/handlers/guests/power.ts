@@ -1,6 +1,6 @@
 /**
- * Tasks that start, stop, shut down and reboot VMs and containers. Suspending and resuming take different
- * parameters and checks for each type, so handlers/qemu/ and handlers/lxc/ serve them.
+ * Tasks that start, stop, shut down and reboot VMs and containers. Suspend and resume are implemented in
+ * handlers/qemu/ and handlers/lxc/, because their parameters and checks differ by guest type.
  */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -21,7 +21,10 @@ export function guestPowerHandlers(table: HandlerTable, services: Services): voi
   for (const driver of Object.values(guestDrivers)) handlersOf(table, services, driver);
 }
 
-/** Parameters that only some of the methods have. The dispatcher rejects them for the others. */
+/**
+ * Parameters that only some power methods accept. The dispatcher rejects a parameter that the called method
+ * does not declare.
+ */
 interface PowerParams {
   readonly vmid: number;
   readonly skiplock?: boolean;

@@ -1,4 +1,7 @@
-/** Snapshot handlers of VMs and containers. The config of a snapshot is served with the guest's config. */
+/**
+ * Snapshot handlers for VMs and containers. A snapshot's config is returned by the handler for the guest's
+ * config instead.
+ */
 
 import {
   lxcSnapshotDescribe,

@@ -66,7 +66,7 @@ function forecastHandlers(table: HandlerTable, services: DaemonServices): void {
   };
   table.on(haWhatIf, async ({ node }) => {
     assertHaNodeExists(services, node);
-    // Use replicas in their current state, because a failed node cannot update them.
+    // Evaluate replicas as they are now, because a failed node cannot update them anymore.
     const blockingReason = (sid: string, other: string) => nodeBlockingReason(services, vmidOf(sid), other);
     const result = await forecast({ ...currentHaState(services), blockingReason }, node);
     return {

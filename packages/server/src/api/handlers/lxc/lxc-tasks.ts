@@ -103,8 +103,8 @@ function keysOf({ 'ssh-public-keys': text }: { readonly 'ssh-public-keys'?: stri
 }
 
 /**
- * Starts a newly created container. Creation has already succeeded, so a failed start is only a warning, and
- * its partial changes are rolled back here.
+ * Starts a newly created container. Creation has already succeeded, so a failed start is only a warning. This
+ * function rolls back whatever the failed start has changed.
  */
 async function startCreated(services: Services, vmid: number, task: TaskContext): Promise<void> {
   try {

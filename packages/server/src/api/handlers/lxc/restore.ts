@@ -1,4 +1,4 @@
-/** Creates a container from a backup: the part of the create method that handles `restore`. */
+/** Creates a container from a backup. The create method uses this module when `restore` is set. */
 
 import { ParameterError } from '@ryokan/api/errors.ts';
 import type { ParamsOf } from '@ryokan/api/method.ts';

@@ -97,7 +97,7 @@ export function tunnelSocketHandlers(table: HandlerTable, services: DaemonServic
     table.on(method, ({ vmid, socket, ticket }, call) => open(vmid, socket, ticket, call));
 }
 
-/** The parameters for a container include those for a VM. */
+/** The container method accepts all parameters of the VM method, so its type covers both. */
 type RemoteParams = ParamsOf<typeof lxcRemoteMigrate>;
 
 function optionsOf(
@@ -137,7 +137,7 @@ function tunnelPermissionsOf(
   return {
     authorizeStorage: (storage) => call.authorize(`/storage/${storage}`, ['Datastore.AllocateSpace']),
     authorizeConfig(properties: ConfigProperties) {
-      // Exclude generated metadata, which users do not set and which needs no privilege.
+      // Exclude generated metadata. Users do not set these keys, so they require no privilege.
       const { meta: _meta, vmgenid: _vmgenid, 'hardware-version': _hardware, ...set } = properties;
       const change = { set, delete: [], revert: [], force: false };
       driver.permissions.authorizeCreate(call, { vmid }, change);

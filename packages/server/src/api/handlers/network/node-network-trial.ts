@@ -48,8 +48,8 @@ export function trialHandlers(table: HandlerTable, services: DaemonServices): vo
     const trial = readTrial(trialFolder(services));
     const address = membership.members?.nodes[settings.node]?.address;
     const problems = reason ? [] : await problemsOf(network, address);
-    // Close a connection that predates the change, so that the UI's next poll proves that the node is still
-    // reachable.
+    // Close the connection if it was opened before the change. The UI's next poll then needs a new
+    // connection, which proves that the node is still reachable.
     const close =
       trial?.phase === 'waiting' && !(await isNewConnection(services, connectedAt, trial.loadedAt));
     const response = {

@@ -18,9 +18,9 @@ import type { QemuDaemonServices } from './services.ts';
 const vncPasswordTtlSeconds = 30;
 
 /**
- * Generates VNC passwords. QEMU holds only one password per VM, so while an earlier caller may still be
- * connecting, later callers get the same password and neither is refused. Sharing it is safe, because the
- * console ticket already controls access.
+ * Generates VNC passwords. QEMU holds only one password per VM. While an earlier caller may still be
+ * connecting, later callers get the same password, so that no caller is refused. Sharing the password is
+ * safe, because the console ticket already controls access.
  */
 class VncPasswords {
   private readonly given = new Map<number, { readonly password: string; readonly until: number }>();

@@ -113,8 +113,8 @@ function lifecycleHandlers(table: HandlerTable, services: Services): void {
 }
 
 /**
- * Starts a newly created VM. Creation has already succeeded, so a failed start is only a warning, and its
- * partial changes are rolled back here.
+ * Starts a newly created VM. Creation has already succeeded, so a failed start is only a warning. This
+ * function rolls back whatever the failed start has changed.
  */
 async function startCreated(services: Services, vmid: number, task: TaskContext): Promise<void> {
   try {

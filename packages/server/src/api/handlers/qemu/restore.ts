@@ -1,4 +1,4 @@
-/** Creates a VM from a backup: the part of the create method that handles `archive`. */
+/** Creates a VM from a backup. The create method uses this module when `archive` is set. */
 
 import { ParameterError } from '@ryokan/api/errors.ts';
 import type { ParamsOf } from '@ryokan/api/method.ts';

@@ -529,7 +529,8 @@ describe('uploads', () => {
     for (const path of [...paths, inSpool('missing'), inSpool('.'), '']) {
       await expect(commit(path)).rejects.toThrow(/upload directory|no longer exists/);
     }
-    // A hard link to another file is detected only in the task, once the file can no longer be swapped.
+    // A hard link to another file is detected only in the task, because until then the spool file could still
+    // be swapped.
     await link(secret, inSpool('hardlink'));
     expect((await commit(inSpool('hardlink'))).status).toMatch(/not a regular file/);
     expect(await readFile(secret, 'utf8')).toBe('secret');

@@ -82,8 +82,8 @@ function definitionHandlers(table: HandlerTable, services: Services): void {
 }
 
 /**
- * Resolves the `encryption-key` option and includes the key in the response. The key is shown only this once,
- * and backups cannot be read without it.
+ * Resolves the `encryption-key` option and includes the key in the response. This is the only time that the
+ * key is shown, and backups cannot be read without it.
  */
 function withKeyFile<Values extends { readonly 'encryption-key'?: string | undefined }>(
   values: Values,

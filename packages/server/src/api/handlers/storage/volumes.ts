@@ -72,8 +72,8 @@ function contentHandlers(table: HandlerTable, services: Services): void {
   });
 
   const allocate = (params: ParamsOf<typeof volumeAllocate>, call: Call) => {
-    // Require permissions on the VMID, because the new disk either belongs to that guest or blocks the VMID
-    // from being used.
+    // Require permissions on the VMID. If the guest exists, it will own the new disk. If not, the disk blocks
+    // the VMID from being used.
     call.authorize(`/vms/${params.vmid}`, ['VM.Config.Disk', 'VM.Allocate'], true);
     return allocateVolume(manager, params);
   };

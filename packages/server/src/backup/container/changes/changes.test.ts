@@ -153,7 +153,7 @@ test('reads only changed files and produces the same archive as a full read', as
   expect(next.listed.equals(whole.listed)).toBe(true);
   for (const name of ['./lib/deep/b', './bin/c', './etc/d', './lib/new']) expect(next.read).toContain(name);
   expect(next.read).not.toContain('./lib/a');
-  // The following backup can reuse parts that were themselves reused.
+  // The next backup can reuse parts that the previous backup had already reused from an older archive.
   const after = await backUp(next.name);
   expect(after.bytes.equals(whole.bytes)).toBe(true);
   expect(after.read.filter((name) => !name.startsWith('./srv'))).toEqual(['.']);
@@ -175,7 +175,7 @@ test('rereads files that were modified just before the last backup or excluded f
   expect(fourth.bytes.equals(first.bytes)).toBe(true);
 }, 30_000);
 
-test('reuses files that were backed up from a copy unless the originals have changed since', async () => {
+test('reuses files from a backup of a temporary copy, unless the original files have changed since', async () => {
   for (const [seed, name] of ['a', 'b'].entries()) await writeFile(join(tree, name), noise(5_000_000, seed));
   await waitForSettledTimestamps();
   const first = await backUp(undefined, [], () => appendFile(join(tree, 'b'), 'more'));

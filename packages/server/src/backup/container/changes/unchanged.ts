@@ -24,8 +24,8 @@ interface ListedPart extends UnchangedPart {
 }
 
 /**
- * Minimum size of a reused part. For smaller parts, rereading the files is as fast as starting and ending a
- * part.
+ * Minimum size of a reused part. Below this size, rereading the files costs no more than the overhead of
+ * reusing a part.
  */
 const minPartBytes = 4 * 1024 ** 2;
 const maxConcurrentStats = 64;
@@ -210,8 +210,8 @@ class Search {
 }
 
 /**
- * Syncs the file system. A write through a memory mapping updates the file's timestamp only if it is the
- * first write since the page was flushed.
+ * Syncs the file system, so that later writes through memory mappings are detected. Such a write updates the
+ * file's timestamp only if it is the first write since the page was flushed.
  */
 async function syncFileSystem(path: Buffer): Promise<void> {
   // Pass the open directory, because Node.js can only pass UTF-8 in arguments.

@@ -25,8 +25,8 @@ const entryRecord = (type: RecordType, { id, bits }: AclEntry): Buffer =>
   record(type, numbers(BigInt(id), bits));
 
 /**
- * Converts ACLs to pxar records. The remaining entries are stored in the file mode. If the ACL has a mask,
- * the mode's group bits hold that mask.
+ * Converts ACLs to pxar records. Entries that get no record are stored in the file mode. If the ACL has a
+ * mask, the mode's group bits hold that mask.
  */
 export function aclRecords(acl: string | undefined, defaultAcl: string | undefined): Buffer[] {
   const access = parse(acl ?? '');

@@ -72,8 +72,8 @@ test('writes an archive that matches the reference byte for byte', async () => {
   expect(createHash('sha256').update(archive).digest('hex')).toBe(
     'e62809cef51c828ac576b8df35186a26a8c8f33be53aa752a2d71ce7cad1ce13',
   );
-  // The catalog consists of the magic number, the archive's directory with `a`, the root with the archive,
-  // and the offset of the root.
+  // The catalog consists of the magic number, a directory that lists the file `a`, a root directory that
+  // lists the archive, and the offset of that root directory.
   const names = Buffer.concat(list.parts).toString('latin1');
   expect([names.includes('f\x01a\x05'), names.includes('d\x0eroot.pxar.didx')]).toEqual([true, true]);
 });

@@ -24,7 +24,7 @@ import {
   version,
 } from './layout.ts';
 
-/** Size limit that exceeds any header the format can describe. */
+/** Header size limit. No valid header can be this large. */
 const maxHeaderBytes = 64 * 1024 ** 2;
 
 export interface VmaHeader {

@@ -24,13 +24,18 @@ export interface ConfigChange {
   readonly force: boolean;
 }
 
-/** The facts about a guest type's keys from which `configChanges` derives its functions. */
+/**
+ * Describes the config keys of one guest type. `configChanges` builds its functions from this description.
+ */
 interface KeySchema extends Pick<ConfigRules, 'unusedKeys' | 'isVolumeKey' | 'volumeOf'> {
   /** Schemas of all keys that a request can set. */
   readonly fields: Readonly<Record<string, TSchema>>;
   /** Keys that take effect immediately, even while the guest is running. */
   readonly immediate: ReadonlySet<string>;
-  /** Like `volumeOf`, but includes the guest's volumes that are not kept as `unusedN` once detached. */
+  /**
+   * Like `volumeOf`, but also returns owned volumes that never become `unusedN` when detached, such as a
+   * cloud-init drive.
+   */
   ownVolumeOf(key: string, text: string): string | undefined;
 }
 
@@ -67,7 +72,7 @@ export function readChange(
 }
 
 /**
- * Throws if a property is set without another property that it requires, such as a gateway without an
+ * Throws if a property is set but a property that it depends on is missing, such as a gateway without an
  * address. Only new values are checked, because stored configs may already contain such values.
  */
 function assertRequiredProperties(schema: TSchema | undefined, key: string, text: string): void {

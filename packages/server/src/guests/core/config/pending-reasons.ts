@@ -1,7 +1,8 @@
 /**
  * Records why changes to a running guest are still pending, so that the reason can be shown later. The
- * reasons are stored in a file next to the guest's PID file. It is deleted when the guest stops, because
- * nothing is pending then. Losing a reason (full disk, crash) only loses the explanation.
+ * reasons are stored in a file next to the guest's PID file. The file is deleted when the guest stops,
+ * because nothing is pending then. If a reason is lost (full disk, crash), the pending change itself is
+ * unaffected.
  */
 import { rmSync } from 'node:fs';
 import { type AnyText, textFromWire, type WireText } from '@ryokan/api/text.ts';
@@ -25,8 +26,8 @@ interface StoredNote {
 export type PendingReasons = Readonly<Record<string, AnyText>>;
 
 /**
- * Records the outcome of applying the `tried` keys. Clears the stored reason for each key that was applied or
- * that is pending without a reason.
+ * Records the outcome of applying the `tried` keys. A key's stored reason is cleared if the key was applied,
+ * or if this attempt gave no reason why it is still pending.
  */
 export async function recordPendingReasons(
   path: string,

@@ -11,8 +11,8 @@ type Values = Readonly<Record<string, unknown>>;
 const hexadecimal: ReadonlySet<string> = new Set(['mac-addr', 'ipv6', 'pve-ipv6-config']);
 
 /**
- * Returns the names of the fields that differ between two parsed property strings. `absent` supplies defaults
- * for unset fields whose schema has none. An unset boolean counts as false.
+ * Returns the names of the fields that differ between two parsed property strings. `absent` supplies the
+ * value of an unset field if the schema has no default for it. An unset boolean counts as false.
  */
 export function differingFields(
   fields: TObject,

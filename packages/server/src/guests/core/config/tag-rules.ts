@@ -40,8 +40,8 @@ export function forbiddenTags(
 }
 
 /**
- * Returns the tags to suggest to a caller: the registered tags plus the allowed tags, or plus all tags in use
- * if any tag is allowed.
+ * Returns the tags to suggest to a caller. These are the registered tags and the allowed tags. If any tag is
+ * allowed, the tags in use take the place of the allowed tags.
  */
 export function knownTags(store: ConfigStore): string[] {
   const { registered, allowed } = tagRules(store);

@@ -125,8 +125,8 @@ async function planVolumes(
 }
 
 /**
- * Returns the snapshot's properties with the guest's current notes, because the notes in the snapshot section
- * describe the snapshot.
+ * Returns the snapshot's properties, but with the guest's current notes. The notes in the snapshot section
+ * describe the snapshot, not the guest.
  */
 function snapshotProperties(file: GuestConfigFile, snapname: string): ConfigProperties {
   const kept = file.snapshots[snapname];

@@ -58,7 +58,7 @@ test('restores the old volume name if no config references the new one, and is i
   expect(await images()).toEqual(['100/vm-100-disk-0.raw']);
 });
 
-test('keeps only the old name if the rename was interrupted while the image had both names', async () => {
+test('removes the new hard link if the rename was interrupted before the old name was unlinked', async () => {
   await writeFile(image('100/vm-100-disk-0.raw'), 'x');
   await link(image('100/vm-100-disk-0.raw'), image('200/vm-200-disk-0.raw'));
   await settle();
@@ -73,7 +73,7 @@ test('keeps the new name if the reassignment completed', async () => {
   expect(await images()).toEqual(['200/vm-200-disk-0.raw']);
 });
 
-test('keeps an unrelated volume of the target guest that has since taken the new name', async () => {
+test('does not touch an unrelated volume that the target guest has since created under the new name', async () => {
   await configure(200, { scsi0: `${to},size=1G` });
   for (const name of ['100/vm-100-disk-0.raw', '200/vm-200-disk-0.raw']) await writeFile(image(name), name);
   await expect(settle()).rejects.toThrow("guest 200 on node 'test1' uses it");

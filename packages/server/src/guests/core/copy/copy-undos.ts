@@ -18,7 +18,8 @@ export async function settleBase(
   const guest = tryReadGuest(services, driver.type, vmid);
   const base = baseVolumeOf(volid);
   if (!guest || !(await volumeExists(services, base))) return;
-  // The image briefly has both names during conversion. If it still does, finish the conversion.
+  // During conversion, the image briefly exists under both its old name and its base name. If the old name
+  // still exists, finish the conversion.
   if (await volumeExists(services, volid)) await services.storage.makeBase(volid);
   await writeGuest(services.store, guest, replaceVolume(driver.config, guest.file, volid, base), 'undo');
 }
@@ -47,11 +48,13 @@ export async function settleRename(
   if (!owner || !driver.config.referencesVolume(owner.file, from) || !(await volumeExists(services, to)))
     return;
   if (await volumeExists(services, from)) {
-    // The rename was interrupted while the image had both names.
+    // The rename was interrupted while the image existed under both the old and the new name. Remove the new
+    // name.
     await removeUnusedVolume(services, to, context);
     return;
   }
   const name = from.slice(from.lastIndexOf('/') + 1).replace(/^.*:/, '');
-  // The old volume name may contain a different VMID, which the guest had before its node joined a cluster.
+  // The old volume name may contain a different VMID if the guest was renumbered when its node joined a
+  // cluster.
   await services.storage.rename(to, Number(args.formerly ?? vmid), { name });
 }

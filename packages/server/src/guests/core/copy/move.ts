@@ -93,7 +93,7 @@ export async function moveVolume(
     const copy = await steps.plan();
     const source = copy.source.volid;
     await steps.move(copy, steps.limitFor([parseVolumeId(source).storage, copy.storage]));
-    // The disk is on its new volume. Later failures must not roll that back.
+    // The disk has been moved to its new volume. A later failure must not roll back the move.
     task.keep();
     if (!request.delete) return;
     task.undo(dropMissingVolumeUndo, { vmid, volid: source });

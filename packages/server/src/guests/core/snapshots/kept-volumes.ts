@@ -1,6 +1,6 @@
 /**
- * Keeps volumes that would become unreferenced after a snapshot is deleted or rolled back to. This module
- * does no I/O.
+ * Keeps volumes as unused disks if deleting a snapshot or rolling back would leave them unreferenced. This
+ * module does no I/O.
  */
 import type { GuestConfigFile } from '../config/config-file.ts';
 import { addUnused } from '../copy/volume-switch.ts';

@@ -15,8 +15,8 @@ import { sectionOf, withoutSnapshot, withSection } from './section.ts';
 
 /**
  * Removes a snapshot from every disk and then from the config. If removal fails partway, the snapshot stays
- * marked as `delete` and lists only the remaining disks, so removal can be retried but rollback is refused.
- * With `force`, disk failures are logged as warnings.
+ * marked as `delete` and lists only the remaining disks. The removal can then be retried, but a rollback to
+ * the snapshot is refused. With `force`, disk failures are logged as warnings.
  */
 export async function removeSnapshot(
   services: GuestServices,
@@ -63,9 +63,9 @@ export async function removeSnapshot(
 }
 
 /**
- * Undo step for an interrupted snapshot removal. Keeps the snapshot if all of its `parts` (volumes) still
- * exist, removes it if none do, and otherwise leaves it marked as `delete`. Always unlocks the guest.
- * Idempotent.
+ * Undo step for an interrupted snapshot removal. `parts` is the number of volumes that the snapshot had. If
+ * all of them still exist, the snapshot is kept. If none exist, it is removed. Otherwise it stays marked as
+ * `delete`. Always unlocks the guest. Idempotent.
  */
 export async function recoverSnapshotRemoval(
   services: GuestServices,

@@ -1,8 +1,9 @@
 /**
  * Copies a container's file tree with tar, preserving owners, modes, times, ACLs, extended attributes
  * (including file capabilities), hard links, device nodes and holes. Both tar processes run as host root with
- * host IDs, so the container's ID mapping is preserved. tar reads names from directories and writes them
- * below a single directory, so nothing that a container puts in its tree can redirect the copy.
+ * host IDs, so the container's ID mapping is preserved. Nothing that a container puts in its tree can
+ * redirect the copy, because tar takes the names from directory listings and writes only below one target
+ * directory.
  */
 
 import { type ChildProcess, spawn } from 'node:child_process';
@@ -111,7 +112,10 @@ function throttledProgressStream(
   });
 }
 
-/** Throws if any program that copied the tree of `key` failed. The error is derived from its stderr. */
+/**
+ * Throws if any of the programs that copied volume `key` failed. The error is derived from the failed
+ * program's stderr.
+ */
 export function assertCopySucceeded(key: string, ends: readonly TarExit[], program = 'tar'): void {
   if (ends.every(({ code }) => code === 0)) return;
   const stderrText = ends.map(({ complaints }) => complaints).join('');

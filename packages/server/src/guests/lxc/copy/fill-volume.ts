@@ -91,7 +91,8 @@ async function sourceMount(services: GuestServices, { source, snapshot }: CopyPl
  */
 export async function mountOf(format: string, path: string, access: 'ro' | 'rw'): Promise<string[]> {
   if (format === 'subvol') return ['--bind', '-o', `${access},nodev,nosuid`, path];
-  // The source of a copy, or its snapshot, may be mounted at the same time and has the same file system UUID.
+  // XFS needs `nouuid`, because the source volume or its snapshot may be mounted at the same time and has the
+  // same file system UUID.
   const uuidOption = (await fileSystemOf(path)) === 'xfs' ? ',nouuid' : '';
   return ['-o', `loop,${access},nodev,nosuid,noatime${uuidOption}`, path];
 }

@@ -134,8 +134,8 @@ function pipeBothWays(stream: Duplex, other: Duplex): void {
   other.on('error', () => stream.destroy());
   stream.pipe(other);
   other.pipe(stream);
-  // A crashed node closes the connection without an EOF. Pass on the EOF and keep draining, because rsync
-  // only notices it while its writes do not block.
+  // If the other node crashes, the connection closes without an EOF. Send rsync an EOF and keep draining its
+  // output, because rsync does not notice the EOF while it is blocked on a write.
   stream.on('close', () => other.end());
   other.on('close', () => {
     stream.end();

@@ -38,7 +38,7 @@ export async function sendMountedTree(
 }
 
 /**
- * Mounts one volume after the other and calls `send` for each. The container must not be using the volumes,
+ * Mounts the volumes one at a time and calls `send` for each. The container must not be using the volumes,
  * unless they are read from `snapshot`.
  */
 export async function forEachMountedTree<V extends TreeVolume>(

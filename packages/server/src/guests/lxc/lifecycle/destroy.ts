@@ -1,4 +1,4 @@
-/** The container-specific preconditions of core/destroy.ts. */
+/** Container-specific checks that run before core/destroy.ts removes a container. */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';

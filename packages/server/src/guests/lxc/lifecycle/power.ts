@@ -64,8 +64,8 @@ export async function kill(
   const init = initProcess(services.paths, vmid);
   const cgroup = containerCgroup(vmid, services.settings.controlGroup);
   if (init && cgroup.frozen()) {
-    // A frozen process cannot die until it is thawed. Sending the signal first ensures that it runs no more
-    // code.
+    // Send the signal before thawing. A frozen process cannot die until it is thawed, and this order ensures
+    // that it runs no more code.
     signalProcess(init, 'SIGKILL');
     cgroup.thaw();
   }

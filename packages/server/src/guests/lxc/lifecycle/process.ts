@@ -110,9 +110,11 @@ function strayMonitors(paths: DataPaths, vmid: number): ProcessId[] {
 }
 
 /**
- * Returns whether a process is, or is about to become, the container's LXC monitor. Its title is
- * `[lxc monitor] <folder> <name>`. Earlier in the start, it is `lxc-start --name <name> --lxcpath <folder>`,
- * and before that, a shell with the same words in its arguments (guests/lxc/volumes/mount-namespace.ts).
+ * Returns whether a process is, or is about to become, the container's LXC monitor. During a start, the
+ * process goes through these stages:
+ * - a shell whose arguments contain the lxc-start command (guests/lxc/volumes/mount-namespace.ts)
+ * - `lxc-start --name <name> --lxcpath <folder>`
+ * - the monitor, with the title `[lxc monitor] <folder> <name>`
  */
 function isMonitorOf(pid: number, paths: DataPaths, vmid: number): boolean {
   const [program = '', ...rest] = commandLine(pid);

@@ -152,8 +152,8 @@ function deviceNumbers(rdev: number): [number, number] {
 }
 
 /**
- * Returns the cpuset for a container with this many cores. The offset depends on the VMID, so that containers
- * do not all share the first CPUs.
+ * Returns the cpuset for a container with this many cores. The first CPU depends on the VMID, so that
+ * containers do not all share the lowest-numbered CPUs.
  */
 export function chosenCpus(
   cores: number | undefined,

@@ -16,7 +16,7 @@ export interface DetectedSystem {
   readonly ostype: OsType;
   /** VERSION_ID of os-release(5). */
   readonly version?: string;
-  /** Undefined if no executable was found to detect it from. */
+  /** Undefined if the root file system has no executable from which to detect the architecture. */
   readonly arch?: Architecture;
 }
 

@@ -49,8 +49,9 @@ export function withVariable(text: string, name: string, value: string): string 
 
 /**
  * Updates /etc/hosts (hosts(5)) so that the container's name resolves to the static address of its first
- * network device. `localhost` goes into the managed section unless it is defined outside. Proxmox VE also
- * puts it there, so an imported container has no other `localhost` entry.
+ * network device. `localhost` goes into the managed section unless it is defined outside that section.
+ * Proxmox VE also writes `localhost` into the managed section, so an imported container has no other entry
+ * for it.
  */
 export const hostsFile: Step = ({ files, config }) => {
   const [first] = config.nets;
@@ -80,9 +81,9 @@ export const resolvConf: Step = ({ files, config }) => {
   ].join('');
   const path = '/etc/resolv.conf';
   if (files.tree.kind(path, false) === 'link') {
-    // A symlink into /run belongs to a resolver in the container, which uses the servers announced by DHCP or
-    // routers. Keep the symlink, unless no servers are announced or the container config has its own DNS
-    // settings.
+    // A symlink into /run means that a resolver in the container manages this file, using the DNS servers
+    // announced by DHCP or routers. Replace the symlink only if no servers are announced or the container
+    // config has its own DNS settings.
     const announced =
       config.nets.length === 0 ||
       config.nets.some(({ ip, ip6 }) => ip === 'dhcp' || /^(dhcp|auto)$/.test(ip6 ?? ''));

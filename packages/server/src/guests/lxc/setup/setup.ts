@@ -76,9 +76,9 @@ export async function setUpContainer(options: SetUpOptions): Promise<void> {
 }
 
 /**
- * Logs that the password and SSH keys were not set, because an unrecognized system may store its accounts
- * anywhere. This must not be a task warning: clients such as the Ansible module pass a password for every
- * container and wait for the task to end with OK.
+ * Logs that the password and SSH keys were not set. They are skipped on an unrecognized system, which may
+ * store its accounts anywhere. This must not be a task warning, because clients such as the Ansible module
+ * pass a password for every container and wait for the task to end with OK.
  */
 function logLoginNotSet({ password, sshKeys, log }: SetUpOptions): void {
   if (password === undefined && sshKeys === undefined) return;

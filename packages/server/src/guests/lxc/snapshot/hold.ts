@@ -1,8 +1,8 @@
 /**
  * Briefly freezes a container so that all of its volumes can be snapshotted at the same point in time. The
  * cgroup freezer stops the processes first. The image-backed file systems are then frozen, which leaves them
- * clean. Subvolumes of the storage's own file system need no freezing, because a snapshot there flushes dirty
- * data itself.
+ * clean. Subvolumes need no freezing, because the storage's file system flushes dirty data when it takes a
+ * snapshot.
  */
 
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
@@ -78,8 +78,8 @@ async function freezeProcesses(cgroup: ContainerCgroup, task: TaskContext): Prom
 }
 
 /**
- * Thaws the container if the holder process was killed together with its worker. Does nothing if the
- * container is not frozen or has exited.
+ * Thaws a container that was left frozen because both the worker and its helper process (holder.ts) were
+ * killed. Does nothing if the container is not frozen or has exited.
  */
 export async function thawAfterSnapshot(
   services: GuestServices,
@@ -89,7 +89,10 @@ export async function thawAfterSnapshot(
   await (await startHolder(services, vmid, processes))?.end();
 }
 
-/** Starts a holder process. Returns undefined if the container is not running. */
+/**
+ * Starts the helper process that freezes and thaws the file systems (holder.ts). Returns undefined if the
+ * container is not running.
+ */
 async function startHolder(
   services: GuestServices,
   vmid: number,
@@ -103,9 +106,9 @@ async function startHolder(
 }
 
 /**
- * Returns the mount points of the container's image-backed volumes. Uses the LXC monitor's namespace, because
- * the container's root user controls the container's own mounts. Subvolumes are excluded, because freezing
- * one would freeze the storage's entire file system.
+ * Returns the mount points of the container's image-backed volumes. They are looked up in the LXC monitor's
+ * namespace, because the container's root user controls the mounts inside the container. Subvolumes are
+ * excluded, because freezing a subvolume would freeze the storage's entire file system.
  */
 async function imageMounts(services: GuestServices, vmid: number, monitor: number): Promise<string[]> {
   // The monitor may have exited.

@@ -1,7 +1,7 @@
 /**
- * Helper process that keeps a container's file systems frozen. It runs in the LXC monitor's mount namespace
- * and thaws the file systems and the container's processes even if everything else is killed. A file system
- * left frozen could never be unmounted, and its loop device could never be released.
+ * The holder is a helper process that keeps a container's file systems frozen. It runs in the LXC monitor's
+ * mount namespace. Even if all other processes are killed, it thaws the file systems and the container's
+ * processes. A file system left frozen could never be unmounted, and its loop device could never be released.
  */
 
 import { type ChildProcess, spawn } from 'node:child_process';
@@ -28,11 +28,13 @@ const maxFreezeSeconds = 30;
 const timeoutExitCode = 124;
 
 /**
- * Script of the holder process. Arguments: the time limit in seconds, the freezer file and the value that
- * thaws it (both empty to skip thawing processes), then the paths.
+ * Script of the holder process. Its arguments are:
+ * - the time limit in seconds
+ * - the freezer's control file and the value that thaws it (both empty to skip thawing processes)
+ * - the paths of the file systems
  *
- * The script waits for a line on stdin, freezes the file systems, prints `ready`, and thaws them at EOF,
- * which also occurs if the worker dies. If stdin closes before the first line, it only thaws.
+ * The script waits for a line on stdin, freezes the file systems and prints `ready`. It thaws them at EOF on
+ * stdin, which also occurs if the worker dies. If stdin closes before the first line, the script only thaws.
  */
 const holderScript = `
 trap '' PIPE

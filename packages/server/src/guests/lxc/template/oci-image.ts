@@ -52,7 +52,7 @@ export interface OciUnpackOptions {
 export async function unpackOciImage(options: OciUnpackOptions): Promise<ContainerProgram> {
   const { folder, signal } = options;
   await mkdir(folder, { mode: 0o700 });
-  // The container's IDs must be able to read this directory. Its parent stays private.
+  // The container's mapped user IDs must be able to read this directory. Its parent stays private.
   const inner = join(folder, 'layers');
   await mkdir(inner);
   await chmod(inner, 0o755);
@@ -85,7 +85,7 @@ async function extractLayout(
     ...['--insecure-policy', '--tmpdir', '/folder', 'copy', '--dest-oci-accept-uncompressed-layers'],
     ...['oci-archive:/input', 'oci:/folder/image:latest'],
   ]);
-  // The output must be readable by the container's IDs.
+  // The output must be readable by the container's mapped user IDs.
   const runOptions = { umask: 0o022, ...(signal ? { signal } : {}) };
   await run(command.program, command.args, runOptions).catch((error: unknown) => {
     throw explain({ ...options, ...(signal ? { signal } : {}) }, error);

@@ -20,13 +20,16 @@ export interface RootSandbox {
   readonly root: string;
   /** Empty for a privileged container. */
   readonly ids: readonly IdRange[];
-  /** Alternative working directory, for a tree that only the container's root can enter. */
+  /**
+   * Working directory to use instead of `/rootfs`. Needed if only the container's root user can enter the
+   * tree.
+   */
   readonly folder?: string;
   /** Additional read-only files or directories, as a map from sandbox path to host path. */
   readonly read?: Readonly<Record<string, string>>;
   /**
-   * Address space limit in bytes, which bounds the allocations that archive headers can trigger. Omit it for
-   * Go programs.
+   * Address space limit in bytes. It caps the memory that a malicious archive header can make the program
+   * allocate. Omit it for Go programs.
    */
   readonly memory?: number;
   /**
@@ -80,8 +83,8 @@ export async function runInRoot(
         ...options,
         files,
         waitForExitOnAbort: true,
-        // Give directories that the archive does not list the usual mode, instead of inheriting the node's
-        // stricter umask.
+        // Parent directories that the archive does not list get the usual mode 0755, not a mode derived from
+        // the node's stricter umask.
         umask: 0o022,
       },
     );
@@ -89,7 +92,7 @@ export async function runInRoot(
     return withAdminFilter((filter) => start([], [filter], ['--cap-add', 'CAP_SYS_ADMIN', '--seccomp', '3']));
   if (sandbox.ids.length === 0) return start([], []);
   // Enter the user namespace only after bubblewrap has set up its mounts as host root, because the
-  // container's IDs cannot reach the tree's host path.
+  // container's mapped users cannot access the tree's host path.
   const enter = ['/usr/bin/nsenter', '--user=/proc/self/fd/3', '--setuid', '0', '--setgid', '0'];
   return withUserNamespace(sandbox.ids, (namespace) => start(enter, [namespace]));
 }

@@ -83,8 +83,8 @@ const defaultMaxEntries = 2_000_000;
 const memory = 2 * 1024 ** 3;
 
 /**
- * tar record size in bytes. With the default of 10 KiB, reading costs as many system calls as everything else
- * that tar does.
+ * tar record size in bytes. With the default of 10 KiB, reading the archive would account for half of tar's
+ * system calls.
  */
 const recordSize = 1024 ** 2;
 /** Number of records between tar checkpoints. */
@@ -287,7 +287,7 @@ async function unpackTree(
 class Limits {
   entries = 0;
   isDiskFull = false;
-  /** The first error lines from tar. These contain the cause, unlike the last ones. */
+  /** The first error lines from tar. The cause is in the first lines, not in the last. */
   readonly complaints: string[] = [];
   problem: ((name: string) => RyokanError) | undefined;
 

@@ -1,6 +1,7 @@
 /**
- * Detects images that are mounted by a container of another node on the same machine, which can happen when
- * both nodes share a storage. QEMU locks its images, but the kernel silently mounts an image twice.
+ * Detects images that are mounted by a container of another node on the same machine. This can happen when
+ * both nodes share a storage. QEMU locks its images, but the kernel does not prevent an image from being
+ * mounted twice.
  */
 import { readdirSync, realpathSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -11,7 +12,8 @@ import { readMounts } from '../../../host/mount-table.ts';
 import { commandLine } from '../../../host/process/procfs.ts';
 
 /**
- * Throws 'state' if a container outside `lxcPath`, this node's container directory, uses the image at `path`.
+ * Throws 'state' if the image at `path` is used by a container outside `lxcPath`. `lxcPath` is the directory
+ * of this node's containers.
  */
 export async function assertNotMountedByOtherNode(path: string, lxcPath: string): Promise<void> {
   const devices = loopDevicesOf(path);
@@ -31,8 +33,8 @@ export async function assertNotMountedByOtherNode(path: string, lxcPath: string)
 }
 
 /**
- * Timeout for the kernel to unmount a container's images. This can happen shortly after the last process
- * exits, and only then is all data flushed.
+ * Timeout for the kernel to unmount a container's images. The unmount can happen shortly after the last
+ * process exits, and data is not fully flushed until then.
  */
 const releaseTimeoutMs = 15_000;
 

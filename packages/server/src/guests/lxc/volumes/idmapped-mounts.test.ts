@@ -3,7 +3,7 @@ import { mountIds } from './idmapped-mounts.ts';
 
 const ids = [{ container: 0, host: 100_000, count: 65_536 }];
 
-it("maps on-disk IDs like the container's own IDs with passthrough", () => {
+it('with passthrough, gives the mount the same ID mapping as the container', () => {
   expect(mountIds(ids, 'passthrough')).toEqual(ids);
 });
 

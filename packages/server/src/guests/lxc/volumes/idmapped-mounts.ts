@@ -1,6 +1,6 @@
 /**
- * ID-mapped mounts for the `idmap` option of a mount point. The mount translates on-disk IDs, so that several
- * containers, or a container and the host, can each own the same files.
+ * ID-mapped mounts for the `idmap` option of a mount point. The mount translates on-disk IDs. Several
+ * containers, or a container and the host, can then each appear as the owner of the same files.
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -39,8 +39,8 @@ export function mountIds(ids: readonly IdRange[], idmap: string): IdRange[] {
 }
 
 /**
- * Returns a mapping that gives the on-disk IDs of the container's root under this option. Used to set the
- * owner of a new file system.
+ * Returns an ID mapping that maps the container's root user to its on-disk IDs, taking the `idmap` option
+ * into account. Used to set the owner of a new file system.
  */
 export function rootOnDisk(ids: readonly IdRange[], idmap: string | undefined): readonly IdRange[] {
   if (idmap === undefined || ids.length === 0) return ids;

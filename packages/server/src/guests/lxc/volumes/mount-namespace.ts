@@ -1,8 +1,9 @@
 /**
- * The mount namespace from which a container is started. The container's volumes are mounted only there, so
- * they and their loop devices are released when the last process in the namespace exits, for any reason. The
- * host's mounts are never changed. If the host's mounts are shared (the systemd default), unmounts on the
- * host propagate into the namespace, so a container does not keep a file system busy that it does not use.
+ * The mount namespace from which a container is started. The container's volumes are mounted only in this
+ * namespace. The volumes and their loop devices are therefore released when the last process in the namespace
+ * exits, for any reason. The host's mounts are never changed. If the host's mounts are shared (the systemd
+ * default), unmounts on the host propagate into the namespace. This prevents a container from keeping
+ * unrelated file systems busy.
  */
 
 import { type ChildProcess, spawn } from 'node:child_process';
@@ -24,16 +25,16 @@ const waitThenExecScript =
 
 /**
  * Runs mount(8) in the mount namespace of a process, with private propagation. A bind-mounted host directory
- * keeps the submounts that it has now, regardless of later mounts and unmounts on the host.
+ * keeps its current submounts and is not affected by later mounts and unmounts on the host.
  */
 export async function mountInNamespace(pid: number, args: readonly string[]): Promise<void> {
   await run('mount', ['--namespace', String(pid), '--make-rprivate', ...args]);
 }
 
 /**
- * Makes the mounts at and below a path in the namespace read-only. Root in a user namespace that inherits
- * these mounts cannot remount them writable, which it could if they were made read-only only in its own
- * namespace.
+ * Makes the mounts at and below a path in the namespace read-only. This must happen before the container's
+ * user namespace inherits the mounts, because the container's root then cannot remount them writable. It
+ * could do so if they were made read-only inside the container's own namespace.
  */
 export async function makeReadOnly(pid: number, path: string): Promise<void> {
   for (const { point } of await readMounts(pid)) {
@@ -50,8 +51,8 @@ export class MountNamespace {
 
   /**
    * Creates a namespace in which `command` will later run. Mounts below the directory `hidden` are unmounted
-   * in it, so that it does not pin volumes that other tasks are working on. `commandPrefix` is prepended to
-   * the command line that creates the namespace.
+   * in the new namespace, so that it does not keep the volumes of other tasks busy. `commandPrefix` is
+   * prepended to the command line that creates the namespace.
    */
   static async open(
     command: readonly string[],

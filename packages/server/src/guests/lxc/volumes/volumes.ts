@@ -141,8 +141,8 @@ export async function initEmptyVolume(
 }
 
 /**
- * Implements `keepattrs` by giving a mount the owner and mode of the directory that it covers, if that
- * directory exists.
+ * Implements `keepattrs`. If the directory that a volume is mounted on already exists, the volume's root gets
+ * that directory's owner and mode.
  */
 export async function keepAttributes(tree: ContainerTree, directory: string, mounted: string): Promise<void> {
   const covered = tree.attributes(directory);

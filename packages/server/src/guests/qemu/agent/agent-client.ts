@@ -35,7 +35,7 @@ export interface AgentCallOptions {
 
 export interface AgentSocketOptions extends AgentCallOptions {
   /**
-   * Command to leave queued on the channel if the handshake fails, so that an unresponsive agent runs it once
+   * Command to queue on the channel if the handshake fails. An unresponsive agent then runs the command once
    * it recovers.
    */
   readonly leave?: string;
@@ -106,8 +106,8 @@ export async function withAgentSocket<T>(
 }
 
 /**
- * How long to keep the connection open after a command whose response is not awaited. QEMU forwards data only
- * as fast as the guest reads it and discards unread data on disconnect.
+ * How long to keep the connection open after sending a command without waiting for its response. QEMU
+ * forwards data only as fast as the guest reads it and discards unread data on disconnect.
  */
 const lingerMs = 1_000;
 
@@ -119,7 +119,10 @@ export function agentNotRunning(cause?: unknown): RyokanError {
 class AgentChannel implements AgentSession {
   private synced = false;
   private receiver: ((message: AgentMessage) => void) | undefined;
-  /** Error message for further commands, set when the response to an earlier command is still outstanding. */
+  /**
+   * Set while the response to an earlier command is still outstanding. Further commands fail with this
+   * message.
+   */
   private desyncReason: string | undefined;
   private readonly ended: Promise<void>;
   private readonly socket: Socket;
@@ -136,7 +139,7 @@ class AgentChannel implements AgentSession {
       try {
         this.receiver?.(JSON.parse(text) as AgentMessage);
       } catch {
-        // Ignore fragments of a response that an earlier client did not wait for.
+        // Ignore fragments of a response that was meant for an earlier client.
       }
     });
   }
@@ -195,7 +198,10 @@ class AgentChannel implements AgentSession {
     this.socket.write(encode(command, args));
   }
 
-  /** Waits for an error response. No response within `grace`, or a disconnect, counts as success. */
+  /**
+   * Waits for an error response. The command counts as successful if no response arrives within `grace` or
+   * the connection closes.
+   */
   private unlessFailed(answered: Promise<AgentMessage>, grace: number): Promise<AgentMessage> {
     return Promise.race([answered.catch((): AgentMessage => ({ return: null })), silence(grace)]);
   }

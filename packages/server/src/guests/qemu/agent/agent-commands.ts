@@ -131,8 +131,8 @@ export async function writeGuestFile(agent: AgentSession, path: string, content:
 }
 
 /**
- * Closes a handle and ignores errors. They would mask the original error, and a desynchronized session cannot
- * close anything.
+ * Closes a handle and ignores errors. A close error would mask the original error, and closing cannot work
+ * once the session is out of sync.
  */
 async function closeQuietly(agent: AgentSession, handle: number): Promise<void> {
   await agent.call('guest-file-close', { handle }).catch(() => {});

@@ -82,7 +82,8 @@ export async function whileFrozen(
 
 /**
  * Undo step that thaws the file systems. Succeeds if nothing is frozen. An unresponsive agent may still be
- * executing the interrupted task's freeze, so the thaw command is left queued for it.
+ * executing the interrupted task's freeze. In that case, the thaw command stays queued until the agent
+ * recovers.
  */
 export async function thawVm(services: GuestServices, vmid: number): Promise<void> {
   if (!isRunning(services.paths, vmid)) return;

@@ -41,7 +41,8 @@ export function balloonTargets(
   let spareLeft = Math.max(0, spare);
   for (const [index, { vmid, actual }] of guests.entries()) {
     const difference = Math.min((wanted[index] ?? actual) - actual, maxStepBytes, spareLeft);
-    // Memory that one guest has yet to release is not available to another until the next round.
+    // Memory that a shrinking guest releases in this round is not available to other guests until the next
+    // round.
     const change = Math.max(difference, -maxStepBytes);
     if (Math.abs(change) < minChangeBytes && !reachesLimit(guests[index], wanted[index], change)) continue;
     spareLeft -= Math.max(0, change);

@@ -1,7 +1,7 @@
 /**
  * Tracks config changes made since the cloud-init image was generated. As in Proxmox VE, they are stored in
- * the [special:cloudinit] section of the config file. The section holds the image's value for each key that
- * was changed or deleted, and `added` lists the keys that are not in the image yet.
+ * the [special:cloudinit] section of the config file. For each key that was changed or deleted, the section
+ * holds the old value that is still in the image. `added` lists the keys that are not in the image yet.
  */
 
 import { splitList } from '@ryokan/api/schema/formats.ts';

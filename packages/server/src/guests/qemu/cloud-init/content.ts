@@ -74,8 +74,8 @@ function contentOf(settings: CloudInitSettings, custom: CustomFiles): CloudInitC
 }
 
 /**
- * Encodes text as a JSON string unless it is already valid JSON. cloud-init ignores the whole drive if the
- * file is not JSON, but accepts a JSON string as the file's content.
+ * Encodes text as a JSON string unless it is already valid JSON. cloud-init ignores the whole drive if this
+ * file is not JSON. If the file is a JSON string, cloud-init uses that string as the content.
  */
 function asJson(file: FileContent): FileContent {
   if (typeof file !== 'string') return file;

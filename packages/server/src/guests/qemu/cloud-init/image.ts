@@ -18,8 +18,8 @@ const commandTimeoutMs = 60_000;
 
 /**
  * Writes an ISO 9660 image of the files to the volume. The volume must not be open in any process. The write
- * runs as `user`, the account that VMs run as, because that account may have modified the volume and its
- * content is no longer trusted.
+ * runs as `user`, the account that VMs run as. That account may have modified the volume, so the volume's
+ * content is untrusted.
  */
 export async function writeImage(
   services: GuestServices,

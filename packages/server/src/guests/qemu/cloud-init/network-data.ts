@@ -1,7 +1,8 @@
 /**
  * Generates `openstack/latest/network_data.json`, the network config in a config drive for Linux. See
  * "Network data" in the documentation of the OpenStack metadata service. cloud-init prefers this file to the
- * interfaces(5) file, from which it reads neither DNS settings nor a second address on the same device.
+ * interfaces(5) file. From the interfaces(5) file, cloud-init would not read DNS settings or a second address
+ * on the same device.
  */
 
 import { netmaskOf } from '@ryokan/api/ip-address.ts';
@@ -66,14 +67,16 @@ function network6({ ip6, gateway6 }: CloudInitNetDevice): Network[] {
 }
 
 /**
- * Specifies the gateway both as an OpenStack route and with cloud-init's own `gateway` key. For ifupdown,
- * cloud-init turns routes into commands that need a program missing from minimal systems.
+ * Specifies the gateway both as an OpenStack route and with cloud-init's own `gateway` key. The route alone
+ * is not enough: for ifupdown, cloud-init turns routes into commands, and minimal systems lack the program
+ * that these commands run.
  */
 const defaultRoute = (any: string, gateway: string | undefined): Pick<Network, 'gateway' | 'routes'> =>
   gateway === undefined ? { routes: [] } : { gateway, routes: [{ network: any, netmask: any, gateway }] };
 
 /**
- * Converts a prefix length to an IPv6 netmask, for example 64 to `ffff:ffff:ffff:ffff::`. Even a single zero
- * group is written as `::`, because a change of the network data would change the instance ID.
+ * Converts a prefix length to an IPv6 netmask, for example 64 to `ffff:ffff:ffff:ffff::`. Even a single
+ * trailing zero group is written as `::`. This spelling must not change, because any change to the network
+ * data changes the instance ID.
  */
 const netmask6 = (prefix: number): string => netmaskOf(6, prefix).replace(/:0$/, '::');

@@ -8,8 +8,8 @@ export type OptionValue = string | number | boolean | undefined;
 
 /**
  * Receives the parts of a device in the order that QEMU requires. Both the command line and the hotplug plan
- * (guests/qemu/hotplug/plan.ts) implement this interface, so each device is described once and is identical
- * in both.
+ * (guests/qemu/hotplug/plan.ts) implement this interface. Each device is therefore described once, and is
+ * identical whether it is added at start or hotplugged.
  */
 export interface DeviceSink {
   device(driver: string, properties: Record<string, OptionValue>): void;

@@ -32,7 +32,7 @@ import type { QemuHost } from './host-input.ts';
  * Returns the arguments for qemu-system-x86_64, excluding the program name. QEMU is expected to run in the
  * foreground as the guest user, with the sockets listed in `guestRunPaths`.
  *
- * `note` is called with one line for the start log for each deviation from the config.
+ * Whenever the command line deviates from the config, `note` is called with a message for the start log.
  *
  * Throws a `RyokanError` with one of these codes:
  * - 'parameter': the config is inconsistent.
@@ -105,8 +105,8 @@ function addIdentity(guest: CommandLineContext, args: Arguments): void {
 }
 
 /**
- * Adds two QMP monitors, one for commands from tasks and one on which the daemon continuously listens for
- * events.
+ * Adds two QMP monitors. Tasks send commands to the first, and the daemon continuously listens for events on
+ * the second.
  */
 function addMonitors(guest: CommandLineContext, args: Arguments): void {
   for (const [id, path] of [

@@ -151,8 +151,8 @@ function expandedModel(
 }
 
 /**
- * Returns the CPU flags available to guests on this node under the `wanted` accelerator. Returns none for KVM
- * if the node does not use KVM, because it cannot be queried then.
+ * Returns the CPU flags available to guests on this node under the `wanted` accelerator. If `wanted` is KVM
+ * and the node does not use KVM, the flags cannot be queried and the result is empty.
  */
 export async function localCpuFlags(
   paths: DataPaths,

@@ -16,8 +16,8 @@ export const hardwareKey = 'hardware-version';
 export const newestHardware: ConfigProperties = { [hardwareKey]: '2' };
 
 /**
- * Returns the properties with the default hardware version filled in. A config without the key predates it
- * and has version 1.
+ * Returns the properties with the default hardware version filled in. A config without the key was created
+ * before hardware versions existed and has version 1.
  */
 export const withHardware = (properties: ConfigProperties): ConfigProperties => ({
   [hardwareKey]: '1',

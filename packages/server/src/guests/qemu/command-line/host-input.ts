@@ -111,7 +111,10 @@ export interface QemuHost {
 
 /** Sockets and files of a running VM in the run directory. */
 export interface GuestRunPaths {
-  /** QMP socket for commands. It accepts one client at a time, which is the holder of the guest lock. */
+  /**
+   * QMP socket for commands. It accepts one client at a time, and only the holder of the guest lock connects
+   * to it.
+   */
   readonly qmp: string;
   /** QMP socket on which the daemon listens for events while the VM runs. */
   readonly event: string;

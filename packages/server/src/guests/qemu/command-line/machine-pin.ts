@@ -51,8 +51,8 @@ export function pinMachine(
 }
 
 /**
- * Returns the machine type to start a VM with. An unpinned Windows VM gets the version of the QEMU that it
- * was created with, capped at the installed version.
+ * Returns the machine type to start a VM with. An unpinned Windows VM gets the QEMU version that was
+ * installed when the VM was created, but never a version newer than the installed QEMU.
  */
 export function machineTypeForStart(
   config: QemuConfig,

@@ -14,8 +14,8 @@ export interface MachineVersion {
 }
 
 /**
- * Latest revision for each QEMU version that has any. Each revision changes the virtual hardware. See the
- * callers of `isAtLeast`.
+ * Latest Proxmox VE revision (`+pveN`) by QEMU version. Versions without revisions are omitted. Each revision
+ * changes the virtual hardware. See the callers of `isAtLeast`.
  */
 const newestRevisions: Readonly<Record<string, number>> = { '4.1': 2, '9.2': 1, '10.0': 1, '11.0': 2 };
 
@@ -53,8 +53,8 @@ export const configuredMachine = (config: QemuConfig): QemuMachine =>
 export const isUnversioned = (config: QemuConfig): boolean => !hasVersion(configuredMachine(config).type);
 
 /**
- * Returns the machine type of a running VM in a form that can be used to start it again. QEMU reports only
- * its own version, so the revision is derived from the VM config.
+ * Returns the machine type of a running VM in a form that can be used to start it again. QEMU does not report
+ * the Proxmox VE revision (`+pveN`), so the revision is derived from the VM config.
  */
 export function runningMachineType(config: QemuConfig, qomType: string): string {
   const type = qomType.replace(/-machine$/, '');

@@ -1,7 +1,7 @@
 /**
- * Manages the I/O limits of a running VM's disks. The limits are stored in a QEMU throttle group, which the
- * filter above the image refers to. Each filter has its own group, so that the target of a disk move can be
- * filled unthrottled while the source keeps its limits.
+ * Manages the I/O limits of a running VM's disks. The limits are stored in a QEMU throttle group. The
+ * throttle filter node above the disk image refers to that group. Each filter has its own group, so that the
+ * target of a disk move can be filled unthrottled while the source keeps its limits.
  */
 import type { QemuDrive } from '@ryokan/api/schema/qemu-drive.ts';
 import { driveGraph, throttleGroupOf } from '../qmp/block-graph.ts';
@@ -32,8 +32,8 @@ export async function setLimits(qmp: QmpClient, key: string, options: QemuDrive)
 }
 
 /**
- * Removes all throttle groups of a disk except the one for the filter `root`, if given. The filters that used
- * them must already be removed.
+ * Removes the throttle groups of a disk. If `root` is given, the group of that filter node is kept. The
+ * filters that used the other groups must already be removed.
  */
 export async function removeThrottleGroups(qmp: QmpClient, key: string, root?: string): Promise<void> {
   const objects = await qmp.execute<{ name: string }[]>('qom-list', { path: '/objects' });

@@ -135,7 +135,8 @@ async function pollJobs(
 
 /**
  * Waits until a job reaches one of `statuses` or ends, or until the poll interval elapses. Other status
- * changes are ignored because QEMU 7.2 can crash if it answers a query while it is tearing down a job.
+ * changes do not end the wait, because QEMU 7.2 can crash if it receives a query while it is tearing down a
+ * job.
  */
 const nextChange = (qmp: QmpClient, statuses: readonly string[], signal?: AbortSignal) =>
   nextEvent(qmp, 'JOB_STATUS_CHANGE', pollIntervalMs, signal, ({ status }) =>

@@ -75,7 +75,8 @@ async function settleMove(services: GuestServices, args: UndoArgs, context: Undo
   await context.catchUp();
   const guest = tryReadGuest(services, 'qemu', vmid);
   if (!guest || !switched || referencesVolume(guest.file, volid)) {
-    // The VM switched to the new volume and stopped while this undo was deferred.
+    // If `switched` is recorded in the arguments, the VM had switched to the new volume and then stopped
+    // while this undo was deferred.
     if (!switched && args.switched === 1)
       throw new UndoSkipped(
         msg(

@@ -77,8 +77,8 @@ export async function moveDisk(
 
 /**
  * Mirrors the disk while the VM keeps running. Once the target is in sync, the VM is paused while the disk
- * and the config are switched over, so that no write can miss the configured volume. If the move is
- * interrupted, the undo step asks QEMU which volume the disk is on.
+ * and the config are switched over. This ensures that every write goes to the volume that the config names.
+ * If the move is interrupted, the undo step asks QEMU which volume the disk is on.
  */
 async function moveLive(
   services: GuestServices,

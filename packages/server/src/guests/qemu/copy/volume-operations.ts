@@ -16,8 +16,8 @@ export const vmVolumes: VolumeOperations = {
   formats: vmFormats,
   isLinkable: ({ linkedClone, snapshotClone }, format, of) =>
     (of === 'snapshot' ? snapshotClone : linkedClone).includes(format),
-  // Clients request a format without checking that the storage supports it, so fall back to one that it does.
-  // TPM state is always raw.
+  // Clients may request a format that the storage does not support, so fall back to a supported format. TPM
+  // state is always raw.
   copyFormat({ key, format }, { imageFormats }, wanted) {
     const preferred = key === 'tpmstate0' ? 'raw' : (wanted ?? format);
     // An encrypted disk never falls back to an unencrypted format.

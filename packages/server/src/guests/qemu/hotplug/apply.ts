@@ -139,7 +139,8 @@ function withValue(file: GuestConfigFile, key: string, value: string): GuestConf
 const maxWriteAttempts = 10;
 
 /**
- * Stores the state that is now in effect, then removes the volumes that were to be deleted with their disks.
+ * Stores the state that is now in effect. Then deletes the volumes of unplugged disks that were marked for
+ * deletion.
  */
 async function commitChange(
   services: GuestServices,

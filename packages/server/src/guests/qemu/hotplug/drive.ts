@@ -132,8 +132,8 @@ async function unplugDrive(live: HotplugContext, key: string, text: string): Pro
 }
 
 /**
- * Unplugs a drive and removes its backend objects. It is not an error if the guest holds on to the empty
- * controller, because the guest may release it later and it disappears when the VM stops.
+ * Unplugs a drive and removes its backend objects. It is not an error if the guest does not release the empty
+ * controller. The guest may release it later, and the controller disappears anyway when the VM stops.
  */
 async function removeDrive(live: HotplugContext, described: DescribedDrive): Promise<void> {
   const { key } = described.drive;
@@ -154,8 +154,8 @@ async function removeDrive(live: HotplugContext, described: DescribedDrive): Pro
 
 /**
  * Removes a disk's dedicated controller (virtio-scsi-single). The controller is never reused for a new disk.
- * Once an unplug has been requested, the guest may release it at any time, along with any disk attached to
- * it.
+ * Once an unplug has been requested, the guest may release the controller at any time, which would also
+ * remove the new disk.
  */
 async function removeController(
   live: HotplugContext,

@@ -34,8 +34,8 @@ export async function handleDeviceDeleted(
     signal: new AbortController().signal,
   };
   try {
-    // Usually the guest releases the device in time. The original change then still holds the lock, and
-    // nothing is pending once this call acquires it.
+    // If the guest released the device before the timeout, which is the usual case, the original change still
+    // holds the lock. Nothing is then pending by the time this call acquires the lock.
     await locks.with(
       `qemu-${vmid}`,
       async () => {
@@ -51,7 +51,10 @@ export async function handleDeviceDeleted(
   }
 }
 
-/** Returns the config key whose pending change may be waiting for the device to be released. */
+/**
+ * Returns the config key that a device belongs to. A pending change of that key may be waiting for the guest
+ * to release the device.
+ */
 export function configKeyForReleasedDevice(device: string): string | undefined {
   if (/^(?:net|usb|ide|sata|scsi|virtio)\d+$/.test(device)) return device;
   if (/^cpu\d+$/.test(device)) return 'vcpus';

@@ -37,8 +37,8 @@ export async function changeMemory(
       await plugModule(live, guest, module);
       reached += module.size;
     }
-    // Unplug in reverse order, so that the remaining modules always match those of a VM started with that
-    // size.
+    // Unplug in reverse order, so that the VM always has the same modules as a VM that was started with the
+    // remaining amount of memory.
     for (const id of before.sort(byNumber).reverse()) {
       if (modules.some((module) => module.id === id)) continue;
       await unplugModule(live.qmp, id);

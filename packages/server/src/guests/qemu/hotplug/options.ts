@@ -1,4 +1,4 @@
-/** Hotplugs options that only partly affect the running VM. */
+/** Hotplugs options for which only some changes can be applied to a running VM. */
 
 import { agentFields, type QemuAgent } from '@ryokan/api/schema/qemu-options.ts';
 import { msg } from '@ryokan/api/text.ts';

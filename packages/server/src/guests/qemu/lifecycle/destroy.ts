@@ -1,4 +1,4 @@
-/** The VM-specific preconditions of core/destroy.ts. */
+/** VM-specific checks that run before core/destroy.ts removes a VM. */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';

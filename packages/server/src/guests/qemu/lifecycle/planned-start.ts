@@ -1,7 +1,7 @@
 /**
  * Computes the command line of a VM's next start for troubleshooting, without creating anything on the node.
- * Problems that only a real start would detect, such as a missing passthrough device, are not reported, and
- * the configured value is shown instead.
+ * Some problems, such as a missing passthrough device, are detected only by a real start. They are not
+ * reported here, and the command line shows the configured value instead.
  */
 import { existsSync } from 'node:fs';
 import {

@@ -19,8 +19,8 @@ import { isRunning, signalProcess, vmProcess, waitForExit } from './process.ts';
 import { vmRuntime } from './runtime.ts';
 
 /**
- * Time that QEMU gets to exit after the `quit` command, and after the SIGTERM that is sent if it does not
- * respond.
+ * Time to wait for QEMU to exit after the `quit` command. If QEMU does not respond and gets a SIGTERM, the
+ * same timeout applies again.
  */
 const quitTimeoutMs = 10_000;
 const signalTimeoutMs = 5_000;

@@ -79,8 +79,8 @@ export async function cleanUpAfter(paths: DataPaths, controlGroup: string, vmid:
 }
 
 /**
- * Kills processes of a VM that are not recorded in a PID file, which happens if their parent was killed
- * before writing it. They are identified by the socket path in their arguments.
+ * Kills processes of a VM that are not recorded in a PID file. This happens if their parent was killed before
+ * it wrote the PID file. The processes are identified by the socket path in their arguments.
  */
 export async function killOrphanedProcesses(paths: DataPaths, vmid: number): Promise<void> {
   const known = vmProcess(paths, vmid)?.pid;
@@ -101,8 +101,8 @@ export async function killOrphanedProcesses(paths: DataPaths, vmid: number): Pro
     const pid = Number(name);
     if (!Number.isInteger(pid) || pid === known) continue;
     const args = commandLine(pid);
-    // Check every argument, because the program may still be wrapped in prlimit and setpriv, which are about
-    // to exec it.
+    // Check every argument, because the process may still be the prlimit or setpriv wrapper that is about to
+    // exec the program.
     const sockets = args.flatMap((word) => socketsOf.get(word) ?? []);
     if (!sockets.some((socket) => args.some((argument) => refersToSocket(argument, socket)))) continue;
     const startTime = processStat(pid)?.startTime;
@@ -139,7 +139,7 @@ export function logSize(paths: DataPaths, vmid: number): number {
   return statSync(qemuRunPaths(paths, vmid).log, { throwIfNoEntry: false })?.size ?? 0;
 }
 
-/** Log size at which the next start rotates a VM's log. One previous log is kept. */
+/** If a VM's log exceeds this size, it is rotated at the next start. One previous log is kept. */
 const maxLogBytes = 1024 * 1024;
 
 /** Rotates the log if it is too large, so that a VM that logs constantly cannot fill the disk over time. */

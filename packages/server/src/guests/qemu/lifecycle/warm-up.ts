@@ -1,7 +1,7 @@
 /**
  * Warms up the VM start code by running it for a typical VM without starting anything. A worker does this
- * while waiting for a job. Node.js compiles each function on its first call, which otherwise accounts for a
- * quarter of the start time.
+ * while waiting for a job. Node.js compiles each function on its first call. Without the warm-up, that
+ * compilation takes a quarter of the start time.
  */
 import { availableParallelism, totalmem } from 'node:os';
 import { join } from 'node:path';

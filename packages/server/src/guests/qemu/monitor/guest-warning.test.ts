@@ -20,7 +20,7 @@ const full = {
   reason: 'full',
 };
 
-test('keeps a disk error that paused the VM until it resumes, and other errors for a limited time', () => {
+test('keeps a pausing disk error until the VM resumes, and expires other disk errors after a while', () => {
   const errors = new BlockErrors();
   errors.record(event(full));
   errors.record(event({ ...full, 'node-name': 'drive-virtio1-2', action: 'report', nospace: false }));
@@ -40,7 +40,7 @@ test.each([
   expect(keyOfDevice(device)).toBe(key);
 });
 
-test('resumes a VM only if all pausing errors are out-of-space errors and enough space is free', () => {
+test('resumes a paused VM only if it paused solely for lack of space and enough space is free again', () => {
   const disk = { key: 'scsi0', operation: 'write', reason: 'full', noSpace: true, paused: true };
   const small = (free: number) => ({ ...disk, storage: { name: 's', space: { free, total: 100 * mib } } });
   expect(canResumeAfterNoSpace([small(9 * mib)])).toBe(false);

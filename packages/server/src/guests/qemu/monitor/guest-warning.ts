@@ -105,8 +105,8 @@ function spaceText(storage: DiskStorage | undefined): AnyText {
 }
 
 /**
- * Returns true if a storage has enough free space to resume a VM that ran out of it. The threshold avoids
- * resuming when only a few blocks are free.
+ * Returns true if a storage has enough free space to resume a VM that was paused for lack of space. The
+ * threshold avoids resuming when only a few blocks are free.
  */
 export const hasSpaceToResume = ({ free, total }: { free: number; total: number }): boolean =>
   free >= Math.min(64 * 1024 * 1024, total / 10);

@@ -34,8 +34,8 @@ export interface RunningGuest {
   readonly vmid: number;
   readonly process: ProcessId;
   /**
-   * Undefined until QEMU has responded once. It stays undefined if, for example, the process is stopped when
-   * the daemon restarts.
+   * Undefined until QEMU has responded once. It can stay undefined, for example if the QEMU process is in the
+   * stopped state when the daemon restarts.
    */
   readonly watch: GuestWatch | undefined;
 }
@@ -53,7 +53,7 @@ const healthCheckIntervalMs = 5_000;
 /** Time to wait for QEMU to exit after its connection has closed. */
 const exitTimeoutMs = 2_000;
 
-/** Time to wait for QEMU to exit after one of its helpers has exited, before warning about the helper. */
+/** After a helper process exits, how long to wait for QEMU to exit too before warning about the helper. */
 const helperGracePeriodMs = 1_000;
 
 /** Maximum time that `connection` waits for the connection to a VM. */
@@ -198,7 +198,7 @@ export class QemuMonitor {
     else if (!this.closed && vmidsWithPidFile(paths).includes(vmid)) void this.cleanUp(vmid);
   }
 
-  /** Lists a running VM as unresponsive even though it has never responded. */
+  /** Lists a running VM as unresponsive. Used for a VM whose QEMU has not responded even once. */
   private markUnresponsive(vmid: number): void {
     const process = vmProcess(this.services.paths, vmid);
     if (!process || this.closed) return;
@@ -257,8 +257,8 @@ export class QemuMonitor {
   /** Handles a closed connection, which usually means that QEMU has exited or is about to. */
   private async handleDisconnect(guest: RunningGuest, watch: GuestWatch, logStart: number): Promise<void> {
     const gone = this.closed || (await waitForExit(guest.process, exitTimeoutMs));
-    // QEMU announces every orderly shutdown, even one triggered by a signal. If it was unresponsive, assume
-    // that an administrator killed it.
+    // QEMU announces every orderly shutdown, even a shutdown triggered by a signal, so an unannounced exit is
+    // a crash. If QEMU was unresponsive, assume instead that an administrator killed it.
     if (gone && !this.closed && !watch.ending && !watch.silent) this.noteCrash(guest.vmid, logStart);
     this.detach(guest);
   }

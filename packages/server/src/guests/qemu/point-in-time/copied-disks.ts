@@ -1,8 +1,8 @@
 /**
- * Provides a point-in-time view of a running VM that has disks with an I/O thread. QEMU 7.2 fails an
- * assertion and crashes the guest if such a disk gets a copy-before-write filter or is exported over NBD.
- * Instead, QEMU copies all disks to temporary images at the same point in time, and the backup reads those.
- * For the duration of the backup, this needs as much space as the data on the disks.
+ * Provides a point-in-time view of a running VM whose disks use an I/O thread. QEMU 7.2 fails an assertion
+ * and crashes the guest if such a disk gets a copy-before-write filter or is exported over NBD. As a
+ * workaround, QEMU copies all disks to temporary images at the same point in time, and the backup reads these
+ * images. Until the backup ends, the images take as much space as the data on the disks.
  */
 import { textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';

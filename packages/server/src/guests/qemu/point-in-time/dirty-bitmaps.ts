@@ -2,9 +2,9 @@
  * Tracks the blocks that a running VM has changed since its last backup to a datastore or its last
  * replication. For replication, the job name takes the place of the storage name.
  *
- * QEMU keeps a dirty bitmap per disk, named `ryokan:<storage>:<uuid>` after the backup at which tracking
- * started. The same UUID is stored in that backup's indexes. A bitmap is lost when the QEMU process exits or
- * the image's block node is removed. The whole disk is then read again.
+ * QEMU keeps a dirty bitmap per disk, named `ryokan:<storage>:<uuid>`. The UUID identifies the backup at
+ * which tracking started, and is also stored in that backup's indexes. A bitmap is lost when the QEMU process
+ * exits or the image's block node is removed. The whole disk is then read again.
  *
  * During a backup, the new bitmap starts recording before the point in time is captured, and the old bitmap
  * stops afterward. Writes in between are recorded in both.
@@ -57,7 +57,10 @@ export async function startDirtyBitmap(
   return found ? { node, name: last } : undefined;
 }
 
-/** Returns the UUIDs of the points in time since which QEMU has tracked the changes to a disk. */
+/**
+ * Returns the UUIDs of a disk's active dirty bitmaps. Each UUID identifies the point in time at which its
+ * bitmap started recording.
+ */
 export async function trackedSince(qmp: QmpClient, key: string, storage: string): Promise<string[]> {
   const { name: node } = await imageNode(qmp, key);
   const start = `${prefix}${storage}:`;
@@ -67,9 +70,9 @@ export async function trackedSince(qmp: QmpClient, key: string, storage: string)
 }
 
 /**
- * Copies the record of writes since the start of the backup into a disabled bitmap. In-flight writes are
+ * Creates a disabled bitmap that marks the blocks written since the start of the backup. In-flight writes are
  * included, because QEMU drains all requests for the transaction. `node` is the image's block node, which
- * holds the other bitmaps. The new bitmap is cleaned up together with them.
+ * also holds the other bitmaps. The new bitmap is cleaned up together with them.
  */
 export async function captureLaterWrites(
   qmp: QmpClient,

@@ -70,7 +70,9 @@ export interface FleecingOptions {
 /** The point-in-time view of a disk. The caller must close both `disk` and `changes`. */
 export interface FleecingDisk {
   readonly disk: NbdClient;
-  /** Client whose extents report the changes since the last backup. Absent if they are not known. */
+  /**
+   * NBD client whose extents report the changes since the last backup. Absent if those changes are unknown.
+   */
   readonly changes?: NbdClient;
   readonly direct?: DirectImage;
 }
@@ -150,7 +152,7 @@ export async function withFleecing<T>(
     isFinished = true;
     return result;
   } catch (error) {
-    // QEMU returns these errors for reads from a view that became invalid after a failed copy.
+    // QEMU returns these read errors once a failed copy has made the point-in-time view invalid.
     if (!/(?:Permission denied|Operation not permitted)$/.test(messageOf(error))) throw error;
     throw new RyokanError(
       'failed',
@@ -322,8 +324,9 @@ export async function stopFleecing(
 const unresponsiveWarningSeconds = 10;
 
 /**
- * Waits until the file systems of the fleecing images respond. Changing the block graph before then would
- * stall the guest, because QEMU blocks all other work while it drains the in-flight requests.
+ * Waits until the file systems that hold the fleecing images respond. QEMU blocks all other work while it
+ * drains in-flight requests for a block graph change. Changing the graph while a file system hangs would
+ * therefore stall the guest.
  */
 async function waitForFleecingStorage(qmp: QmpClient, log: Pick<TaskContext, 'warn'>): Promise<void> {
   const nodes = await qmp.execute<{ 'node-name': string; drv: string; file: string }[]>(

@@ -121,7 +121,8 @@ function watchFile(
     // If inotify runs out of watches or the directory is removed, fall back to the timer.
     watcher?.on('error', () => watcher?.close());
   } catch {
-    // Fall back to the timer here too. The retries find the socket even without a watch.
+    // If the directory cannot be watched, fall back to the timer. The retries find the socket even without a
+    // watch.
   }
   return {
     next: (ms, signal) =>

@@ -30,9 +30,9 @@ export const noLimit = 2 ** 40;
 const stopCommandOptions = { timeout: 600_000 };
 
 /**
- * Pauses a VM that runs without KVM before its memory is copied. QEMU 7.2 misses some writes by emulated CPUs
- * during the copy, and the guest kernel crashes when the inconsistent memory is loaded. This occurs with a
- * running 2-CPU guest but not with a paused one.
+ * Pauses a VM that runs without KVM, before its memory is copied. During the copy, QEMU 7.2 misses some
+ * writes by emulated CPUs. The guest kernel then crashes when the inconsistent memory is loaded. This occurs
+ * with a running 2-CPU guest but not with a paused guest.
  */
 export async function pauseIfEmulated(qmp: QmpClient, task: TaskContext): Promise<void> {
   const { enabled } = await qmp.execute<{ enabled: boolean }>('query-kvm');

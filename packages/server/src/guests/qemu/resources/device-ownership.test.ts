@@ -33,7 +33,7 @@ describe('grantUsbAccess', () => {
     ['046d:C52B', ['/dev/bus/usb/001/007']],
     ['0x046d:0xc52b', ['/dev/bus/usb/001/007']],
     ['2-4', ['/dev/bus/usb/002/012']],
-    // Both matching devices are granted because QEMU may pick either.
+    // Access is granted to both matching devices, because QEMU may pick either.
     ['0951:1666', ['/dev/bus/usb/002/003', '/dev/bus/usb/002/012']],
   ])('grants access to the device nodes for %s', (device, paths) => {
     expect(grantUsbAccess('usb0', device, grant, folder)).toBe(true);

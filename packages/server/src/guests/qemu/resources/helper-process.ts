@@ -30,7 +30,7 @@ const signalExitTimeoutMs = 3000;
 export async function stopHelper({ socket, pidFile }: HelperFiles): Promise<void> {
   const process = existsSync(pidFile) ? readPidFile(pidFile) : undefined;
   if (process) {
-    // A helper normally exits on its own when QEMU does. Only a hung one needs a signal.
+    // A helper normally exits on its own when QEMU exits. Only a hung helper needs a signal.
     for (const signal of [undefined, 'SIGTERM', 'SIGKILL'] as const) {
       if (signal) signalProcess(process, signal);
       if (await waitForExit(process, signal ? signalExitTimeoutMs : selfExitTimeoutMs)) break;

@@ -31,8 +31,8 @@ export function watchHelpers(
  */
 function watchFifo(path: string, onEnd: () => void): () => void {
   const fd = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
-  // The kernel signals the reader when the last writer closes the FIFO, but not if that happened before the
-  // reader opened it.
+  // The kernel notifies the reader when the last writer closes the FIFO. There is no notification if the
+  // writer closed the FIFO before the reader opened it, so check once now.
   if (hasEnded(fd)) {
     closeSync(fd);
     const soon = setImmediate(onEnd);

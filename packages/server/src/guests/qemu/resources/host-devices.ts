@@ -77,8 +77,8 @@ function takenByOthers({ services, vmid }: VmStartContext): Map<string, number> 
 }
 
 /**
- * Returns each function with the driver to rebind it to on release. A mediated device reserves nothing,
- * because its parent keeps its driver.
+ * Returns each PCI function with the host driver to rebind when the function is released. Returns nothing for
+ * a mediated device, because the parent device stays bound to its driver.
  */
 function reservationOf(
   { device, addresses }: Omit<Chosen, 'index'>,

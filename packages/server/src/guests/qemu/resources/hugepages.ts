@@ -166,7 +166,7 @@ function growPool(size: PageSize, node: number | undefined, wanted: number, sys:
   );
 }
 
-/** Returns pages to the kernel, except for those that others have started to use. */
+/** Returns huge pages to the kernel, except for pages that other processes have started to use. */
 export function releasePages(pages: readonly AllocatedHugepages[], sys = '/sys'): void {
   for (const { size, node, count } of pages) {
     const folder = poolFolder(size, node, sys);

@@ -37,8 +37,8 @@ const logIntervalMs = 5_000;
  */
 const downtimeLimitMs = 100;
 /**
- * Amount of data beyond the VM's memory size that may be transferred before a VM that keeps dirtying pages is
- * paused.
+ * Limit for the data transferred in excess of the VM's memory size. If a VM keeps dirtying pages and exceeds
+ * this limit, the VM is paused.
  */
 const maxExtraTransferBytes = 200 * 1024 * 1024;
 

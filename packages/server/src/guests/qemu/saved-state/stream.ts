@@ -1,7 +1,6 @@
 /**
- * Copies QEMU's state stream between a socket and a volume. The task does the copying because QEMU has no
- * permission to open a volume that is not one of its disks, and could not migrate to a file before version
- * 8.2.
+ * Copies QEMU's state stream between a socket and a volume. The task does the copying for two reasons: QEMU
+ * may open only the VM's own disks, and QEMU cannot migrate to a file before version 8.2.
  */
 import { chown, type FileHandle, open, rm } from 'node:fs/promises';
 import { createServer, type Server, type Socket } from 'node:net';

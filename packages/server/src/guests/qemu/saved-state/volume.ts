@@ -115,8 +115,8 @@ export async function createStateVolume(
 }
 
 /**
- * Allocates the volume, adding a numeric suffix if the name is taken. This happens if an earlier state volume
- * could not be removed on resume.
+ * Allocates the volume, adding a numeric suffix if the name is taken. The name can be taken if an earlier
+ * state volume could not be removed on resume.
  */
 async function allocateWithUniqueName(
   name: string,

@@ -35,8 +35,8 @@ export function withoutState(file: GuestConfigFile): GuestConfigFile {
 }
 
 /**
- * Resumes a VM whose state has been loaded. The state is removed from the config before the guest runs,
- * because loading it a second time would be inconsistent with the disks.
+ * Resumes a VM whose state has been loaded. The state is removed from the config before the guest runs. Once
+ * the guest has written to its disks, the saved state no longer matches them and must not be loaded again.
  */
 export async function wakeUp(
   services: GuestServices,

@@ -33,8 +33,8 @@ export async function assertVmSnapshotSupported(
 }
 
 /**
- * First QEMU major version that can safely replace the file of an image that uses an I/O thread. Earlier
- * versions occasionally abort.
+ * First QEMU major version that can safely replace an image's file node while the disk uses an I/O thread.
+ * Earlier versions occasionally abort.
  */
 const minReopenQemuVersion = 9;
 

@@ -159,7 +159,7 @@ async function commit(
     device: await rootNode(qmp, key),
     'top-node': upper.name,
     'base-node': lower.name,
-    // The active layer has no overlay whose backing file reference would need updating.
+    // The active layer (depth 0) has no overlay above it, so there is no backing file reference to update.
     'backing-file': depth === 0 ? undefined : backing,
     'auto-finalize': false,
     'auto-dismiss': false,
@@ -224,9 +224,9 @@ const layerNodeNames = ({ name, file }: BlockNode): string[] =>
   subtreeNodeNames({ name, ...(file ? { file } : {}) });
 
 /**
- * Resolves a merge whose task was interrupted and updates QEMU's file names to match the storage. If
- * `replaced` is true, the storage has already renamed the lower layer, so the merge is completed. Otherwise
- * it is canceled.
+ * Completes or cancels a merge whose task was interrupted, then updates QEMU's file names to match the
+ * storage. If `replaced` is true, the storage has already renamed the lower layer, so the merge is completed.
+ * Otherwise the merge is canceled.
  */
 export async function settleMerge(
   disk: RunningDisk,

@@ -57,9 +57,9 @@ async function snapshotBackendOf(guest: SnapshotGuest, disk: GuestDisk): Promise
 /** A snapshot that is prepared and ready to be taken. */
 export interface PreparedSnapshot {
   /**
-   * Snapshots all disks at the same point in time. QEMU blocks I/O to the disks that it handles for the whole
-   * transaction. If a storage driver takes part, the VM is paused meanwhile, and `paused` is called just
-   * before the pause.
+   * Snapshots all disks at the same point in time. QEMU blocks I/O to its disks for the whole transaction. If
+   * a storage driver takes any of the snapshots, the VM is also paused, and `paused` is called just before
+   * the pause.
    */
   take(paused: () => void): Promise<void>;
 }

@@ -8,7 +8,10 @@ type Kind = 'ipset' | 'group';
 
 export interface SectionFields {
   readonly comment?: string | undefined;
-  /** Current name of the section to rename. If it equals the new name, only the comment changes. */
+  /**
+   * Current name of the section to rename. If the current and the new name are equal, only the comment
+   * changes.
+   */
   readonly rename?: string | undefined;
   readonly digest?: string | undefined;
 }

@@ -52,7 +52,10 @@ export function changeOptions(
 const linesOf = (document: FirewallDocument, key: string) =>
   entryLines(document, 'options').filter(({ entry }) => entry?.key === key);
 
-/** Sets an option on its last line, which is the effective one, and removes any duplicates. */
+/**
+ * Sets an option and removes any duplicate lines. The option's last line is updated, because that line takes
+ * effect.
+ */
 function setOption(document: FirewallDocument, key: string, value: string): void {
   const lines = linesOf(document, key);
   const last = lines.pop();

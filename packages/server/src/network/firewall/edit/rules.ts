@@ -90,7 +90,8 @@ export function addRule(
 }
 
 /**
- * Updates a rule. If `moveto` is set, only moves the rule in front of the rule currently at that position.
+ * Updates a rule. If `moveto` is set, the fields are left unchanged and the rule is moved in front of the
+ * rule at position `moveto`.
  */
 export function changeRule(
   document: FirewallDocument,

@@ -140,12 +140,15 @@ async function control(command: 'start' | 'stop' | 'enable' | 'disable'): Promis
 }
 
 /**
- * NetworkManager's state for the devices it has configured. If left in place, it would treat them as already
- * configured.
+ * Directory in which NetworkManager records the devices it has configured. If these records were left in
+ * place, NetworkManager would treat the devices as already configured.
  */
 const knownDevices = '/run/NetworkManager/devices';
 
-/** Stops the manager until the next boot. `interfaces` are the interfaces that change managers. */
+/**
+ * Stops the network manager until the next boot. `interfaces` lists the interfaces that another manager will
+ * take over.
+ */
 export async function stopManager(interfaces: readonly string[]): Promise<void> {
   await control('stop');
   await clearAddresses(interfaces);
@@ -157,7 +160,10 @@ export async function startManager(interfaces: readonly string[]): Promise<void>
   await control('start');
 }
 
-/** Flushes IPv4 addresses left by the previous manager, which would make the next one's DHCP client fail. */
+/**
+ * Flushes IPv4 addresses left by the previous network manager. They would make the DHCP client of the next
+ * manager fail.
+ */
 async function clearAddresses(interfaces: readonly string[]): Promise<void> {
   for (const name of interfaces.filter(interfaceExists))
     await run('ip', ['-4', 'address', 'flush', 'dev', name], { okCodes: [0, 1, 2] });

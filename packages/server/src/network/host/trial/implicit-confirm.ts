@@ -1,7 +1,7 @@
 /**
- * Confirms a network change implicitly. Clients of the public API do not send a confirmation, they only poll
- * the task status until the task ends. Polling over a new connection proves that the node is still reachable,
- * which is the purpose of the confirmation.
+ * Confirms a network change implicitly. Clients of the public API never send a confirmation. They only poll
+ * the task status until the task ends. A poll over a new connection proves that the node is still reachable,
+ * so it counts as a confirmation.
  */
 
 import { isLoopback, parsePeerIp } from '@ryokan/api/ip-address.ts';

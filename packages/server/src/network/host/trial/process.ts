@@ -1,8 +1,8 @@
 /**
- * The process that runs a network trial. In its own mount namespace, it bind-mounts the new config over
- * /etc/network/interfaces while ifupdown2 loads it. The real file is replaced only when the trial is
- * confirmed, so after a power failure, crash or reboot during the trial the host comes back with the old
- * config.
+ * The process that runs a network trial. The process has its own mount namespace. There it bind-mounts the
+ * new config over /etc/network/interfaces while ifupdown2 loads the config. The real file is replaced only
+ * when the trial is confirmed. After a power failure, crash or reboot during the trial, the host therefore
+ * comes back with the old config.
  */
 import { rmSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
@@ -168,8 +168,10 @@ class Trial {
   }
 
   /**
-   * Calls `load`, stopping the other network manager before it or starting that manager afterwards. `to` is
-   * the manager that takes over in a migration to ifupdown2. When migrating back, its meaning is reversed.
+   * Calls `load` and switches network managers if the trial is a migration. If ifupdown2 takes over, the
+   * other manager is stopped before `load`. If the other manager takes over, it is started after `load`. Pass
+   * 'ifupdown2' as `to` when applying the trial and 'manager' when reverting it, even if the trial migrates
+   * back from ifupdown2.
    */
   private async switchManagers(to: ManagerChange['to'], load: () => Promise<string>): Promise<string> {
     const { managers } = this.state;
@@ -192,9 +194,9 @@ class Trial {
   }
 
   /**
-   * Loads a file with ifupdown2 and resolves with its error message, or '' on success. An error is not
-   * necessarily fatal, because ifupdown2 applies all that it can and reports even an interface with missing
-   * hardware as an error.
+   * Loads a file with ifupdown2 and resolves with ifupdown2's error message, or '' on success. An error is
+   * not necessarily fatal. ifupdown2 applies as much of the config as it can, and it reports an error even if
+   * an interface merely has no hardware.
    */
   private async load(file: string, remainingMs: () => number): Promise<string> {
     for (const name of await autoconfiguredInterfaces().catch(() => [])) this.routed.add(name);

@@ -15,7 +15,7 @@ test('finds the distinct NFS and CIFS servers in the mount table', () => {
   ]);
 });
 
-test('reports targets that stopped responding, including a gateway that replaced a working one', () => {
+test('reports targets that stopped responding, and an unreachable new gateway if the old one worked', () => {
   const check = (kind: ReachCheck['kind'], target: string, ok: boolean) => ({ kind, target, ok });
   const before = [
     check('gateway', '192.0.2.1', true),

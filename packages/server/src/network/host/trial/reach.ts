@@ -54,7 +54,7 @@ export async function probeConnectivity(targets: readonly ReachTarget[]): Promis
 
 /**
  * Pairs the results from before and after the change. A new gateway is compared with the old gateway of the
- * same address family, so it has to respond if the old one did.
+ * same address family. If the old gateway responded, the new gateway must respond too.
  */
 export function compareConnectivity(
   before: readonly ProbeResult[],

@@ -59,7 +59,9 @@ export const bootId = (): string => readTextIfPresent('/proc/sys/kernel/random/b
 
 export const trialFiles = (folder: string) => ({
   state: join(folder, 'state.json'),
-  /** The config to try. `old` is the active config, plus the options that keep guest ports attached. */
+  /**
+   * `next` is the config to try. `old` is the active config, plus the options that keep guest ports attached.
+   */
   next: join(folder, 'interfaces.new'),
   old: join(folder, 'interfaces.old'),
   answer: join(folder, 'answer'),

@@ -108,8 +108,8 @@ function launch(folder: string): void {
 
 /**
  * Recovers an orphaned trial. Called at daemon startup and periodically. If the trial process was killed,
- * starts a new one that reverts the change. A trial from before a reboot is only marked as reverted, because
- * the reboot restored the old config.
+ * starts a new process that reverts the change. A trial from before a reboot is only marked as reverted,
+ * because the reboot already restored the old config.
  */
 export async function adoptTrial(host: TrialHost): Promise<void> {
   const folder = trialFolder(host);

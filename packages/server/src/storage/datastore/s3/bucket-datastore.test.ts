@@ -106,7 +106,7 @@ test('garbage collection removes only unreferenced chunks, and none while a back
   expect(found?.immutableUntil).toBeGreaterThan(Date.now() / 1000 + 86_400);
 });
 
-test('the next backup cleans up an interrupted one', async () => {
+test('the next backup removes the leftovers of an interrupted backup', async () => {
   const store = datastore();
   const lost = await backUp(store, ['lost']);
   await (await backUp(store, ['kept'])).finish();

@@ -131,7 +131,8 @@ export class BucketDatastore implements Datastore {
       zeros: (length) => zeroChunkDigests(length, key),
       condemn: async (digest) => {
         const blob = await this.get(chunkKey(digest));
-        // S3 cannot rename. The copy is outside `.chunks/`, where garbage collection would remove it.
+        // S3 cannot rename, so copy the chunk and delete the original. The copy is stored outside `.chunks/`,
+        // so that garbage collection does not remove it.
         const copy = `${damagedFolder}/${digest}`;
         if (blob || !(await this.client.has(this.options.prefix + copy)))
           await this.put(copy, blob ?? Buffer.alloc(0));

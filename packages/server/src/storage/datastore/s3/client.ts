@@ -89,7 +89,7 @@ export class S3Client implements ObjectStore {
   async get(key: string): Promise<Buffer | undefined> {
     const result = await this.send('GET', key, {}, undefined, [200, 404]);
     if (result.status === 200) return result.body;
-    // A missing bucket says nothing about the object.
+    // A missing bucket is an error. It does not prove that the object is missing.
     if (parseError(result.body).code === 'NoSuchBucket') throw this.failure(reasonOf(result));
     return undefined;
   }
@@ -119,7 +119,7 @@ export class S3Client implements ObjectStore {
       const next: Record<string, string> = token === '' ? {} : { 'continuation-token': token };
       const query = { 'list-type': '2', 'encoding-type': 'url', prefix, ...next };
       const page = parseListPage((await this.send('GET', '', query, undefined, [200])).body);
-      // Garbage collection would take the objects that a partial list omits for deleted.
+      // Reject an incomplete listing. Garbage collection would treat the omitted objects as deleted.
       if (!page || page.next === token)
         throw this.failure(msg('storage.bucketListIncomplete')`the list of objects is incomplete`);
       yield page.objects;

@@ -206,8 +206,8 @@ export class BtrfsVolumes {
   }
 
   /**
-   * Creates a guest's image directory. For containers it is accessible only to root, because their file trees
-   * may contain setuid programs that any user could run.
+   * Creates a guest's image directory. A container's directory is accessible only to root, because the
+   * container's files may include setuid programs that any host user could otherwise run.
    */
   private async makeImageFolder(vmid: number, format: SubvolumeFormat): Promise<void> {
     const folder = this.layout.imageFolder(vmid);
@@ -221,8 +221,8 @@ export class BtrfsVolumes {
   }
 
   /**
-   * Copies the quota limit to a snapshot or clone. A snapshot belongs only to its own quota group, so it
-   * records the size limit that the subvolume had.
+   * Copies the quota limit to a snapshot or clone. A snapshot has its own quota group, so the copied limit
+   * records the subvolume's size limit at the time of the snapshot.
    */
   private async copyLimit(from: string, to: string, format: SubvolumeFormat): Promise<void> {
     const limit = format === 'subvol' ? (await usageOf(from))?.limit : undefined;

@@ -72,7 +72,7 @@ describe('files of a dir storage', () => {
     expect(undos).toEqual([[expect.stringMatching(/template\/iso\/\.staging-/), false]]);
   });
 
-  it('transfers root-owned images and their backing files to the guest user, except hard links', async () => {
+  it('chowns root-owned images and their backing files to the guest user, but skips hard links', async () => {
     const [base, clone, other] = [
       '101/base-101-disk-0.qcow2',
       '102/vm-102-disk-0.qcow2',

@@ -69,9 +69,9 @@ export async function makeFolder(root: string, path: string, mode: number): Prom
 }
 
 /**
- * Moves a staged file to its final name. Returns false if the name is taken. Uses a hard link, which fails
- * where a rename would overwrite. On file systems without hard links, first reserves the name with an empty
- * file.
+ * Moves a staged file to its final name. Returns false if the name is taken. The move uses a hard link,
+ * because a rename would overwrite an existing file. On file systems without hard links, the name is first
+ * reserved with an empty file.
  */
 export async function claim(staged: string, path: string, onPlaced?: () => void): Promise<boolean> {
   try {
@@ -83,8 +83,8 @@ export async function claim(staged: string, path: string, onPlaced?: () => void)
     if (!['EEXIST', 'EPERM', 'ENOTSUP', 'EOPNOTSUPP', 'EMLINK'].includes(code)) throw error;
     if (code !== 'EEXIST') return claimWithoutLinks(staged, path, onPlaced);
   }
-  // Report the name before removing the staging file. Until then, the undo step locates the volume through
-  // the staging file.
+  // Report the new name before removing the staging file. Until the name is reported, the undo step can find
+  // the volume only through the staging file.
   onPlaced?.();
   await unlink(staged);
   await syncFolder(dirname(path));
@@ -131,9 +131,9 @@ export async function takeImageName(
 }
 
 /**
- * Changes the owner of a root-owned image to the guest user and returns true on success. Skips files with
- * more than one hard link, because they may belong to something else. Errors are ignored, since QEMU reports
- * an inaccessible image.
+ * Changes the owner of a root-owned image to the guest user and returns true on success. Skips a file with
+ * more than one hard link, because the file may not belong to this storage. Errors are ignored, since QEMU
+ * reports an inaccessible image.
  */
 export async function chownToGuestUser(path: string, owner: Owner): Promise<boolean> {
   const flags = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK;

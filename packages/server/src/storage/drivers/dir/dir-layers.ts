@@ -49,8 +49,8 @@ export class FileLayers implements LayerStore {
 
   async cover(image: SnapshotImage, current: Layer, snapshot: string, moved: Moved): Promise<void> {
     const path = this.layerPath(image, snapshot);
-    // Create a hard link first, so that the image's name always exists and QEMU knows the new path before the
-    // old one refers to a different file.
+    // Create a hard link first, so that the image's name always exists. QEMU is also told the new path before
+    // the old path refers to a different file.
     await linkOrRename(current.path, path);
     await moved(path);
     await this.layOn(image, { ...current, path });
@@ -77,7 +77,8 @@ export class FileLayers implements LayerStore {
     const staged = stagedLayerPath(image);
     try {
       const backing = { file: basename(layer.path), format: 'qcow2' as const };
-      // Disable subclusters, because QEMU before 8.2 aborts when it merges such layers of a running guest.
+      // Disable subclusters, because QEMU before 8.2 aborts when it merges layers with subclusters while the
+      // guest is running.
       const empty = { format: 'qcow2', size: layer.size, backing, subclusters: false } as const;
       await createImage(staged, empty);
       await finalizeFile(staged, 0o600, this.owner);

@@ -45,8 +45,8 @@ export const protectedSuffix = '.protected';
 const maxChainLength = 1000;
 
 /**
- * Number of files to inspect concurrently. This keeps libuv's four threads busy, since waking a thread costs
- * more than inspecting a file.
+ * Number of files to inspect concurrently. The value is high enough to keep libuv's four threads busy. Waking
+ * an idle thread costs more than inspecting a file.
  */
 const scanConcurrency = 16;
 
@@ -139,8 +139,8 @@ export class DirList {
   }
 
   /**
-   * Returns the info of an image, or undefined if it is a symlink that leaves the storage or was just
-   * removed.
+   * Returns the info of an image. Returns undefined if the image was just removed, or if it is a symlink that
+   * points outside the storage.
    */
   private async foundImage({ volume, path, isFile, facts }: FoundImage): Promise<VolumeInfo | undefined> {
     const statTarget = () => statInside(this.layout.root, path, formatImageName(volume));
@@ -172,8 +172,8 @@ export class DirList {
   }
 
   /**
-   * Returns the stats of an entry, or undefined if it is not a regular file inside the storage or was just
-   * removed.
+   * Returns the stats of a directory entry. Returns undefined if the entry was just removed, or if it is not
+   * a regular file inside the storage.
    */
   private async statOf(entry: Dirent, path: string, name: string): Promise<Stats | undefined> {
     try {

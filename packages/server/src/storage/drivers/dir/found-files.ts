@@ -1,7 +1,7 @@
 /**
  * Gets the stats of all files in a directory with a single `find` process. Calling stat on each file is
- * several times slower. On a hung mount, each such call would also block one of the few threads that all file
- * I/O in this process shares.
+ * several times slower. All file I/O in this process also shares a few threads, and on a hung mount each stat
+ * call would block one of them.
  */
 import type { Stats } from 'node:fs';
 import { lstat } from 'node:fs/promises';

@@ -146,8 +146,8 @@ export class VolumeLayers implements LayerStore {
   }
 
   /**
-   * Returns the name under which a volume is listed. If an image is missing in the middle of a swap, the
-   * volume that will replace it is listed under the image's name.
+   * Returns the name under which a volume is listed. An image can be missing in the middle of a swap. Its
+   * replacement volume is then listed under the image's name.
    */
   shownAs(name: string, names: ReadonlySet<string>): string {
     const file = name.replace(swapPrefix, '');
@@ -165,7 +165,8 @@ export class VolumeLayers implements LayerStore {
     if (!(await this.group.volumes()).some(isLeftover)) return;
     await this.group.exclusive(async () => {
       const names = await this.names();
-      // Sorting handles `new_` volumes first, after which the `old_` volumes they replace can be removed.
+      // The sort order puts `new_` volumes first. Once they are handled, the `old_` volumes that they replace
+      // can be removed.
       const leftovers = (await this.group.volumes()).filter(isLeftover).map((row) => row.lv_name);
       for (const name of leftovers.sort()) {
         const file = name.replace(swapPrefix, '');

@@ -19,8 +19,8 @@ export const createLvmThinDriver = (config: StorageConfig, host: DriverHost): St
   createFlatDriver(config, new ThinPool(config, host));
 
 /**
- * Prefix of the volume that a rollback creates next to the image. If the rollback is interrupted after the
- * image was removed, this volume takes its place.
+ * Name prefix of the temporary volume that a rollback creates. If the rollback is interrupted after the image
+ * was removed, the temporary volume replaces the image.
  */
 const restoredPrefix = 'restored_';
 

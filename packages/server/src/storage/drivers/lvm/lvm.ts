@@ -223,8 +223,8 @@ export class VolumeGroup implements FlatBackend {
   }
 
   private createThickVolume(file: string, size: number): Promise<boolean> {
-    // Disable autoactivation, so that the volume is activated on use and not at boot by every node that sees
-    // the group.
+    // Disable autoactivation, so that the volume is activated only when it is used. Otherwise every node that
+    // sees the volume group would activate it at boot.
     const options = ['--setautoactivation', 'n', '--wipesignatures', 'y', '--size', `${size}b`];
     return this.lvcreate(file, [...options, this.group]);
   }

@@ -1,7 +1,7 @@
 /**
  * Driver for the `nfs` and `cifs` storage types. The node mounts a share and uses it like a `dir` storage.
- * File access blocks indefinitely if the server goes down, so it is delegated to a helper process
- * (network-storage.ts), which is killed on timeout.
+ * File access blocks indefinitely if the server goes down. A helper process (network-storage.ts) therefore
+ * accesses the files and is killed on timeout.
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';

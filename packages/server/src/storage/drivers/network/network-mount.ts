@@ -108,8 +108,8 @@ export function cifsMount(config: StorageConfig, host: DriverHost): NetworkMount
 }
 
 /**
- * Rejects credential options. A credentials file named in them would be read as root and its content sent to
- * the server.
+ * Rejects mount options that specify credentials. Such an option could name any file, which would be read as
+ * root and sent to the server.
  */
 function assertNoCredentialOptions(options: readonly string[]): void {
   const login = options.find((option) => /^(cred|pass|user|dom)/i.test(option));
@@ -126,7 +126,8 @@ function assertNoCredentialOptions(options: readonly string[]): void {
 const versionOf = (version: string): string => (version === '3.11' ? '3.1.1' : version);
 
 /**
- * Writes the credentials to a file and returns its path. Mount options would be visible in the process list.
+ * Writes the credentials to a file and returns its path. Credentials passed as mount options would be visible
+ * in the process list.
  */
 async function writeCredentials(host: DriverHost, username: string, domain?: string): Promise<string> {
   const lines = [`username=${username}`, `password=${host.secret('password') ?? ''}`];
@@ -222,9 +223,9 @@ function canConnect(host: string, port: number): Promise<void> {
 }
 
 /**
- * Sets or clears the immutable attribute on a mount point. It stops even root from writing there while
- * nothing is mounted, so that backups cannot fill the node's local disk. Errors are ignored because not every
- * file system supports the attribute.
+ * Sets or clears the immutable attribute on a mount point. While nothing is mounted, the attribute stops even
+ * root from writing to the directory, so backups cannot fill the node's local disk. Errors are ignored
+ * because not every file system supports the attribute.
  */
 async function setImmutable(point: string, on: boolean): Promise<void> {
   await run('chattr', [on ? '+i' : '-i', point]).catch(() => {});

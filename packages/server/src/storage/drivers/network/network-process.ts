@@ -28,7 +28,7 @@ export const remoteLayerMethods = [
 
 type RemoteCall = RemoteMethod | `layers.${keyof LayeredSnapshots}`;
 
-/** Timeout for each method, in ms. All other methods write data and use `defaultTimeoutMs`. */
+/** Timeout for each method, in ms. Methods that are not listed write data and use `defaultTimeoutMs`. */
 const methodTimeoutsMs: Readonly<Partial<Record<RemoteCall, number>>> = {
   activate: 5000,
   status: 5000,

@@ -200,7 +200,7 @@ export const hasLogin = ({ password, sshKeys }: ContainerDraft): boolean =>
 
 /**
  * Returns whether the template is an OCI image, which is stored as a plain tar archive. Such images often
- * contain no system to log in to.
+ * contain only an application and offer no login.
  */
 export const isOciTemplate = (template: string): boolean => template.endsWith('.tar');
 

@@ -107,8 +107,8 @@ export const emptyDraft: Draft = {
 
 /**
  * Sets the OS type and adjusts the device defaults. Windows installation media have no virtio drivers, so
- * Windows gets SATA and e1000e. Windows 11 also needs UEFI and more memory. Values that differ from the other
- * OS family's defaults are treated as user choices and preserved.
+ * Windows gets SATA and e1000e. Windows 11 also needs UEFI and more memory. A device is changed only if it
+ * still has the default of the other OS family. Any other value is treated as the user's choice.
  */
 export function withOsType(draft: Draft, ostype: OsType): Draft {
   const windows = ostype.startsWith('win');

@@ -158,9 +158,9 @@ export function BackupJobDialog(props: { job?: ResultOf<typeof backupJobs>[numbe
 }
 
 /**
- * Returns the storages that backups can be copied to: all other deduplicating backup storages, including
- * those available only on other nodes. There are none if the job's own storage holds plain archives. The
- * currently selected target is always included so that the user can deselect it.
+ * Returns the storages that backups can be copied to. These are all other deduplicating backup storages, even
+ * if they are available only on other nodes. No storage qualifies if the job's own storage holds plain
+ * archives. The currently selected target is always included, so that the user can deselect it.
  */
 function useCopyTargets(
   jobStorage: string,

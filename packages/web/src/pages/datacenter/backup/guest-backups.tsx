@@ -72,7 +72,7 @@ export function GuestBackups() {
   );
 }
 
-/** Shows whether a recovery key exists. Without one, the node's own config is not backed up. */
+/** Shows whether a recovery key exists. Without a recovery key, the node's own config is not backed up. */
 function RecoveryKey() {
   const t = useT();
   const format = useFormat();

@@ -25,7 +25,7 @@ export function JoinInfoDialog({ onClose }: { onClose: () => void }) {
         setError,
       );
   };
-  // Load only once, because each new token invalidates an older one.
+  // Load only once, because each load creates a new token, which invalidates an older token.
   useEffect(load, []);
   return (
     <Dialog size="medium" title={t('cluster.info')} onClose={onClose}>

@@ -33,8 +33,8 @@ export function Members({
   >();
   const close = () => setOpen(undefined);
   const hasVote = ({ name }: Node) => votes?.find((entry) => entry.name === name)?.quorum_votes === '1';
-  // At most five nodes vote. Without a witness, the second or fourth node gets its vote only when the next
-  // node joins.
+  // At most five nodes vote. Without a witness, the second node gets a vote only when a third joins, and the
+  // fourth only when a fifth joins.
   const witness = standing?.witness;
   const behind = standing?.behind.filter((name) => nodes.some((node) => node.name === name)) ?? [];
   const hasEvenNodeCount = !witness && (nodes.length === 2 || nodes.length === 4);

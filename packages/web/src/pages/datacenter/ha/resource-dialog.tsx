@@ -39,7 +39,8 @@ export function ResourceDialog(props: { taken: readonly Row[]; row?: Row; onClos
   );
   const sid = row?.sid ?? chosen ?? (guests[0] ? sidOf(guests[0]) : '');
   const { data: advice = [] } = useCall(haAdvice, { sid }, { enabled: sid !== '' && !row });
-  // The dialog shows the single-link warning, so submitting it counts as accepting the risk.
+  // The dialog warns that the cluster has only one network link, so submitting the dialog counts as accepting
+  // that risk.
   const acceptsSingleLink = advice.some((entry) => entry.texts?.advice?.id === 'ha.adviceOneLink');
   return (
     <FormDialog

@@ -20,8 +20,8 @@ export function MappingDialog({ row, onClose }: { row: MappingRow | undefined; o
   const [mdev, setMdev] = useState(row?.mdev ?? false);
   const [map, setMap] = useState<readonly string[]>(row?.map ?? []);
   const [chosenNode, setNode] = useState('');
-  // The entry that is currently selected in the form. It is saved even if the user does not click the button
-  // to add another entry.
+  // The entry that is currently selected in the form. It is saved with the mapping even if the user has not
+  // added it to the list.
   const [draft, setDraft] = useState('');
   const node = chosenNode || (nodes[0] ?? '');
   const allEntries = draft === '' ? map : [...map, draft];

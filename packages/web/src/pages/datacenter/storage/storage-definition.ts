@@ -58,8 +58,8 @@ export const newDraft = (type: string): StorageDraft => ({
 });
 
 /**
- * Converts a stored option to its form value. The API sends booleans as 0 and 1, and a path in
- * `is_mountpoint` counts as "yes".
+ * Converts a stored option to its form value. The API sends booleans as 0 and 1. If `is_mountpoint` holds a
+ * path, the value counts as "yes".
  */
 function fieldValue(option: StorageOption, value: unknown): FieldValue {
   if (value === undefined || value === null) return undefined;

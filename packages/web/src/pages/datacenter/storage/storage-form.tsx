@@ -34,7 +34,7 @@ const isShared = (type: StorageTypeName) => storageTypeInfo(type)?.shared ?? fal
 const supportsDiskImages = (type: StorageTypeName) =>
   storageTypeInfo(type)?.content.some((content) => content === 'images') ?? false;
 
-/** Storage types grouped by use case, because that is what users choose by first. */
+/** Storage types grouped by use case, because users start their choice from the use case. */
 const typeGroups = [
   { title: 'storageHelp.ofNode', types: typeNames.filter((type) => !isShared(type)) },
   {

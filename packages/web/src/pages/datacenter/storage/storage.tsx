@@ -140,7 +140,7 @@ function StorageLink({ name, on }: { name: string; on: Resource | undefined }) {
 }
 
 /**
- * Returns the used fraction of the storage on the node where it is fullest, or undefined if no node reports
+ * Returns the highest used fraction that any node reports for the storage, or undefined if no node reports
  * its usage.
  */
 function usedShare(rows: readonly Resource[]): number | undefined {

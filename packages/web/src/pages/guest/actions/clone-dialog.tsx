@@ -145,7 +145,7 @@ export default function CloneDialog(props: {
   );
 }
 
-/** Starts the clone once the clone task succeeds. A failed task is reported separately. */
+/** Starts the cloned guest once the clone task succeeds. A failed clone task is reported separately. */
 async function startAfter(upid: string, clone: GuestRef): Promise<void> {
   const done = await waitForTaskSuccess(upid).then(
     () => true,

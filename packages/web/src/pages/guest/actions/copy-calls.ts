@@ -114,8 +114,9 @@ export function startMove(target: DialogTarget, key: string, request: MoveReques
 }
 
 /**
- * Returns the node's explanation of why a container's volumes do not support a feature, including the
- * affected volume and a remedy. Returns undefined if the feature is supported, while loading, and for VMs.
+ * Returns the node's explanation of why a container's volumes do not support a feature. The explanation names
+ * the affected volume and a remedy. Returns undefined if the feature is supported, if the response is still
+ * loading, or if the guest is a VM.
  */
 export function useFeatureBlockingReason(
   guest: GuestRef,

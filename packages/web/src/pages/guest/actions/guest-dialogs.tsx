@@ -40,7 +40,7 @@ function PowerDialog(props: { guest: Guest; action: PowerAction; onClose: () => 
   const t = useT();
   const { guest, action, onClose } = props;
   const tasks = useTasks();
-  // Stop aborts a shutdown that is in progress instead of waiting for it.
+  // The Stop action aborts a shutdown that is in progress instead of waiting for the shutdown to finish.
   const overrules = action === 'stop' && shutdownTasks(tasks, guest.vmid).length > 0;
   return (
     <ConfirmDialog

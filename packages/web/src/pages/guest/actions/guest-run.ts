@@ -106,7 +106,7 @@ export function startAction(
   const { node, vmid } = guest;
   const method = powerActionsOf(guest).power[action];
   if (!method) return Promise.resolve();
-  // A shutdown holds the guest lock until it finishes or times out, and a stop must not wait for it.
+  // A shutdown holds the guest lock until it finishes or times out. A stop must not wait for that lock.
   const overrule =
     action === 'stop' && shutdownTasks(runningTasks(), vmid).length > 0 ? { 'overrule-shutdown': true } : {};
   return api.call(method, { node, vmid, ...overrule, ...more });

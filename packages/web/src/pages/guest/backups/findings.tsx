@@ -23,8 +23,8 @@ const findings = {
 } as const satisfies Record<Finding, { words: Key; tone: Tone }>;
 
 /**
- * Sort weights by severity. A missing backup outranks any number of minor findings, such as a missing boot
- * test.
+ * Weights for sorting findings by severity. A missing backup outranks any number of minor findings, such as a
+ * missing boot test.
  */
 const weights = { bad: 100, warn: 10, info: 1 } as const;
 

@@ -60,7 +60,7 @@ export async function applyChange(
       ...checked.value,
     });
     trackTask(upid);
-    // Ignore a failure here, because it is reported like that of any other task.
+    // Ignore a failure here, because failed tasks are already reported elsewhere.
     if (upid && target.running)
       void waitForTaskSuccess(upid).then(
         () => notifyAppliedOrPending(target, change),

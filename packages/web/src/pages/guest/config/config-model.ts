@@ -1,6 +1,6 @@
 /**
- * Pure functions that turn the `config` and `pending` API responses into the model for the guest pages:
- * devices with current and pending values, drives and volumes.
+ * Pure functions that convert the `config` and `pending` API responses to the model for the guest pages. The
+ * model consists of drives, volumes, and devices with their current and pending values.
  */
 import { parsePropertyString, propertyStringFields } from '@ryokan/api/schema/property-string.ts';
 import { driveAddress, qemuConfigFields } from '@ryokan/api/schema/qemu-config.ts';
@@ -123,8 +123,8 @@ export function volumesOf(config: Config): GuestVolume[] {
 }
 
 /**
- * Returns the first unused key with the given prefix (such as `scsi2` for `scsi`) that `fields` defines, or
- * undefined if all are taken.
+ * Returns the first unused key with the given prefix, such as `scsi2` for `scsi`. Only keys that `fields`
+ * defines are considered. Returns undefined if all of them are taken.
  */
 export function freeKey(
   family: string,

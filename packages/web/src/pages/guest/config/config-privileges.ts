@@ -57,7 +57,7 @@ export interface MayEdit {
   readonly group: (group: DeviceGroup) => boolean;
 }
 
-/** Returns checks for which config keys and device groups the user may change. */
+/** Returns functions that check whether the user may change a config key or a device group. */
 export function useMayEdit(guest: Guest): MayEdit {
   const can = useCan();
   const isRoot = useSession()?.username === 'root@pam';

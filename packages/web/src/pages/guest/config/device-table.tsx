@@ -52,8 +52,8 @@ function DeviceTable(props: DeviceTabProps & { entries: Entries }) {
   const target = dialogTarget(guest, state, entries);
   const rows = useMemo(() => deviceRows(entries, layout), [entries, layout]);
   const running = useTasksOf(guest.vmid, diskTasks);
-  // Capture the config and digest when the dialog opens, so that a concurrent change by another user causes
-  // an error instead of being overwritten.
+  // Capture the config and digest when the dialog opens. If another user changes the config in the meantime,
+  // saving then fails instead of overwriting that change.
   const [dialog, setDialog] = useState<Omit<DeviceDialogsProps, 'onClose'>>();
   const openDialog = (open: OpenDialog) => setDialog({ open, target, entries });
   const edit = guestAction('edit', state);
@@ -129,8 +129,8 @@ function DeviceTable(props: DeviceTabProps & { entries: Entries }) {
 }
 
 /**
- * Device groups with nothing to edit: volumes with fixed contents and the cloud-init image, which the node
- * generates.
+ * Device groups that have nothing to edit. These are volumes with fixed contents, and the cloud-init image
+ * that the node generates.
  */
 const nonEditableGroups = new Set(['efidisk', 'tpm', 'cloudinit']);
 
@@ -180,7 +180,7 @@ function removalLabel(row: HardwareRow): PlainKey {
 /** Device groups whose volumes can be reassigned to another guest. */
 const reassignableGroups: ReadonlySet<DeviceGroup> = new Set(['disk', 'unused', 'mountpoint']);
 
-/** Menu with the actions of a device other than Edit. */
+/** Menu with all actions of a device except Edit. */
 function DeviceMenu(props: { row: HardwareRow; target: DialogTarget; onOpen: (open: OpenDialog) => void }) {
   const t = useT();
   const { row, target, onOpen } = props;

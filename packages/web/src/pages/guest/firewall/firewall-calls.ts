@@ -48,7 +48,7 @@ export function firewallOf(guest: GuestRef, mayChange: boolean): FirewallTarget 
 }
 
 /**
- * Builds a target for a level other than a guest. These levels lack some of the methods in `calls`, but their
+ * Builds a target for a node or the datacenter. These levels lack some of the methods in `calls`, but their
  * pages never use those methods.
  */
 const target = (
@@ -104,8 +104,8 @@ export function runFirewallChange(target: FirewallTarget, call: () => Promise<un
 }
 
 /**
- * Waits for a change and, if it affects a node's own traffic, confirms it over a new connection. Throws on
- * failure so that the calling dialog can show the error.
+ * Waits for a firewall change to complete. If the change affects a node's own traffic, it is then confirmed
+ * over a new connection. Throws on failure, so that the calling dialog can show the error.
  */
 export async function commitFirewallChange(
   { confirmOnNode: onTrial }: Pick<FirewallTarget, 'confirmOnNode'>,

@@ -14,8 +14,8 @@ export interface SnapshotRow {
   readonly snapshot: Snapshot;
   readonly isCurrent: boolean;
   /**
-   * Column in the graph. Lane 0 leads to the current state, and side branches are further right. All lanes to
-   * the left of this one continue below the row.
+   * Column in the graph. Lane 0 leads to the current state, and side branches are further right. Every lane
+   * to the left of this row's lane continues below the row.
    */
   readonly lane: number;
   /**
@@ -27,9 +27,10 @@ export interface SnapshotRow {
 }
 
 /**
- * Lays out the snapshots depth-first. Among siblings, the one that leads to the current state (or else the
- * newest) comes last and stays in the parent's lane. Snapshots in a parent cycle, which only manual edits can
- * create, are treated as roots.
+ * Lays out the snapshots depth-first. Among siblings, the snapshot that leads to the current state comes last
+ * and stays in the parent's lane. If no sibling leads to the current state, the newest sibling takes that
+ * place. Snapshots whose parent links form a cycle are treated as roots. Only manual edits can create such a
+ * cycle.
  */
 export function snapshotRows(list: readonly Snapshot[]): SnapshotRow[] {
   const byName = new Map(list.map((snapshot) => [snapshot.name, snapshot]));

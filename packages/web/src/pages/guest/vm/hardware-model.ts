@@ -34,8 +34,8 @@ export interface HardwareRow {
 /** Defines which config keys a table shows, and how they are grouped and ordered. */
 export interface DeviceLayout {
   /**
-   * Config keys of the rows that are always shown, with default values if unset. The keys after the first are
-   * options of the device.
+   * Config keys of the rows that are always shown. An unset key is shown with its default value. The first
+   * key of a row is the device, and the other keys are its options.
    */
   readonly combined: Readonly<Partial<Record<DeviceGroup, readonly string[]>>>;
   readonly order: readonly DeviceGroup[];
@@ -198,8 +198,8 @@ export function netText(text: string): DeviceText & { readonly bridge: string } 
 }
 
 /**
- * Returns all bootable devices. Those in the boot order come first, followed by the others marked as
- * disabled.
+ * Returns all bootable devices. The devices in the boot order come first. The remaining devices follow and
+ * are marked as disabled.
  */
 export function bootList(
   order: readonly string[] | undefined,

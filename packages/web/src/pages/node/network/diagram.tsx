@@ -131,8 +131,8 @@ function linesIn(frame: HTMLElement, interfaces: readonly Interface[]): string {
 }
 
 /**
- * Groups the interfaces into levels, so that each one is on a higher level than all its lower devices. Within
- * a level, interfaces are sorted by the position of their lower devices.
+ * Groups the interfaces into levels, so that each interface is on a higher level than the devices it is built
+ * on. Within a level, interfaces are sorted by the position of those devices.
  */
 function levelsOf(interfaces: readonly Interface[]): Interface[][] {
   const byName = new Map(interfaces.map((entry) => [entry.iface, entry]));

@@ -152,8 +152,8 @@ function TrialPanel(props: {
       const signal = AbortSignal.timeout(pollTimeoutMs);
       try {
         // Check the task too, because only the task shows reliably that this trial is over. The page may be
-        // disconnected for the whole trial, and until the trial starts the node still reports the previous
-        // one.
+        // disconnected for the whole trial. Also, the node reports the previous trial until the new trial
+        // starts.
         const task = upid === undefined ? undefined : await api.call(taskStatus, { node, upid }, { signal });
         const { trial } = await api.call(nodeNetworkChange, { node }, { signal });
         if (stopped) return;

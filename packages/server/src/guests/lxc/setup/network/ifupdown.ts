@@ -24,9 +24,9 @@ interface Stanza {
 }
 
 /**
- * Removes the routes to an off-subnet gateway that Proxmox VE writes inside a stanza, between the same
- * markers that it uses for whole sections. These routes are regenerated from the config. Any lines after them
- * are the user's and belong to that stanza.
+ * Removes the routes that Proxmox VE writes for an off-subnet gateway. Proxmox VE puts them inside a stanza,
+ * between the same markers that it uses for whole sections. These routes are regenerated from the config. Any
+ * lines after them were added by the user and belong to that stanza.
  */
 const withoutMarkedRoutes = (text: string): string =>
   text.replace(
@@ -85,8 +85,8 @@ function stanzas(text: string): Stanza[] {
 const words = (line: string): string[] => line.trim().split(/\s+/);
 
 /**
- * Removes the managed devices, which get their own lines, from a line such as `auto eth0 eth1`. Returns an
- * empty string if no device remains.
+ * Removes the managed devices from a line such as `auto eth0 eth1`, because they get separate lines. Returns
+ * an empty string if no device remains.
  */
 function withoutNetDevices(head: string, names: ReadonlySet<string>): string {
   const [kind = '', ...netDevices] = words(head);
@@ -101,7 +101,7 @@ const managedOptions = /^\s*(address|netmask|broadcast|network|gateway)\s/;
 
 /**
  * Removes the four lines that `gatewayRoutes` generates for an off-subnet gateway. They are removed only if
- * all four are present, because any other route was added by the user.
+ * all four are present. Otherwise they are assumed to be routes that the user added.
  */
 function withoutGatewayRoutes(lines: readonly string[]): string[] {
   const normal = (line: string) => line.trim().replace(/\s+/g, ' ');

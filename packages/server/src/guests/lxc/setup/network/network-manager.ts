@@ -1,6 +1,6 @@
 /**
- * Writes NetworkManager keyfiles (nm-settings-keyfile(5)) for Fedora, RHEL 9 and later with its derivatives,
- * and newer openSUSE.
+ * Writes NetworkManager keyfiles (nm-settings-keyfile(5)) for Fedora, RHEL 9 and later, RHEL derivatives, and
+ * newer openSUSE.
  */
 import { isIP } from 'node:net';
 import type { NameService } from '../../../../host/net/resolv-conf.ts';

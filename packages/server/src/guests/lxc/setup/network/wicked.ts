@@ -25,8 +25,8 @@ export function ifcfgText(net: ContainerNet): string {
 }
 
 /**
- * Returns the BOOTPROTO value, which covers both address families. Static addresses in the file apply with
- * every value. `static` and `dhcp4` leave IPv6 router advertisements to the kernel.
+ * Returns the BOOTPROTO value, which covers both address families. Static addresses in the file are applied
+ * regardless of this value. `static` and `dhcp4` leave IPv6 router advertisements to the kernel.
  */
 function bootproto(net: ContainerNet, fixed: boolean): string {
   const [ip, ip6] = [planFor(net, 'inet').method, planFor(net, 'inet6').method];

@@ -130,9 +130,9 @@ export function imageNodes(
 }
 
 /**
- * Returns an image node with its backing chain nested inside it, named `format-scsi0-2`, `format-scsi0-3` and
- * so on. The chain is explicit because a backing image that QEMU opens implicitly cannot be renamed or merged
- * while the VM runs.
+ * Returns an image node with its backing chain nested inside it. The backing nodes are named
+ * `format-scsi0-2`, `format-scsi0-3` and so on. The chain is listed explicitly. If QEMU opened a backing
+ * image implicitly, the image could not be renamed or merged while the VM runs.
  */
 export function layeredImage(
   key: string,
@@ -153,8 +153,8 @@ export function layeredImage(
  */
 function commonOptions(drive: ConfiguredDrive, volume: ResolvedVolume): NodeOptions {
   const { discard } = drive.options;
-  // CD-ROM images are read repeatedly, often by several VMs, so they benefit from the host's page cache.
-  // Disks are used by a single VM and bypass it.
+  // CD-ROM images are read repeatedly, often by several VMs, so they benefit from the host's page cache. A
+  // disk is used by a single VM, so it bypasses the page cache.
   const cache = drive.options.cache ?? (drive.cdrom ? 'writeback' : 'none');
   const direct = (cache === 'none' || cache === 'directsync') && volume.directIo !== false;
   return {

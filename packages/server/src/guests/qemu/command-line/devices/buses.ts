@@ -145,8 +145,8 @@ function addExtraRootPort(guest: CommandLineContext, number: number, args: Argum
 }
 
 /**
- * Returns true if a device from `hostpci<first>` up to but excluding `hostpci<end>` uses PCI Express, and so
- * has already added its port.
+ * Returns true if any device from `hostpci<first>` up to but excluding `hostpci<end>` uses PCI Express. Such
+ * a device has already added its root port.
  */
 const hasExpressDevice = ({ config }: CommandLineContext, first: number, end: number): boolean =>
   qemuHostpciKeys.slice(first, end).some((key) => optionOf(config, key, hostpciFields)?.pcie);

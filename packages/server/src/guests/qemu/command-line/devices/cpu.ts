@@ -41,7 +41,7 @@ const hyperv: Readonly<Record<string, OptionValue>> = {
   'hv-vpindex': true,
 };
 
-/** Maps model names for CPUs that never existed to real models. */
+/** Maps the names of CPU models that never existed as hardware to real models. */
 const renamed: Readonly<Record<string, string>> = {
   'Icelake-Client': 'Icelake-Server',
   'Icelake-Client-noTSX': 'Icelake-Server-noTSX',
@@ -142,8 +142,8 @@ const kvm64Extras: Readonly<Record<string, OptionValue>> = { 'lahf-lm': true, se
 const paravirtual: Readonly<Record<string, OptionValue>> = { 'kvm-pv-eoi': true, 'kvm-pv-unhalt': true };
 
 /**
- * The `-cpu` value under KVM for VMs with no configured CPU type. A node that cannot start QEMU with it is
- * treated as having no KVM.
+ * The `-cpu` value under KVM for VMs with no configured CPU type. If QEMU cannot start with this value, the
+ * node is treated as having no KVM.
  */
 export const defaultKvmCpu = optionText('kvm64', { ...kvm64Extras, enforce: true, ...paravirtual });
 

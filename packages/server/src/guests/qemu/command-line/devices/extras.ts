@@ -130,8 +130,8 @@ export function addHostpci(guest: CommandLineContext, args: Arguments): void {
         bus: place.bus,
         addr: multifunctionDevice ? `${place.addr}.0x${number}` : place.addr,
         multifunction: multifunctionDevice && number === 0 ? true : undefined,
-        // These options apply only to the first function, which is the GPU itself. The other functions are
-        // companions such as its audio device.
+        // These options apply only to the first PCI function, which is the GPU itself. The other functions
+        // are companions such as its audio device.
         ...(number === 0
           ? {
               ...common,
@@ -148,8 +148,8 @@ export function addHostpci(guest: CommandLineContext, args: Arguments): void {
 const romDirectory = '/usr/share/kvm';
 
 /**
- * Returns the path of a ROM file, which must be in `romDirectory`. QEMU can read the disks of all VMs and a
- * guest can read its ROM, so an arbitrary path would leak other VMs' data.
+ * Returns the path of a ROM file, which must be in `romDirectory`. QEMU can read the disks of all VMs, and a
+ * guest can read the contents of its ROM file. An arbitrary path could therefore expose other VMs' data.
  */
 function romFile(key: string, name: string | undefined): string | undefined {
   if (name?.includes('/'))

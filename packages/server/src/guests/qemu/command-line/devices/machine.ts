@@ -96,8 +96,9 @@ function addSleepStates(guest: CommandLineContext, args: Arguments): void {
 
 /**
  * Returns true if ACPI must not describe the slots behind PCI bridges. Since machine version 6.1, q35
- * describes them, and Linux derives interface names from them. Hiding them preserves the interface names of
- * older VMs whose unversioned machine type follows QEMU upgrades.
+ * describes these slots, and Linux derives interface names from that information. An older VM with an
+ * unversioned machine type gets the newer machine version when QEMU is upgraded. Hiding the slots keeps its
+ * interface names unchanged.
  */
 function hidesBridgesFromAcpi({ hardware, chipset, config, host }: CommandLineContext): boolean {
   if (hardware === 1 || chipset !== 'q35' || config.ostype !== 'l26' || !isUnversioned(config)) return false;

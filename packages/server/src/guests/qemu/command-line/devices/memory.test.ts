@@ -49,7 +49,7 @@ describe('memoryLayout', () => {
   it('stays within the vhost limit of 64 memory regions for very large VMs', () => {
     const [baseMib, modules] = layout(1024 * 1024, { sockets: '2', cores: '1' });
     expect(modules.length).toBeLessThanOrEqual(56);
-    // From the 49th module on, each is twice the size of the previous one.
+    // From the 49th module on, each module is twice the size of the module before it.
     expect(modules.slice(46, 51)).toEqual(['1024@0', '1024@1', '2048@0', '4096@1', '8192@0']);
     expect(baseMib).toBeGreaterThan(1024);
   });

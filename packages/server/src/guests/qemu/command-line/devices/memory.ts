@@ -18,9 +18,9 @@ const mib = 1024 * 1024;
 const memorySlots = 255;
 
 /**
- * vhost, which accelerates network devices, registers each guest memory region with the kernel, and the
- * kernel accepts at most 64. Besides the modules, regions are needed for base memory (one per socket plus two
- * for holes), firmware ROMs and video memory.
+ * Maximum number of memory regions that the kernel accepts for vhost. vhost accelerates network devices and
+ * registers every guest memory region. Each module takes one region. So do base memory (one per socket plus
+ * two for holes), firmware ROMs and video memory.
  */
 const maxVhostRegions = 64;
 const otherRegions = 6;
@@ -31,8 +31,8 @@ const firstModuleMib = 512;
 /** The module size doubles after this many modules. */
 const modulesPerSize = 32;
 /**
- * Number of modules that have the same sizes as in Proxmox VE. Beyond that, each module doubles in size
- * because few memory regions remain.
+ * Number of modules that have the same sizes as in Proxmox VE. After these, each module is twice the size of
+ * the module before it, because few memory regions remain.
  */
 const pveCompatibleModules = 48;
 
@@ -51,8 +51,8 @@ export interface MemoryLayout {
   /** Base memory, which is present at boot and cannot be unplugged. */
   readonly baseMemory: number;
   /**
-   * Hotpluggable modules, each of full size. The list for a smaller memory size is a prefix of the list for a
-   * larger one.
+   * Hotpluggable modules. Only full-size modules are used. Increasing the VM's memory appends modules to this
+   * list and leaves the existing ones unchanged.
    */
   readonly modules: readonly MemoryModule[];
 }
@@ -143,7 +143,7 @@ export function memoryLayout(guest: CommandLineContext): MemoryLayout {
   return { baseMemory: base + remaining, modules };
 }
 
-/** Returns the base-2 logarithm of a module's size relative to the first modules. */
+/** Returns how many times the module size has doubled, compared with the first modules. */
 function sizeGroup({ hardware }: CommandLineContext, number: number): number {
   if (hardware === 1 || number < pveCompatibleModules) return Math.floor(number / modulesPerSize);
   return Math.floor(pveCompatibleModules / modulesPerSize) + 1 + number - pveCompatibleModules;

@@ -87,8 +87,8 @@ function virtioProperties(guest: CommandLineContext, key: string, net: QemuNet, 
 }
 
 /**
- * Returns the MTU that the device advertises to the guest. Newer machine versions always advertise one,
- * because the presence of the field is part of the virtual hardware.
+ * Returns the MTU that the device advertises to the guest. Newer machine versions always advertise an MTU,
+ * because adding or removing that field would change the virtual hardware.
  */
 function advertisedMtu(guest: CommandLineContext, key: string, net: QemuNet): number | undefined {
   const saved = guest.host.savedMtus?.[key];

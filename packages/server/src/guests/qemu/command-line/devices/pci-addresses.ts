@@ -19,7 +19,7 @@ const common: readonly (readonly [string, Slot])[] = [
   ['balloon0', [0, 3]],
   ['watchdog0', [0, 4]],
   ['scsihw0', [0, 5]],
-  ['pci.3', [0, 5]], // Replaces scsihw0. With virtio-scsi-single, the per-disk controllers have their own bus.
+  ['pci.3', [0, 5]], // Takes the slot of scsihw0. With virtio-scsi-single, the per-disk controllers have their own bus.
   ['scsihw1', [0, 6]],
   ['ahci0', [0, 7]],
   ['qga0', [0, 8]],

@@ -1,8 +1,8 @@
 /**
  * Configures SPICE, an alternative to VNC that supports multiple monitors, audio, clipboard, folder sharing
- * and USB redirection (see "-spice" in the QEMU docs). QEMU listens on a Unix socket without TLS, because the
- * account that VMs run as could otherwise read the private key. The gateway terminates TLS with the node's
- * certificate.
+ * and USB redirection (see "-spice" in the QEMU docs). QEMU listens on a Unix socket without TLS. If QEMU
+ * handled TLS, the account that VMs run as could read the private key. The gateway terminates TLS with the
+ * node's certificate instead.
  */
 import type { QemuConfig } from '@ryokan/api/schema/qemu-config.ts';
 import { spiceFields, vgaFields } from '@ryokan/api/schema/qemu-options.ts';

@@ -97,8 +97,8 @@ export function PropertyDialog(props: DeviceDialogProps & { device: PropertyDevi
   const t = useT();
   const { row, device } = props;
   const { fields } = device;
-  // `row.id` is only the config key for numbered devices. The display row, for example, always exists and has
-  // an ID other than `vga`.
+  // `row.id` equals the config key only for numbered devices. The display row, for example, always exists and
+  // has an ID other than `vga`.
   const key = device.numbered ? (row?.id ?? freeKey(device.key, new Set(props.entries.keys()))) : device.key;
   const text = (key === undefined ? undefined : row?.next[key]) ?? '';
   const before = text === '' ? undefined : readFields(fields, text);
