@@ -9,6 +9,6 @@ import { testCacheDir } from '../../support/images/asset-cache.ts';
 import { runTestsOnHostRoot } from '../../support/lab/user-mode-lab.ts';
 
 it('stores disks, snapshots and clones in a volume group', async () => {
-  const output = await runTestsOnHostRoot(testCacheDir(), 'storage-lvm', { disks: [2], timeout: 150 });
-  expect(output.trim()).toMatch(/3 passed, 0 failed, 0 skipped$/);
-}, 180_000);
+  const output = await runTestsOnHostRoot(testCacheDir(), 'storage-lvm', { disks: [2], timeout: 300 });
+  expect(output.trim()).toMatch(/5 passed, 0 failed, 0 skipped$/);
+}, 330_000);

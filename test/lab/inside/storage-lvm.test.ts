@@ -2,7 +2,7 @@
  * Tests the lifecycle of a disk on LVM volume groups. Runs on User-Mode Linux (see
  * test/integration/storage/lvm.test.ts).
  */
-import { writeFile } from 'node:fs/promises';
+import { open, readdir, writeFile } from 'node:fs/promises';
 import { beforeAll, expect, it } from 'vitest';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { createLvmDriver } from '../../../packages/server/src/storage/drivers/lvm/lvm.ts';
@@ -102,4 +102,69 @@ it('uses disks, snapshots, templates and clones created by Proxmox VE', async ()
   expect(await chain.peek(current, mib)).toBe(7);
   await chain.driver.remove(current);
   expect(await chain.driver.list()).toEqual([]);
+});
+
+/**
+ * Runs LVM commands as a second node would. They change the metadata on the shared disk, but not the
+ * device-mapper tables of this kernel.
+ */
+async function onOtherNode(...commands: readonly string[]): Promise<void> {
+  for (const command of commands) {
+    const [program = '', ...args] = command.split(' ');
+    await run(program, ['--driverloaded', 'n', '--yes', ...args]);
+  }
+}
+
+const sharedGroup = () => {
+  const shared = config('lvm', { shared: '1', 'snapshot-as-volume-chain': '1' });
+  return storageSubject(
+    () => createLvmDriver(shared, host),
+    async () => {},
+  );
+};
+
+const activeVolumes = async (vmid: number) =>
+  (await readdir('/dev/mapper')).filter((name) => name.includes(`vm--${vmid}--`));
+
+it('does not write through a stale mapping after another node has reused or extended a volume', async () => {
+  const { driver, poke, peek } = sharedGroup();
+  const disk = await driver.allocate({ vmid: 300, format: 'raw', size: 4 * mib });
+  await poke(disk, mib, 1);
+  // The space of the disk goes to VM 301, and VM 300 gets a new disk with the same name.
+  await onOtherNode(`lvrename data ${disk} vm-301-disk-0`, `lvcreate -an -Zn -L4M -n ${disk} data`);
+  await poke(disk, mib, 2);
+  expect(await peek('vm-301-disk-0', mib)).toBe(1);
+
+  await onOtherNode(`lvextend -L8M data/${disk}`);
+  await poke(disk, 6 * mib, 3);
+
+  const guest = await open(driver.path(disk));
+  await driver.release?.(300);
+  expect(await activeVolumes(300)).toHaveLength(1);
+  await guest.close();
+  await driver.release?.(300);
+  expect([await activeVolumes(300), await activeVolumes(301)]).toEqual([[], ['data-vm--301--disk--0']]);
+
+  await onOtherNode('lvremove data/vm-301-disk-0');
+  expect(await driver.allocate({ vmid: 301, format: 'raw', size: 4 * mib })).toBe('vm-301-disk-0');
+});
+
+it('remaps and releases all layers of a volume chain that another node has changed', async () => {
+  const { driver, poke, peek } = sharedGroup();
+  const disk = await driver.allocate({ vmid: 400, format: 'qcow2', size: 4 * mib });
+  await poke(disk, mib, 1);
+  await driver.snapshotCreate(disk, 'one');
+  await poke(disk, mib, 2);
+  // Swap the two layers, so that each mapping has the name of the other one.
+  const lower = 'snap_vm-400-disk-0_one.qcow2';
+  const swap = [`${disk} spare`, `${lower} ${disk}`, `spare ${lower}`].map(
+    (names) => `lvrename data ${names}`,
+  );
+  await onOtherNode(...swap);
+  expect(await peek(disk, mib)).toBe(1);
+  await onOtherNode(...swap);
+
+  await driver.release?.(400);
+  expect([(await driver.info(disk)).size, await activeVolumes(400)]).toEqual([4 * mib, []]);
+  expect(await peek(disk, mib)).toBe(2);
 });

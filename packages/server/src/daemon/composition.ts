@@ -57,6 +57,7 @@ import { forgetMissingReplicaVolumes } from '../replication/target/missing-volum
 import { promoteReplica } from '../replication/target/promote.ts';
 import { diskUndos } from '../storage/disks/prepare.ts';
 import { loadExternalDrivers } from '../storage/external-drivers.ts';
+import { VolumeClaims } from '../storage/images/volume-claims.ts';
 import { createStorageManager } from '../storage/storage-manager.ts';
 import { registerStorageUndos } from '../storage/uploads/undos.ts';
 import { ClusterLog } from '../tasks/cluster-log.ts';
@@ -128,6 +129,7 @@ export async function createCore(options: CoreOptions): Promise<Core> {
     log,
     logToTask: options.logToTask,
     forgetMissingVolumes: (storageId, vmid) => forgetMissingReplicaVolumes(services, storageId, vmid),
+    claims: new VolumeClaims(join(paths.run, 'volume-claims'), locks, options.role === 'worker'),
   });
   const tasks = options.tasks({ db, clusterLog, undos, paths, settings, log });
   const services: Services = {

@@ -118,6 +118,7 @@ class TaskWorker {
         undos,
         signal: this.abort.signal,
         send: (message) => this.send(message),
+        cleanUp: () => this.core.services.storage.releaseClaimedVolumes(),
       },
     );
     // Reuse the process only after a success, because a failed task may leave it in an unknown state.

@@ -278,10 +278,16 @@ export interface StorageDriver {
   remove(name: string): Promise<void>;
   /**
    * Prepares an image to be opened on this node, for example by activating a logical volume or giving the
-   * guest user access to a device. Cheap if the image is already prepared. Absent if the backend needs no
-   * preparation.
+   * guest user access to a device. Must be called before every use, because another node may have changed the
+   * image. Absent if the backend needs no preparation.
    */
   prepare?(name: string): Promise<void>;
+  /**
+   * Undoes `prepare` for the images of a guest that are not open on this node. Called when the guest has
+   * stopped or left the node, and after a task that has called `DriverHost.claimVolumes`. The storage may not
+   * be activated, and the call must be cheap if there is nothing to do. Absent if images can stay prepared.
+   */
+  release?(vmid: number): Promise<void>;
   /**
    * Fences every process that has the image open. The writes of those processes are rejected, and their locks
    * do not block the next user of the image. Absent if the backend cannot fence a single image.
@@ -346,6 +352,11 @@ export interface DriverHost {
    * Runs `work` while holding the cluster-wide lock `name`, which excludes other processes and other nodes.
    */
   exclusive<T>(name: string, work: () => Promise<T>): Promise<T>;
+  /**
+   * Defers `StorageDriver.release` for the images of a guest until the current task ends. A driver with
+   * `release` calls this before it prepares an image.
+   */
+  claimVolumes?(vmid: number): Promise<void>;
   /** Directory for the driver's runtime files. It may not exist yet. */
   readonly runFolder: string;
   /** Returns a secret of the storage, or undefined if it is not set. */

@@ -70,6 +70,13 @@ export interface StorageManager {
    * 'unsupported' if the volume is not an image.
    */
   imageSource(volid: string, snapshot?: string): Promise<ImageSource>;
+  /**
+   * Deactivates the volumes of a guest that are neither open nor claimed by a task on this node. Failures are
+   * only logged, because a volume is refreshed before its next use.
+   */
+  releaseVolumes(vmid: number): Promise<void>;
+  /** Drops the claims of the task that has just ended and releases their volumes. Never rejects. */
+  releaseClaimedVolumes(): Promise<void>;
   /** Converts an image into a base for linked clones and returns its new volume ID. */
   makeBase(volid: string): Promise<string>;
   /**

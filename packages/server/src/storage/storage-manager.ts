@@ -38,6 +38,7 @@ import type {
 import { driverHost, secretsRevision } from './driver-host.ts';
 import { diskKey, keyFile } from './images/disk-keys.ts';
 import { addKey, dropKey, formatLuks } from './images/luks.ts';
+import type { VolumeClaims } from './images/volume-claims.ts';
 import type { StorageManager, StorageSummary, Volume } from './manager.ts';
 import { findStorageType, type StorageTypes, storageTypes } from './registry.ts';
 import { readStorageConfig } from './relative-paths.ts';
@@ -58,6 +59,8 @@ export interface StorageManagerOptions {
    * volume is removed and before one is created. A rejection cancels the creation.
    */
   readonly forgetMissingVolumes?: (storage: string, vmid: number) => Promise<void>;
+  /** Without claims, volumes are never released. */
+  readonly claims?: VolumeClaims;
   /** Overrides the registered storage types in tests. */
   readonly types?: StorageTypes;
 }
@@ -92,6 +95,7 @@ class Manager implements StorageManager {
   private readonly log: Logger;
   private readonly types: StorageTypes;
   private readonly forgetMissingVolumes: StorageManagerOptions['forgetMissingVolumes'];
+  private readonly claims: VolumeClaims | undefined;
   private readonly waiting: SpaceWaitReporter;
   /** Storages whose status query timed out and is still pending. */
   private readonly unresponsive = new Set<string>();
@@ -107,6 +111,7 @@ class Manager implements StorageManager {
     this.log = log;
     this.types = types;
     this.forgetMissingVolumes = options.forgetMissingVolumes;
+    this.claims = options.claims;
     this.waiting = new SpaceWaitReporter(logToTask);
   }
 
@@ -278,6 +283,27 @@ class Manager implements StorageManager {
     return { ...opened, ...hold, ...(await this.keyFor(volid, format)) };
   }
 
+  async releaseVolumes(vmid: number): Promise<void> {
+    for (const config of this.configs()) {
+      if (isOn(config.properties.disable) || !findStorageType(this.types, config.type)) continue;
+      try {
+        // Do not activate the storage, so that an unreachable server cannot delay the stop of every guest.
+        const { driver } = this.runningDriver(config);
+        if (driver.release) await this.claims?.unlessClaimed(vmid, async () => driver.release?.(vmid));
+      } catch (error) {
+        this.log.warn({ storage: config.storage, vmid, problem: messageOf(error) }, 'volumes stay active');
+      }
+    }
+  }
+
+  async releaseClaimedVolumes(): Promise<void> {
+    try {
+      for (const vmid of (await this.claims?.dropAll()) ?? []) await this.releaseVolumes(vmid);
+    } catch (error) {
+      this.log.warn({ problem: messageOf(error) }, 'volumes stay active');
+    }
+  }
+
   async makeBase(volid: string): Promise<string> {
     assertNotDryRun(`a change of '${volid}'`);
     const { storage, driver, name } = await this.resolve(volid);
@@ -405,9 +431,10 @@ class Manager implements StorageManager {
         )`storage '${config.storage}' has type '${config.type}', which is not supported; supported: ${names}`,
       );
     }
+    const claimVolumes = async (vmid: number) => this.claims?.claim(vmid);
     const running: CachedDriver = {
       definition,
-      driver: type.create(config, driverHost(this, config.storage)),
+      driver: type.create(config, { ...driverHost(this, config.storage), claimVolumes }),
       activatedAt: 0,
     };
     this.running.set(config.storage, running);

@@ -66,6 +66,7 @@ class CheckedDriver implements StorageDriver {
   readonly layers?: LayeredSnapshots;
   readonly streams?: BackendStreams;
   readonly prepare?: (name: string) => Promise<void>;
+  readonly release?: (vmid: number) => Promise<void>;
   readonly isNearlyFull?: () => Promise<boolean>;
   readonly seize?: (name: string) => Promise<void>;
 
@@ -88,6 +89,7 @@ class CheckedDriver implements StorageDriver {
         },
       };
     if (driver.prepare) this.prepare = (name) => driver.prepare?.(name) ?? Promise.resolve();
+    if (driver.release) this.release = (vmid) => driver.release?.(vmid) ?? Promise.resolve();
     // A third-party driver may already be wrapped with its own rules.
     if (fillLimit < 1 || driver.isNearlyFull)
       this.isNearlyFull = async () => (await this.status()).nearlyFull === true;

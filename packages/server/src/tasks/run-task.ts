@@ -17,6 +17,8 @@ export interface RunTaskOptions {
   readonly signal: AbortSignal;
   /** Sends a message to the daemon. Must not throw. */
   readonly send: (message: ToDaemon) => void;
+  /** Runs after the task and its undo steps, before its end is reported. Must not reject. */
+  readonly cleanUp?: () => Promise<void>;
 }
 
 /** Minimum interval between progress messages to the daemon. */
@@ -85,6 +87,7 @@ export async function runTask(
     if (status === '') status = 'unknown error';
     log(taskError(status));
   }
+  await options.cleanUp?.();
   db.endTask(upid, status, Math.floor(Date.now() / 1000));
   send({ type: 'end', upid });
   return succeeded;

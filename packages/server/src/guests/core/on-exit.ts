@@ -8,8 +8,8 @@ import type { GuestServices } from './guest-services.ts';
 import { type HookLog, postStop } from './hookscript.ts';
 
 /**
- * Releases the guest's runtime resources and runs the post-stop hook. Idempotent. The caller must hold the
- * guest lock.
+ * Releases the guest's runtime resources and volumes, and runs the post-stop hook. Idempotent. The caller
+ * must hold the guest lock.
  */
 export async function handleGuestExit(
   services: GuestServices,
@@ -22,6 +22,8 @@ export async function handleGuestExit(
   // warning.
   await guardGuest(services, vmid, []).catch((error: unknown) => log.warn(messageOf(error)));
   await postStop(services, runtime, vmid, log);
+  // This comes last, because the hook script may still access the volumes.
+  await services.storage.releaseVolumes(vmid);
 }
 
 /**

@@ -6,8 +6,9 @@ import { ExecError, type RunOptions, type RunResult, run } from './exec.ts';
 const packages = {
   lvm2: [
     ...(['lvs', 'vgs', 'pvs', 'vgcreate', 'vgremove', 'pvcreate', 'pvremove'] as const),
-    ...(['lvcreate', 'lvchange', 'lvconvert', 'lvextend', 'lvremove', 'lvrename'] as const),
+    ...(['lvcreate', 'lvchange', 'lvconvert', 'lvextend', 'lvremove', 'lvrename', 'lvmconfig'] as const),
   ],
+  dmsetup: ['dmsetup'],
   'zfsutils-linux': ['zfs', 'zpool'],
   'ceph-common': ['ceph', 'rbd'],
   'nfs-common': ['mount.nfs', 'showmount'],

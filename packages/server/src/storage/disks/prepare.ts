@@ -14,6 +14,7 @@ import { runTool } from '../../host/process/tools.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { textArg, type UndoTable } from '../../tasks/undo.ts';
 import { lvm, lvmReport } from '../tools/lvm.ts';
+import { waitForUdev } from '../tools/udev.ts';
 import { zfs } from '../tools/zfs.ts';
 import { type MountUnit, mountUnitName, mountUnitText, readMountUnits, unitFolder } from './mount-unit.ts';
 import { diskLabel, readDisks, requireEmptyDisk, requireIdleDisk, stableDiskPath } from './read.ts';
@@ -215,11 +216,6 @@ async function addPartition(device: string): Promise<string> {
   const part = (await readDisks()).find(({ parent }) => parent === device);
   if (part) return part.path;
   throw new RyokanError('failed', msg('disk.noPartition')`The new partition of ${device} did not appear.`);
-}
-
-/** Waits for udev to create the device nodes of new partitions and probe their content. */
-async function waitForUdev(): Promise<void> {
-  await run('udevadm', ['settle', '--timeout=10']).catch(() => {});
 }
 
 /** Unmounts a directory storage and removes its mount unit. Returns the disks that backed it. */

@@ -68,6 +68,8 @@ export interface FlatBackend {
   resize(file: string, size: number, isOpen: boolean): Promise<void>;
   rename(file: string, to: string): Promise<boolean>;
   prepare?(file: string): Promise<void>;
+  /** See `StorageDriver.release`. */
+  release?(vmid: number): Promise<void>;
   /** See `StorageDriver.seize`. */
   seize?(file: string): Promise<void>;
   /** Present if `capabilities.localPath` is true. */
@@ -113,6 +115,7 @@ export function createFlatDriver(config: StorageConfig, backend: FlatBackend): S
 class FlatDriver implements StorageDriver {
   readonly capabilities: StorageCapabilities;
   readonly prepare?: (name: string) => Promise<void>;
+  readonly release?: (vmid: number) => Promise<void>;
   readonly seize?: (name: string) => Promise<void>;
   readonly streams?: BackendStreams;
   readonly layers?: LayeredSnapshots;
@@ -131,6 +134,7 @@ class FlatDriver implements StorageDriver {
       attributes: [],
     };
     if (backend.prepare) this.prepare = async (name) => backend.prepare?.(this.parse(name).file);
+    if (backend.release) this.release = async (vmid) => backend.release?.(vmid);
     if (backend.seize) this.seize = async (name) => backend.seize?.(this.parse(name).file);
     if (backend.layers) this.layers = backend.layers;
     if (backend.streams) this.streams = this.streamsOf(backend.streams);

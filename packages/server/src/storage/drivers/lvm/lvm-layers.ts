@@ -36,7 +36,8 @@ export interface LayerVolumes {
   ensureCapacity(name: string, size: number): Promise<void>;
   renameVolume(name: string, to: string): Promise<void>;
   removeVolumes(...names: readonly string[]): Promise<void>;
-  prepare(name: string): Promise<void>;
+  /** Activates volumes and gives the guest user access. */
+  activateVolumes(names: readonly string[]): Promise<void>;
 }
 
 const newPrefix = 'new_';
@@ -56,12 +57,11 @@ export class VolumeLayers implements LayerStore {
 
   async layers({ path }: SnapshotImage): Promise<Layer[]> {
     const image = basename(path);
-    await this.settle(image);
+    const volumes = await this.volumesOf(image);
+    await this.group.activateVolumes(volumes.map((row) => row.lv_name));
     const layers: Layer[] = [];
-    for (const { lv_name: name, lv_time: born } of await this.group.volumes()) {
+    for (const { lv_name: name, lv_time: born } of volumes) {
       const snapshot = snapshotIn(name, image);
-      if (snapshot === undefined && name !== image) continue;
-      await this.group.prepare(name);
       const volumePath = join(dirname(path), name);
       const header = await readImageHeader(volumePath, 'qcow2');
       if (!header) throw corruptImageError(volumePath);
@@ -74,6 +74,13 @@ export class VolumeLayers implements LayerStore {
       });
     }
     return layers;
+  }
+
+  /** Returns the volumes of an image and its snapshots, after finishing any interrupted swap. */
+  async volumesOf(image: string): ReturnType<LayerVolumes['volumes']> {
+    await this.settle(image);
+    const volumes = await this.group.volumes();
+    return volumes.filter(({ lv_name: name }) => name === image || snapshotIn(name, image) !== undefined);
   }
 
   layerPath({ path }: SnapshotImage, snapshot: string): string {
@@ -156,7 +163,7 @@ export class VolumeLayers implements LayerStore {
   }
 
   /** Finishes any interrupted volume swap of this image or its snapshots. */
-  async settle(image: string): Promise<void> {
+  private async settle(image: string): Promise<void> {
     const isLeftover = ({ lv_name: name, lv_attr: attributes }: { lv_name: string; lv_attr: string }) => {
       const file = name.replace(swapPrefix, '');
       const isOpen = attributes[5] === 'o';

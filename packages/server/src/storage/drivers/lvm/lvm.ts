@@ -5,7 +5,7 @@
  */
 import { basename } from 'node:path';
 import { run } from '../../../host/process/exec.ts';
-import { clearOperationCache } from '../../../util/operation-cache.ts';
+import { clearOperationCache, withOperationCache } from '../../../util/operation-cache.ts';
 import type {
   DriverHost,
   LayeredSnapshots,
@@ -14,7 +14,6 @@ import type {
   StorageDriver,
   StorageStatus,
 } from '../../driver.ts';
-import { readImageHeader } from '../../images/image-header.ts';
 import { createImage, resizeImage } from '../../images/qemu-img.ts';
 import { isOn } from '../../storage-config.ts';
 import { lvm, lvmReport } from '../../tools/lvm.ts';
@@ -27,7 +26,9 @@ import {
 } from '../block-base.ts';
 import { deviceExists, grantDeviceToGuestUser } from '../device.ts';
 import { LayerSnapshots } from '../layer-snapshots.ts';
+import { readVirtualSizes } from './lvm-image-sizes.ts';
 import { chainSnapshots, VolumeLayers } from './lvm-layers.ts';
+import { SharedMappings } from './lvm-mappings.ts';
 
 export const createLvmDriver = (config: StorageConfig, host: DriverHost): StorageDriver =>
   createFlatDriver(config, new VolumeGroup(config, host));
@@ -54,16 +55,24 @@ export class VolumeGroup implements FlatBackend {
   readonly capabilities: FlatBackend['capabilities'];
   readonly snapshots?: FlatSnapshots;
   readonly layers?: LayeredSnapshots;
+  readonly release?: (vmid: number) => Promise<void>;
   readonly group: string;
+  /** Present if the volume group is shared. */
+  private readonly mappings?: SharedMappings;
   private readonly properties: StorageConfig['properties'];
   private readonly chains: VolumeLayers;
   private readonly host: DriverHost;
 
-  constructor({ properties }: StorageConfig, host: DriverHost) {
+  constructor({ type, properties }: StorageConfig, host: DriverHost) {
     this.group = properties.vgname ?? '';
     this.properties = properties;
     this.host = host;
     this.chains = new VolumeLayers(this);
+    if (type !== 'lvmthin' && isOn(properties.shared)) {
+      const mappings = new SharedMappings(this.group, host);
+      this.mappings = mappings;
+      this.release = (vmid) => mappings.release(vmid);
+    }
     const chained = isOn(properties['snapshot-as-volume-chain']);
     if (chained) {
       const layered = new LayerSnapshots(this.chains);
@@ -105,13 +114,13 @@ export class VolumeGroup implements FlatBackend {
       (row) => /^[-oO]/.test(row.lv_attr) && (!tagged || row.lv_tags.includes('pve-vm-')),
     );
     const names = new Set(rows.map((row) => row.lv_name));
-    return Promise.all(
-      rows.map(async (row) => {
-        const file = this.chains.shownAs(row.lv_name, names);
-        const own = { ...logicalVolumeInfo(row), file, used: Number(row.lv_size) };
-        return isQcow2(file) ? { ...own, size: (await this.diskSize(row.lv_name)) ?? own.size } : own;
-      }),
-    );
+    const virtualSizes = await readVirtualSizes(this.group, [...names].filter(isQcow2));
+    return rows.map((row) => ({
+      ...logicalVolumeInfo(row),
+      file: this.chains.shownAs(row.lv_name, names),
+      size: virtualSizes.get(row.lv_name) ?? Number(row.lv_size),
+      used: Number(row.lv_size),
+    }));
   }
 
   create(file: string, size: number, format: string): Promise<boolean> {
@@ -135,15 +144,14 @@ export class VolumeGroup implements FlatBackend {
     const own = [file, ...layers].filter((name) => all.includes(name));
     // Zero the volumes, or the next guest that gets this space could read the old data.
     if (isOn(this.properties.saferemove)) {
-      for (const name of own) {
-        await this.prepare(name);
-        await run('blkdiscard', ['--zeroout', this.path(name)]);
-      }
+      await this.activateVolumes(own);
+      for (const name of own) await run('blkdiscard', ['--zeroout', this.path(name)]);
     }
     await this.exclusive(() => this.removeVolumes(...own));
   }
 
-  resize(file: string, size: number, isOpen: boolean): Promise<void> {
+  async resize(file: string, size: number, isOpen: boolean): Promise<void> {
+    if (isQcow2(file)) await this.prepare(file);
     return this.exclusive(async () => {
       if (!isQcow2(file)) return void (await lvm('lvextend', ['--size', `${size}b`, this.nameOf(file)]));
       await this.ensureCapacity(file, size);
@@ -161,11 +169,18 @@ export class VolumeGroup implements FlatBackend {
   }
 
   async prepare(file: string): Promise<void> {
-    if (!(await deviceExists(this.path(file)))) {
-      if (isQcow2(file)) await this.chains.settle(file);
-      await this.activateVolume(file);
+    // Opening a qcow2 image also opens its backing chain.
+    const layers = isQcow2(file) ? await withOperationCache(() => this.chains.volumesOf(file)) : [];
+    await this.activateVolumes([...new Set([file, ...layers.map((row) => row.lv_name)])]);
+  }
+
+  async activateVolumes(files: readonly string[]): Promise<void> {
+    await this.mappings?.activate(files);
+    for (const file of files) {
+      if (!this.mappings && !(await deviceExists(this.path(file))))
+        await lvm('lvchange', ['--activate', 'y', '--ignoreactivationskip', this.nameOf(file)]);
+      await grantDeviceToGuestUser(this.path(file));
     }
-    await grantDeviceToGuestUser(this.path(file));
   }
 
   path(file: string): string {
@@ -211,6 +226,7 @@ export class VolumeGroup implements FlatBackend {
   }
 
   async renameVolume(file: string, to: string): Promise<void> {
+    await this.mappings?.freeNames([file, to]);
     await lvm('lvrename', [this.group, file, to]);
   }
 
@@ -218,7 +234,8 @@ export class VolumeGroup implements FlatBackend {
     if (files.length > 0) await lvm('lvremove', ['--force', ...files.map((file) => this.nameOf(file))]);
   }
 
-  protected lvcreate(file: string, args: readonly string[]): Promise<boolean> {
+  protected async lvcreate(file: string, args: readonly string[]): Promise<boolean> {
+    await this.mappings?.freeNames([file]);
     return unlessTaken(lvm('lvcreate', ['--yes', '--addtag', tagOf(file), '--name', file, ...args]));
   }
 
@@ -227,16 +244,6 @@ export class VolumeGroup implements FlatBackend {
     // sees the volume group would activate it at boot.
     const options = ['--setautoactivation', 'n', '--wipesignatures', 'y', '--size', `${size}b`];
     return this.lvcreate(file, [...options, this.group]);
-  }
-
-  /** Returns the virtual size of a qcow2 volume, or undefined if the volume is not active on this node. */
-  private async diskSize(file: string): Promise<number | undefined> {
-    const header = await readImageHeader(this.path(file), 'qcow2').catch(() => undefined);
-    return header?.virtualSize;
-  }
-
-  private async activateVolume(file: string): Promise<void> {
-    await lvm('lvchange', ['--activate', 'y', '--ignoreactivationskip', this.nameOf(file)]);
   }
 }
 

@@ -138,6 +138,8 @@ export const storage = {
   'storage.snapshotName': '「{0}」はスナップショット名として使用できません。',
   'storage.snippetChanged': '「{0}」はほかのユーザーが変更しました。読み込み直してください。',
   'storage.snippetName': '使用できる文字は英数字と _ . + = - です。先頭にピリオドは使用できません。',
+  'storage.staleMapping':
+    '/dev/mapper/{0} のボリュームはほかのノードで削除または名前変更されていますが、このノードでデバイスを削除できません ({1})。デバイスを使用しているプログラムを停止してください。',
   'storage.streamEnded': 'ボリュームの途中でストリームが終わりました。',
   'storage.streamFormat': '「{0}」は、このボリュームのストリーム形式「{1}」に対応していません。',
   'storage.streamHeader': 'ストリームの先頭にボリュームのサイズがありません。形式を確認してください。',
