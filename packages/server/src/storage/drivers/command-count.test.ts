@@ -41,6 +41,8 @@ beforeAll(async () => {
   await installFakeProgram('lvs', JSON.stringify({ report: [{ lv }] }));
   for (const name of ['lvcreate', 'lvremove', 'lvextend', 'lvrename', 'lvchange'])
     await installFakeProgram(name);
+  // The filters are cached across operations, so this command is not counted.
+  await writeFile(join(folder, 'lvmconfig'), '#!/bin/sh\n', { mode: 0o755 });
   const datasets = [
     ['tank', '-', '0', GiB, 8 * GiB, '-', 1],
     ['tank/vm-100-disk-0', GiB, '-', GiB, 8 * GiB, '-', 1],

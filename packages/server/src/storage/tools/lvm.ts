@@ -7,12 +7,33 @@ import { runTool, type Tool } from '../../host/process/tools.ts';
 import { cachedInOperation, clearOperationCache } from '../../util/operation-cache.ts';
 import { imageInUseError } from '../errors.ts';
 
+/** Filter patterns that skip guest disk devices, whose volume groups do not belong to the node. */
+const rejectGuestDisks = '"r|^/dev/zd|","r|^/dev/rbd|","r|^/dev/nbd|"';
+
 /**
- * LVM configuration overrides. The filter skips guest disk devices, whose volume groups do not belong to the
- * node. Times are reported in seconds since the epoch.
+ * Returns a setting that skips guest disks and keeps the administrator's filters. `current` is the output of
+ * `lvmconfig`. A device must pass both `filter` and `global_filter`, so an unused one is preferred. Within one
+ * filter, a pattern that accepts any alias of a device overrides the rejection.
  */
-const configuration =
-  'devices { filter=["r|^/dev/zd|","r|^/dev/rbd|","r|^/dev/nbd|"] } report { time_format="%s" }';
+export function deviceFilter(current: string): string {
+  const patternsOf = (key: string) => new RegExp(`^${key}=\\[?(.*?)\\]?$`, 'm').exec(current)?.[1] ?? '';
+  const unused = ['filter', 'global_filter'].find((key) => ['', '"a|.*|"'].includes(patternsOf(key)));
+  return unused ? `${unused}=[${rejectGuestDisks}]` : `filter=[${rejectGuestDisks},${patternsOf('filter')}]`;
+}
+
+/** How long the filters from lvm.conf are cached. */
+const filterTtlMs = 30_000;
+let cachedFilter: { readonly setting: string; readonly readAt: number } | undefined;
+
+/** Returns the LVM configuration overrides. Times are reported in seconds since the epoch. */
+async function configuration(): Promise<string> {
+  if (!cachedFilter || performance.now() - cachedFilter.readAt > filterTtlMs) {
+    const args = ['--typeconfig', 'full', 'devices/filter', 'devices/global_filter'];
+    const { stdout } = await runTool('lvmconfig', args, { timeout: 120_000 });
+    cachedFilter = { setting: deviceFilter(stdout), readAt: performance.now() };
+  }
+  return `devices { ${cachedFilter.setting} } report { time_format="%s" }`;
+}
 
 /**
  * Runs an LVM command such as `lvcreate` or `vgs`. Rejects with RyokanError for errors that the user can fix.
@@ -22,7 +43,8 @@ export async function lvm(command: Tool, args: readonly string[], timeout = 120_
   // Run commands that change LVM state in their own process group. Killing such a command midway could leave
   // devices suspended, and any access to those devices would then block forever.
   const options = { timeout, ownProcessGroup: !isReport };
-  const work = async () => (await runTool(command, ['--config', configuration, ...args], options)).stdout;
+  const work = async () =>
+    (await runTool(command, ['--config', await configuration(), ...args], options)).stdout;
   try {
     if (isReport) return await cachedInOperation([command, ...args].join(' '), work);
     return await work().finally(clearOperationCache);
