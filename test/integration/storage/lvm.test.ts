@@ -10,5 +10,5 @@ import { runTestsOnHostRoot } from '../../support/lab/user-mode-lab.ts';
 
 it('stores disks, snapshots and clones in a volume group', async () => {
   const output = await runTestsOnHostRoot(testCacheDir(), 'storage-lvm', { disks: [2], timeout: 300 });
-  expect(output.trim()).toMatch(/5 passed, 0 failed, 0 skipped$/);
+  expect(output.trim()).toMatch(/6 passed, 0 failed, 0 skipped$/);
 }, 330_000);

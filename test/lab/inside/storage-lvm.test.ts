@@ -104,6 +104,23 @@ it('uses disks, snapshots, templates and clones created by Proxmox VE', async ()
   expect(await chain.driver.list()).toEqual([]);
 });
 
+it('ignores the leftover of an interrupted rollback on a thin disk larger than its pool', async () => {
+  const { driver, poke, peek } = storageSubject(
+    () => createLvmThinDriver(config('lvmthin', { thinpool: 'pool' }), host),
+    async () => {},
+  );
+  const disk = await driver.allocate({ vmid: 500, format: 'raw', size: 4096 * mib });
+  const leaveCopy = () => run('lvcreate', ['--snapshot', '--name', `restored_${disk}`, `data/${disk}`]);
+  await leaveCopy();
+  await poke(disk, mib, 1);
+  await driver.snapshotCreate(disk, 'wanted');
+  await driver.snapshotRollback(disk, 'wanted');
+  expect(await peek(disk, mib)).toBe(1);
+  await leaveCopy();
+  await driver.remove(disk);
+  expect(await driver.list({ vmid: 500 })).toEqual([]);
+});
+
 /**
  * Runs LVM commands as a second node would. They change the metadata on the shared disk, but not the
  * device-mapper tables of this kernel.

@@ -19,8 +19,9 @@ export const createLvmThinDriver = (config: StorageConfig, host: DriverHost): St
   createFlatDriver(config, new ThinPool(config, host));
 
 /**
- * Name prefix of the temporary volume that a rollback creates. If the rollback is interrupted after the image
- * was removed, the temporary volume replaces the image.
+ * Prefix of the volume that a rollback creates next to the image. If the rollback is interrupted after the
+ * image was removed, this volume takes its place. If it is interrupted earlier, the volume is an unused copy
+ * of a snapshot.
  */
 const restoredPrefix = 'restored_';
 
@@ -88,8 +89,24 @@ class ThinPool extends VolumeGroup {
   }
 
   override async remove(file: string): Promise<void> {
+    await this.abandonRollback(file);
     const snapshots = await this.snapshots.list(file);
     await this.removeVolumes(file, ...snapshots.map((name) => snapshotOf(file, name)));
+  }
+
+  override async rename(file: string, to: string): Promise<boolean> {
+    await this.abandonRollback(file);
+    return super.rename(file, to);
+  }
+
+  /**
+   * Removes the copy that an unfinished rollback left next to the image. Otherwise the copy would take the
+   * place of the image as soon as the image is removed or renamed.
+   */
+  async abandonRollback(file: string): Promise<void> {
+    const names = (await this.volumes()).map((row) => row.lv_name);
+    if (names.includes(file) && names.includes(restoredPrefix + file))
+      await this.removeVolumes(restoredPrefix + file);
   }
 
   clone(file: string, args: readonly string[]): Promise<boolean> {
@@ -128,7 +145,10 @@ class ThinSnapshots implements FlatSnapshots {
   }
 
   async rollback(file: string, snapshot: string): Promise<void> {
-    await this.copy(snapshotOf(file, snapshot), restoredPrefix + file, 'rw');
+    const restored = restoredPrefix + file;
+    await this.pool.abandonRollback(file);
+    if (!(await this.copy(snapshotOf(file, snapshot), restored, 'rw')))
+      throw new RyokanError('exists', msg('storage.volumeExists')`volume '${restored}' already exists`);
     await this.pool.removeVolumes(file);
     await this.pool.completeRollback(file);
   }
