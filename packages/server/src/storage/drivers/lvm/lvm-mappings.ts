@@ -161,7 +161,8 @@ async function readMappings(): Promise<Map<string, Mapping>> {
 
 async function removeMapping(device: string): Promise<void> {
   try {
-    await runTool('dmsetup', ['remove', '--retry', device], { timeout: 60_000 });
+    // --verifyudev also removes the device node if udev does not.
+    await runTool('dmsetup', ['remove', '--retry', '--verifyudev', device], { timeout: 60_000 });
   } catch (cause) {
     if (!(await readMappings()).has(device)) return;
     throw new RyokanError(
