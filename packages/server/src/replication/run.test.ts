@@ -1,15 +1,16 @@
-import { expect, test, vi } from 'vitest';
-import { callNode } from '../cluster/rpc/node-calls.ts';
+import { afterEach, expect, test, vi } from 'vitest';
+import * as nodeCalls from '../cluster/rpc/node-calls.ts';
 import { MemoryStore } from '../config-store/memory-store.ts';
 import { runReplication } from './run.ts';
 
-vi.mock('../cluster/rpc/node-calls.ts');
+// Not vi.mock: unit test files share their modules, so another file may have loaded run.ts already.
+afterEach(() => vi.restoreAllMocks());
 
 test.each([
   [null, 'removed the copy'],
   [{ kept: true }, 'was kept'],
 ])('logs the outcome of a job removal when the target responds with %j', async (response, expected) => {
-  vi.mocked(callNode).mockResolvedValue(response);
+  vi.spyOn(nodeCalls, 'callNode').mockResolvedValue(response);
   const store = new MemoryStore();
   await store.commit(
     [],
