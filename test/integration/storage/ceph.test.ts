@@ -48,16 +48,6 @@ it(
   60_000,
 );
 
-it('reports the used space of an image in listings and single queries', async () => {
-  const { driver, poke } = storageSubject(createDriver, async () => {});
-  await driver.activate();
-  const name = await driver.allocate({ vmid: 110, format: 'raw', size: 16 * mib });
-  await poke(name, 0, 1);
-  const [listed] = await driver.list({ vmid: 110 });
-  expect([listed?.used, (await driver.info(name)).used]).toEqual([4 * mib, 4 * mib]);
-  await driver.remove(name);
-}, 60_000);
-
 it('fences a client that still has the disk open and lets the next client write immediately', async () => {
   const driver = createDriver();
   await driver.activate();

@@ -61,10 +61,6 @@ export interface FlatBackend {
   status(): Promise<StorageStatus>;
   /** Lists all images with a single command. */
   list(): Promise<FlatVolume[]>;
-  /** Returns one image, or undefined if it does not exist. Only needed if `list` is expensive. */
-  find?(file: string): Promise<FlatVolume | undefined>;
-  /** Returns the names of all images. Only needed if `list` is expensive. */
-  files?(): Promise<string[]>;
   create(file: string, size: number, format: DeviceFormat): Promise<boolean>;
   /** Removes an image and its snapshots. */
   remove(file: string): Promise<void>;
@@ -164,9 +160,7 @@ class FlatDriver implements StorageDriver {
 
   async info(name: string): Promise<VolumeInfo> {
     const { file } = this.parse(name);
-    const volume = this.backend.find
-      ? await this.backend.find(file)
-      : (await this.backend.list()).find((candidate) => candidate.file === file);
+    const volume = (await this.backend.list()).find((candidate) => candidate.file === file);
     const info = volume && describe(volume);
     if (info) return info;
     throw new RyokanError('not-found', msg('storage.volumeMissing')`volume '${name}' does not exist`);
@@ -339,7 +333,7 @@ class FlatDriver implements StorageDriver {
   }
 
   private async freeName(vmid: number, format: DeviceFormat): Promise<string> {
-    const files = (await this.backend.files?.()) ?? (await this.backend.list()).map(({ file }) => file);
+    const files = (await this.backend.list()).map(({ file }) => file);
     const extension = format === 'qcow2' || format === 'luks' ? `.${format}` : '';
     return `${imagePrefix(format)}-${vmid}-disk-${freeDiskNumber(vmid, files)}${extension}`;
   }

@@ -49,13 +49,6 @@ interface PoolRow {
   readonly stats: { readonly stored: number; readonly max_avail: number };
 }
 
-const volumeOf = ({ image, size, parent }: ImageRow, usage: ReadonlyMap<string, number>): FlatVolume => ({
-  file: image,
-  size,
-  used: usage.get(image) ?? 0,
-  ...(parent?.snapshot === baseSnapshot ? { base: parent.image } : {}),
-});
-
 class CephPool implements FlatBackend {
   readonly capabilities: FlatBackend['capabilities'];
   readonly snapshots: FlatSnapshots;
@@ -107,29 +100,21 @@ class CephPool implements FlatBackend {
   }
 
   async list(): Promise<FlatVolume[]> {
-    const [rows, usage] = await Promise.all([this.images(), this.usage(this.poolOptions)]);
-    return rows.map((row) => volumeOf(row, usage));
-  }
-
-  /** Avoids `rbd du` of the whole pool, which reads the object map of every image and snapshot. */
-  async find(file: string): Promise<FlatVolume | undefined> {
-    const [rows, usage] = await Promise.all([this.images(), this.usage([this.nameOf(file)])]);
-    const row = rows.find(({ image }) => image === file);
-    return row && volumeOf(row, usage);
-  }
-
-  async files(): Promise<string[]> {
-    return (await this.images()).map(({ image }) => image);
-  }
-
-  /** Returns the options that place the data of a new image. A clone does not inherit them from its base. */
-  get placement(): string[] {
-    const dataPool = this.properties['data-pool'];
-    return dataPool === undefined ? [] : ['--data-pool', dataPool];
+    const [rows, usage] = await Promise.all([this.images(), this.usage()]);
+    return rows
+      .filter(({ snapshot }) => snapshot === undefined)
+      .map(({ image, size, parent }) => ({
+        file: image,
+        size,
+        used: usage.get(image) ?? 0,
+        ...(parent?.snapshot === baseSnapshot ? { base: parent.image } : {}),
+      }));
   }
 
   create(file: string, size: number): Promise<boolean> {
-    return this.make(['create', '--size', `${size}B`, ...this.placement, this.nameOf(file)]);
+    const dataPool = this.properties['data-pool'];
+    const where = dataPool === undefined ? [] : ['--data-pool', dataPool];
+    return this.make(['create', '--size', `${size}B`, ...where, this.nameOf(file)]);
   }
 
   async remove(file: string): Promise<void> {
@@ -207,13 +192,12 @@ class CephPool implements FlatBackend {
   }
 
   private async images(): Promise<ImageRow[]> {
-    const text = await this.rbd(['ls', '--long', '--format', 'json', this.poolName]);
-    return (JSON.parse(text) as ImageRow[]).filter(({ snapshot }) => snapshot === undefined);
+    return JSON.parse(await this.rbd(['ls', '--long', '--format', 'json', this.poolName])) as ImageRow[];
   }
 
-  /** Returns the bytes used by one image or by each image of a pool, including snapshots. */
-  private async usage(what: readonly string[]): Promise<Map<string, number>> {
-    const text = await this.rbd(['du', '--format', 'json', ...what]).catch(() => '{"images":[]}');
+  /** Returns the bytes used by each image, including its snapshots. */
+  private async usage(): Promise<Map<string, number>> {
+    const text = await this.rbd(['du', '--format', 'json', this.poolName]).catch(() => '{"images":[]}');
     const used = new Map<string, number>();
     for (const row of (JSON.parse(text) as { images: readonly UsageRow[] }).images)
       used.set(row.name, (used.get(row.name) ?? 0) + row.used_size);
@@ -223,12 +207,6 @@ class CephPool implements FlatBackend {
   private get poolName(): string {
     const { namespace } = this.properties;
     return namespace === undefined ? this.pool : `${this.pool}/${namespace}`;
-  }
-
-  /** Selects the pool for `rbd du`, which takes a positional argument as the name of an image. */
-  private get poolOptions(): string[] {
-    const { namespace } = this.properties;
-    return ['--pool', this.pool, ...(namespace === undefined ? [] : ['--namespace', namespace])];
   }
 
   private get user(): string {
@@ -338,12 +316,7 @@ class CephSnapshots implements FlatSnapshots {
   }
 
   clone(base: string, snapshot = baseSnapshot, to: string): Promise<boolean> {
-    return this.pool.make([
-      'clone',
-      ...this.pool.placement,
-      this.nameOf(base, snapshot),
-      this.pool.nameOf(to),
-    ]);
+    return this.pool.make(['clone', this.nameOf(base, snapshot), this.pool.nameOf(to)]);
   }
 
   private nameOf(file: string, snapshot: string): string {
