@@ -54,13 +54,6 @@ const busyTimeoutMs = 5000;
 const isBusy = (error: unknown): boolean =>
   error instanceof RyokanError && error.cause instanceof ExecError && /is busy/i.test(error.cause.stderr);
 
-const isMissing = (error: unknown): boolean =>
-  error instanceof RyokanError &&
-  error.cause instanceof ExecError &&
-  /does not exist|no such pool/.test(error.cause.stderr);
-
-const mountState = async (dataset: string) => (await zfsRows('zfs', ['mountpoint', 'mounted'], [dataset]))[0];
-
 class ZfsPool implements FlatBackend {
   readonly capabilities: FlatBackend['capabilities'];
   readonly snapshots: FlatSnapshots;
@@ -97,14 +90,7 @@ class ZfsPool implements FlatBackend {
   }
 
   async activate(): Promise<void> {
-    const row = await mountState(this.pool).catch(async (error: unknown) => {
-      if (!isMissing(error)) throw error;
-      // The import fails if the pool is absent, belongs to another host or has just been imported by another
-      // process. The second query decides.
-      const [pool = ''] = this.pool.split('/');
-      await zfs('zpool', ['import', '-d', '/dev/disk/by-id', '-o', 'cachefile=none', pool]).catch(() => {});
-      return mountState(this.pool);
-    });
+    const [row] = await zfsRows('zfs', ['mountpoint', 'mounted'], [this.pool]);
     if (row?.mountpoint.startsWith('/')) this.mountPoint = row.mountpoint;
   }
 
@@ -179,10 +165,7 @@ class ZfsPool implements FlatBackend {
   }
 
   async prepare(file: string): Promise<void> {
-    if (!isFileSystem(file)) return grantDeviceToGuestUser(this.path(file));
-    // Without the mount, a container or its backup would see an empty directory.
-    if ((await mountState(this.nameOf(file)))?.mounted !== 'no') return;
-    await unlessTaken(zfs('zfs', ['mount', this.nameOf(file)]), /already mounted/);
+    if (!isFileSystem(file)) await grantDeviceToGuestUser(this.path(file));
   }
 
   path(file: string): string {
@@ -224,11 +207,6 @@ class ZfsSnapshots implements FlatSnapshots {
   }
 
   async rollback(file: string, snapshot: string): Promise<void> {
-    // A file system that stays mounted can serve stale cached data after a rollback (OpenZFS issue 10931).
-    // `prepare` mounts it again.
-    const state = isFileSystem(file) ? await mountState(this.pool.nameOf(file)) : undefined;
-    if (state?.mounted === 'yes' && state.mountpoint.startsWith('/'))
-      await zfs('zfs', ['unmount', this.pool.nameOf(file)]);
     await zfs('zfs', ['rollback', this.snapshotOf(file, snapshot)]);
     if (!isFileSystem(file)) return;
     const fields = [quotaProperty] as const;
@@ -239,7 +217,6 @@ class ZfsSnapshots implements FlatSnapshots {
 
   async source(file: string, snapshot: string): Promise<QemuBlockSource> {
     if (isFileSystem(file)) {
-      await this.pool.prepare(file);
       return { driver: 'file', filename: join(this.pool.path(file), '.zfs/snapshot', snapshot) };
     }
     await zfs('zfs', ['set', 'snapdev=visible', this.pool.nameOf(file)]);
