@@ -1,7 +1,7 @@
 /**
  * Lists the options of mutating methods that could be used to reference another user's resources. Each option
  * has two kinds of test values. A value that the caller owns must be accepted, and foreign values must be
- * denied. permissions.test.ts tries all of them. `./ryokan check` fails for any option that is neither listed
+ * denied. permission-matrix.test.ts tries all of them. `./ryokan check` fails for any option that is neither listed
  * as a reference nor exempted.
  */
 import { allMethods, type Method } from '../../../packages/api/src/method.ts';

@@ -111,6 +111,8 @@ export function backupHandlers(table: HandlerTable, services: Services): void {
           'forbidden',
           msg('access.rootParameter')`only root may use this option: ${'script'}`,
         );
+      if (targetStorage !== undefined)
+        call.authorize(`/storage/${targetStorage}`, ['Datastore.AllocateSpace']);
       const vmid = await requireReadableBackup(storage, volume, call);
       call.authorize(`/vms/${vmid}`, ['VM.Backup']);
       await authorizeBootTest(services, volume, targetStorage, call);
