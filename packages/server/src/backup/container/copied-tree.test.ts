@@ -10,7 +10,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { runInRoot } from '../../guests/lxc/template/root-sandbox.ts';
 import { run } from '../../host/process/exec.ts';
 import type { IdRange } from '../../host/process/user-namespace.ts';
-import { copyChanges } from './copied-tree.ts';
+import { copyChanges, directoryIds } from './copied-tree.ts';
 
 let folder: string;
 let from: string;
@@ -22,10 +22,11 @@ beforeEach(async () => {
 });
 afterEach(() => rm(folder, { recursive: true }));
 
+const trees = (ids: readonly IdRange[] = []) => ({ from, to, ids, signal: new AbortController().signal });
 const copy = (since: number, ids: readonly IdRange[] = []) =>
-  copyChanges({ from, to, ids, signal: new AbortController().signal }, since);
+  copyChanges(trees(ids), { since, directories: new Map() });
 
-test('copies files again that were replaced by others with the same size and mtime', async () => {
+test('copies replaced files with the same size and mtime again, but not unchanged files', async () => {
   const write = async (path: string, content: string) => {
     await writeFile(join(from, path), content);
     await utimes(join(from, path), 1, 1);
@@ -35,13 +36,19 @@ test('copies files again that were replaced by others with the same size and mti
     await write(`${name}/app`, name);
   }
   await write('file', 'old');
+  await mkdir(join(from, 'srv/my data'), { recursive: true });
+  await write('srv/my data/large', 'old');
+  const directories = await directoryIds(trees());
   await copy(0);
   const since = Math.ceil(Date.now() / 1000);
   await sleep(since * 1000 + 50 - Date.now());
   await rename(join(from, 'live'), join(from, 'old'));
   await rename(join(from, 'next'), join(from, 'live'));
   await write('file', 'new');
-  await copy(since);
+  for (const path of ['srv/new', 'srv/my data/new']) await write(path, 'new');
+  const { ctimeMs } = await stat(join(to, 'srv/my data/large'));
+  await copyChanges(trees(), { since, directories });
+  expect((await stat(join(to, 'srv/my data/large'))).ctimeMs).toBe(ctimeMs);
   const read = (path: string) => readFile(join(to, path), 'utf8');
   expect(await Promise.all(['live/app', 'old/app', 'file'].map(read))).toEqual(['next', 'live', 'new']);
 });

@@ -15,7 +15,7 @@ import { rootOwner } from '../../host/process/user-namespace.ts';
 import { stagingPath } from '../../storage/uploads/staging.ts';
 import { stagedFileUndo } from '../../storage/uploads/undos.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import { decodeName, encodeName, parentOf } from '../../util/file-name.ts';
+import { decodeName, encodeName } from '../../util/file-name.ts';
 import { readableSize } from '../../util/readable-size.ts';
 
 export interface CopiedTree {
@@ -75,8 +75,9 @@ export async function withCopiedTree(
     const trees = { from: root, to: path, ids, signal: task.signal };
     // Subtract a second, because file timestamps come from a coarser clock.
     const since = Math.floor(Date.now() / 1000) - 1;
+    const directories = await directoryIds(trees);
     await synchronize(trees, limit, [0, ...partialTransferCodes]);
-    await suspended(() => copyChanges(trees, since));
+    await suspended(() => copyChanges(trees, { since, directories }));
     await work({ path, size });
   } finally {
     await run('rm', ['--recursive', '--force', folder]);
@@ -113,12 +114,23 @@ interface Trees {
   readonly signal: AbortSignal;
 }
 
-/**
- * Brings the copy up to date with the suspended container. `since` is the start of the first pass in seconds
- * since the epoch.
- */
-export async function copyChanges(trees: Trees, since: number): Promise<void> {
-  const { stale, devices } = await findChanges(trees, since);
+/** The state of the original files before the first pass. */
+interface Baseline {
+  /** Seconds since the epoch. */
+  readonly since: number;
+  /** Device and inode number of each directory, keyed by path. */
+  readonly directories: ReadonlyMap<string, string>;
+}
+
+export async function directoryIds(trees: Trees): Promise<Map<string, string>> {
+  // Accept exit code 1, because directories can disappear during the scan. One that is missed is copied again.
+  const entries = await find(trees, ['-type', 'd', '-printf', `d${entryFormat}`], [0, 1]);
+  return new Map(entries.map(({ path, id }) => [path, id]));
+}
+
+/** Brings the copy up to date with the suspended container. */
+export async function copyChanges(trees: Trees, baseline: Baseline): Promise<void> {
+  const { stale, devices } = await findChanges(trees, baseline);
   // rsync would take a file with the same size and mtime for unchanged, so remove what may be out of date.
   if (stale.length > 0)
     await runOnTrees(trees, '/usr/bin/xargs', ['--null', 'rm', '--recursive', '--force', '--'], {
@@ -137,30 +149,52 @@ export async function copyChanges(trees: Trees, since: number): Promise<void> {
  * Returns the paths whose copies may be out of date, and the device nodes of an unprivileged container other
  * than whiteouts (0:0).
  */
-async function findChanges(trees: Trees, since: number): Promise<{ stale: string[]; devices: string[] }> {
-  const args = [
-    ...['/source', '-name', 'lost+found', '-prune', '-o', '('],
-    ...['-newerct', `@${since}`, '-printf', '%y%P\\0', ',', '-type', 'b,c', '-printf', '!%P\\0', ')'],
-  ];
-  const output: Buffer[] = [];
-  await runOnTrees(trees, '/usr/bin/find', args, { onData: async (bytes) => void output.push(bytes) });
-  const changedFolders = new Set<string>();
+async function findChanges(
+  trees: Trees,
+  { since, directories }: Baseline,
+): Promise<{ stale: string[]; devices: string[] }> {
+  const entries = await find(trees, [
+    ...['-newerct', `@${since}`, '-printf', `%y${entryFormat}`, ','],
+    ...['-type', 'b,c', '-printf', `!${entryFormat}`],
+  ]);
   const stale: string[] = [];
   const devices: string[] = [];
   // find prints a directory directly before its contents.
-  for (const line of Buffer.concat(output).toString('latin1').split('\0').slice(0, -1)) {
-    const [kind, path] = [line[0], decodeName(Buffer.from(line.slice(1), 'latin1'))];
+  for (const { kind, id, path } of entries) {
     if (kind === '!') {
       if (trees.ids.length > 0 && (await lstat(encodeName(`${trees.from}/${path}`))).rdev !== 0)
         devices.push(path);
       continue;
     }
     if (stale.length > 0 && path.startsWith(`${stale.at(-1)}/`)) continue;
-    // Renaming a directory changes its ctime and that of its parent, but not the ctime of the files in it.
-    if (kind !== 'd' || (path !== '' && changedFolders.has(parentOf(path)))) stale.push(path);
-    else changedFolders.add(path);
+    // Renaming a directory does not change the ctime of the files in it, so check whether the path still refers
+    // to the same directory.
+    if (kind !== 'd' || (path !== '' && directories.get(path) !== id)) stale.push(path);
   }
   return { stale, devices };
+}
+
+/** `-printf` format of an entry, after one character for its kind. */
+const entryFormat = '%D:%i %P\\0';
+
+/** Runs find on the original files and parses the entries that `expression` prints. */
+async function find(
+  trees: Trees,
+  expression: readonly string[],
+  okCodes: readonly number[] = [0],
+): Promise<{ kind: string; id: string; path: string }[]> {
+  const args = ['/source', '-name', 'lost+found', '-prune', '-o', '(', ...expression, ')'];
+  const output: Buffer[] = [];
+  await runOnTrees(trees, '/usr/bin/find', args, {
+    okCodes,
+    onData: async (bytes) => void output.push(bytes),
+  });
+  const lines = Buffer.concat(output).toString('latin1').split('\0').slice(0, -1);
+  return lines.map((line) => {
+    const space = line.indexOf(' ');
+    const path = decodeName(Buffer.from(line.slice(space + 1), 'latin1'));
+    return { kind: line.charAt(0), id: line.slice(1, space), path };
+  });
 }
 
 async function* nameList(paths: readonly string[]): AsyncGenerator<Buffer> {
