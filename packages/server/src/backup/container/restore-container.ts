@@ -37,6 +37,7 @@ import { volumesInBackup } from './archive-container.ts';
 import { isolatedContainerConfig } from './isolated-config.ts';
 import { pxarAsTar } from './pxar/reader.ts';
 import { readContainerConfig } from './read-config.ts';
+import { restoredMounts } from './replaced-mounts.ts';
 
 export const containerRestorer: BackupRestorer = {
   readConfig: (source, signal) => readContainerConfig(source, 'pct.conf', signal),
@@ -65,6 +66,7 @@ async function restoreVolumes(
   for (const { line, problem } of problems)
     task.warn(msg('backup.configLineProblem')`configuration in the backup: line ${line}: ${problem}`);
   const properties = options.isolated ? isolatedContainerConfig(file.properties) : file.properties;
+  const backedUp = restoredMounts(properties, changes);
   const current = loadLocalGuest(services, 'lxc', vmid);
   const retained = retainedMounts(vmid, current.config.properties, properties, changes);
   for (const key of Object.keys(retained))
@@ -104,9 +106,6 @@ async function restoreVolumes(
         : { archive: source.name, content: storedFiles(source) }),
     },
     task,
-  );
-  const backedUp = Object.fromEntries(
-    volumesInBackup(properties).included.map(({ key, value }) => [key, formatVolume(key, value)]),
   );
   return {
     config: newConfigFile({ ...values, ...retained }),
