@@ -6,6 +6,7 @@
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { isDeduplicated, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { addToPool } from '../../access/pools.ts';
 import type { GuestDisk } from '../../guests/core/driver.ts';
 import { guestLock } from '../../guests/core/guest-lock.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
@@ -71,6 +72,7 @@ export function canResumeLiveRestore(
 export async function restoreLive(
   services: GuestServices,
   request: RestoreRequest,
+  pool: string | undefined,
   task: TaskContext,
 ): Promise<void> {
   const { vmid, archive } = request;
@@ -87,6 +89,8 @@ export async function restoreLive(
       await commitRestore(services, vmStrategy, vmid, restored, undefined, task);
       const volumes = disks.map(({ volid }) => volid);
       await updateBackupState(services.store, vmid, { liveRestore: { archive, volumes } });
+      // The VM is kept even if the rest fails, and a pool user needs access to resume or delete it.
+      if (pool !== undefined) await addToPool(services.store, pool, vmid, task.user);
       await runFromBackup(services, request, limit, task);
     });
   });

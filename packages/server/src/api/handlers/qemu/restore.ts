@@ -52,7 +52,7 @@ export function runVmRestore(services: Services, params: RestoreParams, task: Ta
     limitFor: bandwidthLimitFor(services, task.user, 'restore', params.bwlimit),
   };
   return params['live-restore']
-    ? restoreLive(services, request, task)
+    ? restoreLive(services, request, params.pool, task)
     : restoreGuest(services, request, task);
 }
 
