@@ -29,8 +29,10 @@ export interface BackupState {
   readonly sameDisk?: boolean;
   /** Disks replaced by a restore, with the time at which they will be removed (seconds since the epoch). */
   readonly replaced?: readonly { readonly volume: string; readonly until: number }[];
-  /** Set while the guest's disks depend on a backup: its volume ID, and the overlays that it backs. */
-  readonly liveRestore?: { readonly archive: string; readonly volumes: readonly string[] } | undefined;
+  /** Set while the guest's disks depend on a backup: its volume ID, its `disksDigest`, and the overlays that it backs. */
+  readonly liveRestore?:
+    | { readonly archive: string; readonly digest: string; readonly volumes: readonly string[] }
+    | undefined;
 }
 
 export function backupState(store: ConfigStore, vmid: number): BackupState {

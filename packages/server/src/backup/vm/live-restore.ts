@@ -31,6 +31,7 @@ import {
 import { withBackup, withStoredBackup } from '../restore/source.ts';
 import { whileServed, withOverlays } from './overlays.ts';
 import { stopLiveRestore, stopLiveRestoreUndo } from './stop-live-restore.ts';
+import { disksDigest } from './stored-disks.ts';
 import { vmStrategy } from './strategy.ts';
 
 /**
@@ -53,7 +54,10 @@ export function assertLiveRestorable({ store }: GuestServices, vmid: number, arc
   );
 }
 
-/** Returns whether the VM has an unfinished live restore of this backup. A copy on another storage counts too. */
+/**
+ * Returns whether the VM has an unfinished live restore of a backup with this name, on any storage. The task compares
+ * the content before it resumes.
+ */
 export function canResumeLiveRestore(
   { store, settings }: GuestServices,
   vmid: number,
@@ -88,7 +92,9 @@ export async function restoreLive(
     return withOverlays(services, vmid, { ...options, source }, task, async (restored, disks) => {
       await commitRestore(services, vmStrategy, vmid, restored, undefined, task);
       const volumes = disks.map(({ volid }) => volid);
-      await updateBackupState(services.store, vmid, { liveRestore: { archive, volumes } });
+      await updateBackupState(services.store, vmid, {
+        liveRestore: { archive, digest: disksDigest(source), volumes },
+      });
       // The VM is kept even if the rest fails, and a pool user needs access to resume or delete it.
       if (pool !== undefined) await addToPool(services.store, pool, vmid, task.user);
       await runFromBackup(services, request, limit, task);
@@ -105,7 +111,15 @@ function resumeLiveRestore(
   return withStoredBackup(services.storage, archive, (source) =>
     guestLock(services, 'qemu', vmid, task, async () => {
       // The task that held the lock may have completed the restore.
-      if (!canResumeLiveRestore(services, vmid, archive)) return;
+      const { liveRestore } = backupState(services.store, vmid);
+      if (!liveRestore || !canResumeLiveRestore(services, vmid, archive)) return;
+      if (liveRestore.digest !== disksDigest(source))
+        throw new RyokanError(
+          'parameter',
+          msg(
+            'backup.liveOtherBackup',
+          )`'${archive}' has other data or another encryption key than the backup from which the live restore of VM ${vmid} started. Resume from '${liveRestore.archive}' or an identical copy`,
+        );
       assertVmStartable(services, vmid, false);
       const limit = new RateLimit(request.limitFor(storagesOf(overlaysOf(services, vmid))));
       await whileServed(services, vmid, source, () => runFromBackup(services, request, limit, task));
@@ -161,8 +175,9 @@ async function runFromBackup(
   const volumes = overlaysOf(services, vmid)
     .filter(isDetached)
     .map(({ volid }) => volid);
+  const { liveRestore } = backupState(services.store, vmid);
   await updateBackupState(services.store, vmid, {
-    liveRestore: volumes.length > 0 ? { archive, volumes } : undefined,
+    liveRestore: liveRestore && volumes.length > 0 ? { ...liveRestore, archive, volumes } : undefined,
   });
 }
 

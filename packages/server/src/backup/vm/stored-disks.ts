@@ -1,4 +1,5 @@
 /** Finds and opens the disks of a deduplicated VM backup. */
+import { createHash } from 'node:crypto';
 import type { StoredBackup } from '../../storage/datastore/datastore.ts';
 import { FixedIndex } from '../../storage/datastore/index-file.ts';
 import { StoredDisk } from '../../storage/datastore/stored-disk.ts';
@@ -12,6 +13,17 @@ export const disksIn = ({ files }: StoredBackup): ReadonlyMap<string, number> =>
       .filter(({ filename }) => filename.endsWith(ending))
       .map(({ filename, size }) => [filename.slice(0, -ending.length), size]),
   );
+
+/**
+ * Identifies the content of a backup's disks by the checksums of their indexes. A copy has the same digest unless it is
+ * encrypted with another key.
+ */
+export function disksDigest({ files }: Pick<StoredBackup, 'files'>): string {
+  const indexes = files
+    .filter(({ filename }) => filename.endsWith(ending))
+    .map(({ filename, size, csum }) => `${filename} ${size} ${csum}`);
+  return createHash('sha256').update(indexes.sort().join('\n')).digest('hex');
+}
 
 export const indexIn = async (backup: StoredBackup, device: string): Promise<FixedIndex> =>
   FixedIndex.decode(await backup.index(device + ending));

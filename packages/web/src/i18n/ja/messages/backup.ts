@@ -88,6 +88,8 @@ export const backup = {
   'backup.keepAllAlone': 'prune-backups: keep-all はほかのオプションと同時に指定できません。',
   'backup.keyPassphrase':
     '鍵にパスフレーズがあります。先に「proxmox-backup-client key change-passphrase --kdf none」で外してください。',
+  'backup.liveOtherBackup':
+    '「{0}」は、VM {1} のライブリストアを開始したバックアップとデータまたは暗号化鍵が異なります。「{2}」またはその同一のコピーから再開してください。',
   'backup.liveReplaces':
     'live-restore は新しい仮想マシンを作成します。使用されていない VMID を選択してください。',
   'backup.liveRestore': '仮想マシンを起動しました。ディスクのリストアは続行中です',
