@@ -109,11 +109,11 @@ async function restoreVolumes(
   );
   return {
     config: newConfigFile({ ...values, ...retained }),
-    // The present volumes may hold the files that could not be unpacked, so they are not replaced.
+    // The present volumes may hold the files or attributes that could not be unpacked, so they are not replaced.
     backedUp: isComplete ? backedUp : {},
     readFirewall: () =>
       readContainerConfig(source, 'pct.fw', task.signal).catch((error: unknown) => {
-        if (isComplete || task.signal.aborted) throw error;
+        if (isComplete || !ignoresErrors || task.signal.aborted) throw error;
         task.warn(msg('lxc.unpackErrorsIgnored')`ignoring an error: ${textOf(error)}`);
         return undefined;
       }),

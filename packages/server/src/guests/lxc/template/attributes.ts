@@ -12,8 +12,9 @@ export const allAttributeOptions: readonly string[] = [
 ];
 
 /**
- * Counts the attributes that tar could not set, for example because the container is unprivileged. tar's exit
- * status does not reflect them.
+ * Counts the attributes and ACLs that tar could not set, for example because the container is unprivileged. tar's
+ * exit status does not reflect them. On a file system without ACL support, tar reports every file, so the files that
+ * had an ACL cannot be told apart.
  */
 export class LostAttributes {
   private count = 0;
@@ -21,7 +22,7 @@ export class LostAttributes {
 
   /** Returns true if the line of tar's error output reports such an attribute. */
   take(line: string): boolean {
-    const problem = /: (Cannot set '.*' extended attribute .*)/.exec(line)?.[1];
+    const problem = /: (Cannot set (?:'.*' extended attribute|POSIX ACLs) .*)/.exec(line)?.[1];
     if (problem === undefined) return false;
     if (this.count++ === 0) this.first = problem.slice(0, 300);
     return true;

@@ -38,7 +38,7 @@ export interface UnpackOptions {
   readonly pace?: ((bytes: number) => Promise<void>) | undefined;
   /** Log extraction errors and skip the affected files instead of failing. */
   readonly ignoresErrors?: boolean | undefined;
-  /** Receives the error that `ignoresErrors` has suppressed. Defaults to `log`. */
+  /** Receives the error that `ignoresErrors` has suppressed, and the warning about lost attributes. Defaults to `log`. */
   readonly onIgnoredError?: ((line: AnyText) => void) | undefined;
   /**
    * True for a backup. It is confined like a template and must be intact to its last byte, but only the file system
@@ -279,7 +279,7 @@ async function unpackTree(
     );
   } finally {
     stopMeter();
-    if (lost.warning) options.log(lost.warning);
+    if (lost.warning) (options.onIgnoredError ?? options.log)(lost.warning);
   }
 }
 
