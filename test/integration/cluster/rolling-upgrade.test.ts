@@ -276,10 +276,12 @@ describe.skipIf(missing !== undefined)(`rolling upgrade${missing ? ` (${missing}
       { id: 'weekly', schedule: 'sun 03:00', vmid: '900', storage: 'chunks', 'next-run': expect.any(Number) },
     ]);
     const [old] = await backupsOf('chunks', residentVm);
-    expect(await first.cli('vzdump', `${residentVm}`, '--storage', 'chunks')).toContain(
-      'changed since the last backup',
-    );
-    const added = (await backupsOf('chunks', residentVm)).find(({ volid }) => volid !== old?.volid);
+    const backUp = () => first.cli('vzdump', `${residentVm}`, '--storage', 'chunks');
+    // The old release did not mark its chunks as durable, so the first backup checks them against the disk.
+    expect(await backUp()).not.toContain('changed since the last backup');
+    const earlier = (await backupsOf('chunks', residentVm)).map(({ volid }) => volid);
+    expect(await backUp()).toContain('changed since the last backup');
+    const added = (await backupsOf('chunks', residentVm)).find(({ volid }) => !earlier.includes(volid));
     expect(added?.encrypted).toBe(old?.encrypted);
     expect(await restoredChecksum(added?.volid ?? '', 320)).toBe(residentDisk.expectedChecksum);
   });
