@@ -391,7 +391,18 @@ test('garbage collection recovers from a truncated state file and discards an ab
   await truncate(join(stale.store.trash, collection, 'waiting.json'), 5);
   expect((await collectGarbage(root)).waitsFor).toEqual([stale.name]);
   await writeFile(join(stale.folder, '.alive'), '2020-01-01T00:00:00.000Z');
-  expect(await collectGarbage(root)).toMatchObject({ chunks: 2, waitsFor: [] });
+  expect(await collectGarbage(root)).toMatchObject({ chunks: 2, waitsFor: [], discarded: [stale.name] });
   await expect(stale.finish()).rejects.toThrow();
   expect(await listSnapshots(root)).toEqual([]);
+});
+
+test('garbage collection keeps an old backup that has lost its manifest, and does not wait for it', async () => {
+  const [damaged, removed] = [await backUp(100, ['one']), await backUp(101, ['two'])];
+  for (const backup of [damaged, removed]) await backup.finish();
+  await rm(join(damaged.folder, 'index.json.blob'));
+  await utimes(damaged.folder, 1000, 1000);
+  await removeSnapshot(root, removed.name);
+  expect(await collectGarbage(root)).toMatchObject({ chunks: 1, waitsFor: [] });
+  expect(await stored()).toEqual([one]);
+  expect(await readdir(damaged.folder)).toContain('root.tar.didx');
 });

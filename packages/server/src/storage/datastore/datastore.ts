@@ -51,6 +51,8 @@ export interface GarbageCollectionResult {
   readonly bytes: number;
   /** Running backups that must end before more space can be freed. */
   readonly waitsFor: readonly string[];
+  /** Abandoned backups that were removed. Absent if there were none. */
+  readonly discarded?: readonly string[];
 }
 
 /** Destination for the chunks of a new backup. */

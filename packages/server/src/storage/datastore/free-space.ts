@@ -13,7 +13,13 @@ export async function collectStorageGarbage(
   const { datastore } = await storages.driver(storage);
   if (!datastore?.isTarget || !datastore.collect) return;
   try {
-    const { chunks, bytes, waitsFor } = await datastore.collect(task.signal);
+    const { chunks, bytes, waitsFor, discarded = [] } = await datastore.collect(task.signal);
+    for (const name of discarded)
+      task.log(
+        msg(
+          'backup.abandonedDiscarded',
+        )`discarded the backup '${name}' on storage '${storage}', which was interrupted and never finished`,
+      );
     if (chunks > 0) task.log(msg('backup.spaceFreed')`freed ${readableSize(bytes)} on storage '${storage}'`);
     if (waitsFor.length > 0)
       task.log(

@@ -4,7 +4,8 @@
  * 1. Move unreferenced chunks to a trash directory for this run, where readers and backups can still find
  *    them.
  * 2. Wait for the backups that are unfinished at that point, because they may rely on a trashed chunk. The
- *    wait may last until a later run. Abandoned backups (heartbeat.ts) are discarded instead.
+ *    wait may last until a later run. Abandoned backups (heartbeat.ts) are discarded instead, and inactive
+ *    ones are kept like finished backups.
  * 3. Restore the chunks that an index references by then, and delete the rest.
  * Every step can be interrupted and repeated.
  */
@@ -17,7 +18,7 @@ import { ChunkStore, gcMarkerFile } from './chunk-store.ts';
 import { ignoreMissing } from './damage.ts';
 import type { GarbageCollectionResult } from './datastore.ts';
 import { DigestSet } from './digest-set.ts';
-import { heartbeatFile, isAbandoned } from './heartbeat.ts';
+import { activityOf, heartbeatFile } from './heartbeat.ts';
 import { manifestFile } from './manifest.ts';
 import { isUnfinished, snapshotFolders } from './snapshots.ts';
 
@@ -45,8 +46,8 @@ export async function collectGarbage(root: string, signal?: AbortSignal): Promis
   );
   try {
     const mayHaveWork = isRequested || (await store.collections()).length > 0;
-    const hasDiscarded = mayHaveWork && (await discardAbandonedBackups(root));
-    if (isRequested || hasDiscarded) await trashUnreferencedChunks(store, signal);
+    const discarded = mayHaveWork ? await discardAbandonedBackups(root) : [];
+    if (isRequested || discarded.length > 0) await trashUnreferencedChunks(store, signal);
     const total = { chunks: 0, bytes: 0, waitsFor: [] as string[] };
     for (const collection of await store.collections()) {
       const { chunks, bytes, waitsFor } = await complete(store, collection, signal);
@@ -54,31 +55,36 @@ export async function collectGarbage(root: string, signal?: AbortSignal): Promis
       total.bytes += bytes;
       total.waitsFor.push(...waitsFor);
     }
-    return total;
+    return discarded.length > 0 ? { ...total, discarded } : total;
   } catch (error) {
     if (isRequested) await store.requestGarbageCollection();
     throw error;
   }
 }
 
-/** Returns true if a backup was discarded. */
-async function discardAbandonedBackups(root: string): Promise<boolean> {
-  let hasDiscarded = false;
+/** Returns undefined if the backup has been removed. */
+async function readActivity(folder: string): Promise<ReturnType<typeof activityOf> | undefined> {
+  const heartbeat = await readFile(join(folder, heartbeatFile)).catch(ignoreMissing);
+  const modifiedMs = (await stat(folder).catch(ignoreMissing))?.mtimeMs;
+  return modifiedMs === undefined ? undefined : activityOf(heartbeat, modifiedMs);
+}
+
+/** Returns the names of the discarded backups. */
+async function discardAbandonedBackups(root: string): Promise<string[]> {
+  const discarded: string[] = [];
   for (const name of await listUnfinishedBackups(root)) {
     const folder = join(root, name);
-    const heartbeat = await readFile(join(folder, heartbeatFile)).catch(ignoreMissing);
-    const modifiedMs = (await stat(folder).catch(ignoreMissing))?.mtimeMs;
-    if (modifiedMs === undefined || !isAbandoned(heartbeat, modifiedMs)) continue;
+    if ((await readActivity(folder)) !== 'abandoned') continue;
     // After the rename, the backup can no longer write its manifest. It may have done so just before.
     const fenced = `${folder}.abandoned`;
     await rename(folder, fenced);
     if (await stat(join(fenced, manifestFile)).catch(ignoreMissing)) await rename(fenced, folder);
     else {
       await rm(fenced, { recursive: true });
-      hasDiscarded = true;
+      discarded.push(name);
     }
   }
-  return hasDiscarded;
+  return discarded;
 }
 
 async function trashUnreferencedChunks(store: ChunkStore, signal: AbortSignal | undefined): Promise<void> {
@@ -158,9 +164,12 @@ async function complete(
   return { chunks, bytes, waitsFor: [] };
 }
 
+/** Omits inactive backups, because waiting for them would never end. */
 async function listUnfinishedBackups(root: string): Promise<string[]> {
   const names: string[] = [];
-  for (const name of await snapshotFolders(root)) if (await isUnfinished(root, name)) names.push(name);
+  for (const name of await snapshotFolders(root))
+    if ((await isUnfinished(root, name)) && (await readActivity(join(root, name))) !== 'inactive')
+      names.push(name);
   return names;
 }
 

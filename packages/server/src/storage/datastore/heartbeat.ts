@@ -27,10 +27,18 @@ export class Heartbeat {
   }
 }
 
-/** `modifiedMs` is the last change to the unfinished backup. It decides if the heartbeat is missing or corrupt. */
-export function isAbandoned(heartbeat: Buffer | undefined, modifiedMs: number): boolean {
+/**
+ * Classifies a backup without a manifest. `modifiedMs` is its last change, which decides if the heartbeat is
+ * missing or corrupt. Only a heartbeat proves that a backup was never finished. An `inactive` backup has none: it
+ * may have lost its manifest or belong to another program, so it is neither waited for nor discarded.
+ */
+export function activityOf(
+  heartbeat: Buffer | undefined,
+  modifiedMs: number,
+): 'running' | 'abandoned' | 'inactive' {
   const text = heartbeat?.toString('latin1') ?? '';
   const beatMs = text.endsWith('Z') ? Date.parse(text) : Number.NaN;
-  if (Number.isNaN(beatMs)) return Date.now() - modifiedMs > maxAgeWithoutHeartbeatMs;
-  return Math.abs(Date.now() - beatMs) > maxSilenceMs;
+  if (!Number.isNaN(beatMs)) return Math.abs(Date.now() - beatMs) > maxSilenceMs ? 'abandoned' : 'running';
+  if (Date.now() - modifiedMs <= maxAgeWithoutHeartbeatMs) return 'running';
+  return heartbeat === undefined ? 'inactive' : 'abandoned';
 }

@@ -202,7 +202,6 @@ test.each(['corrupt', 'missing'])(
 test.each([
   ['an old', '2020-01-01T00:00:00.000Z'],
   ['a truncated', '20'],
-  ['no', undefined],
 ])(
   'a stale backup with %s heartbeat does not block garbage collection and cannot finish',
   async (_kind, heartbeat) => {
@@ -210,15 +209,24 @@ test.each([
     const kept = await backUp(store, ['kept']);
     await kept.finish();
     const stale = await backUp(store, ['lost']);
-    if (heartbeat === undefined) await store.delete(`${stale.name}/.alive`);
-    else await store.put(`${stale.name}/.alive`, Buffer.from(heartbeat));
+    await store.put(`${stale.name}/.alive`, Buffer.from(heartbeat));
     await store.put(`${stale.name}/root.pxar.didx`, Buffer.from('truncated'));
     await store.put('.collect', Buffer.alloc(0));
-    expect(await store.collect()).toMatchObject({ chunks: 1, waitsFor: [] });
+    expect(await store.collect()).toMatchObject({ chunks: 1, waitsFor: [], discarded: [stale.name] });
     await expect(stale.finish()).rejects.toThrow(/discarded/);
     expect(await verify(store, kept.name)).toEqual([]);
   },
 );
+
+test('garbage collection keeps an old backup that has lost its manifest, and does not wait for it', async () => {
+  const store = datastore();
+  const damaged = await backUp(store, ['kept']);
+  await damaged.finish();
+  await store.delete(`${damaged.name}/index.json.blob`);
+  await store.put('.collect', Buffer.alloc(0));
+  expect(await store.collect()).toEqual({ chunks: 0, bytes: 0, waitsFor: [] });
+  expect(await store.get(`${damaged.name}/root.pxar.didx`)).toBeDefined();
+});
 
 test('storages with the same bucket and prefix share a lock', async () => {
   const locksOf = async (storage: string, prefix: string) => {

@@ -3,7 +3,7 @@ import { mapConcurrent } from '../../../util/map-concurrent.ts';
 import { unusableIndex } from '../damage.ts';
 import type { GarbageCollectionResult } from '../datastore.ts';
 import { DigestSet } from '../digest-set.ts';
-import { heartbeatFile, isAbandoned } from '../heartbeat.ts';
+import { activityOf, heartbeatFile } from '../heartbeat.ts';
 import { parseSnapshotName } from '../snapshots.ts';
 import type { ObjectStore } from './client.ts';
 import { type BackupFiles, chunksFolder, isUnfinished } from './layout.ts';
@@ -28,12 +28,16 @@ export async function collectBucketGarbage(
   const { client, prefix } = bucket;
   const kept: StoredObject[] = [];
   const waitsFor: string[] = [];
+  const discarded: string[] = [];
   for (const [name, files] of bucket.backups) {
-    if (!isUnfinished(files)) kept.push(...files.values());
-    else if (await isRunning(client, name, files)) waitsFor.push(name);
-    else await bucket.discard(name);
+    const activity = isUnfinished(files) ? await readActivity(client, name, files) : undefined;
+    if (activity === 'running') waitsFor.push(name);
+    else if (activity === 'abandoned') {
+      await bucket.discard(name);
+      discarded.push(name);
+    } else kept.push(...files.values());
   }
-  const result = { chunks: 0, bytes: 0, waitsFor };
+  const result = { chunks: 0, bytes: 0, waitsFor, ...(discarded.length > 0 ? { discarded } : {}) };
   if (waitsFor.length > 0) return result;
   const used = new DigestSet();
   for (const { key } of kept) {
@@ -56,13 +60,13 @@ export async function collectBucketGarbage(
   return result;
 }
 
-async function isRunning(
+async function readActivity(
   client: ObjectStore,
   name: string,
   files: ReadonlyMap<string, StoredObject>,
-): Promise<boolean> {
+): Promise<ReturnType<typeof activityOf>> {
   const heartbeat = files.get(heartbeatFile);
   const startMs = (parseSnapshotName(name)?.time ?? 0) * 1000;
   const modifiedMs = Math.max(...[...files.values()].map((file) => file.modifiedMs ?? startMs));
-  return !isAbandoned(heartbeat && (await client.get(heartbeat.key)), modifiedMs);
+  return activityOf(heartbeat && (await client.get(heartbeat.key)), modifiedMs);
 }
