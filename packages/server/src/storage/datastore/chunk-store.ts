@@ -129,6 +129,13 @@ export class ChunkStore {
     });
   }
 
+  /** Syncs a chunk that a running backup may not have synced yet. Returns false if it is not in `.chunks/`. */
+  async makeDurable(digest: string): Promise<boolean> {
+    const path = this.path(digest);
+    const file = await stat(path).catch(ignoreMissing);
+    return file !== undefined && (isStamped(file) || (await this.syncEach([path])));
+  }
+
   /** Syncs files and their directories. Returns false if garbage collection has moved a file to the trash. */
   private async syncEach(files: readonly string[]): Promise<boolean> {
     const paths = [...files, ...new Set(files.map((file) => dirname(file))), this.chunks];

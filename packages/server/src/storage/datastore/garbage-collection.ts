@@ -148,7 +148,7 @@ async function complete(
     const path = join(folder, digest);
     if (referenced.has(digest)) {
       // A backup has stored the chunk again, possibly because the trashed file is incomplete.
-      if (await stat(store.path(digest)).catch(ignoreMissing)) continue;
+      if (await store.makeDurable(digest)) continue;
       // Create the chunk's directory first. Otherwise the rename would fail as if the chunk were gone, and
       // the chunk would be deleted below.
       await mkdir(dirname(store.path(digest)), { recursive: true, mode: 0o750 });
