@@ -27,12 +27,22 @@ test('no uid is written while a node of the cluster does not support it', async 
   expect(withRestoredIdentity(store, {}, saved)).toEqual({ meta: 'creation-qemu=7.2.0,ctime=1' });
 });
 
-test("a restore takes the backup's uid unless the target has one or another guest has it", async () => {
+test("a restore takes the backup's uid unless another guest has it", async () => {
   const store = new MemoryStore();
   const restoredUid = (current = {}) => identityOf(withRestoredIdentity(store, current, saved)).uid;
-  expect([restoredUid(), restoredUid({ meta: 'uid=own' })]).toEqual(['saved', 'own']);
+  expect([restoredUid(), restoredUid({ meta: 'uid=own' })]).toEqual(['saved', 'saved']);
   await registerGuest(store, 'qemu', 'pve1', 100, `meta: ${saved.meta}\n`, 'test');
   expect(restoredUid()).toMatch(/^[a-z2-7]{20}$/);
+  expect(restoredUid({ meta: 'uid=own' })).toMatch(/^[a-z2-7]{20}$/);
+  expect(restoredUid(saved)).toBe('saved');
+});
+
+test('restoring a backup without a uid keeps the present uid only if the fingerprints match', () => {
+  const current = { hostname: 'web', meta: 'uid=own' };
+  const restoredUid = (hostname: string) =>
+    identityOf(withRestoredIdentity(new MemoryStore(), current, { hostname })).uid;
+  expect(restoredUid('web')).toBe('own');
+  expect(restoredUid('mail')).toMatch(/^[a-z2-7]{20}$/);
 });
 
 test('a rollback to a snapshot without a uid keeps the uid', () => {

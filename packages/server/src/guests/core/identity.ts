@@ -76,16 +76,18 @@ export const withUid = (store: ConfigStore, properties: ConfigProperties): Confi
   uidOf(properties) === undefined ? assignUid(store, properties) : properties;
 
 /**
- * Returns the config of a restored guest. A guest that is replaced keeps its uid. Otherwise the backup's uid is used,
- * unless another guest has it.
+ * Returns the config of a restored guest. A guest that is replaced by its own backup keeps its uid. Otherwise the
+ * backup's uid is used, unless another guest has it, so that retention does not prune the replaced guest's backups.
  */
 export function withRestoredIdentity(
   store: ConfigStore,
   current: ConfigProperties,
   restored: ConfigProperties,
 ): ConfigProperties {
-  if (uidOf(current) !== undefined) return withUidOf(current, restored);
-  const uid = uidOf(restored);
+  const present = identityOf(current);
+  const { uid, fingerprint } = identityOf(restored);
+  const isSameGuest = uid === undefined ? fingerprint === present.fingerprint : uid === present.uid;
+  if (present.uid !== undefined && isSameGuest) return withUidOf(current, restored);
   return assignUid(store, restored, uid !== undefined && isUidFree(store, uid) ? uid : undefined);
 }
 
