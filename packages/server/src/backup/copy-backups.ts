@@ -104,8 +104,16 @@ async function copyFrom(
   const target = await requireTargetDatastore(storages, to);
   const newest = new Map<string, number>();
   const guestOf = ({ type, vmid }: Pick<SnapshotInfo, 'type' | 'vmid'>) => `${type}/${vmid}`;
-  for (const existing of (await storages.list(to, { content: 'backup' })).flatMap(snapshotInfoOf))
-    newest.set(guestOf(existing), Math.max(existing.time, newest.get(guestOf(existing)) ?? 0));
+  for (const existing of (await storages.list(to, { content: 'backup' })).flatMap(snapshotInfoOf)) {
+    const { volid, vmid, time, unreadable } = existing;
+    if (!unreadable) newest.set(guestOf(existing), Math.max(time, newest.get(guestOf(existing)) ?? 0));
+    else if (!vmids || vmids.has(vmid))
+      task.warn(
+        msg(
+          'backup.copyUnreadable',
+        )`'${volid}' does not count as a copy, because it cannot be read: ${unreadable}. Repair the storage or remove that backup`,
+      );
+  }
   const missing = (await source.list())
     .filter(
       (candidate) =>
@@ -113,14 +121,16 @@ async function copyFrom(
     )
     .sort((a, b) => a.time - b.time);
   const problems: string[] = [];
+  const newestCopies = new Map<string, { readonly name: string; readonly vmid: number }>();
   for (const [number, backup] of missing.entries()) {
     const volid = formatVolumeId(from, `backup/${backup.name}`);
     try {
       const onProgress = (part: number) => task.progress((number + part) / missing.length, volid);
-      const stored = await copyOne(source, backup, to, target, { ...task, progress: onProgress });
+      const { name, stored } = await copyOne(source, backup, to, target, { ...task, progress: onProgress });
       const notes = (await source.info(backup.name))?.notes;
-      if (notes) await storages.setAttributes(formatVolumeId(to, `backup/${backup.name}`), { notes });
+      if (notes) await storages.setAttributes(formatVolumeId(to, `backup/${name}`), { notes });
       task.keep();
+      newestCopies.set(guestOf(backup), { name, vmid: backup.vmid });
       task.log(msg('backup.copied')`copied '${volid}' to storage '${to}': ${readableSize(stored)} new`);
     } catch (error) {
       task.signal.throwIfAborted();
@@ -132,7 +142,7 @@ async function copyFrom(
   const retention = retentionOf(storages, to, undefined);
   if (!keepsAll(retention) && problems.length === 0) {
     // Other guests on the target may belong to jobs with a longer retention, so only the copied guests are pruned.
-    for (const { name, vmid } of new Map(missing.map((backup) => [guestOf(backup), backup])).values()) {
+    for (const { name, vmid } of newestCopies.values()) {
       const sameGuestAs = formatVolumeId(to, `backup/${name}`);
       await pruneBackups(storages, to, retention, { type: guestTypeOf(name), vmid, sameGuestAs }, task);
     }
@@ -145,27 +155,31 @@ async function copyFrom(
   );
 }
 
-function snapshotInfoOf({ volid }: Volume) {
+function snapshotInfoOf({ volid, unreadable }: Volume) {
   const { name } = parseVolumeId(volid);
   const own = isDeduplicated(name) ? name.slice('backup/'.length) : '';
   const parts = parseSnapshotName(own);
-  return parts ? [{ ...parts, name: own }] : [];
+  return parts ? [{ ...parts, name: own, volid, unreadable }] : [];
 }
 
-/** Copies a single backup and returns the number of bytes that were new to the target. */
+/**
+ * Copies a single backup. Returns the number of bytes that were new to the target, and the name of the copy, which
+ * has a later time if an unreadable backup on the target is at least as new.
+ */
 async function copyOne(
   source: CopySource,
   request: Pick<SnapshotInfo, 'name' | 'type' | 'vmid' | 'time'>,
   to: string,
   target: Datastore,
   task: TaskContext,
-): Promise<number> {
+): Promise<{ readonly name: string; readonly stored: number }> {
   const stored = await source.open(request.name);
   try {
     const backup = await target.begin(request, (name) => task.undo(snapshotUndo, { storage: to, name }));
     try {
       const { signal } = task;
-      return await copyBackup(stored, backup, { signal, onProgress: (part) => task.progress(part) });
+      const bytes = await copyBackup(stored, backup, { signal, onProgress: (part) => task.progress(part) });
+      return { name: backup.name, stored: bytes };
     } finally {
       backup.close();
     }
