@@ -17,6 +17,7 @@ import { assertBelowProtectedBackupLimit } from '../storage/protection-limit.ts'
 import type { TaskContext } from '../tasks/task.ts';
 import { whileLocked } from './guest-lock.ts';
 import { GuestLog, guestLogFolder } from './guest-log.ts';
+import { liveRestoreArchives } from './guest-state.ts';
 import type { Hook, HookGuest } from './hook.ts';
 import { notesFrom } from './notes.ts';
 import type { BackupSettings } from './options.ts';
@@ -59,7 +60,7 @@ export async function backupGuest(
       await services.storage.setAttributes(volid, { notes });
     }
     if (settings.protected) await services.storage.setAttributes(volid, { protected: true });
-    const filter = { type, vmid, sameGuestAs: volid };
+    const filter = { type, vmid, sameGuestAs: volid, inUse: liveRestoreArchives(services.store) };
     if (settings.remove && !keepsAll(settings.retention))
       await pruneBackups(services.storage, settings.storage, settings.retention, filter, log);
   } catch (error) {

@@ -17,6 +17,7 @@ import type { Volume } from '../storage/manager.ts';
 import type { StreamAddress } from '../storage/streams/node-stream.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import { readableSize } from '../util/readable-size.ts';
+import { liveRestoreArchives } from './guest-state.ts';
 import { retentionOf } from './options.ts';
 import { guestTypeOf } from './restore/source.ts';
 import { pruneBackups } from './retention/prune.ts';
@@ -144,7 +145,13 @@ async function copyFrom(
     // Other guests on the target may belong to jobs with a longer retention, so only the copied guests are pruned.
     for (const { name, vmid } of newestCopies.values()) {
       const sameGuestAs = formatVolumeId(to, `backup/${name}`);
-      await pruneBackups(storages, to, retention, { type: guestTypeOf(name), vmid, sameGuestAs }, task);
+      const filter = {
+        type: guestTypeOf(name),
+        vmid,
+        sameGuestAs,
+        inUse: liveRestoreArchives(services.store),
+      };
+      await pruneBackups(storages, to, retention, filter, task);
     }
     await collectStorageGarbage(storages, to, task);
   }

@@ -4,7 +4,7 @@
  */
 import type { TextsByProperty } from '@ryokan/api/text.ts';
 import { type ConfigStore, update } from '../config-store/store.ts';
-import { backupStatePath } from '../guests/core/guest-store.ts';
+import { backupStatePath, usedVmids } from '../guests/core/guest-store.ts';
 
 export interface BackupRecord {
   /** Seconds since the epoch. */
@@ -42,6 +42,10 @@ export function backupState(store: ConfigStore, vmid: number): BackupState {
     return {};
   }
 }
+
+/** Returns the volume IDs of the backups that unfinished live restores on any node depend on. */
+export const liveRestoreArchives = (store: ConfigStore): string[] =>
+  [...usedVmids(store)].flatMap((vmid) => backupState(store, vmid).liveRestore?.archive ?? []);
 
 export async function updateBackupState(
   store: ConfigStore,

@@ -70,3 +70,8 @@ test('keeps unreadable backups, and all older ones if the new backup is unreadab
   expect(await marksOf([error, first, first], after(2))).toEqual(['keep', 'remove', 'keep']);
   expect(await marksOf([first, first, error], after(2))).toEqual(['keep', 'keep', 'keep']);
 });
+
+test('keeps the backup that an unfinished live restore depends on', async () => {
+  const inUse = [`store:backup/${nameOf(0)}`];
+  expect(await marksOf([first, first, first], { ...after(2), inUse })).toEqual(['keep', 'remove', 'keep']);
+});

@@ -19,6 +19,8 @@ export interface PruneFilter {
   readonly sameGuestAs?: string | undefined;
   /** Like `sameGuestAs`, but files that are not archives are pruned too, because they belong to no other guest. */
   readonly guest?: GuestIdentity | undefined;
+  /** Volume IDs of backups that must be kept. They match on any storage, because two storages may share a datastore. */
+  readonly inUse?: readonly string[];
 }
 
 export interface MarkedBackup extends RetentionCandidate {
@@ -66,7 +68,15 @@ export async function markedBackups(
     for (const backup of await markPerGuest(storages, group, retention, filter, signal))
       revised.set(backup.volid, backup);
   }
-  return marked.map((backup) => revised.get(backup.volid) ?? backup);
+  const inUse = new Set(filter.inUse?.map((volid) => parseVolumeId(volid).name));
+  return marked
+    .map((backup) => revised.get(backup.volid) ?? backup)
+    .map(
+      (backup): MarkedBackup =>
+        backup.mark === 'remove' && inUse.has(parseVolumeId(backup.volid).name)
+          ? { ...backup, mark: 'keep' }
+          : backup,
+    );
 }
 
 /** Applies the retention separately to each guest that has used the VMID of these backups. */
