@@ -192,3 +192,11 @@ export function isConnectionFailure(error: unknown): boolean {
   // A reverse proxy answers with these statuses while the server restarts.
   return !(cause instanceof BackupServerHttpError) || [502, 503, 504].includes(cause.status);
 }
+
+/** Returns true if the error from `serverError` means that another task of the server has locked the snapshot. */
+export const isLockFailure = (error: unknown): boolean =>
+  error instanceof RyokanError &&
+  error.cause instanceof BackupServerHttpError &&
+  /locked by another operation|possibly running or in use|unable to acquire .*lock/i.test(
+    error.cause.message,
+  );

@@ -17,7 +17,7 @@ import { addChunk, addZeros, type NewBackup } from '../datastore.ts';
 import { FolderDatastore } from '../folder-datastore.ts';
 import { chunkSize, DynamicIndex, FixedIndex } from '../index-file.ts';
 import { decodeManifest, encodeManifest } from '../manifest.ts';
-import { BackupServerApi, type BackupServerLogin } from './api.ts';
+import { BackupServerApi, BackupServerHttpError, type BackupServerLogin, serverError } from './api.ts';
 import { ServerDatastore } from './server-datastore.ts';
 import { TestBackupServer, type TestCredentials } from './server-testbed.ts';
 
@@ -234,4 +234,18 @@ test('rejects a replaced blob, a changed disk size and a removed signature', asy
   const manifest = await decodeManifest(files.get('index.json.blob') as Buffer);
   files.set('index.json.blob', await encodeManifest({ ...manifest, signature: null }));
   await expect(store.open(created.name)).rejects.toThrow(/signature/);
+});
+
+test('retries opening and removing a snapshot only while the server reports it as locked', async () => {
+  const target = { server: '127.0.0.1', port: server.port };
+  const answers: string[] = [];
+  const refuse = async () => {
+    throw serverError(target, new BackupServerHttpError(400, answers.shift() ?? 'no answer left'));
+  };
+  const api = { target, call: refuse, upgrade: refuse } as unknown as BackupServerApi;
+  const store = new ServerDatastore(api, { store: 'store', retries: { budgetMs: 0, sleep: async () => {} } });
+  for (const action of ['open', 'remove'] as const) {
+    answers.push('locked by another operation', 'possibly running or in use', 'permission check failed');
+    await expect(store[action]('vm/100/2026-01-01T00:00:00Z')).rejects.toThrow(/permission check failed/);
+  }
 });

@@ -1,6 +1,6 @@
 /** Datastore implementation backed by one namespace of a Proxmox Backup Server datastore. */
 import type { RyokanError } from '@ryokan/api/errors.ts';
-import { type RetryPolicy, transferRetries } from '../backoff.ts';
+import { Backoff, type RetryPolicy, transferRetries } from '../backoff.ts';
 import { encodeBlob } from '../blob.ts';
 import type { DatastoreKeys } from '../data-key.ts';
 import {
@@ -13,7 +13,7 @@ import {
 import { FixedIndex } from '../index-file.ts';
 import { manifestFile } from '../manifest.ts';
 import { parseSnapshotName, type SnapshotInfo, snapshotTime } from '../snapshots.ts';
-import type { BackupServerApi } from './api.ts';
+import { type BackupServerApi, isLockFailure } from './api.ts';
 import { NewServerBackup } from './new-backup.ts';
 import { ServerBackup } from './server-backup.ts';
 import { ServerSession } from './session.ts';
@@ -33,6 +33,8 @@ interface ListedSnapshot {
 
 /** Number of node config backups to keep. */
 const maxConfigBackups = 5;
+
+const lockRetryBudgetMs = 8000;
 
 export interface DatastoreStatus {
   readonly total: number;
@@ -76,7 +78,7 @@ export class ServerDatastore implements Datastore {
   open(name: string): Promise<StoredBackup> {
     const query = { store: this.options.store, ns: this.options.namespace, ...this.queryOf(name) };
     return ServerBackup.open(
-      () => ServerSession.open(this.api, 'reader', query),
+      () => this.withLockRetry(() => ServerSession.open(this.api, 'reader', query)),
       name,
       this.options,
       this.options.retries ?? transferRetries,
@@ -162,7 +164,18 @@ export class ServerDatastore implements Datastore {
 
   async remove(name: string): Promise<void> {
     const query = { ns: this.options.namespace, ...this.queryOf(name) };
-    await this.api.call(`${this.path}/snapshots`, { method: 'DELETE', query });
+    await this.withLockRetry(() => this.api.call(`${this.path}/snapshots`, { method: 'DELETE', query }));
+  }
+
+  /** A snapshot stays locked until the server's task ends, which is shortly after our session has closed. */
+  private async withLockRetry<T>(work: () => Promise<T>): Promise<T> {
+    for (const backoff = new Backoff({ ...this.options.retries, budgetMs: lockRetryBudgetMs }); ; ) {
+      try {
+        return await work();
+      } catch (error) {
+        if (!isLockFailure(error) || !(await backoff.wait())) throw error;
+      }
+    }
   }
 
   async setNotes(name: string, notes: string): Promise<void> {
