@@ -111,7 +111,8 @@ async function performRun(
     ({ vmid }) =>
       task.user === 'root@pam' || services.access.privileges(task.user, `/vms/${vmid}`).has('VM.Backup'),
   );
-  if (selectsNoGuest(services, options))
+  // A guest that was migrated while queued is backed up here, even if the job is restricted to another node.
+  if (guests.length === 0 && selectsNoGuest(services, options))
     task.warn(
       msg('backup.emptySelection')`the selection matches no guest. Check the IDs, pool, tags and node`,
     );
