@@ -1,9 +1,10 @@
-import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { pino } from 'pino';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { ensureDir } from '../host/files.ts';
+import { processStat } from '../host/process/procfs.ts';
 import { TaskLogWriter, taskLogPath } from './task-log.ts';
 import { type Worker, WorkerPool } from './worker-pool.ts';
 
@@ -28,9 +29,9 @@ afterEach(() => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-async function open(program: string, workerTimeoutMs: number): Promise<WorkerPool> {
+async function open(program: string, workerTimeoutMs: number, source = idleWorker): Promise<WorkerPool> {
   const script = join(folder, 'worker.cjs');
-  writeFileSync(script, idleWorker);
+  writeFileSync(script, source);
   const socket = join(folder, 'worker.sock');
   pool = new WorkerPool({
     socket,
@@ -65,6 +66,21 @@ test('reuses a worker for the next waiting task and stops it when no task is lef
   const used = new Set(pids);
   expect(used.size).toBeLessThan(12);
   await expect.poll(() => gone.filter((pid) => used.has(pid)).length, { timeout: 15_000 }).toBe(used.size);
+}, 30_000);
+
+test('ends a worker that is still starting when the pool closes', async () => {
+  const pidFile = join(folder, 'pid');
+  const slowWorker = `
+    const fs = require('node:fs');
+    fs.writeFileSync(__filename + '.tmp', String(process.pid));
+    fs.renameSync(__filename + '.tmp', ${JSON.stringify(pidFile)});
+    setTimeout(() => {}, 20_000);
+  `;
+  await open(process.execPath, 20_000, slowWorker);
+  await expect.poll(() => existsSync(pidFile), { timeout: 10_000 }).toBe(true);
+  const pid = Number(readFileSync(pidFile, 'utf8'));
+  pool.close();
+  await expect.poll(() => processStat(pid), { timeout: 5000 }).toBeUndefined();
 }, 30_000);
 
 test.each([

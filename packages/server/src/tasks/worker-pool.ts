@@ -115,6 +115,10 @@ export class WorkerPool {
     this.server?.close();
     // An idle worker exits when its connection closes. Busy workers keep running and reconnect later.
     for (const worker of this.idle) worker.dismiss();
+    // A worker that is still starting has no task. It would open the databases after the node has stopped, and
+    // recreate them if they have been moved away, as a restore of the configuration does.
+    for (const pid of this.pendingPids) process.kill(pid, 'SIGKILL');
+    this.pendingPids.clear();
   }
 
   private refillIn(delay: number): void {
