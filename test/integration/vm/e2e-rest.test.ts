@@ -68,6 +68,9 @@ describe('installer ISO', () => {
 });
 
 describe('Debian disk image', () => {
+  // The first build on a machine takes minutes, which must not count against the timeout of the boot.
+  beforeAll(() => buildDebianImage(testCacheDir()).then(() => {}), 900_000);
+
   test('is imported, boots to a login on the serial console and is reachable over the network', async () => {
     const image = await buildDebianImage(testCacheDir());
     await upload(image.path, { content: 'import' });
