@@ -88,6 +88,7 @@ describe('interrupted VM start', () => {
       paths,
       settings: { node: node.name, port: 8006, controlGroup: 'ryokan-test' },
       store: new MemoryStore(),
+      storage: { releaseVolumes: async (_vmid) => {} } as GuestServices['storage'],
       locks: { with: (_name, work) => work(), holder: () => undefined },
       log: createLogger('test', 'silent'),
     };
