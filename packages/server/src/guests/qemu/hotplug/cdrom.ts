@@ -113,8 +113,11 @@ export async function exchangeDisc(
   return before;
 }
 
-const insert = (qmp: QmpClient, key: string, node: string) =>
-  qmp.execute('blockdev-insert-medium', { id: key, 'node-name': node });
+/** Opens the tray again first, because booting firmware resets the drive, which closes the tray. */
+async function insert(qmp: QmpClient, key: string, node: string): Promise<void> {
+  await qmp.execute('blockdev-open-tray', { id: key, force: true });
+  await qmp.execute('blockdev-insert-medium', { id: key, 'node-name': node });
+}
 
 async function blockDevice(qmp: QmpClient, key: string): Promise<BlockDevice | undefined> {
   const devices = await qmp.execute<BlockDevice[]>('query-block');
