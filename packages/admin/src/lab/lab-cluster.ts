@@ -78,6 +78,9 @@ export class LabNode {
   }
 
   async cutPower(): Promise<void> {
+    // Disconnect first. The kernel closes the TCP connections of killed processes, which would tell the other nodes
+    // about a failure that they must detect on their own. The link is missing if the node is off.
+    if (this.network.process) await this.setCable('down').catch(() => undefined);
     await this.machine.cutPower();
     // Make the next start look like a reboot, so that guests start automatically. The host's boot ID does not
     // change.
