@@ -190,6 +190,8 @@ export interface LinkedCloneOptions extends Pick<AllocateRequest, 'onStaged' | '
 export interface RenameOptions extends Pick<AllocateRequest, 'onPlaced'> {
   /** New name, such as `vm-200-disk-5.qcow2`. Defaults to the new owner's next free disk number. */
   readonly name?: string;
+  /** Renames the snapshots too. Without this option, a driver may refuse an image that has snapshots. */
+  readonly withSnapshots?: boolean;
 }
 
 /**

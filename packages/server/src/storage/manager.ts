@@ -2,7 +2,9 @@
  * Interface to all storages of this node, covering their config, volume IDs and content types. Implemented by
  * storage-manager.ts.
  */
+
 import type { TaskContext } from '../tasks/task.ts';
+import type { SetAsideRecord } from './deletion/set-aside-records.ts';
 import type {
   AllocateRequest,
   ContentType,
@@ -32,6 +34,8 @@ export interface StorageSummary extends StorageStatus {
 export interface Volume extends VolumeInfo {
   /** Volume ID, such as `local:iso/debian.iso`. */
   readonly volid: string;
+  /** Present if the volume was set aside. Only an explicit request may then remove or attach it. */
+  readonly setAside?: SetAsideRecord;
 }
 
 export interface StorageManager {

@@ -2,6 +2,7 @@
  * Manages the storages that storage.cfg defines for this node. Creates their drivers, resolves volume IDs and
  * checks content types.
  */
+
 import { join } from 'node:path';
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import {
@@ -22,6 +23,7 @@ import {
   assertVolumeOutsideStateDir,
   containsStateDir,
 } from './allowed-directories.ts';
+import { hasSetAsideName, SetAsideRecords } from './deletion/set-aside-records.ts';
 import type {
   AllocateRequest,
   ContentType,
@@ -207,19 +209,27 @@ class Manager implements StorageManager {
     for (const { vmid } of infos)
       if (vmid !== undefined && !owners.has(vmid)) owners.set(vmid, this.isContainer(vmid));
     const isContainer = (vmid: number) => owners.get(vmid) === true;
-    const volumes = infos.map((info) => volumeOf(storage, info, isContainer));
+    const records = this.setAsideRecords(storage);
+    const volumes = infos.map((info) => volumeOf(storage, info, isContainer, records));
     return content === undefined ? volumes : volumes.filter((volume) => volume.content === content);
   }
 
   async info(volid: string): Promise<Volume> {
     const { storage, driver, name } = await this.resolve(volid);
-    return volumeOf(storage, await withVolumeIdInErrors(volid, driver.info(name)), (vmid) =>
-      this.isContainer(vmid),
-    );
+    const info = await withVolumeIdInErrors(volid, driver.info(name));
+    return volumeOf(storage, info, (vmid) => this.isContainer(vmid), this.setAsideRecords(storage));
   }
 
   async beforeCreate(storage: string, vmid: number): Promise<void> {
     await this.forgetMissingVolumes?.(storage, vmid);
+    // A new volume must not inherit the record of a set-aside volume that was removed behind the manager's back.
+    const records = this.setAsideRecords(storage);
+    for (const name of records.names()) {
+      if (hasSetAsideName(name) || ownerOf(formatVolumeId(storage, name)) !== vmid) continue;
+      await (await this.driver(storage)).info(name).catch(async (error: unknown) => {
+        if (error instanceof RyokanError && error.code === 'not-found') await records.drop(name);
+      });
+    }
   }
 
   async allocate(storage: string, request: AllocateRequest): Promise<string> {
@@ -242,6 +252,7 @@ class Manager implements StorageManager {
     await withVolumeIdInErrors(volid, driver.remove(name));
     try {
       await this.forgetMissingVolumes?.(storage, ownerOf(volid));
+      await this.setAsideRecords(storage).drop(name);
     } catch (error) {
       // The removal has succeeded, and `beforeCreate` tries again before the name is reused.
       this.log.warn({ volid, problem: messageOf(error) }, 'the records of a removed volume were not updated');
@@ -336,6 +347,7 @@ class Manager implements StorageManager {
       withVolumeIdInErrors(volid, driver.rename(name, vmid, { ...options, onPlaced })),
     );
     if (changes) await this.dropOwner(renamed, ownerOf(volid), vmid);
+    await this.setAsideRecords(storage).drop(name);
     return renamed;
   }
 
@@ -476,16 +488,27 @@ class Manager implements StorageManager {
     return { storage, name, driver };
   }
 
+  private setAsideRecords(storage: string): SetAsideRecords {
+    return new SetAsideRecords(this.store, this.node, this.config(storage));
+  }
+
   private isContainer(vmid: number): boolean {
     return this.store.get(`vmlist/${vmid}`)?.text.startsWith('lxc ') ?? false;
   }
 }
 
-function volumeOf(storage: string, info: VolumeInfo, isContainer: (vmid: number) => boolean): Volume {
+function volumeOf(
+  storage: string,
+  info: VolumeInfo,
+  isContainer: (vmid: number) => boolean,
+  records: SetAsideRecords,
+): Volume {
   const volid = formatVolumeId(storage, info.name);
   const parent = info.parent === undefined ? {} : { parent: formatVolumeId(storage, info.parent) };
   const ofContainer = info.content === 'images' && info.vmid !== undefined && isContainer(info.vmid);
-  return { ...info, volid, ...parent, ...(ofContainer ? { content: 'rootdir' as const } : {}) };
+  const volume = { ...info, volid, ...parent, ...(ofContainer ? { content: 'rootdir' as const } : {}) };
+  const setAside = records.find(info.name);
+  return setAside ? { ...volume, setAside } : volume;
 }
 
 /** Returns the VMID of the guest that owns the image. */

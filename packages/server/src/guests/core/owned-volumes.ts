@@ -9,8 +9,8 @@ import type { GuestDriver } from './driver.ts';
 import type { ChangeContext, GuestServices } from './guest-services.ts';
 
 /**
- * Returns all volumes that a guest owns across all storages. Logs a warning for each storage that cannot be
- * listed.
+ * Returns all volumes that a guest owns across all storages, except those that were set aside. Logs a warning for
+ * each storage that cannot be listed.
  */
 export async function volumesOfGuest(
   { storage }: Pick<GuestServices, 'storage'>,
@@ -27,7 +27,7 @@ export async function volumesOfGuest(
       context.warn(msg('storage.skipped')`storage '${config.storage}' was skipped: ${textOf(error)}`);
     }
   }
-  return found;
+  return found.filter(({ setAside }) => !setAside);
 }
 
 /** Returns the IDs of the storages that hold the volumes referenced by a config. */

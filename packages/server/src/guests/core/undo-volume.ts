@@ -36,7 +36,9 @@ export async function assertUnused(
   context: UndoContext,
   discarded?: Discarded,
 ): Promise<void> {
-  const { vmid } = await services.storage.info(volid);
+  const { vmid, setAside } = await services.storage.info(volid);
+  if (setAside)
+    throw new UndoSkipped(msg('task.volumeSetAside')`volume '${volid}' was kept because it is set aside`);
   // Refresh the config first. Waiting for the storage and for the guest lock may have taken a long time.
   await context.catchUp();
   const shared = isShared(services.storage.config(parseVolumeId(volid).storage));

@@ -100,6 +100,8 @@ export interface FlatSnapshots {
   delete(file: string, snapshot: string): Promise<void>;
   rollback(file: string, snapshot: string): Promise<void>;
   source(file: string, snapshot: string): Promise<QemuBlockSource>;
+  /** Called after an image has been renamed. Needed if the names of the snapshots contain the image's name. */
+  followRename?(file: string, to: string): Promise<void>;
   /** Called after an image has been converted to a base image. */
   sealBase?(file: string): Promise<void>;
   /** Creates the image `to` as a clone of a base image, or of a snapshot of any image. */
@@ -242,15 +244,17 @@ class FlatDriver implements StorageDriver {
     return named(ownName);
   }
 
-  async rename(name: string, vmid: number, { name: wanted, onPlaced }: RenameOptions = {}): Promise<string> {
+  async rename(name: string, vmid: number, options: RenameOptions = {}): Promise<string> {
+    const { name: wanted, onPlaced, withSnapshots } = options;
     const { file, format } = this.parse(name);
-    await this.assertNoSnapshots(name, file);
+    if (!withSnapshots) await this.assertNoSnapshots(name, file);
     const { parent } = await this.info(name);
     const named = (ownName: string) => (parent === undefined ? ownName : `${parent}/${ownName}`);
     const move = (ownName: string) => this.backend.rename(file, ownName);
     const ownName = await this.place(vmid, format as DeviceFormat, wanted, move, (placed) =>
       onPlaced?.(named(placed)),
     );
+    if (withSnapshots) await this.backend.snapshots?.followRename?.(file, ownName);
     return named(ownName);
   }
 

@@ -11,7 +11,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import type { ImageFormat } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ImageSource, LayeredSnapshots, LiveLayers, QemuBlockSource } from '../driver.ts';
-import { commitImage, rebaseImage } from '../images/qemu-img.ts';
+import { commitImage, rebaseImage, relinkImage } from '../images/qemu-img.ts';
 import { type DirSnapshots, noSnapshot, type SnapshotImage, snapshotExists } from './dir/dir-snapshots.ts';
 
 /** One image in a disk's backing chain, either the current state or a snapshot. */
@@ -45,6 +45,7 @@ export interface LayerStore {
   ensureCapacity(lower: Layer, upper: Layer): Promise<void>;
   /** Renames `lower` to the name of `upper` and removes `upper`. */
   replace(lower: Layer, upper: Layer): Promise<void>;
+  move(layer: Layer, path: string): Promise<void>;
   drop(layer: Layer): Promise<void>;
   /** Returns the paths of the files that must be removed with an image. Finds them by name only. */
   companions(image: SnapshotImage): Promise<string[]>;
@@ -81,6 +82,21 @@ export class LayerSnapshots implements DirSnapshots {
     const layers = await this.store.layers(image);
     if (!layers.some((layer) => layer.snapshot === snapshot)) throw noSnapshot(snapshot);
     return { source: this.store.source(this.store.layerPath(image, snapshot)), format: 'qcow2' };
+  }
+
+  /** Renames the snapshots after their image has been renamed, and updates the backing file names. */
+  async followRename(from: SnapshotImage, to: SnapshotImage): Promise<void> {
+    const renamed = new Map<string | undefined, string>();
+    for (const layer of await this.store.layers(from)) {
+      if (layer.snapshot === undefined) continue;
+      const path = this.store.layerPath(to, layer.snapshot);
+      await this.store.move(layer, path);
+      renamed.set(basename(layer.path), basename(path));
+    }
+    for (const { path, backing } of await this.store.layers(to)) {
+      const file = renamed.get(backing);
+      if (file !== undefined) await relinkImage(path, file);
+    }
   }
 
   companions(image: SnapshotImage): Promise<string[]> {

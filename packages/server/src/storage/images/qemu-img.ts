@@ -170,6 +170,11 @@ export async function rebaseImage(path: string, backing: CreateImage['backing'])
   ]);
 }
 
+/** Changes only the name of an image's qcow2 backing file, after that file has been renamed. */
+export async function relinkImage(path: string, backingFile: string): Promise<void> {
+  await qemuImg(['rebase', '-q', '-u', '-f', 'qcow2', '-b', backingFile, '-F', 'qcow2', path]);
+}
+
 /** A local image file. */
 export interface ImageFile {
   readonly path: string;

@@ -157,6 +157,10 @@ export class BtrfsVolumes {
     const { vmid, format, name: wanted } = request;
     await this.makeImageFolder(vmid, format);
     const file = await this.claim(image.subvolume, { vmid, format, wanted }, request.onPlaced);
+    const subvolume = subvolumePath(this.layout, { vmid, file });
+    for (const name of await this.snapshotNames(image))
+      if (!(await renameNoReplace(snapshotPath(image, name), snapshotPath({ subvolume }, name))))
+        throw exists(`${vmid}/${file}@${name}`);
     await rmdir(dirname(image.subvolume)).catch(() => {});
     return `${vmid}/${file}`;
   }

@@ -193,7 +193,7 @@ class BtrfsDriver implements StorageDriver {
     const image = this.locate(name);
     if (!image) return this.files.rename(name, vmid, options);
     const { format } = image;
-    await this.assertNoSnapshots(image);
+    if (!options.withSnapshots) await this.assertNoSnapshots(image);
     return this.volumes.rename(image, { ...options, vmid, format });
   }
 

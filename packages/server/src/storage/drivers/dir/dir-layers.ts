@@ -98,6 +98,11 @@ export class FileLayers implements LayerStore {
     await syncFolder(dirname(upper.path));
   }
 
+  async move(layer: Layer, path: string): Promise<void> {
+    await rename(layer.path, path);
+    await syncFolder(dirname(path));
+  }
+
   async drop({ path }: Layer): Promise<void> {
     await unlink(path);
     await syncFolder(dirname(path));

@@ -23,6 +23,8 @@ export interface DirSnapshots {
   source(image: SnapshotImage, snapshot: string): Promise<ImageSource>;
   /** Returns the files that must be removed together with the image. */
   companions(image: SnapshotImage): Promise<string[]>;
+  /** Called after an image with companions has been renamed. */
+  followRename?(from: SnapshotImage, to: SnapshotImage): Promise<void>;
 }
 
 export function noSnapshot(snapshot: string): RyokanError {

@@ -288,12 +288,15 @@ class DirDriver implements StorageDriver {
 
   async rename(name: string, vmid: number, options: RenameOptions = {}): Promise<string> {
     const { volume, path, stats } = await this.findImage(name);
-    await this.assertNoLayers(name, path);
+    const hasLayers = (await this.snapshots.companions({ name, path })).length > 0;
+    if (!options.withSnapshots) await this.assertNoLayers(name, path);
     const { parent } = await this.contents.image(volume, path, stats);
     const named = (volumeName: string) => (parent === undefined ? volumeName : `${parent}/${volumeName}`);
     const onPlaced = (volumeName: string) => options.onPlaced?.(named(volumeName));
     await makeFolder(this.layout.root, this.layout.imageFolder(vmid), folderMode('images'));
     const file = await this.claimName(vmid, volume.format, options.name, path, onPlaced);
+    if (hasLayers)
+      await this.snapshots.followRename?.({ name, path }, await this.findSnapshotted(`${vmid}/${file}`));
     await rmdir(this.layout.imageFolder(volume.vmid)).catch(() => {});
     return named(`${vmid}/${file}`);
   }
@@ -399,7 +402,7 @@ class DirDriver implements StorageDriver {
 
   /**
    * Throws if the image has snapshot layers. Layers refer to each other by file name, so such an image cannot
-   * be renamed.
+   * be renamed on its own.
    */
   private async assertNoLayers(name: string, path: string): Promise<void> {
     if ((await this.snapshots.companions({ name, path })).length === 0) return;

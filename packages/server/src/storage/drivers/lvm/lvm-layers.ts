@@ -139,6 +139,10 @@ export class VolumeLayers implements LayerStore {
     });
   }
 
+  move(layer: Layer, path: string): Promise<void> {
+    return this.group.exclusive(() => this.group.renameVolume(basename(layer.path), basename(path)));
+  }
+
   drop({ path }: Layer): Promise<void> {
     return this.group.exclusive(() => this.group.removeVolumes(basename(path)));
   }
@@ -210,6 +214,9 @@ export function chainSnapshots(
     delete: (file, snapshot) => layered.delete(imageOf(file), snapshot),
     rollback: (file, snapshot) => layered.rollback(imageOf(file), snapshot),
     source: async (file, snapshot) => (await layered.source(imageOf(file), snapshot)).source,
+    async followRename(file, to) {
+      if (file.endsWith('.qcow2')) await layered.followRename(imageOf(file), imageOf(to));
+    },
     clone: () => Promise.reject(new Error('volumes of full size have no clones')),
   };
 }

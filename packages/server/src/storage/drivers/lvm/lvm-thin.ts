@@ -153,6 +153,11 @@ class ThinSnapshots implements FlatSnapshots {
     await this.pool.completeRollback(file);
   }
 
+  async followRename(file: string, to: string): Promise<void> {
+    for (const name of await this.list(file))
+      await this.pool.renameVolume(snapshotOf(file, name), snapshotOf(to, name));
+  }
+
   async source(file: string, snapshot: string): Promise<QemuBlockSource> {
     await this.pool.prepare(snapshotOf(file, snapshot));
     return this.pool.source(snapshotOf(file, snapshot));

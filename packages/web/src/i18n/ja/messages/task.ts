@@ -7,6 +7,7 @@ export const task = {
   'task.notStarted': 'タスクを開始できませんでした: {0}',
   'task.tooMany': 'すでに {0} 件のタスクが実行中です。いくつかのタスクが終了するまで待ってください。',
   'task.unknown': 'このタスクはありません。',
+  'task.volumeSetAside': 'ボリューム「{0}」は退避されているため残しました。',
   'task.warning': '警告: {0}',
   'task.error': 'エラー: {0}',
   'task.ended': 'タスクは正常に終了しました',

@@ -1,0 +1,66 @@
+/** @module-tag safety */
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { MemoryStore } from '../../config-store/memory-store.ts';
+import { createLogger } from '../../host/log.ts';
+import { dataPaths } from '../../host/paths.ts';
+import { run } from '../../host/process/exec.ts';
+import { createStorageManager } from '../../storage/storage-manager.ts';
+import { guestDrivers } from '../drivers.ts';
+import type { GuestServices } from './guest-services.ts';
+import { registerGuest } from './guest-store.ts';
+import { volumesOfGuest } from './owned-volumes.ts';
+import { setAsideVolume } from './set-aside.ts';
+
+const reason = msg('storage.setAsideUnknown')`the reason was not recorded`;
+let folder: string;
+let services: Pick<GuestServices, 'store' | 'storage' | 'settings'>;
+
+beforeEach(async () => {
+  folder = await mkdtemp(join(tmpdir(), 'ryokan-set-aside-'));
+  const store = new MemoryStore();
+  const text = `dir: plain\n\tpath ${folder}/plain\n\tcontent images\n\ndir: chain\n\tpath ${folder}/chain\n\tcontent images\n\tsnapshot-as-volume-chain 1\n`;
+  await store.commit([], [{ path: 'storage.cfg', text }]);
+  const paths = dataPaths(join(folder, 'data'));
+  const storage = createStorageManager({ store, paths, node: 'here', log: createLogger('test', 'silent') });
+  services = { store, storage, settings: { node: 'here', port: 8006, controlGroup: 'ryokan-test' } };
+  await registerGuest(store, 'qemu', 'here', 100, 'name: web\nmeta: uid=abc\n', 'test');
+});
+afterEach(() => rm(folder, { recursive: true }));
+
+const allocate = (storage: string) =>
+  services.storage.allocate(storage, { vmid: 100, format: 'qcow2', size: 1024 ** 2 });
+
+describe('setAsideVolume', () => {
+  test('records the guest and hides the volume from rescans and destroy', async () => {
+    const volid = await allocate('plain');
+    expect(await setAsideVolume(services, volid, { reason })).toBe(volid);
+    expect((await services.storage.info(volid)).setAside).toMatchObject({
+      reason,
+      guest: { type: 'qemu', uid: 'abc', name: 'web' },
+    });
+    expect(await volumesOfGuest(services, guestDrivers.qemu, 100, { warn: () => {} })).toEqual([]);
+  });
+
+  test('does not pass the record on to a new volume with the same name', async () => {
+    const volid = await setAsideVolume(services, await allocate('plain'), { reason });
+    await rm(await services.storage.path(volid));
+    expect((await services.storage.info(await allocate('plain'))).setAside).toBeUndefined();
+  });
+
+  test.each(['plain', 'chain'])('frees the name and keeps the snapshots on storage %s', async (storage) => {
+    const volid = await allocate(storage);
+    const driver = await services.storage.driver(storage);
+    for (const name of ['one', 'two']) await driver.snapshotCreate(parseVolumeId(volid).name, name);
+    const kept = await setAsideVolume(services, volid, { reason, freeName: true });
+    expect(await allocate(storage)).toBe(volid);
+    expect(await driver.snapshotList(parseVolumeId(volid).name)).toEqual([]);
+    expect(await driver.snapshotList(parseVolumeId(kept).name)).toEqual(['one', 'two']);
+    await run('qemu-img', ['info', '--backing-chain', await services.storage.path(kept)]);
+    expect((await services.storage.info(kept)).setAside?.guest?.uid).toBe('abc');
+  });
+});

@@ -1,0 +1,102 @@
+/**
+ * Records which volumes were set aside, and why. The records of a local storage belong to the node's documents, so
+ * they move with the node when it joins a cluster.
+ */
+import { createHash, randomBytes } from 'node:crypto';
+import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
+import { msg, type Text, textFromWire } from '@ryokan/api/text.ts';
+import type { ConfigStore } from '../../config-store/store.ts';
+import type { StorageConfig } from '../driver.ts';
+import { backendId, isShared } from '../storage-config.ts';
+
+export interface SetAsideRecord {
+  readonly reason: Text;
+  /** Seconds since the epoch. */
+  readonly time?: number;
+  /** The guest that the volume belonged to. */
+  readonly guest?: {
+    readonly type: 'qemu' | 'lxc';
+    readonly uid?: string | undefined;
+    readonly name?: string | undefined;
+  };
+}
+
+interface StoredRecord extends SetAsideRecord {
+  readonly path: string;
+  readonly storage: string;
+  readonly backend: string;
+  /** Volume name. */
+  readonly name: string;
+}
+
+/** Returns a unique file name that marks the volume as set aside even if its record is lost. */
+export const setAsideFileName = (prefix: string, vmid: number, extension: string): string =>
+  `${prefix}-${vmid}-aside-${randomBytes(4).toString('hex')}${extension}`;
+
+export const hasSetAsideName = (name: string): boolean => /-\d+-aside-[0-9a-f]{8}(?:\.\w+)?$/.test(name);
+
+/** Drops the base image from the name of a linked clone, because configs may omit it. */
+const ownName = (name: string): string => name.replace(/^(?:\d+\/)?base(?:vol)?-[^/]+\//, '');
+
+const unknownReason = (): Text => msg('storage.setAsideUnknown')`the reason was not recorded`;
+
+/** The records of one storage, as seen from one node. */
+export class SetAsideRecords {
+  private readonly records: StoredRecord[];
+  private readonly backend: string;
+
+  constructor(
+    private readonly store: ConfigStore,
+    private readonly node: string,
+    private readonly config: StorageConfig,
+  ) {
+    const all = [...store.list(this.folder(true)), ...store.list(this.folder(false))].flatMap(parseRecord);
+    this.backend = backendId(config, node);
+    // The backend finds the records after a rename of the storage, and the storage ID after a change of its address.
+    this.records = all.filter(
+      ({ storage, backend }) => storage === config.storage || backend === this.backend,
+    );
+  }
+
+  /** Returns the names of the volumes that have a record. */
+  names(): string[] {
+    return this.records.map(({ name }) => name);
+  }
+
+  find(name: string): SetAsideRecord | undefined {
+    const own = this.records.length > 0 ? ownName(name) : name;
+    const record = this.records.find((candidate) => candidate.name === own);
+    return record ?? (hasSetAsideName(name) ? { reason: unknownReason() } : undefined);
+  }
+
+  async write(volid: string, record: SetAsideRecord): Promise<void> {
+    const name = ownName(parseVolumeId(volid).name);
+    const { storage } = this.config;
+    const id = createHash('sha256').update(`${storage}:${name}`).digest('hex').slice(0, 32);
+    const text = `${JSON.stringify({ storage, backend: this.backend, name, ...record })}\n`;
+    await this.store.commit([], [{ path: `${this.folder(isShared(this.config))}${id}.json`, text }], {
+      author: this.node,
+    });
+  }
+
+  async drop(name: string): Promise<void> {
+    const writes = this.records.flatMap((record) =>
+      record.name === ownName(name) ? [{ path: record.path, text: null }] : [],
+    );
+    if (writes.length > 0) await this.store.commit([], writes, { author: this.node });
+  }
+
+  private folder(shared: boolean): string {
+    return shared ? 'set-aside/' : `nodes/${this.node}/set-aside/`;
+  }
+}
+
+function parseRecord({ path, text }: { path: string; text: string }): StoredRecord[] {
+  try {
+    const record = JSON.parse(text) as StoredRecord;
+    return [{ ...record, path, reason: textFromWire(record.reason) ?? unknownReason() }];
+  } catch {
+    // A record that was damaged by hand names no volume, and must not make the storage unusable.
+    return [];
+  }
+}
