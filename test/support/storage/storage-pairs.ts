@@ -108,11 +108,11 @@ async function copyToAllTargets(
       const copy = await receiveVolume(services, request, createReadStream(path), task);
       const name = `${source} ${format} -> ${target} ${volume} (${stream})`;
       expect([name, await checksum(services, copy, folder)]).toEqual([name, expected]);
-      await storage.remove(copy);
+      await storage.remove(copy, 'requested');
       done.push(name);
     }
   }
-  await storage.remove(volid);
+  await storage.remove(volid, 'requested');
   return done;
 }
 

@@ -107,7 +107,7 @@ describe('guest removal', () => {
   });
 
   test('keeps the remaining disks in the config when removal fails partway', async () => {
-    await services.storage.remove(volumes[0] ?? '');
+    await services.storage.remove(volumes[0] ?? '', 'requested');
     const { storage } = services;
     const original = storage.remove.bind(storage);
     storage.remove = (volid) =>

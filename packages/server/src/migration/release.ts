@@ -41,7 +41,7 @@ async function removeSourceVolumes(
 ): Promise<void> {
   for (const volid of volids) {
     try {
-      await removeVolumeIfExists(services, volid);
+      await removeVolumeIfExists(services, volid, 'own-copy');
       task.log(msg('migration.removed')`removed '${volid}'`);
     } catch (error) {
       task.warn(

@@ -4,6 +4,7 @@
  */
 
 import type { TaskContext } from '../tasks/task.ts';
+import type { VolumeDeletionGround } from './deletion/rule.ts';
 import type { SetAsideRecord } from './deletion/set-aside-records.ts';
 import type {
   AllocateRequest,
@@ -66,7 +67,8 @@ export interface StorageManager {
    */
   beforeCreate(storage: string, vmid: number): Promise<void>;
   allocate(storage: string, request: AllocateRequest): Promise<string>;
-  remove(volid: string): Promise<void>;
+  /** Rejects with 'state' if the ground does not cover the volume. See deletion/rule.ts. */
+  remove(volid: string, ground: VolumeDeletionGround): Promise<void>;
   path(volid: string): Promise<string>;
   blockSource(volid: string): Promise<QemuBlockSource>;
   /**

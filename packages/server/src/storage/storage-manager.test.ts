@@ -205,13 +205,13 @@ describe('volume IDs', () => {
     const base = await driver.makeBase('100/vm-100-disk-0.qcow2');
     const clone = await driver.linkedClone(base, 101);
     expect(await manager.info(`one:${clone}`)).toMatchObject({ parent: `one:${base}` });
-    await manager.remove(`one:${clone}`);
+    await manager.remove(`one:${clone}`, 'requested');
     await expect(manager.info(`one:${clone}`)).rejects.toThrow(`volume 'one:${clone}' does not exist`);
   });
 
   it.each(['one:../x', 'nocolon', 'one:', ':x', '/etc/passwd', 'one:iso/..'])('rejects %j', async (volid) => {
     await expect(manager.info(volid)).rejects.toMatchObject({ code: 'parameter' });
-    await expect(manager.remove(volid)).rejects.toMatchObject({ code: 'parameter' });
+    await expect(manager.remove(volid, 'requested')).rejects.toMatchObject({ code: 'parameter' });
     await expect(manager.path(volid)).rejects.toMatchObject({ code: 'parameter' });
     await expect(manager.blockSource(volid)).rejects.toMatchObject({ code: 'parameter' });
   });

@@ -23,6 +23,7 @@ import {
   assertVolumeOutsideStateDir,
   containsStateDir,
 } from './allowed-directories.ts';
+import { assertDeletable, type VolumeDeletionGround } from './deletion/rule.ts';
 import { hasSetAsideName, SetAsideRecords } from './deletion/set-aside-records.ts';
 import type {
   AllocateRequest,
@@ -246,8 +247,9 @@ class Manager implements StorageManager {
     return volid;
   }
 
-  async remove(volid: string): Promise<void> {
+  async remove(volid: string, ground: VolumeDeletionGround): Promise<void> {
     assertNotDryRun(`a change of '${volid}'`);
+    if (ground !== 'requested') assertDeletable(await this.info(volid), ground);
     const { storage, driver, name } = await this.resolve(volid);
     await withVolumeIdInErrors(volid, driver.remove(name));
     try {

@@ -111,7 +111,7 @@ async function removeExpired(services: GuestServices, log: Pick<TaskContext, 'lo
         await updateGuestConfigFile(services, vmid, 'backup', (file) =>
           dropVolume(driver.config, file, volume),
         );
-        await services.storage.remove(volume);
+        await services.storage.remove(volume, 'requested');
         log.log(`removed '${volume}', which a restore had replaced in guest ${vmid}`);
       }
       await updateBackupState(store, vmid, { replaced: waiting });
@@ -131,7 +131,7 @@ export async function removeOldVolumes(
 ): Promise<void> {
   for (const volid of volids) {
     try {
-      await services.storage.remove(volid);
+      await services.storage.remove(volid, 'requested');
       task.log(msg('backup.replacedRemoved')`removed the replaced volume '${volid}'`);
     } catch (error) {
       task.warn(

@@ -155,7 +155,7 @@ export async function pruneBackups(
   for (const { volid } of marked.filter(({ mark }) => mark === 'remove').reverse()) {
     task.signal.throwIfAborted();
     try {
-      await storages.remove(volid);
+      await storages.remove(volid, 'retention');
       task.log(msg('backup.removed')`removed backup '${volid}'`);
     } catch (error) {
       task.warn(msg('backup.notRemoved')`backup '${volid}' could not be removed: ${textOf(error)}`);

@@ -3,6 +3,7 @@
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
+import type { VolumeDeletionGround } from '../../storage/deletion/rule.ts';
 import type { Volume } from '../../storage/manager.ts';
 import type { ConfigProperties } from './config/config-file.ts';
 import type { GuestDriver } from './driver.ts';
@@ -58,9 +59,10 @@ export async function volumeExists(
 export async function removeVolumeIfExists(
   services: Pick<GuestServices, 'storage'>,
   volid: string,
+  ground: VolumeDeletionGround,
 ): Promise<boolean> {
   try {
-    await services.storage.remove(volid);
+    await services.storage.remove(volid, ground);
     return true;
   } catch (error) {
     if (error instanceof RyokanError && error.code === 'not-found') return false;

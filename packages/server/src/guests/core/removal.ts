@@ -34,7 +34,7 @@ export async function removeWithVolumes(
 ): Promise<void> {
   context.undo(settleRemovalUndo, { vmid, volumes: [...volumes].join('\n') });
   for (const volid of volumes) {
-    if (await removeVolumeIfExists(services, volid))
+    if (await removeVolumeIfExists(services, volid, 'requested'))
       context.log(msg('storage.volumeRemoved')`removed volume '${volid}'`);
     else context.warn(msg('storage.volumeGone')`volume '${volid}' no longer exists`);
   }

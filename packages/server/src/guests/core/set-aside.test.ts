@@ -64,3 +64,19 @@ describe('setAsideVolume', () => {
     expect((await services.storage.info(kept)).setAside?.guest?.uid).toBe('abc');
   });
 });
+
+describe('the deletion rule', () => {
+  test.each(['retention', 'created-by-task', 'own-copy'] as const)(
+    'keeps a set-aside volume on the ground %s',
+    async (ground) => {
+      const volid = await setAsideVolume(services, await allocate('plain'), { reason });
+      await expect(services.storage.remove(volid, ground)).rejects.toThrow(/it is set aside/);
+      await services.storage.remove(volid, 'requested');
+      expect(await services.storage.list('plain')).toEqual([]);
+    },
+  );
+
+  test('does not let retention remove a disk', async () => {
+    await expect(services.storage.remove(await allocate('plain'), 'retention')).rejects.toThrow(/was kept/);
+  });
+});

@@ -1,4 +1,5 @@
 /** Defines the single rule that decides whether an undo may delete a volume. */
+
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { isShared } from '../../storage/storage-config.ts';
@@ -7,6 +8,7 @@ import { type ConfigProperties, salvageConfigFile } from './config/config-file.t
 import type { GuestServices } from './guest-services.ts';
 import { guestOwner, guestPath, parseGuestPath } from './guest-store.ts';
 import { removeVolumeIfExists, volumeExists } from './owned-volumes.ts';
+import { setAsideVolume } from './set-aside.ts';
 
 /**
  * Identifies a local guest or snapshot that is being discarded. References from that guest or snapshot do not
@@ -26,7 +28,7 @@ export async function removeUnusedVolume(
 ): Promise<void> {
   if (!(await volumeExists(services, volid))) return;
   await assertUnused(services, volid, context, discarded);
-  await removeVolumeIfExists(services, volid);
+  await removeVolumeIfExists(services, volid, 'created-by-task');
 }
 
 /** Throws `UndoSkipped` unless an undo may delete this existing volume. */
@@ -42,10 +44,12 @@ export async function assertUnused(
   // Refresh the config first. Waiting for the storage and for the guest lock may have taken a long time.
   await context.catchUp();
   const shared = isShared(services.storage.config(parseVolumeId(volid).storage));
-  const reason =
-    findReference(services, volid, shared, discarded) ??
-    (shared && vmid !== undefined ? findRemoteOwner(services, volid, vmid, context) : undefined);
-  if (reason) throw new UndoSkipped(reason);
+  const reference = findReference(services, volid, shared, discarded);
+  if (reference) throw new UndoSkipped(reference);
+  const reason = shared && vmid !== undefined ? findRemoteOwner(services, volid, vmid, context) : undefined;
+  if (!reason) return;
+  await setAsideVolume(services, volid, { reason });
+  throw new UndoSkipped(reason);
 }
 
 /**

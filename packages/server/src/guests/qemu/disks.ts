@@ -222,7 +222,7 @@ export async function removeVolumes(
   }
   for (const volid of own) context.undo(settleCopyUndo, { vmid, volid });
   for (const volid of own) {
-    await services.storage.remove(volid);
+    await services.storage.remove(volid, 'requested');
     context.log(msg('storage.volumeRemoved')`removed volume '${volid}'`);
   }
 }

@@ -171,7 +171,7 @@ async function startOnTarget(
     await startContainer(services, vmid, { skiplock: true }, task);
   } catch (error) {
     await handOver(store, { type: 'lxc', vmid, from: settings.node, to: source }, task.user, () => file);
-    for (const { placed } of trees) await removeVolumeIfExists(services, placed);
+    for (const { placed } of trees) await removeVolumeIfExists(services, placed, 'created-by-task');
     throw error;
   }
   await updateGuestConfigFile(services, vmid, task.user, withoutConfigLock);

@@ -55,9 +55,9 @@ beforeEach(async () => {
 afterEach(() => rm(services.paths.root, { recursive: true }));
 
 test('drops each freed volume from the record, and the record with the last one', async () => {
-  await services.storage.remove(first);
+  await services.storage.remove(first, 'requested');
   expect(recorded()).toEqual([second]);
-  await services.storage.remove(second);
+  await services.storage.remove(second, 'requested');
   expect(recorded()).toBeUndefined();
 });
 

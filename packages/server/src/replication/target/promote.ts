@@ -98,7 +98,7 @@ export async function removeIfUnreferenced(
   const memory = Object.values(file.snapshots).map(({ vmstate }) => vmstate);
   for (const volid of volids)
     if (!driver.config.referencesVolume(plain, volid) && !memory.includes(volid))
-      await removeVolumeIfExists(services, volid);
+      await removeVolumeIfExists(services, volid, 'own-copy');
 }
 
 /** Returns the snapshots in the config that are missing from the replica or are incomplete. */

@@ -53,7 +53,7 @@ export async function prepareReplicaVolumes(
   const known = readReplica(paths, job);
   const volids = volumes.map(({ volid }) => volid);
   const old = (known?.volumes ?? []).filter((volid) => !volids.includes(volid));
-  for (const volid of old) await storage.remove(volid).catch(() => {});
+  for (const volid of old) await storage.remove(volid, 'own-copy').catch(() => {});
   const fresh: string[] = [];
   for (const volume of volumes) {
     const { key, volid } = volume;

@@ -205,7 +205,7 @@ export async function removeReplica(services: GuestServices, job: string): Promi
   if (replica?.isOrphaned) return false;
   if (replica && guestOwner(store, replica.vmid)?.node === settings.node) return false;
   if (replica?.trees) await removeReplicaCheckpoint(services, job, replica.volumes);
-  for (const volid of replica?.volumes ?? []) await removeVolumeIfExists(services, volid);
+  for (const volid of replica?.volumes ?? []) await removeVolumeIfExists(services, volid, 'own-copy');
   await removeReplicaMetadata(paths, job);
   return true;
 }

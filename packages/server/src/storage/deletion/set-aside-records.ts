@@ -65,6 +65,9 @@ export class SetAsideRecords {
 
   find(name: string): SetAsideRecord | undefined {
     const own = this.records.length > 0 ? ownName(name) : name;
+    // Such a name is unique, so a config can only refer to it if the user has attached the volume.
+    if (hasSetAsideName(name) && this.store.list('nodes/').some((doc) => isConfigWith(doc, ownName(name))))
+      return undefined;
     const record = this.records.find((candidate) => candidate.name === own);
     return record ?? (hasSetAsideName(name) ? { reason: unknownReason() } : undefined);
   }
@@ -100,3 +103,6 @@ function parseRecord({ path, text }: { path: string; text: string }): StoredReco
     return [];
   }
 }
+
+const isConfigWith = ({ path, text }: { path: string; text: string }, name: string): boolean =>
+  path.endsWith('.conf') && text.includes(name);

@@ -49,7 +49,7 @@ test.each(['unreadable', 'corrupt'])(
       { volid: other },
     ]);
     // After a read error, the backup may still be intact and immutable.
-    if (kind === 'corrupt') await storage.remove(bad);
-    else await expect(storage.remove(bad)).rejects.toThrow(/ELOOP/);
+    if (kind === 'corrupt') await storage.remove(bad, 'requested');
+    else await expect(storage.remove(bad, 'requested')).rejects.toThrow(/ELOOP/);
   },
 );

@@ -167,7 +167,7 @@ function removalHandlers(table: HandlerTable, services: Services): void {
     assertVolumeUnused(store, volume);
   };
   const remove = async (volid: string, task: TaskContext) => {
-    await manager.remove(volid);
+    await manager.remove(volid, 'requested');
     task.log(msg('storage.volumeRemoved')`removed volume '${volid}'`);
     if (isDeduplicated(volid)) await collectStorageGarbage(manager, parseVolumeId(volid).storage, task);
   };

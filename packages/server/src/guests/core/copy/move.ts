@@ -97,7 +97,7 @@ export async function moveVolume(
     task.keep();
     if (!request.delete) return;
     task.undo(dropMissingVolumeUndo, { vmid, volid: source });
-    await services.storage.remove(source);
+    await services.storage.remove(source, 'requested');
     const guest = readGuest(services.store, driver.type, services.settings.node, vmid);
     await writeGuest(services.store, guest, dropVolume(driver.config, guest.file, source), task.user);
     task.log(msg('storage.volumeRemoved')`removed volume '${source}'`);

@@ -52,7 +52,7 @@ export async function removeSnapshot(
       }
     });
     const { vmstate } = sectionOf(file, name);
-    if (vmstate !== undefined && (await removeVolumeIfExists(services, vmstate))) {
+    if (vmstate !== undefined && (await removeVolumeIfExists(services, vmstate, 'requested'))) {
       task.log(msg('snapshot.memoryRemoved')`removed the memory state '${vmstate}'`);
     }
     await updateGuestConfigFile(services, vmid, task.user, (now) =>

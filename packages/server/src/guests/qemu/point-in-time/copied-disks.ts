@@ -51,6 +51,8 @@ export async function withCopiedDisks(
     await work(new Map(copies.map(({ plan, target }) => [plan.key, target.volid])));
   } finally {
     for (const { target } of copies)
-      await services.storage.remove(target.volid).catch((error) => task.warn(textOf(error)));
+      await services.storage
+        .remove(target.volid, 'created-by-task')
+        .catch((error) => task.warn(textOf(error)));
   }
 }

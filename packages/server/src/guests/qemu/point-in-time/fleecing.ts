@@ -164,7 +164,7 @@ export async function withFleecing<T>(
   } finally {
     await stopFleecing(services, vmid, task, isFinished);
     for (const volid of scratch)
-      await services.storage.remove(volid).catch((error) => task.warn(textOf(error)));
+      await services.storage.remove(volid, 'created-by-task').catch((error) => task.warn(textOf(error)));
   }
 }
 

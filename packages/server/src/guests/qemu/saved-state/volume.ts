@@ -138,6 +138,6 @@ export async function removeState(
   volid: string,
   context: Pick<ChangeContext, 'log'>,
 ): Promise<void> {
-  if (await removeVolumeIfExists(services, volid))
+  if (await removeVolumeIfExists(services, volid, 'requested'))
     context.log(msg('qemu.memoryVolumeRemoved')`removed volume '${volid}' with the memory`);
 }

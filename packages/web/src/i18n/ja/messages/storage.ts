@@ -31,6 +31,9 @@ export const storage = {
   'storage.fileNameLength': 'ファイル名は 1 文字以上 255 文字以内で入力してください',
   'storage.fillLimit':
     'ストレージ「{0}」の使用率は {1} % です。{2} % を超えているため、新しいボリュームを作成できません。空きを増やすか、オプション fill-limit を上げてください。',
+  'storage.keptSetAside': '退避されています',
+  'storage.keptUncovered': '保持ポリシーの対象ではありません',
+  'storage.keptUnreadable': '読み取れません',
   'storage.metadataLimit':
     'ストレージ「{0}」のシンプールは、メタデータ領域の {1} % を使用しているため、新しいボリュームを作成できません。次のコマンドで増やしてください: lvextend --poolmetadatasize +1G VG/POOL',
   'storage.fixedLuns': 'ストレージ「{0}」: iSCSI ターゲットのディスクは、サーバ側で管理します。',
@@ -81,6 +84,8 @@ export const storage = {
   'storage.noCephPool': 'Ceph クラスタにプール「{0}」がありません。',
   'storage.noDataset':
     'このノードに ZFS データセット「{0}」がありません。先にプールをインポートしてください。',
+  'storage.noDeletionGround':
+    'ボリューム「{0}」は残しました。理由: {1}。削除するには pvesm free {2} を実行してください。',
   'storage.noDevice':
     'デバイス {0} が現れません。dmesg と systemctl status systemd-udevd を確認してください。',
   'storage.noFileContent': 'コンテンツ「{0}」としてファイルを保存することはできません。',
