@@ -17,6 +17,15 @@ it('status prints one line per status entry', async () => {
   expect((await run('ha-manager status')).out).toBe('quorum OK\nservice vm:100 (pve1, started)\n');
 });
 
+it('status warns of a started guest that would not fail over', async () => {
+  const service = { type: 'service', sid: 'vm:100', status: 'vm:100 (pve1, started)' };
+  const data = [{ ...service, request_state: 'started', protected: 0, 'unprotected-reason': 'no copy' }];
+  daemon.handle = () => ({ body: { data } });
+  expect((await run('ha-manager status')).out).toBe(
+    'service vm:100 (pve1, started)\nwarning vm:100 is unprotected: no copy\n',
+  );
+});
+
 it('config prints resources in config file format', async () => {
   const data = [
     { sid: 'vm:101', type: 'vm', state: 'stopped', max_restart: 1, digest: 'x' },

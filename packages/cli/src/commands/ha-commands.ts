@@ -10,6 +10,16 @@ import { printable } from '../output/width.ts';
 
 const text = (value: unknown): string => printable(String(value ?? ''));
 
+type Row = Readonly<Record<string, unknown>>;
+
+const statusLine = ({ type, status }: Row): string => `${text(type)} ${text(status)}\n`;
+
+/** The warning has a line of its own, because scripts parse the service lines. */
+const warningLine = (row: Row): string =>
+  row.protected === 0 && row.request_state === 'started'
+    ? `warning ${text(row.sid)} is unprotected: ${text(row['unprotected-reason'])}\n`
+    : '';
+
 /**
  * Prints lines such as `quorum OK`, `lrm pve1 (active, Mon Nov 21 07:23:22 2016)` and
  * `service vm:100 (pve1, started)`.
@@ -24,7 +34,7 @@ const statusCommand: LocalCommand = {
     const { data } = await api.call('GET', '/cluster/ha/status/current', {});
     const rows = Array.isArray(data) ? data.filter(isRecord) : [];
     const machine = await machineReadableText(rows, output.format, system.loadYaml);
-    system.out(machine ?? rows.map(({ type, status }) => `${text(type)} ${text(status)}\n`).join(''));
+    system.out(machine ?? [...rows.map(statusLine), ...rows.map(warningLine)].join(''));
     if (machine !== undefined || !output.verbose) return exitCode.ok;
     const all = await api.call('GET', '/cluster/ha/status/manager_status', {});
     system.out(`full cluster state:\n${JSON.stringify(all.data, null, 3)}\n`);

@@ -3,17 +3,19 @@ import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { readMembers } from '../cluster/members-document.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { guestOwner } from '../guests/core/guest-store.ts';
-import { nodeBlockingReason } from './runtime/node-eligibility.ts';
+import type { HaServices } from './cluster-state.ts';
+import { vmidOf } from './configuration.ts';
 import { resetReason } from './runtime/reset-reason.ts';
 import { hasOneLink } from './single-link.ts';
 
-export function adviceFor(services: GuestServices, vmid: number): AnyText[] {
+export function adviceFor(services: GuestServices & HaServices, sid: string): AnyText[] {
+  const vmid = vmidOf(sid);
   const members = readMembers(services.store);
   if (!members)
     return [msg('ha.adviceNoCluster')`This node is not in a cluster, so no other node can start the guest`];
   const reset = resetReason(services, vmid);
   const others = Object.keys(members.nodes).filter((node) => node !== guestOwner(services.store, vmid)?.node);
-  const blockingReasons = others.map((node) => nodeBlockingReason(services, vmid, node));
+  const blockingReasons = others.map((node) => services.ha.env.recoveryBlockingReason(sid, node));
   const hasNoTarget = others.length > 0 && blockingReasons.every((reason) => reason !== undefined);
   return [
     ...(others.length === 0

@@ -322,6 +322,7 @@ export class Agent {
       mode: this.mode(),
       timestamp: env.date(),
       results: Object.fromEntries(this.results),
+      ...(env.readiness ? { readiness: env.readiness() } : {}),
     };
     const isOld = !written || status.timestamp - written.timestamp >= statusIntervalSeconds;
     const textOfStatus = (value: AgentStatus) => JSON.stringify({ ...value, timestamp: 0 });

@@ -1,5 +1,7 @@
 /** Queries on the cluster as the running HA service sees it. */
 
+import { msg, textIn } from '@ryokan/api/text.ts';
+import { votersOf } from '../cluster/members-document.ts';
 import type { Membership } from '../cluster/membership.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import { vmidOf } from './configuration.ts';
@@ -13,7 +15,7 @@ export interface HaServices {
 }
 
 /** Returns the current cluster state as HA sees it. */
-export function currentHaState(services: HaServices): HaClusterState {
+export function currentHaState(services: HaServices, isWitnessOnline = true): HaClusterState {
   const { env } = services.ha;
   const { members } = services.membership;
   return {
@@ -23,10 +25,19 @@ export function currentHaState(services: HaServices): HaClusterState {
     managerStatus: env.managerStatus(),
     agents: agentsOf(services),
     isQuorum(present) {
-      const witness = members?.witness ? 1 : 0;
-      return (present.length + witness) * 2 > env.nodes().length + witness;
+      if (!members) return present.length > 0;
+      const voters = votersOf(members);
+      const votes = voters.filter(
+        (name) => present.includes(name) || (isWitnessOnline && name === members.witness?.name),
+      );
+      return votes.length * 2 > voters.length;
     },
     blockingReason: (sid, node) => env.blockingReason(sid, node),
+    unguardedReason: (sid, node) =>
+      env.isGuardedOn(sid, node)
+        ? undefined
+        : (textIn(env.agentStatus(node)?.readiness ?? {}, 'problem') ??
+          msg('ha.notGuarded')`The watchdog of node '${node}' does not cover it yet`),
   };
 }
 

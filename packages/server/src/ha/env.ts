@@ -11,10 +11,11 @@
  * nothing changed and the next round retries. A lost response also yields `false`, so every transaction must
  * be safe to repeat.
  */
+import type { AnyText } from '@ryokan/api/text.ts';
 import type { Configuration } from './configuration.ts';
 import type { Load } from './placement/load.ts';
 import type { NodeFailure } from './runtime/failure-report.ts';
-import type { AgentStatus, ManagerStatus } from './status.ts';
+import type { AgentStatus, ManagerStatus, NodeReadiness } from './status.ts';
 
 /** Service ID, such as `vm:100` or `ct:101`. */
 export type Sid = string;
@@ -84,7 +85,7 @@ export interface ManagerEnv extends CommonEnv {
   /**
    * Atomically moves a guest's config from a fenced node to another node and increments the guest's epoch.
    * Fails unless the guest still belongs to `from`, its epoch is still `epoch`, and `from` is still fenced.
-   * The guest's lock is cleared, because its holder died with the node.
+   * The lock of a task that died with the node is cleared if that is safe (failover-locks.ts).
    */
   takeOver(move: {
     readonly sid: Sid;
@@ -109,17 +110,21 @@ export interface ManagerEnv extends CommonEnv {
    * reason is known. It is called before a guest is assigned to a node and must not block, so it uses only
    * the config and what the nodes have already reported.
    */
-  blockingReason(sid: Sid, node: string): string | undefined;
+  blockingReason(sid: Sid, node: string): AnyText | undefined;
 }
 
 export interface NodeLiveness {
   readonly name: string;
   readonly online: boolean;
+  /** True if the node's agent is not running. Its guard may still send heartbeats. */
+  readonly isAgentDown?: boolean;
 }
 
 export interface AgentEnv extends CommonEnv {
   /** Writes this node's status (`nodes/<node>/lrm_status`). */
   writeAgentStatus(status: AgentStatus): Promise<boolean>;
+  /** Returns what this node offers to HA guests. Simulated nodes have nothing to report. */
+  readiness?(): NodeReadiness;
   /**
    * Places or keeps the node under the guard and its watchdog. Returns true as long as the node's heartbeats
    * get through, and only then may HA guests start. From then on, the guard kills those guests if heartbeats

@@ -31,6 +31,7 @@ function clusterState(
     managerStatus: undefined,
     agents: {},
     blockingReason,
+    unguardedReason: () => undefined,
     isQuorum: (nodes) => nodes.length >= 2,
   };
 }

@@ -2,13 +2,11 @@
  * Predicts what would happen if a node failed now, by running the real manager and agent code on a simulated
  * copy of the current state. The real cluster is not affected.
  */
-import { msg, type Text } from '@ryokan/api/text.ts';
+import { type AnyText, msg } from '@ryokan/api/text.ts';
 import type { Configuration } from './configuration.ts';
 import type { Revised } from './env.ts';
-import { effectiveRules } from './placement/effective-rules.ts';
+import { FailoverOutlook } from './failover-outlook.ts';
 import type { Load } from './placement/load.ts';
-import { Placement } from './placement/placement.ts';
-import { Usage } from './placement/usage.ts';
 import { Simulation } from './simulator/simulation.ts';
 import { timings } from './simulator/timing.ts';
 import type { AgentStatus, ManagerStatus } from './status.ts';
@@ -20,7 +18,9 @@ export interface HaClusterState {
   readonly managerStatus: Revised<ManagerStatus> | undefined;
   readonly agents: Readonly<Record<string, AgentStatus>>;
   isQuorum(present: readonly string[]): boolean;
-  blockingReason(sid: string, node: string): string | undefined;
+  blockingReason(sid: string, node: string): AnyText | undefined;
+  /** Returns why the guard of the guest's node does not cover the guest, or undefined if it does. */
+  unguardedReason(sid: string, node: string): AnyText | undefined;
 }
 
 export interface GuestForecast {
@@ -29,7 +29,7 @@ export interface GuestForecast {
   readonly target?: string;
   /** Time from the failure until the guest is running again. */
   readonly seconds?: number;
-  readonly reason?: Text;
+  readonly reason?: AnyText;
 }
 
 export interface Forecast {
@@ -59,7 +59,7 @@ export async function forecast(present: HaClusterState, failing: string): Promis
     timing: timings.ryokan,
     log: () => {},
     isQuorum: present.isQuorum,
-    blockingReason: present.blockingReason,
+    blockingReason: (sid, node) => present.blockingReason(sid, node)?.toString(),
   });
   const { world } = simulation;
   for (const { name, online } of present.nodes) if (online) simulation.power(name, true);
@@ -74,14 +74,18 @@ export async function forecast(present: HaClusterState, failing: string): Promis
   await simulation.runUntil(settleSeconds + reactionSeconds);
   const rest = present.nodes.filter(({ name, online }) => online && name !== failing).map(({ name }) => name);
   const quorate = present.isQuorum(rest);
-  const reasonOf = reasons(present, world.documents.managerStatus?.value, rest, quorate);
+  const outlook = new FailoverOutlook(present);
   const guests = [...load.guests].flatMap(([sid, guest]): GuestForecast[] => {
     if (!guest.running) return [];
     const start = starts.get(sid);
     if (guest.node !== failing) return start ? [{ sid, outcome: 'moved', ...start }] : [];
-    if (start) return [{ sid, outcome: 'recovered', ...start }];
-    const isManaged = configuration.services.has(sid) && configuration.services.get(sid)?.state !== 'ignored';
-    return [{ sid, outcome: isManaged ? 'waiting' : 'lost', reason: reasonOf(sid) }];
+    const service = configuration.services.get(sid);
+    // Simulated guards always work, so a simulated start alone does not prove a recovery.
+    if (start && service && !outlook.reasonApartFromTargets(service))
+      return [{ sid, outcome: 'recovered', ...start }];
+    const reason =
+      outlook.unprotectedReason(sid) ?? msg('ha.noNodeFree')`Other guests take the suitable nodes`;
+    return [{ sid, outcome: service && service.state !== 'ignored' ? 'waiting' : 'lost', reason }];
   });
   return { quorate, guests, memory: memoryAfterwards(load, rest, starts) };
 }
@@ -100,47 +104,4 @@ function memoryAfterwards(
   return new Map(
     [...used].map(([name, memory]) => [name, memory / Math.max(nodes.get(name)?.size.memory ?? 0, 1)]),
   );
-}
-
-/** Returns a function that explains why a guest from the failed node would not be started on another node. */
-function reasons(
-  present: HaClusterState,
-  status: ManagerStatus | undefined,
-  rest: readonly string[],
-  quorate: boolean,
-): (sid: string) => Text {
-  const { configuration, load } = present;
-  const rules = effectiveRules(
-    configuration.rules,
-    present.nodes.map(({ name }) => name),
-  );
-  const seats = new Map(
-    Object.entries(status?.service_status ?? {})
-      .filter(([, { state }]) => state === 'started')
-      .map(([sid, { node, target }]) => [sid, { node, target }]),
-  );
-  const usage = new Usage('basic', load);
-  const view = { available: () => rest, rules, seats, usage, blockingReason: present.blockingReason };
-  const placement = new Placement(view);
-  const describeRefusal = (sid: string, node: string): Text => {
-    const refusal = placement.refusal(sid, node);
-    if (refusal === 'node-affinity') return msg('ha.refusedByRule')`${node}: a rule forbids it`;
-    if (refusal === 'resource-affinity')
-      return msg(
-        'ha.refusedByOpponent',
-      )`${node}: it must not run with ${placement.opponentsOn(sid, node).join(', ')}`;
-    return msg('ha.refusedByObstacle')`${node}: ${present.blockingReason(sid, node) ?? 'not available'}`;
-  };
-  return (sid) => {
-    const service = configuration.services.get(sid);
-    if (!service) return msg('ha.notManaged')`It is not an HA resource`;
-    if (service.state === 'ignored') return msg('ha.isIgnored')`Its requested state is ignored`;
-    if (service.state !== 'started') return msg('ha.notRequested')`Its requested state is ${service.state}`;
-    if (status?.disarm) return msg('ha.isDisarmed')`High availability is disarmed`;
-    if (!quorate) return msg('ha.noQuorumLeft')`The other nodes have no quorum without this node`;
-    if (rest.length === 0) return msg('ha.noNodeLeft')`No other node is online`;
-    return rest
-      .map((node) => describeRefusal(sid, node))
-      .reduce((all, reason) => msg('ha.reasonList')`${all}; ${reason}`);
-  };
 }

@@ -10,18 +10,13 @@ import { msg } from '@ryokan/api/text.ts';
 import { addressesOf, readMembers } from '../cluster/members-document.ts';
 import { guestLock } from '../guests/core/guest-lock.ts';
 import type { ChangeContext, GuestServices } from '../guests/core/guest-services.ts';
-import {
-  type GuestType,
-  guestPrefix,
-  parseGuestPath,
-  readGuest,
-  withoutConfigLock,
-} from '../guests/core/guest-store.ts';
+import { type GuestType, guestPrefix, parseGuestPath, readGuest } from '../guests/core/guest-store.ts';
 import { handOver } from '../guests/core/ownership.ts';
 import { fenceDisks } from '../guests/core/storage-fencing.ts';
 import { guestDrivers } from '../guests/drivers.ts';
 import { replicaAge } from '../replication/jobs.ts';
 import { promoteReplica } from '../replication/target/promote.ts';
+import { withoutStaleLock } from './failover-locks.ts';
 
 /** Timeout for the connection attempt that checks whether the node is still up. */
 const probeTimeoutMs = 2000;
@@ -76,8 +71,7 @@ export async function recoverGuests(
       await assertDisksAvailable(services, type, recovery.source, vmid);
       const age = replicaAge(store, vmid, settings.node, []);
       const move = { type, vmid, from: recovery.source, to: settings.node };
-      // Clear the guest's lock, because the task that held it ended when the node failed.
-      await handOver(store, move, author, withoutConfigLock);
+      await handOver(store, move, author, withoutStaleLock);
       await fenceDisks(services, guestDrivers[type].config, vmid);
       await guestLock(services, type, vmid, context, () => promoteReplica(services, vmid, context));
       recovered.push(vmid);

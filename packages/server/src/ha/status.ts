@@ -2,6 +2,7 @@
  * Types of the status documents that the manager and agents write, `ha/manager_status` and
  * `nodes/<node>/lrm_status`. They use the JSON formats of Proxmox VE.
  */
+import type { TextsByProperty } from '@ryokan/api/text.ts';
 
 export type NodeState = 'online' | 'maintenance' | 'unknown' | 'fence' | 'gone';
 
@@ -100,6 +101,20 @@ export interface AgentStatus {
   readonly timestamp: number;
   /** Results by the `uid` of the order. An `exit_code` of 0 means success. */
   readonly results: Readonly<Record<string, AgentResult>>;
+  /** Ryokan extension. Agents of earlier releases do not report it. */
+  readonly readiness?: NodeReadiness;
+}
+
+/** What a node offers to HA guests. */
+export interface NodeReadiness {
+  /** Reason why the node cannot run any HA guest, such as an untested watchdog. */
+  readonly problem?: string;
+  readonly texts?: TextsByProperty;
+  /** Total memory in bytes. */
+  readonly memory: number;
+  readonly bridges: readonly string[];
+  /** Names of inactive storages and volume IDs of missing snippets, among those that HA guests use. */
+  readonly unavailable: readonly string[];
 }
 
 export interface AgentResult {

@@ -1,4 +1,5 @@
 /** Chooses nodes for services based on rules first, then node priorities, and then node utilization. */
+import type { AnyText } from '@ryokan/api/text.ts';
 import type { EffectiveRules } from './effective-rules.ts';
 import type { Usage } from './usage.ts';
 
@@ -16,7 +17,7 @@ export interface PlacementView {
   readonly seats: ReadonlyMap<string, ServiceLocation>;
   readonly usage: Usage;
   /** Returns why a node cannot run a guest. See `ManagerEnv`. */
-  blockingReason(sid: string, node: string): string | undefined;
+  blockingReason(sid: string, node: string): AnyText | undefined;
 }
 
 export interface PlacementPreferences {

@@ -4,6 +4,7 @@
  */
 import { uptime } from 'node:os';
 import { messageOf } from '@ryokan/api/errors.ts';
+import type { AnyText } from '@ryokan/api/text.ts';
 import { keys, put, unchanged } from '../../cluster/fencing/keys.ts';
 import { PeerLiveness } from '../../cluster/fencing/peer-liveness.ts';
 import { clusterTls } from '../../cluster/pki/cluster-certificates.ts';
@@ -12,20 +13,23 @@ import { parseSections } from '../../config-store/documents/section-document.ts'
 import { EtcdClient } from '../../config-store/etcd/client.ts';
 import type { TransactionResponse } from '../../config-store/etcd/wire.ts';
 import type { Write } from '../../config-store/store.ts';
-import { guestOwner, lockOf, withoutConfigLock } from '../../guests/core/guest-store.ts';
+import { guestOwner, lockOf } from '../../guests/core/guest-store.ts';
 import { epochOf } from '../../guests/core/ha-start.ts';
 import { handOver } from '../../guests/core/ownership.ts';
 import { isGuestRunning } from '../../guests/drivers.ts';
 import { notify } from '../../notifications/outbox.ts';
 import { type Configuration, haPaths, readConfiguration, sidOf, vmidOf } from '../configuration.ts';
 import type { Ending, Env, NodeLiveness, Outcome, Revised, Sid, Work } from '../env.ts';
+import { withoutStaleLock } from '../failover-locks.ts';
 import { ManagerLock } from '../manager/manager-lock.ts';
 import type { Load } from '../placement/load.ts';
-import type { AgentStatus, ManagerStatus } from '../status.ts';
+import { preflight, type Target } from '../preflight.ts';
+import type { AgentStatus, ManagerStatus, NodeReadiness } from '../status.ts';
+import { AgentLiveness } from './agent-liveness.ts';
 import { failureEvent, type NodeFailure } from './failure-report.ts';
 import { GuestActions } from './guest-actions.ts';
-import { nodeBlockingReason } from './node-eligibility.ts';
 import { Protection } from './protection.ts';
+import { ReadinessProbe } from './readiness.ts';
 import type { HaRuntimeServices } from './services.ts';
 
 /**
@@ -56,6 +60,8 @@ export class ClusterEnv implements Env {
   private readonly liveness: PeerLiveness;
   private readonly lock: ManagerLock;
   private readonly work: GuestActions;
+  private readonly probe: ReadinessProbe;
+  private readonly agents = new AgentLiveness();
   private client: { readonly etcd: EtcdClient; readonly connection: string } | undefined;
   private cachedConfiguration: { readonly key: string; readonly value: Configuration } | undefined;
   private readonly parsed = new Map<string, { readonly revision: number; readonly value: unknown }>();
@@ -69,13 +75,16 @@ export class ClusterEnv implements Env {
     this.protection = new Protection(parts.services);
     this.lock = new ManagerLock(this.node, () => this.etcd(), this.liveness);
     this.work = new GuestActions(parts.services, parts.onChange);
+    this.probe = new ReadinessProbe(parts.services);
   }
 
   open(): void {
     this.protection.open();
     void this.liveness.follow(() => this.etcd());
     const { store } = this.services;
+    const timer = setInterval(() => this.observeAgents(), 1000).unref();
     this.stopWatches = [
+      () => clearInterval(timer),
       store.watch('ha/', () => this.parts.onChange()),
       // Watch the status reports of the agents.
       store.watch('nodes/', (changes) => {
@@ -145,7 +154,22 @@ export class ClusterEnv implements Env {
 
   nodes(): NodeLiveness[] {
     const members = Object.keys(this.services.membership.members?.nodes ?? { [this.node]: undefined });
-    return members.map((name) => ({ name, online: this.isOnline(name) }));
+    return members.map((name) => ({
+      name,
+      online: this.isOnline(name),
+      isAgentDown: this.isAgentDown(name),
+    }));
+  }
+
+  private isAgentDown = (node: string): boolean => this.agents.isDown(node, this.now());
+
+  private observeAgents(): void {
+    const { store, membership } = this.services;
+    if (!this.hasQuorum() || !store.get(haPaths.managerStatus)) return this.agents.reset();
+    for (const name of Object.keys(membership.members?.nodes ?? {})) {
+      const isConnected = name === this.node || this.parts.isOnline(name);
+      this.agents.observe(name, store.get(agentPath(name))?.revision ?? 0, isConnected, this.now());
+    }
   }
 
   private isOnline(name: string): boolean {
@@ -206,7 +230,7 @@ export class ClusterEnv implements Env {
     }
     if (!(await this.confirmFence(from)) || epochOf(store, vmid) !== epoch) return false;
     try {
-      await handOver(store, { type: owner.type, vmid, from, to }, author, withoutConfigLock);
+      await handOver(store, { type: owner.type, vmid, from, to }, author, withoutStaleLock);
       return true;
     } catch (error) {
       this.log('warning', `'${sid}' was not taken over: ${messageOf(error)}`);
@@ -240,11 +264,24 @@ export class ClusterEnv implements Env {
   epoch = (sid: Sid): number => epochOf(this.services.store, vmidOf(sid));
   load = (): Load => this.parts.load();
 
-  blockingReason(sid: Sid, node: string): string | undefined {
-    const vmid = vmidOf(sid);
-    const owner = guestOwner(this.services.store, vmid)?.node;
-    return nodeBlockingReason(this.services, vmid, node, owner !== undefined && this.isOnline(owner));
+  blockingReason(sid: Sid, node: string): AnyText | undefined {
+    const owner = guestOwner(this.services.store, vmidOf(sid))?.node;
+    if (owner === undefined || !this.isOnline(owner)) return this.recoveryBlockingReason(sid, node);
+    return preflight(this.services, vmidOf(sid), this.target(node), 'migration');
   }
+
+  /** Like `blockingReason`, but assumes that the guest's node has failed. */
+  recoveryBlockingReason = (sid: Sid, node: string): AnyText | undefined =>
+    preflight(this.services, vmidOf(sid), this.target(node), 'recovery');
+
+  private target(node: string): Target {
+    return { node, isAgentDown: this.isAgentDown(node), readiness: this.agentStatus(node)?.readiness };
+  }
+
+  /** Returns whether the guard of a node covers the guest. Otherwise `takeOver` refuses to recover it. */
+  isGuardedOn = (sid: Sid, node: string): boolean => this.liveness.guarded(node).has(vmidOf(sid));
+
+  readiness = (): NodeReadiness => this.probe.current(this.protection.blockingReason);
 
   writeAgentStatus = (status: AgentStatus): Promise<boolean> =>
     this.commit([], [{ path: agentPath(this.node), text: `${JSON.stringify(status)}\n` }]);

@@ -92,6 +92,7 @@ export const cluster = {
   'ha.add': 'Add guest',
   'ha.edit': 'Edit {{name}}',
   'ha.endMaintenance': 'End maintenance mode',
+  'ha.endMaintenanceFailed': 'The maintenance mode of {{node}} could not be ended',
   'ha.fullAfter': '{{percent}} of the memory of {{node}} would be assigned to guests',
   'ha.guest': 'Guest',
   'ha.guestHelp': 'Its disks have to be on shared storages, so that other nodes can run it.',
@@ -122,6 +123,8 @@ export const cluster = {
   'ha.resources': 'Highly available guests',
   'ha.seconds': 'Seconds',
   'ha.target': 'Target node',
+  'ha.unprotected': 'Unprotected',
+  'ha.unprotectedTitle': '{{name}} cannot fail over to another node',
   'ha.whatIf': 'If this node fails',
   'ha.whatIfTitle': 'If {{node}} fails now',
 } as const;

@@ -94,6 +94,7 @@ export const cluster = {
   'ha.add': 'ゲストを追加',
   'ha.edit': '{{name}} の編集',
   'ha.endMaintenance': 'メンテナンスモードを終了',
+  'ha.endMaintenanceFailed': '{{node}} のメンテナンスモードを終了できませんでした',
   'ha.fullAfter': '{{node}} のメモリの {{percent}} がゲストに割り当てられます',
   'ha.guest': 'ゲスト',
   'ha.guestHelp': 'ほかのノードで実行できるように、ディスクは共有ストレージに置く必要があります。',
@@ -125,6 +126,8 @@ export const cluster = {
   'ha.resources': '高可用性 (HA) のゲスト',
   'ha.seconds': '秒',
   'ha.target': 'ターゲットノード',
+  'ha.unprotected': '保護なし',
+  'ha.unprotectedTitle': '{{name}} は別のノードにフェイルオーバーできません',
   'ha.whatIf': 'このノードの障害時',
   'ha.whatIfTitle': '{{node}} に今障害が起きた場合',
 } as const;

@@ -10,17 +10,18 @@ import {
   haStatusIndex,
   haWhatIf,
 } from '@ryokan/api/methods/ha/ha-status.ts';
-import { withTexts } from '@ryokan/api/text.ts';
+import { msg, withTexts } from '@ryokan/api/text.ts';
 import { agentsOf, currentHaState } from '../../../ha/cluster-state.ts';
 import { vmidOf } from '../../../ha/configuration.ts';
 import { queueCommands } from '../../../ha/documents.ts';
-import { forecast } from '../../../ha/forecast.ts';
+import { FailoverOutlook } from '../../../ha/failover-outlook.ts';
+import { forecast, type HaClusterState } from '../../../ha/forecast.ts';
 import { balancePlan } from '../../../ha/placement/balance-plan.ts';
-import { nodeBlockingReason } from '../../../ha/runtime/node-eligibility.ts';
 import { shownState } from '../../../ha/shown-state.ts';
 import { acceptSingleLink } from '../../../ha/single-link.ts';
 import type { ManagerStatus } from '../../../ha/status.ts';
 import { assertHaNodeExists } from '../../../ha/validation.ts';
+import { witnessOf } from '../../../node/witness-status.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { childrenOf } from '../../directory.ts';
 import type { HandlerTable } from '../../handler-table.ts';
@@ -66,9 +67,7 @@ function forecastHandlers(table: HandlerTable, services: DaemonServices): void {
   };
   table.on(haWhatIf, async ({ node }) => {
     assertHaNodeExists(services, node);
-    // Evaluate replicas as they are now, because a failed node cannot update them anymore.
-    const blockingReason = (sid: string, other: string) => nodeBlockingReason(services, vmidOf(sid), other);
-    const result = await forecast({ ...currentHaState(services), blockingReason }, node);
+    const result = await forecast(await haStateForFailure(services), node);
     return {
       node,
       quorate: result.quorate ? (1 as const) : (0 as const),
@@ -96,7 +95,18 @@ function forecastHandlers(table: HandlerTable, services: DaemonServices): void {
   });
 }
 
-function statusRows(services: DaemonServices): StatusRow[] {
+/** Returns the state in which to evaluate a node failure. A failed node cannot update its replicas anymore. */
+async function haStateForFailure(services: DaemonServices): Promise<HaClusterState> {
+  const { members } = services.membership;
+  const witness = members && (await witnessOf(members));
+  return {
+    ...currentHaState(services, witness?.online === 1),
+    blockingReason: services.ha.env.recoveryBlockingReason,
+  };
+}
+
+async function statusRows(services: DaemonServices): Promise<StatusRow[]> {
+  const outlook = new FailoverOutlook(await haStateForFailure(services));
   const { env } = services.ha;
   const manager = env.managerStatus()?.value;
   const hasQuorum = env.hasQuorum();
@@ -107,13 +117,13 @@ function statusRows(services: DaemonServices): StatusRow[] {
     status: hasQuorum ? 'OK' : 'No quorum on node!',
     quorate: hasQuorum ? 1 : 0,
   };
-  if (!manager) return [quorum, ...serviceRows(services, undefined)];
+  if (!manager) return [quorum, ...serviceRows(services, undefined, outlook)];
   return [
     quorum,
     masterRow(services, manager),
     fencingRow(services, manager),
     ...agentRows(services, manager),
-    ...serviceRows(services, manager),
+    ...serviceRows(services, manager, outlook),
   ];
 }
 
@@ -170,12 +180,20 @@ function agentRows({ ha }: DaemonServices, { node_status }: ManagerStatus): Stat
   });
 }
 
-function serviceRows({ ha }: DaemonServices, manager: ManagerStatus | undefined): StatusRow[] {
+function serviceRows(
+  { ha }: DaemonServices,
+  manager: ManagerStatus | undefined,
+  outlook: FailoverOutlook,
+): StatusRow[] {
   return [...ha.env.configuration().services.values()].map((service): StatusRow => {
     const { sid, maxRelocate, maxRestart, failback, autoRebalance } = service;
     const status = manager?.service_status[sid];
     const node = status?.node ?? service.node ?? '';
     const state = shownState(service, manager);
+    const reason = ha.env.hasQuorum()
+      ? (outlook.unprotectedReason(sid) ??
+        (status ? undefined : msg('ha.isQueued')`The HA manager has not added it yet`))
+      : msg('ha.noQuorum')`This node has no quorum`;
     return {
       id: `service:${sid}`,
       type: 'service',
@@ -189,6 +207,8 @@ function serviceRows({ ha }: DaemonServices, manager: ManagerStatus | undefined)
       max_relocate: maxRelocate,
       failback: failback ? 1 : 0,
       'auto-rebalance': autoRebalance ? 1 : 0,
+      protected: reason === undefined ? 1 : 0,
+      ...withTexts({ 'unprotected-reason': reason }),
     };
   });
 }

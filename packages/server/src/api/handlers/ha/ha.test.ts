@@ -42,6 +42,8 @@ beforeEach(async () => {
     agentStatus: () => undefined,
     load: () => ({ nodes: new Map(), guests: new Map() }),
     blockingReason: () => undefined,
+    recoveryBlockingReason: () => undefined,
+    isGuardedOn: () => true,
     configuration: () =>
       readConfiguration({ resources: text(haPaths.resources), rules: text(haPaths.rules) }, ownerOf),
   };
@@ -134,4 +136,10 @@ it('reports the status in the format of ha-manager', async () => {
   ]);
   expect(rows[1]?.status).toMatch(/^pve2 \(active, \w{3} \w{3} .* 2027\)$/);
   expect(rows.at(-1)?.status).toBe('vm:100 (pve1, started)');
+  expect(rows.at(-1)).toMatchObject({ protected: 1 });
+  manager = { ...manager, disarm: { mode: 'freeze', state: 'disarmed' } };
+  expect((await call(haStatus, {})).at(-1)).toMatchObject({
+    protected: 0,
+    'unprotected-reason': 'High availability is disarmed',
+  });
 });

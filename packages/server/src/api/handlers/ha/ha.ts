@@ -32,7 +32,7 @@ import {
 } from '../../../config-store/documents/section-document.ts';
 import { adviceFor } from '../../../ha/advice.ts';
 import { currentHaState } from '../../../ha/cluster-state.ts';
-import { haPaths, type ServiceConfig, vmidOf } from '../../../ha/configuration.ts';
+import { haPaths, type ServiceConfig } from '../../../ha/configuration.ts';
 import {
   addResource,
   addRule,
@@ -75,7 +75,7 @@ function resourceHandlers(table: HandlerTable, services: DaemonServices): void {
       .map(formatResource),
   );
   table.on(haAdvice, ({ sid }) =>
-    adviceFor(services, vmidOf(existingSid(store, sid))).map((advice) => withTexts({ advice })),
+    adviceFor(services, existingSid(store, sid)).map((advice) => withTexts({ advice })),
   );
   table.on(haResource, ({ sid }) => {
     const service = ha.env.configuration().services.get(configuredSid(store, sid));

@@ -3,6 +3,7 @@ import PlusIcon from '@patternfly/react-icons/dist/esm/icons/plus-icon';
 import type { ResultOf } from '@ryokan/api/method.ts';
 import { haResourceDelete } from '@ryokan/api/methods/ha/ha.ts';
 import { haMaintenance, haStatus } from '@ryokan/api/methods/ha/ha-status.ts';
+import { textIn } from '@ryokan/api/text.ts';
 import { useState } from 'react';
 import { Link } from 'react-router';
 import { guestDisplayName } from '../../../api/guest-kinds.ts';
@@ -10,13 +11,17 @@ import { useResources } from '../../../api/hooks.ts';
 import { invalidate, useCall } from '../../../api/query.ts';
 import { type Guest, isGuest, pathOf } from '../../../api/rows.ts';
 import { api, hasAreaPrivilege } from '../../../api/session.ts';
+import { Badge } from '../../../components/badge.tsx';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Panel } from '../../../components/facts.tsx';
+import { Alert } from '../../../components/feedback/alert.tsx';
 import { Empty } from '../../../components/feedback/empty.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
+import { toastError } from '../../../components/feedback/toasts.tsx';
 import { HaState, useHaStateText } from '../../../components/ha-state.tsx';
 import { DataTable } from '../../../components/tables/data-table.tsx';
 import { useT } from '../../../i18n/index.ts';
+import { localized } from '../../../i18n/messages.ts';
 import { Arming } from './arming.tsx';
 import { BalancePlan } from './balance-plan.tsx';
 import { ResourceDialog } from './resource-dialog.tsx';
@@ -57,6 +62,16 @@ export default function HighAvailabilityPage() {
               ) : null
             }
           >
+            {all.filter(isUnprotected).map((row) => (
+              <Alert
+                key={row.id}
+                isInline
+                variant="warning"
+                title={t('ha.unprotectedTitle', { name: labelOf(row, guests) })}
+              >
+                {reasonOf(row)}
+              </Alert>
+            ))}
             <Resources rows={all.filter(({ type }) => type === 'service')} guests={guests} onOpen={setOpen} />
           </Panel>
           <Panel title={t('summary.nodes')} className="ry-span" actions={<Arming />}>
@@ -97,6 +112,12 @@ export default function HighAvailabilityPage() {
 }
 
 const mayChange = () => hasAreaPrivilege('nodes', 'Sys.Console');
+
+/** A guest that is meant to be stopped, or was only just added, needs no warning. */
+const isUnprotected = (row: Row): boolean =>
+  row.protected === 0 && row.request_state === 'started' && row.state !== 'queued';
+
+const reasonOf = (row: Row): string => localized(textIn(row, 'unprotected-reason') ?? '');
 
 async function setMaintenance(node: string, mode: 'enable' | 'disable'): Promise<void> {
   await api.call(haMaintenance, { node, mode });
@@ -145,7 +166,14 @@ function Resources(props: {
           title: t('column.status'),
           width: 'min(16rem, 29vw)',
           sort: ({ state }) => state,
-          render: ({ state = '' }) => <HaState state={state} />,
+          render: (row) =>
+            isUnprotected(row) && row.state === 'started' ? (
+              <Badge tone="warn" title={reasonOf(row)}>
+                {t('ha.unprotected')}
+              </Badge>
+            ) : (
+              <HaState state={row.state ?? ''} />
+            ),
         },
         {
           key: 'wanted',
@@ -213,7 +241,10 @@ function Nodes({ rows, onOpen }: { rows: readonly Row[]; onOpen: (open: OpenDial
                   ? {
                       key: 'maintenance',
                       label: t('ha.endMaintenance'),
-                      onClick: () => void setMaintenance(node, 'disable'),
+                      onClick: () =>
+                        void setMaintenance(node, 'disable').catch((error: unknown) =>
+                          toastError(t('ha.endMaintenanceFailed', { node }), error),
+                        ),
                     }
                   : {
                       key: 'maintenance',

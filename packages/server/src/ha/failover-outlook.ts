@@ -1,0 +1,90 @@
+/** Determines whether each service would fail over if its node failed now, and if not, why. */
+import { type AnyText, joinTexts, msg } from '@ryokan/api/text.ts';
+import type { ServiceConfig } from './configuration.ts';
+import type { HaClusterState } from './forecast.ts';
+import { effectiveRules } from './placement/effective-rules.ts';
+import { Placement } from './placement/placement.ts';
+import { Usage } from './placement/usage.ts';
+import type { ServiceState } from './status.ts';
+
+const unplacedStates: ReadonlySet<ServiceState> = new Set(['stopped', 'request_start', 'recovery', 'error']);
+
+export class FailoverOutlook {
+  private readonly placement: Placement;
+
+  constructor(private readonly present: HaClusterState) {
+    const names = present.nodes.map(({ name }) => name);
+    const services = Object.entries(present.managerStatus?.value.service_status ?? {});
+    this.placement = new Placement({
+      available: () => names,
+      rules: effectiveRules(present.configuration.rules, names),
+      seats: new Map(services.filter(([, { state }]) => !unplacedStates.has(state))),
+      usage: new Usage('basic', present.load),
+      blockingReason: present.blockingReason,
+    });
+  }
+
+  /** Returns why the guest would not start on another node, or undefined if it is protected. */
+  unprotectedReason(sid: string): AnyText | undefined {
+    const service = this.present.configuration.services.get(sid);
+    if (!service) return msg('ha.notManaged')`It is not an HA resource`;
+    return this.reasonApartFromTargets(service) ?? this.noTargetReason(sid, service.node);
+  }
+
+  /** Returns why the service cannot fail over, however suitable the other nodes are. */
+  reasonApartFromTargets({ sid, state, node = '' }: ServiceConfig): AnyText | undefined {
+    const { present } = this;
+    const manager = present.managerStatus?.value;
+    const status = manager?.service_status[sid];
+    if (state === 'ignored') return msg('ha.isIgnored')`Its requested state is ignored`;
+    if (state !== 'started') return msg('ha.notRequested')`Its requested state is ${state}`;
+    if (manager?.disarm) return msg('ha.isDisarmed')`High availability is disarmed`;
+    if (status?.state === 'error') return errorStateReason(sid);
+    if (status?.state === 'freeze')
+      return msg('ha.isFrozen')`It is frozen until node '${node}' has restarted`;
+    const rest = this.onlineNodesExcept(node);
+    if (present.nodes.length > 1 && !present.isQuorum(rest))
+      return msg('ha.noQuorumLeft')`The other nodes have no quorum without this node`;
+    if (rest.length === 0) return msg('ha.noNodeLeft')`No other node is online`;
+    return present.unguardedReason(sid, node);
+  }
+
+  /** Returns why the manager would not move the service to an online node, or undefined if it would. */
+  refusal(sid: string, node: string): AnyText | undefined {
+    const { present, placement } = this;
+    const mode = present.agents[node]?.mode ?? 'active';
+    if (mode === 'maintenance' || present.managerStatus?.value.node_request?.[node]?.maintenance)
+      return msg('ha.inMaintenance')`node '${node}' is in maintenance mode`;
+    if (mode !== 'active') return msg('ha.isShuttingDown')`node '${node}' is shutting down or restarting`;
+    const refusal = placement.refusal(sid, node);
+    if (refusal === 'node-affinity') return msg('ha.forbiddenByRule')`a rule forbids it`;
+    if (refusal === 'resource-affinity')
+      return msg('ha.meetsOpponent')`it must not run with ${placement.opponentsOn(sid, node).join(', ')}`;
+    for (const member of placement.groupOf(sid)) {
+      const reason = present.blockingReason(member, node);
+      if (reason === undefined) continue;
+      return member === sid ? reason : msg('ha.companionBlocked')`it must run with ${member}, but ${reason}`;
+    }
+    return undefined;
+  }
+
+  /** Returns the refusals of all other online nodes, or undefined if one of them can run the service. */
+  noTargetReason(sid: string, owner: string | undefined): AnyText | undefined {
+    const reasons: AnyText[] = [];
+    for (const node of this.onlineNodesExcept(owner)) {
+      const reason = this.refusal(sid, node);
+      if (reason === undefined) return undefined;
+      reasons.push(msg('ha.refusedByObstacle')`${node}: ${reason}`);
+    }
+    return reasons.length === 0 ? msg('ha.noNodeLeft')`No other node is online` : joinTexts(reasons, '; ');
+  }
+
+  private onlineNodesExcept(node: string | undefined): string[] {
+    return this.present.nodes.filter(({ name, online }) => online && name !== node).map(({ name }) => name);
+  }
+}
+
+export const errorStateReason = (sid: string): AnyText =>
+  msg(
+    'ha.inErrorState',
+  )`'${sid}' is in the state error. Remove the cause, run 'ha-manager set ${sid} --state disabled', and then start it again`;

@@ -1,0 +1,165 @@
+/**
+ * Determines whether a node can run a guest that belongs to another node. Recovery, HA migration, the failure
+ * forecast and the protection status all use this one check, so that they cannot contradict each other. It
+ * never blocks: it reads only the config and what the node's agent has reported.
+ */
+import { textOf } from '@ryokan/api/errors.ts';
+import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
+import { type AnyText, msg, textIn } from '@ryokan/api/text.ts';
+import type { GuestDisk } from '../guests/core/driver.ts';
+import type { GuestServices } from '../guests/core/guest-services.ts';
+import { guestOwner } from '../guests/core/guest-store.ts';
+import { type Guest, loadGuest } from '../guests/guest.ts';
+import { bridgesOf } from '../migration/preflight.ts';
+import { localVolumes, volumesIn } from '../migration/qemu/local-volumes.ts';
+import { hasDevice, nodeDevices } from '../migration/qemu/node-devices.ts';
+import { replicaBlockingReason, replicationJobs } from '../replication/jobs.ts';
+import { isForNode, isOn, isShared } from '../storage/storage-config.ts';
+import { permanentLockReason } from './failover-locks.ts';
+import type { NodeReadiness } from './status.ts';
+
+type PreflightServices = Pick<GuestServices, 'store' | 'storage' | 'paths'>;
+
+export interface Target {
+  readonly node: string;
+  readonly isAgentDown: boolean;
+  /** Undefined if the node has not reported yet or runs an earlier release. */
+  readonly readiness: NodeReadiness | undefined;
+}
+
+/**
+ * In a migration, the guest's node takes part and updates the replica first, so the replica's age does not
+ * matter. In a recovery, the guest's node has failed.
+ */
+export type MoveKind = 'migration' | 'recovery';
+
+/** Returns why the target cannot run the guest, or undefined if no reason is known. */
+export function preflight(
+  services: PreflightServices,
+  vmid: number,
+  target: Target,
+  kind: MoveKind,
+): AnyText | undefined {
+  const owner = guestOwner(services.store, vmid);
+  if (!owner || owner.node === target.node) return undefined;
+  try {
+    const guest = loadGuest(services, vmid);
+    return (
+      permanentLockReason(guest) ??
+      deviceProblem(services, guest, target.node) ??
+      volumeProblem(services, guest, target.node, kind) ??
+      (kind === 'migration' ? discProblem(services, guest) : undefined) ??
+      nodeProblem(guest, target)
+    );
+  } catch (error) {
+    return textOf(error);
+  }
+}
+
+/** Returns why a node cannot start the guest, judging by its agent's report alone. */
+export function nodeProblem(guest: Guest, { node, isAgentDown, readiness }: Target): AnyText | undefined {
+  if (isAgentDown) return msg('ha.agentDown')`the HA agent of node '${node}' does not respond`;
+  if (!readiness) return undefined;
+  const { properties } = guest.config;
+  const problem = textIn(readiness, 'problem') ?? inactiveStorageProblem(guest, node, readiness);
+  if (problem) return problem;
+  const bridge = bridgesOf(properties).find((name) => !readiness.bridges.includes(name));
+  if (bridge) return msg('ha.noBridge')`node '${node}' does not have the bridge '${bridge}'`;
+  const snippet = snippetsOf(guest).find((volid) => readiness.unavailable.includes(volid));
+  if (snippet) return msg('ha.noSnippet')`node '${node}' does not have the snippet '${snippet}'`;
+  // A container's memory is only a limit, so it may exceed the node's memory.
+  if (guest.driver.type !== 'qemu') return undefined;
+  const needed = guest.driver.config.summarize(guest.vmid, properties).maxmem;
+  if (needed <= readiness.memory) return undefined;
+  const mib = (bytes: number) => Math.floor(bytes / 2 ** 20);
+  return msg(
+    'ha.tooLittleMemory',
+  )`it needs ${mib(needed)} MiB of memory, but node '${node}' has only ${mib(readiness.memory)} MiB`;
+}
+
+export function inactiveStorageProblem(
+  guest: Guest,
+  node: string,
+  { unavailable }: NodeReadiness,
+): AnyText | undefined {
+  const name = storagesOf(guest).find((candidate) => unavailable.includes(candidate));
+  return name && msg('ha.storageInactive')`the storage '${name}' is not active on node '${node}'`;
+}
+
+/** Returns the storages without which the guest cannot start. */
+export function storagesOf(guest: Guest): string[] {
+  const volumes = [...volumesToKeep(guest), ...generatedVolumes(guest)];
+  return [...new Set(volumes.map(({ volid }) => parseVolumeId(volid).storage))];
+}
+
+/** Returns the volume IDs of the hook script and of the custom cloud-init files. */
+export function snippetsOf({ config }: Guest): string[] {
+  const { hookscript, cicustom = '' } = config.properties;
+  const custom = cicustom.split(',').map((part) => part.slice(part.indexOf('=') + 1));
+  return [hookscript ?? '', ...custom].filter(Boolean);
+}
+
+/** Returns the volumes whose contents the guest needs: its disks, and its memory if it is hibernated. */
+function volumesToKeep(guest: Guest): GuestDisk[] {
+  const { lock, vmstate } = guest.config.properties;
+  const memory = lock === 'suspended' && vmstate !== undefined ? [{ key: 'vmstate', volid: vmstate }] : [];
+  return [...guest.disks(), ...memory];
+}
+
+/** Returns the volumes that are written again at every start. */
+const generatedVolumes = ({ driver, config }: Guest): GuestDisk[] =>
+  driver.type === 'qemu' ? volumesIn(config).filter(({ kind }) => kind === 'cloudinit') : [];
+
+function deviceProblem({ store }: PreflightServices, guest: Guest, node: string): AnyText | undefined {
+  const bound = nodeDevices(guest.config.properties).find((device) => !hasDevice(store, device, node));
+  if (!bound) return undefined;
+  return bound.mapping
+    ? msg(
+        'ha.mappingWithoutNode',
+      )`mapping '${bound.mapping.id}' of its device ${bound.key} has no entry for node '${node}'`
+    : msg('ha.usesNodeDevice')`it uses the device ${bound.key} of node '${guest.node}'`;
+}
+
+function volumeProblem(
+  { store, storage }: PreflightServices,
+  guest: Guest,
+  node: string,
+  kind: MoveKind,
+): AnyText | undefined {
+  const { vmid } = guest;
+  const storageOf = ({ volid }: GuestDisk) => storage.config(parseVolumeId(volid).storage);
+  const volumes = volumesToKeep(guest);
+  const local = volumes.filter((volume) => !isShared(storageOf(volume)));
+  const [first] = local;
+  if (first) {
+    if (!replicationJobs(store).some((job) => job.vmid === vmid && job.target === node))
+      return msg(
+        'ha.localDisk',
+      )`its disk ${first.key} is on the storage '${storageOf(first).storage}', which is not shared`;
+    const volids = local.map(({ volid }) => volid);
+    const problem = replicaBlockingReason(store, { vmid, node, volids, atAnyAge: kind === 'migration' });
+    if (problem) return problem;
+  }
+  const missing = [...volumes, ...generatedVolumes(guest)].find((volume) => {
+    const config = storageOf(volume);
+    return !isForNode(config, node) || isOn(config.properties.disable);
+  });
+  return (
+    missing &&
+    msg(
+      'ha.noStorage',
+    )`node '${node}' does not have the storage '${storageOf(missing).storage}' of its disk ${missing.key}`
+  );
+}
+
+/** A local disc prevents only a migration. A recovered VM starts with an empty drive. */
+function discProblem(services: PreflightServices, { driver, config }: Guest): AnyText | undefined {
+  if (driver.type !== 'qemu') return undefined;
+  const disc = localVolumes(services, config).find(({ kind }) => kind === 'cdrom');
+  return (
+    disc &&
+    msg(
+      'ha.localDisc',
+    )`the disc '${disc.volid}' in its drive ${disc.key} is on a storage that is not shared. Eject it first`
+  );
+}
