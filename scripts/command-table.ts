@@ -31,6 +31,12 @@ export const developmentCommands: CommandTable = [
             'which takes hours',
         },
         {
+          usage: 'test debian13 [--mount DIR] [--install PACKAGE] [PATH...|--run [COMMAND...]]',
+          description:
+            'Runs the integration tests, or those that PATH selects, on the programs of Debian 13 in a ' +
+            'throwaway system. --run runs a command or a shell there instead',
+        },
+        {
           usage: `test ${suites.map(({ name }) => name).join('|')} [PATH...]`,
           description:
             'Runs one suite. The long ones are lab (whole operating systems, many guests), cluster (the area, ' +

@@ -79,6 +79,9 @@ Ryokan, a virtualization platform for Debian.
   ./ryokan test remaining|release
                              remaining runs the integration tests that the default selection omits. release runs all
                              suites, which takes hours
+  ./ryokan test debian13 [--mount DIR] [--install PACKAGE] [PATH...|--run [COMMAND...]]
+                             Runs the integration tests, or those that PATH selects, on the programs of Debian 13 in a
+                             throwaway system. --run runs a command or a shell there instead
   ./ryokan test unit|integration|lab|cluster|fuzz|soak|ha [PATH...]
                              Runs one suite. The long ones are lab (whole operating systems, many guests), cluster (the
                              area, plus ten minutes of faults on three nodes; RYOKAN_CLUSTER_SEED,

@@ -7,11 +7,14 @@ import { note, Problem } from '@ryokan/admin/terminal.ts';
 import { build, bundle } from '../build/build.ts';
 import { ensurePackages, missingPackages, readPackageList } from '../build/debian.ts';
 import { inProject } from '../checkout.ts';
+import { runOnDebian13 } from './debian13.ts';
 import { runInForeground, runSuite } from './run-suite.ts';
 import { selectTests } from './select-tests.ts';
 import { type FinalResult, printTestSummary } from './test-results.ts';
 
 export async function runTests(args: string[]): Promise<number> {
+  if (args[0] === 'debian13')
+    return runOnDebian13(args.slice(1), () => preparePackages(true).then(() => build()));
   const { runs, options } = selectTests(args);
   await preparePackages(runs.some(({ suite }) => suite.needsRoot));
   const results: FinalResult[] = [];

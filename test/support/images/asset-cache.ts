@@ -7,7 +7,7 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { access, mkdir, readdir, rename, rm } from 'node:fs/promises';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 
 /** Returns the cache directory: `RYOKAN_TEST_CACHE`, or /var/cache/ryokan-test by default. */
 export function testCacheDir(): string {
@@ -31,6 +31,8 @@ export interface AssetRecipe {
  * rename wins, and the other process discards its equivalent result.
  */
 export async function cachedAsset(cacheDir: string, recipe: AssetRecipe): Promise<string> {
+  const prebuilt = prebuiltAsset(recipe.name);
+  if (prebuilt) return prebuilt;
   const key = createHash('sha256').update(JSON.stringify(recipe.inputs)).digest('hex').slice(0, 16);
   const finished = join(cacheDir, `${recipe.name}-${key}`);
   if (await exists(finished)) return finished;
@@ -48,11 +50,16 @@ export async function cachedAsset(cacheDir: string, recipe: AssetRecipe): Promis
   return finished;
 }
 
+const isVersionOf = (name: string, entry: string) => new RegExp(`^${name}-[0-9a-f]{16}$`).test(entry);
+
+/** `RYOKAN_TEST_PREBUILT` is a colon-separated list of asset directories to use regardless of their inputs. */
+const prebuiltAsset = (name: string): string | undefined =>
+  process.env.RYOKAN_TEST_PREBUILT?.split(':').find((path) => isVersionOf(name, basename(path)));
+
 /** Removes older versions of an asset. Each takes hundreds of megabytes and will not be needed again. */
 async function removeOlder(cacheDir: string, name: string, keep: string): Promise<void> {
-  const version = new RegExp(`^${name}-[0-9a-f]{16}$`);
   for (const entry of await readdir(cacheDir)) {
-    if (entry !== keep && version.test(entry)) await rm(join(cacheDir, entry), { recursive: true });
+    if (entry !== keep && isVersionOf(name, entry)) await rm(join(cacheDir, entry), { recursive: true });
   }
 }
 

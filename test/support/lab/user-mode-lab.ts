@@ -17,7 +17,7 @@ import { buildQuickFork, bundleInside, labImage } from './kernel-lab.ts';
  * Returns the directory of the unpacked Debian package, which contains usr/bin/linux.uml and
  * usr/lib/uml/modules.
  */
-async function userModeKernel(cacheDir: string): Promise<string> {
+export async function userModeKernel(cacheDir: string): Promise<string> {
   const show = await run('apt-cache', ['show', '--no-all-versions', 'user-mode-linux']);
   const version = /^Version: (.*)$/m.exec(show.stdout)?.[1] ?? '';
   return cachedAsset(cacheDir, {
