@@ -7,6 +7,7 @@
 import { chmod, copyFile, mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { sevenZip } from '../../../packages/server/src/backup/files/file-system.ts';
 import { loadCertificate } from '../../../packages/server/src/cluster/pki/node-certificate.ts';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { TestBackupServer } from '../../../packages/server/src/storage/datastore/pbs/server-testbed.ts';
@@ -323,7 +324,7 @@ test('restores single files from a partition in a deduplicated backup', async ()
   expect((await download('drive-scsi0/1/etc/motd')).body.toString()).toBe('hello\n');
   const zip = join(folder, 'saved.zip');
   await writeFile(zip, (await download('drive-scsi0/1/etc')).body);
-  expect((await run('7zz', ['x', '-so', zip, 'etc/ssh/日本 語'])).stdout).toBe('kept\n');
+  expect((await run(sevenZip(), ['x', '-so', zip, 'etc/ssh/日本 語'])).stdout).toBe('kept\n');
   expect((await readdir(join(node.dataDir, 'spool'))).filter((name) => !name.startsWith('.'))).toEqual([]);
 });
 

@@ -160,7 +160,7 @@ async function readArchiveFile(
     const compression = await compressionOf(file);
     const [name, ...options] = compression === undefined ? ['cat'] : decompressCommand(compression);
     const { program, args } = await sandboxed(
-      { read: {}, memory: memoryLimitBytes },
+      { read: {}, memory: memoryLimitBytes, withoutProc: true },
       `/usr/bin/${name}`,
       options,
     );

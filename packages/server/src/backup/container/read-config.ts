@@ -22,7 +22,7 @@ export async function readContainerConfig(
   const compression = await compressionOf(archive).finally(() => archive.close());
   const wanted = `./${configFolder}/${file}`;
   const args = ['--extract', '--file=/archive', '--to-stdout', '--occurrence=1', wanted];
-  const sandbox = { read: { '/archive': source }, memory: 2 * 1024 ** 3 };
+  const sandbox = { read: { '/archive': source }, memory: 2 * 1024 ** 3, withoutProc: true };
   const command = await sandboxed(sandbox, '/usr/bin/tar', [...tarDecompressOptions(compression), ...args]);
   try {
     return (await run(command.program, command.args, signal ? { signal } : {})).stdout;

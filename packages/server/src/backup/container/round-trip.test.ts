@@ -15,6 +15,7 @@ import { FolderDatastore } from '../../storage/datastore/folder-datastore.ts';
 import { StreamWriter } from '../../storage/datastore/stream.ts';
 import { ByteReader } from '../../util/byte-reader.ts';
 import { decodeName, encodeName, parentOf } from '../../util/file-name.ts';
+import { sevenZip } from '../files/file-system.ts';
 import { folderArchive } from '../files/folder-archive.ts';
 import type { BackupSource } from '../restore/source.ts';
 import { tarOptions } from './archive-container.ts';
@@ -181,7 +182,7 @@ test.each([1, 2, 3])(
     const name = place.slice(place.lastIndexOf('/') + 1);
     const unpacked = extractTar(await download(backup, place, 'tar'));
     expect(contents(unpacked, name)).toEqual(contents(`${root}/${parentOf(place)}`, name));
-    run('7zz', ['x', '-snld20', '-ozip', await download(backup, 'top', 'zip')]);
+    run(sevenZip(), ['x', '-snld20', '-ozip', await download(backup, 'top', 'zip')]);
     // The names that 7-Zip creates depend on the character set that it assumes, so compare only the contents.
     const hashes = (tree: string) =>
       run('find', ['.', '-type', 'f', '-exec', 'sha1sum', '-z', '{}', '+'], tree)

@@ -2,6 +2,7 @@
  * Reads files from a guest's file system by running 7-Zip in a sandbox, so that the host kernel never mounts
  * data written by a guest.
  */
+import { existsSync } from 'node:fs';
 import { decodeName } from '../../util/file-name.ts';
 import { extractByGrub, listByGrub, needsGrub } from './grub-files.ts';
 import { runOnImage } from './image-program.ts';
@@ -15,7 +16,9 @@ export interface FoundFile {
   readonly time?: number;
 }
 
-const program = '/usr/bin/7zz';
+/** Debian 13 has no `7zz`, and its /usr/bin/7z is a shell script, which cannot run in the sandbox. */
+export const sevenZip = (): string => (existsSync('/usr/lib/7zip/7z') ? '/usr/lib/7zip/7z' : '/usr/bin/7zz');
+
 /** Without this option, the alternate data streams of NTFS are appended to the content of a file. */
 const noStreams = '-sns-';
 
@@ -40,7 +43,7 @@ export async function listFolder(image: string, folder: string, signal: AbortSig
     rest = pending.subarray(end);
   };
   const args = [...includeArgs, `-x!${prefix}*/*`, '--', '/image'];
-  await runOnImage(image, [program, 'l', '-slt', '-ba', '-sccUTF-8', noStreams], args, { signal, onData });
+  await runOnImage(image, [sevenZip(), 'l', '-slt', '-ba', '-sccUTF-8', noStreams], args, { signal, onData });
   take(rest);
   return found;
 }
@@ -60,7 +63,7 @@ export async function extract(
     'file' in target
       ? [['-so'], { stdout: target.file }]
       : [['-y', '-snld20', '-o/out'], { out: target.folder }];
-  const command = [program, 'x', '-spd', noStreams, ...args, '--', '/image'];
+  const command = [sevenZip(), 'x', '-spd', noStreams, ...args, '--', '/image'];
   await runOnImage(image, command, [path], { signal, ...output });
 }
 

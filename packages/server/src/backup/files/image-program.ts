@@ -5,7 +5,7 @@ import { ExecError, type RunOptions, run } from '../../host/process/exec.ts';
 import { sandboxed } from '../../host/process/sandbox.ts';
 import { encodeName } from '../../util/file-name.ts';
 
-const limits = { memory: 4 * 1024 ** 3, cpu: 600 };
+const limits = { memory: 4 * 1024 ** 3, cpu: 600, withoutProc: true };
 
 export interface ImageRunOptions extends Pick<RunOptions, 'stdout' | 'onData'> {
   readonly signal: AbortSignal;

@@ -14,6 +14,11 @@ export interface Sandbox {
   readonly tryRead?: readonly string[];
   /** Share the node's network. Defaults to false. */
   readonly network?: boolean;
+  /**
+   * Omits /proc. The kernel refuses to mount it in the sandbox if parts of the node's /proc are masked, as
+   * they are in a container.
+   */
+  readonly withoutProc?: boolean;
   /** Writable bind mounts of directories, as a map from sandbox path to host path. */
   readonly write?: Readonly<Record<string, string>>;
   /**
@@ -75,7 +80,7 @@ function limits({ memory, cpu }: Sandbox): string[] {
   ];
 }
 
-function bubblewrapArgs({ read, tryRead = [], write = {}, network = false }: Sandbox): string[] {
+function bubblewrapArgs({ read, tryRead = [], write = {}, network = false, withoutProc }: Sandbox): string[] {
   const bind = (option: string, paths: Readonly<Record<string, string>>) =>
     Object.entries(paths).flatMap(([inside, outside]) => [option, outside, inside]);
   return [
@@ -89,7 +94,8 @@ function bubblewrapArgs({ read, tryRead = [], write = {}, network = false }: San
     ],
     ...['--uid', '65534', '--gid', '65534', '--clearenv', '--setenv', 'LC_ALL', 'C.UTF-8'],
     ...['--ro-bind', '/usr', '/usr', '--symlink', 'usr/lib', '/lib', '--symlink', 'usr/lib64', '/lib64'],
-    ...['--proc', '/proc', '--dev', '/dev', '--chdir', '/'],
+    ...(withoutProc ? [] : ['--proc', '/proc']),
+    ...['--dev', '/dev', '--chdir', '/'],
     ...bind('--ro-bind', read),
     ...tryRead.flatMap((path) => ['--ro-bind-try', path, path]),
     ...bind('--bind', write),
