@@ -201,3 +201,6 @@ export const Tpmstate = PropertyString(tpmstateFields, {
 export const UnusedDrive = PropertyString(unusedFields, {
   description: 'Unused volume.',
 });
+
+/** First major version of QEMU on which a VM with `iothread=1` gets incremental backups and replication. */
+export const minIoThreadBackupQemu = 10;

@@ -11,7 +11,7 @@ import type { GuestServices } from '../../guests/core/guest-services.ts';
 import type { Guest } from '../../guests/guest.ts';
 import { withQmp } from '../../guests/qemu/lifecycle/power.ts';
 import { isRunning } from '../../guests/qemu/lifecycle/process.ts';
-import { hasIoThreads } from '../../guests/qemu/point-in-time/copied-disks.ts';
+import { needsDiskCopies } from '../../guests/qemu/point-in-time/copied-disks.ts';
 import { trackedSince } from '../../guests/qemu/point-in-time/dirty-bitmaps.ts';
 import { readVm } from '../../guests/qemu/point-in-time/read-vm.ts';
 import { withImage } from '../../storage/images/image-server.ts';
@@ -165,7 +165,7 @@ async function findSyncPoints(
   { moments, fresh, unfinished = [] }: ReplicaGreeting,
 ): Promise<ReadonlyMap<string, string>> {
   const since = new Map<string, string>();
-  if (!isRunning(services.paths, vmid) || hasIoThreads(services, vmid)) return since;
+  if (!isRunning(services.paths, vmid) || (await needsDiskCopies(services, vmid))) return since;
   await withQmp(services, vmid, async (qmp) => {
     for (const { key } of disks) {
       if (key === 'tpmstate0' || fresh.includes(key) || unfinished.includes(key)) continue;

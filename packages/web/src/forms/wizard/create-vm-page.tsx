@@ -1,5 +1,7 @@
+import { useEffect } from 'react';
 import { Link } from 'react-router';
 import { useT } from '../../i18n/index.ts';
+import { useIoThreadDefault } from '../io-thread-default.ts';
 import { useFirstBridge } from './bridge-default.ts';
 import { useFirstStorage } from './storage-field.tsx';
 import type { StepKey } from './vm/draft.ts';
@@ -47,10 +49,16 @@ function nodeOf(search: URLSearchParams): { node?: string } {
   return node ? { node } : {};
 }
 
-/** Fills in the default bridge, storage and ISO image once the available choices have loaded. */
+/** Fills in the default bridge, storage, ISO image and I/O thread setting once the available choices have loaded. */
 function Defaults() {
   useFirstBridge(useWizard());
   useFirstStorage();
   useNewestIso();
+  const { draft, change } = useWizard();
+  const ioThreadDefault = useIoThreadDefault(draft.node);
+  const isOutdated = draft.ioThreadDefault !== ioThreadDefault;
+  useEffect(() => {
+    if (isOutdated) change({ ioThreadDefault });
+  }, [isOutdated, ioThreadDefault, change]);
   return null;
 }

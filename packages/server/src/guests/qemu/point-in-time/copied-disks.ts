@@ -4,7 +4,9 @@
  * workaround, QEMU copies all disks to temporary images at the same point in time, and the backup reads these
  * images. Until the backup ends, the images take as much space as the data on the disks.
  */
+import { join } from 'node:path';
 import { textOf } from '@ryokan/api/errors.ts';
+import { minIoThreadBackupQemu } from '@ryokan/api/schema/qemu-drive.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import type { DiskCopy } from '../../core/copy/clone.ts';
@@ -16,9 +18,22 @@ import { configuredDrives } from '../command-line/drive-options.ts';
 import { requireQemuConfig } from '../config.ts';
 import { copyLive } from '../copy/live-clone.ts';
 import { qemuDriver } from '../driver.ts';
+import { withQmpIfRunning } from '../lifecycle/power.ts';
+import { qemuVersion } from '../qemu-facts.ts';
 
-/** Returns whether any disk of the VM uses an I/O thread. */
-export function hasIoThreads(services: GuestServices, vmid: number): boolean {
+/** Returns whether the VM needs the workaround, which rules out incremental backups and replication. */
+export async function needsDiskCopies(services: GuestServices, vmid: number): Promise<boolean> {
+  if (!hasIoThreads(services, vmid)) return false;
+  // Ask the running QEMU, which is older than the installed one after an upgrade of the host.
+  const major = await withQmpIfRunning(services, vmid, async (qmp) =>
+    qmp
+      ? qmp.greeting.version.qemu.major
+      : Number.parseInt(await qemuVersion(join(services.paths.run, 'qemu-version')), 10),
+  );
+  return major < minIoThreadBackupQemu;
+}
+
+function hasIoThreads(services: GuestServices, vmid: number): boolean {
   const { file } = readGuest(services.store, 'qemu', services.settings.node, vmid);
   return configuredDrives(requireQemuConfig(file.properties, vmid)).some(({ options }) => options.iothread);
 }

@@ -12,7 +12,7 @@ import { resumeUndo } from '../copy/copy-undos.ts';
 import { whilePaused } from '../lifecycle/pause.ts';
 import { isRunning } from '../lifecycle/process.ts';
 import { startVm } from '../lifecycle/start.ts';
-import { hasIoThreads, withCopiedDisks } from './copied-disks.ts';
+import { needsDiskCopies, withCopiedDisks } from './copied-disks.ts';
 import type { Tracking } from './dirty-bitmaps.ts';
 import { type DirectImage, withFleecing } from './fleecing.ts';
 
@@ -71,14 +71,14 @@ export async function readVm(
     await withImage(image, { name: volid, run: services.paths.run, signal, undo, inUse, ionice }, work);
   };
   const { scratch, mode, restart, tracking } = options;
-  const needsDiskCopies = hasIoThreads(services, vmid);
-  if (restart && !needsDiskCopies) {
+  const copiesFirst = await needsDiskCopies(services, vmid);
+  if (restart && !copiesFirst) {
     task.log(msg('backup.startsAgainEarly')`starting the guest again; its backup goes on`);
     await startVm(services, vmid, { skiplock: true, paused: true }, task);
   }
   if (!isRunning(services.paths, vmid)) return write(fromVolume);
   const held = disks.filter(({ key }) => key !== 'tpmstate0');
-  if (needsDiskCopies) {
+  if (copiesFirst) {
     return withCopiedDisks(services, vmid, held, scratch, task, (volumes) =>
       write((disk, work) => fromVolume({ ...disk, volid: volumes.get(disk.key) ?? disk.volid }, work)),
     );

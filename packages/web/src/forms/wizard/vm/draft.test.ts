@@ -24,6 +24,13 @@ const ready: Draft = {
 };
 
 describe('createParams', () => {
+  it("uses the node's default for I/O threads unless the user has chosen", () => {
+    const disks = [...ready.disks, { ...defaultDisk, storage: 'local', iothread: false }];
+    expect(createParams({ ...ready, disks, ioThreadDefault: true })).toMatchObject({
+      scsi0: 'local:32,discard=on,iothread=1,ssd=1',
+      scsi1: 'local:32,discard=on,ssd=1',
+    });
+  });
   it('produces a complete VM config from the defaults', () => {
     expect(createParams(ready)).toEqual({
       node: 'pve1',
@@ -36,7 +43,7 @@ describe('createParams', () => {
       cpu: 'x86-64-v2-AES',
       memory: '2048',
       scsihw: 'virtio-scsi-single',
-      scsi0: 'local:32,discard=on,iothread=1,ssd=1',
+      scsi0: 'local:32,discard=on,ssd=1',
       ide2: 'local:iso/debian.iso,media=cdrom',
       net0: 'virtio,bridge=vmbr0',
       boot: 'order=scsi0;ide2;net0',
@@ -129,6 +136,16 @@ describe('withOsType', () => {
     ]);
     const linux = withOsType(windows, 'l26');
     expect([linux.disks[0]?.bus, linux.nics[0]?.model, linux.bios]).toEqual(['scsi', 'virtio', 'seabios']);
+  });
+  it('meets the requirements of Windows 11', () => {
+    const windows = withOsType({ ...ready, machine: 'pc', efiStorage: 'local' }, 'win11');
+    expect(createParams(windows)).toMatchObject({
+      machine: 'q35',
+      efidisk0: 'local:1,efitype=4m,pre-enrolled-keys=1',
+      tpmstate0: 'local:1,version=v2.0',
+    });
+    expect(problemsOf(windows)).toEqual({});
+    expect(withOsType(windows, 'l26')).toMatchObject({ efiKeys: false, tpm: false });
   });
   it('preserves values that the user changed', () => {
     const chosen: Draft = { ...ready, disks: [{ ...defaultDisk, bus: 'virtio' }], memory: '512' };

@@ -21,7 +21,8 @@ export interface DiskDraft {
   readonly format: '' | 'raw' | 'qcow2' | 'luks';
   readonly discard: boolean;
   readonly ssd: boolean;
-  readonly iothread: boolean;
+  /** Undefined until the user chooses; see `Draft.ioThreadDefault`. */
+  readonly iothread?: boolean;
 }
 
 export interface NicDraft {
@@ -44,11 +45,15 @@ export interface Draft extends GuestDraft {
   readonly bios: 'seabios' | 'ovmf';
   readonly efiStorage: string;
   readonly efiKeys: boolean;
+  /** Adds a TPM 2.0, whose state is stored on `efiStorage`. Only offered with UEFI. */
+  readonly tpm: boolean;
   readonly scsihw: 'virtio-scsi-single' | 'virtio-scsi-pci' | 'lsi' | 'megasas' | 'pvscsi';
   readonly agent: boolean;
   readonly vga: 'std' | 'virtio' | 'qxl' | 'serial0' | 'none';
   readonly serial: boolean;
   readonly disks: readonly DiskDraft[];
+  /** Whether disks get an I/O thread by default, which depends on the node's QEMU. */
+  readonly ioThreadDefault: boolean;
   readonly sockets: string;
   readonly cores: string;
   readonly cpu: string;
@@ -67,7 +72,6 @@ export const defaultDisk: DiskDraft = {
   format: '',
   discard: true,
   ssd: true,
-  iothread: true,
 };
 
 export const defaultNic: NicDraft = { model: 'virtio', bridge: '', tag: '', mac: '', firewall: false };
@@ -90,11 +94,13 @@ export const emptyDraft: Draft = {
   bios: 'seabios',
   efiStorage: '',
   efiKeys: false,
+  tpm: false,
   scsihw: 'virtio-scsi-single',
   agent: false,
   vga: 'std',
   serial: false,
   disks: [defaultDisk],
+  ioThreadDefault: false,
   sockets: '1',
   cores: '2',
   cpu: 'x86-64-v2-AES',
@@ -105,9 +111,12 @@ export const emptyDraft: Draft = {
   bridgeChosen: false,
 };
 
+const windows11Firmware = { machine: 'q35', bios: 'ovmf', efiKeys: true, tpm: true } as const;
+const defaultFirmware = { bios: 'seabios', efiKeys: false, tpm: false } as const;
+
 /**
  * Sets the OS type and adjusts the device defaults. Windows installation media have no virtio drivers, so
- * Windows gets SATA and e1000e. Windows 11 also needs UEFI and more memory. A device is changed only if it
+ * Windows gets SATA and e1000e. Windows 11 also needs q35, Secure Boot, a TPM and more memory. A device is changed only if it
  * still has the default of the other OS family. Any other value is treated as the user's choice.
  */
 export function withOsType(draft: Draft, ostype: OsType): Draft {
@@ -118,11 +127,9 @@ export function withOsType(draft: Draft, ostype: OsType): Draft {
   return {
     ...draft,
     ostype,
-    disks: draft.disks.map((disk) =>
-      disk.bus === fromBus ? { ...disk, bus: toBus, iothread: !windows } : disk,
-    ),
+    disks: draft.disks.map((disk) => (disk.bus === fromBus ? { ...disk, bus: toBus } : disk)),
     nics: draft.nics.map((nic) => (nic.model === fromNic ? { ...nic, model: toNic } : nic)),
-    bios: modern ? 'ovmf' : draft.ostype === 'win11' ? 'seabios' : draft.bios,
+    ...(modern ? windows11Firmware : draft.ostype === 'win11' ? defaultFirmware : {}),
     memory: modern && draft.memory === '2048' ? '4096' : draft.memory,
   };
 }
@@ -142,11 +149,12 @@ function guessOsType(iso: string): OsType {
   return /win(dows)?[-_. ]?8|2012/.test(name) ? 'win8' : 'l26';
 }
 
-function diskText(disk: DiskDraft): string {
+function diskText(disk: DiskDraft, ioThreadDefault: boolean): string {
   const options = [`${disk.storage}:${disk.size.trim()}`];
   if (disk.format) options.push(`format=${disk.format}`);
   if (disk.discard) options.push('discard=on');
-  if (disk.iothread && (disk.bus === 'scsi' || disk.bus === 'virtio')) options.push('iothread=1');
+  if ((disk.iothread ?? ioThreadDefault) && (disk.bus === 'scsi' || disk.bus === 'virtio'))
+    options.push('iothread=1');
   if (disk.ssd && disk.bus !== 'virtio') options.push('ssd=1');
   return options.join(',');
 }
@@ -186,6 +194,7 @@ export function createParams(draft: Draft): Record<string, string> {
   if (draft.bios === 'ovmf') {
     set('bios', 'ovmf');
     set('efidisk0', `${draft.efiStorage}:1,efitype=4m,pre-enrolled-keys=${draft.efiKeys ? 1 : 0}`);
+    if (draft.tpm) set('tpmstate0', `${draft.efiStorage}:1,version=v2.0`);
   }
   set('sockets', draft.sockets.trim());
   set('cores', draft.cores.trim());
@@ -194,7 +203,7 @@ export function createParams(draft: Draft): Record<string, string> {
   set('balloon', draft.ballooning ? draft.balloon.trim() : '0');
   set('scsihw', draft.scsihw);
   draft.disks.forEach((disk, index) => {
-    set(keys[index] as string, diskText(disk));
+    set(keys[index] as string, diskText(disk, draft.ioThreadDefault));
   });
   if (hasCdrom(draft)) set('ide2', `${draft.iso},media=cdrom`);
   draft.nics.forEach((nic, index) => {
@@ -221,7 +230,7 @@ export const commandOf = (draft: Draft): string => commandLine('qm', createParam
 const stepOfKey: readonly (readonly [RegExp, StepKey])[] = [
   [/^(node|vmid|name|tags|pool|onboot|start)$/, 'general'],
   [/^(ide2|ostype)$/, 'os'],
-  [/^(machine|bios|efidisk0|scsihw|agent|vga|serial0)$/, 'system'],
+  [/^(machine|bios|efidisk0|tpmstate0|scsihw|agent|vga|serial0)$/, 'system'],
   [/^(scsi|virtio|sata|ide)\d+$/, 'disks'],
   [/^(cpu|sockets|cores)$/, 'cpu'],
   [/^(memory|balloon)$/, 'memory'],

@@ -124,7 +124,7 @@ function DiskFields(props: {
           <CheckField
             id={`${name}-iothread`}
             label={t('hardware.iothread')}
-            value={disk.iothread}
+            value={disk.iothread ?? draft.ioThreadDefault}
             onChange={(iothread) => set({ iothread })}
           />
         ) : null}

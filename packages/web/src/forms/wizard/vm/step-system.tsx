@@ -49,6 +49,13 @@ export function SystemStep() {
             value={draft.efiKeys}
             onChange={(efiKeys) => change({ efiKeys })}
           />
+          <CheckField
+            id="tpm"
+            label={t('tpm.add')}
+            help={t('tpm.help')}
+            value={draft.tpm}
+            onChange={(tpm) => change({ tpm })}
+          />
         </>
       ) : null}
       <SelectField

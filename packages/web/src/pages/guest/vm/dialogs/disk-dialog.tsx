@@ -3,6 +3,7 @@ import { useState } from 'react';
 import { useStorages } from '../../../../api/volumes.ts';
 import { newDiskFormats } from '../../../../forms/disk-formats.ts';
 import { NumberField, SelectField } from '../../../../forms/fields.tsx';
+import { useIoThreadDefault } from '../../../../forms/io-thread-default.ts';
 import type { FieldValues } from '../../../../forms/schema-field.tsx';
 import { StorageField } from '../../../../forms/wizard/storage-field.tsx';
 import { useT } from '../../../../i18n/index.ts';
@@ -22,7 +23,9 @@ export function AddDiskDialog({ target, entries, row, onClose }: DeviceDialogPro
   const [storage, setStorage] = useState('');
   const [size, setSize] = useState('32');
   const [format, setFormat] = useState('');
-  const [options, setOptions] = useState<FieldValues>({ discard: 'on', ssd: true, iothread: true });
+  const iothread = useIoThreadDefault(target.node);
+  const [edited, setOptions] = useState<FieldValues>();
+  const options = edited ?? { discard: 'on', ssd: true, ...(iothread ? { iothread } : {}) };
   const { storages } = useStorages(target.node, 'images');
   const chosen = storages.find((candidate) => candidate.storage === storage);
   const key = freeKey(bus, new Set(entries.keys()));
