@@ -296,7 +296,9 @@ async function saveAcceleratorCache(dataDir: string): Promise<void> {
   if (!existsSync(nodeAcceleratorPath(dataDir))) return;
   await mkdir(testCacheDir(), { recursive: true });
   const staged = `${sharedAcceleratorPath()}.${process.pid}`;
-  await copyFile(nodeAcceleratorPath(dataDir), staged);
+  // Make a timeout final. Otherwise every test node on a machine with unusable KVM would repeat the probe.
+  const result = JSON.parse(await readFile(nodeAcceleratorPath(dataDir), 'utf8')) as object;
+  await writeFile(staged, JSON.stringify({ ...result, isTentative: undefined }));
   await rename(staged, sharedAcceleratorPath());
 }
 

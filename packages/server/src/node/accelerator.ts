@@ -14,7 +14,13 @@ import { finding, type HealthCheck } from '../host/health-check.ts';
 import { changeSettings } from '../host/node-settings.ts';
 import type { DataPaths } from '../host/paths.ts';
 
+/** Delays between repetitions of a self-test that keeps timing out. */
+const retestDelaysMs = [30_000, 120_000, 600_000, 3_600_000];
+
 export class NodeAccelerator {
+  private retest: NodeJS.Timeout | undefined;
+  /** Tests run one at a time, so that a repetition cannot overwrite the result of a changed setting. */
+  private lastTest: Promise<unknown> = Promise.resolve();
   private result: AcceleratorResult = {
     accelerator: 'tcg',
     reason: msg('kvm.testRuns')`The self-test is still running`,
@@ -37,12 +43,20 @@ export class NodeAccelerator {
 
   /**
    * Runs the self-test unless a cached result is still valid. Never rejects. If the test fails, the node
-   * falls back to emulation.
+   * falls back to emulation. A test that timed out is repeated in the background.
    */
-  async test(setting: AcceleratorSetting, force = false): Promise<AcceleratorResult> {
-    this.result = await this.find(setting, force);
-    this.onChange(this.result);
-    return this.result;
+  test(setting: AcceleratorSetting, force = false, delaysMs = retestDelaysMs): Promise<AcceleratorResult> {
+    const tested = this.lastTest.then(async () => {
+      clearTimeout(this.retest);
+      this.result = await this.find(setting, force);
+      this.onChange(this.result);
+      const [delayMs, ...later] = delaysMs;
+      if (this.result.isTentative && delayMs !== undefined)
+        this.retest = setTimeout(() => void this.test(setting, true, later), delayMs).unref();
+      return this.result;
+    });
+    this.lastTest = tested.catch(() => {});
+    return tested;
   }
 
   /** Saves the accelerator setting of the node and reruns the self-test. */

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { loadAccelerator, readAccelerator, testAccelerator } from './accelerator.ts';
-import { bootSector } from './accelerator-boot.ts';
+import { bootSector, exitCodes } from './accelerator-boot.ts';
 
 let folder: string;
 beforeEach(() => {
@@ -98,6 +98,25 @@ describe('loadAccelerator', () => {
       expect(JSON.parse(readFileSync(options().stateFile, 'utf8'))).toMatchObject({ accelerator: 'tcg' });
     },
   );
+
+  /** Returns options for a stand-in QEMU that times out in its first `slowRuns` runs, and then passes. */
+  function slowAtFirst(slowRuns: number) {
+    const runs = join(folder, 'runs');
+    const script = `echo >>${runs}; [ $(wc -l <${runs}) -gt ${slowRuns} ] || exec sleep 5; exit ${exitCodes.passed}`;
+    writeFileSync(join(folder, 'qemu'), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
+    writeFileSync(join(folder, 'kvm'), '');
+    return { ...options(), timeout: 400 };
+  }
+
+  it('uses KVM if only the first test guest times out', async () => {
+    expect((await loadAccelerator(slowAtFirst(1))).accelerator).toBe('kvm');
+  });
+
+  it('does not reuse a cached timeout', async () => {
+    const slow = slowAtFirst(3);
+    expect(await loadAccelerator(slow)).toMatchObject({ accelerator: 'tcg', isTentative: true });
+    expect((await loadAccelerator(slow)).accelerator).toBe('kvm');
+  });
 
   function setCachedAccelerator(accelerator: string): void {
     const cached = JSON.parse(readFileSync(options().stateFile, 'utf8'));

@@ -23,6 +23,8 @@ export interface AcceleratorResult {
   readonly reason: AnyText;
   /** Duration of the self-test, or 0 if none ran. */
   readonly tookMs: number;
+  /** Set if the test guest timed out. The host may just have been busy, so the test is worth repeating. */
+  readonly isTentative?: boolean;
 }
 
 export interface TestOptions {
@@ -45,6 +47,7 @@ export interface TestOptions {
 }
 
 const defaultTimeoutMs = 2_500;
+const maxAttempts = 3;
 const defaultQemu = 'qemu-system-x86_64';
 const defaultKvmDevice = '/dev/kvm';
 
@@ -74,6 +77,8 @@ export async function testAccelerator(options: TestOptions = {}): Promise<Accele
   const device = options.kvmDevice ?? defaultKvmDevice;
   if (wanted === 'kvm' && !exists(device)) return result('tcg', noDevice(device));
   const problem = await runTestGuest(wanted, options);
+  if (problem?.id === 'kvm.tooSlow' || problem?.id === 'kvm.hangs')
+    return { ...result('tcg', problem), isTentative: true };
   if (problem !== undefined) return result('tcg', problem);
   const took = Math.round(performance.now() - started);
   return result(
@@ -184,7 +189,7 @@ interface CachedResult extends AcceleratorResult {
 
 /**
  * Returns the accelerator for this node's guests. The self-test runs once per boot, and again when QEMU,
- * /dev/kvm or the guest user changes. Otherwise the cached result is returned.
+ * /dev/kvm or the guest user changes or the last result was tentative. Otherwise the cached result is returned.
  */
 export async function loadAccelerator(options: LoadOptions): Promise<AcceleratorResult> {
   if (options.setting !== 'auto') {
@@ -194,11 +199,15 @@ export async function loadAccelerator(options: LoadOptions): Promise<Accelerator
   }
   const key = cacheKey(options);
   const cached = readCachedResult(options.stateFile);
-  if (cached && cached.key === key && !options.force) {
+  if (cached && cached.key === key && !cached.isTentative && !options.force) {
     const { key: _, ...result } = cached;
     return result;
   }
-  const result = await testAccelerator(options);
+  let result = await testAccelerator(options);
+  // The first QEMU after a boot is read from a busy disk. Retry at once, because `onboot` guests start next
+  // and would stay emulated.
+  for (let attempt = 1; result.isTentative && attempt < maxAttempts; attempt++)
+    result = await testAccelerator(options);
   await writeFileAtomic(options.stateFile, `${JSON.stringify({ ...result, key }, null, 2)}\n`);
   return result;
 }
@@ -224,6 +233,7 @@ function readCachedResult(stateFile: string): CachedResult | undefined {
       reason,
       key: cached.key,
       tookMs: Number(cached.tookMs ?? 0),
+      ...(cached.isTentative ? { isTentative: true } : {}),
     };
   } catch {
     // Ignore a truncated file from an older version, so that the self-test reruns.
