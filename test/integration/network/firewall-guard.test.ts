@@ -4,7 +4,7 @@
  *
  * @module-tag safety
  */
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { parsePacket } from '@ryokan/server/network/firewall/packet-log.ts';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type Lab, openLab } from '../../support/network/network-lab.ts';
@@ -90,4 +90,37 @@ test('applies a corrected config, unloads rules that are no longer needed and ke
   await write('firewall/cluster.fw', '[OPTIONS]\nenable: 0\n');
   await lab.call('node', 'applyFirewall');
   expect(await lab.inside('node', 'nft', 'list', 'tables')).toBe('table bridge somebody\n');
+});
+
+test('lets only the connections continue that were open when the firewall was switched on', async () => {
+  // Use new namespaces, in which no rule has activated connection tracking yet.
+  for (const name of ['fresh', 'peer']) await lab.addNamespace(name);
+  await lab.connect('fresh', 'eth0', 'peer', 'eth0');
+  await lab.inside('fresh', 'ip', 'address', 'add', '198.51.100.2/24', 'dev', 'eth0');
+  await lab.inside('peer', 'ip', 'address', 'add', '198.51.100.1/24', 'dev', 'eth0');
+  const [connected, enabled] = [`${lab.dataDir}/connected`, `${lab.dataDir}/enabled`];
+  const server = `
+    const server = net.createServer((socket) => {
+      fs.writeFileSync('${connected}', '');
+      setInterval(() => fs.existsSync('${enabled}') && socket.end('still open', () => process.exit()), 50);
+    }).listen(7000);
+    setTimeout(() => process.exit(1), 30000);`;
+  const client = `
+    const connect = () => net.connect(7000, '198.51.100.1')
+      .on('error', () => setTimeout(connect, 50))
+      .on('data', (text) => process.stdout.write(text, () => process.exit()));
+    connect();
+    setTimeout(() => process.exit(1), 30000);`;
+  const exchange = Promise.all([
+    lab.inside('fresh', process.execPath, '-e', client),
+    lab.inside('peer', process.execPath, '-e', server),
+  ]);
+  await waitFor(() => existsSync(connected), { timeout: 20, what: 'the connection' });
+  await write('firewall/cluster.fw', '[OPTIONS]\nenable: 1\n');
+  await lab.call('fresh', 'applyFirewall');
+  writeFileSync(enabled, '');
+  expect((await exchange)[0]).toBe('still open');
+  const loaded = await lab.inside('fresh', 'nft', 'list', 'ruleset');
+  const ackRules = loaded.split('\n').filter((line) => line.includes('ct state new tcp flags'));
+  expect(ackRules).toEqual(Array(4).fill(expect.stringContaining('@open-connections-')));
 });

@@ -30,6 +30,7 @@ import {
 import { helperChains, namedHelpers } from './connection-helpers.ts';
 import { entries, type FirewallDocument, sections } from './document.ts';
 import { smurfs, synFlood, tcpFlags } from './host-protection.ts';
+import { openConnectionRules } from './open-connections.ts';
 import type { Verdict } from './rule.ts';
 
 export interface FirewallNode {
@@ -130,7 +131,7 @@ function inbound(input: ChainInput, node: FirewallNode): string[] {
   return [
     'iifname "lo" accept',
     establishedConnections(options),
-    preexistingConnections,
+    ...openConnectionRules('in'),
     ...neighborDiscovery(options),
     ...clusterTraffic(node, 'in'),
     ...blacklistStatements(input),
@@ -156,7 +157,7 @@ function outbound(input: ChainInput, node: FirewallNode): string[] {
   return [
     'oifname "lo" accept',
     establishedConnections(options),
-    preexistingConnections,
+    ...openConnectionRules('out'),
     ...neighborDiscovery(options),
     ...clusterTraffic(node, 'out'),
     'meta l4proto 2 accept',
@@ -216,13 +217,6 @@ function policy(
 
 const establishedConnections = (options: Record<string, string>): string =>
   `ct state vmap { established : accept, related : accept${isOn(options.nf_conntrack_allow_invalid, false) ? '' : ', invalid : drop'} }`;
-
-/**
- * Accepts TCP connections that were established before connection tracking was active. Conntrack treats the
- * next packet of such a connection as new. If this node opened the connection, inbound packets would be
- * dropped until the node sends something. A node that only watches etcd would then miss all changes.
- */
-const preexistingConnections = 'ct state new tcp flags & (fin | syn | rst | ack) == ack accept';
 
 /** Returns the rules that allow neighbor discovery, which is enabled by default. */
 const neighborDiscovery = (options: Record<string, string>): string[] =>

@@ -20,6 +20,7 @@ import {
 import { type FirewallNode, hostChains, isNodeEnabled } from './compile-host.ts';
 import { helperObjects } from './connection-helpers.ts';
 import { documentProblems, type FirewallDocument } from './document.ts';
+import { openConnectionSets } from './open-connections.ts';
 
 export interface FirewallInput extends ChainInput, BridgeFeatures {
   /** Name of the nftables tables. Each node has its own. */
@@ -89,7 +90,7 @@ class Compiler {
 
   addNode(node: FirewallNode): void {
     this.reportLines(0, node.path, node.document);
-    this.#objects = helperObjects(node.helpers ?? []);
+    this.#objects = [...helperObjects(node.helpers ?? []), ...openConnectionSets];
     this.#inet = hostChains({ ...this.input, report: this.#reporter(0) }, node);
   }
 

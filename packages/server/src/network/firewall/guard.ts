@@ -31,6 +31,7 @@ import type { FirewallDocument } from './document.ts';
 import { clusterFirewall, guestFirewall, nodeFirewall, readDocument, withLocalNetwork } from './documents.ts';
 import { firewallFeatures, prepareMarks } from './kernel-features.ts';
 import { nodeFacts } from './node-facts.ts';
+import { fillOpenConnections } from './open-connections.ts';
 import { logGroup, syncPacketLogger } from './packet-log.ts';
 
 export interface FirewallHost {
@@ -196,7 +197,7 @@ async function load(host: FirewallHost, force: boolean): Promise<FirewallState> 
       ? { text: emptyRuleset, problems: [] }
       : await compile(host, cluster, features as BridgeFeatures);
     if (!(text === (loaded || emptyRuleset) && (!force || text === emptyRuleset))) {
-      await run('nft', ['-f', '-'], { input: text });
+      await run('nft', ['-f', '-'], { input: text + fillOpenConnections(firewallTable(paths.root), text) });
       loadedAt = uptime();
       await store(loadedRulesFile(paths), text);
     }
