@@ -205,6 +205,17 @@ describe.sequential('NAT bridge', () => {
     expect(started).not.toBe(pid);
   });
 
+  test.each([
+    ['flushed rules', 'nft flush ruleset'],
+    ['disabled forwarding', 'echo 0 > /proc/sys/net/ipv4/conf/uplink/forwarding'],
+  ])('detects and repairs %s', async (_what, damage) => {
+    expect(await lab.call('node', 'natBridgeNeedsRepair')).toBe(false);
+    await lab.inside('node', 'sh', '-c', damage);
+    expect(await lab.call('node', 'natBridgeNeedsRepair')).toBe(true);
+    await lab.call('node', 'restoreNatBridge');
+    expect(await ping('guest', '198.51.100.1')).toBe(0);
+  });
+
   test('leaves nothing behind when it is removed', async () => {
     await lab.inside('node', 'ip', 'link', 'set', 'guestport', 'nomaster');
     await lab.call('node', 'removeNatBridge', 'vmbr0');

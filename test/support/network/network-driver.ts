@@ -15,6 +15,7 @@ import {
 import {
   createNatBridge,
   natBridge,
+  natBridgeNeedsRepair,
   natLeases,
   removeNatBridge,
   restoreNatBridge,
@@ -53,6 +54,7 @@ const functions: Readonly<Record<string, () => unknown>> = {
   restoreNatBridge: () => restoreNatBridge(host),
   removeNatBridge: () => removeNatBridge(host, args[0] as string | undefined),
   natBridge: () => natBridge(host),
+  natBridgeNeedsRepair: () => natBridgeNeedsRepair(host),
   natLeases: () => natLeases(host),
   bridges: () => bridges(),
   interfaces: () => interfaces(),

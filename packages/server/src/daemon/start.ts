@@ -15,6 +15,7 @@ import { membersPath } from '../cluster/members-document.ts';
 import { detachRestored } from '../cluster/restored-cluster.ts';
 import { backUpDaily, prepareConfigDb } from '../config-store/backups.ts';
 import { recordExistingUses } from '../guests/legacy-approvals.ts';
+import { watchDeviceAccess } from '../guests/qemu/resources/device-watch.ts';
 import { keepHaArmed } from '../ha/pause.ts';
 import { readTextIfPresent } from '../host/files.ts';
 import { installedPath } from '../host/install-layout.ts';
@@ -27,7 +28,7 @@ import { releaseReserveIfFull } from '../host/space-reserve.ts';
 import { recordUnexpected } from '../host/unexpected-errors.ts';
 import { apiVersion } from '../host/version.ts';
 import { adoptTrial } from '../network/host/trial/trial.ts';
-import { restoreNatBridge } from '../network/nat-bridge.ts';
+import { watchNatBridge } from '../network/nat-watch.ts';
 import { Outbox } from '../notifications/outbox.ts';
 import { ReplicationScheduler } from '../replication/scheduler.ts';
 import { JobScheduler } from '../tasks/job-scheduler.ts';
@@ -116,7 +117,7 @@ function backgroundServices(daemon: Daemon, pidFile: string): BackgroundService[
       () => adoptTrial(services),
       'the network change on trial could not be looked after',
     ),
-    bestEffort('NAT bridge', () => restoreNatBridge(services), 'the NAT bridge could not be restored'),
+    fromStarter('NAT bridge', () => watchNatBridge(services)),
     // The firewall rules depend on the node's networks. They must be loaded before the gateway listens or a
     // guest starts.
     fromComponent('firewall', daemon.firewall),
@@ -132,6 +133,7 @@ function backgroundServices(daemon: Daemon, pidFile: string): BackgroundService[
     // The remaining services start work on their own, so they run only after recovery and while the node is
     // reachable.
     fromStarter('HA rearming', () => keepHaArmed(services, log)),
+    fromStarter('device access', () => watchDeviceAccess(services)),
     fromStarter('replaced disk expiry', () => startReplacedDiskExpiry(services)),
     fromStarter('unpacked disk cleanup', () => startUnpackedDiskCleanup(paths.run)),
     fromComponent('notifications', new Outbox(store, paths.root, log)),

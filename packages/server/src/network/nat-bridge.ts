@@ -4,8 +4,8 @@
  * dnsmasq process. Forwarding is enabled only on the bridge and the default route's interfaces.
  *
  * DATA/nat-bridge.json holds the desired state. The file is written first, so that `removeNatBridge` can
- * clean up after a crash at any point. None of the parts survive a reboot, so `restoreNatBridge` recreates
- * them.
+ * clean up after a crash at any point. A reboot or another program can remove any part, so
+ * `restoreNatBridge` recreates them. See nat-watch.ts.
  */
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -15,10 +15,19 @@ import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { readTextIfPresent, writeFileAtomic } from '../host/files.ts';
 import type { DataPaths } from '../host/paths.ts';
 import { run } from '../host/process/exec.ts';
+import type { Locks } from '../tasks/locks.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import type { UndoTable } from '../tasks/undo.ts';
 import { bridgePorts, interfaceExists, routes } from './bridge.ts';
-import { type DhcpServer, dhcpServer, type Lease, readLeases, startDhcp, stopDhcp } from './dhcp-server.ts';
+import {
+  type DhcpServer,
+  dhcpServer,
+  dhcpServerPid,
+  type Lease,
+  readLeases,
+  startDhcp,
+  stopDhcp,
+} from './dhcp-server.ts';
 import * as nat from './nat-rules.ts';
 
 export interface NatBridge {
@@ -59,6 +68,10 @@ export interface NatBridgeResult {
   /** Warnings about conditions that may block the guests' outbound traffic. */
   readonly warnings: readonly AnyText[];
 }
+
+/** Serializes changes to the bridge within a running node, so that a repair cannot revert a removal. */
+export const withNatLock = <T>({ locks }: { readonly locks: Locks }, work: () => Promise<T>): Promise<T> =>
+  locks.with('nat-bridge', work, { timeout: 60_000 });
 
 /** Name of the undo action. See tasks/undo.ts. */
 const natUndo = 'nat-bridge.remove';
@@ -131,6 +144,15 @@ export async function restoreNatBridge(host: NatHost): Promise<NatBridgeResult |
   return stored && ensure(host, stored);
 }
 
+/** Returns true if the node has a NAT bridge and one of its parts is missing or outdated. */
+export async function natBridgeNeedsRepair(host: NatHost): Promise<boolean> {
+  const bridge = natBridge(host);
+  if (!bridge) return false;
+  if (dhcpServerPid(serverOf(host, bridge)) === undefined) return true;
+  if (![bridge.name, ...(await uplinks())].every(nat.isForwarding)) return true;
+  return !(await nat.rulesAreLoaded(rulesOf(bridge)));
+}
+
 /** Returns the node's NAT bridge, if it has one. Throws 'not-found' if `name` is given and does not match. */
 export function requireNatBridge(host: NatHost, name?: string): NatBridge | undefined {
   const stored = natBridge(host);
@@ -164,8 +186,8 @@ export async function removeNatBridge(host: NatHost, name?: string, report?: Nat
 }
 
 /** Registers the undo action that removes a half-created bridge after its worker has died. */
-export function networkUndos(undos: UndoTable, host: NatHost): void {
-  undos.onLocal(natUndo, () => removeNatBridge(host));
+export function networkUndos(undos: UndoTable, host: NatHost & { readonly locks: Locks }): void {
+  undos.onLocal(natUndo, () => withNatLock(host, () => removeNatBridge(host)));
 }
 
 /** Returns the config of this node's NAT bridge, or undefined if it has none. */
@@ -206,12 +228,8 @@ async function ensure(host: NatHost, wanted: NatBridge, report?: NatReport): Pro
     report?.log(
       msg('network.bridgeCreated')`created bridge ${wanted.name} with ${wanted.address}/${wanted.prefix}`,
     );
-  const { bridge, routedBefore } = await ensureForwarding(host, wanted);
-  await nat.applyRules({
-    bridge: bridge.name,
-    subnet: `${subnetBase(bridge)}/${bridge.prefix}`,
-    guarded: routedBefore ? [] : bridge.forwardingEnabled,
-  });
+  const bridge = await ensureForwarding(host, wanted);
+  await nat.applyRules(rulesOf(bridge));
   report?.log(msg('network.natEnabled')`enabled NAT`);
   const server = serverOf(host, bridge);
   // A dnsmasq left over from an earlier bridge is not listening on the new one, so restart it.
@@ -222,6 +240,18 @@ async function ensure(host: NatHost, wanted: NatBridge, report?: NatReport): Pro
   for (const warning of warnings) report?.warn(warning);
   return { bridge, created, warnings };
 }
+
+const rulesOf = (bridge: NatBridge): nat.NatRules => ({
+  bridge: bridge.name,
+  subnet: `${subnetBase(bridge)}/${bridge.prefix}`,
+  guarded: nat.isForwarding('all') ? [] : bridge.forwardingEnabled,
+});
+
+/** Returns the interfaces that have a default route. */
+const uplinks = async (): Promise<string[]> =>
+  (await routes()).flatMap(({ destination, device }) =>
+    destination === 'default' && device ? [device] : [],
+  );
 
 async function ensureLink(bridge: NatBridge): Promise<boolean> {
   const { name, mac, address, prefix } = bridge;
@@ -243,20 +273,14 @@ async function ensureLink(bridge: NatBridge): Promise<boolean> {
  * Enables forwarding, which the kernel controls per ingress interface. It is needed on the bridge for
  * outbound packets and on the uplinks for replies.
  */
-async function ensureForwarding(
-  host: NatHost,
-  wanted: NatBridge,
-): Promise<{ bridge: NatBridge; routedBefore: boolean }> {
+async function ensureForwarding(host: NatHost, wanted: NatBridge): Promise<NatBridge> {
   nat.setForwarding(wanted.name, true);
-  const uplinks = (await routes())
-    .filter((route) => route.destination === 'default' && route.device !== undefined)
-    .map((route) => route.device as string);
-  const off = uplinks.filter((uplink) => !nat.isForwarding(uplink));
+  const off = (await uplinks()).filter((uplink) => !nat.isForwarding(uplink));
   const forwardingEnabled = [...new Set([...wanted.forwardingEnabled, ...off])];
   const bridge = { ...wanted, forwardingEnabled };
   if (forwardingEnabled.length > wanted.forwardingEnabled.length) await store(host, bridge);
   for (const uplink of off) nat.setForwarding(uplink, true);
-  return { bridge, routedBefore: nat.isForwarding('all') };
+  return bridge;
 }
 
 function checkName(name: string): void {

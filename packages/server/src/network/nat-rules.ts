@@ -53,6 +53,14 @@ ${table} {
 `;
 }
 
+/** Returns true if the table still translates addresses and guards exactly the wanted uplinks. */
+export async function rulesAreLoaded({ bridge, guarded }: NatRules): Promise<boolean> {
+  // nft exits with 1 if the table does not exist.
+  const { stdout } = await run('nft', ['list', 'table', 'ip', tableOf(bridge)], { okCodes: [0, 1] });
+  const loaded = [...stdout.matchAll(/iifname "([^"]+)" oifname != .* drop/g)].map(([, uplink]) => uplink);
+  return stdout.includes('masquerade') && loaded.join() === guarded.join();
+}
+
 export async function removeRules(bridge: string): Promise<void> {
   const table = `table ip ${tableOf(bridge)}`;
   await run('nft', ['-f', '-'], { input: `${table} {}\ndelete ${table}\n` });

@@ -21,6 +21,7 @@ import {
   removeNatBridge,
   requireNatBridge,
   validateNatBridgeRequest,
+  withNatLock,
 } from '../../../network/nat-bridge.ts';
 import { applyNetworkOnTrial, assertNetworkApplicable } from '../../../node/network-change.ts';
 import type { Services } from '../../../node/services.ts';
@@ -88,7 +89,7 @@ export function nodeTaskHandlers(table: HandlerTable, services: Services): void 
     },
     async run({ iface = 'vmbr0', cidr }, task) {
       const request = { name: iface, ...(cidr === undefined ? {} : { cidr }) };
-      const { bridge } = await createNatBridge(services, request, task);
+      const { bridge } = await withNatLock(services, () => createNatBridge(services, request, task));
       task.log(msg('network.dhcpRange')`DHCP range: ${bridge.dhcpStart} to ${bridge.dhcpEnd}`);
     },
   });
@@ -98,6 +99,6 @@ export function nodeTaskHandlers(table: HandlerTable, services: Services): void 
       if (bridge)
         skipInDryRun(`removes the bridge ${bridge.name}; guests on it lose their network connection`);
     },
-    run: ({ iface }, task) => removeNatBridge(services, iface, task),
+    run: ({ iface }, task) => withNatLock(services, () => removeNatBridge(services, iface, task)),
   });
 }

@@ -22,7 +22,7 @@ import { hostDrive } from '../command-line/host-drive.ts';
 import type { QemuHost, ResolvedTap, ResolvedVolume } from '../command-line/host-input.ts';
 import { isCdrom, parseDrive, refersToVolume } from '../drive-value.ts';
 import { cpuFacts, hasIoUring, ovmfFolder, qemuVersion } from '../qemu-facts.ts';
-import { grantPortAccess } from '../resources/device-ownership.ts';
+import { grantAccessTo, grantPortAccess, grantRenderAccess } from '../resources/device-ownership.ts';
 import { hostPci, hostUsb } from '../resources/host-devices.ts';
 import { hugepages } from '../resources/hugepages.ts';
 import { protectNetDevices } from '../resources/net-device-firewall.ts';
@@ -63,6 +63,7 @@ const steps: readonly StartStep[] = [
   hugepages,
   (start) => grantPortAccess(start),
   (start) => hostUsb(start),
+  ({ config, user }) => grantRenderAccess(config, grantAccessTo(user.uid)),
   (start) => hostPci(start),
   protectNetDevices,
   taps,

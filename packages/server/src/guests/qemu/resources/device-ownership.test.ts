@@ -4,7 +4,8 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { requireQemuConfig } from '../config.ts';
 import type { VmStartContext } from '../lifecycle/start-host.ts';
-import { type GrantAccess, grantPortAccess, grantUsbAccess } from './device-ownership.ts';
+import { type GrantAccess, grantPortAccess, grantRenderAccess, grantUsbAccess } from './device-ownership.ts';
+import { deviceFilesState, grantConnectedDevices } from './device-watch.ts';
 
 let folder: string;
 const granted: string[] = [];
@@ -68,4 +69,38 @@ test('names the config key when a host device does not exist', () => {
   expect(() => grantPortAccess({ config, user: { uid: 0, gid: 0 } } as VmStartContext)).toThrow(
     "serial1: '/dev/no-such-port' does not exist on this node",
   );
+});
+
+describe('devices of a running VM', () => {
+  const addDeviceFile = (parent: string, name: string) => {
+    mkdirSync(join(folder, 'dev', parent), { recursive: true });
+    writeFileSync(join(folder, 'dev', parent, name), '');
+  };
+
+  test('notices a device that is plugged in', () => {
+    const before = deviceFilesState(join(folder, 'dev'));
+    addDeviceFile('bus/usb/001', '007');
+    expect(deviceFilesState(join(folder, 'dev'))).not.toBe(before);
+  });
+
+  test('grants the connected USB devices although another one is unplugged', () => {
+    drainGranted();
+    const config = requireQemuConfig(
+      { usb0: 'mapping=gone', usb1: 'host=046d:c52b', usb2: 'mapping=stick' },
+      100,
+    );
+    const resolve = (_key: string, mapping: string) => {
+      if (mapping === 'gone') throw new Error('unplugged');
+      return '2-4';
+    };
+    grantConnectedDevices(config, resolve, grant, folder);
+    expect(drainGranted()).toEqual(['/dev/bus/usb/001/007', '/dev/bus/usb/002/012']);
+  });
+
+  test('grants render nodes only to a VM with virtio-gl', () => {
+    for (const name of ['card0', 'renderD128']) addDeviceFile('dri', name);
+    for (const vga of ['std', 'virtio-gl'])
+      grantRenderAccess(requireQemuConfig({ vga }, 100), grant, join(folder, 'dev'));
+    expect(drainGranted()).toEqual([join(folder, 'dev/dri/renderD128')]);
+  });
 });

@@ -1,16 +1,17 @@
 /**
- * Grants a VM access to host ports and USB devices. QEMU is unprivileged, so the device nodes are chowned to
- * the account that VMs run as. udev resets the owner to root when a device is plugged in again. See
+ * Grants a VM access to host ports, USB devices and render nodes. QEMU is unprivileged, so the device nodes are chowned to
+ * the account that VMs run as. udev resets the owner to root when a device is plugged in again, which
+ * device-watch.ts corrects. See
  * guests/qemu/command-line/host-drive.ts for disks.
  */
 
 import { chownSync } from 'node:fs';
 import { join } from 'node:path';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
-import { qemuParallelKeys, qemuSerialKeys } from '@ryokan/api/schema/qemu-config.ts';
-import { rngFields } from '@ryokan/api/schema/qemu-options.ts';
+import { type QemuConfig, qemuParallelKeys, qemuSerialKeys } from '@ryokan/api/schema/qemu-config.ts';
+import { rngFields, vgaFields } from '@ryokan/api/schema/qemu-options.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { errorCode } from '../../../host/files.ts';
+import { errorCode, readDirOrEmpty } from '../../../host/files.ts';
 import { usbDevices } from '../../../host/hardware/usb.ts';
 import type { QemuHost } from '../command-line/host-input.ts';
 import { optionOf } from '../config.ts';
@@ -44,6 +45,22 @@ export function grantPortAccess(
   }
   const source = optionOf(config, 'rng0', rngFields)?.source;
   if (source === '/dev/hwrng') withKeyInError('rng0', () => grantAccess(source));
+  return {};
+}
+
+/**
+ * Grants access to the GPUs if the VM renders with one. Render nodes belong to the group `render`, and QEMU
+ * has no supplementary groups. Tests override the device root with `dev`.
+ */
+export function grantRenderAccess(
+  config: QemuConfig,
+  grantAccess: GrantAccess,
+  dev = '/dev',
+): Partial<QemuHost> {
+  if (optionOf(config, 'vga', vgaFields)?.type !== 'virtio-gl') return {};
+  const folder = join(dev, 'dri');
+  for (const name of readDirOrEmpty(folder).filter((entry) => entry.startsWith('renderD')))
+    withKeyInError('vga', () => grantAccess(join(folder, name)));
   return {};
 }
 

@@ -207,7 +207,7 @@ export function hostUsb(
       context.log(
         msg(
           'qemu.usbMissing',
-        )`${key}: ${device} is not connected to the node; connect it and restart the guest`,
+        )`${key}: ${device} is not connected to the node; the guest gets it once it is plugged in`,
       );
   }
   return Object.keys(usbMappings).length === 0 ? {} : { usbMappings };

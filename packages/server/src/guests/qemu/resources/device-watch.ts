@@ -1,0 +1,81 @@
+/**
+ * Keeps the USB devices and render nodes of running VMs accessible. A device that is plugged in again gets a
+ * new device file, and udev can reset the owner of an existing one.
+ */
+import { statSync } from 'node:fs';
+import { join } from 'node:path';
+import { messageOf } from '@ryokan/api/errors.ts';
+import { type QemuConfig, qemuUsbKeys } from '@ryokan/api/schema/qemu-config.ts';
+import { usbFields } from '@ryokan/api/schema/qemu-options.ts';
+import { readDirOrEmpty } from '../../../host/files.ts';
+import { guarded } from '../../../host/unexpected-errors.ts';
+import type { GuestServices } from '../../core/guest-services.ts';
+import { salvageGuest } from '../../core/guest-store.ts';
+import { optionOf, readQemuConfig } from '../config.ts';
+import { guestAccount } from '../guest-account.ts';
+import { runningVms } from '../lifecycle/process.ts';
+import { type GrantAccess, grantAccessTo, grantRenderAccess, grantUsbAccess } from './device-ownership.ts';
+import { mappedUsb } from './host-devices.ts';
+
+/** QEMU tries to open a new USB device three times, two seconds apart, and then gives up on it. */
+const checkIntervalMs = 1000;
+
+/** Returns a function that stops watching. */
+export function watchDeviceAccess(services: GuestServices): () => void {
+  let last = '';
+  const check = () => {
+    const now = deviceFilesState();
+    if (now === last) return;
+    last = now;
+    for (const vmid of runningVms(services.paths)) restoreAccess(services, vmid);
+  };
+  const timer = setInterval(guarded('device access', check), checkIntervalMs).unref();
+  return () => clearInterval(timer);
+}
+
+/** Returns a string that changes when a device file appears, disappears or gets another owner. */
+export function deviceFilesState(dev = '/dev'): string {
+  const usb = join(dev, 'bus/usb');
+  return [join(dev, 'dri'), ...readDirOrEmpty(usb).map((bus) => join(usb, bus))]
+    .flatMap((folder) => readDirOrEmpty(folder).map((name) => join(folder, name)))
+    .map((path) => {
+      const file = statSync(path, { throwIfNoEntry: false });
+      return `${path} ${file?.ino} ${file?.uid}`;
+    })
+    .join('\n');
+}
+
+function restoreAccess(services: GuestServices, vmid: number): void {
+  try {
+    const { properties } = salvageGuest(services.store, 'qemu', services.settings.node, vmid).file;
+    const resolve = (key: string, mapping: string) => mappedUsb(services, key, mapping);
+    grantConnectedDevices(readQemuConfig(properties).config, resolve, grantAccessTo(guestAccount().uid));
+  } catch (error) {
+    services.log.warn({ vmid, reason: messageOf(error) }, 'access to a device could not be restored');
+  }
+}
+
+/**
+ * Grants access to those devices of a VM that are connected. `resolve` returns the device of a mapping, and
+ * throws while that device is unplugged.
+ */
+export function grantConnectedDevices(
+  config: QemuConfig,
+  resolve: (key: string, mapping: string) => string,
+  grantAccess: GrantAccess,
+  sys = '/sys',
+): void {
+  const deviceOf = (key: string, mapping: string) => {
+    try {
+      return resolve(key, mapping);
+    } catch {
+      return undefined;
+    }
+  };
+  for (const key of qemuUsbKeys) {
+    const usb = optionOf(config, key, usbFields);
+    const device = usb?.mapping === undefined ? usb?.host : deviceOf(key, usb.mapping);
+    if (device !== undefined) grantUsbAccess(key, device, grantAccess, sys);
+  }
+  grantRenderAccess(config, grantAccess);
+}
