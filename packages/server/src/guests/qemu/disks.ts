@@ -25,7 +25,7 @@ import {
   refersToVolume,
   salvageDrive,
 } from './drive-value.ts';
-import { createEfiDisk, withSupportedEfiType } from './efi-disk.ts';
+import { createEfiDisk, withSupportedEfiType } from './firmware/efi-disk.ts';
 import { importVolume } from './import-disk.ts';
 
 /** Minimum size of the state volume for a software TPM. */

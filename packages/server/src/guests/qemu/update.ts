@@ -25,6 +25,7 @@ import {
   refersToVolume,
   salvageDrive,
 } from './drive-value.ts';
+import { assertSecureBootPossible } from './firmware/secure-boot.ts';
 import { guestAccount } from './guest-account.ts';
 import { hashGuestPassword } from './guest-password.ts';
 import { hotplugPendingChanges } from './hotplug/apply.ts';
@@ -101,6 +102,9 @@ function requireChangeableVm(services: GuestServices, vmid: number, options: Upd
   if (options.digest !== undefined && options.digest !== guest.digest) throw digestMismatch();
   if (!options.skiplock && options.change.set.lock === undefined) assertGuestUnlocked(guest.file.properties);
   assertDisksUnprotected(guest.file.properties, options.change);
+  const before = applyPending(guest.file).properties;
+  const kept = Object.entries(before).filter(([key]) => !options.change.delete.includes(key));
+  assertSecureBootPossible(before, { ...Object.fromEntries(kept), ...options.change.set });
   return guest;
 }
 

@@ -8,7 +8,7 @@ import { qemuDriver } from '../../guests/qemu/driver.ts';
 import { endProcess, withQmp } from '../../guests/qemu/lifecycle/power.ts';
 import { signalProcess, vmProcess, waitForExit } from '../../guests/qemu/lifecycle/process.ts';
 import type { QmpClient } from '../../guests/qemu/qmp/client.ts';
-import { endMigration, settledStatus, statusOf } from '../../guests/qemu/qmp/migration-job.ts';
+import { activateDisks, endMigration, settledStatus, statusOf } from '../../guests/qemu/qmp/migration-job.ts';
 import { qemuRunPaths } from '../../guests/qemu/run-paths.ts';
 import type { UndoArgs } from '../../tasks/undo.ts';
 import { removeCredentials, removeMigrationKey } from './channel.ts';
@@ -74,5 +74,5 @@ async function resume(qmp: QmpClient, shouldRun: boolean): Promise<void> {
     if (id.startsWith(migrationJobName(''))) await abortMirror(qmp, { job: id, nodes: [id] });
   await removeCredentials(qmp);
   const { running } = await settledStatus(qmp);
-  if (shouldRun && !running) await qmp.execute('cont');
+  if (!running) await (shouldRun ? qmp.execute('cont') : activateDisks(qmp));
 }

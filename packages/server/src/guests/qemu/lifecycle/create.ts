@@ -22,6 +22,7 @@ import { newestHardware } from '../command-line/hardware-version.ts';
 import { pinMachine } from '../command-line/machine-pin.ts';
 import { assertDistinctVolumes, planVolumes, prepareDrive } from '../disks.ts';
 import { isCdrom, parseDrive } from '../drive-value.ts';
+import { assertSecureBootPossible } from '../firmware/secure-boot.ts';
 import { hashGuestPassword } from '../guest-password.ts';
 
 /** Creates the VM under an already reserved VMID. Registers an undo step for everything it creates. */
@@ -39,6 +40,7 @@ export async function createVm(
       values[key] = withMac(values[key] ?? '', services.store);
   }
   assertDistinctVolumes(values);
+  assertSecureBootPossible({}, values);
   if (values.hookscript !== undefined) await approveScript(services, values.hookscript);
   await hashGuestPassword(values);
   for (const key of volumeKeysOf(values)) {
@@ -57,6 +59,7 @@ export async function planVmCreation(
   change: ConfigChange,
 ): Promise<void> {
   assertDistinctVolumes(change.set);
+  assertSecureBootPossible({}, change.set);
   planVolumes(change.set);
   const claimed = readGuest(services.store, 'qemu', services.settings.node, vmid);
   await writeGuest(services.store, claimed, newConfigFile(change.set), 'create');

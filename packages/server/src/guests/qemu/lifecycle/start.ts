@@ -8,7 +8,7 @@ import { closeSync, mkdirSync, openSync } from 'node:fs';
 import { totalmem } from 'node:os';
 import { dirname } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { RyokanError } from '@ryokan/api/errors.ts';
+import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import type { QemuConfig } from '@ryokan/api/schema/qemu-config.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { guestCgroup } from '../../../host/process/cgroup.ts';
@@ -31,10 +31,13 @@ import { applyPending, droppedVolumes, referencesVolume } from '../config-change
 import { vmConfigRules } from '../config-rules.ts';
 import { openDiskKey } from '../disk-key.ts';
 import { removeVolumes } from '../disks.ts';
-import { assertFirmwareInstalled } from '../efi-disk.ts';
+import { assertFirmwareInstalled } from '../firmware/efi-disk.ts';
+import { warnIfSecureBootIsOff } from '../firmware/secure-boot.ts';
+import { upgradeEfiDisk } from '../firmware/upgrade-efi-disk.ts';
 import { guestAccount } from '../guest-account.ts';
 import { qemuProgram } from '../qemu-facts.ts';
 import { connectQmp, type QmpClient } from '../qmp/client.ts';
+import { activateDisks } from '../qmp/migration-job.ts';
 import { qemuRunPaths } from '../run-paths.ts';
 import { loadState, savedStateOf } from '../saved-state/load.ts';
 import { isSuspended, suspendedState, wakeUp } from '../saved-state/wake.ts';
@@ -85,6 +88,7 @@ export async function startVm(
     : await configForStart(services, vmid, options, context);
   assertEnoughMemory(config, vmid);
   assertFirmwareInstalled(config);
+  if (!hardware) warnIfSecureBootIsOff(config, context);
   const user = guestAccount();
   // Clean up anything that a previous QEMU of this VM left behind when the host or the daemon went down.
   await handleGuestExit(services, vmRuntime, vmid, context);
@@ -121,8 +125,9 @@ export async function startVm(
   ]);
   try {
     if (incoming) {
-      const isStillValid = await incoming.receive(qmp);
-      if (isStillValid) await qmp.execute('cont');
+      if (await incoming.receive(qmp)) await qmp.execute('cont');
+      // This QEMU holds the only copy of the memory by now, so a failure must not roll back the start.
+      else await activateDisks(qmp).catch((error: unknown) => context.warn(textOf(error)));
       await scheduleStopHook(services, vmRuntime, vmid);
       return;
     }
@@ -178,8 +183,9 @@ async function configForStart(
   const dropped = droppedVolumes(stored.file.properties, guest.file.properties);
   const gone = dropped.filter((volid) => !referencesVolume(guest.file, volid));
   await removeVolumes(services, vmid, gone, context);
+  const { properties } = await upgradeEfiDisk(services, vmid, guest, context);
   const machine: Record<string, string> = options.machine === undefined ? {} : { machine: options.machine };
-  return requireQemuConfig({ ...withHardware(guest.file.properties), ...machine }, vmid);
+  return requireQemuConfig({ ...withHardware(properties), ...machine }, vmid);
 }
 
 /**

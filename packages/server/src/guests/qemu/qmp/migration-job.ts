@@ -99,6 +99,16 @@ export async function settledStatus(qmp: QmpClient): Promise<RunState> {
   }
 }
 
+/**
+ * Reactivates the disks of a VM that stays paused after a migration. QEMU 10 leaves them inactive until
+ * `cont`, and refuses backups and snapshots until then. Activation takes the image locks, so this node must
+ * own the VM.
+ */
+export async function activateDisks(qmp: QmpClient): Promise<void> {
+  if (qmp.greeting.version.qemu.major < 10) return;
+  await qmp.execute('blockdev-set-active', { active: true }, { timeout: 120_000 });
+}
+
 export const statusOf = async (qmp: QmpClient): Promise<string | undefined> =>
   (await qmp.execute<Migration>('query-migrate')).status;
 

@@ -19,6 +19,7 @@ import { deviceIds } from '../hotplug/release.ts';
 import { requireRunningVm } from '../lifecycle/power.ts';
 import { type QmpClient, QmpError } from '../qmp/client.ts';
 import {
+  activateDisks,
   endMigration,
   type Migration,
   noLimit,
@@ -61,8 +62,7 @@ export async function runningHardware(
     qmp.execute<string>('qom-get', { path: '/machine', property: 'type' }),
     advertisedMtus(qmp, config),
   ]);
-  const args = commandLine(pid);
-  const cpu = args[args.indexOf('-cpu') + 1];
+  const cpu = cpuOption(commandLine(pid));
   if (cpu === undefined)
     throw new RyokanError(
       'failed',
@@ -73,6 +73,12 @@ export async function runningHardware(
     runningcpu: cpu,
     ...(mtus === '' ? {} : { 'running-nets-host-mtu': mtus }),
   };
+}
+
+/** Returns the value of the first `-cpu` option. A later one comes from `args`, which every start repeats. */
+export function cpuOption(args: readonly string[]): string | undefined {
+  const index = args.indexOf('-cpu');
+  return index < 0 ? undefined : args[index + 1];
 }
 
 /**
@@ -219,7 +225,7 @@ export async function endStateSave(
 ): Promise<void> {
   await endMigration(qmp);
   const { running } = await settledStatus(qmp);
-  if (resume && !running) await qmp.execute('cont');
+  if (!running) await (resume ? qmp.execute('cont') : activateDisks(qmp));
   // Remove the socket that a killed receiver may have left behind.
   await rm(qemuRunPaths(services.paths, vmid).state, { force: true });
 }

@@ -132,7 +132,7 @@ export const qemu = {
     'efidisk0: このマシンタイプで使用できるファームウェアは efitype=4m だけのため、これを使用します',
   'qemu.fileSystemsFrozen': 'ゲストのファイルシステム {0} 個を凍結しました',
   'qemu.copyNotFrozen': '{0}。コピーはクラッシュコンシステントです。',
-  'qemu.usbMissing': '{0}: {1} がノードに接続されていません。接続してからゲストを再起動してください。',
+  'qemu.usbMissing': '{0}: {1} がノードに接続されていません。接続するとゲストに渡されます。',
   'qemu.hugepagesTaken': 'ノードで {1} MiB のヒュージページを {0} 個追加で割り当てました',
   'qemu.copyingSource': '{0}: 「{1}」をコピーしています ({2})',
   'qemu.stoppingInstead': '{0} 強制停止します',
@@ -156,6 +156,14 @@ export const qemu = {
     'audio0: driver=spice には vga: qxl または virtio が必要なため、音声は出力されません',
   'qemu.efiDiskUnused':
     'efidisk0 は使用されません: ファームウェアが OVMF ではなく SeaBIOS です (オプション bios)',
+  'qemu.secureBootNeedsQ35':
+    'efidisk0: このノードのファームウェアは、マシンタイプ q35 でのみセキュアブートに対応しています。「machine」を q35 に設定するか、pre-enrolled-keys=0 を指定してください。',
+  'qemu.secureBootOff':
+    'efidisk0 にはキーが登録されていますが、セキュアブートは無効です。このノードのファームウェアは、マシンタイプ q35 でのみセキュアブートに対応しています。「machine」を q35 に設定してください。',
+  'qemu.efiVariablesUnreadable':
+    'efidisk0: 「{0}」に有効な UEFI 変数がないため、ゲストは既定の変数で起動します。',
+  'qemu.efiDiskUpgraded':
+    'efidisk0: このノードには 2 MB のファームウェアがないため、ゲストは efitype=4m の「{0}」を使用します。ボリューム「{1}」は残してあります。',
   'qemu.secureBootWeak':
     'セキュアブート: このチップセットではゲストのカーネルが回避できます。machine: q35 で防止できます。',
   'qemu.noEfiDisk': 'efidisk0 がありません: ブートエントリなどの UEFI 変数は、ゲストの停止時に失われます',

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { assertFirmwareInstalled, withSupportedEfiType } from './efi-disk.ts';
+import { assertSecureBootPossible, warnIfSecureBootIsOff } from './secure-boot.ts';
 
 let folder: string;
 const firmwareDir = (machine: string) => join(folder, machine);
@@ -56,10 +57,35 @@ describe('firmware type of a new EFI disk', () => {
   });
 });
 
-it('rejects starting a VM with 2 MB firmware on Debian 13 and explains why', () => {
+it('rejects resuming a VM with 2 MB firmware on Debian 13 and explains why', () => {
   const config = { bios: 'ovmf', efidisk0: 'local:100/vm-100-disk-1.qcow2,size=128K' } as const;
   expect(() => assertFirmwareInstalled(config, firmwareDir('debian12'))).not.toThrow();
   expect(() => assertFirmwareInstalled(config, firmwareDir('debian13'))).toThrow('Debian 13 has dropped it');
   expect(() => assertFirmwareInstalled({ ...config, bios: 'seabios' }, firmwareDir('bare'))).not.toThrow();
   expect(() => assertFirmwareInstalled({ bios: 'ovmf' }, firmwareDir('debian13'))).not.toThrow();
+});
+
+describe('Secure Boot with the machine type pc', () => {
+  const pc = { bios: 'ovmf', efidisk0: 'local:1,efitype=4m,pre-enrolled-keys=1' } as const;
+  const q35 = { ...pc, machine: 'q35' };
+
+  it('is refused on Debian 13, whichever option completes the combination', () => {
+    for (const before of [{}, q35, { ...pc, bios: 'seabios' }])
+      expect(() => assertSecureBootPossible(before, pc, firmwareDir('debian13'))).toThrow('Secure Boot');
+    assertSecureBootPossible({}, q35, firmwareDir('debian13'));
+    assertSecureBootPossible({}, { ...pc, efidisk0: 'local:1,efitype=4m' }, firmwareDir('debian13'));
+    assertSecureBootPossible({}, pc, firmwareDir('debian12'));
+  });
+
+  it('does not block an existing VM, but causes a warning at its start', () => {
+    assertSecureBootPossible(pc, { ...pc, name: 'renamed' }, firmwareDir('debian13'));
+    const warnings: string[] = [];
+    for (const machine of ['debian12', 'debian13'])
+      warnIfSecureBootIsOff(
+        pc,
+        { warn: (text) => warnings.push(`${machine}: ${text}`) },
+        firmwareDir(machine),
+      );
+    expect(warnings).toEqual([expect.stringContaining('debian13: Secure Boot is off')]);
+  });
 });

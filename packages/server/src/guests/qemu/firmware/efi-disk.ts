@@ -8,12 +8,12 @@ import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import type { QemuConfig } from '@ryokan/api/schema/qemu-config.ts';
 
-import type { VolumeFormat } from '../../storage/driver.ts';
-import { fillImage } from '../../storage/images/qemu-img.ts';
-import type { GuestServices } from '../core/guest-services.ts';
-import { ovmfFiles } from './command-line/devices/machine.ts';
-import { type DriveValue, formatDrive } from './drive-value.ts';
-import { ovmfFolder } from './qemu-facts.ts';
+import type { VolumeFormat } from '../../../storage/driver.ts';
+import { fillImage } from '../../../storage/images/qemu-img.ts';
+import type { GuestServices } from '../../core/guest-services.ts';
+import { ovmfFiles } from '../command-line/devices/machine.ts';
+import { type DriveValue, formatDrive } from '../drive-value.ts';
+import { ovmfFolder } from '../qemu-facts.ts';
 
 /**
  * Returns the value for a new efidisk0, with an `efitype` whose firmware is installed. Throws 'failed' if
@@ -55,6 +55,12 @@ export async function createEfiDisk(
 function templateOf(drive: DriveValue): string {
   return ovmfFiles({ efidisk0: formatDrive('efidisk0', { ...drive, file: 'none' }) }).varsTemplate;
 }
+
+/**
+ * Returns true for the firmware of Debian 12. Later versions have dropped both the 2 MB firmware and Secure
+ * Boot without System Management Mode.
+ */
+export const hasLegacyFirmware = (folder = ovmfFolder): boolean => existsSync(join(folder, 'OVMF_CODE.fd'));
 
 function missingFirmware(name: string, folder: string): RyokanError {
   const text = existsSync(join(folder, 'OVMF_CODE_4M.fd'))

@@ -1,0 +1,99 @@
+/**
+ * Lets a VM with an EFI disk for the 2 MB firmware boot on a node that has only the 4 MB firmware. The
+ * variables, such as boot entries and Secure Boot keys, are copied to a new volume. The old volume is never
+ * written to, so snapshots and the previous release can still use it.
+ */
+import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
+import { msg } from '@ryokan/api/text.ts';
+import type { VolumeFormat } from '../../../storage/driver.ts';
+import { withImage } from '../../../storage/images/image-server.ts';
+import { stagedFileUndo } from '../../../storage/uploads/undos.ts';
+import type { GuestConfigFile } from '../../core/config/config-file.ts';
+import { formatSize } from '../../core/config/disk-size.ts';
+import { addUnused } from '../../core/copy/volume-switch.ts';
+import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
+import { type StoredGuest, writeGuest } from '../../core/guest-store.ts';
+import { referencesVolume } from '../config-change.ts';
+import { vmConfigRules } from '../config-rules.ts';
+import { formatDrive, refersToVolume, salvageDrive } from '../drive-value.ts';
+import { createEfiDisk, hasLegacyFirmware } from './efi-disk.ts';
+
+/**
+ * Layout of an OVMF variable image: EFI_FIRMWARE_VOLUME_HEADER, VARIABLE_STORE_HEADER (a GUID, then the size),
+ * and the variables. Both firmware sizes store variables in the same format, and erased flash reads as 0xff.
+ */
+const storeOffset = 72;
+const storeSizeOffset = storeOffset + 16;
+const variablesOffset = storeOffset + 28;
+const storeEnd = { '2m': 0xe000, '4m': 0x4_00_00 } as const;
+
+/**
+ * Returns the variable store `target` with the variables of `source` in place of its own. Returns undefined
+ * if `source` is not a variable store of the 2 MB firmware.
+ */
+export function withVariablesOf(source: Buffer, target: Buffer): Buffer | undefined {
+  const guid = (image: Buffer) => image.subarray(storeOffset, storeSizeOffset);
+  if (!guid(source).equals(guid(target))) return undefined;
+  if (storeOffset + source.readUInt32LE(storeSizeOffset) !== storeEnd['2m']) return undefined;
+  const merged = Buffer.from(target).fill(0xff, variablesOffset, storeEnd['4m']);
+  source.copy(merged, variablesOffset, variablesOffset, storeEnd['2m']);
+  return merged;
+}
+
+/** Replaces the EFI disk if necessary, and returns the resulting config. The VM must be stopped and locked. */
+export async function upgradeEfiDisk(
+  services: GuestServices,
+  vmid: number,
+  guest: StoredGuest,
+  context: ChangeContext,
+): Promise<GuestConfigFile> {
+  const { bios, efidisk0 } = guest.file.properties;
+  const old = bios === 'ovmf' && efidisk0 !== undefined ? salvageDrive('efidisk0', efidisk0) : undefined;
+  if (!old || !refersToVolume(old) || old.efitype === '4m' || hasLegacyFirmware()) return guest.file;
+  const drive = { ...old, efitype: '4m' };
+  const { volid, size } = await createEfiDisk(
+    services,
+    vmid,
+    drive,
+    parseVolumeId(old.file).storage,
+    (await services.storage.imageSource(old.file)).format as VolumeFormat,
+    (path) => context.undo(stagedFileUndo, { path }),
+    (placed) => context.undo('volume.remove', { volid: placed }),
+  );
+  if (!(await copyVariables(services, old.file, volid, context)))
+    context.warn(
+      msg(
+        'qemu.efiVariablesUnreadable',
+      )`efidisk0: '${old.file}' contains no valid UEFI variables, so the guest starts with the default ones`,
+    );
+  const value = formatDrive('efidisk0', { ...drive, file: volid, size: formatSize(size) });
+  const changed = { ...guest.file, properties: { ...guest.file.properties, efidisk0: value } };
+  const file = referencesVolume(changed, old.file) ? changed : addUnused(vmConfigRules, changed, old.file);
+  await writeGuest(services.store, guest, file, 'start');
+  context.log(
+    msg(
+      'qemu.efiDiskUpgraded',
+    )`efidisk0: this node has no 2 MB firmware, so the guest now uses '${volid}' with efitype=4m. The volume '${old.file}' was kept`,
+  );
+  return file;
+}
+
+/** Returns false if the source has no valid variable store. */
+async function copyVariables(
+  { storage, paths }: GuestServices,
+  from: string,
+  to: string,
+  context: ChangeContext,
+): Promise<boolean> {
+  const options = { run: paths.run, signal: context.signal, undo: context.undo.bind(context) };
+  const [source, target] = [Buffer.alloc(storeEnd['2m']), Buffer.alloc(storeEnd['4m'])];
+  await withImage(await storage.imageSource(from), { ...options, name: from }, (disk) =>
+    disk.read(0, source),
+  );
+  return withImage(await storage.imageSource(to), { ...options, name: to, writable: true }, async (disk) => {
+    await disk.read(0, target);
+    const merged = withVariablesOf(source, target);
+    if (merged) await disk.write(0, merged);
+    return merged !== undefined;
+  });
+}

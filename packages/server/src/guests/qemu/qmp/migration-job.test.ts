@@ -1,0 +1,13 @@
+import { expect, test } from 'vitest';
+import type { QmpClient } from './client.ts';
+import { activateDisks } from './migration-job.ts';
+
+test.each([
+  [7, []],
+  [10, [['blockdev-set-active', { active: true }]]],
+])('activates the disks only if QEMU %i has the command', async (major, expected) => {
+  const calls: unknown[] = [];
+  const execute = async (command: string, args: unknown) => void calls.push([command, args]);
+  await activateDisks({ greeting: { version: { qemu: { major } } }, execute } as unknown as QmpClient);
+  expect(calls).toEqual(expected);
+});
