@@ -1,4 +1,4 @@
-import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
@@ -18,7 +18,7 @@ const status = (more: object) =>
 beforeEach(async () => {
   root = mkdtempSync(join(tmpdir(), 'ryokan-ha-'));
   store = new MemoryStore();
-  await store.commit([], [{ path: 'cluster.json', text: '{"nodes":{}}' }]);
+  await store.commit([], [{ path: 'cluster.json', text: '{"nodes":{"pve1":{},"pve2":{}}}' }]);
 });
 afterEach(() => rmSync(root, { recursive: true }));
 
@@ -26,7 +26,7 @@ test('disarms HA for a network trial and rearms it only once', async () => {
   await status({});
   // Simulate the HA manager processing the command.
   store.watch('ha/crm_commands', () => void status({ disarm: { mode: 'freeze', state: 'disarmed' } }));
-  const host = { paths: { root }, store };
+  const host = { paths: { root }, settings: { node: 'pve1' }, store };
   await disarmHa(host, signal);
   expect(store.get('ha/crm_commands')?.text).toBe('disarm-ha freeze\n');
   await armHa(host);
@@ -40,9 +40,23 @@ test.each([
   ['no manager acts', { timestamp: 1 }],
 ])('sends no HA commands when %s', async (_when, more) => {
   if (more) await status(more);
-  const host = { paths: { root }, store };
+  const host = { paths: { root }, settings: { node: 'pve1' }, store };
   await disarmHa(host, signal);
   await armHa(host);
   expect(store.get('ha/crm_commands')).toBeUndefined();
   expect(existsSync(join(root, 'ha-disarmed-for-network'))).toBe(false);
+});
+
+test('keeps HA disarmed until the last of two overlapping trials has ended', async () => {
+  await status({});
+  store.watch('ha/crm_commands', () => void status({ disarm: { mode: 'freeze', state: 'disarmed' } }));
+  const first = { paths: { root }, settings: { node: 'pve1' }, store };
+  const second = { paths: { root: join(root, 'pve2') }, settings: { node: 'pve2' }, store };
+  mkdirSync(second.paths.root);
+  await disarmHa(first, signal);
+  await disarmHa(second, signal);
+  await armHa(first);
+  expect(store.get('ha/crm_commands')?.text).toBe('disarm-ha freeze\n');
+  await armHa(second);
+  expect(store.get('ha/crm_commands')?.text).toBe('disarm-ha freeze\narm-ha\n');
 });

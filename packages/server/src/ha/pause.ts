@@ -1,7 +1,7 @@
 /**
  * Disarms HA while a node's network config is on trial. The node may briefly lose its connection, and HA
  * would otherwise fence it and start its guests elsewhere. HA is always rearmed afterward, even if the worker
- * or the daemon was killed.
+ * or the daemon was killed. If trials on several nodes overlap, the last one to end rearms HA.
  */
 import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -9,15 +9,16 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { readMembers } from '../cluster/members-document.ts';
-import { type ConfigStore, update } from '../config-store/store.ts';
+import { type ConfigStore, ConflictError } from '../config-store/store.ts';
 import type { Logger } from '../host/log.ts';
 import { activeTrial } from '../network/host/trial/trial.ts';
 import { haPaths } from './configuration.ts';
-import { type CrmCommand, formatCrmCommand } from './manager/crm-commands.ts';
+import { type CrmCommand, formatCrmCommand, parseCrmCommand } from './manager/crm-commands.ts';
 import type { ManagerStatus } from './status.ts';
 
 interface PauseHost {
   readonly paths: { readonly root: string };
+  readonly settings: { readonly node: string };
   readonly store: ConfigStore;
 }
 
@@ -38,10 +39,58 @@ const statusOf = (store: ConfigStore): ManagerStatus | undefined => {
   return text === undefined ? undefined : (JSON.parse(text) as ManagerStatus);
 };
 
-const request = (store: ConfigStore, command: CrmCommand): Promise<number> =>
-  update(store, haPaths.commands, (text = '') => `${text}${formatCrmCommand(command)}\n`, {
-    author: 'network trial',
-  });
+/** Lists the nodes whose trials keep HA disarmed, one per line. */
+const holdersPath = 'ha/network-trials';
+
+const linesOf = (store: ConfigStore, path: string): string[] =>
+  (store.get(path)?.text ?? '').split('\n').filter(Boolean);
+
+/** Returns the last command in the manager's queue that arms or disarms HA. */
+const queuedSwitch = (store: ConfigStore): CrmCommand | undefined =>
+  linesOf(store, haPaths.commands)
+    .map(parseCrmCommand)
+    .findLast((command) => command?.kind === 'arm' || command?.kind === 'disarm');
+
+/** Returns whether HA is disarmed or being disarmed once the manager has handled its queue. */
+function willBeDisarmed(store: ConfigStore): boolean {
+  const command = queuedSwitch(store);
+  return command ? command.kind === 'disarm' : statusOf(store)?.disarm !== undefined;
+}
+
+/** Returns the other nodes that keep HA disarmed. Their entries are void once a user has armed HA. */
+function otherHolders({ store, settings }: PauseHost): string[] {
+  const nodes = readMembers(store)?.nodes ?? {};
+  if (!willBeDisarmed(store)) return [];
+  return linesOf(store, holdersPath).filter((node) => node !== settings.node && Object.hasOwn(nodes, node));
+}
+
+/**
+ * Adds this node to the holders or removes it. The first holder disarms HA and the last one rearms it, in the
+ * same transaction.
+ */
+async function setHolder(host: PauseHost, isHolder: boolean): Promise<void> {
+  const { store, settings } = host;
+  for (;;) {
+    const conditions = [holdersPath, haPaths.commands].map((path) => ({
+      path,
+      revision: store.get(path)?.revision ?? 0,
+    }));
+    const others = otherHolders(host);
+    const holders = isHolder ? [...others, settings.node] : others;
+    const command: CrmCommand = isHolder ? { kind: 'disarm', mode: 'freeze' } : { kind: 'arm' };
+    const queue = `${store.get(haPaths.commands)?.text ?? ''}${formatCrmCommand(command)}\n`;
+    const writes = [
+      { path: holdersPath, text: holders.length === 0 ? null : `${holders.join('\n')}\n` },
+      ...(others.length === 0 ? [{ path: haPaths.commands, text: queue }] : []),
+    ];
+    try {
+      await store.commit(conditions, writes, { author: 'network trial' });
+      return;
+    } catch (error) {
+      if (!(error instanceof ConflictError)) throw error;
+    }
+  }
+}
 
 /**
  * Disarms HA and waits until the manager confirms. Resolves immediately if HA is not in use. Rejects with
@@ -50,12 +99,15 @@ const request = (store: ConfigStore, command: CrmCommand): Promise<number> =>
 export async function disarmHa(host: PauseHost, signal: AbortSignal): Promise<void> {
   const { store } = host;
   const status = readMembers(store) && statusOf(store);
-  // If a user disarmed HA, rearming is up to that user. Without an active manager there is nothing to disarm.
-  if (!status || status.disarm || Date.now() / 1000 - status.timestamp > maxStatusAgeSeconds) return;
-  writeFileSync(marker(host), '');
-  await request(store, { kind: 'disarm', mode: 'freeze' });
+  // Without an active manager there is nothing to disarm.
+  if (!status || Date.now() / 1000 - status.timestamp > maxStatusAgeSeconds) return;
+  // If a user disarmed HA, rearming is up to that user.
+  if (!willBeDisarmed(store) || otherHolders(host).length > 0) {
+    writeFileSync(marker(host), '');
+    await setHolder(host, true);
+  }
   for (let waited = 0; waited < disarmTimeoutSeconds; waited++) {
-    if (statusOf(store)?.disarm?.state === 'disarmed') return;
+    if (statusOf(store)?.disarm?.state === 'disarmed' && willBeDisarmed(store)) return;
     await sleep(1000, undefined, { signal });
   }
   await armHa(host);
@@ -68,11 +120,12 @@ export async function disarmHa(host: PauseHost, signal: AbortSignal): Promise<vo
 }
 
 /**
- * Rearms HA if `disarmHa` disarmed it. Rejects if there is no quorum, in which case the daemon retries later.
+ * Rearms HA if `disarmHa` disarmed it and no other node has a trial. Rejects if there is no quorum, in which
+ * case the daemon retries later.
  */
 export async function armHa(host: PauseHost): Promise<void> {
   if (!existsSync(marker(host))) return;
-  await request(host.store, { kind: 'arm' });
+  await setHolder(host, false);
   rmSync(marker(host), { force: true });
 }
 

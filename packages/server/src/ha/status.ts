@@ -71,6 +71,8 @@ export interface Disarm {
    * protection.
    */
   readonly state: 'disarming' | 'disarmed';
+  /** With 'ignore', services have no status, so their `maintenance_node` is kept here by service ID. */
+  readonly maintenance_nodes?: Readonly<Record<string, string>>;
 }
 
 export interface ManagerStatus {

@@ -40,6 +40,8 @@ export class ManagerRound {
   private readonly view: RoundView;
   private readonly steps: ServiceSteps;
   private disarm: Disarm | undefined;
+  /** Nodes to which the services that a disarm has removed return after maintenance. */
+  private readonly maintenanceNodes: Record<string, string>;
 
   constructor(
     private readonly env: ManagerEnv,
@@ -63,6 +65,7 @@ export class ManagerRound {
     this.view = { env, configuration, rules, services, nodes, placement, usage, memory, options };
     this.steps = new ServiceSteps(this.view);
     this.disarm = before?.value.disarm;
+    this.maintenanceNodes = { ...this.disarm?.maintenance_nodes };
   }
 
   async run(): Promise<RoundResult> {
@@ -83,11 +86,16 @@ export class ManagerRound {
         node_status: nodes.toRecord(services),
         service_status: services.toRecord(),
         ...nodes.requests(),
-        ...(this.disarm ? { disarm: this.disarm } : {}),
+        ...(this.disarm ? { disarm: this.withMaintenanceNodes(this.disarm) } : {}),
       },
       handledCommands: lines.length,
       failures: this.failures(),
     };
+  }
+
+  private withMaintenanceNodes({ mode, state }: Disarm): Disarm {
+    const isEmpty = Object.keys(this.maintenanceNodes).length === 0;
+    return { mode, state, ...(isEmpty ? {} : { maintenance_nodes: this.maintenanceNodes }) };
   }
 
   /** Returns the nodes whose services were confirmed as fenced in this round. */
@@ -132,6 +140,7 @@ export class ManagerRound {
       // account.
       const start = isRunning(load, sid, node) ? 'started' : 'request_start';
       services.add(sid, state === 'started' ? start : 'request_stop', node);
+      services.note(sid, { maintenance_node: this.maintenanceNodes[sid] });
     }
     for (const [sid] of services.entries()) {
       const config = configuration.services.get(sid);
@@ -150,9 +159,14 @@ export class ManagerRound {
     const { services, nodes } = this.view;
     if (services.all.some((service) => transitionalStates.has(service.state))) return;
     for (const [sid, status] of services.entries()) {
+      const { maintenance_node } = status;
+      if (mode === 'ignore' && maintenance_node) this.maintenanceNodes[sid] = maintenance_node;
       if (mode === 'ignore') services.remove(sid, 'HA is disarmed');
       else if (status.state !== 'freeze')
-        services.change(sid, 'freeze', { running: status.state === 'started' ? 1 : status.running });
+        services.change(sid, 'freeze', {
+          running: status.state === 'started' ? 1 : status.running,
+          maintenance_node,
+        });
     }
     const guarded = nodes.online.filter((node) => this.env.agentStatus(node)?.state === 'active');
     if (guarded.length > 0) return;
