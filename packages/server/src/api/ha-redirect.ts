@@ -8,6 +8,7 @@ import { lxcShutdown, lxcStart, lxcStop } from '@ryokan/api/methods/lxc/lxc.ts';
 import { lxcMigrate } from '@ryokan/api/methods/migration/lxc-migration.ts';
 import { qemuMigrate } from '@ryokan/api/methods/migration/qemu-migration.ts';
 import { qemuShutdown, qemuStart, qemuStop } from '@ryokan/api/methods/qemu/qemu.ts';
+import { quorumLoss } from '../cluster/quorum.ts';
 import { vmidOf } from '../ha/configuration.ts';
 import { assertMigrationAllowed } from '../ha/validation.ts';
 import type { DaemonServices } from './daemon-services.ts';
@@ -58,6 +59,8 @@ export function haRedirection(
   const service = [...env.configuration().services.values()].find(({ sid }) => vmidOf(sid) === params.vmid);
   if (!service || service.state === 'ignored') return undefined;
   const redirection = request(params);
+  // No request reaches the manager without quorum. The start itself decides whether it is safe and says why not.
+  if (redirection.method.id === haRequestStart.id && quorumLoss(services.paths)) return undefined;
   const { target } = redirection.params;
   if (typeof target === 'string') assertMigrationAllowed(services, service.sid, target);
   return redirection;

@@ -67,8 +67,8 @@ export class QuorumWatch {
   private closed = false;
   private lastGood = Date.now();
   private first: Promise<void> | undefined;
-  /** Result of the last check. */
-  private good = true;
+  /** Result of the last check, or undefined before the first one. */
+  private good: boolean | undefined;
   /** True while changes are being rejected. */
   private lost = false;
 
@@ -85,22 +85,22 @@ export class QuorumWatch {
     this.removeMarker();
   }
 
-  /** Result of the last check. Unlike `hasQuorum`, it does not wait for the first check. */
+  /** Result of the last check. Before the first check, only a standalone node has quorum. */
   get hadQuorum(): boolean {
-    return this.good;
+    return this.good ?? !this.parts.membership.members;
   }
 
   /** A standalone node always has quorum. */
   async hasQuorum(): Promise<boolean> {
     await this.first;
-    return this.good;
+    return this.hadQuorum;
   }
 
   /** Waits up to `timeoutMs` for quorum and returns whether it was reached. */
   async waitForQuorum(timeoutMs: number): Promise<boolean> {
     const end = Date.now() + timeoutMs;
     while (!(await this.hasQuorum()) && !this.closed && Date.now() < end) await sleep(pollIntervalMs / 2);
-    return this.good;
+    return this.hadQuorum;
   }
 
   private async poll(): Promise<void> {

@@ -1,6 +1,8 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
 import { afterAll, beforeEach, expect, test } from 'vitest';
 import { MemoryStore } from '../../config-store/memory-store.ts';
 import { createLogger } from '../../host/log.ts';
@@ -8,7 +10,7 @@ import { dataPaths } from '../../host/paths.ts';
 import { createStorageManager } from '../../storage/storage-manager.ts';
 import { qemuDriver } from '../qemu/driver.ts';
 import type { GuestServices } from './guest-services.ts';
-import { assertNotRunningElsewhere } from './start-without-quorum.ts';
+import { claimForStart } from './start-without-quorum.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'ryokan-lone-'));
 const paths = dataPaths(folder);
@@ -21,7 +23,7 @@ const setQuorum = (hasQuorum: boolean) => {
   if (hasQuorum) rmSync(file, { force: true });
   else writeFileSync(file, JSON.stringify({ time: Date.now(), missing: ['pve2', 'pve3'] }));
 };
-const start = (confirmed = false) => assertNotRunningElsewhere(services, qemuDriver.config, 100, confirmed);
+const start = (confirmed = false) => claimForStart(services, qemuDriver.config, 100, confirmed);
 
 beforeEach(async () => {
   mkdirSync(paths.run, { recursive: true });
@@ -70,3 +72,21 @@ test.each([
     await start();
   },
 );
+
+test('does not assume a quorum before its loss has been noticed', async () => {
+  await write('cluster.json', '{"nodes":{}}');
+  await write('replication.cfg', 'local: 100-0\n\ttarget pve2\n');
+  setQuorum(true);
+  await start();
+  store.commit = () => Promise.reject(new RyokanError('unavailable', msg('test.noAnswer')`no answer`));
+  await expect(start()).rejects.toThrow('may be running on another node');
+  await start(true);
+});
+
+test('explains why the confirmation does not start an HA guest', async () => {
+  await write('cluster.json', '{"nodes":{}}');
+  await write('ha/resources.cfg', 'vm: 100\n\tstate started\n');
+  await expect(start(true)).rejects.toThrow('pvecm leave --force');
+  await write('ha/manager_status', '{"disarm":{"state":"disarmed"}}');
+  await start(true);
+});

@@ -6,15 +6,18 @@
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
+import { readMembers } from '../../cluster/members-document.ts';
 import { quorumLoss } from '../../cluster/quorum.ts';
 import { parseSections } from '../../config-store/documents/section-document.ts';
+import { ConflictError } from '../../config-store/store.ts';
 import type { GuestConfigFile } from './config/config-file.ts';
 import type { ConfigRules } from './driver.ts';
 import type { GuestServices } from './guest-services.ts';
 import { guestLabel, readGuest, type StoredGuest, writeGuest } from './guest-store.ts';
+import { beginEpoch, haGuests } from './ha-start.ts';
 
 /**
- * Throws 'state' if there is no quorum and the guest may be running on another node. `confirmed` means that
+ * Throws 'state' if quorum is known to be lost and the guest may be running on another node. `confirmed` means that
  * the user has ruled this out.
  */
 export async function assertNotRunningElsewhere(
@@ -23,10 +26,51 @@ export async function assertNotRunningElsewhere(
   vmid: number,
   confirmed: boolean,
 ): Promise<void> {
-  if (confirmed || !quorumLoss(services.paths)) return;
+  if (!quorumLoss(services.paths)) return;
+  if (haGuests(services.store).has(vmid))
+    throw new RyokanError(
+      'state',
+      msg(
+        'ha.needsQuorum',
+      )`The cluster has no quorum, so ${guestLabel(rules.type)} ${vmid} cannot start, not even with the option without-quorum: it is under high availability, and the other nodes may take it over at any time. Restore the quorum. If the other nodes are powered off for good, run 'pvecm leave --force' on this node and start it again`,
+      { context: { vmid } },
+    );
+  const risk = confirmed ? undefined : await riskOf(services, rules, vmid);
+  if (risk) throw mayRunElsewhere(rules, vmid, risk);
+}
+
+/**
+ * Like `assertNotRunningElsewhere`, but proves the quorum instead of assuming it. A loss of quorum is noticed
+ * only after some seconds, and a node that has just started may not know yet that its guest was taken over.
+ * The proof is a new epoch, which also keeps an older fence of this node from applying to the guest.
+ */
+export async function claimForStart(
+  services: GuestServices,
+  rules: ConfigRules,
+  vmid: number,
+  confirmed: boolean,
+): Promise<void> {
+  await assertNotRunningElsewhere(services, rules, vmid, confirmed);
+  // An HA guest begins its epoch later, under the guard.
+  if (confirmed || !readMembers(services.store) || haGuests(services.store).has(vmid)) return;
   const risk = await riskOf(services, rules, vmid);
   if (!risk) return;
-  throw new RyokanError(
+  const begin = () => beginEpoch(services, rules.type, vmid);
+  try {
+    // A conflict has updated this node's copy of the config, so the second attempt sees the present owner.
+    await begin().catch((error: unknown) => {
+      if (error instanceof RyokanError && error.cause instanceof ConflictError) return begin();
+      throw error;
+    });
+  } catch (error) {
+    throw error instanceof RyokanError && error.code === 'unavailable'
+      ? mayRunElsewhere(rules, vmid, risk)
+      : error;
+  }
+}
+
+function mayRunElsewhere(rules: ConfigRules, vmid: number, risk: Text): RyokanError {
+  return new RyokanError(
     'state',
     msg(
       'guest.mayRunElsewhere',

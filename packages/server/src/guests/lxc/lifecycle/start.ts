@@ -15,7 +15,7 @@ import { assertGuestUnlocked, readGuest } from '../../core/guest-store.ts';
 import { containerStartGroup, guardedStart, haGuests, removeStartGroup } from '../../core/ha-start.ts';
 import { postStart, preStart, scheduleStopHook } from '../../core/hookscript.ts';
 import { handleGuestExit } from '../../core/on-exit.ts';
-import { assertNotRunningElsewhere, storeForStart } from '../../core/start-without-quorum.ts';
+import { claimForStart, storeForStart } from '../../core/start-without-quorum.ts';
 import { featuresOf, type LxcConfig, requireLxcConfig } from '../config.ts';
 import { applyPending, droppedVolumes, referencesVolume } from '../config-change.ts';
 import { containerConfigRules } from '../config-rules.ts';
@@ -42,7 +42,7 @@ export async function startContainer(
   context: ChangeContext,
 ): Promise<void> {
   assertContainerStartable(services, vmid, options.skiplock === true);
-  await assertNotRunningElsewhere(services, containerConfigRules, vmid, options.withoutQuorum === true);
+  await claimForStart(services, containerConfigRules, vmid, options.withoutQuorum === true);
   await services.beforeStart(vmid, context);
   const config = await configForStart(services, vmid, options, context);
   // Clean up after an earlier run that ended while the machine or the daemon was down.

@@ -21,7 +21,7 @@ import { assertGuestUnlocked, readGuest } from '../../core/guest-store.ts';
 import { guardedStart } from '../../core/ha-start.ts';
 import { postStart, preStart, scheduleStopHook } from '../../core/hookscript.ts';
 import { handleGuestExit } from '../../core/on-exit.ts';
-import { assertNotRunningElsewhere, storeForStart } from '../../core/start-without-quorum.ts';
+import { claimForStart, storeForStart } from '../../core/start-without-quorum.ts';
 import { qemuCommandLine } from '../command-line/command-line.ts';
 import { vmMemoryMib } from '../command-line/context.ts';
 import { withHardware } from '../command-line/hardware-version.ts';
@@ -77,8 +77,7 @@ export async function startVm(
 ): Promise<void> {
   assertVmStartable(services, vmid, options.skiplock === true);
   const { incoming } = options;
-  if (!incoming)
-    await assertNotRunningElsewhere(services, vmConfigRules, vmid, options.withoutQuorum === true);
+  if (!incoming) await claimForStart(services, vmConfigRules, vmid, options.withoutQuorum === true);
   if (!incoming) await services.beforeStart(vmid, context);
   const snapshotState = options.fromSnapshot && savedStateOf(options.fromSnapshot);
   const state = incoming ? undefined : (snapshotState ?? suspendedState(services, vmid));
