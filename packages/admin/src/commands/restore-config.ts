@@ -42,9 +42,9 @@ export async function restoreConfigCommand(args: string[]): Promise<number> {
     );
   } else {
     if (values.cluster) {
-      await markForCluster(paths);
+      await markForCluster(paths, replaced);
       printLine(
-        'When this node starts, the other nodes of the cluster follow it and drop their own configuration.',
+        'When this node starts, the other nodes of the cluster follow it and drop their own configuration. Guests stay on the nodes that have them now.',
       );
     }
     printLine(

@@ -9,7 +9,7 @@ import { copyFile, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
-import { readDirOrEmpty, syncFolder, writeFileAtomic } from '../host/files.ts';
+import { readDirOrEmpty, readTextIfPresent, syncFolder, writeFileAtomic } from '../host/files.ts';
 import type { DataPaths } from '../host/paths.ts';
 
 export interface ConfigBackup {
@@ -125,9 +125,12 @@ const clusterMark = (paths: DataPaths): string => join(paths.root, 'restored-clu
 
 /**
  * Marks the restored backup as the config for the whole cluster. cluster/restored-cluster.ts applies it on
- * the next start.
+ * the next start. `replaced` is the file that holds the previous config.
  */
-export const markForCluster = (paths: DataPaths): Promise<void> => writeFileAtomic(clusterMark(paths), '');
+export const markForCluster = (paths: DataPaths, replaced = ''): Promise<void> =>
+  writeFileAtomic(clusterMark(paths), replaced);
+export const replacedByRestore = (paths: DataPaths): string | undefined =>
+  readTextIfPresent(clusterMark(paths)) || undefined;
 export const isForCluster = (paths: DataPaths): boolean => existsSync(clusterMark(paths));
 export const removeClusterMark = (paths: DataPaths): Promise<void> => rm(clusterMark(paths), { force: true });
 

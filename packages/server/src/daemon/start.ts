@@ -29,6 +29,7 @@ import { recordUnexpected } from '../host/unexpected-errors.ts';
 import { apiVersion } from '../host/version.ts';
 import { adoptTrial } from '../network/host/trial/trial.ts';
 import { watchNatBridge } from '../network/nat-watch.ts';
+import { correctRestoredOwners } from '../node/restored-owners.ts';
 import { Outbox } from '../notifications/outbox.ts';
 import { ReplicationScheduler } from '../replication/scheduler.ts';
 import { JobScheduler } from '../tasks/job-scheduler.ts';
@@ -60,6 +61,7 @@ export async function startNode(dataDir: string): Promise<() => Promise<void>> {
 
   await prepareConfigDb(paths, buildName(), createLogger('daemon'));
   await detachRestored(paths);
+  await correctRestoredOwners(paths, readSettings(paths).node, createLogger('daemon'));
   await chooseControlGroup(paths, readSettings(paths).node);
   const daemon = await assembleDaemon(dataDir);
   return startServices(backgroundServices(daemon, pidFile), daemon.services.log);

@@ -151,21 +151,15 @@ export class EtcdProcess {
    * Acknowledged writes are already on disk.
    */
   async restart(node: string, member: Links): Promise<void> {
+    await this.kill();
+    await this.resume(node, member);
+  }
+
+  private async kill(): Promise<void> {
     const process = readPidFile(this.pidFile);
     if (process) {
       signalProcess(process, 'SIGKILL');
       await waitForExit(process, 10_000);
-    }
-    removePidFile(this.pidFile);
-    await this.resume(node, member);
-  }
-
-  async stop(): Promise<void> {
-    const process = readPidFile(this.pidFile);
-    if (process) {
-      signalProcess(process, 'SIGTERM');
-      if (!(await waitForExit(process, 10_000))) signalProcess(process, 'SIGKILL');
-      await waitForExit(process, 5_000);
     }
     removePidFile(this.pidFile);
   }
@@ -181,10 +175,13 @@ export class EtcdProcess {
     return JSON.stringify([clientUrls(member), trusted, ...(missing.length > 0 ? [missing] : [])]);
   }
 
-  /** Stops etcd and deletes its data, which a removed member cannot reuse. */
+  /**
+   * Kills etcd and deletes its data, which a removed member cannot reuse. A graceful shutdown could outlast
+   * the guard's deadline while the node switches to a restored cluster.
+   */
   async discard(): Promise<void> {
     if (!this.isRunning && !existsSync(this.folder)) return;
-    await this.stop();
+    await this.kill();
     await rm(this.folder, { recursive: true, force: true });
   }
 }

@@ -4,13 +4,12 @@
  */
 import { clusterFollow, clusterHealth } from '@ryokan/api/methods/cluster/cluster-health.ts';
 import { leaderOf, type MemberHealth } from '../../../cluster/etcd/health.ts';
+import { claimRunningGuests } from '../../../node/restored-owners.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import type { HandlerTable } from '../../handler-table.ts';
 
-export function clusterHealthHandlers(
-  table: HandlerTable,
-  { etcdMaintenance, membership }: DaemonServices,
-): void {
+export function clusterHealthHandlers(table: HandlerTable, services: DaemonServices): void {
+  const { etcdMaintenance, membership } = services;
   table.on(clusterHealth, async () => {
     const members = await etcdMaintenance.checkHealth();
     const leader = leaderOf(members);
@@ -21,7 +20,9 @@ export function clusterHealthHandlers(
     };
   });
   table.on(clusterFollow, async ({ node, time }) => {
+    const before = membership.members?.restored?.time;
     await membership.follow(node, time);
+    if (membership.members?.restored?.time !== before) await claimRunningGuests(services);
     return null;
   });
 }

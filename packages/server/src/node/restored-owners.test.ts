@@ -1,0 +1,45 @@
+/** @module-tag safety */
+import { beforeEach, expect, test } from 'vitest';
+import { MemoryStore } from '../config-store/memory-store.ts';
+import { guestOwner } from '../guests/core/guest-store.ts';
+import { createLogger } from '../host/log.ts';
+import { applyViews, type NodeView } from './restored-owners.ts';
+
+const log = createLogger('test', 'silent');
+let store: MemoryStore;
+
+const write = (path: string, text: string) => store.commit([], [{ path, text }]);
+const view = (node: string, isCurrent: boolean, owner: string, status: string): NodeView => ({
+  node,
+  isCurrent,
+  guests: [{ vmid: 100, type: 'qemu', node: owner, status }],
+});
+
+beforeEach(async () => {
+  store = new MemoryStore();
+  await write('vmlist/100', 'qemu pve1\n');
+  await write('nodes/pve1/qemu-server/100.conf', 'memory: 32\n');
+});
+
+test.each([
+  [
+    'the node that runs it',
+    [view('pve3', true, 'pve3', 'stopped'), view('pve2', false, 'pve2', 'running')],
+    'pve2',
+  ],
+  ['its owner according to a node with quorum', [view('pve3', true, 'pve2', 'stopped')], 'pve2'],
+  ['its restored owner if only an outdated node disagrees', [view('pve2', false, 'pve2', 'stopped')], 'pve1'],
+])('gives a guest to %s', async (_who, views, owner) => {
+  await applyViews({ store, log }, views);
+  expect(guestOwner(store, 100)?.node).toBe(owner);
+  expect(store.get(`nodes/${owner}/qemu-server/100.conf`)).toBeDefined();
+});
+
+test('drops the HA orders that were pending at the time of the backup', async () => {
+  const service_status = { 'vm:100': { state: 'migrate', target: 'pve2' }, 'vm:101': { state: 'started' } };
+  await write('ha/manager_status', JSON.stringify({ service_status }));
+  await write('ha/crm_commands', 'stop vm:101 0\n');
+  await applyViews({ store, log }, []);
+  expect(store.get('ha/manager_status')?.text).toBe('{"service_status":{"vm:101":{"state":"started"}}}\n');
+  expect(store.get('ha/crm_commands')).toBeUndefined();
+});

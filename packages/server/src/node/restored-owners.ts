@@ -1,0 +1,182 @@
+/**
+ * Corrects the owners of guests when a config backup is restored for the whole cluster. Guests may have moved
+ * since the backup. With the old owners, HA would start a second copy of a running guest, and a stopped guest
+ * would start from an outdated replica.
+ */
+import { existsSync } from 'node:fs';
+import { messageOf } from '@ryokan/api/errors.ts';
+import { type Member, readMembers } from '../cluster/members-document.ts';
+import { readNodeIdentity } from '../cluster/pki/node-certificate.ts';
+import { ForwardingTokens } from '../cluster/rpc/forwarding-token.ts';
+import { requestNode } from '../cluster/rpc/node-request.ts';
+import { isForCluster, replacedByRestore } from '../config-store/backup-files.ts';
+import { openSqliteStore } from '../config-store/sqlite/store.ts';
+import type { ConfigStore } from '../config-store/store.ts';
+import { type GuestType, guestOwner, usedVmids } from '../guests/core/guest-store.ts';
+import { epochOf } from '../guests/core/ha-start.ts';
+import { handOver } from '../guests/core/ownership.ts';
+import { isGuestRunning } from '../guests/drivers.ts';
+import { haPaths } from '../ha/configuration.ts';
+import { withoutPendingOrders } from '../ha/restored-status.ts';
+import type { ManagerStatus } from '../ha/status.ts';
+import type { Logger } from '../host/log.ts';
+import { forwardingTokenHeader } from '../host/net/peer-https-agent.ts';
+import type { DataPaths } from '../host/paths.ts';
+
+const author = 'restore-config';
+const responseTimeoutMs = 5000;
+
+interface RestoreHost {
+  readonly store: ConfigStore;
+  readonly paths: DataPaths;
+  readonly settings: { readonly node: string };
+  readonly log: Logger;
+}
+
+/** A row of `/cluster/resources`. */
+interface GuestRow {
+  readonly vmid: number;
+  readonly type: GuestType;
+  readonly node: string;
+  readonly status?: string;
+}
+
+/** What one node knows about the guests of the cluster. */
+export interface NodeView {
+  readonly node: string;
+  /** True if the node's config is at least as new as the backup. */
+  readonly isCurrent: boolean;
+  readonly guests: readonly GuestRow[];
+}
+
+/**
+ * Corrects a restored store before the daemon opens it, so that no node ever acts on the old owners. The other
+ * nodes still have their own config at this point.
+ */
+export async function correctRestoredOwners(paths: DataPaths, node: string, log: Logger): Promise<void> {
+  if (!isForCluster(paths)) return;
+  const store = openSqliteStore(paths.configDb);
+  try {
+    const host = { store, paths, settings: { node }, log };
+    const others = Object.entries(readMembers(store)?.nodes ?? {}).filter(([name]) => name !== node);
+    const views = await Promise.all(others.map(([name, member]) => viewOf(host, name, member)));
+    const running = localGuests(host).map((guest) => ({ ...guest, node, status: 'running' }));
+    await applyViews(host, [
+      { node, isCurrent: false, guests: running },
+      ...views.flatMap((view) => view ?? []),
+      { node, isCurrent: true, guests: await movesInReplacedStore(host) },
+    ]);
+  } finally {
+    await store.close();
+  }
+}
+
+/**
+ * Gives each guest to the node that runs it, or else to its owner in the first current view. Also drops the HA
+ * orders that were pending at the time of the backup.
+ */
+export async function applyViews(
+  { store, log }: Pick<RestoreHost, 'store' | 'log'>,
+  views: readonly NodeView[],
+): Promise<void> {
+  const running = views.flatMap(({ node, guests }) =>
+    guests.filter((guest) => guest.node === node && isActive(guest)),
+  );
+  const known = views.flatMap(({ isCurrent, guests }) => (isCurrent ? guests : []));
+  // Later entries of a map win, so the order is reversed.
+  const rows = new Map([...running, ...known].reverse().map((row) => [row.vmid, row]));
+  for (const [vmid, row] of rows) {
+    const owner = guestOwner(store, vmid);
+    if (owner?.type !== row.type || owner.node === row.node) continue;
+    await handOver(store, { type: owner.type, vmid, from: owner.node, to: row.node }, author);
+    log.info({ vmid, node: row.node }, 'a guest has moved since the backup and stays on its present node');
+  }
+  await dropPendingOrders(store);
+}
+
+/**
+ * Claims the guests that run on this node after it has switched to a restored config. This covers a node that
+ * did not respond during the restore.
+ */
+export async function claimRunningGuests(host: RestoreHost): Promise<void> {
+  const { store, settings, log } = host;
+  for (const { vmid, type, node: from } of localGuests(host)) {
+    if (from === settings.node) continue;
+    const epoch = epochOf(store, vmid);
+    const member = readMembers(store)?.nodes[from];
+    const view = member && (await viewOf(host, from, member));
+    const runsThere = view?.guests.some((guest) => guest.vmid === vmid && isActive(guest));
+    if (runsThere || epochOf(store, vmid) !== epoch)
+      log.error({ vmid, owner: from }, 'a guest runs on this node and on its owner; stop one of the two');
+    else await handOver(store, { type, vmid, from, to: settings.node }, author);
+  }
+}
+
+const isActive = ({ status }: GuestRow): boolean => status === 'running' || status === 'paused';
+
+/** Returns the guests that have a process on this node, each with its owner in the config. */
+const localGuests = ({ store, paths }: RestoreHost): GuestRow[] =>
+  [...usedVmids(store)].flatMap((vmid) => {
+    const owner = guestOwner(store, vmid);
+    return owner && isGuestRunning(paths, vmid) ? { vmid, ...owner } : [];
+  });
+
+/** Returns undefined if the node does not respond. Uses only calls that earlier releases have too. */
+async function viewOf(host: RestoreHost, node: string, member: Member): Promise<NodeView | undefined> {
+  const { store, paths, settings, log } = host;
+  const get = async <Row>(path: string): Promise<Row[]> => {
+    const url = `/api2/json${path}`;
+    const caller = { user: 'root@pam', remote: '' };
+    const token = new ForwardingTokens(store, paths, settings.node).issue(node, caller, 'GET', url);
+    const { status, reason, body } = await requestNode(member, {
+      method: 'GET',
+      url,
+      timeout: responseTimeoutMs,
+      identity: readNodeIdentity(paths.pki),
+      headers: { [forwardingTokenHeader]: token },
+    });
+    if (status !== 200) throw new Error(`it answered ${status} ${reason}`);
+    return (JSON.parse(body.toString('utf8')) as { data: Row[] }).data;
+  };
+  try {
+    const isCurrent = (await get<{ quorate?: number }>('/cluster/status')).some(
+      ({ quorate }) => quorate === 1,
+    );
+    return { node, isCurrent, guests: await get<GuestRow>('/cluster/resources?type=vm') };
+  } catch (error) {
+    log.warn({ node, reason: messageOf(error) }, 'a node could not be asked which guests it runs');
+    return undefined;
+  }
+}
+
+/** Returns the guests that have a newer epoch in the config that the restore replaced on this node. */
+async function movesInReplacedStore({ store, paths, log }: RestoreHost): Promise<GuestRow[]> {
+  const file = replacedByRestore(paths);
+  if (file === undefined || !existsSync(file)) return [];
+  try {
+    const replaced = openSqliteStore(file);
+    try {
+      return [...usedVmids(replaced)].flatMap((vmid) => {
+        const owner = guestOwner(replaced, vmid);
+        return owner && epochOf(replaced, vmid) > epochOf(store, vmid) ? { vmid, ...owner } : [];
+      });
+    } finally {
+      await replaced.close();
+    }
+  } catch (error) {
+    // A damaged file is a common reason for a restore.
+    log.warn({ file, reason: messageOf(error) }, 'the replaced configuration could not be read');
+    return [];
+  }
+}
+
+async function dropPendingOrders(store: ConfigStore): Promise<void> {
+  const text = store.get(haPaths.managerStatus)?.text;
+  if (text === undefined) return;
+  const next = withoutPendingOrders(JSON.parse(text) as ManagerStatus);
+  const writes = [
+    { path: haPaths.managerStatus, text: `${JSON.stringify(next)}\n` },
+    { path: haPaths.commands, text: null },
+  ];
+  await store.commit([], writes, { author });
+}
