@@ -136,7 +136,12 @@ interface TimedResponse {
 }
 
 /** Sends a GET request, or a POST if `body` is given. */
-function timedRequest(base: string, path: string, agent: http.Agent, body?: string): Promise<TimedResponse> {
+export function timedRequest(
+  base: string,
+  path: string,
+  agent: http.Agent,
+  body?: string,
+): Promise<TimedResponse> {
   return new Promise((resolve, reject) => {
     const begin = performance.now();
     const options = { agent, method: body === undefined ? 'GET' : 'POST' };

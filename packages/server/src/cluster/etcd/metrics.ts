@@ -24,6 +24,28 @@ export function readMetrics(text: string): EtcdMetrics {
   return { fsync, quota: quota === undefined ? undefined : Number(quota) };
 }
 
+/** A member's role and its total WAL fsync calls since it started. */
+export interface DiskSample {
+  /** Member ID in decimal, as the JSON gateway expects it. */
+  readonly id: string;
+  readonly isLeader: boolean;
+  readonly fsyncCount: number;
+  readonly fsyncSeconds: number;
+}
+
+/** Returns undefined if the text is not from a running etcd member. */
+export function readDiskSample(text: string): DiskSample | undefined {
+  const value = (name: string) => Number(new RegExp(`^${name} (\\S+)$`, 'm').exec(text)?.[1] ?? 0);
+  const id = /^etcd_server_id\{server_id="([0-9a-f]+)"\} 1$/m.exec(text)?.[1];
+  if (id === undefined) return undefined;
+  return {
+    id: BigInt(`0x${id}`).toString(),
+    isLeader: value('etcd_server_is_leader') === 1,
+    fsyncCount: value('etcd_disk_wal_fsync_duration_seconds_count'),
+    fsyncSeconds: value('etcd_disk_wal_fsync_duration_seconds_sum'),
+  };
+}
+
 /**
  * Returns the counts added since `before`. Returns `now` unchanged if there is no earlier sample or the
  * member has restarted.

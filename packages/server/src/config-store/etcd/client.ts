@@ -31,6 +31,9 @@ export class EtcdError extends Error {
 /** Minimum time that a member is given to respond before the next member is tried. */
 const minAttemptTimeoutMs = 1000;
 
+/** Pause before a hedged request is sent again to a member that has failed. */
+const hedgeRetryDelayMs = 250;
+
 /** Response size limit, so that a server that is not etcd cannot exhaust memory. */
 const maxResponseBytes = 256 * 1024 * 1024;
 
@@ -64,8 +67,18 @@ export class EtcdClient {
    * Sends a request, retrying across members until it gets a response or `deadline` (ms since the epoch)
    * passes. The request must be idempotent. Rejects with EtcdError if etcd refuses it, or with RyokanError
    * 'unavailable' if the deadline passes.
+   *
+   * By default, a member that does not respond in time is given up. With `hedgeDelayMs`, the request is also
+   * sent to the next member after that delay, and the first response wins. This keeps a cluster usable in
+   * which every member is slow.
    */
-  async request<Answer>(path: string, body: object, deadline: number): Promise<Answer> {
+  async request<Answer>(
+    path: string,
+    body: object,
+    deadline: number,
+    hedgeDelayMs?: number,
+  ): Promise<Answer> {
+    if (hedgeDelayMs !== undefined) return (await this.#hedged(path, body, deadline, hedgeDelayMs)) as Answer;
     let reason = 'no time left';
     for (let attempt = 0; ; attempt++) {
       if (this.#closed) throw closedError();
@@ -139,12 +152,62 @@ export class EtcdClient {
     this.#agent.destroy();
   }
 
-  #once(index: number, path: string, body: object, milliseconds: number): Promise<unknown> {
+  /** Keeps at most one attempt open per member. A member that fails is tried again after a pause. */
+  async #hedged(path: string, body: object, deadline: number, delayMs: number): Promise<unknown> {
+    const done = new AbortController();
+    const { signal } = done;
+    const pause = (ms: number) =>
+      sleep(Math.max(0, Math.min(ms, deadline - Date.now())), undefined, { signal });
+    let reason = 'no time left';
+    const ask = async (index: number, turn: Promise<unknown>, onFailure: () => void): Promise<unknown> => {
+      for (await turn; Date.now() < deadline; await pause(hedgeRetryDelayMs)) {
+        if (this.#closed) throw closedError();
+        try {
+          const answer = await this.#once(index, path, body, deadline - Date.now(), signal);
+          this.#preferred = index;
+          return answer;
+        } catch (error) {
+          if (error instanceof EtcdError && !isTransient(error)) throw error;
+          reason = messageOf(error);
+          onFailure();
+        }
+      }
+      throw unavailable(this.#endpoints, reason);
+    };
+    let turn: Promise<unknown> = Promise.resolve();
+    const attempts = this.#endpoints.map((_url, offset) => {
+      const own = turn;
+      let onFailure = (): void => {};
+      const failure = new Promise<void>((resolve) => {
+        onFailure = resolve;
+      });
+      turn = own.then(() => Promise.race([pause(delayMs), failure]));
+      return ask((this.#preferred + offset) % this.#endpoints.length, own, onFailure);
+    });
+    // Nothing waits for the turn after the last member.
+    turn.catch(() => {});
+    return Promise.race(attempts).finally(() => done.abort());
+  }
+
+  #once(
+    index: number,
+    path: string,
+    body: object,
+    milliseconds: number,
+    signal?: AbortSignal,
+  ): Promise<unknown> {
     return new Promise((resolve, reject) => {
       const request = this.#send(index, path, body, reject);
       const timer = setTimeout(() => request.destroy(new Error('no answer in time')), milliseconds);
-      request.once('close', () => clearTimeout(timer));
+      const cancel = (): void => void request.destroy();
+      signal?.addEventListener('abort', cancel, { once: true });
+      request.once('close', () => {
+        clearTimeout(timer);
+        signal?.removeEventListener('abort', cancel);
+      });
       request.on('response', (response) => {
+        // Leave the connection open for the next request.
+        signal?.removeEventListener('abort', cancel);
         readAll(response)
           .then((text) => parseResponse(response.statusCode ?? 0, text))
           .then(resolve, reject);

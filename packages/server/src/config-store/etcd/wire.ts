@@ -12,6 +12,7 @@ export interface Header {
 export interface KeyValue {
   readonly key: string;
   readonly value?: string;
+  readonly create_revision?: string;
   readonly mod_revision?: string;
 }
 
