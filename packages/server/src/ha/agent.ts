@@ -53,8 +53,6 @@ export class Agent {
   private readonly orders = new Map<string, Order>();
   private readonly results = new Map<string, AgentResult>();
   private written: AgentStatus | undefined;
-  /** True if this process has released the protection and not reacquired it. */
-  private hasReleasedProtection = false;
   private workCounter = 0;
   private lastBusy: number;
 
@@ -105,8 +103,8 @@ export class Agent {
     const { env, options } = this;
     if (this.canReleaseProtection(services)) {
       const keepGuestsRunning = services.some(([sid]) => env.isRunning(sid)) || this.isDisarmed();
-      if (!this.hasReleasedProtection) await env.releaseProtection(keepGuestsRunning);
-      this.hasReleasedProtection = true;
+      // The state tells the manager whether the guard can still kill guests, so it stays until the guard ends.
+      if (!(await env.releaseProtection(keepGuestsRunning))) return;
       return this.setState(this.mode() === 'maintenance' ? 'maintenance' : 'wait_for_agent_lock');
     }
     if (this.hasIncomingService() || services.some(([sid, status]) => this.isBusy(sid, status)))
@@ -115,10 +113,8 @@ export class Agent {
     if (isIdle && this.state !== 'active') return;
     if (isIdle) {
       await env.releaseProtection(false);
-      this.hasReleasedProtection = true;
       return this.setState('wait_for_agent_lock');
     }
-    this.hasReleasedProtection = false;
     if (await env.holdProtection()) this.setState('active');
     else if (this.state === 'active') this.setState('lost_agent_lock');
   }
@@ -128,8 +124,12 @@ export class Agent {
    * or moved all services, or HA is disarmed.
    */
   private canReleaseProtection(services: readonly (readonly [string, ServiceStatus])[]): boolean {
-    const isFrozen = services.every(([, { state }]) => state === 'freeze' || state === 'error');
-    if (this.env.managerStatus()?.value.disarm) return isFrozen;
+    const isAtRest = ({ state }: ServiceStatus) => state === 'freeze' || state === 'error';
+    const isFrozen = services.every(([, status]) => isAtRest(status));
+    const manager = this.env.managerStatus()?.value;
+    // Wait for the services of the other nodes too. This node's guard may be needed to fence one of those nodes.
+    if (manager?.disarm)
+      return this.env.ending() ? isFrozen : Object.values(manager.service_status).every(isAtRest);
     const mode = this.mode();
     if (mode === 'active') return false;
     if (mode === 'restart') return isFrozen;

@@ -145,8 +145,10 @@ export interface AgentEnv extends CommonEnv {
    * silent.
    *
    * Pass false if no HA guest runs on this node. `isFenced` is then immediately true for this node.
+   *
+   * Returns false if the guard has to keep running because the cluster has not confirmed the release.
    */
-  releaseProtection(keepGuestsRunning: boolean): Promise<void>;
+  releaseProtection(keepGuestsRunning: boolean): Promise<boolean>;
   /** Returns the pending shutdown or restart of this node or its daemon, or undefined in normal operation. */
   ending(): Ending | undefined;
   /**

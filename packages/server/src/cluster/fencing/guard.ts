@@ -3,11 +3,12 @@
  * outlives the daemon.
  */
 import { spawn } from 'node:child_process';
-import { existsSync } from 'node:fs';
+import { existsSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { readTextIfPresent } from '../../host/files.ts';
 import { installedPath } from '../../host/install-layout.ts';
 import type { DataPaths } from '../../host/paths.ts';
 import { cgroupMounts } from '../../host/process/cgroup.ts';
@@ -21,6 +22,10 @@ const endTimeoutMs = 8000;
 
 export const guardSocket = (paths: DataPaths): string => join(paths.run, 'guard.sock');
 const pidFile = (paths: DataPaths): string => join(paths.run, 'guard.pid');
+/** Records the build that started the guard. */
+const buildFile = (paths: DataPaths): string => join(paths.run, 'guard.build');
+/** Read once, so that an upgrade takes effect when the daemon restarts and not while files are replaced. */
+const ownBuild = readTextIfPresent(installedPath('.server-stamp')) ?? '';
 
 export interface GuardStatus {
   /** In phase `alive`, heartbeats succeed and HA guests may run. */
@@ -41,6 +46,9 @@ export interface GuardStatus {
 }
 
 export const isGuardRunning = (paths: DataPaths): boolean => readPidFile(pidFile(paths)) !== undefined;
+
+export const isGuardOutdated = (paths: DataPaths): boolean =>
+  readTextIfPresent(buildFile(paths)) !== ownBuild;
 
 /** Returns the parent cgroup of all guests, once for each cgroup hierarchy that can be used to kill them. */
 function groupParents(controlGroup: string): string[] {
@@ -63,6 +71,7 @@ export function startGuard(paths: DataPaths, controlGroup: string, watchdog: str
       )`This node cannot protect HA guests: ${parents.length === 0 ? 'it has no control groups' : `${program} is missing`}`,
     );
   const heartbeat = [process.execPath, '--max-semi-space-size=2', installedPath('heartbeat.js'), paths.root];
+  writeFileSync(buildFile(paths), ownBuild);
   const child = spawn(
     program,
     [

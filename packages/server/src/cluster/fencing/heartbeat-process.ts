@@ -6,6 +6,7 @@ import { createInterface } from 'node:readline';
 import { EtcdClient } from '../../config-store/etcd/client.ts';
 import type { DataPaths } from '../../host/paths.ts';
 import { keepServing, reportUnexpected } from '../../host/unexpected-errors.ts';
+import { etcdLeadership, SlowLeaderWatch } from '../etcd/slow-leader.ts';
 import { clusterTls } from '../pki/cluster-certificates.ts';
 import { Heartbeat } from './heartbeat.ts';
 import { PeerLiveness } from './peer-liveness.ts';
@@ -54,9 +55,9 @@ export async function runHeartbeatProcess(paths: DataPaths): Promise<void> {
     const text = await readFile(heartbeatSettings(paths), 'utf8').catch(() => '');
     if (text === settingsText || text === '') return;
     const next = JSON.parse(text) as HeartbeatSettings;
-    const tls = clusterTls(paths);
+    const connect = () => new EtcdClient(next.endpoints, clusterTls(paths));
     const previous = clients;
-    clients = { beat: new EtcdClient(next.endpoints, tls), watch: new EtcdClient(next.endpoints, tls) };
+    clients = next.endpoints.length === 0 ? undefined : { beat: connect(), watch: connect() };
     settings = next;
     settingsText = text;
     previous?.beat.close();
@@ -92,15 +93,25 @@ export async function runHeartbeatProcess(paths: DataPaths): Promise<void> {
       else if (command === 'gone') void heartbeat.rejoin();
       else if (command === 'end')
         void heartbeat.end(rest === 'open' ? 'open' : 'fenced').then((isRecorded) => {
-          if (isRecorded) sendToGuard('ended');
+          if (!isRecorded) return;
+          sendToGuard('ended');
+          // If the guard has stopped waiting, it keeps running and needs a new heartbeat process.
+          setTimeout(() => process.exit(0), intervalMs);
         });
     })
     .on('close', () => process.exit(0));
 
   void liveness.follow(() => clients?.watch);
+  const slowLeader = new SlowLeaderWatch(
+    etcdLeadership(
+      () => settings?.endpoints ?? [],
+      () => clusterTls(paths),
+    ),
+    log,
+  );
   const tick = (): void => {
     void refresh();
-    void heartbeat.beat();
+    slowLeader.observe(heartbeat.beat());
     void heartbeat.fenceSilent();
   };
   setInterval(tick, intervalMs);

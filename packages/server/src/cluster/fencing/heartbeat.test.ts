@@ -1,60 +1,10 @@
 import { beforeEach, expect, test } from 'vitest';
-import type {
-  Compare,
-  KeyValue,
-  RequestOperation,
-  TransactionRequest,
-  TransactionResponse,
-} from '../../config-store/etcd/wire.ts';
-import { decode, encode, toNumber } from '../../config-store/etcd/wire.ts';
+import type { TransactionRequest } from '../../config-store/etcd/wire.ts';
+import { Fences } from './fences.ts';
 import { Heartbeat } from './heartbeat.ts';
-import { keys, limits, silenceLimit } from './keys.ts';
+import { keys, limits, put, silenceLimit } from './keys.ts';
+import { MemoryEtcd } from './memory-etcd.ts';
 import { PeerLiveness } from './peer-liveness.ts';
-
-/** A fake etcd backed by a map. All registered watchers see each change immediately. */
-class Etcd {
-  readonly data = new Map<string, { value: string; revision: number }>();
-  readonly watchers = new Set<PeerLiveness>();
-  private revision = 0;
-
-  transact({ compare, success, failure }: TransactionRequest): TransactionResponse {
-    const succeeded = compare.every((condition) => this.holds(condition));
-    this.revision++;
-    const responses = (succeeded ? success : failure).map((operation) => this.execute(operation));
-    return { header: { revision: `${this.revision}` }, succeeded, responses };
-  }
-
-  private holds({ key, target, mod_revision }: Compare): boolean {
-    const revision = this.data.get(decode(key))?.revision ?? 0;
-    return revision === (target === 'CREATE' ? 0 : toNumber(mod_revision));
-  }
-
-  private execute(operation: RequestOperation) {
-    if ('request_range' in operation) {
-      const { key, range_end } = operation.request_range;
-      if (range_end === undefined) return { response_range: { kvs: this.find(key) } };
-      const found = [...this.data.keys()].filter((name) => name >= decode(key) && name < decode(range_end));
-      return { response_range: { kvs: found.flatMap((name) => this.find(encode(name))) } };
-    }
-    if ('request_put' in operation) {
-      const { key, value } = operation.request_put;
-      this.data.set(decode(key), { value: decode(value), revision: this.revision });
-      for (const watcher of this.watchers) for (const found of this.find(key)) watcher.see(found);
-      return {};
-    }
-    const { key } = operation.request_delete_range;
-    this.data.delete(decode(key));
-    for (const watcher of this.watchers) watcher.forget(key);
-    return {};
-  }
-
-  private find(key: string): KeyValue[] {
-    const found = this.data.get(decode(key));
-    return found
-      ? [{ key, value: Buffer.from(found.value).toString('base64'), mod_revision: `${found.revision}` }]
-      : [];
-  }
-}
 
 /** A simulated node and its guard, from the heartbeat process's point of view. */
 class Node {
@@ -69,7 +19,7 @@ class Node {
 
   constructor(
     readonly name: string,
-    etcd: Etcd,
+    etcd: MemoryEtcd,
     clock: () => number,
   ) {
     this.liveness = new PeerLiveness(undefined, clock);
@@ -101,13 +51,13 @@ class Node {
 }
 
 const limit = silenceLimit(limits) / 1000;
-let etcd: Etcd;
+let etcd: MemoryEtcd;
 let nodes: [Node, Node, Node];
 let time: number;
 
 beforeEach(() => {
   time = 0;
-  etcd = new Etcd();
+  etcd = new MemoryEtcd();
   const make = (name: string) => new Node(name, etcd, () => time);
   nodes = [make('pve1'), make('pve2'), make('pve3')];
 });
@@ -248,4 +198,40 @@ test('end() fails and heartbeats continue when etcd does not respond', async () 
   node1.guardMessages.length = 0;
   await seconds(1);
   expect(node1.guardMessages).toEqual(['sent']);
+});
+
+test('stores the guarded guests again after a config restore has replaced etcd', async () => {
+  const [node1, node2] = nodes;
+  node2.heartbeat.guard('100');
+  await seconds(2);
+  etcd.clear();
+  await seconds(1);
+  expect([...node1.liveness.guarded('pve2')]).toEqual([100]);
+});
+
+test('a fence does not cover a guest whose epoch began after it', async () => {
+  const [node1, node2] = nodes;
+  const beginEpoch = (key: string) => etcd.transact({ compare: [], success: [put(key, '')], failure: [] });
+  const request = async <Answer>(_path: string, body: object) =>
+    etcd.transact(body as TransactionRequest) as Answer;
+  const fences = new Fences(() => ({ request }), node1.liveness);
+  const confirm = (vmid: number) => fences.confirm({ vmid, from: 'pve2', to: 'pve1', epochKey: `${vmid}` });
+  node2.heartbeat.guard('100 101');
+  beginEpoch('100');
+  await seconds(2);
+  node2.isPartitioned = true;
+  await seconds(limit + 2);
+  beginEpoch('101');
+  expect(await confirm(100)).toBeUndefined();
+  expect(await confirm(101)).toMatch(/after that node was fenced/);
+  expect(await confirm(102)).toMatch(/did not know of it/);
+  await fences.withdraw('pve2');
+  expect(await confirm(100)).toMatch(/not fenced/);
+});
+
+test('ends without a confirmation once the node has left its cluster', async () => {
+  const [{ liveness }] = nodes;
+  const guard = { sent: () => {}, fenced: () => {}, log: () => {} };
+  const parts = { node: 'pve1', beat: limits, liveness, guard, clock: () => 0n, uptime: () => 0 };
+  expect(await new Heartbeat({ ...parts, client: () => undefined }).end('open')).toBe(true);
 });

@@ -35,6 +35,7 @@ export interface GuardMessages {
 export interface HeartbeatOptions {
   readonly node: string;
   readonly beat: Beat;
+  /** Returns undefined if the node has left its cluster. */
   readonly client: () => Pick<EtcdClient, 'request'> | undefined;
   readonly liveness: Pick<PeerLiveness, 'silent' | 'see' | 'seeResponses'>;
   readonly guard: GuardMessages;
@@ -49,18 +50,16 @@ export interface HeartbeatOptions {
  * nodes get this long to send a heartbeat before this node fences them.
  */
 const recoveryGraceMs = 3000;
-/**
- * Timeout for the response to a heartbeat. A slow response does not delay the next heartbeat, which is sent
- * to another etcd member.
- */
+/** Timeout for the response to any request but a heartbeat. */
 const responseTimeoutMs = 4000;
+/** Time after which a request is also sent to the next etcd member. */
+const hedgeDelayMs = 1000;
 
 export class Heartbeat {
   readonly #parts: HeartbeatOptions;
   /** Space-separated VMIDs that the guard protects. Undefined until the guard has reported them. */
   #guests: string | undefined;
-  #storedGuests: string | undefined;
-  #storing: Promise<void> | undefined;
+  #storing: Promise<unknown> | undefined;
   /** The latest acknowledged heartbeat. `sent` is in ms since boot. */
   #answered: { readonly sent: number; readonly revision: number } | undefined;
   /** When heartbeats began to succeed again after a long outage, in ms since boot. */
@@ -83,24 +82,30 @@ export class Heartbeat {
     const last = before && { revision: before.revision, ago: Math.ceil(up - before.sent) };
     const deducted = deduction(last?.ago ?? 0);
     const value = { ...beat, ...(deducted === 0 ? {} : { deducted }), ...(last ? { last } : {}) };
-    const response = await this.#transact({
+    const guarded = read(keys.guarded(node));
+    const request = {
       compare: [unchanged(keys.fence(node), 0)],
-      success: [put(keys.beat(node), JSON.stringify(value)), ...livenessPrefixes.map(readAll)],
-      failure: [read(keys.fence(node)), read(keys.guarded(node))],
-    });
+      success: [put(keys.beat(node), JSON.stringify(value)), ...livenessPrefixes.map(readAll), guarded],
+      failure: [read(keys.fence(node)), guarded],
+    };
+    // A late response still counts until the guard's deadline, because the guard measures from the send time.
+    const response = await this.#transact(request, beat.deadline * 1000);
     if (!response || this.#isOver) return;
+    const stored = response.responses?.at(-1)?.response_range?.kvs?.[0];
+    // The response to a later heartbeat may have arrived first. What this one has read is outdated then.
+    const isLatest = up >= (this.#answered?.sent ?? 0);
     if (response.succeeded) {
-      const revision = toNumber(response.header?.revision);
-      if (last && last.ago > beat.deadline * 1000) this.#backSince = up;
-      if (up >= (this.#answered?.sent ?? 0)) this.#answered = { sent: up, revision };
       guard.sent(sent - BigInt(deducted) * 1_000_000n);
+      if (!isLatest) return;
+      if (last && last.ago > beat.deadline * 1000) this.#backSince = up;
+      this.#answered = { sent: up, revision: toNumber(response.header?.revision) };
       liveness.seeResponses(response.responses);
-      if (this.#guests !== this.#storedGuests) await this.#storeGuests();
-      return;
+      // Compare with etcd and not with the last write, because a config restore replaces the whole database.
+      if (this.#guests !== undefined && this.#guests !== decode(stored?.value)) await this.#storeGuests();
+    } else if (isLatest) {
+      this.#fence = toNumber(response.responses?.[0]?.response_range?.kvs?.[0]?.mod_revision);
+      guard.fenced(vmidsOf(decode(stored?.value)));
     }
-    const [fence, guarded] = (response.responses ?? []).map((result) => result.response_range?.kvs?.[0]);
-    this.#fence = toNumber(fence?.mod_revision);
-    guard.fenced(vmidsOf(decode(guarded?.value)));
   }
 
   /** Updates the list of guests that the guard protects. */
@@ -120,7 +125,6 @@ export class Heartbeat {
       failure: [],
     });
     if (!response?.succeeded) return;
-    this.#storedGuests = undefined;
     guard.log('this node was fenced; none of its HA guests runs here, and it takes part again');
     await this.beat();
   }
@@ -148,10 +152,14 @@ export class Heartbeat {
    * Stops the heartbeats. `mode` says what happens to this node's HA guests:
    * - `fenced`: no HA guest is running here, so other nodes may take the guests over.
    * - `open`: HA is disabled and the guests keep running here, so no node may take them over.
+   *
+   * Returns false, and resumes the heartbeats, if etcd has not confirmed the end.
    */
   async end(mode: 'fenced' | 'open'): Promise<boolean> {
-    const { node } = this.#parts;
+    const { node, client } = this.#parts;
     this.#isOver = true;
+    // The node has left its cluster, so no other node relies on its guard.
+    if (!client()) return true;
     await this.#storing;
     const selfFence = put(keys.fence(node), JSON.stringify({ by: node, time: Date.now() }));
     const last = mode === 'fenced' ? [selfFence] : [remove(keys.guarded(node))];
@@ -173,8 +181,6 @@ export class Heartbeat {
       compare: [unchanged(keys.fence(node), 0)],
       success: [put(keys.guarded(node), guests)],
       failure: [],
-    }).then((response) => {
-      if (response?.succeeded) this.#storedGuests = guests;
     });
     await this.#storing;
     this.#storing = undefined;
@@ -184,11 +190,11 @@ export class Heartbeat {
    * Returns undefined if there was no response. The transaction may or may not have been applied in that
    * case.
    */
-  async #transact(request: object): Promise<TransactionResponse | undefined> {
+  async #transact(request: object, timeoutMs = responseTimeoutMs): Promise<TransactionResponse | undefined> {
     try {
       return await this.#parts
         .client()
-        ?.request<TransactionResponse>('/v3/kv/txn', request, Date.now() + responseTimeoutMs);
+        ?.request<TransactionResponse>('/v3/kv/txn', request, Date.now() + timeoutMs, hedgeDelayMs);
     } catch (error) {
       this.#parts.guard.log(`a heartbeat has failed: ${messageOf(error)}`);
       return undefined;

@@ -4,7 +4,7 @@
  * - `beat/NODE`: the node's heartbeat, rewritten every second.
  * - `guarded/NODE`: VMIDs of the guests that the node's guard kills if heartbeats fail.
  * - `fence/NODE`: the node is fenced. None of its guarded guests runs there, and none may start until the
- *   node removes this key.
+ *   node removes this key. See fences.ts for how long a fence is valid.
  * - `manager`: the node that runs the HA manager.
  */
 import {

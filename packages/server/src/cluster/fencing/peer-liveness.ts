@@ -27,6 +27,8 @@ export interface SeenBeat {
 
 export interface SeenFence extends Fence {
   readonly revision: number;
+  /** Revision at which the node was fenced. Each takeover rewrites the fence and changes `revision`. */
+  readonly created: number;
 }
 
 /**
@@ -34,6 +36,11 @@ export interface SeenFence extends Fence {
  * its etcd member.
  */
 const watchIdleTimeoutMs = 3000;
+/**
+ * Time without a heartbeat after which a node counts as offline. It allows for an etcd leader election, which
+ * delays the heartbeats of all nodes.
+ */
+const offlineAfterMs = 5000;
 const retryDelayMs = 200;
 /** Number of heartbeat arrival times kept per node. */
 const maxArrivalsPerNode = 10;
@@ -81,10 +88,11 @@ export class PeerLiveness {
     return this.#manager;
   }
 
-  /** Returns the ms since the node's last heartbeat, or undefined if it sends none. */
-  silence(node: string): number | undefined {
+  /** Returns whether the node is unfenced and its heartbeats arrive, or undefined if it sends none. */
+  isOnline(node: string): boolean | undefined {
+    if (this.#fences.has(node)) return false;
     const seen = this.#beats.get(node);
-    return seen && this.#clock() - seen.at;
+    return seen && this.#clock() - seen.at < offlineAfterMs;
   }
 
   /**
@@ -100,7 +108,7 @@ export class PeerLiveness {
   /**
    * Records one key from etcd. A revision that has not been seen before is treated as having just arrived.
    */
-  see({ key, value, mod_revision }: KeyValue): void {
+  see({ key, value, create_revision, mod_revision }: KeyValue): void {
     const name = decode(key);
     const revision = toNumber(mod_revision);
     const text = decode(value);
@@ -118,7 +126,11 @@ export class PeerLiveness {
     } else if (name.startsWith(`${haPrefix}guarded/`)) this.#guarded.set(node, new Set(vmidsOf(text)));
     else if (name.startsWith(`${haPrefix}fence/`)) {
       if (this.#fences.get(node)?.revision === revision) return;
-      this.#fences.set(node, { ...(JSON.parse(text) as Fence), revision });
+      this.#fences.set(node, {
+        ...(JSON.parse(text) as Fence),
+        revision,
+        created: toNumber(create_revision),
+      });
       this.#onChange();
     } else if (name === `${haPrefix}manager` && this.#manager?.revision !== revision)
       this.#manager = { node: text, revision, at };

@@ -8,7 +8,7 @@ import type { Beat } from './keys.ts';
 
 export interface HeartbeatSettings {
   readonly node: string;
-  /** etcd endpoints, nearest first. */
+  /** etcd endpoints, nearest first. Empty if the node has left its cluster. */
   readonly endpoints: readonly string[];
   /** A string that changes whenever the certificates change. */
   readonly connection: string;

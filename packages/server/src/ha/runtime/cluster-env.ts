@@ -5,15 +5,15 @@
 import { uptime } from 'node:os';
 import { messageOf } from '@ryokan/api/errors.ts';
 import type { AnyText } from '@ryokan/api/text.ts';
-import { keys, put, unchanged } from '../../cluster/fencing/keys.ts';
+import { Fences } from '../../cluster/fencing/fences.ts';
 import { PeerLiveness } from '../../cluster/fencing/peer-liveness.ts';
 import { clusterTls } from '../../cluster/pki/cluster-certificates.ts';
 import { datacenterOption } from '../../config-store/documents/datacenter-options.ts';
 import { parseSections } from '../../config-store/documents/section-document.ts';
 import { EtcdClient } from '../../config-store/etcd/client.ts';
-import type { TransactionResponse } from '../../config-store/etcd/wire.ts';
+import { prefix } from '../../config-store/etcd-connection.ts';
 import type { Write } from '../../config-store/store.ts';
-import { guestOwner, lockOf } from '../../guests/core/guest-store.ts';
+import { claimPath, guestOwner, lockOf } from '../../guests/core/guest-store.ts';
 import { epochOf } from '../../guests/core/ha-start.ts';
 import { handOver } from '../../guests/core/ownership.ts';
 import { isGuestRunning } from '../../guests/drivers.ts';
@@ -27,17 +27,12 @@ import { preflight, type Target } from '../preflight.ts';
 import type { AgentStatus, ManagerStatus, NodeReadiness } from '../status.ts';
 import { AgentLiveness } from './agent-liveness.ts';
 import { failureEvent, type NodeFailure } from './failure-report.ts';
+import { LocalGuardHost } from './guard-host.ts';
 import { GuestActions } from './guest-actions.ts';
 import { Protection } from './protection.ts';
 import { ReadinessProbe } from './readiness.ts';
 import type { HaRuntimeServices } from './services.ts';
 
-/**
- * Time without a heartbeat after which a node counts as offline. It allows for an etcd leader election, which
- * delays the heartbeats of all nodes.
- */
-const offlineAfterMs = 5000;
-const etcdTimeoutMs = 2000;
 const author = 'ha';
 
 export interface ClusterEnvParts {
@@ -58,6 +53,7 @@ export class ClusterEnv implements Env {
   readonly protection: Protection;
   private readonly services: HaRuntimeServices;
   private readonly liveness: PeerLiveness;
+  private readonly fences: Fences;
   private readonly lock: ManagerLock;
   private readonly work: GuestActions;
   private readonly probe: ReadinessProbe;
@@ -72,7 +68,13 @@ export class ClusterEnv implements Env {
     this.services = parts.services;
     this.node = parts.services.settings.node;
     this.liveness = new PeerLiveness(parts.onChange);
-    this.protection = new Protection(parts.services);
+    this.fences = new Fences(() => this.etcd(), this.liveness);
+    this.protection = new Protection({
+      host: new LocalGuardHost(parts.services),
+      fences: this.fences,
+      liveness: this.liveness,
+      isSuspended: () => this.end !== undefined || this.managerStatus()?.value.disarm !== undefined,
+    });
     this.lock = new ManagerLock(this.node, () => this.etcd(), this.liveness);
     this.work = new GuestActions(parts.services, parts.onChange);
     this.probe = new ReadinessProbe(parts.services);
@@ -115,7 +117,7 @@ export class ClusterEnv implements Env {
    */
   async endProtection(): Promise<boolean> {
     const isRunning = [...this.configuration().services.keys()].some((sid) => this.isRunning(sid));
-    return this.endGuard(isRunning);
+    return this.protection.release(isRunning);
   }
 
   now = (): number => uptime();
@@ -174,10 +176,7 @@ export class ClusterEnv implements Env {
 
   private isOnline(name: string): boolean {
     if (!this.isClustered) return name === this.node;
-    if (this.liveness.fences.has(name)) return false;
-    const silence = this.liveness.silence(name);
-    if (silence !== undefined) return silence < offlineAfterMs;
-    return name === this.node || this.parts.isOnline(name);
+    return this.liveness.isOnline(name) ?? (name === this.node || this.parts.isOnline(name));
   }
 
   async holdManagerLock(): Promise<boolean> {
@@ -224,11 +223,14 @@ export class ClusterEnv implements Env {
     const vmid = vmidOf(sid);
     const owner = guestOwner(store, vmid);
     if (owner?.node !== from || epochOf(store, vmid) !== epoch) return false;
-    if (!this.liveness.guarded(from).has(vmid)) {
-      this.log('warning', `the guard of node '${from}' did not know of '${sid}': it may still run there`);
-      return false;
-    }
-    if (!(await this.confirmFence(from)) || epochOf(store, vmid) !== epoch) return false;
+    const refusal = await this.fences.confirm({
+      vmid,
+      from,
+      to,
+      epochKey: `${prefix}/doc/${claimPath(vmid)}`,
+    });
+    if (refusal !== undefined) this.log('warning', `'${sid}' was not taken over: ${refusal}`);
+    if (refusal !== undefined || epochOf(store, vmid) !== epoch) return false;
     try {
       await handOver(store, { type: owner.type, vmid, from, to }, author, withoutStaleLock);
       return true;
@@ -236,21 +238,6 @@ export class ClusterEnv implements Env {
       this.log('warning', `'${sid}' was not taken over: ${messageOf(error)}`);
       return false;
     }
-  }
-
-  private async confirmFence(node: string): Promise<boolean> {
-    const fence = this.liveness.fences.get(node);
-    if (!fence) return false;
-    const { by, time, revision } = fence;
-    const request = {
-      compare: [unchanged(keys.fence(node), revision)],
-      success: [put(keys.fence(node), JSON.stringify({ by, time }))],
-      failure: [],
-    };
-    const response = await this.etcd()
-      ?.request<TransactionResponse>('/v3/kv/txn', request, Date.now() + etcdTimeoutMs)
-      .catch(() => undefined);
-    return response?.succeeded === true;
   }
 
   reportFailure(failure: NodeFailure): void {
@@ -292,24 +279,8 @@ export class ClusterEnv implements Env {
 
   isGuarded = (sid: Sid): boolean => !this.isClustered || this.liveness.guarded(this.node).has(vmidOf(sid));
 
-  /**
-   * Stops the guard only if a shutdown or restart is pending or `keepGuestsRunning` is true. Otherwise the
-   * guard keeps running even without HA guests, because it measures how long the other nodes have been
-   * silent.
-   */
-  async releaseProtection(keepGuestsRunning: boolean): Promise<void> {
-    if (this.isClustered && (this.end !== undefined || keepGuestsRunning))
-      await this.endGuard(keepGuestsRunning);
-  }
-
-  private async endGuard(keepGuestsRunning: boolean): Promise<boolean> {
-    try {
-      await this.protection.release(keepGuestsRunning);
-      return true;
-    } catch (error) {
-      this.log('warning', messageOf(error));
-      return false;
-    }
+  async releaseProtection(keepGuestsRunning: boolean): Promise<boolean> {
+    return !this.isClustered || this.protection.release(keepGuestsRunning);
   }
 
   ending = (): Ending | undefined => this.end;

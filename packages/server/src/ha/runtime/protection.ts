@@ -1,47 +1,64 @@
 /**
- * Keeps this node's guard process running while the cluster has HA guests, and sends the guard the list of
- * those guests. Even a node that runs no HA guests needs the guard, because the guard's heartbeat process
- * measures how long the other nodes have been silent. On such a node, the guard never kills or resets
- * anything.
+ * Reconciles this node's guard process and its keys in etcd with the HA config. Each round derives the
+ * desired state again, so the node converges after a disarm, a config restore, a leave, a join or an upgrade.
+ *
+ * The guard runs while the cluster has HA guests. Even a node that runs none of them needs it, because the
+ * guard's heartbeat process measures how long the other nodes have been silent. On such a node, the guard
+ * never kills or resets anything.
+ *
+ * The simulator runs this class too. guard-host.ts connects it to a real node.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { messageOf, RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
-import {
-  endGuard,
-  type GuardStatus,
-  guardStatus,
-  isGuardRunning,
-  sendGuardRequest,
-  startGuard,
-} from '../../cluster/fencing/guard.ts';
-import { limits } from '../../cluster/fencing/keys.ts';
-import { type HeartbeatSettings, heartbeatSettings } from '../../cluster/fencing/settings.ts';
-import { guestOwner } from '../../guests/core/guest-store.ts';
-import { haGuests } from '../../guests/core/ha-start.ts';
-import { readTextIfPresent, writeFileAtomic } from '../../host/files.ts';
-import { requireWatchdog } from '../../host/hardware/watchdog.ts';
+import type { Fences } from '../../cluster/fencing/fences.ts';
+import type { GuardStatus } from '../../cluster/fencing/guard.ts';
+import type { PeerLiveness } from '../../cluster/fencing/peer-liveness.ts';
 import { recordUnexpected } from '../../host/unexpected-errors.ts';
-import { acceptSingleLink, assertSecondLink, hasOneLink } from '../single-link.ts';
-import { resetReason } from './reset-reason.ts';
-import type { HaRuntimeServices } from './services.ts';
-import { assertWatchdogTested, isLabWatchdog } from './watchdog-test.ts';
 
 const pollIntervalMs = 1000;
 
+/** The node that `Protection` acts on. */
+export interface GuardHost {
+  readonly node: string;
+  isClustered(): boolean;
+  /** Returns the VMIDs that the guard must cover. The list is empty if this node needs no guard. */
+  haGuests(): readonly number[];
+  isRunning(vmid: number): boolean;
+  isOwner(vmid: number): boolean;
+  /** Begins a new epoch of a local guest. Returns false if it was taken over or there is no quorum. */
+  beginEpoch(vmid: number): Promise<boolean>;
+  isGuardRunning(): boolean;
+  /** Returns whether the running guard is from a different build of Ryokan, and a new one could start. */
+  canReplaceGuard(): Promise<boolean>;
+  /** Rejects with RyokanError if the node cannot run a guard. */
+  startGuard(): Promise<void>;
+  /** Passes the current etcd endpoints to the heartbeat process. A standalone node has none. */
+  updateEndpoints(): Promise<void>;
+  setGuests(vmids: readonly number[]): Promise<void>;
+  guardStatus(): Promise<GuardStatus | undefined>;
+  /** Returns false if the guard has to keep running. See `Heartbeat.end` for the modes. */
+  endGuard(mode: 'fenced' | 'open'): Promise<boolean>;
+  warn(reason: string): void;
+}
+
+export interface ProtectionParts {
+  readonly host: GuardHost;
+  readonly fences: Fences;
+  readonly liveness: Pick<PeerLiveness, 'fences' | 'guarded'>;
+  /** Returns whether HA is being disarmed or the node is shutting down. A release lasts only that long. */
+  readonly isSuspended: () => boolean;
+}
+
 export class Protection {
   private status: GuardStatus | undefined;
-  /** Guest list last sent to the running guard, or undefined if none has been sent yet. */
-  private listed: string | undefined;
-  /** True if the protection was released. No guard is started until `hold` is called again. */
-  private released = false;
+  private isReleased = false;
   private problem = '';
   private missing: AnyText | undefined;
-  private isAccepted = false;
   private closed = false;
   private working: Promise<void> = Promise.resolve();
 
-  constructor(private readonly services: HaRuntimeServices) {}
+  constructor(private readonly parts: ProtectionParts) {}
 
   open(): void {
     void this.run();
@@ -68,31 +85,44 @@ export class Protection {
   }
 
   async hold(): Promise<boolean> {
-    this.released = false;
-    if (!this.isHeld)
-      await this.exclusively(() => this.round()).catch((error: unknown) => this.reportError(error));
+    this.isReleased = false;
+    if (!this.isHeld) await this.reconcile();
     return this.isHeld;
   }
 
   /**
-   * Stops the guard. If `keepGuestsRunning` is true, HA guests keep running without it, and no other node may
-   * take them over.
+   * Stops the guard for a disarm or a shutdown, and does nothing at other times. If `keepGuestsRunning` is
+   * true, HA guests keep running without the guard, and no other node may take them over. Returns false if the
+   * guard has to keep running for now.
    */
-  async release(keepGuestsRunning: boolean): Promise<void> {
-    this.released = true;
-    await this.exclusively(() => this.end(keepGuestsRunning ? 'open' : 'fenced'));
+  async release(keepGuestsRunning: boolean): Promise<boolean> {
+    if (!this.parts.isSuspended()) return true;
+    this.isReleased = true;
+    return this.exclusively(() => this.end(keepGuestsRunning ? 'open' : 'fenced'));
+  }
+
+  /** Runs one round. Never rejects. */
+  async reconcile(): Promise<void> {
+    await this.exclusively(() => this.round());
   }
 
   private async run(): Promise<void> {
     while (!this.closed) {
-      await this.exclusively(() => this.round()).catch((error: unknown) => this.reportError(error));
+      await this.reconcile();
       await sleep(pollIntervalMs, undefined, { ref: false });
     }
   }
 
-  private exclusively(work: () => Promise<void>): Promise<void> {
-    const next = this.working.then(work);
-    this.working = next.catch(() => {});
+  /** Runs `work` after all earlier work. Reports a failure and returns false for it. */
+  private exclusively(work: () => Promise<void>): Promise<boolean> {
+    const next = this.working.then(work).then(
+      () => true,
+      (error: unknown) => {
+        this.reportError(error);
+        return false;
+      },
+    );
+    this.working = next.then(() => {});
     return next;
   }
 
@@ -100,76 +130,69 @@ export class Protection {
     if (!(error instanceof RyokanError)) return recordUnexpected(error, 'the protection of HA guests');
     this.missing = textOf(error);
     const text = messageOf(error);
-    if (text !== this.problem) this.services.log.warn({ reason: text }, 'HA guests cannot run on this node');
+    if (text !== this.problem) this.parts.host.warn(text);
     this.problem = text;
   }
 
   private async round(): Promise<void> {
-    const { store, paths, settings } = this.services;
-    const guests = haGuests(store);
-    if (guests.size === 0 && isGuardRunning(paths)) {
-      // The guard cannot stop without the cluster, for example after a forced leave. Clear its guest list, or
-      // it would keep killing those guests.
-      this.listed = undefined;
-      await sendGuardRequest(paths, 'guests');
-      await this.end('open');
+    const { host, isSuspended } = this.parts;
+    if (!isSuspended()) this.isReleased = false;
+    const guests = host.haGuests();
+    this.status = await host.guardStatus();
+    if (host.isGuardRunning()) {
+      if (guests.length === 0) await this.retire();
+      else if (this.isHeld && (await host.canReplaceGuard())) await this.end('open');
     }
-    if (guests.size === 0 || this.released) {
-      this.missing = undefined;
-      return;
+    if (!host.isGuardRunning() || this.status?.phase === 'waiting') await this.withdrawFalseKeys(guests);
+    if (guests.length > 0 && (host.isGuardRunning() || !this.isReleased)) {
+      await host.updateEndpoints();
+      if (!host.isGuardRunning()) await host.startGuard();
+      // Sent in every round, because the guard adds guests to its list by itself when it hears of a fence.
+      await host.setGuests(guests);
+      this.status = await host.guardStatus();
+      this.problem = this.status?.problem || this.problem;
     }
-    await this.writeSettings();
-    if (!isGuardRunning(paths)) {
-      this.listed = undefined;
-      const watchdog = await requireWatchdog(settings.watchdog);
-      if (!(await isLabWatchdog(watchdog))) {
-        assertWatchdogTested(this.services, watchdog);
-        assertSecondLink(store);
-      }
-      startGuard(paths, settings.controlGroup, watchdog.path);
-    }
-    const words = [...guests.keys()].map((vmid) => `${vmid}${this.needsReset(vmid) ? '!' : ''}`);
-    const list = ['guests', ...words].join(' ');
-    if (list !== this.listed && (await sendGuardRequest(paths, list)) === 'ok') this.listed = list;
-    this.status = await guardStatus(paths);
     this.missing = undefined;
-    this.keepAcceptance();
-    this.problem = this.status?.problem || this.problem;
   }
 
   /**
-   * If the cluster has a single network and the guard is already running, records that the single-network
-   * risk is accepted. A cluster on which an earlier release armed HA then stays armed after its next reboot.
+   * Stops a guard that is no longer needed. In a cluster, the guard keeps its guests until etcd has confirmed
+   * the end, because the other nodes rely on it for as long as they see its keys.
    */
-  private keepAcceptance(): void {
-    const { store, log } = this.services;
-    if (this.isAccepted || !this.isHeld || !hasOneLink(store)) return;
-    this.isAccepted = true;
-    acceptSingleLink(store, 'ha').catch((error: unknown) =>
-      log.warn({ reason: messageOf(error) }, 'the single network was not noted as accepted'),
-    );
+  private async retire(): Promise<void> {
+    const { host } = this.parts;
+    if (host.isClustered()) await host.updateEndpoints();
+    else {
+      // The node has left. If its former cluster is still reachable, tell it not to take over the guests.
+      // Otherwise remove the endpoints, which lets the guard end without a confirmation.
+      await host.setGuests([]);
+      if (!(await host.endGuard('open'))) await host.updateEndpoints();
+    }
+    await this.end('open');
   }
 
-  private needsReset(vmid: number): boolean {
-    const { store, settings } = this.services;
-    return guestOwner(store, vmid)?.node === settings.node && resetReason(this.services, vmid) !== undefined;
+  /**
+   * Deletes the keys that an earlier guard of this node left in etcd, once they promise something that no
+   * guard enforces. They are kept while they are true, so that the guests of a node that cannot start a guard
+   * are still recovered elsewhere.
+   */
+  private async withdrawFalseKeys(guests: readonly number[]): Promise<void> {
+    const { host, fences, liveness } = this.parts;
+    if (!host.isClustered() || !fences.hasKeys(host.node)) return;
+    if (guests.length > 0) {
+      const running = [...liveness.guarded(host.node)].filter((vmid) => host.isRunning(vmid));
+      // If a running guest belongs to another node, the fence stays and makes the guard kill that guest.
+      if (running.length === 0 || !running.every((vmid) => host.isOwner(vmid))) return;
+      // A takeover that has already confirmed the fence fails on the new epoch.
+      if (liveness.fences.has(host.node))
+        for (const vmid of running) if (!(await host.beginEpoch(vmid))) return;
+    }
+    await fences.withdraw(host.node);
   }
 
-  private async end(how: 'fenced' | 'open'): Promise<void> {
-    if (!(await endGuard(this.services.paths, how)))
+  private async end(mode: 'fenced' | 'open'): Promise<void> {
+    if (!(await this.parts.host.endGuard(mode)))
       throw new RyokanError('state', msg('ha.guardStays')`The guard of this node's HA guests cannot end now`);
     this.status = undefined;
-    this.listed = undefined;
-  }
-
-  /** Writes the settings file, which the heartbeat process reads every second. */
-  private async writeSettings(): Promise<void> {
-    const { membership, paths, settings } = this.services;
-    const { endpoints, connection } = membership.link;
-    const next: HeartbeatSettings = { node: settings.node, endpoints, connection, beat: limits };
-    const text = JSON.stringify(next);
-    const file = heartbeatSettings(paths);
-    if (endpoints.length > 0 && readTextIfPresent(file) !== text)
-      await writeFileAtomic(file, text, { mode: 0o600 });
   }
 }

@@ -1,0 +1,75 @@
+/**
+ * Decides whether a fence still proves anything. A fence says that the guests in `guarded/NODE` did not run
+ * on the node when the fence was written. It stops being true when the node runs a guest without a guard, for
+ * example after it has booted while HA was disarmed. Two rules keep such a fence from being used:
+ * - A fence covers only guest epochs that began before it (`confirm`).
+ * - A node that runs guests without a guard deletes its keys (`withdraw`).
+ */
+import type { EtcdClient } from '../../config-store/etcd/client.ts';
+import { encode, type TransactionRequest, type TransactionResponse } from '../../config-store/etcd/wire.ts';
+import { keys, put, remove, unchanged } from './keys.ts';
+import type { PeerLiveness } from './peer-liveness.ts';
+
+const responseTimeoutMs = 4000;
+
+export interface TakeOver {
+  readonly vmid: number;
+  readonly from: string;
+  readonly to: string;
+  /** The etcd key that is rewritten whenever the guest begins a new epoch. */
+  readonly epochKey: string;
+}
+
+export class Fences {
+  constructor(
+    private readonly client: () => Pick<EtcdClient, 'request'> | undefined,
+    private readonly liveness: Pick<PeerLiveness, 'beats' | 'fences' | 'guarded'>,
+  ) {}
+
+  /**
+   * Proves with a write that the guest cannot be running on `from`. Returns undefined on success, or the
+   * reason why the guest must not be taken over.
+   */
+  async confirm({ vmid, from, to, epochKey }: TakeOver): Promise<string | undefined> {
+    const fence = this.liveness.fences.get(from);
+    if (!fence) return `node '${from}' is not fenced`;
+    if (!this.liveness.guarded(from).has(vmid))
+      return `the guard of node '${from}' did not know of it, so it may still run there`;
+    const { by, time, revision, created } = fence;
+    const response = await this.transact({
+      compare: [
+        unchanged(keys.fence(from), revision),
+        { key: encode(epochKey), target: 'MOD', result: 'LESS', mod_revision: `${created}` },
+        // A fence of the target would be older than the new epoch, so the guest could not leave that node.
+        unchanged(keys.fence(to), 0),
+      ],
+      success: [put(keys.fence(from), JSON.stringify({ by, time }))],
+      failure: [],
+    });
+    if (!response) return 'the cluster does not respond';
+    return response.succeeded
+      ? undefined
+      : `a fence has changed, or it was started on or moved to node '${from}' after that node was fenced`;
+  }
+
+  /** Returns whether etcd has a heartbeat, a fence or guarded guests of the node. */
+  hasKeys(node: string): boolean {
+    const { liveness } = this;
+    return liveness.beats.has(node) || liveness.fences.has(node) || liveness.guarded(node).size > 0;
+  }
+
+  /**
+   * Deletes the keys of a node. This is always safe, because no guest is taken over from a node without
+   * them. Does nothing if etcd does not respond.
+   */
+  async withdraw(node: string): Promise<void> {
+    const success = [keys.beat(node), keys.guarded(node), keys.fence(node)].map(remove);
+    await this.transact({ compare: [], success, failure: [] });
+  }
+
+  private async transact(request: TransactionRequest): Promise<TransactionResponse | undefined> {
+    return this.client()
+      ?.request<TransactionResponse>('/v3/kv/txn', request, Date.now() + responseTimeoutMs)
+      .catch(() => undefined);
+  }
+}

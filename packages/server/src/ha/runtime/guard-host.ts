@@ -1,0 +1,122 @@
+/** Connects `Protection` to this node's guard process, config store and guests. */
+import { messageOf } from '@ryokan/api/errors.ts';
+import {
+  endGuard,
+  type GuardStatus,
+  guardStatus,
+  isGuardOutdated,
+  isGuardRunning,
+  sendGuardRequest,
+  startGuard,
+} from '../../cluster/fencing/guard.ts';
+import { limits } from '../../cluster/fencing/keys.ts';
+import { type HeartbeatSettings, heartbeatSettings } from '../../cluster/fencing/settings.ts';
+import { readMembers } from '../../cluster/members-document.ts';
+import { guestOwner, requireGuestOwner } from '../../guests/core/guest-store.ts';
+import { beginEpoch, haGuests } from '../../guests/core/ha-start.ts';
+import { isGuestRunning } from '../../guests/drivers.ts';
+import { readTextIfPresent, writeFileAtomic } from '../../host/files.ts';
+import { requireWatchdog } from '../../host/hardware/watchdog.ts';
+import { acceptSingleLink, assertSecondLink, hasOneLink } from '../single-link.ts';
+import type { GuardHost } from './protection.ts';
+import { resetReason } from './reset-reason.ts';
+import type { HaRuntimeServices } from './services.ts';
+import { assertWatchdogTested, isLabWatchdog } from './watchdog-test.ts';
+
+export class LocalGuardHost implements GuardHost {
+  readonly node: string;
+  private isAccepted = false;
+
+  constructor(private readonly services: HaRuntimeServices) {
+    this.node = services.settings.node;
+  }
+
+  isClustered = (): boolean => this.services.membership.members !== undefined;
+
+  haGuests(): number[] {
+    const { store, membership } = this.services;
+    // A node that leaves on its own request stops replicating first, so it still sees itself as a member. It
+    // keeps its guests, and must end its guard before the cluster stops accepting its heartbeats.
+    const isLeaving = membership.removed !== undefined && membership.members?.nodes[this.node] !== undefined;
+    return isLeaving ? [] : [...haGuests(store).keys()];
+  }
+
+  isRunning = (vmid: number): boolean => isGuestRunning(this.services.paths, vmid);
+  isOwner = (vmid: number): boolean => guestOwner(this.services.store, vmid)?.node === this.node;
+
+  beginEpoch(vmid: number): Promise<boolean> {
+    return beginEpoch(this.services, requireGuestOwner(this.services.store, vmid).type, vmid).then(
+      () => true,
+      () => false,
+    );
+  }
+
+  isGuardRunning = (): boolean => isGuardRunning(this.services.paths);
+
+  async canReplaceGuard(): Promise<boolean> {
+    if (!isGuardOutdated(this.services.paths)) return false;
+    return this.usableWatchdog().then(
+      () => true,
+      () => false,
+    );
+  }
+
+  async startGuard(): Promise<void> {
+    const { paths, settings } = this.services;
+    startGuard(paths, settings.controlGroup, await this.usableWatchdog());
+  }
+
+  /** Returns the path of the watchdog. Rejects if this node may not run HA guests. */
+  private async usableWatchdog(): Promise<string> {
+    const { store, settings } = this.services;
+    const watchdog = await requireWatchdog(settings.watchdog);
+    if (!(await isLabWatchdog(watchdog))) {
+      assertWatchdogTested(this.services, watchdog);
+      assertSecondLink(store);
+    }
+    return watchdog.path;
+  }
+
+  /** Writes the settings file, which the heartbeat process reads every second. */
+  async updateEndpoints(): Promise<void> {
+    const { membership, paths } = this.services;
+    const link = this.isClustered() ? membership.link : { endpoints: [], connection: '' };
+    // A node that is creating or restoring a cluster has members, but no endpoints yet.
+    if (link.endpoints.length === 0 && readMembers(this.services.store)) return;
+    const next: HeartbeatSettings = { node: this.node, ...link, beat: limits };
+    const text = JSON.stringify(next);
+    const file = heartbeatSettings(paths);
+    if (readTextIfPresent(file) !== text) await writeFileAtomic(file, text, { mode: 0o600 });
+  }
+
+  async setGuests(vmids: readonly number[]): Promise<void> {
+    const needsReset = (vmid: number) => this.isOwner(vmid) && resetReason(this.services, vmid) !== undefined;
+    const words = vmids.map((vmid) => `${vmid}${needsReset(vmid) ? '!' : ''}`);
+    await sendGuardRequest(this.services.paths, ['guests', ...words].join(' '));
+  }
+
+  async guardStatus(): Promise<GuardStatus | undefined> {
+    const status = await guardStatus(this.services.paths);
+    if (status?.phase === 'alive') await this.keepAcceptance();
+    return status;
+  }
+
+  endGuard = (mode: 'fenced' | 'open'): Promise<boolean> => endGuard(this.services.paths, mode);
+
+  warn(reason: string): void {
+    this.services.log.warn({ reason }, 'HA guests cannot run on this node');
+  }
+
+  /**
+   * If the cluster has a single network and the guard is already running, records that the single-network
+   * risk is accepted. A cluster on which an earlier release armed HA then stays armed when its guards restart.
+   */
+  private async keepAcceptance(): Promise<void> {
+    const { store, log } = this.services;
+    if (this.isAccepted || !hasOneLink(store)) return;
+    this.isAccepted = true;
+    await acceptSingleLink(store, 'ha').catch((error: unknown) =>
+      log.warn({ reason: messageOf(error) }, 'the single network was not noted as accepted'),
+    );
+  }
+}
