@@ -11,8 +11,13 @@ export class NodeEnv implements Env {
 
   constructor(
     readonly node: string,
-    private readonly world: World,
+    protected readonly world: World,
   ) {}
+
+  /** Runs the node's guard, which does not depend on the daemon. See guarded-env.ts. */
+  async runGuard(): Promise<void> {}
+  /** Runs the daemon's reconciliation of the guard. See guarded-env.ts. */
+  async reconcileProtection(): Promise<void> {}
 
   now(): number {
     return this.world.time;
@@ -111,11 +116,13 @@ export class NodeEnv implements Env {
     own.unguarded = false;
     return yes;
   }
-  isGuarded = (): boolean => true;
-  releaseProtection(keepGuestsRunning: boolean): Promise<void> {
+  isGuarded(_sid: string): boolean {
+    return true;
+  }
+  releaseProtection(keepGuestsRunning: boolean): Promise<boolean> {
     this.own.beat = undefined;
     this.own.unguarded = keepGuestsRunning;
-    return Promise.resolve();
+    return yes;
   }
   ending(): Ending | undefined {
     return this.pendingEnding;

@@ -1,12 +1,14 @@
 /**
- * Simulates a random cluster with random rules and random events. No guest may ever run twice and no strict
- * rule may be violated. Once all faults are cleared, every service must run again. Runs are deterministic for
- * a given seed.
+ * Simulates a random cluster with random rules, faults and operator steps, on the real manager, agent and
+ * fencing code. No guest may ever run twice, no strict rule may be violated, and no node in the majority may
+ * kill a guest. Once all faults are cleared, every service must run again and must survive the failure of its
+ * node. Runs are deterministic for a given seed.
  */
 import type { ServiceConfig } from '../configuration.ts';
 import { effectiveRules } from '../placement/effective-rules.ts';
 import { parseRules } from '../rules.ts';
 import { execute } from './commands.ts';
+import { FencingTrial } from './fencing-trial.ts';
 import { formatLogLine } from './play.ts';
 import { serviceOf } from './scenario.ts';
 import { Simulation } from './simulation.ts';
@@ -22,8 +24,13 @@ const maxRecoverySeconds = 250;
  */
 const stableSeconds = 66;
 
-/** Use three-second rounds, so that 10,000 runs finish in reasonable time. */
-const timing = { ...timings.ryokan, round: 3 };
+/**
+ * Most runs use three-second rounds, so that 10,000 of them finish in reasonable time. A slow store needs the
+ * real interval between heartbeats.
+ */
+const roundLengths = [3, 3, 3, 3, 3, 3, 3, 1];
+/** Longest heartbeat latency that must not cost a guest. A slow leader is replaced within a few seconds. */
+const maxLatencySeconds = 4;
 
 /** Runs one simulation. If a check fails, throws an error that contains the seed and the log. */
 export async function randomRun(seed: number): Promise<void> {
@@ -31,11 +38,13 @@ export async function randomRun(seed: number): Promise<void> {
   const log: string[] = [];
   const nodes = ['n1', 'n2', 'n3', 'n4', 'n5'].slice(0, random.pick([3, 3, 4, 5]));
   const documents = randomDocuments(random, nodes);
+  const round = random.pick(roundLengths);
   let injectFaults = true;
   const simulation = new Simulation({
     documents,
     nodes,
-    timing,
+    timing: { ...timings.ryokan, round },
+    realFencing: true,
     log: (line) => log.push(formatLogLine(line)),
     faults: {
       fails: () => injectFaults && random.chance(0.04),
@@ -44,17 +53,67 @@ export async function randomRun(seed: number): Promise<void> {
   });
   const { world } = simulation;
   world.onRun = (sid, node) => assertValidPlacement(world, nodes, sid, node);
+  const trial = new FencingTrial(simulation);
   const act = (command: string) => {
+    trial.noteOutages();
     log.push(`        ${world.time}: ${command}`);
     execute(simulation, command);
   };
+  const pass = (seconds: number) => simulation.runUntil(world.time + seconds);
+  const step = (name: string, run: () => void) => {
+    log.push(`        ${world.time}: ${name}`);
+    run();
+  };
+  /** Sequences that single random commands would rarely form. */
+  const procedures: readonly ((node: string, sid: string) => Promise<void>)[] = [
+    async function repairWhileDisarmed(node, sid) {
+      act(`power ${node} off`);
+      await pass(random.number(30));
+      act(`crm ${node} disarm-ha ignore`);
+      await pass(15);
+      act(`power ${node} on`);
+      await pass(24);
+      step(`migrate ${sid} to ${node} past HA`, () => trial.migrateUnmanaged(sid, node));
+      await pass(random.number(7));
+      act(`crm ${node} arm-ha`);
+    },
+    async function changeNetwork(node) {
+      act(`crm ${node} disarm-ha freeze`);
+      await pass(random.number(15));
+      act(`network ${node} off`);
+      await pass(random.number(25));
+      act(`network ${node} on`);
+      act(`crm ${node} arm-ha`);
+    },
+    async function restoreConfig() {
+      step('back up the config', () => trial.backUp());
+      act(randomCommand(random, nodes, documents));
+      await pass(random.number(25));
+      step('restore the config', () => trial.restore());
+    },
+    async function slowStore() {
+      const latency = round === 1 ? 1 + random.number(maxLatencySeconds) : 0;
+      // A lost response on top of this latency exceeds the guard's deadline.
+      injectFaults = false;
+      await pass(latency);
+      step(`heartbeats take ${latency} s`, () => trial.slowStore(latency));
+      await pass(5 * latency);
+      trial.slowStore(0);
+      await pass(latency);
+      injectFaults = true;
+    },
+  ];
   try {
     for (const node of nodes) act(`power ${node} on`);
-    for (let time = 0; time < faultPhaseSeconds; time += random.number(25)) {
-      await simulation.runUntil(time);
-      act(randomCommand(random, nodes, documents));
+    while (world.time < faultPhaseSeconds) {
+      if (random.chance(0.12))
+        await random.pick(procedures)(
+          random.pick(nodes),
+          random.pick([...documents.configuration.services.keys()]),
+        );
+      else act(randomCommand(random, nodes, documents));
+      await pass(random.number(25));
     }
-    await simulation.runUntil(faultPhaseSeconds);
     injectFaults = false;
     // Cancel pending shutdowns. With the `migrate` policy, a shutdown waits forever if a strict rule pins a
     // service to the node.
@@ -68,6 +127,7 @@ export async function randomRun(seed: number): Promise<void> {
     for (const sid of documents.configuration.services.keys()) act(`service ${sid} started`);
     await settle(simulation);
     assertAllRunning(world);
+    await trial.assertFailover(random.pick(nodes));
   } catch (error) {
     log.push(describe(documents));
     const reason = error instanceof Error ? error.message : String(error);

@@ -2,7 +2,9 @@
 import { Agent } from '../agent.ts';
 import type { Ending } from '../env.ts';
 import { Manager } from '../manager/manager.ts';
+import { GuardedEnv } from './guarded-env.ts';
 import { NodeEnv } from './node-env.ts';
+import { SimulatedEtcd } from './simulated-etcd.ts';
 import type { Timing } from './timing.ts';
 import type { Documents, Faults, Log, World, WorldOptions } from './world.ts';
 import { World as SimulatedWorld } from './world.ts';
@@ -28,16 +30,29 @@ export interface SimulationOptions extends Pick<WorldOptions, 'isQuorum' | 'bloc
   readonly timing: Timing;
   readonly log: Log;
   readonly faults?: Partial<Faults>;
+  /** Runs the real fencing code, which has Ryokan's timing. See guarded-env.ts. */
+  readonly realFencing?: boolean;
 }
 
 const noFaults: Faults = { fails: () => false, losesAnswer: () => false };
 
 export class Simulation {
   readonly world: World;
+  /** Undefined unless the real fencing code runs. */
+  readonly etcd: SimulatedEtcd | undefined;
   private readonly actors: ReadonlyMap<string, Actor>;
   private nextRound = 0;
 
-  constructor({ documents, nodes, timing, log, faults, isQuorum, blockingReason }: SimulationOptions) {
+  constructor({
+    documents,
+    nodes,
+    timing,
+    log,
+    faults,
+    isQuorum,
+    blockingReason,
+    realFencing,
+  }: SimulationOptions) {
     const options = {
       timing,
       onLog: log,
@@ -46,6 +61,7 @@ export class Simulation {
       blockingReason,
     };
     this.world = new SimulatedWorld(documents, nodes, options);
+    this.etcd = realFencing ? new SimulatedEtcd(this.world) : undefined;
     this.actors = new Map(nodes.map((name) => [name, this.boot(name)]));
   }
 
@@ -55,6 +71,8 @@ export class Simulation {
     const step = Math.min(timing.step, timing.round / (2 * nodes.size + 1));
     while (this.nextRound < time) {
       let at = this.nextRound;
+      this.world.advance(at);
+      for (const actor of this.actors.values()) if (this.isUp(actor)) await actor.env.runGuard();
       for (const actor of this.actors.values()) {
         this.world.advance(at);
         await this.managerRound(actor);
@@ -102,7 +120,7 @@ export class Simulation {
 
   private boot(name: string): Actor {
     const { timing, time } = this.world;
-    const env = new NodeEnv(name, this.world);
+    const env = this.etcd ? new GuardedEnv(name, this.world, this.etcd) : new NodeEnv(name, this.world);
     return {
       env,
       manager: new Manager(env, timing.manager),
@@ -142,6 +160,7 @@ export class Simulation {
       return;
     }
     actor.env.source = 'lrm';
+    await actor.env.reconcileProtection();
     await actor.agent.round();
     if (actor.agent.isDone()) await this.finish(actor);
   }

@@ -96,6 +96,8 @@ export class World {
   managerLock: { readonly node: string; readonly since: number } | undefined;
   /** Called when a guest starts running on a node, so that tests can check invariants. */
   onRun: (sid: string, node: string) => void = () => {};
+  /** Called before a guard kills a guest. */
+  onKill: (sid: string, node: string) => void = () => {};
   private readonly fakes = new FakeServices();
   private active: Job[] = [];
   /** Cached result of `loadOf`, valid until a guest starts or stops. */
@@ -296,6 +298,15 @@ export class World {
   run(sid: string, node: string): void {
     this.runsOn(sid).add(node);
     this.onRun(sid, node);
+  }
+
+  kill(sid: string, node: string): void {
+    this.onKill(sid, node);
+    this.stop(sid, node);
+  }
+
+  stop(sid: string, node: string): void {
+    this.runsOn(sid).delete(node);
   }
 
   private endGuests(node: string): void {

@@ -1,0 +1,44 @@
+/** The etcd of a simulated cluster, as the fencing code of each node reaches it. */
+import { put } from '../../cluster/fencing/keys.ts';
+import { MemoryEtcd } from '../../cluster/fencing/memory-etcd.ts';
+import type { EtcdClient } from '../../config-store/etcd/client.ts';
+import type { TransactionRequest } from '../../config-store/etcd/wire.ts';
+import type { World } from './world.ts';
+
+export const epochKey = (sid: string): string => `epoch/${sid}`;
+
+export class SimulatedEtcd {
+  readonly keys = new MemoryEtcd();
+  /** Seconds until a heartbeat is answered, as with a slow disk under the leader. */
+  latency = 0;
+  private epochs: Readonly<Record<string, number>> = {};
+
+  constructor(private readonly world: World) {}
+
+  /** Returns a client for a node. `delay` may hold back a response, given the request's timeout in seconds. */
+  client(
+    node: string,
+    delay: (timeout: number) => Promise<void> | undefined = () => undefined,
+  ): Pick<EtcdClient, 'request'> {
+    const { world } = this;
+    return {
+      request: async <Answer>(_path: string, body: object, deadline: number) => {
+        if (!world.hasQuorum(node)) throw new Error('no quorum');
+        this.writeEpochs();
+        const response = this.keys.transact(body as TransactionRequest);
+        await delay((deadline - Date.now()) / 1000);
+        if (!world.hasQuorum(node) || world.faults.losesAnswer()) throw new Error('no answer');
+        return response as Answer;
+      },
+    };
+  }
+
+  /** Gives each new epoch a revision. In a real cluster, the config documents are keys of the same etcd. */
+  private writeEpochs(): void {
+    const { epochs } = this.world.documents;
+    if (epochs === this.epochs) return;
+    const changed = Object.keys(epochs).filter((sid) => epochs[sid] !== this.epochs[sid]);
+    this.keys.transact({ compare: [], success: changed.map((sid) => put(epochKey(sid), '')), failure: [] });
+    this.epochs = epochs;
+  }
+}
