@@ -15,6 +15,7 @@
  *     pki/                    certificates and keys; tpm/ has the CA that signs the keys of guest TPMs
  *     replication/            state of the replicas on this node
  *     storage/                the storage `local`: images/, template/iso/, template/cache/, dump/, snippets/, import/
+ *     storage-state/          what storage drivers remember about their backends, such as the GUID of a ZFS pool
  *     spool/                  uploads in progress, owned by the gateway user
  *     log/                    daemon.log (with --detach), audit/, tasks/, qemu/<vmid>.log, lxc/<vmid>.log
  *     run/                    daemon.sock, gateway.sock, worker.sock

@@ -47,6 +47,7 @@ export function driverHost(
 ): DriverHost {
   return {
     runFolder: join(paths.root, 'run', 'storage', storage),
+    stateFolder: join(paths.root, 'storage-state', storage),
     exclusive: (name, work) => withClusterLock(store, `storage-${name}`, work, { node }),
     secret(name) {
       const text = fresh[name] === undefined ? store.get(documents[name](storage))?.text : fresh[name];

@@ -361,6 +361,8 @@ export interface DriverHost {
   claimVolumes?(vmid: number): Promise<void>;
   /** Directory for the driver's runtime files. It may not exist yet. */
   readonly runFolder: string;
+  /** Directory for what the driver must remember on this node across reboots. It may not exist yet. */
+  readonly stateFolder?: string;
   /** Returns a secret of the storage, or undefined if it is not set. */
   secret(name: StorageSecret): string | undefined;
   /** Returns the key file with this fingerprint, if any storage has ever had it as its `encryption-key`. */

@@ -4,12 +4,10 @@
  */
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { RyokanError } from '@ryokan/api/errors.ts';
-import { ExecError } from '../../host/process/exec.ts';
 import { runTool } from '../../host/process/tools.ts';
-import type { QemuBlockSource, StorageConfig, StorageDriver, StorageStatus } from '../driver.ts';
+import type { DriverHost, QemuBlockSource, StorageConfig, StorageDriver, StorageStatus } from '../driver.ts';
 import { isOn } from '../storage-config.ts';
-import { zfs, zfsRows } from '../tools/zfs.ts';
+import { failedWith, zfs, zfsRows } from '../tools/zfs.ts';
 import {
   createFlatDriver,
   type FlatBackend,
@@ -19,9 +17,10 @@ import {
   unlessTaken,
 } from './block-base.ts';
 import { grantDeviceToGuestUser } from './device.ts';
+import { mountVolume, mountWithParents, PoolImport, unmountVolume } from './zfs-mounts.ts';
 
-export const createZfsDriver = (config: StorageConfig): StorageDriver =>
-  createFlatDriver(config, new ZfsPool(config));
+export const createZfsDriver = (config: StorageConfig, host?: DriverHost): StorageDriver =>
+  createFlatDriver(config, new ZfsPool(config, host?.stateFolder));
 
 const mib = 1024 * 1024;
 const baseSnapshot = '__base__';
@@ -46,13 +45,22 @@ const fileSystemOptions = (size: number): string[] => [
 const quota = (size: number): string => (size === 0 ? 'none' : String(size));
 
 /**
- * How long to retry removing a busy volume, in ms. udev probes new devices, and QEMU's devices are closed
+ * How long to retry removing or unmounting a busy volume, in ms. udev probes new devices, and QEMU's devices are closed
  * shortly after it exits.
  */
 const busyTimeoutMs = 5000;
 
-const isBusy = (error: unknown): boolean =>
-  error instanceof RyokanError && error.cause instanceof ExecError && /is busy/i.test(error.cause.stderr);
+async function retryWhileBusy(work: () => Promise<unknown>): Promise<void> {
+  const deadline = Date.now() + busyTimeoutMs;
+  for (;;) {
+    try {
+      return void (await work());
+    } catch (error) {
+      if (!failedWith(error, /is busy/i) || Date.now() > deadline) throw error;
+      await sleep(200);
+    }
+  }
+}
 
 class ZfsPool implements FlatBackend {
   readonly capabilities: FlatBackend['capabilities'];
@@ -61,11 +69,13 @@ class ZfsPool implements FlatBackend {
   private readonly pool: string;
   private readonly blockSize: string | undefined;
   private readonly sparse: boolean;
+  private readonly poolImport: PoolImport;
   private mountPoint: string;
 
-  constructor({ properties }: StorageConfig) {
+  constructor({ properties }: StorageConfig, stateFolder: string | undefined) {
     const { pool = '', blocksize, sparse, mountpoint } = properties;
     this.pool = pool;
+    this.poolImport = new PoolImport(pool.replace(/\/.*/, ''), stateFolder);
     this.blockSize = blocksize;
     this.sparse = isOn(sparse);
     this.mountPoint = mountpoint ?? `/${pool}`;
@@ -90,8 +100,8 @@ class ZfsPool implements FlatBackend {
   }
 
   async activate(): Promise<void> {
-    const [row] = await zfsRows('zfs', ['mountpoint', 'mounted'], [this.pool]);
-    if (row?.mountpoint.startsWith('/')) this.mountPoint = row.mountpoint;
+    await this.poolImport.ensureImported();
+    this.mountPoint = (await mountWithParents(this.pool)) ?? this.mountPoint;
   }
 
   async status(): Promise<StorageStatus> {
@@ -142,17 +152,8 @@ class ZfsPool implements FlatBackend {
     return unlessTaken(zfs('zfs', ['create', ...options, this.nameOf(file)]));
   }
 
-  async remove(file: string): Promise<void> {
-    const deadline = Date.now() + busyTimeoutMs;
-    for (;;) {
-      try {
-        await zfs('zfs', ['destroy', '-r', this.nameOf(file)]);
-        return;
-      } catch (error) {
-        if (!isBusy(error) || Date.now() > deadline) throw error;
-        await sleep(200);
-      }
-    }
+  remove(file: string): Promise<void> {
+    return retryWhileBusy(() => zfs('zfs', ['destroy', '-r', this.nameOf(file)]));
   }
 
   async resize(file: string, size: number): Promise<void> {
@@ -165,7 +166,8 @@ class ZfsPool implements FlatBackend {
   }
 
   async prepare(file: string): Promise<void> {
-    if (!isFileSystem(file)) await grantDeviceToGuestUser(this.path(file));
+    if (isFileSystem(file)) await mountVolume(this.nameOf(file), this.path(file));
+    else await grantDeviceToGuestUser(this.path(file));
   }
 
   path(file: string): string {
@@ -207,16 +209,21 @@ class ZfsSnapshots implements FlatSnapshots {
   }
 
   async rollback(file: string, snapshot: string): Promise<void> {
+    await dropSentSnapshot(this.pool.nameOf(file));
     await zfs('zfs', ['rollback', this.snapshotOf(file, snapshot)]);
     if (!isFileSystem(file)) return;
     const fields = [quotaProperty] as const;
     const [row] = await zfsRows('zfs', fields, ['-t', 'snapshot', this.snapshotOf(file, snapshot)]);
     const size = Number(row?.[quotaProperty]);
     if (!Number.isNaN(size)) await this.pool.resize(file, size);
+    // A file system that stays mounted can serve stale cached data after a rollback
+    // (https://github.com/openzfs/zfs/issues/10931). `prepare` mounts it again.
+    await retryWhileBusy(() => unmountVolume(this.pool.nameOf(file)));
   }
 
   async source(file: string, snapshot: string): Promise<QemuBlockSource> {
     if (isFileSystem(file)) {
+      await this.pool.prepare(file);
       return { driver: 'file', filename: join(this.pool.path(file), '.zfs/snapshot', snapshot) };
     }
     await zfs('zfs', ['set', 'snapdev=visible', this.pool.nameOf(file)]);
@@ -247,12 +254,22 @@ class ZfsSnapshots implements FlatSnapshots {
  */
 const sentSnapshot = '__sent__';
 
+/**
+ * Destroys the snapshot that a killed send has left, which would block rollbacks and further sends. ZFS refuses
+ * while a send is reading the snapshot.
+ */
+const dropSentSnapshot = (dataset: string): Promise<unknown> =>
+  zfs('zfs', ['destroy', `${dataset}@${sentSnapshot}`]).catch(() => {});
+
 const zfsStreams = (pool: ZfsPool): FlatStreams => ({
   format: 'zfs',
   async send(file, { snapshot = sentSnapshot, base, withSnapshots }, sink, signal) {
     const state = `${pool.nameOf(file)}@${snapshot}`;
     const from = base === undefined ? [] : [withSnapshots ? '-I' : '-i', `@${base}`];
-    if (snapshot === sentSnapshot) await zfs('zfs', ['snapshot', state]);
+    if (snapshot === sentSnapshot) {
+      await dropSentSnapshot(pool.nameOf(file));
+      await zfs('zfs', ['snapshot', state]);
+    }
     try {
       const args = ['send', '-p', ...(withSnapshots ? ['-R'] : []), ...from, state];
       await runTool('zfs', args, { onData: sink, signal });
@@ -265,8 +282,7 @@ const zfsStreams = (pool: ZfsPool): FlatStreams => ({
     const mountArgs = isFileSystem(file) ? ['-x', 'mountpoint', '-o', 'canmount=on'] : [];
     const args = ['receive', ...(base === undefined ? mountArgs : ['-F']), pool.nameOf(file)];
     const received = await unlessTaken(runTool('zfs', args, { inputFrom: input, signal }), /exists/i);
-    const leftoverSnapshot = `${pool.nameOf(file)}@${sentSnapshot}`;
-    if (received) await zfs('zfs', ['destroy', leftoverSnapshot]).catch(() => {});
+    if (received) await dropSentSnapshot(pool.nameOf(file));
     return received;
   },
 });

@@ -23,6 +23,12 @@ export async function zfs(
   }
 }
 
+/** Returns true if `error` comes from `zfs` and the program's error output matches. */
+export function failedWith(error: unknown, pattern: RegExp): boolean {
+  const cause = error instanceof RyokanError ? error.cause : error;
+  return cause instanceof ExecError && pattern.test(cause.stderr);
+}
+
 function translateError(error: ExecError): unknown {
   const { stderr } = error;
   const missing = /cannot open '([^']+)': (?:dataset does not exist|no such pool)/.exec(stderr)?.[1];

@@ -97,7 +97,8 @@ function listHandlers(table: HandlerTable): void {
   table.on(disksThinList, () => thinPoolReport());
   table.on(disksZfsList, () => zfsPoolReport());
   table.on(disksZfsRead, async ({ name }) => {
-    const status = readPoolStatus(await zfs('zpool', ['status', '-P', name], 20_000));
+    // Without -p, error counts from 1024 are abbreviated, such as `1.2K`.
+    const status = readPoolStatus(await zfs('zpool', ['status', '-P', '-p', name], 20_000));
     return { ...status, children: [...status.children] };
   });
 }

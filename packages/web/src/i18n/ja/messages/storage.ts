@@ -86,6 +86,12 @@ export const storage = {
     'このノードに ZFS データセット「{0}」がありません。先にプールをインポートしてください。',
   'storage.noDeletionGround':
     'ボリューム「{0}」は残しました。理由: {1}。削除するには pvesm free {2} を実行してください。',
+  'storage.poolImport':
+    'ZFS プール「{0}」をインポートできません: {1}。「zpool import」でディスクを確認してください。',
+  'storage.datasetMountPoint':
+    'ZFS データセット「{0}」のマウントポイントが「{2}」ではなく「{1}」です。プロパティ「mountpoint」を修正してください。',
+  'storage.replaceFailed':
+    '「{0}」を置き換えられません。内容は変更されていません。マウントされていないことと、ファイルシステムに空きがあることを確認してください。',
   'storage.noDevice':
     'デバイス {0} が現れません。dmesg と systemctl status systemd-udevd を確認してください。',
   'storage.noFileContent': 'コンテンツ「{0}」としてファイルを保存することはできません。',
