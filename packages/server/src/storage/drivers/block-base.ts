@@ -61,6 +61,8 @@ export interface FlatBackend {
   status(): Promise<StorageStatus>;
   /** Lists all images with a single command. */
   list(): Promise<FlatVolume[]>;
+  /** Returns one image, or undefined if it does not exist. Only needed if `list` is expensive. */
+  find?(file: string): Promise<FlatVolume | undefined>;
   create(file: string, size: number, format: DeviceFormat): Promise<boolean>;
   /** Removes an image and its snapshots. */
   remove(file: string): Promise<void>;
@@ -162,7 +164,9 @@ class FlatDriver implements StorageDriver {
 
   async info(name: string): Promise<VolumeInfo> {
     const { file } = this.parse(name);
-    const volume = (await this.backend.list()).find((candidate) => candidate.file === file);
+    const volume = this.backend.find
+      ? await this.backend.find(file)
+      : (await this.backend.list()).find((candidate) => candidate.file === file);
     const info = volume && describe(volume);
     if (info) return info;
     throw new RyokanError('not-found', msg('storage.volumeMissing')`volume '${name}' does not exist`);

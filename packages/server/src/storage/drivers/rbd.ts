@@ -3,17 +3,12 @@
  * With `krbd`, the kernel maps them as block devices, which containers require.
  */
 
-import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
-import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { ensureDir, readTextIfPresent, writeFileAtomic } from '../../host/files.ts';
 import { ExecError } from '../../host/process/exec.ts';
-import { runTool } from '../../host/process/tools.ts';
-import { findUser, guestUser } from '../../host/process/users.ts';
 import type { DriverHost, QemuBlockSource, StorageConfig, StorageDriver, StorageStatus } from '../driver.ts';
-import { imageInUseError } from '../errors.ts';
 import { isOn } from '../storage-config.ts';
+import { CephClient } from '../tools/ceph.ts';
 import {
   createFlatDriver,
   type FlatBackend,
@@ -21,14 +16,16 @@ import {
   type FlatVolume,
   unlessTaken,
 } from './block-base.ts';
-import { deviceExists, grantDeviceToGuestUser } from './device.ts';
+import { KernelMappings } from './rbd-mappings.ts';
 
-export const createRbdDriver = (config: StorageConfig, host: DriverHost): StorageDriver =>
-  createFlatDriver(config, new CephPool(config, host));
+/** `systemRoot` replaces the directory that contains `sys` and `dev` in tests. */
+export const createRbdDriver = (
+  config: StorageConfig,
+  host: DriverHost,
+  systemRoot?: string,
+): StorageDriver => createFlatDriver(config, new CephPool(config, host, systemRoot));
 
 const baseSnapshot = '__base__';
-/** Timeout for Ceph commands, in ms. Without it, rbd waits forever if the monitors are down. */
-const commandTimeoutMs = 20_000;
 
 /** A row of `rbd ls --long`, describing either an image or a snapshot. */
 interface ImageRow {
@@ -38,10 +35,13 @@ interface ImageRow {
   readonly parent?: { readonly image: string; readonly snapshot: string };
 }
 
-interface UsageRow {
-  readonly name: string;
-  readonly snapshot?: string;
-  readonly used_size: number;
+/** Output of `rbd info`. */
+interface ImageInfo extends Pick<ImageRow, 'size' | 'parent'> {
+  /** Empty for the obsolete image format 1, which also has no features or flags. */
+  readonly id?: string;
+  readonly features?: readonly string[];
+  /** Problems such as `fast diff invalid`. */
+  readonly flags?: readonly string[];
 }
 
 interface PoolRow {
@@ -49,27 +49,56 @@ interface PoolRow {
   readonly stats: { readonly stored: number; readonly max_avail: number };
 }
 
+const volumeOf = (file: string, { size, parent }: ImageInfo, used: number): FlatVolume => ({
+  file,
+  size,
+  used,
+  ...(parent?.snapshot === baseSnapshot ? { base: parent.image } : {}),
+});
+
+const ownerOf = (file: string): number => Number(/^(?:vm|base)-(\d+)-/.exec(file)?.[1] ?? 0);
+
+const isBusy = (error: unknown): boolean =>
+  error instanceof RyokanError && error.cause instanceof ExecError && /busy/i.test(error.cause.stderr);
+
 class CephPool implements FlatBackend {
   readonly capabilities: FlatBackend['capabilities'];
   readonly snapshots: FlatSnapshots;
   private readonly properties: StorageConfig['properties'];
-  private readonly storage: string;
   private readonly pool: string;
-  private readonly inKernel: boolean;
-  private readonly folder: string;
-  private readonly keyring: string | undefined;
+  private readonly client: CephClient;
+  /** Present with `krbd`. */
+  private readonly mappings?: KernelMappings;
+  readonly release?: (vmid: number) => Promise<void>;
 
-  constructor({ storage, properties }: StorageConfig, host: DriverHost) {
-    this.properties = properties;
-    this.storage = storage;
-    this.pool = properties.pool ?? 'rbd';
-    this.inKernel = isOn(properties.krbd);
-    this.folder = host.runFolder;
-    this.keyring = host.secret('keyring');
+  constructor(
+    config: StorageConfig,
+    private readonly host: DriverHost,
+    systemRoot: string | undefined,
+  ) {
+    this.properties = config.properties;
+    const { pool = 'rbd', namespace = '', krbd } = config.properties;
+    this.pool = pool;
+    this.client = new CephClient(config, host);
+    if (isOn(krbd)) {
+      const rbd = (args: readonly string[]) => this.rbd(args);
+      const mappings = new KernelMappings(
+        { pool, namespace, rbd, clusterId: () => this.clusterId() },
+        systemRoot,
+      );
+      this.mappings = mappings;
+      this.release = (vmid) =>
+        mappings
+          .unmap((name) => ownerOf(name) === vmid)
+          .catch((error: unknown) => {
+            // An open image stays mapped.
+            if (!isBusy(error)) throw error;
+          });
+    }
     this.snapshots = new CephSnapshots(this);
     this.capabilities = {
       imageFormats: ['raw'],
-      localPath: this.inKernel,
+      localPath: this.mappings !== undefined,
       shared: true,
       snapshot: ['raw'],
       liveSnapshot: 'storage',
@@ -85,11 +114,12 @@ class CephPool implements FlatBackend {
   }
 
   async activate(): Promise<void> {
-    await this.writeConfiguration();
+    await this.client.writeConfiguration();
+    await this.mappings?.identifyCluster();
   }
 
   async status(): Promise<StorageStatus> {
-    const text = await this.ceph('ceph', ['df', '--format', 'json']);
+    const text = await this.client.run('ceph', ['df', '--format', 'json']);
     const { pools } = JSON.parse(text) as { pools: readonly PoolRow[] };
     const row = pools.find(({ name }) => name === (this.properties['data-pool'] ?? this.pool));
     if (!row) {
@@ -99,27 +129,38 @@ class CephPool implements FlatBackend {
     return { total: used + available, used, available, active: true };
   }
 
+  /** Reports no used space, because `rbd du` of a pool reads the object map of every image and snapshot. */
   async list(): Promise<FlatVolume[]> {
-    const [rows, usage] = await Promise.all([this.images(), this.usage()]);
-    return rows
+    const text = await this.rbd(['ls', '--long', '--format', 'json', this.poolName]);
+    return (JSON.parse(text) as ImageRow[])
       .filter(({ snapshot }) => snapshot === undefined)
-      .map(({ image, size, parent }) => ({
-        file: image,
-        size,
-        used: usage.get(image) ?? 0,
-        ...(parent?.snapshot === baseSnapshot ? { base: parent.image } : {}),
-      }));
+      .map((row) => volumeOf(row.image, row, 0));
+  }
+
+  async find(file: string): Promise<FlatVolume | undefined> {
+    const image = await this.imageInfo(file).catch((error: unknown) => {
+      if (error instanceof ExecError && /error opening image .*: \(2\)/.test(error.stderr)) return undefined;
+      throw error;
+    });
+    if (!image) return undefined;
+    // Without a valid fast-diff map, `rbd du` queries every object of the image, which takes minutes.
+    const isQuick = image.features?.includes('fast-diff') && !image.flags?.length;
+    return volumeOf(file, image, isQuick ? await this.usedBytes(file).catch(() => 0) : 0);
+  }
+
+  /** Options that place the data of a new image. A clone does not inherit them from its base. */
+  get placement(): string[] {
+    const dataPool = this.properties['data-pool'];
+    return dataPool === undefined ? [] : ['--data-pool', dataPool];
   }
 
   create(file: string, size: number): Promise<boolean> {
-    const dataPool = this.properties['data-pool'];
-    const where = dataPool === undefined ? [] : ['--data-pool', dataPool];
-    return this.make(['create', '--size', `${size}B`, ...where, this.nameOf(file)]);
+    return this.make(['create', '--size', `${size}B`, ...this.placement, this.nameOf(file)]);
   }
 
   async remove(file: string): Promise<void> {
-    if (this.inKernel) await this.unmap(file);
-    for (const snapshot of await this.allSnapshots(file)) {
+    await this.unmapWithSnapshots(file);
+    for (const { name: snapshot } of await this.allSnapshots(file)) {
       const name = `${this.nameOf(file)}@${snapshot}`;
       if (snapshot === baseSnapshot) await this.rbd(['snap', 'unprotect', name]);
       await this.rbd(['snap', 'rm', '--no-progress', name]);
@@ -132,50 +173,62 @@ class CephPool implements FlatBackend {
     await this.rbd(['resize', '--no-progress', '--size', `${size}B`, this.nameOf(file)]);
   }
 
-  rename(file: string, to: string): Promise<boolean> {
+  async rename(file: string, to: string): Promise<boolean> {
+    await this.unmapWithSnapshots(file);
     return this.make(['rename', this.nameOf(file), this.nameOf(to)]);
   }
 
-  async prepare(file: string): Promise<void> {
-    if (!this.inKernel) return;
-    if (!(await deviceExists(this.devicePath(file)))) await this.rbd(['map', this.nameOf(file)]);
-    await grantDeviceToGuestUser(this.devicePath(file));
+  async prepare(file: string, snapshot?: string): Promise<void> {
+    if (!this.mappings) return;
+    await this.host.claimVolumes?.(ownerOf(file));
+    const { id: imageId = '' } = await this.imageInfo(file);
+    if (snapshot === undefined) return this.mappings.map({ name: file, imageId });
+    const snapshotId = String((await this.allSnapshots(file)).find(({ name }) => name === snapshot)?.id);
+    await this.mappings.map({ name: `${file}@${snapshot}`, imageId, snapshotId });
+  }
+
+  /** `name` is `image` or `image@snapshot`. */
+  async unmap(name: string): Promise<void> {
+    await this.mappings?.unmap((mapped) => mapped === name);
+  }
+
+  private async unmapWithSnapshots(file: string): Promise<void> {
+    await this.mappings?.unmap((mapped) => mapped.split('@')[0] === file);
   }
 
   /** Fencing is unavailable with krbd, because a single kernel client serves all guests on a node. */
   get seize(): ((file: string) => Promise<void>) | undefined {
-    return this.inKernel ? undefined : (file) => this.blocklistWatchers(file);
+    return this.mappings ? undefined : (file) => this.blocklistWatchers(file);
   }
 
   private async blocklistWatchers(file: string): Promise<void> {
     const text = await this.rbd(['status', '--format', 'json', this.nameOf(file)]);
     const { watchers = [] } = JSON.parse(text) as { watchers?: readonly { readonly address: string }[] };
-    for (const { address } of watchers) await this.ceph('ceph', ['osd', 'blocklist', 'add', address]);
+    for (const { address } of watchers) await this.client.run('ceph', ['osd', 'blocklist', 'add', address]);
   }
 
   get path(): ((file: string) => string) | undefined {
-    return this.inKernel ? (file) => this.devicePath(file) : undefined;
+    const { mappings } = this;
+    return mappings && ((file) => mappings.path(file));
   }
 
   source(file: string): QemuBlockSource {
-    if (this.inKernel) return { driver: 'host_device', filename: this.devicePath(file) };
+    if (this.mappings) return { driver: 'host_device', filename: this.mappings.path(file) };
     const { namespace } = this.properties;
     return {
       driver: 'rbd',
       pool: this.pool,
       image: file,
-      conf: this.configurationPath,
-      user: this.user,
+      conf: this.client.configurationPath,
+      user: this.client.user,
       ...(namespace === undefined ? {} : { namespace }),
     };
   }
 
   /** Returns all Ceph snapshots of the image, oldest first. */
-  async allSnapshots(file: string): Promise<string[]> {
+  async allSnapshots(file: string): Promise<{ id: number; name: string }[]> {
     const text = await this.rbd(['snap', 'ls', '--format', 'json', this.nameOf(file)]);
-    return (JSON.parse(text) as { id: number; name: string }[])
-      .sort((a, b) => a.id - b.id)
-      .map(({ name }) => name);
+    return (JSON.parse(text) as { id: number; name: string }[]).sort((a, b) => a.id - b.id);
   }
 
   make(args: readonly string[]): Promise<boolean> {
@@ -183,7 +236,7 @@ class CephPool implements FlatBackend {
   }
 
   rbd(args: readonly string[]): Promise<string> {
-    return this.ceph('rbd', args);
+    return this.client.run('rbd', args);
   }
 
   nameOf(file: string): string {
@@ -191,96 +244,25 @@ class CephPool implements FlatBackend {
     return [this.pool, ...(namespace === undefined ? [] : [namespace]), file].join('/');
   }
 
-  private async images(): Promise<ImageRow[]> {
-    return JSON.parse(await this.rbd(['ls', '--long', '--format', 'json', this.poolName])) as ImageRow[];
+  private async imageInfo(file: string): Promise<ImageInfo> {
+    return JSON.parse(await this.rbd(['info', '--format', 'json', this.nameOf(file)])) as ImageInfo;
   }
 
-  /** Returns the bytes used by each image, including its snapshots. */
-  private async usage(): Promise<Map<string, number>> {
-    const text = await this.rbd(['du', '--format', 'json', this.poolName]).catch(() => '{"images":[]}');
-    const used = new Map<string, number>();
-    for (const row of (JSON.parse(text) as { images: readonly UsageRow[] }).images)
-      used.set(row.name, (used.get(row.name) ?? 0) + row.used_size);
-    return used;
+  /** Returns the bytes used by an image and its snapshots. */
+  private async usedBytes(file: string): Promise<number> {
+    const text = await this.rbd(['du', '--format', 'json', this.nameOf(file)]);
+    const { images } = JSON.parse(text) as { images: readonly { readonly used_size: number }[] };
+    return images.reduce((sum, row) => sum + row.used_size, 0);
+  }
+
+  private async clusterId(): Promise<string> {
+    const text = await this.client.run('ceph', ['fsid', '--format', 'json']);
+    return (JSON.parse(text) as { fsid: string }).fsid;
   }
 
   private get poolName(): string {
     const { namespace } = this.properties;
     return namespace === undefined ? this.pool : `${this.pool}/${namespace}`;
-  }
-
-  private get user(): string {
-    return this.properties.username ?? 'admin';
-  }
-
-  private get configurationPath(): string {
-    return join(this.folder, 'ceph.conf');
-  }
-
-  /**
-   * Writes the monitor addresses and keyring with which rbd and QEMU connect to Ceph. Only root and the guest
-   * user can read the files.
-   */
-  private async writeConfiguration(): Promise<void> {
-    const { monhost } = this.properties;
-    const keyring = this.keyring ?? readTextIfPresent(`/etc/ceph/ceph.client.${this.user}.keyring`);
-    const cluster =
-      monhost === undefined
-        ? readTextIfPresent('/etc/ceph/ceph.conf')
-        : `[global]\nmon_host = ${splitList(monhost).join(',')}\n${keyring === undefined ? 'auth_client_required = none\n' : ''}`;
-    if (cluster === undefined) {
-      throw new RyokanError(
-        'state',
-        msg(
-          'storage.noCeph',
-        )`storage '${this.storage}': this node has no /etc/ceph/ceph.conf. Specify 'monhost'.`,
-      );
-    }
-    const path = join(this.folder, 'keyring');
-    await ensureDir(this.folder, { mode: 0o711 });
-    if (keyring !== undefined) await this.writeIfChanged(path, keyring);
-    await this.writeIfChanged(
-      this.configurationPath,
-      `${cluster}\n[client.${this.user}]\nkeyring = ${path}\n`,
-    );
-  }
-
-  private async writeIfChanged(path: string, text: string): Promise<void> {
-    if (readTextIfPresent(path) === text) return;
-    const owner = process.getuid?.() === 0 ? findUser(guestUser) : undefined;
-    await writeFileAtomic(path, text, { mode: 0o400, ...(owner ? { owner } : {}) });
-  }
-
-  private devicePath(file: string): string {
-    return `/dev/rbd/${this.nameOf(file)}`;
-  }
-
-  private async unmap(file: string): Promise<void> {
-    if (await deviceExists(this.devicePath(file))) await this.rbd(['unmap', this.devicePath(file)]);
-  }
-
-  private async ceph(program: 'ceph' | 'rbd', args: readonly string[]): Promise<string> {
-    const access = ['--conf', this.configurationPath, '--id', this.user];
-    const limit = args[0] === 'rm' || args[0] === 'snap' ? {} : { timeout: commandTimeoutMs };
-    try {
-      return (await runTool(program, [...access, ...args], limit)).stdout;
-    } catch (error) {
-      throw error instanceof ExecError ? this.translateError(error) : error;
-    }
-  }
-
-  private translateError(error: ExecError): unknown {
-    if (/ended by SIGKILL/.test(error.message)) {
-      return new RyokanError(
-        'state',
-        msg('storage.cephSilent')`storage '${this.storage}' is offline: the Ceph cluster does not respond`,
-        { cause: error },
-      );
-    }
-    if (/has watchers|image still has|is busy/i.test(error.stderr)) {
-      return imageInUseError(error);
-    }
-    return error;
   }
 }
 
@@ -288,7 +270,9 @@ class CephSnapshots implements FlatSnapshots {
   constructor(private readonly pool: CephPool) {}
 
   async list(file: string): Promise<string[]> {
-    return (await this.pool.allSnapshots(file)).filter((name) => name !== baseSnapshot);
+    return (await this.pool.allSnapshots(file))
+      .map(({ name }) => name)
+      .filter((name) => name !== baseSnapshot);
   }
 
   async create(file: string, snapshot: string): Promise<void> {
@@ -296,17 +280,20 @@ class CephSnapshots implements FlatSnapshots {
   }
 
   async delete(file: string, snapshot: string): Promise<void> {
+    await this.pool.unmap(`${file}@${snapshot}`);
     await this.pool.rbd(['snap', 'rm', '--no-progress', this.nameOf(file, snapshot)]);
   }
 
   async rollback(file: string, snapshot: string): Promise<void> {
+    // The kernel may have cached data from before the rollback.
+    await this.pool.unmap(file);
     await this.pool.rbd(['snap', 'rollback', '--no-progress', this.nameOf(file, snapshot)]);
   }
 
   async source(file: string, snapshot: string): Promise<QemuBlockSource> {
     const source = this.pool.source(file);
     if (source.driver === 'rbd') return { ...source, snapshot };
-    await this.pool.prepare(`${file}@${snapshot}`);
+    await this.pool.prepare(file, snapshot);
     return { ...source, filename: `${String(source.filename)}@${snapshot}` };
   }
 
@@ -316,7 +303,8 @@ class CephSnapshots implements FlatSnapshots {
   }
 
   clone(base: string, snapshot = baseSnapshot, to: string): Promise<boolean> {
-    return this.pool.make(['clone', this.nameOf(base, snapshot), this.pool.nameOf(to)]);
+    const names = [this.nameOf(base, snapshot), this.pool.nameOf(to)];
+    return this.pool.make(['clone', ...this.pool.placement, ...names]);
   }
 
   private nameOf(file: string, snapshot: string): string {
