@@ -1,11 +1,12 @@
 /** Volume groups on SAN LUNs, for the `base` option of `lvm` storages. */
 import { realpath } from 'node:fs/promises';
-import { ParameterError } from '@ryokan/api/errors.ts';
+import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { skipInDryRun } from '../../config-store/dry-run.ts';
+import { run } from '../../host/process/exec.ts';
 import type { StorageManager } from '../manager.ts';
-import { lvmReport } from '../tools/lvm.ts';
+import { lvm, lvmReport } from '../tools/lvm.ts';
 import { createVolumeGroup } from './prepare.ts';
 
 /**
@@ -27,5 +28,18 @@ export async function ensureVolumeGroupOnLun(
   for (const { pv_name: path, vg_name: name } of await lvmReport('pvs', ['pv_name', 'vg_name']))
     if (name === group && (await realpath(path)) === device) return;
   if (skipInDryRun(`creates volume group '${group}' on '${base}'`)) return;
+  if (device.startsWith('/dev/dm-')) return createGroupOnMultipath(device, base, group);
   await createVolumeGroup(device, group, { undo: () => {}, log: () => {} });
+}
+
+/** The disk list of the node has no multipath devices, so this checks for signatures directly. */
+async function createGroupOnMultipath(device: string, base: string, group: string): Promise<void> {
+  const { stdout } = await run('wipefs', ['--no-act', '--noheadings', '--output', 'TYPE', device]);
+  const found = [...new Set(stdout.split('\n').filter(Boolean))].join(', ');
+  if (found !== '')
+    throw new RyokanError(
+      'state',
+      msg('disk.notEmpty')`${device} (${base}) is not empty: ${found}. Wipe it first.`,
+    );
+  await lvm('vgcreate', [group, device]);
 }

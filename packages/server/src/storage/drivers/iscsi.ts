@@ -2,91 +2,92 @@
  * Driver for the `iscsi` storage type. It logs the node in to a target, whose LUNs then appear as local block
  * devices. A guest can use a LUN as a disk, or a LUN can hold the volume group of an `lvm` storage.
  */
+import { readdirSync, realpathSync } from 'node:fs';
 import { readdir, readFile, readlink } from 'node:fs/promises';
 import { basename, join } from 'node:path';
-import { ExecError, run } from '../../host/process/exec.ts';
-import { runTool } from '../../host/process/tools.ts';
-import type { QemuBlockSource, StorageConfig, StorageDriver } from '../driver.ts';
+import { readTextIfPresent } from '../../host/files.ts';
+import type { DriverHost, QemuBlockSource, StorageConfig, StorageDriver } from '../driver.ts';
 import { grantDeviceToGuestUser } from './device.ts';
+import { IscsiSessions, withPort } from './iscsi-sessions.ts';
 import { createLunDriver, type Lun, type LunBackend } from './luns.ts';
 
-export const createIscsiDriver = (config: StorageConfig): StorageDriver =>
-  createLunDriver(config, new IscsiTarget(config));
+export const createIscsiDriver = (config: StorageConfig, host: DriverHost): StorageDriver =>
+  createLunDriver(config, new IscsiTarget(config, host));
 
-const commandTimeoutMs = 30_000;
-/** Exit code of iscsiadm(8) when there are no sessions, or none for the given record. */
-const noSessionExitCode = 21;
 const sessions = '/sys/class/iscsi_session';
 const stableNames = '/dev/disk/by-id';
 const sectorSize = 512;
 
-/** Appends the default iSCSI port to a portal address that has no port. */
-export const withPort = (portal: string): string => (/:\d+$/.test(portal) ? portal : `${portal}:3260`);
-
 class IscsiTarget implements LunBackend {
-  private readonly portal: string;
   private readonly target: string;
+  private readonly sessions: IscsiSessions;
 
-  constructor({ properties }: StorageConfig) {
-    this.portal = withPort(properties.portal ?? '');
+  constructor({ properties }: StorageConfig, host: DriverHost) {
     this.target = properties.target ?? '';
+    this.sessions = new IscsiSessions(this.target, withPort(properties.portal ?? ''), host.runFolder);
   }
 
-  async activate(): Promise<void> {
-    if (await this.isLoggedIn()) return;
-    await this.node('--op', 'new');
-    try {
-      await this.node('--login');
-    } catch (error) {
-      // Ignore the error if another process logged in concurrently.
-      if (!(error instanceof ExecError) || !(await this.isLoggedIn())) throw error;
-    }
-    await run('udevadm', ['settle', '--timeout=10']).catch(() => {});
+  activate(): Promise<void> {
+    return this.sessions.connect();
   }
 
-  async deactivate(): Promise<void> {
-    if (await this.isLoggedIn()) await this.node('--logout');
+  deactivate(): Promise<void> {
+    return this.sessions.disconnect();
   }
 
   /** Lists the LUNs from sysfs, without contacting the server. */
   async list(): Promise<Lun[]> {
-    const names = await namesOfDisks();
-    const found = new Map<string, Lun>();
+    const links = await namesOfDisks();
+    // With several portals, a LUN has one disk per session, and its links point to any of them.
+    const devicesByAddress = new Map<string, string[]>();
     for (const session of await entries(sessions)) {
       const folder = join(sessions, session);
       if ((await text(join(folder, 'targetname'))) !== this.target) continue;
-      for (const disk of await disksBelow(join(folder, 'device'))) {
-        const name = names.get(disk.device);
-        if (name === undefined) continue;
-        const size = Number(await text(join('/sys/class/block', disk.device, 'size'))) * sectorSize;
-        // Key by stable name, so that a multipath disk is listed only once.
-        found.set(name, { name: `${disk.address}.${name}`, size });
-      }
+      for (const { address, device } of await disksBelow(join(folder, 'device')))
+        devicesByAddress.set(address, [...(devicesByAddress.get(address) ?? []), device]);
     }
-    return [...found.values()];
+    const luns: Lun[] = [];
+    for (const [address, disks] of devicesByAddress) {
+      const multipath = disks.flatMap((disk) => multipathOf(disk)?.device ?? []);
+      const devices = [...new Set([...multipath, ...disks])];
+      const names = devices.flatMap((device) => links.get(device) ?? []).map((link) => `${address}.${link}`);
+      const name = names.sort().at(-1);
+      if (name === undefined) continue;
+      const size = Number(await text(join('/sys/class/block', devices[0] ?? '', 'size'))) * sectorSize;
+      luns.push({ name, size, aliases: names });
+    }
+    return luns;
   }
 
   async prepare(name: string): Promise<void> {
     await grantDeviceToGuestUser(this.path(name));
   }
 
+  /** Returns the multipath device if there is one. A single path does not fail over, and may be held exclusively. */
   path(name: string): string {
-    return join(stableNames, name.replace(/^\d+\.\d+\.\d+\./, ''));
+    const link = join(stableNames, name.replace(/^\d+\.\d+\.\d+\./, ''));
+    const multipath = multipathOf(link);
+    return multipath ? join(stableNames, `dm-uuid-${multipath.uuid}`) : link;
   }
 
   source(name: string): QemuBlockSource {
     return { driver: 'host_device', filename: this.path(name) };
   }
+}
 
-  private async isLoggedIn(): Promise<boolean> {
-    const options = { timeout: commandTimeoutMs, okCodes: [0, noSessionExitCode] };
-    const { stdout } = await runTool('iscsiadm', ['--mode', 'session'], options);
-    return stdout.split('\n').some((line) => line.split(/\s+/).includes(this.target));
-  }
-
-  private async node(...action: readonly string[]): Promise<void> {
-    const record = ['--mode', 'node', '--targetname', this.target, '--portal', this.portal];
-    await runTool('iscsiadm', [...record, ...action], { timeout: commandTimeoutMs });
+/** Returns the multipath device above a disk, given as a kernel name or a link. Reads only /dev and sysfs. */
+function multipathOf(disk: string): { readonly device: string; readonly uuid: string } | undefined {
+  try {
+    const name = disk.startsWith('/') ? basename(realpathSync(disk)) : disk;
+    return readdirSync(`/sys/class/block/${name}/holders`)
+      .map((device) => ({
+        device,
+        uuid: readTextIfPresent(`/sys/class/block/${device}/dm/uuid`)?.trim() ?? '',
+      }))
+      .find(({ uuid }) => uuid.startsWith('mpath-'));
+  } catch {
+    // The disk does not exist.
+    return undefined;
   }
 }
 
@@ -116,11 +117,12 @@ async function disksBelow(folder: string): Promise<ScsiDisk[]> {
 }
 
 /** Maps kernel device names to by-id names, which are the same on every node and across reboots. */
-async function namesOfDisks(): Promise<Map<string, string>> {
-  const names = new Map<string, string>();
-  for (const name of (await entries(stableNames)).sort()) {
+async function namesOfDisks(): Promise<Map<string, string[]>> {
+  const names = new Map<string, string[]>();
+  for (const name of await entries(stableNames)) {
     if (!/^(scsi|dm-uuid-mpath)-/.test(name) || /-part\d+$/.test(name)) continue;
-    names.set(basename(await readlink(join(stableNames, name)).catch(() => '')), name);
+    const device = basename(await readlink(join(stableNames, name)).catch(() => ''));
+    names.set(device, [...(names.get(device) ?? []), name]);
   }
   return names;
 }

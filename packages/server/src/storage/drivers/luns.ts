@@ -22,6 +22,8 @@ export interface Lun {
   readonly name: string;
   /** Size in bytes. */
   readonly size: number;
+  /** All names under which a guest config may refer to the LUN. */
+  readonly aliases?: readonly string[];
 }
 
 export interface LunBackend {
@@ -88,8 +90,10 @@ class LunDriver implements StorageDriver {
 
   async info(name: string): Promise<VolumeInfo> {
     this.parse(name);
-    const lun = (await this.backend.list()).find((candidate) => candidate.name === name);
-    if (lun) return describe(lun);
+    const lun = (await this.backend.list()).find(
+      (candidate) => candidate.name === name || candidate.aliases?.includes(name),
+    );
+    if (lun) return describe({ ...lun, name });
     throw new RyokanError('not-found', msg('storage.volumeMissing')`volume '${name}' does not exist`);
   }
 
