@@ -15,6 +15,7 @@ import { VolumeClaims } from './volume-claims.ts';
 let folder: string;
 let manager: StorageManager;
 let released: number[];
+let daemonLock: string | undefined;
 
 const create: DriverFactory = (config, host) =>
   Object.assign(createMemoryDriver(config), {
@@ -28,6 +29,7 @@ const create: DriverFactory = (config, host) =>
 beforeEach(async () => {
   folder = await mkdtemp(join(tmpdir(), 'ryokan-claims-'));
   released = [];
+  daemonLock = undefined;
   const store = new MemoryStore();
   await store.commit([], [{ path: 'storage.cfg', text: 'memory: broken\n\nmemory: san\n' }]);
   const content = ['images'] as const;
@@ -37,7 +39,11 @@ beforeEach(async () => {
     paths: { root: '/nowhere', storage: '/nowhere/storage' },
     log: createLogger('test'),
     types: { memory: { create, required: [], fixed: [], options: [], content, defaultContent: content } },
-    claims: new VolumeClaims(folder, { with: (_name, work) => work() }, true),
+    claims: new VolumeClaims(
+      folder,
+      { with: (_name, work) => work(), holder: (name) => (name === daemonLock ? 'daemon' : undefined) },
+      true,
+    ),
   });
 });
 afterEach(() => rm(folder, { recursive: true }));
@@ -59,6 +65,13 @@ it('honors the claim of another process only while that process lives', async ()
   const startTime = processStat(process.ppid)?.startTime ?? 0;
   await writeFile(join(folder, `100.${process.ppid}.${startTime}`), '');
   await writeFile(join(folder, `200.${process.ppid}.${startTime + 1}`), '');
+  await manager.releaseVolumes(100);
+  await manager.releaseVolumes(200);
+  expect(released).toEqual([200]);
+});
+
+it('keeps volumes active while the daemon attaches a disk to their guest', async () => {
+  daemonLock = 'qemu-100';
   await manager.releaseVolumes(100);
   await manager.releaseVolumes(200);
   expect(released).toEqual([200]);

@@ -17,14 +17,15 @@ export class VolumeClaims {
 
   constructor(
     private readonly folder: string,
-    private readonly locks: Pick<Locks, 'with'>,
-    /** False for the daemon, whose claims would never end. */
+    private readonly locks: Pick<Locks, 'with' | 'holder'>,
+    /** False for the daemon, whose claims would never end. Its hold on the guest lock counts as a claim. */
     private readonly runsTasks: boolean,
   ) {}
 
   /** Claims the volumes of a guest until `dropAll` is called. Waits for a release that is in progress. */
   async claim(vmid: number): Promise<void> {
-    if (!this.runsTasks || this.own.has(vmid)) return;
+    if (!this.runsTasks) return this.locked(vmid, async () => {});
+    if (this.own.has(vmid)) return;
     await ensureDir(this.folder);
     await this.locked(vmid, () => writeFile(this.ownFile(vmid), ''));
     this.own.add(vmid);
@@ -38,9 +39,12 @@ export class VolumeClaims {
     return vmids;
   }
 
-  /** Runs `release` unless a task, in this process or another, has claimed the volumes of the guest. */
+  /** Runs `release` unless a task or the daemon has claimed the volumes of the guest. */
   unlessClaimed(vmid: number, release: () => Promise<void>): Promise<void> {
     return this.locked(vmid, async () => {
+      // A synchronous config update may have prepared a volume that it has not yet attached.
+      const holders = ['qemu', 'lxc'].map((type) => this.locks.holder(`${type}-${vmid}`));
+      if (this.runsTasks && holders.includes('daemon')) return;
       for (const file of readDirOrEmpty(this.folder)) {
         const [claimed, pid = 0, startTime] = file.split('.').map(Number);
         if (claimed !== vmid) continue;
