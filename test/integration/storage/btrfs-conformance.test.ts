@@ -3,10 +3,10 @@
  *
  * @module-tag safety
  */
-import { mkdir, mkdtemp, open, readFile, rm, truncate, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, open, readdir, readFile, rm, truncate, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { afterAll, beforeAll } from 'vitest';
+import { dirname, join } from 'node:path';
+import { afterAll, beforeAll, expect, it } from 'vitest';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { createBtrfsDriver } from '../../../packages/server/src/storage/drivers/btrfs/btrfs.ts';
 import {
@@ -81,3 +81,16 @@ driverConformance(
   () => subject({ format: 'subvol', nocow: '1' }),
   [imageChecks],
 );
+
+it('removes the staging subvolume of a killed rollback together with the container volume', async () => {
+  const { driver } = await subject();
+  await driver.activate();
+  const volume = await driver.allocate({ vmid: 100, format: 'subvol', size: 0 });
+  const folder = dirname(driver.path(volume));
+  // No process can have this PID.
+  const staged = join(folder, '.staging-0123456789abcdef.4194305.1');
+  await mkdir(staged);
+  await createSubvolume(join(staged, 'new'));
+  await driver.remove(volume);
+  expect(await readdir(dirname(folder))).toEqual([]);
+});

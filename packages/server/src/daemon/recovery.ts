@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { DaemonServices } from '../api/daemon-services.ts';
 import { sweepClaims } from '../guests/core/guest-store.ts';
-import { sweepLeftovers } from '../storage/leftovers.ts';
+import { sweepLeftovers, sweepStorage } from '../storage/leftovers.ts';
 import { stagedFileUndo } from '../storage/uploads/undos.ts';
 import type { UndoCluster } from '../tasks/undo.ts';
 import type { Core } from './composition.ts';
@@ -36,16 +36,26 @@ export async function sweepSpool({ db }: Core, spool: string): Promise<void> {
   }
 }
 
-/** Removes files that other killed processes left in the data directory. */
-export async function sweepDataFolder({ db }: Core, { paths, log }: DaemonServices): Promise<void> {
+/** How long the node's start waits for the sweep of a storage whose disk may not respond. */
+const storageSweepWaitMs = 5000;
+
+/** Removes files that other killed processes left in the data directory and on the storages. */
+export async function sweepDataFolder({ db }: Core, { paths, log, storage }: DaemonServices): Promise<void> {
   const running = db.running().map(({ starttime }) => starttime * 1000);
-  const removed = await sweepLeftovers({
+  const context = {
     paths,
     inUse: new Set(db.undosNamed(stagedFileUndo).map((args) => String(args.path))),
-    oldestTask: Math.min(...running),
-  }).catch((error: unknown) => {
-    log.error({ err: error }, 'leftovers of killed processes could not be removed');
-    return [];
-  });
-  if (removed.length > 0) log.info({ gone: removed }, 'removed leftovers of killed processes');
+    // A sweep that outlasts the wait must not remove the files of tasks that start later.
+    oldestTask: Math.min(Date.now(), ...running),
+  };
+  const report = (sweep: Promise<string[]>) =>
+    sweep.then(
+      (gone) => {
+        if (gone.length > 0) log.info({ gone }, 'removed leftovers of killed processes');
+      },
+      (error: unknown) => log.error({ err: error }, 'leftovers of killed processes could not be removed'),
+    );
+  await report(sweepLeftovers(context));
+  const sweeps = storage.configs().map((config) => report(sweepStorage(config, context)));
+  await Promise.race([Promise.all(sweeps), sleep(storageSweepWaitMs, undefined, { ref: false })]);
 }

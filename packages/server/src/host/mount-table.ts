@@ -8,6 +8,8 @@ export interface Mount {
   readonly point: string;
   /** Device path for a file system on a block device, such as `/dev/loop0`. */
   readonly source: string;
+  /** File system type, such as `ext4` or `nfs4`. */
+  readonly type: string;
 }
 
 /** Returns the mounts that a process sees, in mount order. */
@@ -19,7 +21,14 @@ export async function readMounts(process: number | 'self' = 'self'): Promise<Mou
     const source = unescapeField(device.split(' ')[1] ?? '');
     return root === undefined || point === undefined
       ? []
-      : [{ root: unescapeField(root), point: unescapeField(point), source }];
+      : [
+          {
+            root: unescapeField(root),
+            point: unescapeField(point),
+            source,
+            type: device.split(' ')[0] ?? '',
+          },
+        ];
   });
 }
 

@@ -3,8 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { dataPaths } from '../host/paths.ts';
-import { sweepLeftovers } from './leftovers.ts';
-import { stagingPath } from './uploads/staging.ts';
+import { sweepLeftovers, sweepStorage } from './leftovers.ts';
+import { ownStagingPath, removeAbandonedStaging, stagingPath } from './uploads/staging.ts';
 
 let root: string;
 beforeEach(async () => {
@@ -49,4 +49,35 @@ test('keeps files that belong to running tasks, users or snapshots', async () =>
   await mkdir(at('storage/images/101'), { mode: 0o755 });
   expect(await sweep([taskFile])).toEqual([]);
   expect(await sweep([], Date.now() - 60_000)).toEqual([]);
+});
+
+const sweepOther = (properties: Record<string, string> = {}) =>
+  sweepStorage(
+    { storage: 'other', type: 'btrfs', properties: { path: at('other'), ...properties } },
+    { paths: dataPaths(root), inUse: new Set(), oldestTask: Number.POSITIVE_INFINITY },
+  );
+
+test('removes leftovers on other storages, unless another node may be using them', async () => {
+  const rollback = stagingPath(at('other/images/100'), '.4194305.1');
+  await put(join(rollback, 'new/etc/passwd'));
+  const upload = await put(stagingPath(at('other/isos')));
+  expect(await sweepOther({ shared: '1' })).toEqual([]);
+  expect(await sweepOther({ 'content-dirs': 'iso=isos' })).toEqual([
+    upload,
+    rollback,
+    at('other/images/100'),
+  ]);
+});
+
+test('keeps a volume that an interrupted rollback has moved aside', async () => {
+  const rollback = stagingPath(at('other/images/100'));
+  for (const name of ['old', 'new']) await put(join(rollback, name, 'data'));
+  expect(await sweepOther()).toEqual([]);
+});
+
+test('removes the staging directory of a process only after it has exited', async () => {
+  const kept = [await put(ownStagingPath(root)), await put(stagingPath(root))];
+  await put(join(stagingPath(root, `.${process.pid}.1`), 'new/data'));
+  await removeAbandonedStaging(root);
+  expect((await readdir(root)).map(at).sort()).toEqual(kept.sort());
 });

@@ -1,14 +1,20 @@
 /**
- * Removes files that killed processes left in the node's data directory. Runs at startup. A file is removed
+ * Removes files that killed processes left in the node's data directory and on its storages. Runs at startup. A file is removed
  * only if all of these conditions prove that it is orphaned:
  * - It has a temporary name.
  * - No undo record refers to it.
  * - No running task could have created it.
+ * - No other node can write to its directory.
  */
-import { lstat, readdir, rm, rmdir } from 'node:fs/promises';
+import { lstat, readdir, realpath, rm, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { readMounts } from '../host/mount-table.ts';
+import { fileContents } from '@ryokan/api/schema/volume-id.ts';
+import { type Mount, readMounts } from '../host/mount-table.ts';
 import { isAlive } from '../host/process/procfs.ts';
+import type { StorageConfig } from './driver.ts';
+import { contentFoldersOf } from './registry.ts';
+import { isWithin } from './relative-paths.ts';
+import { isOn, isShared } from './storage-config.ts';
 import { removeWithSubvolumes } from './tools/btrfs.ts';
 
 export interface LeftoverContext {
@@ -19,21 +25,55 @@ export interface LeftoverContext {
   readonly oldestTask: number;
 }
 
-/** Removes the leftovers and returns their paths. */
+/** Removes the leftovers in the data directory and returns their paths. */
 export async function sweepLeftovers(context: LeftoverContext): Promise<string[]> {
   const { root, run, storage } = context.paths;
-  const images = join(storage, 'images');
-  const owners = (await namesIn(images)).filter((name) => /^[1-9]\d{2,8}$/.test(name));
-  const contents = ['template/iso', 'template/cache', 'dump', 'snippets', 'import'];
   const removed: string[] = [];
   for (const folder of [root, run, ...['firewall', 'qemu', 'lxc'].map((name) => join(run, name))])
     removed.push(...(await sweepTemporary(folder)));
-  for (const folder of [run, ...contents.map((name) => join(storage, name))])
-    removed.push(...(await sweepStaged(folder, context)));
-  for (const owner of owners) {
+  removed.push(...(await sweepStaged(run, context)));
+  const own = { type: 'dir', properties: { path: storage } };
+  return [...removed, ...(await sweepContent(own, context, async () => true))];
+}
+
+/**
+ * Removes the leftovers of a `dir` or `btrfs` storage and returns their paths. Skips directories that other nodes
+ * may be working in. There, `removeStaleStagingFiles` cleans up by age when a directory is next used.
+ */
+export async function sweepStorage(config: StorageConfig, context: LeftoverContext): Promise<string[]> {
+  if (isOn(config.properties.disable) || isShared(config)) return [];
+  const mounts = await readMounts();
+  // The first check keeps an unresponsive server from blocking `realpath`.
+  const isLocal = async (folder: string) =>
+    isOnLocalDisk(folder, mounts) && isOnLocalDisk(await realpath(folder).catch(() => folder), mounts);
+  return sweepContent(config, context, isLocal);
+}
+
+/** File systems that only one host can mount. A network mount is often not marked as shared. */
+const localFileSystems = ['btrfs', 'ext2', 'ext3', 'ext4', 'f2fs', 'overlay', 'tmpfs', 'xfs', 'zfs'];
+
+function isOnLocalDisk(path: string, mounts: readonly Mount[]): boolean {
+  const above = mounts.filter(({ point }) => point === '/' || isWithin(path, point));
+  return localFileSystems.includes(above.sort((a, b) => a.point.length - b.point.length).at(-1)?.type ?? '');
+}
+
+async function sweepContent(
+  config: Omit<StorageConfig, 'storage'>,
+  context: LeftoverContext,
+  isLocal: (folder: string) => Promise<boolean>,
+): Promise<string[]> {
+  const folderOf = contentFoldersOf(config);
+  if (!folderOf) return [];
+  const removed: string[] = [];
+  for (const folder of fileContents.map(folderOf))
+    if (await isLocal(folder)) removed.push(...(await sweepStaged(folder, context)));
+  const images = folderOf('images');
+  for (const owner of (await isLocal(images)) ? await namesIn(images) : []) {
     const folder = join(images, owner);
-    removed.push(...(await sweepStaged(folder, context)));
-    if (await removeEmpty(folder)) removed.push(folder);
+    if (!/^[1-9]\d{2,8}$/.test(owner) || !(await isLocal(folder))) continue;
+    const staged = await sweepStaged(folder, context);
+    removed.push(...staged);
+    if (await removeEmpty(folder, staged.length > 0)) removed.push(folder);
   }
   return removed;
 }
@@ -59,11 +99,13 @@ async function sweepStaged(folder: string, { inUse, oldestTask }: LeftoverContex
   const removed: string[] = [];
   for (const name of await namesIn(folder)) {
     const path = join(folder, name);
-    if (!/^\.staging-[0-9a-f]{16,32}(?:\.[a-z0-9]+)?$/.test(name) || inUse.has(path)) continue;
+    if (!/^\.staging-[0-9a-f]{16,32}(?:\.[a-z0-9]+){0,2}$/.test(name) || inUse.has(path)) continue;
     const stats = await lstat(path).catch(() => undefined);
     // If the file has already been linked to its final volume name, the staging name is just a second hard
     // link and is safe to remove.
     if (!stats || stats.birthtimeMs >= oldestTask || (await hasMounts(path))) continue;
+    // Earlier versions moved a btrfs volume to `old` during a rollback. It may be the only copy.
+    if ((await namesIn(path)).sort().join() === 'new,old') continue;
     await removeWithSubvolumes(path);
     removed.push(path);
   }
@@ -79,11 +121,11 @@ const imageFolderMode = 0o711;
 
 /**
  * Removes an empty image directory that the node created. Directories created by a user are recognized by a
- * different mode or owner and are kept.
+ * different mode or owner and are kept, unless they held only leftovers.
  */
-async function removeEmpty(folder: string): Promise<boolean> {
-  const { mode, uid } = await lstat(folder);
-  if ((mode & 0o777) !== imageFolderMode || uid !== process.getuid?.()) return false;
+async function removeEmpty(folder: string, hadLeftovers: boolean): Promise<boolean> {
+  const { mode = 0, uid } = (await lstat(folder).catch(() => undefined)) ?? {};
+  if (!hadLeftovers && ((mode & 0o777) !== imageFolderMode || uid !== process.getuid?.())) return false;
   return rmdir(folder).then(
     () => true,
     () => false,

@@ -10,10 +10,11 @@ import {
 } from '@ryokan/api/schema/storage-types.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { keysOf } from './datastore/data-key.ts';
-import type { ContentType, DriverFactory } from './driver.ts';
+import type { ContentType, DriverFactory, StorageConfig } from './driver.ts';
 import { createPbsDriver, createS3Driver } from './drivers/backup-only.ts';
 import { createBtrfsDriver } from './drivers/btrfs/btrfs.ts';
 import { createDirDriver } from './drivers/dir/dir.ts';
+import { DirLayout } from './drivers/dir/dir-layout.ts';
 import { createIscsiDriver } from './drivers/iscsi.ts';
 import { createIscsiDirectDriver } from './drivers/iscsi-direct.ts';
 import { createLvmDriver } from './drivers/lvm/lvm.ts';
@@ -68,6 +69,19 @@ const types: Record<string, StorageType> = {
 };
 
 export const storageTypes: StorageTypes = types;
+
+/** Returns the directory of a content type. */
+export type ContentFolders = (content: ContentType) => string;
+
+/** Returns undefined unless the storage keeps its volumes in a directory that it does not mount itself. */
+export function contentFoldersOf({
+  type,
+  properties,
+}: Omit<StorageConfig, 'storage'>): ContentFolders | undefined {
+  if ((type !== 'dir' && type !== 'btrfs') || !properties.path) return undefined;
+  const layout = new DirLayout(properties.path, properties['content-dirs']);
+  return (content) => layout.folder(content);
+}
 
 /** Registers a third-party storage driver. */
 export function addStorageType(name: string, facts: StorageTypeInfo, create: DriverFactory): void {

@@ -8,6 +8,7 @@ import { dirname, join, relative } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { readMounts } from '../../host/mount-table.ts';
+import { callOnThreadPool, nativeLibrary } from '../../host/native/ffi.ts';
 import { ExecError, type RunResult, run } from '../../host/process/exec.ts';
 
 /** BTRFS_SUPER_MAGIC from linux/magic.h. */
@@ -127,16 +128,27 @@ export async function renameNoReplace(from: string, to: string): Promise<boolean
   return (await lstat(from).catch(() => undefined)) === undefined;
 }
 
-/** Moves `fresh` to `path`. An existing subvolume at `path` is first moved to `old`. */
-export async function replaceSubvolume(path: string, fresh: string, old: string): Promise<void> {
-  const present = await isSubvolume(path);
-  if (present) await rename(path, old);
-  try {
-    await rename(fresh, path);
-  } catch (error) {
-    if (present) await rename(old, path);
-    throw error;
-  }
+const renameAt = nativeLibrary('libc.so.6', (library) =>
+  library.func('int renameat2(int fromFolder, const char *from, int toFolder, const char *to, uint flags)'),
+);
+/** AT_FDCWD and RENAME_EXCHANGE. */
+const currentFolder = -100;
+const renameExchange = 2;
+
+/**
+ * Moves `fresh` to `path`. An existing subvolume at `path` moves to `fresh` in the same atomic step, so that a
+ * killed process cannot leave the volume missing.
+ */
+export async function replaceSubvolume(path: string, fresh: string): Promise<void> {
+  if (!(await isSubvolume(path))) return rename(fresh, path);
+  const args = [currentFolder, fresh, currentFolder, path, renameExchange];
+  if ((await callOnThreadPool(await renameAt(), ...args)) === 0) return;
+  throw new RyokanError(
+    'failed',
+    msg(
+      'storage.replaceFailed',
+    )`'${path}' cannot be replaced and is unchanged. Check that it is not mounted and that its file system is not full.`,
+  );
 }
 
 /** Returns the absolute paths of the subvolumes nested directly in `path`. */

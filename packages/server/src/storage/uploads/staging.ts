@@ -10,6 +10,7 @@ import { pipeline } from 'node:stream/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { errorCode } from '../../host/files.ts';
+import { isAlive, processStat } from '../../host/process/procfs.ts';
 import { removeWithSubvolumes } from '../tools/btrfs.ts';
 
 /** File name prefix of incomplete files. A name that starts with a dot is never a volume. */
@@ -24,6 +25,20 @@ const staleAfterMs = 24 * 3600 * 1000;
 /** Returns a unique path for an incomplete file in `folder`, with `ending` as its suffix. */
 export function stagingPath(folder: string, ending = ''): string {
   return join(folder, `${stagingPrefix}${randomBytes(8).toString('hex')}${ending}`);
+}
+
+/** Like `stagingPath`, for a directory on a local file system that no other process takes over. */
+export const ownStagingPath = (folder: string): string =>
+  stagingPath(folder, `.${process.pid}.${processStat(process.pid)?.startTime ?? 0}`);
+
+/** Removes the directories named by `ownStagingPath` whose process has exited. */
+export async function removeAbandonedStaging(folder: string): Promise<void> {
+  for (const name of await readdir(folder).catch(() => [])) {
+    const [, pid, startTime] = /^\.staging-[0-9a-f]{16}\.(\d+)\.(\d+)$/.exec(name) ?? [];
+    // Another process may be removing the same directory.
+    if (pid !== undefined && !isAlive(Number(pid), Number(startTime)))
+      await removeWithSubvolumes(join(folder, name)).catch(() => {});
+  }
 }
 
 /** Removes stale incomplete files that a power failure or a killed process left in `folder`. */

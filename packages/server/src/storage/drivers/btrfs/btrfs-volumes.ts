@@ -19,7 +19,7 @@ import {
   subvolumeId,
   usageOf,
 } from '../../tools/btrfs.ts';
-import { removeStaleStagingFiles, stagingPath } from '../../uploads/staging.ts';
+import { ownStagingPath, removeAbandonedStaging, removeStaleStagingFiles } from '../../uploads/staging.ts';
 import { exists, finalizeFile, makeFolder, notFound, takeImageName } from '../dir/dir-files.ts';
 import { type DirLayout, folderMode } from '../dir/dir-layout.ts';
 import { noSnapshot, snapshotExists } from '../dir/dir-snapshots.ts';
@@ -98,6 +98,7 @@ export class BtrfsVolumes {
   async remove(image: SubvolumeImage): Promise<void> {
     for (const name of await this.snapshotNames(image)) await deleteSubvolume(snapshotPath(image, name));
     await deleteSubvolume(image.subvolume);
+    await removeAbandonedStaging(dirname(image.subvolume));
     // This fails, as intended, if the directory still holds other images.
     await rmdir(dirname(image.subvolume)).catch(() => {});
   }
@@ -130,11 +131,9 @@ export class BtrfsVolumes {
   async snapshotRollback(image: SubvolumeImage, snapshot: string): Promise<void> {
     const from = await this.findSnapshot(image, snapshot);
     await this.stage(image.vmid, async (staged) => {
-      const old = join(staged, 'old');
       await this.copyTree(from, join(staged, 'new'), image.format);
-      await replaceSubvolume(image.subvolume, join(staged, 'new'), old);
+      await replaceSubvolume(image.subvolume, join(staged, 'new'));
       await syncFolder(dirname(image.subvolume));
-      if (await isSubvolume(old)) await deleteSubvolume(old);
     });
   }
 
@@ -198,7 +197,8 @@ export class BtrfsVolumes {
   private async stage<T>(vmid: number, work: (staged: string) => Promise<T>): Promise<T> {
     const folder = this.layout.imageFolder(vmid);
     await removeStaleStagingFiles(folder);
-    const staged = stagingPath(folder);
+    await removeAbandonedStaging(folder);
+    const staged = ownStagingPath(folder);
     await mkdir(staged, { mode: 0o700 });
     try {
       return await work(staged);

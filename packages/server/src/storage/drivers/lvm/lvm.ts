@@ -128,8 +128,8 @@ export class VolumeGroup implements FlatBackend {
       if (format !== 'qcow2') return this.createThickVolume(file, size);
       const names = (await this.volumes()).map((row) => row.lv_name);
       if (names.includes(file)) return false;
+      await this.removeStaged(file);
       const staged = stagingName(file);
-      if (names.includes(staged)) await this.removeVolumes(staged);
       await this.make(staged, size);
       await createImage(this.path(staged), { format, size });
       await this.renameVolume(staged, file);
@@ -147,7 +147,20 @@ export class VolumeGroup implements FlatBackend {
       await this.activateVolumes(own);
       for (const name of own) await run('blkdiscard', ['--zeroout', this.path(name)]);
     }
-    await this.exclusive(() => this.removeVolumes(...own));
+    await this.exclusive(async () => {
+      await this.removeVolumes(...own);
+      if (this.layers) await this.removeStaged(file).catch(() => {});
+    });
+  }
+
+  /**
+   * Removes the temporary volumes that killed allocations have left for the owner of `file`. An allocation holds
+   * the lock from start to end, so the caller's hold on the lock proves that none is running on any node.
+   */
+  private async removeStaged(file: string): Promise<void> {
+    const isStaged = ({ lv_name: name, lv_tags: tags }: LogicalVolume) =>
+      name.startsWith(stagingName('vm-')) && isQcow2(name) && tags.split(',').includes(tagOf(file));
+    await this.removeVolumes(...(await this.volumes()).filter(isStaged).map((row) => row.lv_name));
   }
 
   async resize(file: string, size: number, isOpen: boolean): Promise<void> {
