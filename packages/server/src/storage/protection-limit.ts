@@ -20,7 +20,11 @@ export async function assertBelowProtectedBackupLimit(
     manager.config(storage).properties['max-protected-backups'] ?? (manages ? -1 : defaultLimit),
   );
   if (limit < 0) return;
-  const present = (await manager.list(storage, { content: 'backup' })).filter((backup) => backup.protected);
+  // A backup job checks each guest separately, and listing a bucket reads the manifest of every listed backup.
+  const filter = vmids.length === 1 ? { vmid: vmids[0] } : {};
+  const present = (await manager.list(storage, { content: 'backup', ...filter })).filter(
+    (backup) => backup.protected,
+  );
   const full = vmids.find((vmid) => present.filter((backup) => backup.vmid === vmid).length >= limit);
   if (full === undefined) return;
   throw new RyokanError(
