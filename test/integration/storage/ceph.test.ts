@@ -16,6 +16,10 @@ import type { ImageSource, StorageDriver } from '../../../packages/server/src/st
 import { createRbdDriver } from '../../../packages/server/src/storage/drivers/rbd.ts';
 import { imageOptions, keyObjects } from '../../../packages/server/src/storage/images/qemu-img.ts';
 import { createStorageManager } from '../../../packages/server/src/storage/storage-manager.ts';
+import {
+  driverConformance,
+  twoNodeChecks,
+} from '../../../packages/server/src/storage/testing/driver-conformance.ts';
 import { waitFor } from '../../support/node/wait.ts';
 import { CephCluster } from '../../support/storage/ceph-cluster.ts';
 import { checkDiskLifecycle } from '../../support/storage/short-conformance.ts';
@@ -34,8 +38,8 @@ afterAll(async () => {
   await rm(folder, { recursive: true, force: true });
 });
 
-const createDriver = (): StorageDriver => {
-  const properties = { pool: 'disks', monhost: cluster.monitor };
+const createDriver = (options: Record<string, string> = {}): StorageDriver => {
+  const properties = { pool: 'disks', monhost: cluster.monitor, ...options };
   return createRbdDriver(
     { storage: 'ceph', type: 'rbd', properties },
     minimalDriverHost(folder, { keyring: cluster.keyring }),
@@ -47,6 +51,36 @@ it(
   () => checkDiskLifecycle(storageSubject(createDriver, async () => {})),
   60_000,
 );
+
+driverConformance('rbd', async () => storageSubject(createDriver, async () => {}), [twoNodeChecks]);
+
+it('stores the data of a linked clone in the data pool and measures a single image', async () => {
+  await cluster.ceph('osd', 'pool', 'create', 'bulk', '1');
+  const plain = createDriver();
+  await plain.activate();
+  const base = await plain.makeBase(await plain.allocate({ vmid: 110, format: 'raw', size: 16 * mib }));
+  const { driver, poke } = storageSubject(
+    () => createDriver({ 'data-pool': 'bulk' }),
+    async () => {},
+  );
+  const clone = await driver.linkedClone(base, 111);
+  await poke(clone, 0, 1);
+  expect(await driver.info(clone)).toMatchObject({ name: clone, parent: base, used: 4 * mib });
+  const access = ['--conf', String(driver.blockSource(clone).conf)];
+  const { stdout } = await run('rbd', [...access, 'info', '--format', 'json', 'disks/vm-111-disk-0']);
+  expect(JSON.parse(stdout)).toMatchObject({ data_pool: 'bulk' });
+  for (const name of [clone, base]) await driver.remove(name);
+  await expect(driver.info(base)).rejects.toMatchObject({ code: 'not-found' });
+  // A missing pool does not prove that the image is gone.
+  await expect(createDriver({ pool: 'typo' }).info(base)).rejects.toThrow(/pool 'typo'/);
+}, 60_000);
+
+it('names the cluster in the path of a kernel device', async () => {
+  const driver = createDriver({ krbd: '1' });
+  await driver.activate();
+  const fsid = (await cluster.ceph('fsid')).trim();
+  expect(driver.path('vm-100-disk-0')).toBe(`/dev/rbd-pve/${fsid}/disks/vm-100-disk-0`);
+});
 
 it('fences a client that still has the disk open and lets the next client write immediately', async () => {
   const driver = createDriver();

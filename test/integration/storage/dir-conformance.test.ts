@@ -11,7 +11,9 @@ import { createDirDriver } from '../../../packages/server/src/storage/drivers/di
 import {
   type ConformanceSubject,
   driverConformance,
+  twoNodeChecks,
 } from '../../../packages/server/src/storage/testing/driver-conformance.ts';
+import { storageSubject } from '../../support/storage/storage-subject.ts';
 
 async function subject(properties: Record<string, string> = {}): Promise<ConformanceSubject> {
   const path = await mkdtemp(join(tmpdir(), 'ryokan-dir-'));
@@ -41,3 +43,11 @@ driverConformance('dir with qcow2 as the default format', () =>
 driverConformance('dir with snapshots as volume chains', () =>
   subject({ format: 'qcow2', 'snapshot-as-volume-chain': '1' }),
 );
+driverConformance('shared dir', async () => {
+  const path = await mkdtemp(join(tmpdir(), 'ryokan-dir-'));
+  const config = { storage: 'shared', type: 'dir', properties: { path, shared: '1' } };
+  return storageSubject(
+    () => createDirDriver(config),
+    () => rm(path, { recursive: true }),
+  );
+}, [twoNodeChecks]);

@@ -3,7 +3,7 @@
  * own address.
  */
 import { existsSync } from 'node:fs';
-import { mkdir, rm, truncate, writeFile } from 'node:fs/promises';
+import { mkdir, rm, symlink, truncate, writeFile } from 'node:fs/promises';
 import { readMounts } from '../../../packages/server/src/host/mount-table.ts';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { waitFor } from '../../support/node/wait.ts';
@@ -86,19 +86,49 @@ export async function startFileServers(): Promise<void> {
   await waitFor(isListening, { timeout: 60, every: 500, what: 'the server of the share' });
 }
 
+/**
+ * Returns a function that swaps this kernel's devices of a volume group for those of a second, simulated node. Each
+ * node then keeps the device-mapper tables that it loaded itself, as it would on a SAN.
+ */
+export function nodeSwitch(group: 'data' | 'thick'): () => Promise<void> {
+  let parked: { name: string; uuid: string; table: string }[] = [];
+  const dmsetup = async (args: readonly string[], input = '') =>
+    (await run('dmsetup', ['--noudevsync', ...args], { input })).stdout;
+  const linkOf = (name: string) => `/dev/${group}/${name.slice(group.length + 1).replaceAll('--', '-')}`;
+  return async () => {
+    const present: typeof parked = [];
+    for (const line of (await dmsetup(['info', '-c', '--noheadings', '-o', 'name,uuid'])).split('\n')) {
+      const [name = '', uuid = ''] = line.split(':');
+      if (!name.startsWith(`${group}-`)) continue;
+      present.push({ name, uuid, table: await dmsetup(['table', name]) });
+      await dmsetup(['remove', name]);
+      await rm(linkOf(name), { force: true });
+    }
+    await mkdir(`/dev/${group}`, { recursive: true });
+    for (const { name, uuid, table } of parked) {
+      await dmsetup(['create', name, '--uuid', uuid], table);
+      await symlink(`/dev/mapper/${name}`, linkOf(name));
+    }
+    parked = present;
+  };
+}
+
 export const iscsiTarget = 'iqn.2003-01.org.example:disks';
+
+const tgtadm = (mode: string, op: string, ...args: readonly string[]) =>
+  run('tgtadm', ['--lld', 'iscsi', '--mode', mode, '--op', op, '--tid', '1', ...args]);
+
+export async function addLun(lun: string): Promise<void> {
+  await writeFile(`/srv/lun${lun}`, '');
+  await truncate(`/srv/lun${lun}`, 64 * 1024 ** 2);
+  await tgtadm('logicalunit', 'new', '--lun', lun, '--backing-store', `/srv/lun${lun}`);
+}
 
 /** Starts an iSCSI target with two 64 MiB LUNs, and the node's initiator daemon. */
 export async function startIscsi(): Promise<void> {
-  const tgtadm = (mode: string, op: string, ...args: readonly string[]) =>
-    run('tgtadm', ['--lld', 'iscsi', '--mode', mode, '--op', op, '--tid', '1', ...args]);
   await run('modprobe', ['iscsi_tcp']);
   for (const program of ['tgtd', 'iscsid']) await run(program, []);
   await tgtadm('target', 'new', '--targetname', iscsiTarget);
-  for (const lun of ['1', '2']) {
-    await writeFile(`/srv/lun${lun}`, '');
-    await truncate(`/srv/lun${lun}`, 64 * 1024 ** 2);
-    await tgtadm('logicalunit', 'new', '--lun', lun, '--backing-store', `/srv/lun${lun}`);
-  }
+  for (const lun of ['1', '2']) await addLun(lun);
   await tgtadm('target', 'bind', '--initiator-address', 'ALL');
 }

@@ -2,7 +2,7 @@
  * Runs the storage driver conformance suite on backends that need a dedicated kernel. Runs in the lab guest
  * (see test/lab).
  */
-import { mkdir, rm } from 'node:fs/promises';
+import { mkdir, realpath, rm } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { MemoryStore } from '../../../packages/server/src/config-store/memory-store.ts';
@@ -28,9 +28,11 @@ import { killChecks } from '../../support/storage/driver-kills.ts';
 import { copyBetweenAllStorages } from '../../support/storage/storage-pairs.ts';
 import { minimalDriverHost, storageSubject } from '../../support/storage/storage-subject.ts';
 import {
+  addLun,
   iscsiTarget,
   makePool,
   makeVolumeGroup,
+  nodeSwitch,
   removePool,
   removeVolumeGroup,
   removeVolumes,
@@ -86,7 +88,12 @@ describe('thick volumes', () => {
   const subject = (properties: Record<string, string>) => async () =>
     storageSubject(
       () => createLvmDriver(config('lvm', { vgname: 'thick', ...properties }), lvmHost),
-      () => removeVolumes('thick'),
+      async () => {
+        await removeVolumes('thick');
+        // Also remove the mappings of volumes that the other node has removed.
+        if (properties.shared) await nodeSwitch('thick')();
+      },
+      nodeSwitch('thick'),
     );
   const chained = { shared: '1', 'snapshot-as-volume-chain': '1' };
   driverConformance('lvm', subject({ saferemove: '1' }));
@@ -201,7 +208,7 @@ describe('iscsi', () => {
   const definition = config('iscsi', { portal: '127.0.0.1', target: iscsiTarget });
   const make = async () => {
     const subject = storageSubject(
-      () => createIscsiDriver(definition),
+      () => createIscsiDriver(definition, minimalDriverHost('/run/iscsi-test')),
       () => subject.driver.deactivate(),
     );
     return subject;
@@ -229,6 +236,36 @@ describe('iscsi', () => {
     expect(await manager().summary('guests')).toMatchObject({ active: true, used: 0 });
     await run('vgremove', ['guests']);
     await (await first.driver('san')).deactivate();
+  });
+
+  it('storage driver iscsi logs in through every portal, finds a new LUN and uses its multipath device', async () => {
+    const record = ['--mode', 'node', '--targetname', iscsiTarget, '--op', 'new', '--portal'];
+    // Nothing listens on the second portal.
+    for (const portal of ['127.0.0.2:3260', '127.0.0.1:3261']) await run('iscsiadm', [...record, portal]);
+    const driver = createIscsiDriver(definition, minimalDriverHost('/run/iscsi-paths'));
+    await driver.activate();
+    expect((await run('iscsiadm', ['--mode', 'session'])).stdout.trim().split('\n')).toHaveLength(2);
+    await addLun('3');
+    await driver.activate();
+    const luns = await driver.list();
+    expect(luns).toHaveLength(3);
+
+    // A linear mapping with the UUID that multipathd would choose.
+    const name = luns.find((lun) => lun.name.startsWith('0.0.3.'))?.name ?? '';
+    const table = `0 131072 linear ${await realpath(driver.path(name))} 0`;
+    await run('dmsetup', ['create', 'mpatha', '--uuid', 'mpath-3600', '--table', table]);
+    await driver.prepare?.(name);
+    expect([driver.path(name), await driver.list()]).toEqual(['/dev/disk/by-id/dm-uuid-mpath-3600', luns]);
+    expect((await driver.info('0.0.3.dm-uuid-mpath-3600')).size).toBe(64 * 1024 ** 2);
+    const manager = {
+      config: () => definition,
+      info: async () => ({ ...(await driver.info(name)), volid: `san:${name}` }),
+      path: async () => driver.path(name),
+    };
+    for (const _ of [1, 2]) await ensureVolumeGroupOnLun(manager, `san:${name}`, 'paths');
+    await expect(ensureVolumeGroupOnLun(manager, `san:${name}`, 'others')).rejects.toThrow(/not empty/);
+    await run('dmsetup', ['remove', '--retry', 'mpatha']);
+    await driver.deactivate();
   });
 });
 

@@ -14,13 +14,32 @@ import type { ConformanceSubject } from '../../../packages/server/src/storage/te
 import { waitFor } from '../node/wait.ts';
 
 /**
- * Each call to `createDriver` must return a new driver for the same backend, which simulates another process.
+ * Each call to `createDriver` must return a new driver for the same backend, which simulates another process or
+ * node. `switchNode` swaps the state that each node keeps in its kernel, if the backend has any.
  */
 export function storageSubject(
   createDriver: () => StorageDriver,
   cleanup: () => Promise<unknown>,
+  switchNode = async () => {},
 ): ConformanceSubject {
-  const driver = createDriver();
+  const otherNode = accessThrough(createDriver());
+  return {
+    ...accessThrough(createDriver()),
+    other: otherNode.driver,
+    async onOtherNode(work) {
+      await switchNode();
+      try {
+        await otherNode.driver.activate();
+        return await work(otherNode);
+      } finally {
+        await switchNode();
+      }
+    },
+    cleanup: async () => void (await cleanup()),
+  };
+}
+
+function accessThrough(driver: StorageDriver): Omit<ConformanceSubject, 'other' | 'cleanup'> {
   const prepareVolume = async (name: string) => {
     await driver.prepare?.(name);
     const { format } = await driver.info(name);
@@ -36,7 +55,6 @@ export function storageSubject(
   };
   return {
     driver,
-    other: createDriver(),
     async poke(name, offset, byte) {
       const { format, file } = await prepareVolume(name);
       if (file === undefined) return void (await io(name, format, `write -q -P ${byte} ${offset} 4k`));
@@ -69,7 +87,6 @@ export function storageSubject(
       const mib = /([\d.]+) MiB/.exec(output)?.[1];
       return Number(mib) * 1024 ** 2 - (bytes - size);
     },
-    cleanup: async () => void (await cleanup()),
   };
 }
 

@@ -22,8 +22,15 @@ export interface ConformanceSubject {
    * bytes.
    */
   growOpen?(name: string, size: number): Promise<number>;
+  /**
+   * Runs `work` as a second node that shares the backend, but none of this node's devices or caches. Needed for
+   * the two-node tests of a shared storage.
+   */
+  onOtherNode?<T>(work: (node: ConformanceNode) => Promise<T>): Promise<T>;
   cleanup(): Promise<void>;
 }
+
+export type ConformanceNode = Pick<ConformanceSubject, 'driver' | 'poke' | 'peek'>;
 
 export const MiB = 1024 * 1024;
 

@@ -37,6 +37,18 @@ export function lunChecks(getBench: () => Bench): void {
       expect(await subject.peek(second, MiB)).toBe(0xcd);
     });
 
+    it('shares the data of a LUN between two nodes', async ({ skip }) => {
+      const { driver, subject } = getBench();
+      if (!subject.onOtherNode) return skip('the test subject has no second node');
+      const name = (await driver.list())[0]?.name ?? '';
+      await subject.poke(name, MiB, 1);
+      await subject.onOtherNode(async ({ peek, poke }) => {
+        expect(await peek(name, MiB)).toBe(1);
+        await poke(name, MiB, 2);
+      });
+      expect(await subject.peek(name, MiB)).toBe(2);
+    });
+
     it('does not assign LUNs to any guest', async () => {
       const { driver } = getBench();
       expect(await driver.list({ vmid: 100 })).toEqual([]);

@@ -14,8 +14,9 @@ import { fileChecks } from './conformance-files.ts';
 import { imageChecks } from './conformance-images.ts';
 import { lunChecks } from './conformance-luns.ts';
 import { snapshotChecks } from './conformance-snapshots.ts';
+import { twoNodeChecks } from './conformance-two-nodes.ts';
 
-export { type ConformanceSubject, imageChecks, lunChecks };
+export { type ConformanceSubject, imageChecks, lunChecks, twoNodeChecks };
 
 type Part = (getBench: () => Bench) => void;
 
@@ -26,7 +27,7 @@ type Part = (getBench: () => Bench) => void;
 export function driverConformance(
   name: string,
   createSubject: () => Promise<ConformanceSubject>,
-  parts: readonly Part[] = [stateChecks, imageChecks, snapshotChecks, fileChecks, nameChecks],
+  parts: readonly Part[] = [stateChecks, imageChecks, snapshotChecks, fileChecks, nameChecks, twoNodeChecks],
 ): void {
   describe(`storage driver ${name}`, () => {
     let bench: Bench;
