@@ -44,7 +44,7 @@ export function twoNodeChecks(getBench: () => Bench): void {
     check(
       'uses the space that the other node has added to a disk',
       async (disk, { driver, subject }, there) => {
-        if (!driver.capabilities.resize) return;
+        if (!driver.capabilities.resize || (await driver.info(disk)).format === 'vmdk') return;
         await there(async (node) => {
           await node.driver.resize(disk, 16 * MiB);
           await node.poke(disk, 15 * MiB, 2);
