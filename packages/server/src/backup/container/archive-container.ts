@@ -23,7 +23,6 @@ import { idRanges } from '../../guests/lxc/ids.ts';
 import { thawContainerUndo } from '../../guests/lxc/lifecycle/freeze.ts';
 import { isRunning, monitorProcess } from '../../guests/lxc/lifecycle/process.ts';
 import { assertContainerSupportsSnapshots } from '../../guests/lxc/snapshot/operations.ts';
-import { allAttributeOptions } from '../../guests/lxc/template/attributes.ts';
 import { runInRoot } from '../../guests/lxc/template/root-sandbox.ts';
 import {
   type ContainerVolume,
@@ -36,6 +35,7 @@ import type { VolumeOwner } from '../../guests/lxc/volumes/volumes.ts';
 import { readMounts } from '../../host/mount-table.ts';
 import { ExecError } from '../../host/process/exec.ts';
 import { rootOwner } from '../../host/process/user-namespace.ts';
+import { allAttributeOptions } from '../../host/tar-attributes.ts';
 import { guestFirewall } from '../../network/firewall/documents.ts';
 import { stagingPath } from '../../storage/uploads/staging.ts';
 import { stagedFileUndo } from '../../storage/uploads/undos.ts';

@@ -10,7 +10,7 @@ import * as fs from 'node:fs';
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { allAttributeOptions } from '../../guests/lxc/template/attributes.ts';
+import { allAttributeOptions } from '../../host/tar-attributes.ts';
 import { FolderDatastore } from '../../storage/datastore/folder-datastore.ts';
 import { StreamWriter } from '../../storage/datastore/stream.ts';
 import { ByteReader } from '../../util/byte-reader.ts';

@@ -13,6 +13,7 @@ import { msg } from '@ryokan/api/text.ts';
 import type { DataPaths } from '../../host/paths.ts';
 import { run } from '../../host/process/exec.ts';
 import { pausableInput } from '../../host/process/pause-when-full.ts';
+import { allAttributeOptions } from '../../host/tar-attributes.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { ByteReader } from '../../util/byte-reader.ts';
 import type { ReceiveRequest, VolumeFormat } from '../driver.ts';
@@ -127,7 +128,7 @@ async function sendFile(path: string, sink: ByteSink, task: StreamTask): Promise
   }
 }
 
-const treeOptions = ['--numeric-owner', '--xattrs', '--acls', '--sparse', '--one-file-system'] as const;
+const treeOptions = ['--numeric-owner', ...allAttributeOptions, '--sparse', '--one-file-system'];
 
 async function sendTree(
   { storage }: StreamServices,

@@ -14,6 +14,7 @@ import { pipeline } from 'node:stream/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { pauseProcessWhile } from '../../../host/process/pause-when-full.ts';
+import { allAttributeOptions } from '../../../host/tar-attributes.ts';
 import type { FillOptions } from '../../core/copy/volume-copy.ts';
 
 export interface TreeCopy {
@@ -25,21 +26,13 @@ export interface TreeCopy {
   readonly copy: string;
 }
 
-/**
- * tar options for ACLs and extended attributes. `system.*` is omitted because `--acls` covers it, and
- * `btrfs.*` because it is not file content.
- */
-const attributes = [
-  ...['--acls', '--xattrs', '--xattrs-include=user.*', '--xattrs-include=trusted.*'],
-  '--xattrs-include=security.capability',
-];
 const createArgs = [
   ...['--create', '--file=-', '--format=posix', '--numeric-owner', '--one-file-system', '--sparse'],
-  ...[...attributes, '--warning=no-file-ignored', '--exclude=./lost+found', '--anchored'],
+  ...[...allAttributeOptions, '--warning=no-file-ignored', '--exclude=./lost+found', '--anchored'],
 ];
 const extractArgs = [
   ...['--extract', '--file=-', '--preserve-permissions', '--same-owner', '--numeric-owner'],
-  ...[...attributes, '--delay-directory-restore'],
+  ...[...allAttributeOptions, '--delay-directory-restore'],
 ];
 
 /**

@@ -1,15 +1,5 @@
-/** Keeps the extended attributes of a container's files in backups and restores. */
+/** Reports the extended attributes that a restore could not set. */
 import { msg, type Text } from '@ryokan/api/text.ts';
-
-/**
- * tar options that keep ACLs and all extended attributes, such as Samba's `security.NTACL` and the
- * `trusted.overlay.*` of Docker. Attributes that describe the file system are left out: `btrfs.*`, and
- * `system.*` and `trusted.SGI_*`, which are the internal forms of ACLs.
- */
-export const allAttributeOptions: readonly string[] = [
-  ...['--acls', '--xattrs', '--xattrs-exclude=trusted.SGI_*'],
-  ...['user', 'trusted', 'security'].map((namespace) => `--xattrs-include=${namespace}.*`),
-];
 
 /**
  * Counts the attributes and ACLs that tar could not set, for example because the container is unprivileged. tar's

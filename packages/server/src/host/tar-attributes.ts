@@ -1,0 +1,9 @@
+/**
+ * tar options that keep ACLs and all extended attributes, such as Samba's `security.NTACL` and the
+ * `trusted.overlay.*` of Docker. Attributes that describe the file system are left out: `btrfs.*`, and
+ * `system.*` and `trusted.SGI_*`, which are the internal forms of ACLs.
+ */
+export const allAttributeOptions: readonly string[] = [
+  ...['--acls', '--xattrs', '--xattrs-exclude=trusted.SGI_*'],
+  ...['user', 'trusted', 'security'].map((namespace) => `--xattrs-include=${namespace}.*`),
+];
