@@ -42,8 +42,9 @@ export const developmentCommands: CommandTable = [
             'Runs one suite. The long ones are lab (whole operating systems, many guests), cluster (the area, ' +
             'plus ten minutes of faults on three nodes; RYOKAN_CLUSTER_SEED, RYOKAN_CLUSTER_SECONDS), fuzz ' +
             '(20,000 generated calls; RYOKAN_FUZZ_SEED repeats a run), soak (half an hour of killed ' +
-            'processes; RYOKAN_SOAK_SEED, RYOKAN_SOAK_SECONDS) and ha (10,000 random runs of the HA ' +
-            'simulator; RYOKAN_HA_SEED, RYOKAN_HA_RUNS)',
+            'processes; RYOKAN_SOAK_SEED, RYOKAN_SOAK_SECONDS), backup-model (an hour of random backup and ' +
+            'storage operations with faults; RYOKAN_SEED, RYOKAN_MODEL_SECONDS) and ha (10,000 random runs of ' +
+            'the HA simulator; RYOKAN_HA_SEED, RYOKAN_HA_RUNS)',
         },
       ],
       run: runTests,

@@ -55,6 +55,12 @@ export const suites: readonly Suite[] = [
     env: overridable({ RYOKAN_SOAK_SECONDS: '1800' }),
   },
   {
+    name: 'backup-model',
+    include: ['test/stress/backup-model/'],
+    needsRoot: true,
+    env: overridable({ RYOKAN_MODEL_SECONDS: '3600' }),
+  },
+  {
     name: 'ha',
     include: ['packages/server/src/ha/simulator/random-run.test.ts'],
     needsRoot: false,
@@ -148,6 +154,7 @@ export const slowFiles: Readonly<Record<string, number>> = {
   'test/integration/vm/devices.test.ts': 93,
   'test/integration/node/ryokan-command.test.ts': 90,
   'test/integration/backup/deduplicated.test.ts': 78,
+  'test/stress/backup-model/backup-model.test.ts': 78,
   'test/integration/migration/replication.test.ts': 77,
   'test/integration/storage/import.test.ts': 77,
   'test/integration/access/second-factor.test.ts': 71,

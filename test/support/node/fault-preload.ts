@@ -80,9 +80,11 @@ function watchQmp(socket: Socket): void {
 }
 
 const { connect } = net;
-/** Only the path overload is needed, because workers always connect by socket path. */
-net.connect = ((path: string) => {
-  const socket = connect(path);
+net.connect = ((...args: Parameters<typeof connect>) => {
+  const socket = connect(...args);
+  const [path] = args;
+  // QMP and the daemon are always reached through the overload that takes a path.
+  if (typeof path !== 'string') return socket;
   if (path.endsWith('.qmp')) watchQmp(socket);
   if (path.endsWith('worker.sock')) {
     socket.on('data', (data: Buffer) => {

@@ -1,0 +1,47 @@
+/** An operation on the node, together with the changes that it is allowed and required to make. */
+import type { FaultKind } from './faults/injector.ts';
+import type { Backup, BackupData, BackupStorage, Guest, GuestData, Retention } from './model.ts';
+import type { Outcome } from './node-client.ts';
+
+export interface GuestChange {
+  readonly vmid: number;
+  /**
+   * Returns the data of the guest after the action, or undefined if the guest is destroyed. `found` is the actual
+   * guest, for the cases in which more than one result is correct.
+   */
+  expected(found: Guest | undefined): GuestData | undefined;
+  /** The guest must get a uid that was never used, or may get any uid. By default, the uid must not change. */
+  readonly uid?: 'new' | 'any';
+  /** Volumes that the action deletes if it takes effect. All others must stay on their storage. */
+  readonly deletes?: readonly string[];
+  /** Detached volumes may be attached again. */
+  readonly reattaches?: boolean;
+}
+
+export interface BackupChange {
+  /** Returns what a new backup must contain, or undefined if the action may not create it. */
+  creates?(storage: BackupStorage, name: string): BackupData | undefined;
+  /** Describes the backups that a successful action should have created, but did not. */
+  missing?(created: readonly Backup[]): string[];
+  /** The retention rules that the action applies after creating backups. */
+  retention?(created: readonly Backup[]): Retention[];
+  /** Volume ID of a backup that the action removes. */
+  readonly removes?: string;
+}
+
+/**
+ * An action that reports success must have made all of its changes. After a failure, the guest must be completely
+ * in the old or the new state, and each backup that exists must be complete.
+ */
+export interface Action {
+  /** The kind of step, for the statistics. */
+  readonly kind: string;
+  readonly description: string;
+  run(): Promise<Outcome>;
+  /** The faults that may be injected. Without a fault, the action must succeed. */
+  readonly faults?: readonly FaultKind[];
+  /** Runs after a failure, for a deletion that may legitimately stop halfway. */
+  retry?(): Promise<unknown>;
+  readonly guest?: GuestChange;
+  readonly backups?: BackupChange;
+}

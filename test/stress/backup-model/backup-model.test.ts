@@ -1,0 +1,60 @@
+/**
+ * Runs random sequences of storage and backup operations on real VMs and containers while injecting faults. After
+ * each step, an oracle that shares no code with the product reads every volume and every backup and compares them
+ * with a model. "OK" must mean that the data is there, and a failed step must lose nothing.
+ *
+ * The integration suite takes one minute, and `./ryokan test backup-model` runs for an hour. Set
+ * RYOKAN_MODEL_SECONDS to set the duration and RYOKAN_SEED to repeat the same random decisions. A repeated run can
+ * diverge where the effect of a fault depends on timing.
+ *
+ * @module-tag safety
+ */
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { findWeed } from '../../support/storage/object-store.ts';
+import { type Environment, openEnvironment } from './environment.ts';
+import { faultKinds } from './faults/injector.ts';
+import { Simulation } from './simulation.ts';
+import { actionKinds, chooseStep } from './steps/choose.ts';
+
+const seed = Number(process.env.RYOKAN_SEED ?? Math.floor(Date.now() / 86_400_000));
+const seconds = Number(process.env.RYOKAN_MODEL_SECONDS ?? 60);
+/** A run of this length is expected to cover every kind of step and fault. */
+const longRunSeconds = 900;
+
+const weed = await findWeed();
+const cleanups: (() => unknown)[] = [];
+let environment: Environment;
+
+beforeAll(async () => {
+  if (weed) environment = await openEnvironment(weed, cleanups);
+});
+afterAll(async () => {
+  const errors: unknown[] = [];
+  for (const cleanup of cleanups.toReversed())
+    await Promise.resolve()
+      .then(cleanup)
+      .catch((error: unknown) => errors.push(error));
+  expect(errors).toEqual([]);
+});
+
+test.skipIf(!weed)(
+  `loses no data in ${seconds} s of random operations and faults (seed ${seed})`,
+  async () => {
+    const simulation = new Simulation(environment, seed);
+    const { history, statistics } = simulation;
+    const end = performance.now() + seconds * 1000;
+    try {
+      while (performance.now() < end) await chooseStep(simulation)(simulation);
+    } catch (cause) {
+      console.error(history.join('\n'));
+      throw new Error(`RYOKAN_SEED=${seed} fails at step ${history.at(-1)}\n${String(cause)}`, { cause });
+    } finally {
+      console.log(`RYOKAN_SEED=${seed}: ${history.length} steps\n${statistics}`);
+    }
+    if (seconds < longRunSeconds) return;
+    const neverSucceeded = actionKinds.filter((kind) => !statistics.steps.get(kind)?.succeeded);
+    const neverInjected = faultKinds.filter((kind) => !statistics.faults.has(kind));
+    expect({ neverSucceeded, neverInjected }).toEqual({ neverSucceeded: [], neverInjected: [] });
+  },
+  (seconds + 300) * 1000,
+);

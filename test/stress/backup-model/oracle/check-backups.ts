@@ -1,0 +1,98 @@
+/** Compares the backups on all storages with the model, and records the new and removed ones in it. */
+import { join } from 'node:path';
+import type { BackupChange } from '../action.ts';
+import type { Environment } from '../environment.ts';
+import { type Backup, type BackupStorage, backupStorages, type Model } from '../model.ts';
+import { ArchiveReader } from './archives.ts';
+import { bucketFiles, DatastoreReader, directoryFiles } from './datastore.ts';
+import { volumeDifferences } from './tools.ts';
+
+export const backupVolid = (storage: BackupStorage, name: string): string => `${storage}:backup/${name}`;
+
+export const nameOf = ({ volid }: Pick<Backup, 'volid'>): string => volid.slice(volid.indexOf('/') + 1);
+
+export class BackupChecker {
+  readonly readers;
+
+  constructor(
+    private readonly model: Model,
+    private readonly environment: Environment,
+  ) {
+    const { paths, proxy } = environment;
+    this.readers = {
+      archives: new ArchiveReader(join(paths.archives, 'dump'), paths.scratch),
+      store: new DatastoreReader(directoryFiles(join(paths.store, 'dump')), model.keys),
+      bucket: new DatastoreReader(bucketFiles(proxy.objects), model.keys),
+    };
+  }
+
+  /** Returns the violations. `change` describes the action that has just ended. */
+  async check(change: BackupChange | undefined, hasSucceeded: boolean, hadFault: boolean): Promise<string[]> {
+    const { model } = this;
+    await this.environment.proxy.drain();
+    const stored = backupStorages.flatMap((storage) =>
+      this.readers[storage].list().map((name) => ({ storage, name, volid: backupVolid(storage, name) })),
+    );
+    const problems: string[] = [];
+    const created: Backup[] = [];
+    // The source of a copy may be new too, so backups that are not recognized get a second pass.
+    for (const isLastPass of [false, true]) {
+      for (const { storage, name, volid } of stored.filter(({ volid }) => !model.backups.has(volid))) {
+        const data = change?.creates?.(storage, name);
+        if (data) {
+          const backup = { ...data, volid, storage, exemption: undefined };
+          model.backups.set(volid, backup);
+          created.push(backup);
+        } else if (isLastPass) problems.push(`the backup ${volid} should not exist`);
+      }
+    }
+    if (hasSucceeded) problems.push(...(change?.missing?.(created) ?? []));
+
+    const expired = (change?.retention?.(created) ?? []).flatMap((rule) => model.expiredBy(rule));
+    for (const backup of [...model.backups.values()]) {
+      const { volid } = backup;
+      const isDue = expired.includes(volid) || change?.removes === volid;
+      if (stored.some((candidate) => candidate.volid === volid)) {
+        problems.push(...this.checkContents(backup, created.includes(backup)));
+        // A fault may leave it unknown whose backup this is, in which case it has to stay.
+        if (isDue && hasSucceeded && !hadFault) problems.push(`the backup ${volid} was not removed`);
+      } else if (isDue) model.backups.delete(volid);
+      else problems.push(`the backup ${volid} is lost`);
+    }
+    if (change || hadFault) problems.push(...(await this.checkListings()));
+    return problems;
+  }
+
+  private checkContents(backup: Backup, isNew: boolean): string[] {
+    const { volid, storage } = backup;
+    try {
+      const { contents, key } = this.readers[storage].read(nameOf(backup));
+      const hasWrongKey = isNew && key !== this.model.currentKeys.get(storage);
+      return [
+        ...volumeDifferences(volid, backup.contents, contents),
+        ...(hasWrongKey ? [`${volid} is not encrypted with the current key of its storage`] : []),
+      ];
+    } catch (error) {
+      return [`the backup ${volid} is damaged: ${String(error)}`];
+    }
+  }
+
+  /** A backup is of no use if the user cannot see it, or is told that it is damaged. */
+  private async checkListings(): Promise<string[]> {
+    type Entry = { volid: string; protected?: number; unreadable?: string };
+    const lists = backupStorages.map((name) =>
+      this.environment.client.get<Entry[]>(`storage/${name}/content`),
+    );
+    const listed = new Map((await Promise.all(lists)).flat().map((entry) => [entry.volid, entry]));
+    const { backups } = this.model;
+    return [...new Set([...backups.keys(), ...listed.keys()])].flatMap((volid) => {
+      const [backup, entry] = [backups.get(volid), listed.get(volid)];
+      const isCorrect =
+        backup &&
+        entry &&
+        !entry.unreadable &&
+        Boolean(entry.protected) === (backup.exemption === 'protected');
+      return isCorrect ? [] : [`the backup ${volid} is listed incorrectly: ${JSON.stringify(entry)}`];
+    });
+  }
+}

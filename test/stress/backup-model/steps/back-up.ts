@@ -1,0 +1,174 @@
+/** Steps that create backups: backing up, copying, and backing up on top of a damaged chunk. */
+import { truncateSync } from 'node:fs';
+import { join } from 'node:path';
+import type { Action, BackupChange } from '../action.ts';
+import {
+  type Backup,
+  type BackupStorage,
+  backupStorages,
+  datastoreKeepLast,
+  datastores,
+  type Guest,
+  isBackedUp,
+  type Model,
+  newestFirst,
+  timeOf,
+} from '../model.ts';
+import { backupVolid, nameOf } from '../oracle/check-backups.ts';
+import type { Simulation } from '../simulation.ts';
+import { apiCall, faultsFor, pickAny, pickGuest, type Step } from './step.ts';
+
+const otherDatastore = (storage: BackupStorage): BackupStorage => (storage === 'store' ? 'bucket' : 'store');
+
+function backupChange(
+  guest: Guest,
+  storage: BackupStorage,
+  keepLast?: number,
+): Required<Omit<BackupChange, 'removes'>> {
+  const { vmid, type, uid } = guest;
+  const contents = Object.fromEntries(Object.entries(guest.contents).filter(([key]) => isBackedUp(key)));
+  const countOn = (created: readonly Backup[]) =>
+    created.filter((backup) => backup.storage === storage).length;
+  const covers = (backup: Backup) => backup.vmid === vmid && backup.uid === uid;
+  return {
+    creates: (target) => (target === storage ? { vmid, type, uid, contents } : undefined),
+    missing: (created) => (countOn(created) === 1 ? [] : [`${countOn(created)} new backups on ${storage}`]),
+    retention: (created) => (keepLast && countOn(created) > 0 ? [{ storage, keepLast, covers }] : []),
+  };
+}
+
+/** A copy transfers the backups that are newer than the last copy of their VMID, and prunes only their guests. */
+function copyChange(
+  model: Model,
+  from: BackupStorage,
+  onlyVmid?: number,
+): Required<Omit<BackupChange, 'removes'>> {
+  const to = otherDatastore(from);
+  const isSelected = ({ vmid }: Backup) => onlyVmid === undefined || vmid === onlyVmid;
+  const newestPerVmid = (backups: readonly Backup[]) => [
+    ...new Map(
+      newestFirst(backups)
+        .toReversed()
+        .map((backup) => [backup.vmid, backup]),
+    ).values(),
+  ];
+  return {
+    creates(storage, name) {
+      const source = model.backups.get(backupVolid(from, name));
+      return storage === to && source && isSelected(source) ? source : undefined;
+    },
+    missing: () =>
+      newestPerVmid(model.backupsOn(from).filter(isSelected))
+        .filter(
+          (source) =>
+            !model.backupsOn(to).some((copy) => copy.vmid === source.vmid && timeOf(copy) >= timeOf(source)),
+        )
+        .map(({ volid }) => `${volid} was not copied`),
+    retention: (created) =>
+      newestPerVmid(created.filter(({ storage }) => storage === to)).map(({ vmid, uid }) => ({
+        storage: to,
+        keepLast: datastoreKeepLast,
+        covers: (backup) => backup.vmid === vmid && backup.uid === uid,
+      })),
+  };
+}
+
+export const backUp: Step = async (simulation) => {
+  const { random } = simulation;
+  const guest = pickGuest(simulation);
+  if (guest)
+    await backUpGuest(
+      simulation,
+      guest,
+      random.pick(backupStorages),
+      random.pick([undefined, undefined, 1, 2]),
+    );
+};
+
+/** Without `keepLast`, all backups are kept. */
+export async function backUpGuest(
+  simulation: Simulation,
+  guest: Guest,
+  storage: BackupStorage,
+  keepLast?: number,
+): Promise<void> {
+  const { random, model } = simulation;
+  const { vmid } = guest;
+  const copies = storage !== 'archives' && random.chance(0.15);
+  // A VM without an operating system ignores the shutdown of the stop mode.
+  const modes = ['snapshot', 'snapshot', 'suspend', ...(guest.type === 'lxc' ? ['stop'] : [])];
+  const own = backupChange(guest, storage, keepLast);
+  const changes = copies ? [own, copyChange(model, storage, vmid)] : [own];
+  await simulation.perform({
+    kind: `back up (${storage})`,
+    ...apiCall(simulation, 'POST', 'vzdump', {
+      vmid,
+      storage,
+      mode: random.pick(modes),
+      'prune-backups': keepLast ? `keep-last=${keepLast}` : 'keep-all=1',
+      ...(storage === 'archives' ? { compress: random.pick(['zstd', 'gzip', 'lzo', '0']) } : {}),
+      ...(copies ? { 'copy-to': otherDatastore(storage) } : {}),
+    }),
+    faults: faultsFor(copies ? otherDatastore(storage) : undefined, storage),
+    backups: {
+      creates: (target, name) => changes.map((change) => change.creates(target, name)).find(Boolean),
+      missing: (created) => changes.flatMap((change) => change.missing(created)),
+      retention: (created) => changes.flatMap((change) => change.retention(created)),
+    },
+  });
+}
+
+export const copy: Step = async (simulation) => {
+  const { random, model } = simulation;
+  const from = random.pick(datastores);
+  const source = pickAny(simulation, model.backupsOn(from));
+  if (!source) return;
+  const target = otherDatastore(from);
+  const selection = random.chance(0.6) ? { vmid: source.vmid } : {};
+  await simulation.perform({
+    kind: 'copy',
+    ...apiCall(simulation, 'POST', 'vzdump/copy', { storage: from, target, ...selection }),
+    faults: faultsFor(from, target),
+    backups: copyChange(model, from, selection.vmid),
+  });
+};
+
+function plainBackup(simulation: Simulation, guest: Guest): Action {
+  const parameters = { vmid: guest.vmid, storage: 'store', 'prune-backups': 'keep-all=1' };
+  return {
+    kind: 'back up (store)',
+    ...apiCall(simulation, 'POST', 'vzdump', parameters),
+    backups: backupChange(guest, 'store'),
+  };
+}
+
+/**
+ * Empties a chunk, as a power failure can. A verification must notice, and the next backup of the same data must
+ * store the chunk again, which also repairs the earlier backups.
+ */
+export const repairChunk: Step = async (simulation) => {
+  const { random, model, environment, backupChecker } = simulation;
+  const guest = pickGuest(simulation, ({ type }) => type === 'qemu');
+  if (!guest) return;
+  await simulation.perform(plainBackup(simulation, guest));
+  const [backup] = newestFirst(model.backupsOn('store').filter(({ vmid }) => vmid === guest.vmid)) as [
+    Backup,
+  ];
+  const { sources } = backupChecker.readers.store.read(nameOf(backup));
+  const chunk = random.pick([...sources.keys()].filter((path) => path.startsWith('.chunks/')));
+  const verifies = random.chance(0.5);
+  const next = plainBackup(simulation, guest);
+  await simulation.perform({
+    ...next,
+    kind: 'repair chunk',
+    description: `empty ${chunk}, ${verifies ? 'verify, ' : ''}${next.description}`,
+    async run() {
+      truncateSync(join(environment.paths.store, 'dump', chunk));
+      if (verifies) {
+        const { status } = await environment.client.run('POST', 'vzdump/verify', { volume: backup.volid });
+        if (!status.includes('is damaged')) throw new Error(`the verification ended with: ${status}`);
+      }
+      return next.run();
+    },
+  });
+};

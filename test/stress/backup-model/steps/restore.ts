@@ -1,0 +1,72 @@
+/** Steps that restore and boot-test backups. */
+import { readdirSync } from 'node:fs';
+import {
+  type Backup,
+  type Content,
+  type Guest,
+  type GuestData,
+  isBackedUp,
+  volumeStorages,
+} from '../model.ts';
+import { stopped } from './guests.ts';
+import { apiCall, faultsFor, pickAny, type Step, vmids } from './step.ts';
+import { writeTo } from './write.ts';
+
+/** A volume that is excluded from backups either stays attached with its data, or is new and empty. */
+function restoredData(backup: Backup, before: Guest | undefined, found: Guest | undefined): GuestData {
+  const excluded = Object.entries(found?.volids ?? {})
+    .filter(([key]) => !isBackedUp(key))
+    .map(([key, volid]) => [
+      key,
+      before?.volids[key] === volid ? (before.contents[key] as Content) : new Map(),
+    ]);
+  return { contents: { ...backup.contents, ...Object.fromEntries(excluded) }, snapshots: new Map() };
+}
+
+export const restore: Step = async (simulation) => {
+  const { model, random } = simulation;
+  const backup = pickAny(simulation, model.backups.values());
+  if (!backup) return;
+  const { type, volid } = backup;
+  const vmid = random.chance(0.6) ? backup.vmid : random.pick(vmids[type]);
+  const present = model.guests.get(vmid);
+  const before = present && (await stopped(simulation, present));
+  const keepsReplaced = before !== undefined && random.chance(0.2);
+  // A failed live restore leaves a VM that depends on its backup, which the model does not describe.
+  const isLive = !before && type === 'qemu' && backup.storage !== 'archives' && random.chance(0.4);
+  const replaced = Object.keys(backup.contents).flatMap((key) => before?.volids[key] ?? []);
+  await simulation.perform({
+    kind: before ? 'restore over guest' : 'restore',
+    ...apiCall(simulation, 'POST', type, {
+      vmid,
+      ...(type === 'qemu' ? { archive: volid } : { ostemplate: volid, restore: 1 }),
+      storage: isLive ? 'files' : random.pick(volumeStorages),
+      ...(before ? { force: 1 } : {}),
+      ...(keepsReplaced ? { 'keep-replaced': 1 } : {}),
+      ...(isLive ? { 'live-restore': 1 } : {}),
+    }),
+    faults: isLive ? undefined : faultsFor(backup.storage),
+    guest: {
+      vmid,
+      uid: before?.uid === backup.uid ? undefined : 'any',
+      expected: (found) => restoredData(backup, before, found),
+      deletes: keepsReplaced ? [] : replaced,
+    },
+  });
+  // The loss of an empty volume would go unnoticed.
+  const guest = model.guests.get(vmid);
+  if (guest?.contents.mp1?.size === 0) await writeTo(simulation, guest, ['mp1']);
+};
+
+export const bootTest: Step = async (simulation) => {
+  const backup = pickAny(simulation, simulation.model.backups.values());
+  if (!backup) return;
+  const parameters = { volume: backup.volid, script: 'local:snippets/booted.sh', 'target-storage': 'files' };
+  await simulation.perform({
+    kind: 'boot test',
+    ...apiCall(simulation, 'POST', 'vzdump/boot-test', parameters),
+    faults: faultsFor(backup.storage),
+  });
+  if (readdirSync(simulation.environment.paths.shared).length > 0)
+    throw new Error('the boot test wrote to the bind mount of the original container');
+};

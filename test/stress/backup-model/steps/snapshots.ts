@@ -1,0 +1,53 @@
+/** Steps that take, roll back and delete snapshots. */
+import { taskFaults } from '../faults/injector.ts';
+import type { Guest } from '../model.ts';
+import { apiCall, guestPath, pickGuest, type Step } from './step.ts';
+
+const maxSnapshots = 3;
+
+const canTakeSnapshot = ({ volids, config, snapshots }: Guest): boolean =>
+  snapshots.size < maxSnapshots &&
+  config.mp2 === undefined &&
+  Object.values(volids).every((volid) => volid.startsWith('pool:') || volid.endsWith('.qcow2'));
+
+const hasSnapshot = ({ snapshots }: Guest): boolean => snapshots.size > 0;
+
+export const snapshot: Step = async (simulation) => {
+  const guest = pickGuest(simulation, canTakeSnapshot);
+  if (!guest) return;
+  const snapname = `step${simulation.history.length + 1}`;
+  const snapshots = new Map([...guest.snapshots, [snapname, guest.contents]]);
+  await simulation.perform({
+    kind: 'snapshot',
+    ...apiCall(simulation, 'POST', `${guestPath(guest)}/snapshot`, { snapname }),
+    faults: taskFaults,
+    guest: { vmid: guest.vmid, expected: () => ({ ...guest, snapshots }) },
+  });
+};
+
+export const rollBack: Step = async (simulation) => {
+  const guest = pickGuest(simulation, hasSnapshot);
+  if (!guest) return;
+  const [name, contents] = simulation.random.pick([...guest.snapshots]);
+  await simulation.perform({
+    kind: 'roll back',
+    ...apiCall(simulation, 'POST', `${guestPath(guest)}/snapshot/${name}/rollback`),
+    faults: taskFaults,
+    guest: { vmid: guest.vmid, expected: () => ({ ...guest, contents }), reattaches: true },
+  });
+};
+
+export const deleteSnapshot: Step = async (simulation) => {
+  const guest = pickGuest(simulation, hasSnapshot);
+  if (!guest) return;
+  const name = simulation.random.pick([...guest.snapshots.keys()]);
+  const snapshots = new Map([...guest.snapshots].filter(([other]) => other !== name));
+  const call = apiCall(simulation, 'DELETE', `${guestPath(guest)}/snapshot/${name}`);
+  await simulation.perform({
+    kind: 'delete snapshot',
+    ...call,
+    faults: taskFaults,
+    retry: call.run,
+    guest: { vmid: guest.vmid, expected: () => ({ ...guest, snapshots }) },
+  });
+};
