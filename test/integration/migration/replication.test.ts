@@ -82,6 +82,32 @@ describe('VM replication', () => {
     expect(await replicate()).toContain('has not changed');
   });
 
+  test('sends an unchanged VM again after the target has lost its copy', async () => {
+    rmSync(join(images(second), readdirSync(images(second)).find((name) => name.endsWith('.raw')) ?? ''));
+    // The target may report the loss first, which starts a run of its own.
+    await replicate();
+    await expectDisksIdentical();
+  });
+
+  test('continues a slow run during a config change, and interrupts it to stop the VM', async () => {
+    await first.cli('qm', 'start', '100');
+    await write('write -P 0x55 600M 60M');
+    await first.cli('pvesr', 'update', '100-0', '--rate', '1');
+    const outcome = replicate().catch(String);
+    const isSending = () => expect(existsSync(join(second.data, 'replication/100-0/increment'))).toBe(true);
+    await vi.waitFor(isSending, waitOptions);
+    await first.cli('qm', 'set', '100', '--description', 'changed');
+    expect(await first.cli('pvesr', 'status')).toContain('SYNCING');
+    await first.cli('pvesr', 'update', '100-0', '--delete', 'rate');
+    await first.cli('qm', 'stop', '100');
+    expect(await outcome).toContain('another task needs the guest');
+    const isRepeated = async () => {
+      expect(await first.cli('pvesr', 'status')).toMatch(/ 0 OK$/m);
+      await expectDisksIdentical();
+    };
+    await vi.waitFor(isRepeated, waitOptions);
+  });
+
   test('applies an increment that was fully stored before the target node failed', async () => {
     await first.cli('qm', 'start', '100');
     await replicate();
@@ -199,6 +225,15 @@ describe('VM replication', () => {
       expect(await checksum(first)).toBe(sums.now);
       await first.cli('qm', 'rollback', '200', 'one');
       expect(await checksum(first)).toBe(sums.one);
+    });
+
+    test('sets the newer disk aside with its snapshots when the failed node returns', async () => {
+      await second.up();
+      await vi.waitFor(() => job(first), waitOptions);
+      const folder = join(second.data, 'storage/images/200');
+      const aside = readdirSync(folder).find((name) => /-aside-\w+\.qcow2$/.test(name)) ?? 'none';
+      expect((await run('qemu-img', ['snapshot', '-l', join(folder, aside)])).stdout).toContain('late');
+      expect(await checksum(second)).toBe(sums.one);
     });
   });
 });

@@ -17,7 +17,7 @@ export const unlockUndo = 'backup.unlock';
 
 /**
  * Runs `work` with the guest locked for backup. `lockTimeoutMs` is how long to wait for another task on the
- * guest, such as replication.
+ * guest, such as a snapshot.
  */
 export async function whileLocked<T>(
   services: GuestServices,

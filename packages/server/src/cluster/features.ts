@@ -10,8 +10,9 @@ import type { Member, Members } from './members-document.ts';
  * - `news`: the node streams its resources and tasks to its peers, and presents its certificate when calling
  *   them.
  * - `guest-uid`: the node accepts `uid` and `rtime` in the `meta` key of a guest config.
+ * - `replica-set-aside`: the node sets its former disks of a guest aside before it receives a replica of that guest.
  */
-export const ownFeatures = ['news', 'guest-uid'] as const;
+export const ownFeatures = ['news', 'guest-uid', 'replica-set-aside'] as const;
 
 export type Feature = (typeof ownFeatures)[number];
 

@@ -2,12 +2,12 @@
 
 import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
-import { nodeReplicationRun } from '@ryokan/api/methods/migration/replication.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { shareKeys } from '../access/auth/cluster-keys.ts';
 import { watchLogins } from '../access/auth/login-watch.ts';
 import { realmSyncJobType } from '../access/realms/sync-job.ts';
 import type { DaemonServices } from '../api/daemon-services.ts';
+import { replicationParts } from '../api/handlers/migration/replication.ts';
 import { backupJobType } from '../backup/jobs.ts';
 import { startReplacedDiskExpiry } from '../backup/restore/replaced-guest.ts';
 import { startUnpackedDiskCleanup } from '../backup/vm/unpacked-disk.ts';
@@ -141,7 +141,7 @@ function backgroundServices(daemon: Daemon, pidFile: string): BackgroundService[
     fromComponent('notifications', new Outbox(store, paths.root, log)),
     fromComponent('HA', services.ha),
     // The schedulers stop before HA, so that no job starts while the shutdown waits for an HA round to end.
-    fromComponent('replication scheduler', createReplicationScheduler(services)),
+    fromComponent('replication scheduler', new ReplicationScheduler(replicationParts(services))),
     fromComponent(
       'job scheduler',
       new JobScheduler(store, [realmSyncJobType(services.tasks), backupJobType(services)], log),
@@ -178,18 +178,5 @@ function closeStreamsOnRevocation({ store, events, consoles }: DaemonServices): 
   return watchLogins(store, () => {
     events.checkLogins();
     consoles.checkLogins();
-  });
-}
-
-function createReplicationScheduler(services: DaemonServices): ReplicationScheduler {
-  const { peers, quorum, settings, tasks } = services;
-  return new ReplicationScheduler({
-    services,
-    isOnline: (node) => peers.isOnline(node),
-    hasQuorum: () => quorum.hadQuorum,
-    async run(id) {
-      const upid = await tasks.start(nodeReplicationRun, { node: settings.node, id }, 'root@pam');
-      await tasks.wait(upid);
-    },
   });
 }

@@ -74,7 +74,7 @@ export async function withLockedGuest<T>(
   target: number | { readonly type: GuestType; readonly vmid: number },
   task: TaskContext,
   work: (guest: LockedGuest) => Promise<T>,
-  options: Pick<GuestLockOptions, 'lockTimeoutMs'> = {},
+  options: Omit<GuestLockOptions, 'signal'> = {},
 ): Promise<T> {
   const vmid = typeof target === 'number' ? target : target.vmid;
   const driver = typeof target === 'number' ? guestDriver(services, vmid) : guestDrivers[target.type];

@@ -9,9 +9,11 @@ import { guestLock } from '../guests/core/guest-lock.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { assertGuestUnlocked, type GuestType, requireGuestOwner } from '../guests/core/guest-store.ts';
 import { handOver } from '../guests/core/ownership.ts';
-import { loadLocalGuest, withLockedGuest } from '../guests/guest.ts';
+import { type LockedGuest, loadLocalGuest, withLockedGuest } from '../guests/guest.ts';
 import { replicationJobs } from '../replication/jobs.ts';
+import { replicaLock } from '../replication/target/replica.ts';
 import type { TaskContext } from '../tasks/task.ts';
+import { clusterPeer, withPeerWatch } from '../transfer/peer-watch.ts';
 import { assertTargetCompatible } from './preflight.ts';
 import { planReplica } from './replica.ts';
 import type { MigrationRequest } from './request.ts';
@@ -59,17 +61,23 @@ export async function migrateGuest(
   const current = loadLocalGuest(services, type, vmid);
   const replica = await planReplica(services, strategy, current, target);
   const rateLimit = limitFor(involvedStorages(services, current, request.storages));
+  const send = (guest: LockedGuest) =>
+    withPeerWatch(clusterPeer(services.store, target), task.signal, (watch) =>
+      strategy.send({
+        services,
+        guest,
+        request: withDatacenterDefaults(services, request),
+        replica,
+        rateLimit,
+        target,
+        path: `/nodes/${target}/${type}/${vmid}/arrival`,
+        task: { ...task, signal: watch.signal },
+        watch,
+      }),
+    );
   await withLockedGuest(services, vmid, task, (guest) =>
-    strategy.send({
-      services,
-      guest,
-      request: withDatacenterDefaults(services, request),
-      replica,
-      rateLimit,
-      target,
-      path: `/nodes/${target}/${type}/${vmid}/arrival`,
-      task,
-    }),
+    // The reversed job must not write to this node's volumes before they are recorded as its replica.
+    replica ? services.locks.with(replicaLock(replica.job.id), () => send(guest)) : send(guest),
   );
 }
 

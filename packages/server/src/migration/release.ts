@@ -5,6 +5,7 @@ import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import type { StoredGuest } from '../guests/core/guest-store.ts';
 import { removeVolumeIfExists } from '../guests/core/owned-volumes.ts';
+import { setJobSource } from '../replication/job-state.ts';
 import { becomeReplica } from '../replication/target/replica.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import type { OutgoingMigration } from './strategy.ts';
@@ -23,7 +24,7 @@ interface SourceVolumes {
  * kept and become the replica. `origin` is the locked guest as it was stored on this node.
  */
 export async function releaseSource(
-  { services, replica, task }: OutgoingMigration,
+  { services, replica, target, task }: OutgoingMigration,
   origin: StoredGuest,
   { copied, replicated, moment }: SourceVolumes,
 ): Promise<void> {
@@ -31,6 +32,7 @@ export async function releaseSource(
   task.keep();
   if (replica && !replica.isSeed)
     await becomeReplica(services, replica.job, moment, { file: origin.file, volids: replicated });
+  await setJobSource(services.store, origin.vmid, target);
   await removeSourceVolumes(services, replica?.isSeed ? [...copied, ...replicated] : copied, task);
 }
 

@@ -11,8 +11,9 @@ import { replicationCfg } from '../config-store/documents/replication-config.ts'
 import { changeSections } from '../config-store/documents/section-document.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import type { Guest } from '../guests/guest.ts';
-import { type ReplicationJob, replicationJobs, replicationState } from '../replication/jobs.ts';
-import { updateForMigration } from '../replication/run.ts';
+import { changeReplicationState } from '../replication/job-state.ts';
+import { isFirstRun, type ReplicationJob, replicationJobs, replicationState } from '../replication/jobs.ts';
+import { syncReplica } from '../replication/run.ts';
 import { replicaContents } from '../replication/source/volumes.ts';
 import { mapName } from './name-mapping.ts';
 import type { MigrationStrategy, OutgoingMigration, ProposedMigration } from './strategy.ts';
@@ -35,23 +36,18 @@ export async function planReplica(
   guest: Guest,
   target: string,
 ): Promise<TargetReplica | undefined> {
-  const synced = syncedJob(services, guest.vmid, target);
-  const isSeed = synced === undefined;
-  if (isSeed && !(await strategy.needsReplicationSeed(services, guest))) return undefined;
+  const { store } = services;
+  const own = replicationJobs(store).find(
+    (job) => job.vmid === guest.vmid && job.target === target && !job.removal,
+  );
+  // A job that has never worked must not block a migration that can do without it.
+  const hasWorked = own !== undefined && !isFirstRun(replicationState(store, own.id));
+  if (!hasWorked && !(await strategy.needsReplicationSeed(services, guest))) return undefined;
+  const isSeed = own === undefined;
   const { volumes } = await replicaContents(services, guest, isSeed);
-  const job = synced ?? seedJob(services, guest.vmid, target);
+  const job = own ?? seedJob(services, guest.vmid, target);
   return { job, isSeed, volids: volumes.map(({ volid }) => volid) };
 }
-
-/** Returns the replication job that has already synced the guest to the target node, if any. */
-const syncedJob = ({ store }: GuestServices, vmid: number, target: string): ReplicationJob | undefined =>
-  replicationJobs(store).find(
-    (job) =>
-      job.vmid === vmid &&
-      job.target === target &&
-      !job.removal &&
-      replicationState(store, job.id).lastSync > 0,
-  );
 
 function seedJob({ store, settings }: GuestServices, vmid: number, target: string): ReplicationJob {
   const taken = new Set(replicationJobs(store).map(({ id }) => id));
@@ -88,7 +84,33 @@ export async function updateReplica({ services, guest, replica, task }: Outgoing
       sections.some((section) => section.id === id) ? sections : [...sections, { type: 'local', id, lines }],
     );
   }
-  await updateForMigration(services, guest, replica.job, task);
+  await syncReplica(services, guest, replica.job, task);
+}
+
+/** If a run takes longer than this, another one follows, because the guest is paused while the rest is sent. */
+const catchUpThresholdMs = 3000;
+const maxCatchUpRuns = 4;
+
+/** Updates the replica until few changes are left. */
+export async function catchUpReplica(migration: OutgoingMigration): Promise<void> {
+  for (let runs = 1; runs <= maxCatchUpRuns; runs++) {
+    const begin = performance.now();
+    await updateReplica(migration);
+    if (performance.now() - begin < catchUpThresholdMs || !migration.guest.isRunning()) return;
+  }
+}
+
+/**
+ * Must be awaited before QEMU writes directly to the replica, which then matches no point in time. If the migration
+ * fails, the job runs at once and repairs the replica.
+ */
+export async function invalidateReplica({ services, replica }: OutgoingMigration): Promise<void> {
+  if (replica)
+    await changeReplicationState(services.store, replica.job, (state) => ({
+      ...state,
+      lastSync: 0,
+      lastTry: 0,
+    }));
 }
 
 /**

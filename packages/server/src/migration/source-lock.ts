@@ -4,7 +4,9 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { type GuestType, readGuest, type StoredGuest } from '../guests/core/guest-store.ts';
+import type { TaskContext } from '../tasks/task.ts';
 import { removeTargetEndpoint } from '../transfer/endpoint-file.ts';
+import { clusterPeer, type PeerWatch, withPeerWatch } from '../transfer/peer-watch.ts';
 import type { IncomingMigration, MigrationOffer } from './strategy.ts';
 
 /** Timeout for the locked config to reach this node. */
@@ -56,6 +58,17 @@ export async function whileSourceLocked<T>(
     removeTargetEndpoint(services.paths, vmid);
   }
 }
+
+/**
+ * Waits for data from the source, and gives up if that node dies. The takeover is not part of this phase: it must
+ * continue until its outcome is known.
+ */
+export const whileSourceResponds = <T>(
+  { store }: GuestServices,
+  { source }: MigrationOffer,
+  { signal }: Pick<TaskContext, 'signal'>,
+  work: (watch: Pick<PeerWatch, 'signal'>) => Promise<T>,
+): Promise<T> => withPeerWatch(clusterPeer(store, source), signal, work);
 
 async function watchSourceLock(
   { store }: GuestServices,

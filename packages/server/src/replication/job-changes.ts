@@ -5,8 +5,9 @@ import type { Membership } from '../cluster/membership.ts';
 import { replicationCfg } from '../config-store/documents/replication-config.ts';
 import { changeSections, type Section, withValues } from '../config-store/documents/section-document.ts';
 import type { ConfigStore } from '../config-store/store.ts';
-import { guestOwner } from '../guests/core/guest-store.ts';
+import { guestOwner, salvageGuest } from '../guests/core/guest-store.ts';
 import { type ReplicationJob, replicationJobs, requireReplicationJob } from './jobs.ts';
+import { templateText } from './source/volumes.ts';
 
 /** Values by their key in `replication.cfg`. Undefined values are ignored. */
 type JobOptions = Readonly<Record<string, unknown>>;
@@ -27,6 +28,8 @@ export async function createReplicationJob(
     throw new ParameterError({ target: msg('cluster.noSuchNode')`no such node '${target}'` });
   if (owner.node === target)
     throw new ParameterError({ target: msg('replication.sameNode')`The guest is on this node already` });
+  if (salvageGuest(store, owner.type, owner.node, vmid).file.properties.template === '1')
+    throw new ParameterError({ id: templateText(vmid) });
   await changeSections(store, replicationCfg, { author }, (sections) => {
     if (sections.some((section) => section.id === id))
       throw new RyokanError('exists', msg('replication.exists')`replication job '${id}' already exists`);
@@ -55,13 +58,40 @@ export async function updateReplicationJob(
   { options, removed, digest }: JobChange,
   author: string,
 ): Promise<void> {
-  requireReplicationJob(store, id);
+  assertValidChange(store, requireReplicationJob(store, id), options, removed);
   const without = Object.fromEntries(removed.map((key) => [key, undefined]));
   await changeSections(store, replicationCfg, { author, digest }, (sections) =>
     sections.map((section) =>
       section.id === id ? withOptions(withValues(section, without), options) : section,
     ),
   );
+}
+
+/** The other keys say where the job's replica is, so deleting them would lose track of it. */
+const deletableKeys = ['schedule', 'rate', 'disable', 'comment', 'remove_job'];
+
+function assertValidChange(
+  store: ConfigStore,
+  job: ReplicationJob,
+  options: JobOptions,
+  removed: readonly string[],
+): void {
+  const refused = removed.find((key) => !deletableKeys.includes(key));
+  if (refused !== undefined)
+    throw new ParameterError({
+      delete: msg(
+        'replication.notDeletable',
+      )`Option '${refused}' cannot be deleted. These options can: ${deletableKeys.join(', ')}`,
+    });
+  const { source } = options;
+  // The guest is on the target until the job has been reversed after a failover.
+  const isTrue = source === guestOwner(store, job.vmid)?.node && source !== job.target;
+  if (source !== undefined && source !== job.source && !isTrue)
+    throw new ParameterError({
+      source: msg(
+        'replication.wrongSource',
+      )`The source must be the node of guest ${job.vmid}. Omit this option, because it is set automatically`,
+    });
 }
 
 /** Marks a job so that its next run removes it. */

@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import { MemoryStore } from '../config-store/memory-store.ts';
+import type { ConfigStore } from '../config-store/store.ts';
 import {
   nextSync,
   noState,
@@ -28,7 +29,7 @@ const docs: Record<string, string> = {
 };
 const store = {
   get: (path: string) => (docs[path] === undefined ? undefined : { path, text: docs[path], revision: 1 }),
-};
+} as ConfigStore;
 const [job, disabled] = replicationJobs(store) as [ReplicationJob, ReplicationJob];
 
 it('parses jobs in Proxmox VE format', () => {
@@ -63,7 +64,7 @@ it('rejects a replica older than the datacenter limit unless any age is allowed'
     const get = (path: string) =>
       own[path] === undefined ? undefined : { path, text: own[path] ?? '', revision: 1 };
     const wanted = { vmid: 100, node: 'pve2', volids: ['local:a'], atAnyAge };
-    return String(replicaBlockingReason({ get }, wanted) ?? 'none');
+    return String(replicaBlockingReason({ get } as ConfigStore, wanted) ?? 'none');
   };
   expect(blockingReason(60)).toBe('none');
   expect(blockingReason(61)).toContain('61 minutes old, and the limit is 60');

@@ -24,13 +24,14 @@ import {
   withValues,
 } from '../config-store/documents/section-document.ts';
 import { type ConfigStore, ConflictError } from '../config-store/store.ts';
+import { currentIdentity } from '../guests/core/identity.ts';
 
 export interface ReplicationJob {
   readonly id: string;
   readonly vmid: number;
   readonly target: string;
   /**
-   * Node that the guest was on when the job last ran. After a failover, this node becomes the job's target.
+   * Node that the guest is on. After a failover, this node becomes the job's target.
    */
   readonly source: string | undefined;
   readonly schedule: string;
@@ -67,7 +68,19 @@ export interface ReplicationState {
    * Last modification time of a stopped guest's files. If it has not changed, there is nothing to replicate.
    */
   readonly unchanged?: string;
+  /** ID of the replica's point in time. A VM counts as unchanged only if the target still reports this ID. */
+  readonly moment?: string;
+  /** The uid of the guest that the replica belongs to. */
+  readonly uid?: string | undefined;
+  /** True if the last failure was a run that could not start. The job then runs as soon as it can. */
+  readonly wasSkipped?: boolean;
+  /** True if the guest's node was shut down in order, and the replica lacks the last writes before that. */
+  readonly lacksFinalRun?: boolean;
 }
+
+/** Returns true if the job has never had data on its target, so that no volume there can be its own. */
+export const isFirstRun = ({ volumes, formerNode }: ReplicationState): boolean =>
+  volumes.length === 0 && formerNode === undefined;
 
 export const noState: ReplicationState = { lastSync: 0, lastTry: 0, duration: 0, failures: 0, volumes: [] };
 
@@ -103,25 +116,15 @@ export function requireReplicationJob(store: Pick<ConfigStore, 'get'>, id: strin
   return job;
 }
 
-const statePath = (id: string): string => `replication-state/${id}.json`;
+export const statePath = (id: string): string => `replication-state/${id}.json`;
 
 export function replicationState(store: Pick<ConfigStore, 'get'>, id: string): ReplicationState {
   const text = store.get(statePath(id))?.text;
   return text === undefined ? noState : { ...noState, ...(JSON.parse(text) as Partial<ReplicationState>) };
 }
 
-export async function writeReplicationState(
-  store: ConfigStore,
-  id: string,
-  state: ReplicationState,
-): Promise<void> {
-  await store.commit([], [{ path: statePath(id), text: `${JSON.stringify(state)}\n` }], {
-    author: 'replication',
-  });
-}
-
 /** Maximum number of attempts for a transaction that conflicts with concurrent changes. */
-const maxAttempts = 20;
+export const maxAttempts = 20;
 
 /**
  * Swaps a job's source and target after the guest has moved to the target node. `copy` describes the replica
@@ -133,7 +136,7 @@ const maxAttempts = 20;
 export async function reverseJob(
   store: ConfigStore,
   { id, target, source }: ReplicationJob,
-  copy?: Pick<ReplicationState, 'lastSync' | 'lastTry' | 'volumes'>,
+  copy?: Pick<ReplicationState, 'lastSync' | 'lastTry' | 'volumes' | 'uid'>,
 ): Promise<void> {
   const reversed = (section: Section) =>
     withValues(section, source === undefined ? { disable: ['1'] } : { target: [source], source: [target] });
@@ -145,10 +148,9 @@ export async function reverseJob(
     );
     if (!copy && !isNotReversed) return;
     const text = formatSections(sections.map((section) => (section.id === id ? reversed(section) : section)));
-    const { error: _error, texts: _texts, unchanged: _unchanged, ...kept } = replicationState(store, id);
-    const { lastSync, lastTry, volumes } = copy ?? noState;
+    const { duration, upid } = replicationState(store, id);
     const former = source === undefined ? {} : { formerNode: source };
-    const state = { ...kept, ...former, lastSync, lastTry, volumes, failures: 0 };
+    const state = { ...noState, duration, upid, ...former, ...copy };
     const writes = [
       { path: replicationCfg, text },
       { path: statePath(id), text: `${JSON.stringify(state)}\n` },
@@ -211,12 +213,16 @@ interface WantedReplica {
 
 /** Returns the reason why a guest cannot be started from its replica on `node`, or undefined if it can. */
 export function replicaBlockingReason(
-  store: Pick<ConfigStore, 'get'>,
+  store: ConfigStore,
   { vmid, node, volids, atAnyAge }: WantedReplica,
 ): Text | undefined {
   const age = replicaAge(store, vmid, node, volids);
   if (age === undefined) return msg('replication.noCopy')`node '${node}' has no copy of its disks`;
   if (atAnyAge) return undefined;
+  if (stateOfCopy(store, vmid, node)?.lacksFinalRun)
+    return msg(
+      'replication.lacksFinalRun',
+    )`its copy on node '${node}' lacks the last writes before the shutdown of its node`;
   const text = datacenterOption(store, 'replication');
   const limit =
     (text === undefined ? undefined : parsePropertyString(replicationFields, text)['max-age']) ??
@@ -233,16 +239,28 @@ export function replicaBlockingReason(
  * volumes.
  */
 export function replicaAge(
-  store: Pick<ConfigStore, 'get'>,
+  store: ConfigStore,
   vmid: number,
   node: string,
   volids: readonly string[],
 ): number | undefined {
+  const { lastSync, volumes } = stateOfCopy(store, vmid, node) ?? noState;
+  if (lastSync === 0 || !volids.every((volid) => volumes.includes(withoutBase(volid)))) return undefined;
+  return Math.max(0, Date.now() - lastSync * 1000);
+}
+
+/** Returns the state of the job that copies the guest to `node`, unless its replica is that of an earlier guest. */
+function stateOfCopy(store: ConfigStore, vmid: number, node: string): ReplicationState | undefined {
   const job = replicationJobs(store).find(
     (candidate) => candidate.vmid === vmid && candidate.target === node,
   );
   if (!job) return undefined;
-  const { lastSync, volumes } = replicationState(store, job.id);
-  if (lastSync === 0 || !volids.every((volid) => volumes.includes(withoutBase(volid)))) return undefined;
-  return Math.max(0, Date.now() - lastSync * 1000);
+  const state = replicationState(store, job.id);
+  const isOfOtherGuest =
+    state.uid !== undefined && areDifferentGuests(state.uid, currentIdentity(store, vmid)?.uid);
+  return isOfOtherGuest ? undefined : state;
 }
+
+/** Guests and records of earlier releases have no uid, which proves nothing. */
+export const areDifferentGuests = (uid: string | undefined, other: string | undefined): boolean =>
+  uid !== undefined && other !== undefined && uid !== other;

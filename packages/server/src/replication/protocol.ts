@@ -3,6 +3,7 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestType } from '../guests/core/guest-store.ts';
+import type { SetAsideRecord } from '../storage/deletion/set-aside-records.ts';
 import type { VolumeFormat } from '../storage/driver.ts';
 import type { ReplicaSnapshot } from './target/snapshots.ts';
 
@@ -19,6 +20,9 @@ export interface ReplicaVolume {
   readonly size: number;
 }
 
+/** Identifies the guest of a replica, because its VMID may be reused. */
+export type ReplicaGuest = SetAsideRecord['guest'];
+
 export interface ReplicaOffer {
   readonly vmid: number;
   readonly volumes: readonly ReplicaVolume[];
@@ -26,9 +30,15 @@ export interface ReplicaOffer {
   readonly snapshots?: readonly ReplicaSnapshot[];
   /**
    * True if the target node previously owned the guest and therefore has older versions of the offered
-   * volumes.
+   * volumes. After a failover they contain writes that the guest has lost, so the target sets them aside.
    */
   readonly hadGuest: boolean;
+  /** Older nodes omit this and the next two fields. */
+  readonly guest?: ReplicaGuest;
+  /** See `isFirstRun` in jobs.ts. */
+  readonly isFirstRun?: boolean;
+  /** Name of the sending node. */
+  readonly source?: string;
   /** CIDR of the network to use. */
   readonly network?: string;
   /** True for a container, which is replicated file by file instead of block by block. */

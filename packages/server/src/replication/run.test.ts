@@ -1,4 +1,5 @@
 import { afterEach, expect, test, vi } from 'vitest';
+import * as members from '../cluster/members-document.ts';
 import * as nodeCalls from '../cluster/rpc/node-calls.ts';
 import { MemoryStore } from '../config-store/memory-store.ts';
 import { runReplication } from './run.ts';
@@ -11,6 +12,7 @@ test.each([
   [{ kept: true }, 'was kept'],
 ])('logs the outcome of a job removal when the target responds with %j', async (response, expected) => {
   vi.spyOn(nodeCalls, 'callNode').mockResolvedValue(response);
+  vi.spyOn(members, 'readMembers').mockReturnValue({ nodes: { pve2: {} } } as never);
   const store = new MemoryStore();
   await store.commit(
     [],

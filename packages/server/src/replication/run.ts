@@ -1,13 +1,15 @@
 /** Runs a replication job once, stores its state for the next run, and reports failures. */
 
-import { messageOf, RyokanError, textOf } from '@ryokan/api/errors.ts';
-import { msg, withTexts } from '@ryokan/api/text.ts';
+import { RyokanError, textOf } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
 import { callNode } from '../cluster/rpc/node-calls.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
-import { assertGuestUnlocked, guestOwner } from '../guests/core/guest-store.ts';
+import { assertGuestUnlocked, guestOwner, updateGuestConfigFile } from '../guests/core/guest-store.ts';
+import { identityOf, withUid } from '../guests/core/identity.ts';
 import { type LockedGuest, withLockedGuest } from '../guests/guest.ts';
-import { notify } from '../notifications/outbox.ts';
 import type { TaskContext } from '../tasks/task.ts';
+import { backgroundRun, GaveWayError } from './give-way.ts';
+import { changeReplicationState, isClusterMember, recordFailure, setJobSource } from './job-state.ts';
 import {
   deleteReplicationJob,
   noState,
@@ -16,54 +18,86 @@ import {
   replicationState,
   requireReplicationJob,
   reverseJob,
-  writeReplicationState,
 } from './jobs.ts';
 import { sendReplica } from './source/send.ts';
 import { promoteReplica } from './target/promote.ts';
 
-/**
- * Number of consecutive failures between notifications. The first failure in a series always triggers a
- * notification.
- */
-const failuresPerReport = 10;
+/** Name of the lock that makes the runs of one guest wait for each other instead of giving way. */
+export const runLock = (vmid: number): string => `replication-${vmid}`;
+const runLockTimeoutMs = 24 * 3600_000;
 
 export async function runReplication(services: GuestServices, id: string, task: TaskContext): Promise<void> {
-  const { store, settings: nodeSettings } = services;
+  const job = requireReplicationJob(services.store, id);
+  if (job.removal) return removeCopy(services, job, task);
+  await services.locks.with(runLock(job.vmid), () => runJob(services, id, task), {
+    timeout: runLockTimeoutMs,
+    signal: task.signal,
+  });
+}
+
+async function runJob(services: GuestServices, id: string, task: TaskContext): Promise<void> {
+  const { store, settings } = services;
   const job = requireReplicationJob(store, id);
   if (job.removal) return removeCopy(services, job, task);
-  const owner = guestOwner(store, job.vmid);
-  if (owner?.node !== nodeSettings.node)
+  const isHere = () => guestOwner(store, job.vmid)?.node === settings.node;
+  if (!isHere())
     throw new RyokanError(
       'state',
       msg(
         'replication.notHere',
-      )`Guest ${job.vmid} of replication job '${id}' is not on node '${nodeSettings.node}'`,
+      )`Guest ${job.vmid} of replication job '${id}' is not on node '${settings.node}'`,
     );
-  if (job.target === nodeSettings.node) return completeFailover(services, job, task);
-  const previous = replicationState(store, id);
+  await setJobSource(store, job.vmid, settings.node);
+  if (job.target === settings.node) return completeFailover(services, job, task);
   const begin = Date.now();
-  const { upid } = task;
-  const runInfo = () => ({
-    lastTry: Math.floor(begin / 1000),
-    duration: (Date.now() - begin) / 1000,
-    upid,
-    ...(previous.formerNode === undefined ? {} : { formerNode: previous.formerNode }),
-  });
   try {
-    const result = await withLockedGuest(services, job.vmid, task, async (guest) => {
-      await promoteReplica(services, job.vmid, task);
-      assertGuestUnlocked(guest.config.properties, guest.driver.type);
-      return sendReplica(services, guest, job, previous, task);
-    });
-    await writeReplicationState(store, id, { ...noState, ...result, ...runInfo() });
+    await withLockedGuest(services, job.vmid, task, (guest) => prepareGuest(services, guest, task));
+    const { onWanted, run } = backgroundRun(task);
+    const sync = (guest: LockedGuest) => run((task) => syncReplica(services, guest, job, task));
+    await withLockedGuest(services, job.vmid, task, sync, { onWanted });
   } catch (error) {
-    const { unchanged: _unchanged, texts: _texts, ...kept } = previous;
-    const failures = previous.failures + 1;
-    const errorFields = withTexts({ error: textOf(error) });
-    await writeReplicationState(store, id, { ...kept, ...runInfo(), failures, ...errorFields });
-    if (failures % failuresPerReport === 1) await report(services, job, failures, messageOf(error));
+    if (error instanceof GaveWayError)
+      await changeReplicationState(store, job, (state) => ({ ...state, lastTry: 0 }));
+    else if (isHere()) await recordFailure(services, job, textOf(error), runInfo(begin, task));
     throw error;
   }
+}
+
+/** The steps of a run that change the guest's config. */
+async function prepareGuest(services: GuestServices, guest: LockedGuest, task: TaskContext): Promise<void> {
+  await promoteReplica(services, guest.vmid, task);
+  const present = guest.config.properties;
+  assertGuestUnlocked(present, guest.driver.type);
+  // A guest from an earlier release gets its uid here, in time for the replica to carry it.
+  const properties = withUid(services.store, present);
+  if (identityOf(properties).uid !== identityOf(present).uid)
+    await updateGuestConfigFile(services, guest.vmid, 'replication', (file) => ({ ...file, properties }));
+}
+
+const runInfo = (begin: number, { upid }: TaskContext) => ({
+  lastTry: Math.floor(begin / 1000),
+  duration: (Date.now() - begin) / 1000,
+  upid,
+});
+
+/** Brings the replica up to date and records the result that the target has confirmed. */
+export async function syncReplica(
+  services: GuestServices,
+  guest: LockedGuest,
+  job: ReplicationJob,
+  task: TaskContext,
+): Promise<void> {
+  const begin = Date.now();
+  const previous = replicationState(services.store, job.id);
+  // The shutdown of the node waits for a final run, so the rate limit does not apply to it.
+  const rate = previous.lacksFinalRun && !guest.isRunning() ? undefined : job.rate;
+  const result = await sendReplica(services, guest, { ...job, rate }, previous, task);
+  await changeReplicationState(services.store, job, ({ formerNode }) => ({
+    ...noState,
+    ...result,
+    ...runInfo(begin, task),
+    ...(formerNode === undefined ? {} : { formerNode }),
+  }));
 }
 
 /**
@@ -95,28 +129,11 @@ async function completeFailover(
   });
 }
 
-/**
- * Updates the replica on the node that a guest is about to migrate to. The replica can no longer be used for
- * failover afterward, because the migration writes to it.
- */
-export async function updateForMigration(
-  services: GuestServices,
-  guest: LockedGuest,
-  job: ReplicationJob,
-  task: TaskContext,
-): Promise<void> {
-  const { store } = services;
-  const state = replicationState(store, job.id);
-  const { volumes } = await sendReplica(services, guest, job, state, task);
-  const { unchanged: _unchanged, ...kept } = state;
-  // Reset the timestamps, so that the job runs again immediately if the migration fails.
-  await writeReplicationState(store, job.id, { ...kept, volumes, lastSync: 0, lastTry: 0 });
-}
-
 async function removeCopy(services: GuestServices, job: ReplicationJob, task: TaskContext): Promise<void> {
   const { id, target, removal } = job;
-  // The guest has moved to the target node, so there is no replica to remove.
-  if (target === services.settings.node) return deleteReplicationJob(services.store, id, task.user);
+  // There is no replica to remove if the guest has moved to the target node, or if that node has left the cluster.
+  if (target === services.settings.node || !isClusterMember(services.store, target))
+    return deleteReplicationJob(services.store, id, task.user);
   const keep = removal === 'local';
   const path = `/nodes/${target}/replication/${id}/arrival${keep ? '?keep=1' : ''}`;
   // Older nodes always respond with null.
@@ -135,30 +152,4 @@ async function removeCopy(services: GuestServices, job: ReplicationJob, task: Ta
   else if (!keep)
     task.log(msg('replication.removed')`removed the copy of guest ${job.vmid} on node '${target}'`);
   await deleteReplicationJob(services.store, id, task.user);
-}
-
-async function report(
-  services: GuestServices,
-  { id, vmid, target }: ReplicationJob,
-  failures: number,
-  problem: string,
-): Promise<void> {
-  const { node } = services.settings;
-  const { lastSync } = replicationState(services.store, id);
-  const last = lastSync === 0 ? 'never' : new Date(lastSync * 1000).toLocaleString('sv-SE');
-  await notify(services, {
-    severity: 'error',
-    time: Date.now(),
-    fields: { type: 'replication', hostname: node, 'job-id': id },
-    subject: `Replication Job: ${id} failed`,
-    text: [
-      `Replication job '${id}' of guest ${vmid} from node '${node}' to '${target}' failed (${failures} in a row).`,
-      `Last successful run: ${last}`,
-      '',
-      problem,
-      '',
-      'It is repeated after 5 to 30 minutes.',
-      '',
-    ].join('\n'),
-  });
 }

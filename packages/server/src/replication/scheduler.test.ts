@@ -1,27 +1,118 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import * as members from '../cluster/members-document.ts';
 import { MemoryStore } from '../config-store/memory-store.ts';
 import { registerGuest, updateGuestConfigFile, withoutConfigLock } from '../guests/core/guest-store.ts';
 import { dataPaths } from '../host/paths.ts';
+import * as outbox from '../notifications/outbox.ts';
+import { updateReplicationJob } from './job-changes.ts';
+import { changeReplicationState, setJobSource } from './job-state.ts';
+import { replicaBlockingReason, replicationJobs, replicationState } from './jobs.ts';
 import { ReplicationScheduler } from './scheduler.ts';
 
-beforeEach(() => vi.useFakeTimers());
-afterEach(() => vi.useRealTimers());
+const job = { id: '100-0', target: 'pve2' };
+const settings = { node: 'pve1' };
+const run = vi.fn(async (_id: string) => {});
+let store: MemoryStore;
+let online: string[];
+let scheduler: ReplicationScheduler;
+
+const setMembers = (...names: string[]) =>
+  vi
+    .spyOn(members, 'readMembers')
+    .mockReturnValue({ nodes: Object.fromEntries(names.map((name) => [name, {}])) } as never);
+const addGuest = async (config = '', jobOptions = '') => {
+  await registerGuest(store, 'qemu', 'pve1', 100, config, 'test');
+  await store.commit(
+    [],
+    [{ path: 'replication.cfg', text: `local: 100-0\n\ttarget pve2\n\tsource pve1\n${jobOptions}` }],
+  );
+};
+
+beforeEach(() => {
+  vi.useFakeTimers();
+  run.mockClear();
+  store = new MemoryStore();
+  online = ['pve2'];
+  setMembers('pve1', 'pve2');
+  const services = { store, settings, paths: dataPaths('/nowhere'), locks: { holder() {} } } as never;
+  const isOnline = (node: string) => online.includes(node);
+  scheduler = new ReplicationScheduler({ services, isOnline, hasQuorum: () => true, run });
+  scheduler.open();
+});
+afterEach(() => {
+  scheduler.close();
+  vi.useRealTimers();
+  vi.restoreAllMocks();
+});
 
 test('postpones a job until the backup of its guest has finished', async () => {
-  const store = new MemoryStore();
-  const text = 'local: 100-0\n\ttarget pve2\n\tsource pve1\n';
-  await registerGuest(store, 'qemu', 'pve1', 100, 'lock: backup\n', 'test');
-  await store.commit([], [{ path: 'replication.cfg', text }]);
-  const run = vi.fn(async () => {});
-  const services = { store, settings: { node: 'pve1' }, paths: dataPaths('/nowhere') };
-  const always = () => true;
-  const parts = { services, isOnline: always, hasQuorum: always, run } as never;
-  const scheduler = new ReplicationScheduler(parts);
-  scheduler.open();
+  await addGuest('lock: backup\n');
   await vi.advanceTimersByTimeAsync(6000);
   expect(run).not.toHaveBeenCalled();
-  await updateGuestConfigFile({ store, settings: { node: 'pve1' } }, 100, 'test', withoutConfigLock);
+  await updateGuestConfigFile({ store, settings }, 100, 'test', withoutConfigLock);
   await vi.advanceTimersByTimeAsync(6000);
   expect(run).toHaveBeenCalledWith('100-0');
-  scheduler.close();
+});
+
+test.each([
+  ['is offline', ['pve1', 'pve2']],
+  ['is no longer in the cluster', ['pve1']],
+])('notifies once when the target %s, and runs the job when it returns', async (reason, nodes) => {
+  const notify = vi.spyOn(outbox, 'notify').mockResolvedValue(undefined as never);
+  setMembers(...nodes);
+  online = [];
+  await addGuest();
+  await vi.advanceTimersByTimeAsync(60_000);
+  expect(replicationState(store, job.id)).toMatchObject({
+    failures: 1,
+    error: expect.stringContaining(reason),
+  });
+  expect(notify).toHaveBeenCalledOnce();
+  expect(run).not.toHaveBeenCalled();
+  online = ['pve2'];
+  await vi.advanceTimersByTimeAsync(5000);
+  expect(run).toHaveBeenCalledOnce();
+});
+
+test('runs the removal of a job whose target has left the cluster', async () => {
+  setMembers('pve1');
+  online = [];
+  await addGuest('', '\tremove_job full\n');
+  await vi.advanceTimersByTimeAsync(5000);
+  expect(run).toHaveBeenCalledOnce();
+});
+
+test('ignores the result of a run for a job that has been reversed', async () => {
+  await addGuest();
+  await changeReplicationState(store, { ...job, target: 'pve3' }, (state) => ({ ...state, lastSync: 1 }));
+  expect(replicationState(store, job.id).lastSync).toBe(0);
+});
+
+test('records the new node of a guest as the source of its jobs', async () => {
+  await addGuest();
+  await setJobSource(store, 100, 'pve3');
+  await setJobSource(store, 100, 'pve2');
+  expect(replicationJobs(store)).toMatchObject([{ source: 'pve3', target: 'pve2' }]);
+});
+
+test.each([
+  [{ uid: 'other' }, 'has no copy'],
+  [{ lacksFinalRun: true }, 'lacks the last writes'],
+])('blocks a failover to a copy with %j', async (extra, reason) => {
+  await addGuest('meta: uid=mine\n');
+  await changeReplicationState(store, job, (state) => ({ ...state, lastSync: Date.now() / 1000, ...extra }));
+  const wanted = { vmid: 100, node: 'pve2', volids: [], atAnyAge: false };
+  expect(String(replicaBlockingReason(store, wanted))).toContain(reason);
+});
+
+test.each([
+  [{}, ['target']],
+  [{}, ['source']],
+  [{ source: 'pve2' }, []],
+])('rejects a job update that sets %j and deletes %j', async (options, removed) => {
+  await addGuest();
+  await expect(
+    updateReplicationJob(store, job.id, { options, removed, digest: undefined }, 'test'),
+  ).rejects.toThrow();
+  expect(replicationJobs(store)).toMatchObject([{ source: 'pve1', target: 'pve2' }]);
 });

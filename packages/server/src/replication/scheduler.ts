@@ -3,6 +3,7 @@ import { messageOf } from '@ryokan/api/errors.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { guestOwner, lockOf } from '../guests/core/guest-store.ts';
 import { guarded } from '../host/unexpected-errors.ts';
+import { isClusterMember, overdueReason, recordFailure } from './job-state.ts';
 import {
   deleteReplicationJob,
   nextSync,
@@ -10,8 +11,10 @@ import {
   replicationJobs,
   replicationState,
 } from './jobs.ts';
+import { runLock } from './run.ts';
 import { markIfOrphaned, markOrphanedReplicas } from './target/orphans.ts';
-import { removeReplica, removeReplicaMetadata } from './target/replica.ts';
+import { endReplica } from './target/removal.ts';
+import { reportLostVolumes } from './target/report.ts';
 
 export interface ReplicationSchedulerParts {
   readonly services: GuestServices;
@@ -23,10 +26,18 @@ export interface ReplicationSchedulerParts {
 
 /** Interval between checks for due jobs. */
 const pollIntervalMs = 5000;
+/** Number of polls between checks of the local replicas, which query their storages. */
+const pollsPerReplicaCheck = 3;
+/** Number of polls that an overdue job waits before it is reported, because nodes appear offline just after a start. */
+const pollsBeforeOverdue = 3;
 
 export class ReplicationScheduler {
   private timer: NodeJS.Timeout | undefined;
-  private isBusy = false;
+  private isRunning = false;
+  private isChecking = false;
+  private polls = 0;
+  /** Number of consecutive polls in which a job was overdue, by job ID. */
+  private overduePolls = new Map<string, number>();
 
   constructor(private readonly parts: ReplicationSchedulerParts) {}
 
@@ -39,49 +50,89 @@ export class ReplicationScheduler {
     clearInterval(this.timer);
   }
 
+  /** The checks are independent of the runs, because a run can take hours. */
   private async poll(): Promise<void> {
-    const { services, hasQuorum } = this.parts;
-    if (this.isBusy || !hasQuorum()) return;
-    this.isBusy = true;
+    if (this.parts.hasQuorum()) await Promise.all([this.runDueJobs(), this.check()]);
+  }
+
+  private async runDueJobs(): Promise<void> {
+    if (this.isRunning) return;
+    this.isRunning = true;
+    try {
+      // Check each job again before its turn, because the earlier runs may have taken a long time.
+      for (const { id } of this.due()) if (this.due().some((job) => job.id === id)) await this.parts.run(id);
+    } catch (error) {
+      this.parts.services.log.warn({ reason: messageOf(error) }, 'replication jobs could not be run');
+    } finally {
+      this.isRunning = false;
+    }
+  }
+
+  private async check(): Promise<void> {
+    if (this.isChecking) return;
+    this.isChecking = true;
+    const { services } = this.parts;
+    const { store, settings, log } = services;
+    const checksReplicas = this.polls++ % pollsPerReplicaCheck === 0;
+    const previous = this.overduePolls;
+    this.overduePolls = new Map();
     try {
       await markOrphanedReplicas(services);
-      for (const job of this.due()) await this.parts.run(job.id);
+      for (const job of replicationJobs(store)) {
+        const owner = guestOwner(store, job.vmid)?.node;
+        try {
+          if (owner === settings.node) await this.reportIfOverdue(job, previous.get(job.id) ?? 0);
+          else if (job.target !== settings.node) continue;
+          else if (owner === undefined) await this.forget(job);
+          else if (checksReplicas) await reportLostVolumes(services, job);
+        } catch (error) {
+          log.warn({ job: job.id, reason: messageOf(error) }, 'a replication job could not be checked');
+        }
+      }
     } catch (error) {
-      services.log.warn({ reason: messageOf(error) }, 'replication jobs could not be run');
+      log.warn({ reason: messageOf(error) }, 'replication jobs could not be checked');
     } finally {
-      this.isBusy = false;
+      this.isChecking = false;
     }
+  }
+
+  /** Counts a run that is overdue as failed. A job that has failed becomes due again after its retry delay. */
+  private async reportIfOverdue(job: ReplicationJob, polls: number): Promise<void> {
+    const { services, isOnline } = this.parts;
+    const { store, settings, locks } = services;
+    const time = nextSync(job, replicationState(store, job.id));
+    if (job.target === settings.node || time === undefined || time > Date.now()) return;
+    const reason = overdueReason(store, job, isOnline);
+    if (!reason || locks.holder(runLock(job.vmid)) !== undefined) return;
+    if (polls < pollsBeforeOverdue) this.overduePolls.set(job.id, polls + 1);
+    else
+      await recordFailure(services, job, reason, {
+        lastTry: Math.floor(Date.now() / 1000),
+        wasSkipped: true,
+      });
   }
 
   /**
    * Ends a job whose guest no longer exists. The replica is removed only if the job records that the user
    * requested its removal.
    */
-  private forget({ id, removal }: ReplicationJob): void {
+  private async forget({ id, removal }: ReplicationJob): Promise<void> {
     const { services } = this.parts;
-    const settleReplica = () => {
-      if (removal === 'full') return removeReplica(services, id);
-      return removal === 'local' ? removeReplicaMetadata(services.paths, id) : markIfOrphaned(services, id);
-    };
-    settleReplica()
-      .then(() => deleteReplicationJob(services.store, id, 'replication'))
-      .catch((error: unknown) =>
-        services.log.warn(
-          { job: id, reason: messageOf(error) },
-          'the copy of a removed guest is still there',
-        ),
-      );
+    if (removal) await endReplica(services, id, { keep: removal === 'local' });
+    else await markIfOrphaned(services, id);
+    await deleteReplicationJob(services.store, id, 'replication');
   }
 
   private due(): ReplicationJob[] {
     const { services, isOnline } = this.parts;
-    const { store, settings } = services;
+    const { store, settings, locks } = services;
     const due: { job: ReplicationJob; time: number }[] = [];
     for (const job of replicationJobs(store)) {
-      const owner = guestOwner(store, job.vmid)?.node;
-      if (owner === undefined && job.target === settings.node) this.forget(job);
-      if (owner !== settings.node) continue;
-      if (owner === job.target) {
+      const owner = guestOwner(store, job.vmid);
+      if (owner?.node !== settings.node) continue;
+      // A run would only wait for the task that is working on the guest, or fail.
+      if ([`${owner.type}-${job.vmid}`, runLock(job.vmid)].some((name) => locks.holder(name))) continue;
+      if (owner.node === job.target) {
         // The job cannot be reversed, because the guest's former node is unknown.
         if (job.source === undefined && job.isDisabled && !job.removal) continue;
         // The guest has failed over to its replica. The run adopts the replica and reverses the job.
@@ -92,8 +143,10 @@ export class ReplicationScheduler {
       // notification. Also, a migration may still need the replica of a job that is marked for removal (see
       // migration/replica.ts).
       if (['backup', 'migrate'].includes(lockOf(services, job.vmid) ?? '')) continue;
-      const time = nextSync(job, replicationState(store, job.id));
-      if (time !== undefined && time <= Date.now() && isOnline(job.target)) due.push({ job, time });
+      const state = replicationState(store, job.id);
+      const time = nextSync(job, state.wasSkipped ? { ...state, lastTry: 0 } : state);
+      const canRun = isOnline(job.target) || (job.removal && !isClusterMember(store, job.target));
+      if (time !== undefined && time <= Date.now() && canRun) due.push({ job, time });
     }
     return due.sort((a, b) => a.time - b.time).map(({ job }) => job);
   }

@@ -1,3 +1,17 @@
+export interface LockOptions {
+  /** Maximum time in ms to wait for the lock. Defaults to 10 s. */
+  readonly timeout?: number | undefined;
+  readonly signal?: AbortSignal | undefined;
+  /**
+   * Holds the lock in the background, for long work that can be repeated later. The callback runs when another task
+   * wants the lock, and must make the work end soon. That task waits for it. The task that holds a lock in the
+   * background can also take the same lock normally.
+   */
+  readonly onWanted?: (() => void) | undefined;
+  /** Lets a background holder continue. Set this only if the work cannot disturb it. */
+  readonly allowsBackground?: boolean | undefined;
+}
+
 /**
  * Named locks shared by the daemon and workers of this node, stored in node.db. A lock is free once its owner
  * has died. The locks prevent two tasks from working on the same guest at once. Invariants across nodes rely
@@ -5,14 +19,10 @@
  */
 export interface Locks {
   /**
-   * Runs `work` while holding the lock `name` (`qemu-100`, `storage-local`). Waits up to `timeout` ms
-   * (default 10 s), then rejects with a RyokanError 'locked' that names the holder.
+   * Runs `work` while holding the lock `name` (`qemu-100`, `storage-local`). After the timeout, rejects with a
+   * RyokanError 'locked' that names the holder.
    */
-  with<T>(
-    name: string,
-    work: () => Promise<T>,
-    options?: { timeout?: number; signal?: AbortSignal },
-  ): Promise<T>;
-  /** Returns the holder (a UPID or `daemon`), or undefined if the lock is free. */
+  with<T>(name: string, work: () => Promise<T>, options?: LockOptions): Promise<T>;
+  /** Returns the holder (a UPID or `daemon`), or undefined if the lock is free or held in the background. */
   holder(name: string): string | undefined;
 }

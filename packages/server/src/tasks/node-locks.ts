@@ -2,8 +2,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { processStat } from '../host/process/procfs.ts';
-import type { Locks } from './locks.ts';
+import { isAlive, processStat } from '../host/process/procfs.ts';
+import type { LockOptions, Locks } from './locks.ts';
 import type { LockOwner, NodeDb } from './node-db.ts';
 
 /**
@@ -12,6 +12,17 @@ import type { LockOwner, NodeDb } from './node-db.ts';
  */
 const initialPollDelayMs = 10;
 const maxPollDelayMs = 250;
+
+/** Minimum time that a background holder gets to clean up and release the lock. */
+const giveWayTimeoutMs = 60_000;
+const wantedPollIntervalMs = 100;
+
+/** A background holder moves from the lock's own row to this one, so that `allowsBackground` can take the former. */
+const backgroundRow = (name: string): string => `${name}:background`;
+/** A waiter holds this row to ask the background holder to give way. */
+const wantedRow = (name: string): string => `${name}:wanted`;
+
+const taskOf = ({ owner }: LockOwner): string => owner.replace(/#\d+$/, '');
 
 export class NodeLocks implements Locks {
   private counter = 0;
@@ -22,41 +33,77 @@ export class NodeLocks implements Locks {
     private readonly owner: () => string,
   ) {}
 
-  async with<T>(
-    name: string,
-    work: () => Promise<T>,
-    options: { timeout?: number; signal?: AbortSignal } = {},
-  ): Promise<T> {
+  async with<T>(name: string, work: () => Promise<T>, options: LockOptions = {}): Promise<T> {
     // Each call gets a unique owner ID, so that calls in the same process also exclude each other.
     const owner = `${this.owner()}#${++this.counter}`;
     const me = { owner, pid: process.pid, pstart: processStat(process.pid)?.startTime ?? 0 };
-    await this.acquire(name, me, options.timeout ?? 10_000, options.signal);
+    await this.acquire(name, me, options);
     try {
-      return await work();
+      return await (options.onWanted ? this.inBackground(name, me, work, options.onWanted) : work());
     } finally {
       this.db.unlock(name, owner);
     }
   }
 
   holder(name: string): string | undefined {
-    return this.db.lockHolder(name)?.owner.replace(/#\d+$/, '');
+    const holder = this.livingHolder(name);
+    return holder && taskOf(holder);
   }
 
-  private async acquire(name: string, me: LockOwner, timeout: number, signal?: AbortSignal): Promise<void> {
-    const deadline = Date.now() + timeout;
-    for (let pause = initialPollDelayMs; ; pause = Math.min(pause * 1.3, maxPollDelayMs)) {
-      const holder = this.db.lock(name, me);
-      if (!holder) return;
-      if (Date.now() >= deadline) {
-        throw new RyokanError(
-          'locked',
-          msg(
-            'task.locked',
-          )`can't lock '${name}' - got timeout: held by ${holder.owner.replace(/#\d+$/, '')}. Wait for that task to finish, or stop it`,
-          { context: { name, holder: holder.owner } },
-        );
+  private livingHolder(name: string): LockOwner | undefined {
+    const holder = this.db.lockHolder(name);
+    return holder && isAlive(holder.pid, holder.pstart) ? holder : undefined;
+  }
+
+  private async inBackground<T>(
+    name: string,
+    me: LockOwner,
+    work: () => Promise<T>,
+    onWanted: () => void,
+  ): Promise<T> {
+    this.db.lock(backgroundRow(name), me);
+    this.db.unlock(name, me.owner);
+    const timer = setInterval(() => {
+      if (this.livingHolder(wantedRow(name))) onWanted();
+    }, wantedPollIntervalMs);
+    try {
+      return await work();
+    } finally {
+      clearInterval(timer);
+      this.db.unlock(backgroundRow(name), me.owner);
+    }
+  }
+
+  private async acquire(name: string, me: LockOwner, options: LockOptions): Promise<void> {
+    const { timeout = 10_000, signal, allowsBackground } = options;
+    let deadline = Date.now() + timeout;
+    let hasAsked = false;
+    try {
+      for (let pause = initialPollDelayMs; ; pause = Math.min(pause * 1.3, maxPollDelayMs)) {
+        let holder = this.db.lock(name, me);
+        if (!holder) {
+          holder = allowsBackground ? undefined : this.livingHolder(backgroundRow(name));
+          if (!holder || taskOf(holder) === taskOf(me)) return;
+          // Do not keep the lock while waiting, because the background holder may need it to clean up.
+          this.db.unlock(name, me.owner);
+          this.db.lock(wantedRow(name), me);
+          if (!hasAsked) deadline = Math.max(deadline, Date.now() + giveWayTimeoutMs);
+          hasAsked = true;
+        }
+        if (Date.now() >= deadline) throw lockedError(name, holder);
+        await sleep(pause, undefined, signal ? { signal } : {});
       }
-      await sleep(pause, undefined, signal ? { signal } : {});
+    } finally {
+      if (hasAsked) this.db.unlock(wantedRow(name), me.owner);
     }
   }
 }
+
+const lockedError = (name: string, holder: LockOwner): RyokanError =>
+  new RyokanError(
+    'locked',
+    msg(
+      'task.locked',
+    )`can't lock '${name}' - got timeout: held by ${taskOf(holder)}. Wait for that task to finish, or stop it`,
+    { context: { name, holder: holder.owner } },
+  );

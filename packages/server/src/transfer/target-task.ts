@@ -6,6 +6,7 @@ import { callNode } from '../cluster/rpc/node-calls.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import type { TargetEndpoint } from './endpoint.ts';
+import type { PeerWatch } from './peer-watch.ts';
 
 export interface TargetTask {
   readonly services: GuestServices;
@@ -13,6 +14,7 @@ export interface TargetTask {
   /** API path on the target node. */
   readonly path: string;
   readonly task: TaskContext;
+  readonly watch: PeerWatch;
   /** Promise returned by `preconnectToTarget`. */
   readonly connected?: Promise<void>;
 }
@@ -63,7 +65,10 @@ export async function waitForTargetEndpoint(targetTask: TargetTask, upid: string
       { method: 'GET', path },
       task.signal,
     );
-    if (endpoint) return endpoint;
+    if (endpoint) {
+      targetTask.watch.watchAddress(endpoint.host);
+      return endpoint;
+    }
     const { status, exitstatus } = await remoteTask(targetTask, upid);
     if (status === 'stopped') throw targetFailedError(target, exitstatus);
     await sleep(20, undefined, { signal: task.signal });

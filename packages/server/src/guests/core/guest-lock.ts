@@ -1,8 +1,10 @@
 /** Per-guest lock that allows only one task at a time to work on a guest. */
+import type { LockOptions } from '../../tasks/locks.ts';
+import type { ConfigChange } from './config/config-change.ts';
 import type { GuestServices } from './guest-services.ts';
 import type { GuestType } from './guest-store.ts';
 
-export interface GuestLockOptions {
+export interface GuestLockOptions extends Pick<LockOptions, 'onWanted'> {
   readonly signal: AbortSignal;
   /** Maximum time to wait for another task to release the lock. See `Locks` for the default. */
   readonly lockTimeoutMs?: number;
@@ -12,11 +14,24 @@ export function guestLock<T>(
   services: Pick<GuestServices, 'locks'>,
   type: GuestType,
   vmid: number,
-  { signal, lockTimeoutMs }: GuestLockOptions,
+  { signal, lockTimeoutMs, onWanted }: GuestLockOptions,
   work: () => Promise<T>,
 ): Promise<T> {
-  const options = lockTimeoutMs === undefined ? { signal } : { signal, timeout: lockTimeoutMs };
-  return services.locks.with(`${type}-${vmid}`, work, options);
+  return services.locks.with(`${type}-${vmid}`, work, { signal, timeout: lockTimeoutMs, onWanted });
+}
+
+/** Holds the guest lock for a config change. A replication run continues unless the change concerns a volume. */
+export function lockForConfigChange<T>(
+  services: Pick<GuestServices, 'locks'>,
+  { type, vmid }: { readonly type: GuestType; readonly vmid: number },
+  change: ConfigChange,
+  isVolumeKey: (key: string) => boolean,
+  work: () => Promise<T>,
+): Promise<T> {
+  const allowsBackground = ![...Object.keys(change.set), ...change.delete, ...change.revert].some(
+    isVolumeKey,
+  );
+  return services.locks.with(`${type}-${vmid}`, work, { allowsBackground });
 }
 
 /** Locks two guests. Always locks the lower VMID first to avoid deadlocks. */

@@ -46,5 +46,5 @@ export async function handleExitOutsideTask(
     await before();
     if (!runtime.isRunning(paths, vmid)) await handleGuestExit(services, runtime, vmid, endLog);
   };
-  await locks.with(`${runtime.type}-${vmid}`, work, { timeout: lockTimeoutMs });
+  await locks.with(`${runtime.type}-${vmid}`, work, { timeout: lockTimeoutMs, allowsBackground: true });
 }

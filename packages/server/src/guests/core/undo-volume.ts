@@ -62,7 +62,8 @@ export function assertNotMoved({ store, settings }: GuestServices, vmid: number)
     throw new UndoSkipped(msg('task.guestMoved')`guest ${vmid} is now on node '${node}'`);
 }
 
-function findReference(
+/** Returns the reason to keep the volume if a guest refers to it. */
+export function findReference(
   { store, settings }: GuestServices,
   volid: string,
   shared: boolean,

@@ -6,6 +6,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { skipInDryRun } from '../../config-store/dry-run.ts';
 import type { ConfigChange } from '../core/config/config-change.ts';
 import type { HotplugProblems } from '../core/config/hotplug-result.ts';
+import { lockForConfigChange } from '../core/guest-lock.ts';
 import type { ChangeContext, GuestServices } from '../core/guest-services.ts';
 import { assertGuestUnlocked, readGuest, writeGuest } from '../core/guest-store.ts';
 import { approveScript } from '../core/hookscript.ts';
@@ -44,7 +45,9 @@ export async function updateContainer(
   options: UpdateOptions,
   context: ChangeContext,
 ): Promise<HotplugProblems> {
-  return services.locks.with(`lxc-${vmid}`, () => applyUpdate(services, vmid, options, context));
+  return lockForConfigChange(services, { type: 'lxc', vmid }, options.change, isVolumeKey, () =>
+    applyUpdate(services, vmid, options, context),
+  );
 }
 
 /** Dry-run variant of `updateContainer`. Volume creation and removal are only reported. */

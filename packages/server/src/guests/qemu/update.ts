@@ -8,6 +8,7 @@ import { skipInDryRun } from '../../config-store/dry-run.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
 import type { ConfigChange } from '../core/config/config-change.ts';
 import type { HotplugProblems } from '../core/config/hotplug-result.ts';
+import { lockForConfigChange } from '../core/guest-lock.ts';
 import type { ChangeContext, GuestServices } from '../core/guest-services.ts';
 import { assertGuestUnlocked, readGuest, type StoredGuest, writeGuest } from '../core/guest-store.ts';
 import { approveScript } from '../core/hookscript.ts';
@@ -57,7 +58,7 @@ export async function updateVm(
   context: ChangeContext,
 ): Promise<HotplugProblems> {
   const { store } = services;
-  return services.locks.with(`qemu-${vmid}`, async () => {
+  return lockForConfigChange(services, { type: 'qemu', vmid }, options.change, isVolumeKey, async () => {
     const guest = requireChangeableVm(services, vmid, options);
     const running = isRunning(services.paths, vmid);
     const set = await prepareValues(services, vmid, options.change.set, guest.file.properties, context);

@@ -31,7 +31,7 @@ import type { TaskContext } from '../../tasks/task.ts';
 import { migrationAddress } from '../../transfer/endpoint.ts';
 import { announceTargetEndpoint, isSent } from '../../transfer/endpoint-file.ts';
 import { takeOver } from '../handover.ts';
-import { whileSourceLocked } from '../source-lock.ts';
+import { whileSourceLocked, whileSourceResponds } from '../source-lock.ts';
 import type { IncomingMigration } from '../strategy.ts';
 import { finishContainerUndo } from '../undo-names.ts';
 import type { ContainerOffer } from './offer.ts';
@@ -55,7 +55,9 @@ export async function receiveContainer(migration: IncomingMigration, offer: Cont
   const { services, vmid, origin, task } = migration;
   const trees = await whileSourceLocked(migration, async (signal) => {
     const allocated = await allocateTrees(services, vmid, offer.volumes, task);
-    await receiveTrees(services, vmid, allocated, offer, signal);
+    await whileSourceResponds(services, offer, { signal }, (watch) =>
+      receiveTrees(services, vmid, allocated, offer, watch.signal),
+    );
     return allocated;
   });
   const { replication, restart } = offer;

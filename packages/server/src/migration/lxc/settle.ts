@@ -1,5 +1,6 @@
 /** Recovers from interrupted container migrations. The config determines which node owns the container. */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import {
   guestOwner,
@@ -7,7 +8,9 @@ import {
   updateGuestConfigFile,
   withoutConfigLock,
 } from '../../guests/core/guest-store.ts';
-import { removeUnusedVolume } from '../../guests/core/undo-volume.ts';
+import { volumeExists } from '../../guests/core/owned-volumes.ts';
+import { setAsideVolume } from '../../guests/core/set-aside.ts';
+import { assertUnused, removeUnusedVolume } from '../../guests/core/undo-volume.ts';
 import { isRunning } from '../../guests/lxc/lifecycle/process.ts';
 import { startContainer } from '../../guests/lxc/lifecycle/start.ts';
 import { textArg, type UndoArgs, type UndoContext } from '../../tasks/undo.ts';
@@ -17,7 +20,7 @@ const startTimeoutMs = 120_000;
 
 /**
  * Recovery on the source node. If this node owns the container, restores its previous run state. Otherwise,
- * removes the volumes left behind. Idempotent.
+ * releases the volumes left behind. Idempotent.
  */
 export async function settleContainer(
   services: GuestServices,
@@ -41,8 +44,27 @@ export async function settleContainer(
   if (!hasMoved) return;
   const failures: unknown[] = [];
   for (const volid of textArg(args, 'volids').split(' ').filter(Boolean))
-    await removeUnusedVolume(services, volid, context).catch((error: unknown) => failures.push(error));
+    await releaseVolume(services, vmid, volid, context).catch((error: unknown) => failures.push(error));
   if (failures.length > 0) throw failures[0];
+}
+
+/**
+ * After an interruption, a container on another node does not prove that the migration completed. It may have been
+ * recovered or restored there, or be another container with the same VMID.
+ */
+async function releaseVolume(
+  services: GuestServices,
+  vmid: number,
+  volid: string,
+  context: UndoContext,
+): Promise<void> {
+  if (!context.interrupted) return removeUnusedVolume(services, volid, context);
+  if (!(await volumeExists(services, volid))) return;
+  await assertUnused(services, volid, context);
+  const reason = msg(
+    'migration.asideInterrupted',
+  )`Volume of CT ${vmid} from an interrupted migration. Check that the container has its data on its new node`;
+  await setAsideVolume(services, volid, { reason });
 }
 
 /**

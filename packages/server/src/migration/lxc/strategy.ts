@@ -1,6 +1,7 @@
 /** Containers are migrated by copying their files. A running container is restarted on the target. */
 import { lxcMigrate } from '@ryokan/api/methods/migration/lxc-migration.ts';
 import type { MigrationStrategy } from '../strategy.ts';
+import { settleContainerUndo } from '../undo-names.ts';
 import { needsReplicationSeed, planContainerMigration, usedVolumes } from './plan.ts';
 import { receiveContainer } from './receive.ts';
 import { prepareRestartTransfer } from './remote-send.ts';
@@ -16,5 +17,9 @@ export const containerMigration: MigrationStrategy = {
   startTask: ({ tasks, settings }, vmid, target, user) =>
     tasks.start(lxcMigrate, { node: settings.node, vmid, target }, user),
   alwaysNeedsTask: false,
-  remote: { boundDevices: () => [], prepareRunning: prepareRestartTransfer },
+  remote: {
+    boundDevices: () => [],
+    prepareStopped: (vmid, task) => task.undo(settleContainerUndo, { vmid, running: 0, volids: '' }),
+    prepareRunning: prepareRestartTransfer,
+  },
 };

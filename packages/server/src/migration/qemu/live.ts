@@ -7,6 +7,7 @@ import type { TargetEndpoint } from '../../transfer/endpoint.ts';
 import { targetMustWait } from '../../transfer/target-space.ts';
 import { waitForTargetEndpoint } from '../../transfer/target-task.ts';
 import { waitForConfigHandover } from '../release.ts';
+import { invalidateReplica } from '../replica.ts';
 import {
   addCredentials,
   credentials,
@@ -47,12 +48,8 @@ export async function sendRunning(
     source,
     copied.map(({ storage }) => storage),
   );
-  if (differences.size > 0)
-    await sendDifferences(qmp, [...differences.values()], options.rateLimit, {
-      signal: task.signal,
-      mustWait,
-    });
   const mirrored = copied.filter(({ key }) => !differences.has(key));
+  if (mirrored.some(({ isReplica }) => isReplica)) await invalidateReplica(source);
   const sizes = new Map(mirrored.map(({ key, size }) => [key, size]));
   const host = urlHost(endpoint.host);
   const destination: Destination = {
@@ -64,7 +61,8 @@ export async function sendRunning(
     // Awaited later, so that it does not add to the downtime.
     connections = sendConnections(services, vmid, source.target, addresses, task);
     if (differences.size === 0) return;
-    await sendDifferences(qmp, [...differences.values()], undefined, task);
+    await invalidateReplica(source);
+    await sendDifferences(qmp, [...differences.values()], task);
     await endDifferences(qmp, [...differences.values()]);
   });
   await connections;

@@ -40,7 +40,7 @@ import type { TargetEndpoint } from '../../transfer/endpoint.ts';
 import { migrationAddress } from '../../transfer/endpoint.ts';
 import { announceTargetEndpoint } from '../../transfer/endpoint-file.ts';
 import { storeWithIncomingGuest, takeOver } from '../handover.ts';
-import { whileSourceLocked } from '../source-lock.ts';
+import { whileSourceLocked, whileSourceResponds } from '../source-lock.ts';
 import type { IncomingMigration } from '../strategy.ts';
 import {
   addCredentials,
@@ -183,7 +183,9 @@ async function receiveRunning({ services, vmid, offer, origin, file, task }: Inc
   const receive = async (qmp: QmpClient): Promise<boolean> => {
     const endpoint = await listen(qmp, paths, vmid, offer, host, key);
     announceTargetEndpoint(paths, vmid, endpoint);
-    await waitForMigrationStatus(qmp, 'completed', task);
+    await whileSourceResponds(services, offer, task, (watch) =>
+      waitForMigrationStatus(qmp, 'completed', watch),
+    );
     // After the takeover, this node owns the guest, even if a later step fails.
     await takeOver(services, 'qemu', origin, file, task.user, task.signal);
     task.keep();
@@ -264,13 +266,9 @@ async function receiveStopped({ services, vmid, offer, origin, file, task }: Inc
     const volids = new Map(
       images.map(({ key }) => [key, parseDrive(key, file.properties[key] ?? '').file] as const),
     );
-    await receiveImages(
-      services,
-      vmid,
-      volids,
-      offer.encrypted,
-      migrationAddress(services, offer.network),
-      task,
+    const host = migrationAddress(services, offer.network);
+    await whileSourceResponds(services, offer, task, (watch) =>
+      receiveImages(services, vmid, volids, offer.encrypted, host, watch),
     );
   }
   await takeOver(services, 'qemu', origin, file, task.user, task.signal);

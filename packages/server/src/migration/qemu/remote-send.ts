@@ -27,7 +27,7 @@ import {
   prepareSending,
   sendRunningGuest,
 } from './send-running.ts';
-import { killSourceQemu, recoverMigrationSource } from './source-cleanup.ts';
+import { killSourceQemu, recoverMigrationSource, withSendingQmp } from './source-cleanup.ts';
 
 /** A disk that the target cluster has allocated. */
 interface RemoteDisk {
@@ -140,7 +140,7 @@ async function sendRunningVm(
         server: { type: 'unix', path: sockets.disks },
       }),
     };
-    await withQmp(services, vmid, async (qmp) => {
+    await withSendingQmp(services, vmid, task.signal, async (qmp) => {
       const sending = { rateLimit, downtime: defaultDowntimeMs };
       // No TLS is needed because the tunnel is already encrypted.
       await prepareSending(qmp, undefined, sending);

@@ -1,7 +1,7 @@
 /**
  * Incremental transfer of disks that are replicated to the target node. Only blocks written since the last
- * replication run are sent, first while the guest is running and then the remainder while it is paused. The
- * replication job's dirty bitmap keeps recording, so that the replica can be repaired if the migration fails.
+ * replication run are sent, and only once the guest is paused. Until then the replica remains usable for a failover.
+ * The replication job's dirty bitmap keeps recording, so that the replica can be repaired if the migration fails.
  */
 
 import {
@@ -60,12 +60,11 @@ export async function beginDifference(
   return { node, copy };
 }
 
-/** Sends the blocks that have changed since the last call. */
+/** Sends the blocks that have changed since the last replication run. */
 export async function sendDifferences(
   qmp: QmpClient,
   differences: readonly Difference[],
-  speed: number | undefined,
-  options: Pick<WatchOptions, 'signal' | 'mustWait'>,
+  options: Pick<WatchOptions, 'signal'>,
 ): Promise<void> {
   for (const { node, copy } of differences)
     await qmp.execute('blockdev-backup', {
@@ -75,7 +74,6 @@ export async function sendDifferences(
       sync: 'incremental',
       bitmap,
       'auto-dismiss': false,
-      speed,
     });
   const copies = differences.map(({ copy }) => copy);
   await waitForBlockJobs(qmp, copies, ['concluded'], options);

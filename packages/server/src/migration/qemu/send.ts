@@ -5,7 +5,7 @@ import { callNode } from '../../cluster/rpc/node-calls.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import type { StoredGuest } from '../../guests/core/guest-store.ts';
 import type { Guest } from '../../guests/guest.ts';
-import { withQmp, withQmpIfRunning } from '../../guests/qemu/lifecycle/power.ts';
+import { withQmpIfRunning } from '../../guests/qemu/lifecycle/power.ts';
 import type { QmpClient } from '../../guests/qemu/qmp/client.ts';
 import { runningHardware } from '../../guests/qemu/saved-state/save.ts';
 import { fillImage } from '../../storage/images/qemu-img.ts';
@@ -23,7 +23,7 @@ import {
 } from '../../transfer/target-task.ts';
 import { beginLock, type PendingMigrationLock } from '../handover.ts';
 import { releaseSource } from '../release.ts';
-import { type TargetReplica, updateReplica } from '../replica.ts';
+import { catchUpReplica, type TargetReplica } from '../replica.ts';
 import type { OutgoingMigration } from '../strategy.ts';
 import { recoverMigrationSourceUndo } from '../undo-names.ts';
 import {
@@ -39,6 +39,7 @@ import { killSourceAfterHandover, sendRunning } from './live.ts';
 import type { MovingVolume, ReversedReplication, VmOffer } from './offer.ts';
 import { planVmMigration } from './plan.ts';
 import { defaultDowntimeMs, isVmExecuting } from './send-running.ts';
+import { withSendingQmp } from './source-cleanup.ts';
 import type { SourceState } from './source-state.ts';
 
 export async function sendVm(migration: OutgoingMigration): Promise<void> {
@@ -56,7 +57,7 @@ export async function sendVm(migration: OutgoingMigration): Promise<void> {
   const lock = beginLock(services, 'qemu', vmid, task.user);
   if (replica) {
     await lock.written;
-    await updateReplica(migration);
+    await catchUpReplica(migration);
   }
   const moment = randomBytes(16).toString('hex');
   const streams = await offerStreams(services, volumes, network);
@@ -77,7 +78,7 @@ export async function sendVm(migration: OutgoingMigration): Promise<void> {
   task.log(msg('migration.prepares')`node '${target}' is preparing VM ${vmid}: ${upid}`);
   await sendStreams(sourceState, streams, upid);
   const addresses = running
-    ? await withQmp(services, vmid, (qmp) => sendRunning(sourceState, qmp, upid))
+    ? await withSendingQmp(services, vmid, task.signal, (qmp) => sendRunning(sourceState, qmp, upid))
     : [];
   if (!running) await sendStopped(sourceState, upid);
   const ended = waitForTargetTask(sourceState, upid);

@@ -7,7 +7,7 @@ import { abortMirror } from '../../guests/qemu/copy/block-jobs.ts';
 import { qemuDriver } from '../../guests/qemu/driver.ts';
 import { endProcess, withQmp } from '../../guests/qemu/lifecycle/power.ts';
 import { signalProcess, vmProcess, waitForExit } from '../../guests/qemu/lifecycle/process.ts';
-import type { QmpClient } from '../../guests/qemu/qmp/client.ts';
+import type { JsonObject, QmpClient } from '../../guests/qemu/qmp/client.ts';
 import { activateDisks, endMigration, settledStatus, statusOf } from '../../guests/qemu/qmp/migration-job.ts';
 import { qemuRunPaths } from '../../guests/qemu/run-paths.ts';
 import type { UndoArgs } from '../../tasks/undo.ts';
@@ -67,7 +67,49 @@ export async function recoverMigrationSource(services: GuestServices, args: Undo
 const isUnfinished = async (qmp: QmpClient): Promise<boolean> =>
   !['completed', 'device', 'failed'].includes((await statusOf(qmp)) ?? 'none');
 
+interface YankInstance extends JsonObject {
+  readonly type: string;
+  readonly 'node-name': string;
+}
+
+/**
+ * Shuts down QEMU's connections to the target. Requests to a dead target never complete, so QEMU could neither cancel
+ * its jobs nor resume the guest. See "Yank feature" in the QMP reference.
+ */
+async function disconnectFromTarget(qmp: QmpClient, outOfBand: boolean): Promise<void> {
+  const all = await qmp.execute<YankInstance[]>('query-yank', {}, { outOfBand });
+  const isToTarget = (instance: YankInstance) =>
+    instance.type === 'migration' ||
+    (instance.type === 'block-node' && instance['node-name'].startsWith(migrationJobName('')));
+  // Ignore errors, because a connection may have been closed in the meantime.
+  for (const instance of all.filter(isToTarget))
+    await qmp.execute('yank', { instances: [instance] }, { outOfBand }).catch(() => {});
+}
+
+/** Runs `work` with a QMP connection. Aborting the signal or failing unblocks a QEMU that waits for the target. */
+export function withSendingQmp<T>(
+  services: GuestServices,
+  vmid: number,
+  signal: AbortSignal,
+  work: (qmp: QmpClient) => Promise<T>,
+): Promise<T> {
+  const send = async (qmp: QmpClient) => {
+    const disconnect = () => disconnectFromTarget(qmp, true).catch(() => {});
+    signal.addEventListener('abort', disconnect);
+    try {
+      return await work(qmp);
+    } catch (error) {
+      await disconnect();
+      throw error;
+    } finally {
+      signal.removeEventListener('abort', disconnect);
+    }
+  };
+  return withQmp(services, vmid, send, { outOfBand: true });
+}
+
 async function resume(qmp: QmpClient, shouldRun: boolean): Promise<void> {
+  await disconnectFromTarget(qmp, false);
   await endMigration(qmp);
   const jobs = await qmp.execute<{ id: string }[]>('query-jobs');
   for (const { id } of jobs)

@@ -2,6 +2,7 @@
 import { qemuMigrate } from '@ryokan/api/methods/migration/qemu-migration.ts';
 import { isRunning } from '../../guests/qemu/lifecycle/process.ts';
 import type { MigrationStrategy } from '../strategy.ts';
+import { recoverMigrationSourceUndo } from '../undo-names.ts';
 import { cpuRequirements } from './cpu-requirements.ts';
 import { volumesIn } from './local-volumes.ts';
 import { mappedDevices, nodeDevices } from './node-devices.ts';
@@ -30,6 +31,7 @@ export const vmMigration: MigrationStrategy = {
       ...nodeDevices(properties).map(({ key }) => key),
       ...(properties.tpmstate0 ? ['tpmstate0'] : []),
     ],
+    prepareStopped: (vmid, task) => task.undo(recoverMigrationSourceUndo, { vmid, paused: 1 }),
     prepareRunning: prepareLiveTransfer,
     createLiveReceiver: (services, vmid, mustWait, task) =>
       new IncomingRemoteVm(services, vmid, mustWait, task),

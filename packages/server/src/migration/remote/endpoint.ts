@@ -13,6 +13,7 @@ import { fetchTrustedFingerprint } from '../../cluster/join-client.ts';
 import { requestNode } from '../../cluster/rpc/node-request.ts';
 import { type EgressPolicy, egressConnectOptions, isEgressAllowed } from '../../host/net/egress-policy.ts';
 import { type NodeAddress, PeerHttpsAgent } from '../../host/net/peer-https-agent.ts';
+import type { Peer } from '../../transfer/peer-watch.ts';
 
 const defaultPort = 8006;
 const connectTimeoutMs = 10_000;
@@ -53,6 +54,8 @@ export function parseEndpoint(text: string): EndpointOptions {
 }
 
 export class RemoteCluster {
+  private readonly sockets = new Set<WebSocket>();
+
   private constructor(
     private readonly node: NodeAddress,
     private readonly token: string,
@@ -66,6 +69,16 @@ export class RemoteCluster {
     const address = await addressOf(host, reach);
     const known = fingerprint ?? (await fetchTrustedFingerprint(host, port));
     return new RemoteCluster({ address, port, fingerprint: known }, token);
+  }
+
+  get peer(): Peer {
+    const { address, port } = this.node;
+    return { name: address, addresses: [address], port };
+  }
+
+  /** Closes all tunnel sockets without waiting for the other side, which makes their readers and writers fail. */
+  disconnect(): void {
+    for (const socket of this.sockets) socket.terminate();
   }
 
   async call<T>(
@@ -102,6 +115,7 @@ export class RemoteCluster {
       headers: this.headers,
       perMessageDeflate: false,
     });
+    this.sockets.add(socket);
     await new Promise<void>((resolve, reject) => {
       socket.once('open', resolve);
       socket.once('error', (cause) =>

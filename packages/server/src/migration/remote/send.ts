@@ -14,10 +14,10 @@ import { type Guest, withLockedGuest } from '../../guests/guest.ts';
 import { guestFirewall } from '../../network/firewall/documents.ts';
 import { replicationJobs } from '../../replication/jobs.ts';
 import type { TaskContext } from '../../tasks/task.ts';
+import { withPeerWatch } from '../../transfer/peer-watch.ts';
 import { lockForMigration } from '../handover.ts';
 import { mapName, type NameMapping } from '../name-mapping.ts';
 import { migrationStrategies } from '../strategies.ts';
-import { settleContainerUndo } from '../undo-names.ts';
 import { TunnelCommands } from './commands.ts';
 import { RemoteCluster } from './endpoint.ts';
 import { type RemoteMigration, type RemoteSendContext, sendVolumes, volumesOf } from './send-volumes.ts';
@@ -42,13 +42,15 @@ export function assertRemotelyMigratable(
   if (storages.size === 0)
     throw refuse(msg('remote.storages')`target-storage must name a storage of the other cluster`);
   if (!guest.isRunning() || restartWithin !== undefined) return;
-  if (!online)
+  const strategy = migrationStrategies[driver.type].remote;
+  // A guest type without live migration would be shut down, which `online` does not allow.
+  if (!online || !strategy.createLiveReceiver)
     throw refuse(
       msg(
         'remote.running',
       )`${driver.label} ${vmid} is running. Use --online 1 for VMs and --restart 1 for containers, or shut it down first`,
     );
-  const bound = migrationStrategies[driver.type].remote.boundDevices(guest.config.properties);
+  const bound = strategy.boundDevices(guest.config.properties);
   if (bound.length > 0)
     throw refuse(
       msg(
@@ -62,43 +64,24 @@ export async function migrateToCluster(
   options: RemoteMigration,
   task: TaskContext,
 ): Promise<void> {
-  const { vmid, targetVmid, storages, bridges } = options;
+  const { vmid, targetVmid } = options;
   await withLockedGuest(services, vmid, task, async (guest) => {
     const { driver } = guest;
     assertRemotelyMigratable(services, guest, options);
     const transfer = guest.isRunning()
       ? await migrationStrategies[driver.type].remote.prepareRunning(services, guest, task)
-      : prepareStopped(vmid, task);
+      : prepareStopped(guest, task);
     const origin = await lockForMigration(services, driver.type, vmid, task.user);
     const cluster = await RemoteCluster.open(options.endpoint, options.reach);
-    const base = `/nodes/localhost/${driver.type}/${targetVmid}`;
-    const opened = await cluster.call<{ ticket: string; socket: string }>('POST', `${base}/mtunnel`, {
-      storages: [...new Set(storages.values())].join(','),
-      ...(bridges.size > 0 ? { bridges: [...new Set(bridges.values())].join(',') } : {}),
+    await withPeerWatch(cluster.peer, task.signal, ({ signal }) => {
+      // A stopped task keeps the tunnel open, so that it can tell the target to clean up.
+      signal.addEventListener('abort', () => task.signal.aborted || cluster.disconnect());
+      return sendThroughTunnel(
+        { services, driver, options, cluster, task: { ...task, signal } },
+        transfer,
+        origin.file,
+      );
     });
-    const socketPath = `${base}/mtunnelwebsocket`;
-    const { ticket, socket } = opened;
-    const tunnel = new TunnelCommands(await cluster.connect(socketPath, { ticket, socket }));
-    try {
-      const { api } = await tunnel.run<{ api: number }>('version');
-      task.log(msg('remote.connected')`connected to the other cluster (protocol version ${api})`);
-      const sending: RemoteSendContext = { services, driver, options, cluster, socketPath, tunnel, task };
-      const file = await transfer.placeVolumes(sending, origin.file);
-      const firewall = services.store.get(guestFirewall(vmid))?.text;
-      const conf = serializeConfigFile(withBridges(file, bridges), driver.type);
-      await tunnel.run('config', {
-        conf,
-        ...(firewall === undefined ? {} : { 'firewall-config': firewall }),
-      });
-      await transfer.restoreRunState(sending);
-      await tunnel.run('unlock');
-      await tunnel.run('quit');
-    } catch (error) {
-      await tunnel.run('quit', { cleanup: true }).catch(() => {});
-      throw error;
-    } finally {
-      tunnel.close();
-    }
     task.keep();
     task.log(msg('remote.moved')`${driver.label} ${vmid} was moved to the target cluster as ${targetVmid}`);
     if (options.remove) {
@@ -108,9 +91,45 @@ export async function migrateToCluster(
   });
 }
 
-function prepareStopped(vmid: number, task: TaskContext): RemoteTransfer {
-  // With these arguments, the container undo only removes the config lock, so it also works for VMs.
-  task.undo(settleContainerUndo, { vmid, running: 0, volids: '' });
+async function sendThroughTunnel(
+  context: Omit<RemoteSendContext, 'socketPath' | 'tunnel'>,
+  transfer: RemoteTransfer,
+  origin: GuestConfigFile,
+): Promise<void> {
+  const { services, driver, options, cluster, task } = context;
+  const { vmid, targetVmid, storages, bridges } = options;
+  const base = `/nodes/localhost/${driver.type}/${targetVmid}`;
+  const { ticket, socket } = await cluster.call<{ ticket: string; socket: string }>(
+    'POST',
+    `${base}/mtunnel`,
+    {
+      storages: [...new Set(storages.values())].join(','),
+      ...(bridges.size > 0 ? { bridges: [...new Set(bridges.values())].join(',') } : {}),
+    },
+  );
+  const socketPath = `${base}/mtunnelwebsocket`;
+  const tunnel = new TunnelCommands(await cluster.connect(socketPath, { ticket, socket }));
+  try {
+    const { api } = await tunnel.run<{ api: number }>('version');
+    task.log(msg('remote.connected')`connected to the other cluster (protocol version ${api})`);
+    const sending: RemoteSendContext = { ...context, socketPath, tunnel };
+    const file = await transfer.placeVolumes(sending, origin);
+    const firewall = services.store.get(guestFirewall(vmid))?.text;
+    const conf = serializeConfigFile(withBridges(file, bridges), driver.type);
+    await tunnel.run('config', { conf, ...(firewall === undefined ? {} : { 'firewall-config': firewall }) });
+    await transfer.restoreRunState(sending);
+    await tunnel.run('unlock');
+    await tunnel.run('quit');
+  } catch (error) {
+    await tunnel.run('quit', { cleanup: true }).catch(() => {});
+    throw error;
+  } finally {
+    tunnel.close();
+  }
+}
+
+function prepareStopped({ vmid, driver }: Guest, task: TaskContext): RemoteTransfer {
+  migrationStrategies[driver.type].remote.prepareStopped(vmid, task);
   return { placeVolumes: sendVolumes, restoreRunState: async () => {} };
 }
 

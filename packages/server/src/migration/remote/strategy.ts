@@ -1,6 +1,6 @@
 /**
- * The part of a migration between clusters that depends on the guest type. It covers only running guests,
- * because stopped VMs and containers are sent in the same way.
+ * The part of a migration between clusters that depends on the guest type. Stopped VMs and containers are
+ * sent in the same way.
  */
 import type { ConfigProperties, GuestConfigFile } from '../../guests/core/config/config-file.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
@@ -13,6 +13,8 @@ import type { RemoteSendContext } from './send-volumes.ts';
 export interface RemoteMigrationStrategy {
   /** Returns the config keys of the devices that prevent migration while the guest is running. */
   boundDevices(properties: ConfigProperties): string[];
+  /** Registers the undo that unlocks a stopped guest after a failure. Runs before the config is locked. */
+  prepareStopped(vmid: number, task: TaskContext): void;
   /** Registers the undo that restores the running guest after a failure. Runs before the config is locked. */
   prepareRunning(services: GuestServices, guest: LockedGuest, task: TaskContext): Promise<RemoteTransfer>;
   /** Absent if the guest type has no live migration. Such a guest is started like any other. */

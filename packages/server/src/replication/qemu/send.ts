@@ -4,7 +4,6 @@
  */
 import { randomBytes } from 'node:crypto';
 import { stat } from 'node:fs/promises';
-import type { TLSSocket } from 'node:tls';
 import { parseVolumeId, withoutBase } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
@@ -35,17 +34,23 @@ const granularity = 64 * 1024;
 
 export async function sendDisks(outgoing: OutgoingReplica): Promise<SyncResult> {
   const { services, guest, previous, task } = outgoing;
-  const { vmid } = guest;
   const unchanged = guest.isRunning() ? undefined : await changeTimes(services, outgoing);
   const lastSync = Math.floor(Date.now() / 1000);
-  if (unchanged !== undefined && unchanged === previous.unchanged) {
-    task.log(msg('replication.unchanged')`VM ${vmid} has not changed since the last run`);
-    return { lastSync, unchanged };
-  }
   const target = await outgoing.startTarget();
   const connection = await openStream(target.address, task.signal);
   try {
-    await sendIncrement(outgoing, target, connection);
+    const input = new ByteReader(connection);
+    const greeting = JSON.parse(await readLine(input)) as ReplicaGreeting;
+    const { rate } = outgoing.job;
+    const limit = new RateLimit(rate === undefined ? undefined : rate * 1024 ** 2);
+    const writer = new IncrementWriter(connection, input, limit, task.signal);
+    const isCurrent =
+      unchanged !== undefined &&
+      unchanged === previous.unchanged &&
+      isReplicaAt(previous.moment, greeting, outgoing);
+    const moment = randomBytes(16).toString('hex');
+    await (isCurrent ? sendNothing : sendIncrement)(outgoing, { target, writer, greeting, moment });
+    return { lastSync, moment, ...(unchanged === undefined ? {} : { unchanged }) };
   } catch (error) {
     // Prefer the error of the target's task, which explains why it closed the connection.
     if (!task.signal.aborted && connection.destroyed) await target.waitForTask();
@@ -53,17 +58,43 @@ export async function sendDisks(outgoing: OutgoingReplica): Promise<SyncResult> 
   } finally {
     connection.destroy();
   }
-  return { lastSync, ...(unchanged === undefined ? {} : { unchanged }) };
+}
+
+interface Exchange {
+  readonly target: ReplicaTarget;
+  readonly writer: IncrementWriter;
+  readonly greeting: ReplicaGreeting;
+  /** ID of the new point in time. */
+  readonly moment: string;
+}
+
+/** Returns whether the target reports a complete replica of this point in time. */
+const isReplicaAt = (
+  moment: string | undefined,
+  greeting: ReplicaGreeting,
+  { snapshots }: ReplicaContents,
+): boolean =>
+  moment !== undefined &&
+  greeting.moments[0] === moment &&
+  greeting.unfinished?.length === 0 &&
+  greeting.snapshots?.length === snapshots.length;
+
+async function sendNothing(
+  { guest, volumes, task }: OutgoingReplica,
+  { target, writer, moment }: Exchange,
+): Promise<void> {
+  const head: ReplicaHead = { moment, modes: volumes.map(() => 'kept') };
+  await writer.write(Buffer.from(`${JSON.stringify(head)}\n`));
+  await writer.end();
+  await target.waitForTask();
+  task.log(msg('replication.unchanged')`VM ${guest.vmid} has not changed since the last run`);
 }
 
 async function sendIncrement(
   { services, guest, job, volumes, writable: disks, snapshots, task }: OutgoingReplica,
-  target: ReplicaTarget,
-  connection: TLSSocket,
+  { target, writer, greeting, moment }: Exchange,
 ): Promise<void> {
-  const { id, vmid, rate } = job;
-  const input = new ByteReader(connection);
-  const greeting = JSON.parse(await readLine(input)) as ReplicaGreeting;
+  const { id, vmid } = job;
   if (!greeting.snapshots) assertOlderTargetCompatible(guest, job);
   const series = `replication-${id}`;
   const since = await findSyncPoints(services, vmid, series, disks, greeting);
@@ -73,12 +104,10 @@ async function sendIncrement(
     missing: snapshots.filter((candidate) => !known.some((other) => isSameReplicaSnapshot(candidate, other))),
   };
   const head: ReplicaHead = {
-    moment: randomBytes(16).toString('hex'),
+    moment,
     modes: volumes.map((volume) => modeOf(volume, since, greeting)),
     sizes: sizesFrom(states, 0),
   };
-  const limit = new RateLimit(rate === undefined ? undefined : rate * 1024 ** 2);
-  const writer = new IncrementWriter(connection, input, limit, task.signal);
   const options = {
     ...({ mode: 'snapshot', restart: false, disks } as const),
     scratch: parseVolumeId(volumes[0]?.volid ?? '').storage,

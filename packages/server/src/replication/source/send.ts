@@ -1,18 +1,22 @@
 /** Source side of a replication run, for both guest types. */
 import { replicationFields } from '@ryokan/api/schema/cluster-options.ts';
 import { parsePropertyString } from '@ryokan/api/schema/property-string.ts';
+import { hasFeature } from '../../cluster/features.ts';
+import { readMembers } from '../../cluster/members-document.ts';
 import { datacenterOption } from '../../config-store/documents/datacenter-options.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { describeGuest } from '../../guests/core/set-aside.ts';
 import type { LockedGuest } from '../../guests/guest.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { streamAddressOf } from '../../transfer/endpoint.ts';
+import { clusterPeer, withPeerWatch } from '../../transfer/peer-watch.ts';
 import {
   startTargetTask,
   type TargetTask,
   waitForTargetEndpoint,
   waitForTargetTask,
 } from '../../transfer/target-task.ts';
-import type { ReplicationJob, ReplicationState } from '../jobs.ts';
+import { isFirstRun, type ReplicationJob, type ReplicationState } from '../jobs.ts';
 import { offerFieldFor, type ReplicaOffer } from '../protocol.ts';
 import { replicationStrategies } from '../strategies.ts';
 import type { ReplicaTarget, SyncResult } from '../strategy.ts';
@@ -25,44 +29,49 @@ export async function sendReplica(
   job: ReplicationJob,
   previous: ReplicationState,
   task: TaskContext,
-): Promise<SyncResult & Pick<ReplicationState, 'volumes'>> {
+): Promise<SyncResult & Pick<ReplicationState, 'volumes' | 'uid'>> {
   const { type } = guest.driver;
   const network = networkOf(services);
   // A job that is marked for removal runs only to create the initial copy for a migration. A migration needs
   // every volume.
   const contents = await replicaContents(services, guest, job.removal !== undefined);
+  const { store, settings } = services;
+  const member = readMembers(store)?.nodes[job.target];
+  const setsAside = member !== undefined && hasFeature(member, 'replica-set-aside');
   const offer: ReplicaOffer = {
     vmid: guest.vmid,
     volumes: contents.volumes,
     snapshots: contents.snapshots,
-    hadGuest: previous.formerNode === job.target,
+    // An older node would overwrite its former disks. Without this flag, it refuses the run instead.
+    hadGuest: previous.formerNode === job.target && setsAside,
+    guest: describeGuest(type, guest.config.properties),
+    isFirstRun: isFirstRun(previous),
+    source: settings.node,
     ...offerFieldFor(type),
     ...(network === undefined ? {} : { network }),
   };
-  const result = await replicationStrategies[type].send({
-    ...contents,
-    services,
-    guest,
-    job,
-    previous,
-    task,
-    startTarget: () => startTarget(services, job, offer, task),
+  const result = await withPeerWatch(clusterPeer(store, job.target), task.signal, async (watch) => {
+    const targetTask: TargetTask = {
+      services,
+      target: job.target,
+      path: `/nodes/${job.target}/replication/${job.id}/arrival`,
+      task: { ...task, signal: watch.signal },
+      watch,
+    };
+    return replicationStrategies[type].send({
+      ...contents,
+      services,
+      guest,
+      job,
+      previous,
+      task: targetTask.task,
+      startTarget: () => startTarget(targetTask, offer),
+    });
   });
-  return { ...result, volumes: contents.volumes.map(({ volid }) => volid) };
+  return { ...result, uid: offer.guest?.uid, volumes: contents.volumes.map(({ volid }) => volid) };
 }
 
-async function startTarget(
-  services: GuestServices,
-  { id, target }: ReplicationJob,
-  offer: ReplicaOffer,
-  task: TaskContext,
-): Promise<ReplicaTarget> {
-  const targetTask: TargetTask = {
-    services,
-    target,
-    path: `/nodes/${target}/replication/${id}/arrival`,
-    task,
-  };
+async function startTarget(targetTask: TargetTask, offer: ReplicaOffer): Promise<ReplicaTarget> {
   const upid = await startTargetTask(targetTask, offer);
   return {
     address: streamAddressOf(await waitForTargetEndpoint(targetTask, upid)),

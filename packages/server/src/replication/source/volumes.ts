@@ -1,7 +1,7 @@
 /** Determines which volumes and snapshots of a guest are replicated. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId, withoutBase } from '@ryokan/api/schema/volume-id.ts';
-import { msg } from '@ryokan/api/text.ts';
+import { msg, type Text } from '@ryokan/api/text.ts';
 import type { GuestConfigFile } from '../../guests/core/config/config-file.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import type { Guest } from '../../guests/guest.ts';
@@ -28,6 +28,11 @@ function inSnapshots(strategy: ReplicationStrategy, { snapshots }: GuestConfigFi
   });
 }
 
+export const templateText = (vmid: number): Text =>
+  msg(
+    'replication.template',
+  )`Guest ${vmid} is a template and cannot be replicated. Templates never change: restore a backup of it on the other node`;
+
 /**
  * Returns the guest's volumes on non-shared storage and the snapshots that contain them. `includeAll` also
  * includes volumes with replicate=0.
@@ -37,13 +42,7 @@ export async function replicaContents(
   { vmid, driver, config: file }: Guest,
   includeAll: boolean,
 ): Promise<ReplicaContents> {
-  if (file.properties.template === '1')
-    throw new RyokanError(
-      'unsupported',
-      msg(
-        'replication.template',
-      )`Guest ${vmid} is a template and cannot be replicated. Templates never change: restore a backup of it on the other node`,
-    );
+  if (file.properties.template === '1') throw new RyokanError('unsupported', templateText(vmid));
   const strategy = replicationStrategies[driver.type];
   const found = new Map<string, ConfiguredVolume>();
   // The current config comes first, so its options take precedence over those in snapshots.

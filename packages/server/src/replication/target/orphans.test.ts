@@ -1,43 +1,72 @@
-import { mkdtemp, rm } from 'node:fs/promises';
-import { RyokanError } from '@ryokan/api/errors.ts';
+/**
+ * Replication overwrites and removes only its own unchanged copy.
+ *
+ * @module-tag safety
+ */
+import { mkdtemp, readFile, rm, utimes, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { MemoryStore } from '../../config-store/memory-store.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { registerGuest } from '../../guests/core/guest-store.ts';
 import { unusedVmid } from '../../guests/core/next-vmid.ts';
 import { removeWithVolumes } from '../../guests/core/removal.ts';
+import { createLogger } from '../../host/log.ts';
 import { dataPaths } from '../../host/paths.ts';
-import { replicationJobs, requestReplicaRemoval } from '../jobs.ts';
+import { createStorageManager } from '../../storage/storage-manager.ts';
+import { changeReplicationState } from '../job-state.ts';
+import { replicationJobs, replicationState, requestReplicaRemoval, requireReplicationJob } from '../jobs.ts';
+import type { ReplicaOffer } from '../protocol.ts';
 import { ReplicationScheduler } from '../scheduler.ts';
+import { forgetMissingReplicaVolumes } from './missing-volumes.ts';
+import { modificationTimes } from './ownership.ts';
+import { promoteReplica } from './promote.ts';
 import { prepareReplicaVolumes } from './receive.ts';
-import { readReplica, removeReplica, writeReplica } from './replica.ts';
+import { endReplica } from './removal.ts';
+import { readReplica, removeReplicaMetadata, writeReplica } from './replica.ts';
+import { reportLostVolumes } from './report.ts';
 
 const volid = 'local:100/vm-100-disk-0.raw';
-const volumes = new Set<string>();
+const guest = { type: 'qemu', uid: 'old' } as const;
+const task = { signal: new AbortController().signal, undo() {}, keep() {}, log() {}, warn() {} } as never;
 let services: GuestServices;
 
 beforeEach(async () => {
-  volumes.add(volid);
-  const storage = {
-    configs: () => [],
-    remove: async (id: string) => void volumes.delete(id),
-    async info(id: string) {
-      if (!volumes.has(id)) throw new RyokanError('not-found', id);
-    },
-  };
-  const locks = { with: (_name: string, work: () => Promise<void>) => work() };
-  const paths = dataPaths(await mkdtemp('/tmp/ryokan-orphans-'));
-  services = {
-    store: new MemoryStore(),
-    settings: { node: 'pve2' },
-    log: { warn() {} },
-    paths,
-    storage,
-    locks,
-  } as never;
-  await writeReplica(paths, '100-0', { vmid: 100, moments: ['a'], volumes: [volid] });
+  const paths = dataPaths(await mkdtemp(join(tmpdir(), 'ryokan-orphans-')));
+  const [store, log] = [new MemoryStore(), createLogger('test', 'silent')];
+  const storage = createStorageManager({
+    ...{ store, paths, log, node: 'pve2' },
+    forgetMissingVolumes: (storage, vmid) => forgetMissingReplicaVolumes(services, storage, vmid),
+  });
+  const locks = { with: (_name: string, work: () => Promise<void>) => work(), holder() {} };
+  services = { store, settings: { node: 'pve2' }, log, paths, storage, locks } as never;
+  await storage.allocate('local', { vmid: 100, format: 'raw', size: 1024 ** 2 });
+  await writeFile(await storage.path(volid), 'data', { flag: 'r+' });
+  const modified = await modificationTimes(services, [volid]);
+  await writeReplica(paths, '100-0', { vmid: 100, guest, moments: ['a'], volumes: [volid], modified });
 });
 afterEach(() => rm(services.paths.root, { recursive: true }));
+
+/** Returns where the data of the original replica is now. */
+async function fateOfData(): Promise<'set aside' | 'in place' | 'gone'> {
+  for (const volume of await services.storage.list('local', { content: 'images' }))
+    if ((await readFile(await services.storage.path(volume.volid), 'latin1')).startsWith('data'))
+      return volume.setAside ? 'set aside' : 'in place';
+  return 'gone';
+}
+
+function receive(changes: Partial<ReplicaOffer> = {}, job = '100-0') {
+  const volumes = [{ key: 'scsi0', volid, format: 'raw', size: 1024 ** 2 }] as const;
+  const offer = { vmid: 100, volumes, snapshots: [], hadGuest: false, guest, isFirstRun: false };
+  return prepareReplicaVolumes(services, job, { ...offer, ...changes }, task);
+}
+
+const recordRun = () =>
+  changeReplicationState(services.store, { id: '100-0', target: 'pve2' }, (state) => ({
+    ...state,
+    ...{ lastSync: 1, lastTry: 1, volumes: [volid], uid: guest.uid },
+  }));
 
 const addJob = (extra = '') =>
   services.store.commit(
@@ -71,23 +100,64 @@ test.each([
 ])('keeps a replica when %s', async (_title, prepare) => {
   await prepare();
   await runScheduler();
-  expect(volumes).toContain(volid);
+  expect(await fateOfData()).toBe('set aside');
 });
 
-test('a later job with the same ID neither overwrites nor removes an orphaned replica', async () => {
-  await runScheduler();
-  const offer = { vmid: 100, volumes: [], hadGuest: true };
-  await expect(prepareReplicaVolumes(services, '100-0', offer, {} as never)).rejects.toThrow(/last copy/);
-  expect(await removeReplica(services, '100-0')).toBe(false);
-  expect(volumes).toContain(volid);
-  volumes.clear();
-  const { replica } = await prepareReplicaVolumes(services, '100-0', offer, {} as never);
-  expect(replica.moments).toEqual([]);
+test('updates its own unchanged replica in place', async () => {
+  expect(await receive()).toMatchObject({ fresh: [], replica: { moments: ['a'], guest } });
+  expect(await fateOfData()).toBe('in place');
+});
+
+const withoutRecord = () => removeReplicaMetadata(services.paths, '100-0');
+
+test.each([
+  ['belongs to another guest', () => receive({ guest: { type: 'qemu', uid: 'new' } })],
+  ['comes from an earlier job with the same ID', () => receive({ isFirstRun: true })],
+  ['comes from another job', () => receive({}, '100-1')],
+  ['is orphaned', () => runScheduler().then(() => receive())],
+  ['was kept with --keep', () => endReplica(services, '100-0', { keep: true }).then(() => receive())],
+  ['was modified', async () => utimes(await services.storage.path(volid), 1, 1).then(() => receive())],
+  ['is the disk from before a failover', () => withoutRecord().then(() => receive({ hadGuest: true }))],
+])('sets a volume aside and starts a new replica if the volume %s', async (_title, run) => {
+  expect(await run()).toMatchObject({ fresh: ['scsi0'], replica: { unfinished: [volid] } });
+  expect(await fateOfData()).toBe('set aside');
+});
+
+test('refuses a volume of unknown origin, and one that a local guest uses', async () => {
+  await withoutRecord();
+  await expect(receive()).rejects.toThrow('is no copy of this guest');
+  await registerGuest(services.store, 'qemu', 'pve2', 200, `scsi0: ${volid}\n`, 'test');
+  await expect(receive({ hadGuest: true })).rejects.toThrow('guest 200');
+  expect(await fateOfData()).toBe('in place');
+});
+
+test('keeps the replica when a later job with the same ID is removed before its first run', async () => {
+  await addJob('\tremove_job full\n');
+  expect(await endReplica(services, '100-0')).toBe(false);
+  expect(await fateOfData()).toBe('set aside');
+});
+
+test('keeps the replica when a new guest with the same VMID starts on this node', async () => {
+  await registerGuest(services.store, 'qemu', 'pve2', 100, 'memory: 64\n', 'test');
+  await promoteReplica(services, 100, task);
+  expect(await fateOfData()).toBe('set aside');
+});
+
+test('makes the job due when the replica has lost its volume', async () => {
+  await addJob();
+  await recordRun();
+  const report = () => reportLostVolumes(services, requireReplicationJob(services.store, '100-0'));
+  await report();
+  expect(replicationState(services.store, '100-0').lastSync).toBe(1);
+  await rm(await services.storage.path(volid));
+  await report();
+  expect(replicationState(services.store, '100-0')).toMatchObject({ lastSync: 0, lastTry: 0 });
 });
 
 test('removes the replica of a guest that was destroyed while the target was offline', async () => {
   await registerGuest(services.store, 'qemu', 'pve1', 100, '', 'test');
   await addJob();
+  await recordRun();
   const source = {
     ...services,
     settings: { node: 'pve1' },
@@ -99,7 +169,7 @@ test('removes the replica of a guest that was destroyed while the target was off
     user: 'test',
   } as never);
   await runScheduler();
-  expect(volumes).not.toContain(volid);
+  expect(await fateOfData()).toBe('gone');
 });
 
 test.each(['', '\tremove_job local\n'])(
@@ -111,7 +181,7 @@ test.each(['', '\tremove_job local\n'])(
     await expect(create()).rejects.toThrow(/replication job '100-0'/);
     await runScheduler();
     await create();
-    expect(volumes).toContain(volid);
+    expect(await fateOfData()).toBe('set aside');
   },
 );
 

@@ -1,18 +1,18 @@
 /**
  * Replicas whose job or guest has disappeared without a removal request, for example after a configuration restore. Such a
- * replica may be the last copy of the guest, so it is kept until the user removes its volumes.
+ * replica may be the last copy of the guest, so it is set aside.
  */
-import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
-import { msg } from '@ryokan/api/text.ts';
+import { messageOf } from '@ryokan/api/errors.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { guestOwner } from '../../guests/core/guest-store.ts';
-import { volumeExists } from '../../guests/core/owned-volumes.ts';
 import { replicationJobs } from '../jobs.ts';
+import { orphanReason, setReplicaAside } from './ownership.ts';
 import {
   localReplicaJobs,
+  mergeIncrement,
   type Replica,
   readReplica,
-  removeReplicaMetadata,
+  replicaLock,
   writeReplica,
 } from './replica.ts';
 
@@ -30,11 +30,14 @@ export async function markOrphanedReplicas(services: GuestServices): Promise<voi
 export async function markIfOrphaned(services: GuestServices, id: string): Promise<void> {
   const { paths, locks, log } = services;
   if (!newOrphan(services, id)) return;
-  await locks.with(`replica-${id}`, async () => {
+  await locks.with(replicaLock(id), async () => {
     // Check again now that the lock is held. A migration may have reversed the job in the meantime.
     const replica = newOrphan(services, id);
     if (!replica) return;
-    await writeReplica(paths, id, { ...replica, isOrphaned: true });
+    // The daemon has no undo log. The merge cleans up after itself, and is repeated if it is interrupted.
+    await mergeIncrement(services, id, { signal: new AbortController().signal, undo() {} });
+    await setReplicaAside(services, replica, orphanReason(id));
+    await writeReplica(paths, id, { ...(readReplica(paths, id) ?? replica), isOrphaned: true });
     log.warn({ job: id, volumes: replica.volumes }, 'keeping a replica whose job or guest is missing');
   });
 }
@@ -48,25 +51,4 @@ function newOrphan({ paths, store, settings: { node } }: GuestServices, id: stri
   const job = replicationJobs(store).find((job) => job.id === id);
   const hasJob = job !== undefined && (job.target === node || job.source === node);
   return hasJob && (owner || job.removal) ? undefined : replica;
-}
-
-/**
- * Throws if an orphaned replica with this VMID still has volumes. Deletes the metadata of orphaned replicas
- * whose volumes the user has removed.
- */
-export async function assertNoOrphan(services: GuestServices, vmid: number): Promise<void> {
-  const { paths, settings } = services;
-  for (const id of localReplicaJobs(paths).filter((id) => id.startsWith(`${vmid}-`))) {
-    const replica = readReplica(paths, id);
-    if (!replica?.isOrphaned) continue;
-    for (const volid of replica.volumes)
-      if (await volumeExists(services, volid))
-        throw new RyokanError(
-          'exists',
-          msg(
-            'replication.orphanExists',
-          )`Volume '${volid}' on node '${settings.node}' was kept from an earlier replication job and may be the last copy of its data. If you no longer need it, remove it there with 'pvesm free'`,
-        );
-    await removeReplicaMetadata(paths, id);
-  }
 }

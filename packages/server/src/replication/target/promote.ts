@@ -1,15 +1,20 @@
 /** Promotes a replica to the guest itself after the guest's node has failed. */
-import { RyokanError } from '@ryokan/api/errors.ts';
-import { withoutBase } from '@ryokan/api/schema/volume-id.ts';
+import { RyokanError, textOf } from '@ryokan/api/errors.ts';
+import { parseVolumeId, withoutBase } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestConfigFile } from '../../guests/core/config/config-file.ts';
 import { renameVolumes } from '../../guests/core/copy/volume-switch.ts';
 import type { GuestDriver } from '../../guests/core/driver.ts';
 import type { ChangeContext, GuestServices } from '../../guests/core/guest-services.ts';
-import { readGuest, updateGuestConfigFile } from '../../guests/core/guest-store.ts';
-import { removeVolumeIfExists, volumeExists } from '../../guests/core/owned-volumes.ts';
+import { lockOf, readGuest, updateGuestConfigFile } from '../../guests/core/guest-store.ts';
+import { currentIdentity } from '../../guests/core/identity.ts';
+import { volumeExists } from '../../guests/core/owned-volumes.ts';
 import { sectionOf, withoutSnapshot } from '../../guests/core/snapshots/section.ts';
 import { guestDriver } from '../../guests/drivers.ts';
+import { SetAsideRecords } from '../../storage/deletion/set-aside-records.ts';
+import { areDifferentGuests } from '../jobs.ts';
+import { orphanReason, setReplicaAside } from './ownership.ts';
+import { removeReplicaVolume } from './removal.ts';
 import {
   isReplicaVolumeComplete,
   localReplicaJobs,
@@ -17,6 +22,7 @@ import {
   type Replica,
   readReplica,
   removeReplicaMetadata,
+  replicaLock,
 } from './replica.ts';
 import { disksIn, removeReplicaSnapshots, withLocalVolumeIds } from './snapshots.ts';
 
@@ -29,14 +35,39 @@ export async function promoteReplica(
   vmid: number,
   task: Pick<ChangeContext, 'signal' | 'undo' | 'warn'>,
 ): Promise<void> {
-  const { paths } = services;
+  const { paths, locks } = services;
   for (const job of localReplicaJobs(paths)) {
     if (readReplica(paths, job)?.vmid !== vmid) continue;
-    await mergeIncrement(services, job, task);
-    const replica = readReplica(paths, job);
-    if (replica && !replica.isTaken) await syncConfigWithReplica(services, replica, task);
-    await removeReplicaMetadata(paths, job);
+    // Taking the lock ends a run that still waits for the failed node.
+    await locks.with(replicaLock(job), () => promote(services, job, task), { signal: task.signal });
   }
+}
+
+async function promote(
+  services: GuestServices,
+  job: string,
+  task: Pick<ChangeContext, 'signal' | 'undo' | 'warn'>,
+): Promise<void> {
+  const { paths, store } = services;
+  await mergeIncrement(services, job, task);
+  const replica = readReplica(paths, job);
+  // A migration that is still in progress adapts the config itself.
+  if (replica && !(replica.isTaken && lockOf(services, replica.vmid) === 'migrate')) {
+    const isUsed = usesVolume(services, replica.vmid);
+    // A guest that uses none of the volumes did not come from this replica, even if there is no uid to compare.
+    const isOrphaned =
+      replica.isOrphaned === true ||
+      areDifferentGuests(replica.guest?.uid, currentIdentity(store, replica.vmid)?.uid) ||
+      !replica.volumes.some(isUsed);
+    await syncConfigWithReplica(services, { ...replica, isOrphaned }, task);
+    if (isOrphaned) await setReplicaAside(services, replica, orphanReason(job));
+    // The guest has returned to a replica that was set aside in its absence.
+    for (const { storage, name } of replica.isOrphaned
+      ? replica.volumes.filter(isUsed).map(parseVolumeId)
+      : [])
+      await new SetAsideRecords(store, services.settings.node, services.storage.config(storage)).drop(name);
+  }
+  await removeReplicaMetadata(paths, job);
 }
 
 async function syncConfigWithReplica(
@@ -82,7 +113,7 @@ async function syncConfigWithReplica(
   for (const volid of present)
     await removeReplicaSnapshots(services, volid, (name) => !(name in pruned.snapshots));
   await updateGuestConfigFile(services, vmid, 'replication', () => described);
-  await removeIfUnreferenced(services, vmid, present);
+  await removeIfUnreferenced(services, vmid, present).catch((error: unknown) => task.warn(textOf(error)));
 }
 
 /** Removes the replica volumes that the guest does not reference. The guest must now belong to this node. */
@@ -92,13 +123,17 @@ export async function removeIfUnreferenced(
   volids: readonly string[],
 ): Promise<void> {
   if (volids.length === 0) return;
+  const isUsed = usesVolume(services, vmid);
+  for (const volid of volids) if (!isUsed(volid)) await removeReplicaVolume(services, volid);
+}
+
+/** Returns a test for whether a local guest or one of its snapshots references a replica volume. */
+function usesVolume(services: GuestServices, vmid: number): (volid: string) => boolean {
   const driver = guestDriver(services, vmid);
   const { file } = readGuest(services.store, driver.type, services.settings.node, vmid);
   const plain = renameVolumes(driver.config, file, withoutBase);
   const memory = Object.values(file.snapshots).map(({ vmstate }) => vmstate);
-  for (const volid of volids)
-    if (!driver.config.referencesVolume(plain, volid) && !memory.includes(volid))
-      await removeVolumeIfExists(services, volid, 'own-copy');
+  return (volid) => driver.config.referencesVolume(plain, volid) || memory.includes(volid);
 }
 
 /** Returns the snapshots in the config that are missing from the replica or are incomplete. */

@@ -1,22 +1,20 @@
 /** Target side of a replication run, for both guest types. Creates volumes that match the source's. */
-import { RyokanError } from '@ryokan/api/errors.ts';
+import { textOf } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
-import { guestOwner } from '../../guests/core/guest-store.ts';
+import { guestOwner, requireGuestOwner } from '../../guests/core/guest-store.ts';
 import { volumeExists } from '../../guests/core/owned-volumes.ts';
 import type { TaskContext } from '../../tasks/task.ts';
+import { clusterPeer, withPeerWatch } from '../../transfer/peer-watch.ts';
+import { backgroundRun } from '../give-way.ts';
 import { offeredType, type ReplicaOffer, type ReplicaVolume } from '../protocol.ts';
 import { replicationStrategies } from '../strategies.ts';
 import type { IncomingReplica } from '../strategy.ts';
-import { assertNoOrphan } from './orphans.ts';
-import {
-  isReplicaVolumeComplete,
-  mergeIncrement,
-  type Replica,
-  readReplica,
-  writeReplica,
-} from './replica.ts';
+import { claimVolumes } from './claim-volumes.ts';
+import { modificationTimes } from './ownership.ts';
+import { removeReplicaVolume } from './removal.ts';
+import { isReplicaVolumeComplete, type Replica, readReplica, replicaLock, writeReplica } from './replica.ts';
 import {
   hasDisk,
   isSameReplicaSnapshot,
@@ -25,18 +23,34 @@ import {
   volumesIn,
 } from './snapshots.ts';
 
+/** Maximum time to wait for an outgoing migration of the guest to turn its volumes into the replica. */
+const lockTimeoutMs = 60_000;
+
 export async function receiveReplica(
   services: GuestServices,
   job: string,
   offer: ReplicaOffer,
   task: TaskContext,
 ): Promise<void> {
-  const receive = async () => {
-    await mergeIncrement(services, job, task);
+  const { store, paths, locks } = services;
+  const type = offeredType(offer);
+  const receive = async (task: TaskContext) => {
     const { replica, fresh } = await prepareReplicaVolumes(services, job, offer, task);
-    await replicationStrategies[offeredType(offer)].receive({ services, job, offer, replica, fresh, task });
+    await replicationStrategies[type].receive({ services, job, offer, replica, fresh, task });
+    // Mounting the image of a container changes its modification time, even without a write.
+    const received = type === 'qemu' ? readReplica(paths, job) : undefined;
+    if (received)
+      await writeReplica(paths, job, {
+        ...received,
+        modified: await modificationTimes(services, received.volumes),
+      });
   };
-  await services.locks.with(`replica-${job}`, receive, { signal: task.signal });
+  const source = clusterPeer(store, offer.source ?? requireGuestOwner(store, offer.vmid).node);
+  // The run gives way to a failover, and to a newer run after the source has given up on this one.
+  const { onWanted, run } = backgroundRun(task);
+  const work = () =>
+    run((task) => withPeerWatch(source, task.signal, ({ signal }) => receive({ ...task, signal })));
+  await locks.with(replicaLock(job), work, { signal: task.signal, timeout: lockTimeoutMs, onWanted });
 }
 
 /** Creates missing volumes, and removes the volumes and snapshots that the guest no longer has. */
@@ -46,31 +60,24 @@ export async function prepareReplicaVolumes(
   offer: ReplicaOffer,
   task: TaskContext,
 ): Promise<Pick<IncomingReplica, 'replica' | 'fresh'>> {
-  const { vmid, volumes, hadGuest } = offer;
-  const { storage, store, settings, paths } = services;
+  const { vmid, volumes } = offer;
+  const { store, settings, paths } = services;
   if (guestOwner(store, vmid)?.node === settings.node) throw new Error(`guest ${vmid} belongs to this node`);
-  await assertNoOrphan(services, vmid);
+  await claimVolumes(services, job, offer, task);
   const known = readReplica(paths, job);
   const volids = volumes.map(({ volid }) => volid);
-  const old = (known?.volumes ?? []).filter((volid) => !volids.includes(volid));
-  for (const volid of old) await storage.remove(volid, 'own-copy').catch(() => {});
+  for (const volid of (known?.volumes ?? []).filter((volid) => !volids.includes(volid)))
+    await removeReplicaVolume(services, volid).catch((error: unknown) => task.warn(textOf(error)));
   const fresh: string[] = [];
   for (const volume of volumes) {
-    const { key, volid } = volume;
-    if (await volumeExists(services, volid)) {
-      if (known?.volumes.includes(volid) || hadGuest) continue;
-      throw new RyokanError(
-        'exists',
-        msg(
-          'replication.foreignVolume',
-        )`Volume '${volid}' already exists on node '${settings.node}' and is no copy of this guest. Remove or rename it there`,
-      );
-    }
+    if (await volumeExists(services, volume.volid)) continue;
     await createVolume(services, offer, volume, task);
-    fresh.push(key);
+    fresh.push(volume.key);
   }
   const replica = replicaFor(offer, known, fresh);
   await writeReplica(paths, job, replica);
+  // The volumes are recorded, so a later failure keeps them for the next run.
+  task.keep();
   for (const { key, volid } of volumes) {
     const isLeft = replica.unfinished?.includes(volid) && !fresh.includes(key);
     if (!isLeft && replica.snapshots?.length === known?.snapshots?.length) continue;
@@ -86,7 +93,7 @@ export async function prepareReplicaVolumes(
  * created volumes.
  */
 export function replicaFor(
-  { vmid, volumes, snapshots: wanted }: ReplicaOffer,
+  { vmid, guest, volumes, snapshots: wanted }: ReplicaOffer,
   known: Replica | undefined,
   fresh: readonly string[],
 ): Replica {
@@ -112,6 +119,7 @@ export function replicaFor(
   const isComparable = wanted !== undefined || unfinished.length === 0;
   return {
     vmid,
+    ...(guest ? { guest } : {}),
     volumes: volumes.map(({ volid }) => volid),
     unfinished,
     snapshots,
@@ -133,6 +141,7 @@ async function createVolume(
     format,
     size: first?.size || size,
     name: name.slice(name.lastIndexOf('/') + 1),
+    onPlaced: (placed) => task.undo('volume.remove', { volid: placed }),
   });
   task.log(msg('storage.volumeCreated')`created volume '${created}'`);
 }

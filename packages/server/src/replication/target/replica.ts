@@ -14,8 +14,7 @@ import { join } from 'node:path';
 import { withoutBase } from '@ryokan/api/schema/volume-id.ts';
 import type { GuestConfigFile } from '../../guests/core/config/config-file.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
-import { guestOwner } from '../../guests/core/guest-store.ts';
-import { removeVolumeIfExists } from '../../guests/core/owned-volumes.ts';
+import { describeGuest } from '../../guests/core/set-aside.ts';
 import { guestDriver } from '../../guests/drivers.ts';
 import { readTextIfPresent, writeFileAtomic } from '../../host/files.ts';
 import type { DataPaths } from '../../host/paths.ts';
@@ -23,12 +22,17 @@ import type { TaskContext } from '../../tasks/task.ts';
 import { ByteReader } from '../../util/byte-reader.ts';
 import { readRecords } from '../increment.ts';
 import { type ReplicationJob, reverseJob } from '../jobs.ts';
+import type { ReplicaGuest } from '../protocol.ts';
 import { applyIncrement, partsForVolumes } from './apply-increment.ts';
 import { type ReplicaSnapshot, replicaSnapshots } from './snapshots.ts';
 import { removeReplicaCheckpoint, rollBackToReplicaCheckpoint } from './tree-snapshots.ts';
 
 export interface Replica {
   readonly vmid: number;
+  /** Absent if an older node created the replica. */
+  readonly guest?: ReplicaGuest;
+  /** Modification times of a VM's image files after the last run. They reveal writes by anything else. */
+  readonly modified?: Readonly<Record<string, string>> | undefined;
   /** IDs of the points in time that the source may use as the base for an increment, newest first. */
   readonly moments: readonly string[];
   /** Volume IDs without the base prefix of linked clones. */
@@ -48,7 +52,7 @@ export interface Replica {
    * allow an interrupted run to be rolled back.
    */
   readonly trees?: 'syncing' | 'whole';
-  /** True while a migration is writing to the replica to turn it into the guest itself. */
+  /** True once a migration has begun to turn the replica into the guest itself. */
   readonly isTaken?: boolean;
   /**
    * True if the replica's job or guest disappeared without a removal request. Replication neither overwrites
@@ -72,6 +76,9 @@ interface PendingIncrement extends ReplicaPointInTime {
   /** Volume IDs in the order of the increment's disk numbers. */
   readonly volumes: readonly string[];
 }
+
+/** Name of the lock for a replica and its record. A run holds it in the background. */
+export const replicaLock = (job: string): string => `replica-${job}`;
 
 const replicationFolder = (paths: DataPaths): string => join(paths.root, 'replication');
 
@@ -143,6 +150,7 @@ export const withPointInTime = (
   { moment, snapshots = [] }: ReplicaPointInTime,
 ): Replica => ({
   ...replica,
+  modified: undefined,
   unfinished: [],
   snapshots,
   moments: [moment, ...replica.moments].slice(0, maxPointsInTime),
@@ -158,12 +166,12 @@ export function localReplicaJobs(paths: DataPaths): string[] {
 }
 
 /**
- * Marks an up-to-date replica as being written to by a migration. If the migration fails, the next
+ * Marks an up-to-date replica that a migration may write to. If the migration fails, the next
  * replication run repairs the replica.
  */
 export async function markReplicaTaken(paths: DataPaths, job: string): Promise<void> {
   const replica = readReplica(paths, job);
-  if (replica) await writeReplica(paths, job, { ...replica, isTaken: true });
+  if (replica) await writeReplica(paths, job, { ...replica, modified: undefined, isTaken: true });
 }
 
 /** Removes the replica's metadata but keeps its volumes. */
@@ -172,40 +180,22 @@ export const removeReplicaMetadata = (paths: DataPaths, job: string): Promise<vo
 
 /**
  * Turns the local volumes into a replica after the guest has migrated to its job's target, and reverses the
- * job.
+ * job. The caller must hold the replica's lock.
  */
 export async function becomeReplica(
-  { store, paths, locks, settings }: GuestServices,
+  { store, paths, settings }: GuestServices,
   job: ReplicationJob,
   moment: string,
   /** The guest's config and volumes as they were on this node. */
   { file, volids }: { readonly file: GuestConfigFile; readonly volids: readonly string[] },
 ): Promise<void> {
   const volumes = volids.map(withoutBase);
-  const snapshots = replicaSnapshots(guestDriver({ store }, job.vmid), file, (volid) =>
-    volumes.includes(volid),
-  );
-  await locks.with(`replica-${job.id}`, async () => {
-    await writeReplica(paths, job.id, { vmid: job.vmid, moments: [moment], volumes, snapshots });
-    const lastSync = Math.floor(Date.now() / 1000);
-    // Record this node as the source. After a migration via a third node, the stored source is stale, and
-    // reversing the job with it would leave this replica without a job.
-    await reverseJob(store, { ...job, source: settings.node }, { lastSync, lastTry: lastSync, volumes });
-  });
-}
-
-/**
- * Removes a replica with its volumes; call it only at the user's request. A replica that has become the guest stays until the
- * guest starts (promote.ts). An orphaned replica stays too, because the request concerns a later job with the same ID.
- * Returns false if the replica stays.
- */
-export async function removeReplica(services: GuestServices, job: string): Promise<boolean> {
-  const { paths, store, settings } = services;
-  const replica = readReplica(paths, job);
-  if (replica?.isOrphaned) return false;
-  if (replica && guestOwner(store, replica.vmid)?.node === settings.node) return false;
-  if (replica?.trees) await removeReplicaCheckpoint(services, job, replica.volumes);
-  for (const volid of replica?.volumes ?? []) await removeVolumeIfExists(services, volid, 'own-copy');
-  await removeReplicaMetadata(paths, job);
-  return true;
+  const driver = guestDriver({ store }, job.vmid);
+  const snapshots = replicaSnapshots(driver, file, (volid) => volumes.includes(volid));
+  const guest = describeGuest(driver.type, file.properties);
+  await writeReplica(paths, job.id, { vmid: job.vmid, guest, moments: [moment], volumes, snapshots });
+  const lastSync = Math.floor(Date.now() / 1000);
+  const copy = { lastSync, lastTry: lastSync, volumes, uid: guest?.uid };
+  // Record this node as the source, because older nodes leave the stored source stale after a migration.
+  await reverseJob(store, { ...job, source: settings.node }, copy);
 }

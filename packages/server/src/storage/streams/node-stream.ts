@@ -17,6 +17,10 @@ const cipher = {
   maxVersion: 'TLSv1.2',
 } as const;
 const connectTimeoutMs = 10_000;
+/** Idle time before the kernel starts to probe the peer. Node.js then sends 10 probes, one per second. */
+const keepAliveDelayMs = 10_000;
+/** Maximum time without any traffic while data waits to be sent. */
+const stallTimeoutMs = 10 * 60_000;
 
 export interface StreamAddress {
   readonly host: string;
@@ -40,6 +44,7 @@ export async function listenForNode(
   const key = randomBytes(32);
   const pskCallback = (_socket: TLSSocket, name: string) => (name === identity ? key : null);
   const server = createServer({ ...cipher, pskCallback });
+  server.on('secureConnection', closeWhenPeerIsGone);
   const port = await listen(server, host);
   // A failed handshake by an unknown client must not fail the transfer.
   server.on('tlsClientError', () => {});
@@ -55,6 +60,7 @@ export async function offerStream(host: string): Promise<StreamOffer> {
       server.close();
       const broken = new AbortController();
       socket.on('error', (error) => broken.abort(error));
+      signal.addEventListener('abort', () => socket.destroy(), { signal: broken.signal });
       socket.on('close', () => broken.abort(new Error('the other node closed the connection')));
       await write(
         (bytes) =>
@@ -99,9 +105,26 @@ export async function openStream(
     // The pre-shared key already authenticates the server.
     checkServerIdentity: () => undefined,
   });
-  socket.once('timeout', () => socket.destroy(new Error('no answer')));
-  await once(socket, 'secureConnect', { signal });
-  socket.setTimeout(0);
+  const giveUp = () => socket.destroy(new Error('no answer'));
+  socket.once('timeout', giveUp);
   signal.addEventListener('abort', () => socket.destroy());
+  await once(socket, 'secureConnect', { signal });
+  socket.off('timeout', giveUp);
+  closeWhenPeerIsGone(socket);
   return socket;
+}
+
+/**
+ * TCP keep-alive detects a dead peer only while no data is in flight, so the stall timeout covers the sending side.
+ * A connection that is merely idle stays open, because either node may be busy with its disks for a long time.
+ */
+function closeWhenPeerIsGone(socket: TLSSocket): void {
+  // Readers and writers receive the error too. This listener covers the time in which there is neither.
+  socket.on('error', () => {});
+  socket.setKeepAlive(true, keepAliveDelayMs);
+  socket.setTimeout(stallTimeoutMs);
+  socket.on('timeout', () => {
+    if (socket.writableLength > 0)
+      socket.destroy(new Error(`the other node has accepted no data for ${stallTimeoutMs / 60_000} minutes`));
+  });
 }

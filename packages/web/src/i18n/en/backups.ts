@@ -194,6 +194,7 @@ export const backups = {
   'replication.add': 'Add replication job',
   'replication.edit': 'Edit replication job {{id}}',
   'replication.enabled': 'Enabled',
+  'replication.overdue': 'Overdue',
   'replication.failed': 'Failed ({{count}})',
   'replication.guest': 'Guest',
   'replication.lastSync': 'Last synchronized',

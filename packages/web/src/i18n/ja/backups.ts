@@ -185,6 +185,7 @@ export const backups = {
   'replication.add': 'レプリケーションジョブを追加',
   'replication.edit': 'レプリケーションジョブ {{id}} を編集',
   'replication.enabled': '有効',
+  'replication.overdue': '遅延',
   'replication.failed': '失敗 ({{count}} 回)',
   'replication.guest': 'ゲスト',
   'replication.lastSync': '最終同期',

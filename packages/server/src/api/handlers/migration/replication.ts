@@ -16,6 +16,7 @@ import {
   replicationUpdate,
 } from '@ryokan/api/methods/migration/replication.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
+import { withTexts } from '@ryokan/api/text.ts';
 import { replicationCfg } from '../../../config-store/documents/replication-config.ts';
 import { sectionsDigest } from '../../../config-store/documents/section-document.ts';
 import { guestOwner } from '../../../guests/core/guest-store.ts';
@@ -26,6 +27,7 @@ import {
   updateReplicationJob,
   vmidOfJob,
 } from '../../../replication/job-changes.ts';
+import { overdueReason } from '../../../replication/job-state.ts';
 import {
   deleteReplicationJob,
   nextSync,
@@ -36,11 +38,12 @@ import {
 } from '../../../replication/jobs.ts';
 import type { ReplicaOffer } from '../../../replication/protocol.ts';
 import { runReplication } from '../../../replication/run.ts';
+import type { ReplicationSchedulerParts } from '../../../replication/scheduler.ts';
 import { receiveReplica } from '../../../replication/target/receive.ts';
-import { removeReplica, removeReplicaMetadata } from '../../../replication/target/replica.ts';
+import { endReplica } from '../../../replication/target/removal.ts';
 import { replicaEndpointName } from '../../../replication/target/source-connection.ts';
 import { streamAddressOf } from '../../../transfer/endpoint.ts';
-import { readTargetEndpoint } from '../../../transfer/endpoint-file.ts';
+import { readTargetEndpoint, removeTargetEndpoint } from '../../../transfer/endpoint-file.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { childrenOf } from '../../directory.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
@@ -58,10 +61,22 @@ export function replicationTaskHandlers(table: HandlerTable, services: Services)
     run: ({ id }, task) => runReplication(services, id, task),
   });
   table.onTask(replicaPrepareTarget, {
-    check: () => {},
+    // An abandoned run may still be listening. The source must wait for the endpoint of the new run.
+    check: ({ id }) => removeTargetEndpoint(services.paths, replicaEndpointName(id)),
     run: ({ id, offer }, task) => receiveReplica(services, id, JSON.parse(offer) as ReplicaOffer, task),
   });
 }
+
+/** Returns what the daemon needs to start replication runs on its own. */
+export const replicationParts = (services: DaemonServices): ReplicationSchedulerParts => ({
+  services,
+  isOnline: (node) => services.peers.isOnline(node),
+  hasQuorum: () => services.quorum.hadQuorum,
+  async run(id) {
+    const { tasks, settings } = services;
+    await tasks.wait(await tasks.start(nodeReplicationRun, { node: settings.node, id }, 'root@pam'));
+  },
+});
 
 export function replicationHandlers(table: HandlerTable, services: DaemonServices): void {
   const { store, paths, tasks } = services;
@@ -96,9 +111,8 @@ export function replicationHandlers(table: HandlerTable, services: DaemonService
     return endpoint ? streamAddressOf(endpoint) : null;
   });
   table.on(replicaRemove, async ({ id, keep }) => {
-    if (keep) await removeReplicaMetadata(paths, id);
-    else if (!(await removeReplica(services, id))) return { kept: true };
-    return null;
+    const isRemoved = await endReplica(services, id, { keep: keep === true });
+    return isRemoved || keep ? null : { kept: true };
   });
 }
 
@@ -141,7 +155,7 @@ function jobRow(job: ReplicationJob): ResultOf<typeof replicationRead> {
 }
 
 function statusRow(
-  { store, tasks }: DaemonServices,
+  { store, tasks, peers, settings }: DaemonServices,
   job: ReplicationJob,
 ): ResultOf<typeof nodeReplicationStatus> {
   const state = replicationState(store, job.id);
@@ -149,9 +163,13 @@ function statusRow(
   const next = nextSync(job, state);
   const { rows } = tasks.list({ source: 'active', typefilter: 'replicate' });
   const active = rows.find((row) => row.id === job.id);
+  const vmtype = guestOwner(store, job.vmid)?.type;
+  const overdue = active
+    ? undefined
+    : overdueReason(store, job, (node) => node === settings.node || peers.isOnline(node));
   return {
     ...jobRow(job),
-    vmtype: guestOwner(store, job.vmid)?.type ?? 'qemu',
+    ...(vmtype === undefined ? {} : { vmtype }),
     last_sync: lastSync,
     last_try: lastTry,
     duration,
@@ -159,6 +177,7 @@ function statusRow(
     ...(next === undefined ? {} : { next_sync: Math.floor(next / 1000) }),
     ...(error === undefined ? {} : { error }),
     ...(texts ? { texts } : {}),
+    ...(overdue && error === undefined ? withTexts({ error: overdue }) : {}),
     ...(active ? { pid: active.pid } : {}),
   };
 }

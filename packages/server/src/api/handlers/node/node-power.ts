@@ -6,8 +6,10 @@ import {
   powerHost,
   resetByWatchdog,
 } from '../../../node/power.ts';
+import { FinalRuns } from '../../../replication/final-run.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import type { HandlerTable } from '../../handler-table.ts';
+import { replicationParts } from '../migration/replication.ts';
 
 /** Maximum time in ms that a request waits for the node to leave HA. */
 const haLeaveTimeoutMs = 10_000;
@@ -21,8 +23,10 @@ export function powerHandlers(table: HandlerTable, services: DaemonServices): vo
     },
     { plan: () => assertPowerControlAvailable(services) },
   );
+  const finalRuns = new FinalRuns(replicationParts(services));
   table.on(nodeLeaveHa, async ({ ending }) => {
-    const isDone = await services.ha.leave(ending === 'none' ? undefined : ending, haLeaveTimeoutMs);
+    const hasLeft = await services.ha.leave(ending === 'none' ? undefined : ending, haLeaveTimeoutMs);
+    const isDone = hasLeft && (ending === 'none' || (await finalRuns.finish(haLeaveTimeoutMs)));
     const done: 0 | 1 = isDone ? 1 : 0;
     return { done };
   });

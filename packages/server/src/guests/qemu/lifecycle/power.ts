@@ -13,7 +13,7 @@ import { preStop } from '../../core/hookscript.ts';
 import { handleGuestExit } from '../../core/on-exit.ts';
 import { optionOf, readQemuConfig } from '../config.ts';
 import { qemuUnresponsiveError } from '../monitor/guest-warning.ts';
-import { connectQmp, type QmpClient } from '../qmp/client.ts';
+import { connectQmp, type ExecuteOptions, type QmpClient } from '../qmp/client.ts';
 import { qemuRunPaths } from '../run-paths.ts';
 import { isRunning, signalProcess, vmProcess, waitForExit } from './process.ts';
 import { vmRuntime } from './runtime.ts';
@@ -40,8 +40,9 @@ export async function withQmp<T>(
   services: GuestServices,
   vmid: number,
   work: (qmp: QmpClient) => Promise<T>,
+  options: Pick<ExecuteOptions, 'outOfBand'> = {},
 ): Promise<T> {
-  const qmp = await connectQmp(qemuRunPaths(services.paths, vmid).qmp).catch((cause: unknown) => {
+  const qmp = await connectQmp(qemuRunPaths(services.paths, vmid).qmp, options).catch((cause: unknown) => {
     const process = vmProcess(services.paths, vmid);
     throw process ? qemuUnresponsiveError(vmid, process, cause) : cause;
   });

@@ -42,6 +42,8 @@ export class GuestWatch {
   silent = false;
   /** True once QEMU has announced its shutdown, so that its exit is not treated as a crash. */
   ending = false;
+  /** True from the end of an outgoing migration until the guest resumes here. The migration kills this QEMU. */
+  hasMigrated = false;
   private readonly errors = new BlockErrors();
   private refreshing: Promise<void> | undefined;
   private refreshAgain = false;
@@ -106,6 +108,9 @@ export class GuestWatch {
 
   private handleEvent(event: QmpEvent): void {
     if (event.event === 'SHUTDOWN') this.ending = true;
+    if (event.event === 'MIGRATION' && this.qmpstatus !== 'inmigrate')
+      this.hasMigrated = event.data.status === 'completed';
+    if (event.event === 'RESUME') this.hasMigrated = false;
     if (event.event === 'DEVICE_DELETED' && typeof event.data.device === 'string')
       void handleDeviceDeleted(this.services, this.vmid, event.data.device);
     if (event.event === 'BLOCK_IO_ERROR') this.errors.record(event);
@@ -167,7 +172,10 @@ export class GuestWatch {
     const { locks, log } = this.services;
     const { vmid } = this;
     try {
-      await locks.with(`qemu-${vmid}`, async () => void (await this.qmp.execute('cont')), { timeout: 0 });
+      await locks.with(`qemu-${vmid}`, async () => void (await this.qmp.execute('cont')), {
+        timeout: 0,
+        allowsBackground: true,
+      });
       log.info({ vmid }, 'there is room on the storage again: the guest goes on');
     } catch (error) {
       if (error instanceof RyokanError && error.code === 'locked') return;

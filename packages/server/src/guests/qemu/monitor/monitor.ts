@@ -12,6 +12,7 @@ import type { AnyText } from '@ryokan/api/text.ts';
 import { assertNotDryRun } from '../../../config-store/dry-run.ts';
 import type { ProcessId } from '../../../host/process/pidfile.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
+import { guestOwner } from '../../core/guest-store.ts';
 import { handleExitOutsideTask } from '../../core/on-exit.ts';
 import { requireRunningVm } from '../lifecycle/power.ts';
 import {
@@ -259,8 +260,17 @@ export class QemuMonitor {
     const gone = this.closed || (await waitForExit(guest.process, exitTimeoutMs));
     // QEMU announces every orderly shutdown, even a shutdown triggered by a signal, so an unannounced exit is
     // a crash. If QEMU was unresponsive, assume instead that an administrator killed it.
-    if (gone && !this.closed && !watch.ending && !watch.silent) this.noteCrash(guest.vmid, logStart);
+    const isExpected = watch.ending || watch.silent || watch.hasMigrated;
+    if (gone && !this.closed && !isExpected && !this.isElsewhere(guest.vmid))
+      this.noteCrash(guest.vmid, logStart);
     this.detach(guest);
+  }
+
+  /** A migration kills the QEMU on the node that does not own the guest afterward. */
+  private isElsewhere(vmid: number): boolean {
+    const { store, settings } = this.services;
+    const owner = guestOwner(store, vmid);
+    return owner !== undefined && owner.node !== settings.node;
   }
 
   private noteCrash(vmid: number, logStart: number): void {

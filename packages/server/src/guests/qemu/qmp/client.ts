@@ -34,6 +34,11 @@ export interface QmpEvent {
 }
 
 export interface ExecuteOptions {
+  /**
+   * Runs the command even while QEMU's main loop is blocked. Few commands allow this, and the connection must have been
+   * opened with the same option.
+   */
+  readonly outOfBand?: boolean | undefined;
   /** Timeout in ms, 10 s by default. QEMU may still execute the command after the timeout. */
   readonly timeout?: number;
   readonly signal?: AbortSignal;
@@ -89,7 +94,7 @@ const defaultTimeoutMs = 10_000;
  */
 export async function connectQmp(
   socketPath: string,
-  options: Partial<ConnectOptions> = {},
+  options: Partial<ConnectOptions> & Pick<ExecuteOptions, 'outOfBand'> = {},
 ): Promise<QmpClient> {
   const timeout = options.timeout ?? 5_000;
   const started = Date.now();
@@ -98,7 +103,11 @@ export async function connectQmp(
   const remainingMs = Math.max(1, timeout - (Date.now() - started));
   try {
     connection.greeting = await connection.waitForGreeting(remainingMs, options.signal);
-    await connection.execute('qmp_capabilities', {}, { timeout: remainingMs, signal: options.signal });
+    const capabilities = options.outOfBand ? { enable: ['oob'] } : {};
+    await connection.execute('qmp_capabilities', capabilities, {
+      timeout: remainingMs,
+      signal: options.signal,
+    });
     return connection;
   } catch (error) {
     connection.close();
@@ -172,7 +181,8 @@ class Connection implements QmpClient {
     const answer = new Promise<T>((resolve, reject) => {
       this.waiting.set(id, { command, resolve: resolve as (value: unknown) => void, reject });
     });
-    this.socket.write(`${jsonText({ execute: command, arguments: args, id })}\n`);
+    const verb = options.outOfBand ? 'exec-oob' : 'execute';
+    this.socket.write(`${jsonText({ [verb]: command, arguments: args, id })}\n`);
     const limit = { timeout: options.timeout ?? defaultTimeoutMs, signal: options.signal };
     return withDeadline(answer, limit, `QEMU did not answer '${command}'`).finally(() =>
       this.waiting.delete(id),

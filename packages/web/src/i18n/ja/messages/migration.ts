@@ -60,4 +60,8 @@ export const migration = {
   'migration.prepares': 'ノード「{0}」で VM {1} の受け入れを準備しています: {2}',
   'migration.removed': '「{0}」を削除しました',
   'migration.sentMemory': 'メモリを {0} MiB 送信しました。ゲストの停止時間は {1} ミリ秒でした。',
+  'migration.peerDead':
+    '転送中に、ノード「{0}」({1}) が応答しなくなりました。そのノードとネットワークを確認してから、もう一度実行してください。',
+  'migration.asideInterrupted':
+    '中断されたマイグレーションで残った CT {0} のボリュームです。移動先のノードでコンテナのデータがそろっていることを確認してください。',
 };

@@ -33,10 +33,15 @@ export function ReplicationDialog(props: {
   const [rate, setRate] = useState(job?.rate === undefined ? '' : String(job.rate));
   const [enabled, setEnabled] = useState(!job?.disable);
   const guest = guests.find((candidate) => String(candidate.vmid) === chosen) ?? guests[0];
+  const taken = [
+    guest?.node,
+    ...jobs.flatMap((other) => (other.guest === guest?.vmid ? [other.target] : [])),
+  ];
   const nodes = rows.flatMap((row) =>
-    row.type === 'node' && row.node && row.node !== guest?.node ? [row.node] : [],
+    row.type === 'node' && row.node && !taken.includes(row.node) ? [row.node] : [],
   );
-  const target = job?.target ?? node ?? nodes[0] ?? '';
+  // The chosen node may not be a possible target of the guest that was chosen afterward.
+  const target = job?.target ?? nodes.find((name) => name === node) ?? nodes[0] ?? '';
   const save = async () => {
     const common = { schedule: schedule.trim(), disable: !enabled };
     const limit = rate.trim() === '' ? {} : { rate: Number(rate) };

@@ -148,7 +148,10 @@ function State({ job }: { job: ReplicationJob }) {
   const reason = localized(error);
   return (
     <span title={reason}>
-      <Badge tone="bad">{t('replication.failed', { count: job.fail_count ?? 1 })}</Badge> {reason}
+      <Badge tone="bad">
+        {job.fail_count ? t('replication.failed', { count: job.fail_count }) : t('replication.overdue')}
+      </Badge>{' '}
+      {reason}
     </span>
   );
 }

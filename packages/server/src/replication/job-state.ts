@@ -1,0 +1,124 @@
+/** Records the outcome of replication runs, and reports jobs that fail or do not run. */
+import { type AnyText, msg, type Text, withTexts } from '@ryokan/api/text.ts';
+import { readMembers } from '../cluster/members-document.ts';
+import { replicationCfg } from '../config-store/documents/replication-config.ts';
+import { changeSections, withValues } from '../config-store/documents/section-document.ts';
+import { type ConfigStore, ConflictError } from '../config-store/store.ts';
+import type { GuestServices } from '../guests/core/guest-services.ts';
+import { notify } from '../notifications/outbox.ts';
+import {
+  maxAttempts,
+  nextSync,
+  type ReplicationJob,
+  type ReplicationState,
+  replicationJobs,
+  replicationState,
+  statePath,
+} from './jobs.ts';
+
+/** Number of consecutive failures between notifications. The first failure in a series is always reported. */
+const failuresPerReport = 10;
+/** A job counts as overdue this long after its scheduled time, because the jobs of a node run one at a time. */
+const overdueAfterMs = 15 * 60_000;
+
+/**
+ * Changes a job's state and returns the new state. Does nothing if `change` returns undefined, or if the job has been
+ * removed or reversed, because the state then describes another replica.
+ */
+export async function changeReplicationState(
+  store: ConfigStore,
+  { id, target }: Pick<ReplicationJob, 'id' | 'target'>,
+  change: (state: ReplicationState) => ReplicationState | undefined,
+): Promise<ReplicationState | undefined> {
+  const path = statePath(id);
+  for (let attempt = 1; ; attempt++) {
+    const conditions = [replicationCfg, path].map((path) => ({
+      path,
+      revision: store.get(path)?.revision ?? 0,
+    }));
+    if (!replicationJobs(store).some((job) => job.id === id && job.target === target)) return undefined;
+    const state = change(replicationState(store, id));
+    if (!state) return undefined;
+    try {
+      await store.commit(conditions, [{ path, text: `${JSON.stringify(state)}\n` }], {
+        author: 'replication',
+      });
+      return state;
+    } catch (error) {
+      if (!(error instanceof ConflictError) || attempt >= maxAttempts) throw error;
+    }
+  }
+}
+
+/** Records in a guest's jobs that the guest is on `node`, so that a failover reverses a job toward that node. */
+export async function setJobSource(store: ConfigStore, vmid: number, node: string): Promise<void> {
+  const isStale = (job: ReplicationJob) => job.vmid === vmid && job.target !== node && job.source !== node;
+  if (!replicationJobs(store).some(isStale)) return;
+  await changeSections(store, replicationCfg, { author: 'replication' }, (sections) => {
+    const stale = replicationJobs(store).filter(isStale);
+    return sections.map((section) =>
+      stale.some(({ id }) => id === section.id) ? withValues(section, { source: [node] }) : section,
+    );
+  });
+}
+
+/** Counts a failed or skipped run and sends a notification if one is due. */
+export async function recordFailure(
+  services: GuestServices,
+  job: ReplicationJob,
+  error: AnyText,
+  run: Partial<ReplicationState> & Pick<ReplicationState, 'lastTry'>,
+): Promise<void> {
+  const state = await changeReplicationState(services.store, job, (previous) => {
+    const { unchanged: _unchanged, texts: _texts, wasSkipped: _wasSkipped, ...kept } = previous;
+    return { ...kept, ...run, failures: previous.failures + 1, ...withTexts({ error }) };
+  });
+  if (!state || state.failures % failuresPerReport !== 1) return;
+  const { id, vmid, target } = job;
+  const { failures, lastSync } = state;
+  const { node } = services.settings;
+  const last = lastSync === 0 ? 'never' : new Date(lastSync * 1000).toLocaleString('sv-SE');
+  await notify(services, {
+    severity: 'error',
+    time: Date.now(),
+    fields: { type: 'replication', hostname: node, 'job-id': id },
+    subject: `Replication Job: ${id} failed`,
+    text: [
+      `Replication job '${id}' of guest ${vmid} from node '${node}' to '${target}' failed (${failures} in a row).`,
+      `Last successful run: ${last}`,
+      '',
+      String(error),
+      '',
+      'It is repeated after 5 to 30 minutes.',
+      '',
+    ].join('\n'),
+  });
+}
+
+export const isClusterMember = (store: ConfigStore, node: string): boolean =>
+  readMembers(store)?.nodes[node] !== undefined;
+
+/** Returns why a job that is due has not run, or undefined if the job is on schedule. */
+export function overdueReason(
+  store: ConfigStore,
+  job: ReplicationJob,
+  isOnline: (node: string) => boolean,
+): Text | undefined {
+  const { id, target } = job;
+  const state = replicationState(store, id);
+  const next = nextSync(job, state);
+  if (job.removal || job.isDisabled) return undefined;
+  if (!isClusterMember(store, target))
+    return msg(
+      'replication.targetRemoved',
+    )`The job is overdue: node '${target}' is no longer in the cluster. Remove the job, and create one with another target`;
+  if (next === undefined || next > Date.now()) return undefined;
+  if (!isOnline(target))
+    return msg(
+      'replication.targetOffline',
+    )`The job is overdue: node '${target}' is offline. The job runs as soon as that node returns`;
+  if (next === 0 || Date.now() - next < overdueAfterMs) return undefined;
+  return msg(
+    'replication.overdue',
+  )`The job is overdue by ${Math.floor((Date.now() - next) / 60_000)} minutes. Check whether the node of the guest is online, and whether another task or job blocks it`;
+}
