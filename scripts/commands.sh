@@ -12,6 +12,7 @@ look_up_command() {
     restore-node) kind=product needs_root=yes ;;
     install-service) kind=product needs_root=yes sets_up='x86_64' ;;
     shutdown-guests) kind=product needs_root=yes if_not_built=build ;;
+    cluster) kind=product needs_root=yes if_not_built=build ;;
     witness) kind=product needs_root=yes sets_up='x86_64 aarch64' ;;
     ha) kind=product ;;
     lab) kind=product needs_root=yes ;;
@@ -49,6 +50,10 @@ Ryokan, a virtualization platform for Debian.
   sudo ./ryokan shutdown-guests [--data DIR]
                              Used by the service before the machine shuts down: applies the shutdown policy to highly
                              available guests and shuts down all others
+  sudo ./ryokan cluster shutdown [--data DIR] [--timeout SECONDS]
+                             Shuts down all guests and powers off all nodes, for example for a UPS. Stops guests that
+                             are still running after the timeout (120 s). When power returns, the cluster starts by
+                             itself
 
   sudo ./ryokan witness [ADDRESS] [--fingerprint FINGERPRINT] [--join-token TOKEN] [--address ADDR] [--name NAME]
                         [--detach|--service] [--data DIR]

@@ -4,6 +4,7 @@
  */
 import type { Command, CommandTable, Installation } from './command.ts';
 import { runClient } from './commands/client.ts';
+import { cluster } from './commands/cluster-shutdown.ts';
 import { down } from './commands/down.ts';
 import { ha } from './commands/ha-simulate.ts';
 import { checkInstallService, installService } from './commands/install-service.ts';
@@ -133,6 +134,20 @@ export const commandTable: CommandTable = [
       needsRoot: true,
       ifNotBuilt: 'build',
       run: shutdownGuests,
+    },
+    {
+      name: 'cluster',
+      help: [
+        {
+          usage: 'cluster shutdown [--data DIR] [--timeout SECONDS]',
+          description:
+            'Shuts down all guests and powers off all nodes, for example for a UPS. Stops guests that are ' +
+            'still running after the timeout (120 s). When power returns, the cluster starts by itself',
+        },
+      ],
+      needsRoot: true,
+      ifNotBuilt: 'build',
+      run: cluster,
     },
   ],
   [

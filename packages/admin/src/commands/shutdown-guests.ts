@@ -14,7 +14,8 @@ const haTimeoutMs = 15 * 60_000;
 
 type ShutdownKind = 'reboot' | 'poweroff';
 
-const client = (paths: DataPaths, words: readonly string[]) =>
+/** Runs a command of the command line client on this node. */
+export const client = (paths: DataPaths, words: readonly string[]) =>
   run(process.execPath, [installedPath('cli.cjs'), ...words, '--data', paths.root]);
 
 export async function shutdownGuests(args: string[]): Promise<number> {

@@ -2,7 +2,7 @@
  * Implements `ha-manager status`, in the Proxmox VE output format that scripts and guides rely on, and
  * `ha-manager what-if`.
  */
-import { exitCode } from '../errors.ts';
+import { ApiError, exitCode } from '../errors.ts';
 import { type LocalCommand, singleParam } from '../local-command.ts';
 import { isRecord, machineReadableText, tableStyle } from '../output/render.ts';
 import { type Column, table } from '../output/table.ts';
@@ -98,5 +98,17 @@ const whatIfCommand: LocalCommand = {
     return exitCode.ok;
   },
 };
+
+/** Throws if rules prevent a migration. The API reports that in a successful response, as in Proxmox VE. */
+export function assertMoveNotBlocked(data: unknown): void {
+  if (!isRecord(data) || !Array.isArray(data['blocking-resources'])) return;
+  const rules = data['blocking-resources']
+    .filter(isRecord)
+    .map(({ cause, sid }) => `${text(cause)} rule of ${text(sid)}`);
+  throw new ApiError(
+    500,
+    `cannot move '${text(data.sid)}' to node '${text(data['requested-node'])}': blocked by the ${rules.join(', ')}`,
+  );
+}
 
 export const haCommands: readonly LocalCommand[] = [statusCommand, whatIfCommand];

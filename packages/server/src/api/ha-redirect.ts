@@ -10,6 +10,7 @@ import { qemuMigrate } from '@ryokan/api/methods/migration/qemu-migration.ts';
 import { qemuShutdown, qemuStart, qemuStop } from '@ryokan/api/methods/qemu/qemu.ts';
 import { quorumLoss } from '../cluster/quorum.ts';
 import { vmidOf } from '../ha/configuration.ts';
+import { assertMovePossible, assertStartPossible, assertStopPossible } from '../ha/request-checks.ts';
 import { assertMigrationAllowed } from '../ha/validation.ts';
 import type { DaemonServices } from './daemon-services.ts';
 
@@ -21,16 +22,16 @@ export interface Redirection {
 }
 
 const requests: ReadonlyMap<string, (params: Params) => Redirection> = new Map([
-  ...[qemuStart, lxcStart].map(
+  ...[qemuStart, lxcStart, haRequestStart].map(
     ({ id }) => [id, (params: Params) => redirectTo(haRequestStart, params)] as const,
   ),
   ...[qemuStop, lxcStop].map(
     ({ id }) => [id, (params: Params) => redirectTo(haRequestStop, { ...params, timeout: 0 })] as const,
   ),
-  ...[qemuShutdown, lxcShutdown].map(
+  ...[qemuShutdown, lxcShutdown, haRequestStop].map(
     ({ id }) => [id, (params: Params) => redirectTo(haRequestStop, params)] as const,
   ),
-  ...[qemuMigrate, lxcMigrate].map(
+  ...[qemuMigrate, lxcMigrate, haRequestMigrate].map(
     ({ id }) => [id, (params: Params) => redirectTo(haRequestMigrate, params)] as const,
   ),
 ]);
@@ -46,7 +47,7 @@ const redirectTo = (method: unknown, params: Params): Redirection => {
 
 /**
  * Returns the HA request that replaces the call, or undefined if the call should run as requested. Throws if
- * an HA rule forbids the migration.
+ * HA would not carry out the request.
  */
 export function haRedirection(
   services: DaemonServices,
@@ -62,6 +63,10 @@ export function haRedirection(
   // No request reaches the manager without quorum. The start itself decides whether it is safe and says why not.
   if (redirection.method.id === haRequestStart.id && quorumLoss(services.paths)) return undefined;
   const { target } = redirection.params;
-  if (typeof target === 'string') assertMigrationAllowed(services, service.sid, target);
+  if (typeof target === 'string') {
+    assertMigrationAllowed(services, service.sid, target);
+    assertMovePossible(services, service.sid, target);
+  } else if (redirection.method.id === haRequestStart.id) assertStartPossible(services, service.sid);
+  else assertStopPossible(services, service.sid);
   return redirection;
 }

@@ -5,22 +5,35 @@ import type { AgentEnv } from './env.ts';
 /**
  * Creates an agent with a single guest that should be started. `facts` controls the guest's simulated state.
  */
-function agentOf(facts: { guarded: boolean; running: boolean; backedUp?: boolean }) {
+function agentOf(
+  facts: {
+    guarded: boolean;
+    running: boolean;
+    backedUp?: boolean;
+    now?: number;
+    obstacle?: string | undefined;
+  },
+  otherServices: object = {},
+) {
   const begin = vi.fn();
   const writeAgentStatus = vi.fn(() => Promise.resolve(true));
   const service = { node: 'pve1', state: 'started', uid: 'a' };
   const env: Partial<Record<keyof AgentEnv, unknown>> = {
     node: 'pve1',
-    now: () => 0,
+    now: () => facts.now ?? 0,
     date: () => 0,
     log: () => {},
-    managerStatus: () => ({ revision: 1, value: { service_status: { 'vm:100': service } } }),
+    managerStatus: () => ({
+      revision: 1,
+      value: { service_status: { 'vm:100': service, ...otherServices } },
+    }),
     configuration: () => ({ services: new Map() }),
     ending: () => undefined,
     isRunning: () => facts.running,
     holdProtection: () => Promise.resolve(true),
     isGuarded: () => facts.guarded,
-    isBackedUp: () => facts.backedUp === true,
+    isLocked: () => facts.backedUp === true,
+    startObstacle: () => facts.obstacle,
     epoch: () => 1,
     begin,
     outcome: () => 'running',
@@ -58,4 +71,37 @@ test('postpones a manager command until the backup of the guest has finished', a
   facts.backedUp = false;
   await agent.round();
   expect(begin).toHaveBeenCalledOnce();
+});
+
+test('starts a recovered guest while all migration workers are busy', async () => {
+  const relocation = (vmid: number) => [
+    `vm:${vmid}`,
+    { node: 'pve1', state: 'relocate', target: 'pve2', uid: `m${vmid}` },
+  ];
+  const { agent, begin } = agentOf(
+    { guarded: true, running: false },
+    Object.fromEntries([1, 2, 3, 4, 5].map(relocation)),
+  );
+  await agent.round();
+  expect(begin.mock.calls.map(([work]) => work.kind)).toEqual([...Array(4).fill('migrate'), 'start']);
+});
+
+test('asks for another node when a start exceeds its time limit', async () => {
+  const facts = { guarded: true, running: false, now: 0 };
+  const { agent, writeAgentStatus } = agentOf(facts);
+  await agent.round();
+  facts.now = 60;
+  await agent.round();
+  const results = { a: { sid: 'vm:100', state: 'started', exit_code: 2 } };
+  expect(writeAgentStatus).toHaveBeenLastCalledWith(expect.objectContaining({ results }));
+});
+
+test('no longer reports a guest as started once it has stopped, and waits for its storage', async () => {
+  const facts = { guarded: true, running: true, obstacle: 'its storage is not active' };
+  const { agent, begin, writeAgentStatus } = agentOf(facts);
+  await agent.round();
+  facts.running = false;
+  await agent.round();
+  expect(writeAgentStatus).toHaveBeenLastCalledWith(expect.objectContaining({ results: {} }));
+  expect(begin).not.toHaveBeenCalled();
 });

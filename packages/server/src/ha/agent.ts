@@ -11,7 +11,7 @@ import type { AgentMode, AgentResult, AgentState, AgentStatus, ServiceStatus } f
 const exit = { done: 0, failed: 1, tryElsewhere: 2 } as const;
 
 export interface AgentOptions {
-  /** Maximum number of concurrent start, stop and migrate operations. */
+  /** Maximum number of concurrent operations of each kind. A recovery thus never waits for migrations. */
   readonly maxWorkers: number;
   /** Time in seconds without active services after which the node releases its protection. */
   readonly idleTime: number;
@@ -19,6 +19,8 @@ export interface AgentOptions {
   readonly restartDelay: number;
   /** Timeout in seconds for the target node of a migration to become protected. */
   readonly targetTime: number;
+  /** Time in seconds for a start to create the guest's process, before another node is tried. */
+  readonly startTime: number;
 }
 
 export const defaultAgentOptions: AgentOptions = {
@@ -26,7 +28,11 @@ export const defaultAgentOptions: AgentOptions = {
   idleTime: 600,
   restartDelay: 5,
   targetTime: 60,
+  startTime: 60,
 };
+
+/** Time limit of a start for which no other node is left to try. A slow start is then better than none. */
+const lastStartSeconds = 1800;
 
 /** Interval at which an unchanged status is rewritten to show that the agent is alive. */
 const statusIntervalSeconds = 10;
@@ -44,8 +50,10 @@ interface Order {
   /** Earliest time for the next attempt, in terms of `env.now()`. */
   notBefore: number;
   readonly since: number;
-  /** True while the order is waiting for a backup of its guest. */
-  isWaitingForBackup?: boolean;
+  /** Time at which the running start of this order counts as failed, in terms of `env.now()`. */
+  deadline?: number | undefined;
+  /** Reason for waiting that was last logged. */
+  waitsFor?: string | undefined;
 }
 
 export class Agent {
@@ -90,7 +98,7 @@ export class Agent {
     const status = this.env.managerStatus()?.value;
     if (ending === undefined)
       return status?.node_request?.[this.env.node]?.maintenance ? 'maintenance' : 'active';
-    if (ending === 'daemon' || policy === 'freeze') return 'restart';
+    if (ending === 'daemon' || ending === 'cluster' || policy === 'freeze') return 'restart';
     if (policy === 'migrate') return 'maintenance';
     return policy === 'conditional' && ending === 'reboot' ? 'restart' : 'shutdown';
   }
@@ -132,6 +140,9 @@ export class Agent {
       return this.env.ending() ? isFrozen : Object.values(manager.service_status).every(isAtRest);
     const mode = this.mode();
     if (mode === 'active') return false;
+    // The guard stays until the guests have stopped, so that the others can recover them if the node never returns.
+    if (this.env.ending() === 'cluster')
+      return isFrozen && !services.some(([sid]) => this.env.isRunning(sid));
     if (mode === 'restart') return isFrozen;
     return services.every(
       ([sid, status]) => !this.isBusy(sid, status) || (mode === 'shutdown' && !this.env.isRunning(sid)),
@@ -156,6 +167,12 @@ export class Agent {
   private serve(sid: string, status: ServiceStatus): void {
     const order = this.orderOf(sid, status);
     const outcome = this.finished(order);
+    if (order.deadline !== undefined && this.env.now() >= order.deadline && !this.env.isRunning(sid)) {
+      this.env.log('error', `the start of service ${sid} has exceeded its time limit`);
+      order.deadline = undefined;
+      return this.finish(sid, status, exit.tryElsewhere);
+    }
+    if (outcome !== 'running') order.deadline = undefined;
     if (outcome === 'running' && status.state !== 'request_stop') return;
     if (this.mode() === 'shutdown') return this.stop(sid, status, order, outcome);
     switch (status.state) {
@@ -181,10 +198,12 @@ export class Agent {
       if (env.isGuarded(sid)) this.finish(sid, status, exit.done);
       return;
     }
+    // The guest has stopped on its own, so it must no longer be shown as started.
+    if (this.results.get(status.uid)?.exit_code === exit.done) this.results.delete(status.uid);
+    const { maxRestart = 1, maxRelocate = 1 } = env.configuration().services.get(sid) ?? {};
     if (outcome === 'failed') {
       order.failures++;
       order.notBefore = env.now() + this.options.restartDelay;
-      const { maxRestart = 1 } = env.configuration().services.get(sid) ?? {};
       if (order.failures > maxRestart) {
         env.log('error', `unable to start service ${sid} on local node after ${order.failures - 1} retries`);
         return this.finish(sid, status, exit.tryElsewhere);
@@ -193,7 +212,12 @@ export class Agent {
     const hasGivenUp = this.results.get(status.uid)?.exit_code === exit.tryElsewhere;
     const mayStart = this.state === 'active' && this.mode() === 'active' && env.isGuarded(sid);
     if (!mayStart || hasGivenUp || env.now() < order.notBefore) return;
-    this.begin(order, { kind: 'start', ...this.commonWorkFields(sid) }, `starting service ${sid}`);
+    // After a power failure, a storage server may boot later than the node. That must not use up the retries.
+    const obstacle = env.startObstacle?.(sid);
+    if (obstacle) return this.wait(order, `starting service ${sid}: waits, because ${obstacle}`);
+    const isLastNode = (status.failed_nodes?.length ?? 0) >= maxRelocate;
+    const timeout = isLastNode ? lastStartSeconds : this.options.startTime;
+    this.begin(order, { kind: 'start', ...this.commonWorkFields(sid), timeout }, `starting service ${sid}`);
   }
 
   private stop(sid: string, status: ServiceStatus, order: Order, outcome: Outcome | undefined): void {
@@ -255,19 +279,23 @@ export class Agent {
   }
 
   private begin(order: Order, work: Work, text: string): void {
-    const running = [...this.orders.values()].filter((other) => other.work !== undefined && other !== order);
+    const running = [...this.orders.values()].filter(
+      (other) => other.work !== undefined && other.kind === work.kind && other !== order,
+    );
     if (running.length >= this.options.maxWorkers) return;
-    if (this.env.isBackedUp(work.sid)) {
-      if (!order.isWaitingForBackup) this.env.log('info', `${text}: waits for the end of its backup`);
-      order.isWaitingForBackup = true;
-      return;
-    }
-    order.isWaitingForBackup = false;
+    if (this.env.isLocked(work.sid)) return this.wait(order, `${text}: waits until the guest is unlocked`);
+    order.waitsFor = undefined;
     this.env.log('info', text);
     order.work = work.id;
     order.kind = work.kind;
     order.timeout = work.kind === 'stop' ? work.timeout : undefined;
+    order.deadline = work.kind === 'start' ? this.env.now() + work.timeout : undefined;
     this.env.begin(work);
+  }
+
+  private wait(order: Order, text: string): void {
+    if (order.waitsFor !== text) this.env.log('info', text);
+    order.waitsFor = text;
   }
 
   private finish(sid: string, { uid, state }: ServiceStatus, code: number): void {
@@ -292,6 +320,7 @@ export class Agent {
       uid,
       failures: 0,
       notBefore: 0,
+      deadline: undefined,
       since: this.env.now(),
     };
     this.orders.set(sid, order);
@@ -323,6 +352,7 @@ export class Agent {
       timestamp: env.date(),
       results: Object.fromEntries(this.results),
       ...(env.readiness ? { readiness: env.readiness() } : {}),
+      ...(env.ending() === 'cluster' ? { cluster_shutdown: 1 } : {}),
     };
     const isOld = !written || status.timestamp - written.timestamp >= statusIntervalSeconds;
     const textOfStatus = (value: AgentStatus) => JSON.stringify({ ...value, timestamp: 0 });

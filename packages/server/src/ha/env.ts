@@ -50,6 +50,11 @@ export interface CommonEnv {
    * object until something changes.
    */
   configuration(): Configuration;
+  /**
+   * Returns why the guest's own node cannot start it at present, such as an untested watchdog or a storage
+   * that is not active yet. Simulated nodes have no such obstacles.
+   */
+  startObstacle?(sid: Sid): AnyText | undefined;
   log(level: 'info' | 'warning' | 'error', text: string): void;
 }
 
@@ -87,12 +92,12 @@ export interface ManagerEnv extends CommonEnv {
    * Fails unless the guest still belongs to `from`, its epoch is still `epoch`, and `from` is still fenced.
    * The lock of a task that died with the node is cleared if that is safe (failover-locks.ts).
    */
-  takeOver(move: {
-    readonly sid: Sid;
-    readonly from: string;
-    readonly to: string;
-    readonly epoch: number;
-  }): Promise<boolean>;
+  takeOver(move: Move): Promise<boolean>;
+  /**
+   * Like `takeOver`, but needs no fence. The caller must know that the guest has not run in `epoch`. A start
+   * that `from` attempts afterward fails in its own transaction.
+   */
+  reassign(move: Move): Promise<boolean>;
   /**
    * Sends a notification about a failed node. Called once per failure, unless the manager role moves to
    * another node at the same time.
@@ -111,6 +116,15 @@ export interface ManagerEnv extends CommonEnv {
    * the config and what the nodes have already reported.
    */
   blockingReason(sid: Sid, node: string): AnyText | undefined;
+  /** Returns the age in seconds of the guest's replica on a node. Simulated guests have no replicas. */
+  replicaAge?(sid: Sid, node: string): number | undefined;
+}
+
+export interface Move {
+  readonly sid: Sid;
+  readonly from: string;
+  readonly to: string;
+  readonly epoch: number;
 }
 
 export interface NodeLiveness {
@@ -157,10 +171,10 @@ export interface AgentEnv extends CommonEnv {
    */
   isRunning(sid: Sid): boolean;
   /**
-   * Returns whether a backup has locked the guest. No action is possible until the backup ends. If the backup
-   * shut the guest down, it also restarts it.
+   * Returns whether another operation, such as a backup, has locked the guest. No action is possible until
+   * the lock is gone. If a backup shut the guest down, it also restarts it.
    */
-  isBackedUp(sid: Sid): boolean;
+  isLocked(sid: Sid): boolean;
   /** Returns the guest's epoch. See `ManagerEnv`. */
   epoch(sid: Sid): number;
   /**
@@ -169,7 +183,8 @@ export interface AgentEnv extends CommonEnv {
    * timeout applies.
    * - start: First commits a transaction that increments the epoch, provided that the guest belongs to this
    *   node, has the given epoch, and the node is protected. The guest starts only if the transaction
-   *   succeeds. Otherwise the outcome is 'stale'.
+   *   succeeds. Otherwise the outcome is 'stale'. The start is aborted if the guest has no process after
+   *   `timeout` seconds.
    * - stop: Shuts down cleanly, then by force after `timeout` seconds. If `timeout` is undefined, the guest's
    *   own setting applies.
    * - migrate: Migrates live if the guest is running and `online` is set, and otherwise stops and moves it.
@@ -188,11 +203,12 @@ export interface AgentEnv extends CommonEnv {
  * - daemon: Only the daemon restarts, and guests keep running.
  * - reboot, poweroff: The node shuts down. It waits for the agent's `isDone()` before stopping its other
  *   guests.
+ * - cluster: All nodes shut down. The services are frozen, and the node stops them with its other guests.
  */
-export type Ending = 'daemon' | 'reboot' | 'poweroff';
+export type Ending = 'daemon' | 'reboot' | 'poweroff' | 'cluster';
 
 export type Work = { readonly id: string; readonly sid: Sid; readonly epoch: number } & (
-  | { readonly kind: 'start' }
+  | { readonly kind: 'start'; readonly timeout: number }
   | { readonly kind: 'stop'; readonly timeout?: number }
   | { readonly kind: 'migrate'; readonly target: string; readonly online: boolean }
 );

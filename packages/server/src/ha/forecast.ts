@@ -4,7 +4,7 @@
  */
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import type { Configuration } from './configuration.ts';
-import type { Revised } from './env.ts';
+import type { NodeLiveness, Revised } from './env.ts';
 import { FailoverOutlook } from './failover-outlook.ts';
 import type { Load } from './placement/load.ts';
 import { Simulation } from './simulator/simulation.ts';
@@ -14,7 +14,7 @@ import type { AgentStatus, ManagerStatus } from './status.ts';
 export interface HaClusterState {
   readonly configuration: Configuration;
   readonly load: Load;
-  readonly nodes: readonly { readonly name: string; readonly online: boolean }[];
+  readonly nodes: readonly NodeLiveness[];
   readonly managerStatus: Revised<ManagerStatus> | undefined;
   readonly agents: Readonly<Record<string, AgentStatus>>;
   isQuorum(present: readonly string[]): boolean;

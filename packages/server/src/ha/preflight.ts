@@ -56,8 +56,25 @@ export function preflight(
   }
 }
 
+/**
+ * Returns why a guest's own node cannot start it at present. Only causes that can end without a change of
+ * the guest's config count. For any other cause, the start is attempted and fails with its own message.
+ */
+export function startObstacle(
+  services: PreflightServices,
+  vmid: number,
+  { node, readiness }: Target,
+): AnyText | undefined {
+  if (!readiness) return undefined;
+  try {
+    return textIn(readiness, 'problem') ?? inactiveStorageProblem(loadGuest(services, vmid), node, readiness);
+  } catch {
+    return undefined;
+  }
+}
+
 /** Returns why a node cannot start the guest, judging by its agent's report alone. */
-export function nodeProblem(guest: Guest, { node, isAgentDown, readiness }: Target): AnyText | undefined {
+function nodeProblem(guest: Guest, { node, isAgentDown, readiness }: Target): AnyText | undefined {
   if (isAgentDown) return msg('ha.agentDown')`the HA agent of node '${node}' does not respond`;
   if (!readiness) return undefined;
   const { properties } = guest.config;
@@ -77,7 +94,7 @@ export function nodeProblem(guest: Guest, { node, isAgentDown, readiness }: Targ
   )`it needs ${mib(needed)} MiB of memory, but node '${node}' has only ${mib(readiness.memory)} MiB`;
 }
 
-export function inactiveStorageProblem(
+function inactiveStorageProblem(
   guest: Guest,
   node: string,
   { unavailable }: NodeReadiness,

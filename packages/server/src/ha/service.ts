@@ -3,8 +3,9 @@
  * manager and agent.
  */
 
+import { quorumLoss } from '../cluster/quorum.ts';
 import { vmidOf } from './configuration.ts';
-import type { Ending } from './env.ts';
+import type { Ending, NodeLiveness } from './env.ts';
 import type { Load } from './placement/load.ts';
 import { ClusterEnv } from './runtime/cluster-env.ts';
 import { HaLoop } from './runtime/loop.ts';
@@ -33,6 +34,20 @@ export interface HaSources {
   readonly hasQuorum: () => boolean;
 }
 
+/** Returns the ending that the agent acts on. 'daemon' freezes the services, whatever the shutdown policy. */
+function effectiveEnding(env: ClusterEnv, requested: Ending): Ending {
+  if (requested === 'cluster') return requested;
+  // A cluster shutdown ends by powering off the machine, which announces the shutdown once more.
+  if (env.ending() === 'cluster') return env.runsServices() ? 'daemon' : 'cluster';
+  const requests = env.managerStatus()?.value.node_request ?? {};
+  const takesGuests = ({ name, online }: NodeLiveness) =>
+    online && name !== env.node && !requests[name]?.maintenance && env.agentStatus(name)?.mode === 'active';
+  // If all other nodes are down or going down, the guests would wait for a migration that never comes.
+  return env.configuration().shutdownPolicy === 'migrate' && !env.nodes().some(takesGuests)
+    ? 'daemon'
+    : requested;
+}
+
 export function createHighAvailability(services: HaRuntimeServices, sources: HaSources): HighAvailability {
   const env = new ClusterEnv({
     services,
@@ -59,9 +74,13 @@ export function createHighAvailability(services: HaRuntimeServices, sources: HaS
       unwatchStates = services.store.watch('ha/', publishStates);
     },
     async leave(ending, timeoutMs) {
-      env.prepareEnd(ending);
+      env.prepareEnd(ending && effectiveEnding(env, ending));
       if (ending === undefined || !env.managerStatus()) return true;
-      return (await rounds.waitForDone(timeoutMs)) && (await env.endProtection());
+      // Without quorum, HA can neither move a guest nor confirm anything.
+      const hasNoQuorum = () => quorumLoss(services.paths) !== undefined;
+      // In a cluster shutdown, the caller stops the HA guests, so waiting for them here would be futile.
+      const isFutile = () => hasNoQuorum() || (env.ending() === 'cluster' && env.runsServices());
+      return (await rounds.waitForDone(timeoutMs, isFutile)) ? env.endProtection() : hasNoQuorum();
     },
     async close() {
       unwatchStates();

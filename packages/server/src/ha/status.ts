@@ -54,6 +54,8 @@ export interface ServiceStatus {
   readonly failed_nodes?: readonly string[];
   /** Node that the service left for maintenance. The service returns there afterward. */
   readonly maintenance_node?: string;
+  /** Ryokan extension. The epoch in which a recovery gave the stopped guest to its node. */
+  readonly unstarted_epoch?: number;
 }
 
 /**
@@ -105,6 +107,8 @@ export interface AgentStatus {
   readonly results: Readonly<Record<string, AgentResult>>;
   /** Ryokan extension. Agents of earlier releases do not report it. */
   readonly readiness?: NodeReadiness;
+  /** Ryokan extension. Set if the node goes down together with the whole cluster. */
+  readonly cluster_shutdown?: 1;
 }
 
 /** What a node offers to HA guests. */

@@ -27,8 +27,9 @@ export const nodeLeaveHa = defineMethod({
     'Prepares HA for the shutdown of this node according to the shutdown policy: its guests are migrated, or wait for the node. Repeat until `done` is 1.',
   params: Type.Object({
     node: Node(),
-    ending: Enum(['reboot', 'poweroff', 'none'], {
-      description: 'What is about to happen. none: cancel.',
+    ending: Enum(['reboot', 'poweroff', 'cluster', 'none'], {
+      description:
+        'What is about to happen. cluster: all nodes shut down, and the caller stops their guests. none: cancel.',
     }),
   }),
   returns: Type.Object({ done: Bit('HA no longer needs this node.') }),

@@ -13,6 +13,7 @@ import type { ManagerMemory, ManagerOptions } from './manager.ts';
 import { NodeTable } from './node-table.ts';
 import { ServiceSteps } from './service-steps.ts';
 import { ServiceTable } from './service-table.ts';
+import { moveStalledStarts } from './stalled-starts.ts';
 
 export interface RoundResult {
   readonly status: ManagerStatus;
@@ -76,8 +77,9 @@ export class ManagerRound {
     if (this.disarm) this.proceedDisarming(this.disarm);
     else this.syncWithConfiguration();
     for (const command of commands) if ('sid' in command) this.steps.command(command);
+    if (!this.disarm) await moveStalledStarts(this.view);
     for (let step = 0; step < maxSteps && this.steps.advance(this.disarm !== undefined); step++);
-    await this.steps.recover();
+    await this.steps.recover(this.disarm !== undefined);
     if (!this.disarm) new Rebalancer(this.view).run();
     return {
       status: {

@@ -21,13 +21,23 @@ export interface ManagerOptions {
   readonly fenceDelay: number;
   /** Delay before retrying a failed move that the manager itself ordered. */
   readonly moveRetry: number;
+  /** Time for which a node may be unable to begin a start before another node is tried. */
+  readonly stallTime: number;
+  /** Time for which the services of a node wait for it after a shutdown of the whole cluster. */
+  readonly coldStartTime: number;
   /**
    * Length of one balancing round. The option `ha-auto-rebalance-hold-duration` is counted in these rounds.
    */
   readonly balanceRound: number;
 }
 
-export const defaultManagerOptions: ManagerOptions = { fenceDelay: 0, moveRetry: 60, balanceRound: 10 };
+export const defaultManagerOptions: ManagerOptions = {
+  fenceDelay: 0,
+  moveRetry: 60,
+  stallTime: 10,
+  coldStartTime: 60,
+  balanceRound: 10,
+};
 
 /** In-memory state that the manager keeps between rounds. Times are values of `env.now()`. */
 export interface ManagerMemory {
@@ -35,6 +45,8 @@ export interface ManagerMemory {
   readonly offlineSince: Map<string, number>;
   /** Time at which the move or stop of each service failed. */
   readonly failedMoves: Map<string, number>;
+  /** Time since which each service could start on another node, but not on its own. */
+  readonly stalledSince: Map<string, number>;
   /** Last message logged for each service that cannot make progress. */
   readonly waiting: Map<string, string>;
   /** Time since which the load has been imbalanced. */
@@ -95,6 +107,7 @@ export class Manager {
 const newMemory = (): ManagerMemory => ({
   offlineSince: new Map(),
   failedMoves: new Map(),
+  stalledSince: new Map(),
   waiting: new Map(),
   imbalancedSince: undefined,
 });

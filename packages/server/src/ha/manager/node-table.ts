@@ -9,6 +9,7 @@ export class NodeTable {
   readonly members: readonly string[];
   /** Nodes whose heartbeats are being received. */
   readonly online: readonly string[];
+  private readonly withoutAgent: readonly string[];
   private readonly before: Readonly<Record<string, NodeState>>;
   private readonly maintenance: Set<string>;
 
@@ -21,6 +22,7 @@ export class NodeTable {
     const liveness = env.nodes();
     this.members = liveness.map(({ name }) => name);
     this.online = liveness.filter(({ online }) => online).map(({ name }) => name);
+    this.withoutAgent = liveness.filter(({ isAgentDown }) => isAgentDown).map(({ name }) => name);
     this.before = before?.node_status ?? {};
     const requests = Object.entries(before?.node_request ?? {});
     this.maintenance = new Set(
@@ -38,9 +40,13 @@ export class NodeTable {
   }
 
   /** Returns whether the node has been silent long enough that its services must be recovered elsewhere. */
-  isLost(node: string): boolean {
+  isLost(node: string, delay = this.options.fenceDelay): boolean {
     const since = this.memory.offlineSince.get(node);
-    return since !== undefined && this.env.now() - since >= this.options.fenceDelay;
+    return since !== undefined && this.env.now() - since >= delay;
+  }
+
+  isAgentDown(node: string): boolean {
+    return this.withoutAgent.includes(node);
   }
 
   agentMode(node: string): AgentMode {

@@ -4,6 +4,7 @@ import { isRunning } from '../placement/load.ts';
 import type { AgentResult, ServiceState, ServiceStatus } from '../status.ts';
 import type { CrmCommand } from './crm-commands.ts';
 import type { RoundView } from './manager-round.ts';
+import { recoveryRank } from './recovery-rank.ts';
 import type { ServiceDetails } from './service-table.ts';
 
 type ServiceCommand = Extract<CrmCommand, { readonly sid: string }>;
@@ -123,8 +124,17 @@ export class ServiceSteps {
 
   private thaw(sid: string, status: ServiceStatus, config: ServiceConfig): void {
     const { nodes } = this.view;
+    if (this.hasMissedColdStart(status.node))
+      return this.change(sid, config.state === 'started' ? 'fence' : 'stopped', inPlaceDetails(status));
     if (!nodes.isOnline(status.node) || nodes.agentMode(status.node) === 'restart') return;
     this.change(sid, resumedState(config, status), inPlaceDetails(status));
+  }
+
+  /** Returns whether the node went down with the whole cluster and has not come back with the others. */
+  private hasMissedColdStart(node: string): boolean {
+    const { env, nodes, options } = this.view;
+    if (!env.agentStatus(node)?.cluster_shutdown || nodes.available.length === 0) return false;
+    return nodes.isLost(node, options.coldStartTime) && env.isFenced(node);
   }
 
   private requestStart(sid: string, status: ServiceStatus, config: ServiceConfig): void {
@@ -156,8 +166,10 @@ export class ServiceSteps {
     const result = this.resultOf(sid, status);
     if (result && result.exit_code !== 0) return this.startFailed(sid, status, config);
     if (result && !status.running) services.note(sid, { running: 1, failed_nodes: undefined });
-    // Let the pending start finish first, unless the node is no longer available.
-    if (!result && nodes.available.includes(status.node)) return;
+    if (!result && status.running) services.note(sid, { running: undefined });
+    // Let the pending start finish first, unless the node is no longer available or cannot finish it.
+    const mayLeave = command !== undefined && this.view.env.startObstacle?.(sid) !== undefined;
+    if (!result && !mayLeave && nodes.available.includes(status.node)) return;
     // The agent of a node that is shutting down stops its own services, and other nodes then take them over.
     if (nodes.agentMode(status.node) === 'shutdown') return;
     if (command)
@@ -293,25 +305,55 @@ export class ServiceSteps {
   }
 
   /** Reassigns the services of fenced nodes to other nodes. */
-  async recover(): Promise<void> {
-    const { services, configuration, nodes, placement, env } = this.view;
-    for (const [sid, status] of services.entries()) {
-      const config = configuration.services.get(sid);
-      if (status.state !== 'recovery' || config?.node !== status.node) continue;
-      if (nodes.isOnline(status.node)) {
+  async recover(isDisarming: boolean): Promise<void> {
+    const { services, configuration, nodes, env } = this.view;
+    const inState = (state: ServiceState) =>
+      services.entries().flatMap(([sid, status]) => {
+        const config = configuration.services.get(sid);
+        return status.state === state && config?.node === status.node ? [{ sid, status, config }] : [];
+      });
+    for (const { sid, status, config } of inState('recovery')) {
+      if (nodes.isOnline(status.node))
         this.change(sid, resumedState(config, status), persistentDetails(status));
-        continue;
-      }
-      const target = placement.choose(sid);
-      if (target === undefined) {
-        if (!this.evictBlocker(sid)) this.wait(sid, 'no node can take it over at present');
-        continue;
-      }
-      const move = { sid, from: status.node, to: target, epoch: env.epoch(sid) };
-      if (!(await env.takeOver(move))) continue;
-      this.log('info', `recover service '${sid}' from fenced node '${status.node}' to node '${target}'`);
-      this.change(sid, targetState(config), { ...persistentDetails(status), node: target });
+      else await this.recoverService(sid, status, config);
     }
+    if (isDisarming) return;
+    // A stopped service skips the states fence and recovery. If no node can take it, it just stays stopped.
+    for (const { sid, status, config } of inState('stopped')) {
+      if (config.state !== 'stopped' || !nodes.isLost(status.node) || !env.isFenced(status.node)) continue;
+      const target = this.recoveryNode(sid);
+      if (target !== undefined) await this.takeOver(sid, status, config, target);
+    }
+  }
+
+  private async recoverService(sid: string, status: ServiceStatus, config: ServiceConfig): Promise<void> {
+    const target = this.recoveryNode(sid);
+    if (target !== undefined && (await this.takeOver(sid, status, config, target))) return;
+    // The node is fenced, so the guest is stopped and no agent has to confirm that.
+    if (config.state === 'disabled') return this.change(sid, 'stopped');
+    if (target === undefined && !this.evictBlocker(sid))
+      this.wait(sid, 'no node can take it over at present');
+  }
+
+  private recoveryNode(sid: string): string | undefined {
+    return this.view.placement.choose(sid, { rank: recoveryRank(this.view, sid) });
+  }
+
+  private async takeOver(
+    sid: string,
+    status: ServiceStatus,
+    config: ServiceConfig,
+    to: string,
+  ): Promise<boolean> {
+    const { env } = this.view;
+    if (!(await env.takeOver({ sid, from: status.node, to, epoch: env.epoch(sid) }))) return false;
+    this.log('info', `recover service '${sid}' from fenced node '${status.node}' to node '${to}'`);
+    this.change(sid, targetState(config), {
+      ...persistentDetails(status),
+      node: to,
+      unstarted_epoch: env.epoch(sid),
+    });
+    return true;
   }
 
   /**

@@ -30,6 +30,8 @@ export interface PlacementPreferences {
   readonly failed?: readonly string[];
   /** Node to prefer among equally good ones, usually the service's current or home node. */
   readonly prefer?: string | undefined;
+  /** Ranks nodes that the rules do not tell apart. The lowest rank wins, before utilization counts. */
+  readonly rank?: (node: string) => number;
 }
 
 /** Reason why a service may not run on a node. */
@@ -39,14 +41,23 @@ export class Placement {
   constructor(private readonly view: PlacementView) {}
 
   /** Returns the node on which a service should start, or undefined if no node is currently suitable. */
-  choose(sid: string, { without = [], failed = [], prefer }: PlacementPreferences = {}): string | undefined {
+  choose(
+    sid: string,
+    { without = [], failed = [], prefer, rank = () => 0 }: PlacementPreferences = {},
+  ): string | undefined {
     const free = this.view
       .available()
       .filter((node) => !without.includes(node) && this.refusal(sid, node) === undefined);
     const best = this.preferred(sid, free).filter((node) => !failed.includes(node));
     if (prefer !== undefined && best.includes(prefer) && this.companionsAllow(sid, prefer, best))
       return prefer;
-    return this.view.usage.best(sid, this.withCompanions(sid, best));
+    const candidates = this.withCompanions(sid, best);
+    const ranks = candidates.map(rank);
+    const lowest = Math.min(...ranks);
+    return this.view.usage.best(
+      sid,
+      candidates.filter((_node, index) => ranks[index] === lowest),
+    );
   }
 
   /**

@@ -4,7 +4,7 @@
  */
 import { uptime } from 'node:os';
 import { messageOf } from '@ryokan/api/errors.ts';
-import type { AnyText } from '@ryokan/api/text.ts';
+import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { Fences } from '../../cluster/fencing/fences.ts';
 import { PeerLiveness } from '../../cluster/fencing/peer-liveness.ts';
 import { clusterTls } from '../../cluster/pki/cluster-certificates.ts';
@@ -13,17 +13,18 @@ import { parseSections } from '../../config-store/documents/section-document.ts'
 import { EtcdClient } from '../../config-store/etcd/client.ts';
 import { prefix } from '../../config-store/etcd-connection.ts';
 import type { Write } from '../../config-store/store.ts';
-import { claimPath, guestOwner, lockOf } from '../../guests/core/guest-store.ts';
+import { assertGuestUnlocked, claimPath, guestOwner, lockOf } from '../../guests/core/guest-store.ts';
 import { epochOf } from '../../guests/core/ha-start.ts';
 import { handOver } from '../../guests/core/ownership.ts';
 import { isGuestRunning } from '../../guests/drivers.ts';
 import { notify } from '../../notifications/outbox.ts';
+import { replicaAge } from '../../replication/jobs.ts';
 import { type Configuration, haPaths, readConfiguration, sidOf, vmidOf } from '../configuration.ts';
-import type { Ending, Env, NodeLiveness, Outcome, Revised, Sid, Work } from '../env.ts';
+import type { Ending, Env, Move, NodeLiveness, Outcome, Revised, Sid, Work } from '../env.ts';
 import { withoutStaleLock } from '../failover-locks.ts';
 import { ManagerLock } from '../manager/manager-lock.ts';
 import type { Load } from '../placement/load.ts';
-import { preflight, type Target } from '../preflight.ts';
+import { preflight, startObstacle, type Target } from '../preflight.ts';
 import type { AgentStatus, ManagerStatus, NodeReadiness } from '../status.ts';
 import { AgentLiveness } from './agent-liveness.ts';
 import { failureEvent, type NodeFailure } from './failure-report.ts';
@@ -116,9 +117,11 @@ export class ClusterEnv implements Env {
    * goes down.
    */
   async endProtection(): Promise<boolean> {
-    const isRunning = [...this.configuration().services.keys()].some((sid) => this.isRunning(sid));
-    return this.protection.release(isRunning);
+    return this.protection.release(this.runsServices());
   }
+
+  /** Returns whether any HA guest is running on this node. */
+  runsServices = (): boolean => [...this.configuration().services.keys()].some((sid) => this.isRunning(sid));
 
   now = (): number => uptime();
   date = (): number => Math.floor(Date.now() / 1000);
@@ -251,10 +254,45 @@ export class ClusterEnv implements Env {
   epoch = (sid: Sid): number => epochOf(this.services.store, vmidOf(sid));
   load = (): Load => this.parts.load();
 
+  async reassign({ sid, from, to, epoch }: Move): Promise<boolean> {
+    const { store } = this.services;
+    const vmid = vmidOf(sid);
+    const owner = guestOwner(store, vmid);
+    if (owner?.node !== from || epochOf(store, vmid) !== epoch) return false;
+    try {
+      // The transaction compares the epoch that was just read. The node's tasks may be alive, so a lock stays.
+      await handOver(store, { type: owner.type, vmid, from, to }, author, (file) => {
+        if (file.properties.lock !== 'suspended') assertGuestUnlocked(file.properties, owner.type);
+        return file;
+      });
+      return true;
+    } catch (error) {
+      this.log('warning', `'${sid}' was not taken over: ${messageOf(error)}`);
+      return false;
+    }
+  }
+
   blockingReason(sid: Sid, node: string): AnyText | undefined {
+    const { node: owner, state } = this.configuration().services.get(sid) ?? {};
+    if (owner === undefined || owner === node) return undefined;
+    const isUnstarted = this.managerStatus()?.value.service_status[sid]?.unstarted_epoch === this.epoch(sid);
+    if (this.isOnline(owner) && !isUnstarted)
+      return preflight(this.services, vmidOf(sid), this.target(node), 'migration');
+    // Nothing is gained by giving up the newest writes of a guest that is not going to start.
+    const hasLeftCleanly = this.liveness.fences.get(owner)?.by === owner;
+    if (state !== 'started' && hasLeftCleanly && this.replicaAge(sid, node) !== undefined)
+      return msg('ha.waitsForOwnDisks')`it is stopped, and its newest data is on node '${owner}'`;
+    return this.recoveryBlockingReason(sid, node);
+  }
+
+  startObstacle(sid: Sid): AnyText | undefined {
     const owner = guestOwner(this.services.store, vmidOf(sid))?.node;
-    if (owner === undefined || !this.isOnline(owner)) return this.recoveryBlockingReason(sid, node);
-    return preflight(this.services, vmidOf(sid), this.target(node), 'migration');
+    return owner && startObstacle(this.services, vmidOf(sid), this.target(owner));
+  }
+
+  replicaAge(sid: Sid, node: string): number | undefined {
+    const ageMs = replicaAge(this.services.store, vmidOf(sid), node, []);
+    return ageMs && Math.round(ageMs / 1000);
   }
 
   /** Like `blockingReason`, but assumes that the guest's node has failed. */
@@ -290,7 +328,8 @@ export class ClusterEnv implements Env {
     return isGuestRunning(this.services.paths, vmid);
   }
 
-  isBackedUp = (sid: Sid): boolean => lockOf(this.services, vmidOf(sid)) === 'backup';
+  /** The lock of a hibernated VM does not count, because a start resumes the VM. */
+  isLocked = (sid: Sid): boolean => ![undefined, 'suspended'].includes(lockOf(this.services, vmidOf(sid)));
   begin = (work: Work): void => this.work.begin(work);
   outcome = (id: string): Outcome | undefined => this.work.outcome(id);
 

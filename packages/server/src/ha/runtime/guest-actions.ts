@@ -9,6 +9,7 @@ import { guestOwner } from '../../guests/core/guest-store.ts';
 import { epochOf } from '../../guests/core/ha-start.ts';
 import { guestDriver, isGuestRunning } from '../../guests/drivers.ts';
 import { powerMethods } from '../../guests/power-methods.ts';
+import { recordUnexpected } from '../../host/unexpected-errors.ts';
 import { startMigration } from '../../migration/migrate.ts';
 import { replicationJobs } from '../../replication/jobs.ts';
 import { vmidOf } from '../configuration.ts';
@@ -56,15 +57,21 @@ export class GuestActions {
     const vmid = vmidOf(work.sid);
     // The start task checks the owner and epoch again in its own transaction (guests/core/ha-start.ts).
     if (!this.isOurs(work) || epochOf(store, vmid) !== work.epoch) return 'stale';
-    if (work.kind === 'start') return this.start(vmid);
+    if (work.kind === 'start') return this.start(vmid, work.timeout);
     if (work.kind === 'stop') return this.stop(vmid, work.timeout);
     return this.move(vmid, work.target, work.online);
   }
 
-  private async start(vmid: number): Promise<Outcome> {
-    const { tasks, settings } = this.services;
+  private async start(vmid: number, timeoutSeconds: number): Promise<Outcome> {
+    const { tasks, settings, paths } = this.services;
     const { start } = this.methodsOf(vmid);
-    return this.waitForTask(await tasks.start(start, { node: settings.node, vmid }, author));
+    const upid = await tasks.start(start, { node: settings.node, vmid }, author);
+    const abort = () => {
+      if (isGuestRunning(paths, vmid)) return;
+      tasks.stop(upid).catch((error: unknown) => recordUnexpected(error, 'the time limit of an HA start'));
+    };
+    const timer = setTimeout(abort, timeoutSeconds * 1000).unref();
+    return this.waitForTask(upid).finally(() => clearTimeout(timer));
   }
 
   private async stop(vmid: number, timeout: number | undefined): Promise<Outcome> {

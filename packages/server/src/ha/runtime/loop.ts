@@ -39,12 +39,12 @@ export class HaLoop {
   }
 
   /**
-   * Waits until HA no longer needs this node. Returns false if that takes longer than `timeoutMs`. Call this
-   * before a daemon restart or node shutdown, once `env.ending()` reports the restart or shutdown.
+   * Waits until HA no longer needs this node. Returns false after `timeoutMs`, or as soon as `isFutile`
+   * returns true. Call this once `env.ending()` reports a daemon restart or node shutdown.
    */
-  async waitForDone(timeoutMs: number): Promise<boolean> {
+  async waitForDone(timeoutMs: number, isFutile: () => boolean): Promise<boolean> {
     const end = Date.now() + timeoutMs;
-    while (!this.agent.isDone() && Date.now() < end) await sleep(roundIntervalMs / 4);
+    while (!this.agent.isDone() && !isFutile() && Date.now() < end) await sleep(roundIntervalMs / 4);
     return this.agent.isDone();
   }
 

@@ -1,8 +1,9 @@
 /** Implements the scenario commands, which simulate cluster events and user actions. */
-import { requestedState } from '../configuration.ts';
+import { requestedState, type ServiceConfig } from '../configuration.ts';
+import { parseCrmCommand } from '../manager/crm-commands.ts';
 import { bytes, serviceOf } from './scenario.ts';
 import type { Simulation } from './simulation.ts';
-import { type Documents, withService } from './world.ts';
+import { type Documents, moveGuest, withService } from './world.ts';
 
 /** A delay in a scenario. It applies either to the next group of commands or to the next single command. */
 export interface Pause {
@@ -13,15 +14,18 @@ export interface Pause {
 /** Executes a command. Throws if it cannot be parsed. */
 export function execute(simulation: Simulation, command: string): Pause | undefined {
   const [name = '', ...words] = command.trim().split(/\s+/);
-  const run = commands[name];
+  const run = Object.hasOwn(commands, name) ? commands[name] : undefined;
   if (!run) throw new Error(`unknown command '${command}'`);
   return run(simulation, words);
 }
 
 type Command = (simulation: Simulation, words: readonly string[]) => Pause | undefined;
 
-const isOn = (word: string | undefined): boolean =>
-  word === undefined || /^(on|1|true|yes|start|work)$/.test(word);
+function isOn(word = 'on'): boolean {
+  if (/^(on|1|true|yes|start|work)$/.test(word)) return true;
+  if (/^(off|0|false|no|stop|fail)$/.test(word)) return false;
+  throw new Error(`'${word}' means neither on nor off`);
+}
 
 const commands: Readonly<Record<string, Command | undefined>> = {
   power: (simulation, [node = '', state]) => void simulation.power(node, isOn(state)),
@@ -38,7 +42,8 @@ const commands: Readonly<Record<string, Command | undefined>> = {
    * from being updated. `work` instead of `fail` clears the fault.
    */
   cfs: ({ world }, [node = '', faultKind = '', state]) => {
-    const key = faultKind.startsWith('u') ? 'updated' : 'writable';
+    if (faultKind !== 'rw' && faultKind !== 'update') throw new Error(`unknown cfs fault '${faultKind}'`);
+    const key = faultKind === 'update' ? 'updated' : 'writable';
     world.node(node)[key] = isOn(state);
     return undefined;
   },
@@ -62,6 +67,8 @@ const commands: Readonly<Record<string, Command | undefined>> = {
       for (const part of parts) simulation.skip(node, part, rounds);
     return undefined;
   },
+  /** Proxmox VE converts HA groups to rules depending on the versions. Ryokan always reads groups as rules. */
+  'pve-manager-version': () => undefined,
   reboot: (simulation, [node = '']) => void simulation.end(node, 'reboot'),
   shutdown: (simulation, [node = '']) => void simulation.end(node, 'poweroff'),
   'restart-lrm': (simulation, [node = '']) => void simulation.end(node, 'daemon'),
@@ -72,6 +79,7 @@ const commands: Readonly<Record<string, Command | undefined>> = {
 };
 
 function queue({ world }: Simulation, line: string): void {
+  if (!parseCrmCommand(line)) throw new Error(`unknown command '${line}' for the manager`);
   world.documents = { ...world.documents, commands: [...world.documents.commands, line] };
 }
 
@@ -96,6 +104,7 @@ function changeService(simulation: Simulation, sid: string, action: string, word
     return put({ ...service, state: requestedState(action) });
   if (action === 'migrate' || action === 'relocate')
     return queue(simulation, `${action} ${sid} ${words[0] ?? ''}`);
+  if (action === 'manual-migrate') return migrateManually(simulation, service, words[0] ?? '');
   if (action === 'stop') {
     put({ ...service, state: 'stopped' });
     return queue(simulation, `stop ${sid} ${words[0] ?? 0}`);
@@ -118,6 +127,19 @@ function changeService(simulation: Simulation, sid: string, action: string, word
     return;
   }
   throw new Error(`unknown action '${action}' for service '${sid}'`);
+}
+
+/** Migrates a guest without the manager. As on a real cluster, that is possible only while HA ignores it. */
+function migrateManually(
+  { world }: Simulation,
+  { sid, state, node = '' }: ServiceConfig,
+  target: string,
+): void {
+  if (state !== 'ignored' && world.documents.managerStatus?.value.disarm?.mode !== 'ignore')
+    throw new Error(`'${sid}' can be migrated manually only while HA ignores it`);
+  const { name } = world.node(target);
+  world.documents = moveGuest(world.documents, sid, node, name) ?? world.documents;
+  if (world.running.get(sid)?.delete(node)) world.run(sid, name);
 }
 
 /** Parses options written as either `max_restart=2` or `max_restart 2`. */

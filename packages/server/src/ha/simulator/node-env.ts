@@ -1,5 +1,5 @@
 /** The environment of the manager and agent on a simulated node. */
-import type { Ending, Env, NodeLiveness, Outcome, Revised, Work } from '../env.ts';
+import type { Ending, Env, Move, NodeLiveness, Outcome, Revised, Work } from '../env.ts';
 import type { Load } from '../placement/load.ts';
 import { failureEvent, type NodeFailure } from '../runtime/failure-report.ts';
 import type { AgentStatus, ManagerStatus } from '../status.ts';
@@ -90,6 +90,11 @@ export class NodeEnv implements Env {
       }),
     );
   }
+  reassign({ sid, from, to, epoch }: Move): Promise<boolean> {
+    const change = (documents: Documents) =>
+      (documents.epochs[sid] ?? 0) === epoch ? moveGuest(documents, sid, from, to) : undefined;
+    return Promise.resolve(this.world.transact(this.node, change));
+  }
   epoch(sid: string): number {
     return this.seen.epochs[sid] ?? 0;
   }
@@ -130,7 +135,7 @@ export class NodeEnv implements Env {
   isRunning(sid: string): boolean {
     return this.world.isRunning(sid, this.node);
   }
-  isBackedUp(sid: string): boolean {
+  isLocked(sid: string): boolean {
     return this.world.locks.get(sid) === 'backup';
   }
   begin(work: Work): void {

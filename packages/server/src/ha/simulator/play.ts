@@ -1,6 +1,5 @@
 /** Runs a scenario to completion and returns the final state of its services. */
-import { messageOf } from '@ryokan/api/errors.ts';
-import { execute, type Pause } from './commands.ts';
+import { execute } from './commands.ts';
 import type { Scenario } from './scenario.ts';
 import { Simulation } from './simulation.ts';
 import { type Timing, type TimingName, timings } from './timing.ts';
@@ -39,7 +38,7 @@ export async function play(scenario: Scenario, { timing, log, faults }: PlayOpti
     time += pace.commands;
     for (const command of group) {
       simulation.world.log('info', 'cmdlist', `execute ${command}`);
-      const { before, seconds = 0 } = tryToExecute(simulation, command) ?? {};
+      const { before, seconds = 0 } = execute(simulation, command) ?? {};
       if (before === 'group') time = last + afterDelay(seconds, pace);
       if (before !== 'command') continue;
       last += seconds;
@@ -58,16 +57,6 @@ export async function play(scenario: Scenario, { timing, log, faults }: PlayOpti
  */
 const afterDelay = (seconds: number, { round, commands }: Timing): number =>
   Math.ceil(seconds / round) * round + commands - round;
-
-/** Executes a command and logs any error, so that an unsupported command does not abort the scenario. */
-function tryToExecute(simulation: Simulation, command: string): Pause | undefined {
-  try {
-    return execute(simulation, command);
-  } catch (error) {
-    simulation.world.log('error', 'cmdlist', messageOf(error));
-    return undefined;
-  }
-}
 
 export function outcomes({ world }: Simulation): Outcome[] {
   const { configuration, managerStatus } = world.documents;

@@ -87,6 +87,11 @@ it('supports adding a running service, guest locks and HA groups', async () => {
   expect(log.join('\n')).not.toContain('starting service vm:200');
 });
 
+it.each(['explode node1', 'crm node1 explode', 'power node1 maybe', 'service vm:101 explode'])(
+  'fails on the unknown command %s',
+  (command) => expect(run({ cmdlist: [allOn, [command]] })).rejects.toThrow(/explode|maybe/),
+);
+
 it('writes its log in the format of the Proxmox VE simulator', async () => {
   const service_config = { 'vm:103': { node: 'node3', state: 'started' } };
   const { log } = await run({ cmdlist: [allOn, ['power node3 off']], service_config });

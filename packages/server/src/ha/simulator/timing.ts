@@ -57,7 +57,7 @@ const pve: Timing = {
   proof: 120,
   managerLock: 120,
   rest: 600,
-  manager: { ...defaultManagerOptions, fenceDelay: 60, balanceRound: 20 },
+  manager: { ...defaultManagerOptions, fenceDelay: 60, stallTime: 120, balanceRound: 20 },
   agent: { ...defaultAgentOptions, restartDelay: 0, targetTime: 120 },
   start: 1,
   stop: 1,

@@ -5,6 +5,7 @@ import {
   haResourceCreate,
   haResourceDelete,
   haResources,
+  haResourceUpdate,
   haRuleCreate,
   haRules,
   haStop,
@@ -120,6 +121,22 @@ it('queues commands for the manager unless a rule forbids them', async () => {
   await call(haDisarm, { 'resource-mode': 'freeze' });
   expect(store.get(haPaths.commands)?.text).toBe('migrate vm:100 pve2\nstop vm:100 30\ndisarm-ha freeze\n');
   expect(store.get(haPaths.resources)?.text).toContain('state stopped');
+});
+
+it('refuses requests that the manager would not carry out', async () => {
+  await call(haResourceCreate, { sid: '100' });
+  const base = { master_node: 'pve2', timestamp: 0, node_status: {}, service_status: {} };
+  const migrate = (node: string) => call(haMigrate, { sid: '100', node });
+  manager = { ...base, node_request: { pve3: { maintenance: 1 } } };
+  await expect(migrate('pve1')).rejects.toThrow("already on node 'pve1'");
+  await expect(migrate('pve3')).rejects.toThrow("node 'pve3' is in maintenance mode");
+  manager = { ...base, disarm: { mode: 'freeze', state: 'disarmed' } };
+  await expect(migrate('pve2')).rejects.toThrow('disarmed');
+  manager = { ...base, service_status: { 'vm:100': { state: 'error', node: 'pve1', uid: 'a' } } };
+  await expect(call(haStop, { sid: '100', timeout: 0 })).rejects.toThrow('--state disabled');
+  await expect(call(haResourceUpdate, { sid: '100', state: 'stopped' })).rejects.toThrow('--state disabled');
+  await call(haResourceUpdate, { sid: '100', state: 'disabled' });
+  expect(store.get(haPaths.commands)).toBeUndefined();
 });
 
 it('reports the status in the format of ha-manager', async () => {

@@ -52,6 +52,11 @@ import {
 import { isOn } from '../../../ha/flags.ts';
 import { effectiveRules } from '../../../ha/placement/effective-rules.ts';
 import { plannedMove } from '../../../ha/placement/planned-move.ts';
+import {
+  assertMovePossible,
+  assertStateRequestable,
+  assertStopPossible,
+} from '../../../ha/request-checks.ts';
 import { groupsIn, type Rule } from '../../../ha/rules.ts';
 import { acceptSingleLink } from '../../../ha/single-link.ts';
 import { assertGroupExists, assertHaNodeExists, assertValidRule } from '../../../ha/validation.ts';
@@ -94,6 +99,7 @@ function resourceHandlers(table: HandlerTable, services: DaemonServices): void {
   });
   table.on(haResourceUpdate, async ({ sid, delete: removed = '', digest, ...options }, call) => {
     assertGroupExists(services, options.group);
+    assertStateRequestable(services, configuredSid(store, sid), stateValues(options).state);
     const edit = { author: call.user, digest, removed: splitList(removed) };
     await changeResource(store, configuredSid(store, sid), stateValues(options), edit);
     return null;
@@ -103,6 +109,7 @@ function resourceHandlers(table: HandlerTable, services: DaemonServices): void {
     return null;
   });
   table.on(haStop, async ({ sid, timeout }, call) => {
+    assertStopPossible(services, configuredSid(store, sid));
     await stopResource(store, configuredSid(store, sid), timeout, call.user);
     return null;
   });
@@ -112,7 +119,10 @@ function resourceHandlers(table: HandlerTable, services: DaemonServices): void {
       assertHaNodeExists(services, node);
       const { companions, blocking } = plannedMove(currentHaState(services), sid, node);
       const kind = method === haMigrate ? 'migrate' : 'relocate';
-      if (blocking.length === 0) await queueCommands(store, [{ kind, sid, node }], call.user);
+      if (blocking.length === 0) {
+        assertMovePossible(services, sid, node);
+        await queueCommands(store, [{ kind, sid, node }], call.user);
+      }
       return {
         sid,
         'requested-node': node,

@@ -18,7 +18,7 @@ import { assertNoBaseVolume } from '../../core/copy/base-volume.ts';
 import type { StartOptions } from '../../core/driver.ts';
 import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
 import { assertGuestUnlocked, readGuest } from '../../core/guest-store.ts';
-import { guardedStart } from '../../core/ha-start.ts';
+import { guardedStart, haGuests } from '../../core/ha-start.ts';
 import { postStart, preStart, scheduleStopHook } from '../../core/hookscript.ts';
 import { handleGuestExit } from '../../core/on-exit.ts';
 import { claimForStart, storeForStart } from '../../core/start-without-quorum.ts';
@@ -41,6 +41,7 @@ import { activateDisks } from '../qmp/migration-job.ts';
 import { qemuRunPaths } from '../run-paths.ts';
 import { loadState, savedStateOf } from '../saved-state/load.ts';
 import { isSuspended, suspendedState, wakeUp } from '../saved-state/wake.ts';
+import { withAvailableMedia } from './failover-media.ts';
 import { isRunning, logSize, rotateLog } from './process.ts';
 import { vmRuntime } from './runtime.ts';
 import { startCommands } from './start-commands.ts';
@@ -82,9 +83,11 @@ export async function startVm(
   const snapshotState = options.fromSnapshot && savedStateOf(options.fromSnapshot);
   const state = incoming ? undefined : (snapshotState ?? suspendedState(services, vmid));
   const hardware = (incoming ?? state)?.hardware;
-  const config = hardware
+  const stored = hardware
     ? configForState(services, vmid)
     : await configForStart(services, vmid, options, context);
+  const isHaStart = !incoming && haGuests(services.store).has(vmid);
+  const config = isHaStart ? await withAvailableMedia(services, vmid, stored, context) : stored;
   assertEnoughMemory(config, vmid);
   assertFirmwareInstalled(config);
   if (!hardware) warnIfSecureBootIsOff(config, context);

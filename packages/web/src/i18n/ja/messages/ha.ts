@@ -88,4 +88,10 @@ export const ha = {
   'ha.noNodeFree': '実行できるノードは、ほかのゲストが使用します',
   'ha.isQueued': 'HA マネージャがまだ登録していません',
   'ha.noQuorum': 'このノードにはクォーラムがありません',
+  'ha.requestRefused': 'HA は「{0}」に対する要求を実行できません: {1}',
+  'ha.alreadyOnNode': 'すでにノード「{0}」にあります',
+  'ha.nodeOffline': 'ノード「{0}」はオフラインです',
+  'ha.armFirst': '高可用性 (HA) が無効化されています。ha-manager crm-command arm-ha で有効にしてください。',
+  'ha.isLocked': 'ロックされています ({0})',
+  'ha.waitsForOwnDisks': '停止中で、最新のデータはノード「{0}」にあります',
 };

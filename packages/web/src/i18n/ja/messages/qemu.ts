@@ -312,4 +312,7 @@ export const qemu = {
   'qemu.deviceUnusable': '「{0}」は使用できません: {1}',
   'qemu.noVirtiofsd': '「{0}」がありません。Debian パッケージ virtiofsd をインストールしてください。',
   'qemu.helperNotStarted': '{0} が起動しませんでした: {1}',
+  'qemu.startsWithEmptyDrive':
+    'このノードでは「{2}」を利用できないため、VM {0} はドライブ {1} が空の状態で起動します: {3}',
+  'qemu.discStorageInactive': 'ストレージ「{0}」はアクティブではありません',
 };

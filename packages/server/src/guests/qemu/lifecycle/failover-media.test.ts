@@ -1,0 +1,41 @@
+import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { MemoryStore } from '../../../config-store/memory-store.ts';
+import { createLogger } from '../../../host/log.ts';
+import { dataPaths } from '../../../host/paths.ts';
+import { createStorageManager } from '../../../storage/storage-manager.ts';
+import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
+import { readGuest, registerGuest } from '../../core/guest-store.ts';
+import { requireQemuConfig } from '../config.ts';
+import { withAvailableMedia } from './failover-media.ts';
+
+test('empties the drives of missing discs, and removes only a local disc from the config', async () => {
+  const folder = await mkdtemp(join(tmpdir(), 'ryokan-media-'));
+  onTestFinished(() => rm(folder, { recursive: true }));
+  for (const name of ['own', 'nas']) await mkdir(join(folder, name, 'template/iso'), { recursive: true });
+  await writeFile(join(folder, 'own/template/iso/present.iso'), 'disc');
+  const store = new MemoryStore();
+  const text = `dir: own\n\tpath ${folder}/own\n\tcontent iso\n\ndir: nas\n\tpath ${folder}/nas\n\tcontent iso\n\tshared 1\n`;
+  await store.commit([], [{ path: 'storage.cfg', text }]);
+  const drives = {
+    ide0: 'own:iso/present.iso,media=cdrom',
+    ide1: 'own:iso/missing.iso,media=cdrom',
+    ide2: 'nas:iso/missing.iso,media=cdrom',
+  };
+  const lines = Object.entries(drives).map(([key, value]) => `${key}: ${value}\n`);
+  await registerGuest(store, 'qemu', 'here', 100, lines.join(''), 'test');
+  const paths = dataPaths(join(folder, 'data'));
+  const storage = createStorageManager({ store, paths, node: 'here', log: createLogger('test', 'silent') });
+  const services = { store, storage, settings: { node: 'here' } } as unknown as GuestServices;
+  const warnings: unknown[] = [];
+  const context = { warn: (warning: unknown) => warnings.push(warning) } as unknown as ChangeContext;
+
+  const config = await withAvailableMedia(services, 100, requireQemuConfig(drives, 100), context);
+
+  const empty = 'none,media=cdrom';
+  expect(config).toMatchObject({ ...drives, ide1: empty, ide2: empty });
+  expect(readGuest(store, 'qemu', 'here', 100).file.properties).toMatchObject({ ...drives, ide1: empty });
+  expect(warnings).toHaveLength(2);
+});

@@ -1,0 +1,68 @@
+/** Tests recoveries whose first target does not start the guest, and the cold start of a cluster. */
+import { expect, it } from 'vitest';
+import { execute } from '../simulator/commands.ts';
+import { outcomes } from '../simulator/play.ts';
+import { readScenario } from '../simulator/scenario.ts';
+import { Simulation } from '../simulator/simulation.ts';
+import { timings } from '../simulator/timing.ts';
+
+/** Starts a cluster of three nodes in which vm:100 runs on node3. */
+async function cluster(rules = '') {
+  const files: Record<string, string> = {
+    service_config: '{"vm:100": {"node": "node3", "state": "started"}}',
+    cmdlist: '[]',
+    rules_config: rules,
+  };
+  const { documents, nodes } = readScenario((name) => files[name]);
+  const simulation = new Simulation({ documents, nodes, timing: timings.ryokan, log: () => {} });
+  const run = async (seconds: number, ...commands: string[]) => {
+    for (const command of commands) execute(simulation, command);
+    await simulation.runUntil(simulation.world.time + seconds);
+    const [{ state, node, runs } = { state: '', node: '', runs: [] }] = outcomes(simulation);
+    return `${state} ${node} [${runs.join()}]`;
+  };
+  await run(30, ...nodes.map((node) => `power ${node} on`));
+  return { simulation, nodes, run };
+}
+
+it('tries the next node if the first does not begin the start, and the first cannot start it later', async () => {
+  const { run } = await cluster();
+  expect(await run(20, 'skip-round node1 lrm 60', 'power node3 off')).toBe('started node1 []');
+  expect(await run(15)).toBe('started node2 [node2]');
+  expect(await run(60)).toBe('started node2 [node2]');
+});
+
+it('ends a recovery without a target when the service is disabled', async () => {
+  const { run } = await cluster('node-affinity: pinned\n\tresources vm:100\n\tnodes node3\n\tstrict 1\n');
+  expect(await run(30, 'power node3 off')).toBe('recovery node3 []');
+  expect(await run(5, 'service vm:100 disabled')).toBe('stopped node3 []');
+});
+
+async function shutDownCluster() {
+  const { simulation, nodes, run } = await cluster();
+  simulation.end('node3', 'cluster');
+  expect(await run(5)).toBe('freeze node3 [node3]');
+  simulation.world.running.get('vm:100')?.clear();
+  await run(5);
+  await run(100, ...nodes.map((node) => `power ${node} off`));
+  return run;
+}
+
+it('restarts a guest on its own node after a cluster shutdown, even if that node boots last', async () => {
+  const run = await shutDownCluster();
+  expect(await run(50, 'power node1 on', 'power node2 on')).toBe('freeze node3 []');
+  expect(await run(40, 'power node3 on')).toBe('started node3 [node3]');
+});
+
+it('recovers the guest of a node that does not return after a cluster shutdown', async () => {
+  const run = await shutDownCluster();
+  expect(await run(100, 'power node1 on', 'power node2 on')).toBe('started node1 [node1]');
+});
+
+it('supports manual-migrate only while HA ignores the guest', async () => {
+  const { run } = await cluster();
+  await expect(run(1, 'service vm:100 manual-migrate node1')).rejects.toThrow('only while HA ignores it');
+  await run(5, 'crm node1 disarm-ha ignore');
+  await run(5, 'service vm:100 manual-migrate node1');
+  expect(await run(10, 'crm node1 arm-ha')).toBe('started node1 [node1]');
+});

@@ -1,0 +1,99 @@
+/** @module-tag safety */
+import { beforeEach, describe, expect, it } from 'vitest';
+import { MemoryStore } from '../config-store/memory-store.ts';
+import { parseConfigFile } from '../guests/core/config/config-file.ts';
+import { createLogger } from '../host/log.ts';
+import { dataPaths } from '../host/paths.ts';
+import { createStorageManager } from '../storage/storage-manager.ts';
+import { withoutStaleLock } from './failover-locks.ts';
+import { type MoveKind, preflight, type Target } from './preflight.ts';
+import { AgentLiveness } from './runtime/agent-liveness.ts';
+import type { NodeReadiness } from './status.ts';
+
+const ready: NodeReadiness = { memory: 2 ** 30, bridges: ['vmbr0'], unavailable: [] };
+const base = 'memory: 512\nscsi0: nas:100/vm-100-disk-0.raw\nnet0: virtio=BC:24:11:00:00:01,bridge=vmbr0\n';
+let store: MemoryStore;
+
+beforeEach(async () => {
+  store = new MemoryStore();
+  const text = 'dir: nas\n\tpath /mnt/nas\n\tshared 1\n\ndir: own\n\tpath /mnt/own\n';
+  await store.commit(
+    [],
+    [
+      { path: 'storage.cfg', text },
+      { path: 'vmlist/100', text: 'qemu pve1\n' },
+    ],
+  );
+});
+
+async function reasonFor(config: string, target: Partial<Target> = {}, kind: MoveKind = 'recovery') {
+  await store.commit([], [{ path: 'nodes/pve1/qemu-server/100.conf', text: base + config }]);
+  const paths = dataPaths('/nonexistent');
+  const storage = createStorageManager({ store, paths, node: 'pve1', log: createLogger('test', 'silent') });
+  const whole = { node: 'pve2', isAgentDown: false, readiness: ready, ...target };
+  return preflight({ store, storage, paths }, 100, whole, kind)?.toString();
+}
+
+describe('preflight', () => {
+  it('accepts a ready node, and a node of an earlier release that reports nothing', async () => {
+    expect(await reasonFor('')).toBeUndefined();
+    expect(await reasonFor('', { readiness: undefined })).toBeUndefined();
+  });
+
+  it.each<[Partial<NodeReadiness>, string]>([
+    [{ problem: 'watchdog untested' }, 'watchdog untested'],
+    [{ bridges: [] }, "does not have the bridge 'vmbr0'"],
+    [{ unavailable: ['nas'] }, "the storage 'nas' is not active"],
+    [{ unavailable: ['own:snippets/hook.sh'] }, 'does not have the snippet'],
+    [{ memory: 2 ** 28 }, 'it needs 512 MiB of memory'],
+  ])('refuses a node that reports %j', async (report, reason) => {
+    const readiness = { ...ready, ...report };
+    expect(await reasonFor('hookscript: own:snippets/hook.sh\n', { readiness })).toContain(reason);
+  });
+
+  it('refuses a node whose agent is down', async () => {
+    expect(await reasonFor('', { isAgentDown: true })).toContain('does not respond');
+  });
+
+  it.each([
+    ['scsi1: own:100/vm-100-disk-1.raw\n', 'its disk scsi1'],
+    ['lock: suspended\nvmstate: own:100/vm-100-state-suspend.raw\n', 'its disk vmstate'],
+    ['lock: rollback\n', "'qm unlock 100'"],
+    ['lock: create\n', 'it is locked (create)'],
+  ])('refuses to recover a guest with %j', async (config, reason) => {
+    expect(await reasonFor(config)).toContain(reason);
+  });
+
+  it('lets a local disc prevent a migration, but not a recovery', async () => {
+    const disc = 'ide2: own:iso/installer.iso,media=cdrom\n';
+    expect(await reasonFor(disc)).toBeUndefined();
+    expect(await reasonFor(disc, {}, 'migration')).toContain('Eject it first');
+  });
+});
+
+it.each([
+  ['lock: backup\n', {}],
+  ['lock: suspending\nvmstate: nas:100/state.raw\n', {}],
+  ['lock: suspended\nvmstate: nas:100/state.raw\n', { lock: 'suspended', vmstate: 'nas:100/state.raw' }],
+  ['lock: rollback\n', { lock: 'rollback' }],
+  ['lock: clone\n', { lock: 'clone' }],
+])('a failover turns %j into %j', (text, properties) => {
+  expect(withoutStaleLock(parseConfigFile(text, '100.conf')).properties).toEqual(properties);
+});
+
+describe('AgentLiveness', () => {
+  it('reports an agent as down when its status stops changing', () => {
+    const agents = new AgentLiveness();
+    for (const now of [0, 21]) agents.observe('pve2', 5, true, now);
+    expect([agents.isDown('pve2', 15), agents.isDown('pve2', 21)]).toEqual([false, true]);
+  });
+
+  it('reports an agent as down when its daemon disconnects, until it writes again', () => {
+    const agents = new AgentLiveness();
+    agents.observe('pve2', 5, true, 0);
+    agents.observe('pve2', 5, false, 1);
+    expect(agents.isDown('pve2', 1)).toBe(true);
+    for (const now of [2, 3]) agents.observe('pve2', 6, false, now);
+    expect(agents.isDown('pve2', 3)).toBe(false);
+  });
+});

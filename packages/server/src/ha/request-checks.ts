@@ -1,0 +1,94 @@
+/** Refuses requests that the HA manager would not carry out, so that the user learns the reason at once. */
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { type AnyText, msg } from '@ryokan/api/text.ts';
+import type { GuestIndex } from '../guests/guest-index.ts';
+import { currentHaState, type HaServices } from './cluster-state.ts';
+import { vmidOf } from './configuration.ts';
+import { errorStateReason, FailoverOutlook } from './failover-outlook.ts';
+import { plannedMove } from './placement/planned-move.ts';
+
+type RequestServices = HaServices & { readonly guests: Pick<GuestIndex, 'get'> };
+
+function refuse(sid: string, reason: AnyText | undefined): void {
+  if (reason === undefined) return;
+  throw new RyokanError(
+    'state',
+    msg('ha.requestRefused')`HA cannot carry out the request for '${sid}': ${reason}`,
+  );
+}
+
+export function assertStartPossible(services: RequestServices, sid: string): void {
+  refuse(
+    sid,
+    inactionReason(services, sid) ?? lockReason(services, sid, 'suspended') ?? noNodeReason(services, sid),
+  );
+}
+
+export function assertStopPossible(services: RequestServices, sid: string): void {
+  refuse(sid, inactionReason(services, sid) ?? lockReason(services, sid, 'suspended'));
+}
+
+export function assertMovePossible(services: RequestServices, sid: string, target: string): void {
+  refuse(
+    sid,
+    inactionReason(services, sid) ?? lockReason(services, sid) ?? moveRefusal(services, sid, target),
+  );
+}
+
+/** Throws if the requested state would have no effect. Only `disabled` and `ignored` end the error state. */
+export function assertStateRequestable({ ha }: HaServices, sid: string, state: string | undefined): void {
+  const isInError = ha.env.managerStatus()?.value.service_status[sid]?.state === 'error';
+  // Clients send the unchanged state along with other options.
+  const isNew = state !== ha.env.configuration().services.get(sid)?.state;
+  if (isInError && isNew && (state === 'started' || state === 'stopped')) refuse(sid, errorStateReason(sid));
+}
+
+/** Returns why the manager would not move the service to `target`, or undefined if it would. */
+function moveRefusal(services: HaServices, sid: string, target: string): AnyText | undefined {
+  const present = currentHaState(services);
+  const owner = present.configuration.services.get(sid)?.node ?? '';
+  if (owner === target) return msg('ha.alreadyOnNode')`it is already on node '${target}'`;
+  for (const node of [target, owner]) {
+    const liveness = present.nodes.find(({ name }) => name === node);
+    if (!liveness) return msg('cluster.noSuchNode')`no such node '${node}'`;
+    if (!liveness.online) return msg('ha.nodeOffline')`node '${node}' is offline`;
+    if (liveness.isAgentDown) return msg('ha.agentDown')`the HA agent of node '${node}' does not respond`;
+  }
+  return new FailoverOutlook(present).refusal(sid, target);
+}
+
+/** Returns why the manager does not act on the service at all. */
+function inactionReason({ ha }: HaServices, sid: string): AnyText | undefined {
+  const manager = ha.env.managerStatus()?.value;
+  const status = manager?.service_status[sid];
+  if (ha.env.configuration().services.get(sid)?.state === 'ignored')
+    return msg('ha.isIgnored')`Its requested state is ignored`;
+  if (manager?.disarm)
+    return msg('ha.armFirst')`High availability is disarmed. Arm it with 'ha-manager crm-command arm-ha'`;
+  if (status?.state === 'error') return errorStateReason(sid);
+  if (status?.state !== 'freeze') return undefined;
+  // A node that is back reports an active agent, and the manager thaws its services within a second.
+  const isOnline = ha.env.nodes().some(({ name, online }) => name === status.node && online);
+  if (!isOnline || ha.env.agentStatus(status.node)?.mode === 'restart')
+    return msg('ha.isFrozen')`It is frozen until node '${status.node}' has restarted`;
+  return undefined;
+}
+
+/** A backup or migration ends by itself, and HA carries out the request afterward. */
+function lockReason({ guests }: RequestServices, sid: string, alsoAllowed?: string): AnyText | undefined {
+  const lock = guests.get(vmidOf(sid))?.lock;
+  if (lock === undefined || ['backup', 'migrate', alsoAllowed].includes(lock)) return undefined;
+  return msg('ha.isLocked')`it is locked (${lock})`;
+}
+
+/** Returns why neither the guest's node nor any other node can start the guest. */
+function noNodeReason(services: HaServices, sid: string): AnyText | undefined {
+  const present = currentHaState(services);
+  const owner = present.configuration.services.get(sid)?.node ?? '';
+  // The manager may make room by moving a guest that this one must not run with.
+  if (plannedMove(present, sid, owner).blocking.some(({ cause }) => cause === 'resource-affinity'))
+    return undefined;
+  const outlook = new FailoverOutlook(present);
+  const ownReason = services.ha.env.startObstacle(sid) ?? outlook.refusal(sid, owner);
+  return outlook.noTargetReason(sid, owner) === undefined ? undefined : ownReason;
+}
