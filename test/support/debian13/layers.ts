@@ -11,7 +11,7 @@ import { Namespaces } from './namespaces.ts';
 /**
  * - `minimal`: a fresh installation with systemd.
  * - `node`: adds Node.js, udev and the packages that a node needs.
- * - `tests`: adds the packages that the tests need.
+ * - `tests`: adds the packages that the tests need, and npm.
  */
 export type Debian13Root = 'minimal' | 'node' | 'tests';
 
@@ -22,8 +22,14 @@ export async function debian13Layers(root: Debian13Root): Promise<string[]> {
   if (root === 'minimal') return [await minimalLayer()];
   const listed = (path: string) => readPackageList(inProject(path), '13');
   if (root === 'node')
-    return addLayer(root, 'minimal', ['nodejs', 'udev', ...listed('packaging/debian-packages.txt')]);
-  return addLayer(root, 'node', listed('test/packages.txt'));
+    return addLayer(root, await debian13Layers('minimal'), [
+      'nodejs',
+      'udev',
+      ...listed('packaging/debian-packages.txt'),
+    ]);
+  const tests = await addLayer(root, await debian13Layers('node'), listed('test/packages.txt'));
+  // test/packages.txt cannot list npm, which comes with Node.js on other machines.
+  return addLayer('npm', tests, ['npm']);
 }
 
 async function minimalLayer(): Promise<string> {
@@ -60,11 +66,14 @@ apt-get clean
 rm /usr/sbin/policy-rc.d
 `;
 
-async function addLayer(root: Debian13Root, base: Debian13Root, names: readonly string[]): Promise<string[]> {
-  const layers = await debian13Layers(base);
+async function addLayer(
+  name: string,
+  layers: readonly string[],
+  names: readonly string[],
+): Promise<string[]> {
   const packages = [...new Set(names)].sort();
   const directory = await cachedAsset(testCacheDir(), {
-    name: `debian13-${root}`,
+    name: `debian13-${name}`,
     inputs: { revision: 1, below: layers.map((layer) => basename(join(layer, '..'))), packages },
     build: async (target) => {
       const folder = join(target, 'build');
