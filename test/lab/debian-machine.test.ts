@@ -1,5 +1,5 @@
 /**
- * Tests the node on a typical host: Debian 13 with systemd, udev, AppArmor and cgroup v2. This is a lab test
+ * Tests the node on a typical host: Debian 13 with systemd, udev, AppArmor, cgroup v2 and KVM. This is a lab test
  * because the host and its guests are emulated, which takes minutes.
  */
 import { mkdtemp, rm } from 'node:fs/promises';
@@ -141,3 +141,52 @@ test('guests survive a service restart and are shut down with the host', async (
     '0',
   );
 }, 1_000_000);
+
+const monitor = (vmid: number, command: string) =>
+  admin.call<string>('POST', `${path}/qemu/${vmid}/monitor`, { command });
+
+test('a USB device returns to its VM after udev has created a new device file for it', async () => {
+  await machine.plugUsbTablet();
+  await admin.run('POST', `${path}/qemu`, { vmid: 101, memory: 64, tablet: 0 }, 300);
+  await machine.run(`${ryokan} qm set 101 --usb0 host=0627:0001`, 300);
+  await admin.run('POST', `${path}/qemu/101/status/start`, {}, 300);
+  const pid = await machine.run("cut -d ' ' -f 1 /var/lib/ryokan/run/qemu/101.pid");
+  /** Waits until QEMU has a USB device file open that differs from `former`, and returns its path. */
+  const openedDevice = (former?: string) =>
+    waitFor(
+      async () => {
+        const files = await machine.run(`find /proc/${pid}/fd -lname '/dev/bus/usb/*' -printf '%l\\n'`);
+        return files.split('\n').find((file) => /\d$/.test(file) && file !== former);
+      },
+      { timeout: 180, every: 1000, what: 'QEMU to open the tablet' },
+    );
+  const first = await openedDevice();
+  await machine.unplugUsbTablet();
+  await waitFor(async () => (await machine.run(`test -e ${first} || echo gone`)) === 'gone', {
+    timeout: 120,
+    every: 1000,
+    what: `the removal of ${first}`,
+  });
+  await machine.plugUsbTablet();
+  await openedDevice(first);
+  await admin.run('POST', `${path}/qemu/101/status/stop`, {}, 300);
+}, 1_000_000);
+
+test('a VM runs under KVM as the unprivileged guest user', async () => {
+  await machine.run('modprobe kvm_amd && udevadm settle', 300);
+  // The self-test may time out or miss a feature on an emulated CPU, but udev must have granted /dev/kvm.
+  await machine.run(`${ryokan} accelerator auto`, 300);
+  const status = await admin.get<{ accelerator: unknown }>(`${path}/status`);
+  expect(JSON.stringify(status.accelerator)).not.toMatch(/is missing|no permission/);
+  await machine.run(`${ryokan} accelerator kvm`, 300);
+  const options = "--memory 64 --cpu host --vga none --args '-serial file:/tmp/kvm-serial'";
+  await machine.run(`${ryokan} qm create 102 ${options}`, 300);
+  await admin.run('POST', `${path}/qemu/102/status/start`, { timeout: 300 }, 400);
+  expect(await monitor(102, 'info kvm')).toContain('kvm support: enabled');
+  await waitFor(async () => (await machine.run('cat /tmp/kvm-serial')).includes('SeaBIOS'), {
+    timeout: 600,
+    every: 3000,
+    what: 'output of the firmware under KVM',
+  });
+  await admin.run('POST', `${path}/qemu/102/status/stop`, {}, 300);
+}, 2_000_000);

@@ -18,7 +18,8 @@ const suite = 'trixie';
 const rootSizeMiB = 8192;
 const productPackages = () => readPackageList(join(projectRoot, 'packaging/debian-packages.txt'), '13');
 const basePackages = ['systemd-sysv', 'udev', 'dbus', 'iproute2', 'kmod', 'apparmor', 'qemu-guest-agent'];
-const morePackages = ['nodejs', 'ca-certificates', 'busybox-static', 'linux-image-cloud-amd64'];
+/** The cloud kernel has no USB drivers, so use the one that hosts run. */
+const morePackages = ['nodejs', 'ca-certificates', 'busybox-static', 'linux-image-amd64'];
 
 const changes: Changes = {
   packages: morePackages,
@@ -112,10 +113,11 @@ export class DebianMachine {
         // The Debian 13 kernel panics on QEMU 7.2's emulation of cmpxchg16b.
         ...['-cpu', 'max,-cx16'],
         ...['-kernel', join(image, 'kernel'), '-initrd', join(image, 'initrd')],
-        // Disable nested KVM, because KVM on an emulated CPU is the slowest way to run guests.
+        // KVM on an emulated CPU is the slowest way to run guests, so only the test of KVM loads it.
         ...['-append', 'root=/dev/vda rw console=ttyS0 modprobe.blacklist=kvm_amd'],
         ...disk(join(image, 'root.ext4')),
         ...disk(checkout),
+        ...['-device', 'qemu-xhci'],
         ...[
           '-netdev',
           `user,id=net0,hostfwd=tcp:127.0.0.1:${port}-:8006`,
@@ -152,6 +154,15 @@ export class DebianMachine {
    */
   run(script: string, timeout = 120): Promise<string> {
     return runInGuest(this.#qemu.agentPath, script, timeout);
+  }
+
+  /** Plugs an emulated tablet with the IDs 0627:0001 into the machine. */
+  async plugUsbTablet(): Promise<void> {
+    await this.#qemu.command('device_add', { driver: 'usb-tablet', id: 'tablet' });
+  }
+
+  async unplugUsbTablet(): Promise<void> {
+    await this.#qemu.command('device_del', { id: 'tablet' });
   }
 
   async remove(): Promise<void> {
