@@ -3,6 +3,8 @@ import { createHash } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { minIoThreadBackupQemu } from '../../../packages/api/src/schema/qemu-drive.ts';
+import { qemuVersion } from '../../../packages/server/src/guests/qemu/qemu-facts.ts';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { endRecord, recordHead } from '../../../packages/server/src/replication/increment.ts';
 import type { Replica } from '../../../packages/server/src/replication/target/replica.ts';
@@ -35,7 +37,10 @@ describe('VM replication', () => {
     for (const node of nodes) await node.up();
     await first.cli('pvecm', 'create', 'test');
     await joinCluster(second, first);
-    const disks = ['--scsi0', 'local:1', '--scsi1', 'local:1,format=raw'];
+    // Use the wizard's default, which is an I/O thread wherever QEMU can replicate it incrementally.
+    const major = Number.parseInt(await qemuVersion(join(first.data, 'run/qemu-version')), 10);
+    const raw = `local:1,format=raw,iothread=${major >= minIoThreadBackupQemu ? 1 : 0}`;
+    const disks = ['--scsihw', 'virtio-scsi-single', '--scsi0', 'local:1', '--scsi1', raw];
     await first.cli('qm', 'create', '100', '--memory', '64', ...disks);
     await first.cli('qm', 'start', '100');
   });

@@ -128,6 +128,20 @@ describe('VM migration', () => {
     await second.cli('qm', 'start', '100');
   });
 
+  test('takes a snapshot of a VM that is still paused after its migration', async () => {
+    await first.cli('qm', 'create', '150', '--memory', '32', '--scsi0', 'shared:0.01,format=qcow2');
+    await first.cli('qm', 'start', '150');
+    try {
+      await first.cli('qm', 'suspend', '150');
+      await first.cli('qm', 'migrate', '150', 'pve2', '--online', '1');
+      await second.cli('qm', 'snapshot', '150', 'paused');
+      expect(await second.cli('qm', 'status', '150', '--verbose')).toContain('qmpstatus: paused');
+    } finally {
+      for (const node of nodes) await node.cli('qm', 'stop', '150').catch(() => {});
+    }
+    await second.cli('qm', 'destroy', '150');
+  });
+
   test('keeps an encrypted disk encrypted', async () => {
     await second.cli('qm', 'stop', '100');
     await second.cli('qm', 'create', '101', '--memory', '64', '--scsi0', 'local:0.015625,format=luks');
