@@ -1,9 +1,11 @@
-/** The checks of the code's structure: import rules, import cycles and folder sizes. */
+/** The checks of the code's structure: import rules, import cycles, places that delete, and folder sizes. */
+
 import { readFileSync } from 'node:fs';
 import { relative } from 'node:path';
 import { filesBelow } from '../build/build.ts';
 import { inProject, projectRoot } from '../checkout.ts';
 import { findCycles } from './cycles.ts';
+import { deletionProblems, deletionsPage } from './deletions.ts';
 import { maxFilesPerFolder, oversizedFolders } from './folder-size.ts';
 import { checkImports, type DeclaredDependencies } from './import-rules.ts';
 import type { SourceFile } from './imports.ts';
@@ -15,6 +17,7 @@ export async function structureProblems(): Promise<string | undefined> {
     ...checkImports(files, declaredDependencies()).map(
       ({ path, imported, rule }) => `${path}: imports '${imported}': ${rule}`,
     ),
+    ...deletionProblems(files, readFileSync(inProject(deletionsPage), 'utf8')),
     ...findCycles(files).map((cycle) => `import cycle: ${cycle.join(' -> ')}`),
     ...oversizedFolders(files.map(({ path }) => path)).map(
       ([folder, count]) =>
