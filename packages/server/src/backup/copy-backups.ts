@@ -127,7 +127,11 @@ async function copyFrom(
     const volid = formatVolumeId(from, `backup/${backup.name}`);
     try {
       const onProgress = (part: number) => task.progress((number + part) / missing.length, volid);
-      const { name, stored } = await copyOne(source, backup, to, target, { ...task, progress: onProgress });
+      const nextTime = missing.slice(number + 1).find((later) => guestOf(later) === guestOf(backup))?.time;
+      const { name, stored } = await copyOne(source, { ...backup, nextTime }, to, target, {
+        ...task,
+        progress: onProgress,
+      });
       const notes = (await source.info(backup.name))?.notes;
       if (notes) await storages.setAttributes(formatVolumeId(to, `backup/${name}`), { notes });
       task.keep();
@@ -171,19 +175,30 @@ function snapshotInfoOf({ volid, unreadable }: Volume) {
 
 /**
  * Copies a single backup. Returns the number of bytes that were new to the target, and the name of the copy, which
- * has a later time if an unreadable backup on the target is at least as new.
+ * has a later time if an unreadable backup on the target has its name.
  */
 async function copyOne(
   source: CopySource,
-  request: Pick<SnapshotInfo, 'name' | 'type' | 'vmid' | 'time'>,
+  request: Pick<SnapshotInfo, 'name' | 'type' | 'vmid' | 'time'> & { readonly nextTime: number | undefined },
   to: string,
   target: Datastore,
   task: TaskContext,
 ): Promise<{ readonly name: string; readonly stored: number }> {
+  const { type, vmid, time, nextTime = Number.POSITIVE_INFINITY } = request;
   const stored = await source.open(request.name);
   try {
-    const backup = await target.begin(request, (name) => task.undo(snapshotUndo, { storage: to, name }));
+    const backup = await target.begin({ type, vmid, time, keepsTime: true }, (name) =>
+      task.undo(snapshotUndo, { storage: to, name }),
+    );
     try {
+      // Later runs would take the next backup for copied, even if its copy fails.
+      if ((parseSnapshotName(backup.name)?.time ?? 0) >= nextTime)
+        throw new RyokanError(
+          'exists',
+          msg(
+            'backup.copyTimeTaken',
+          )`an unreadable or unfinished backup on storage '${to}' is in its way. Remove that backup`,
+        );
       const { signal } = task;
       const bytes = await copyBackup(stored, backup, { signal, onProgress: (part) => task.progress(part) });
       return { name: backup.name, stored: bytes };

@@ -250,11 +250,29 @@ test('restores a trashed chunk when a new backup needs it', async () => {
   expect((await stored()).length).toBe(2);
 });
 
-test('discards an interrupted backup when the next backup of the guest starts', async () => {
-  await backUp(100, ['lost']);
-  await (await backUp(100, ['kept'], 2000)).finish();
-  expect((await listSnapshots(root)).length).toBe(1);
-  expect(await collectGarbage(root)).toMatchObject({ chunks: 1, waitsFor: [] });
+test('a new backup leaves an unfinished backup with the same VMID and time alone', async () => {
+  const other = await backUp(100, ['other']);
+  await (await backUp(100, ['own'])).finish();
+  await other.finish();
+  expect((await listSnapshots(root)).length).toBe(2);
+});
+
+test('keeps and lists a backup that has lost its manifest', async () => {
+  const old = await backUp(100, ['old']);
+  await old.finish();
+  await rm(join(old.folder, 'index.json.blob'));
+  await utimes(old.folder, 0, 0);
+  await (await backUp(100, ['new'], 2000)).finish();
+  expect(await listSnapshots(root)).toMatchObject([{ unreadable: 'it has no manifest' }, { time: 2000 }]);
+});
+
+test('an unreadable guest directory does not hide the backups of other guests', async () => {
+  await (await backUp(100, ['one'])).finish();
+  await symlink('101', join(root, 'ct/101'));
+  expect(await listSnapshots(root, 101)).toMatchObject([
+    { vmid: 101, unreadable: expect.stringMatching(/ELOOP/) },
+  ]);
+  expect(await listSnapshots(root)).toContainEqual(expect.objectContaining({ vmid: 100 }));
 });
 
 test('deletes no chunks when garbage collection cannot read an index', async () => {

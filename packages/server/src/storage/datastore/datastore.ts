@@ -18,9 +18,9 @@ export interface Datastore {
   /** Location to show in messages, either a directory or a server and datastore name. */
   readonly place: string;
   /**
-   * Starts a backup. The caller must hold the guest lock. Any other unfinished backup of the guest must
-   * therefore be left over from an interrupted run. `onName` is called with the backup name before anything
-   * is created.
+   * Starts a backup. Other unfinished backups with this VMID are left alone, because another node or cluster
+   * may be writing them. `onName` is called with the backup name before anything is created, so that the caller
+   * can register `dropUnfinished` as its undo.
    */
   begin(request: NewBackupRequest, onName?: (name: string) => void): Promise<NewBackup>;
   /** Opens a backup for reading. Rejects with 'not-found' if it does not exist. */
@@ -43,6 +43,8 @@ export interface NewBackupRequest {
   readonly vmid: number;
   /** Seconds since the epoch. */
   readonly time: number;
+  /** Set for a copy. Its time only moves ahead if its name is taken, or if the server insists. */
+  readonly keepsTime?: boolean;
 }
 
 export interface GarbageCollectionResult {

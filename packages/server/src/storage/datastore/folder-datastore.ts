@@ -40,6 +40,7 @@ import {
   type SnapshotInfo,
   snapshotFolders,
   snapshotTime,
+  withFreeName,
   writeManifest,
 } from './snapshots.ts';
 
@@ -66,17 +67,15 @@ export class FolderDatastore implements Datastore {
   }
 
   async begin(
-    { type, vmid, time }: NewBackupRequest,
+    { type, vmid, time, keepsTime }: NewBackupRequest,
     onName?: (name: string) => void,
   ): Promise<NewFolderBackup> {
     const { place: root } = this;
     const group = (await listSnapshots(root, vmid)).filter((snapshot) => snapshot.type === type);
-    const listed = new Set(group.map(({ name }) => name));
-    for (const name of await snapshotFolders(root, vmid))
-      if (name.startsWith(`${type}/`) && !listed.has(name)) await dropUnfinished(root, name);
     // Keep timestamps increasing even if the clock has been set back.
     const last = group.at(-1);
-    const request = { type, vmid, time: Math.max(time, (last?.time ?? 0) + 1) };
+    const earliest = { type, vmid, time: keepsTime ? time : Math.max(time, (last?.time ?? 0) + 1) };
+    const request = withFreeName(earliest, new Set(await snapshotFolders(root, vmid)));
     const backup = new NewFolderBackup(
       new ChunkStore(root, this.keys.key),
       request,

@@ -2,6 +2,7 @@
  * Manages the backups in a directory, using the Proxmox Backup Server layout. Each backup is a subdirectory
  * such as `vm/100/2026-01-31T23:59:59Z/` that holds the config blob, one index per disk and the manifest.
  */
+
 import type { Dirent } from 'node:fs';
 import { readdir, readFile, rm, rmdir, stat, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -9,6 +10,7 @@ import { messageOf } from '@ryokan/api/errors.ts';
 import { writeFileAtomic } from '../../host/files.ts';
 import { ChunkStore, datastoreOwner } from './chunk-store.ts';
 import { ignoreMissing } from './damage.ts';
+import { activityOf, heartbeatFile } from './heartbeat.ts';
 import {
   decodeManifest,
   encodeManifest,
@@ -43,6 +45,16 @@ export interface SnapshotInfo {
 /** Formats a timestamp for a backup name, such as `2026-01-31T23:59:59Z`. */
 export const snapshotTime = (seconds: number): string =>
   new Date(seconds * 1000).toISOString().replace(/\.\d+Z$/, 'Z');
+
+/** Moves the time of a new backup ahead until its name is not taken, not even by an unfinished backup. */
+export function withFreeName<Request extends Pick<SnapshotInfo, 'type' | 'vmid' | 'time'>>(
+  request: Request,
+  taken: { has(name: string): boolean },
+): Request {
+  let { time } = request;
+  while (taken.has(`${request.type}/${request.vmid}/${snapshotTime(time)}`)) time++;
+  return { ...request, time };
+}
 
 const immutableField = 'ryokan-immutable-until';
 
@@ -89,9 +101,29 @@ export async function snapshotInfo(root: string, name: string): Promise<Snapshot
   if (!parts) return undefined;
   const folder = join(root, name);
   const blob = await readFile(join(folder, manifestFile)).catch(ignoreMissing);
-  if (!blob) return undefined;
-  const isProtected = await stat(join(folder, protectedFile)).catch(ignoreMissing);
-  return { ...parts, name, ...(await infoFromBlob(blob)), protected: isProtected !== undefined };
+  const statOf = (file: string) => stat(join(folder, file)).catch(ignoreMissing);
+  const isProtected = (await statOf(protectedFile)) !== undefined;
+  if (blob) return { ...parts, name, ...(await infoFromBlob(blob)), protected: isProtected };
+  const modifiedMs = (await statOf('.'))?.mtimeMs;
+  if (modifiedMs === undefined) return undefined;
+  return withoutManifest(name, {
+    hasHeartbeat: (await statOf(heartbeatFile)) !== undefined,
+    isProtected,
+    modifiedMs,
+  });
+}
+
+/**
+ * Garbage collection never discards an inactive (heartbeat.ts) or protected backup, so it is listed for the user to remove. Returns
+ * undefined for a backup that may be running.
+ */
+export function withoutManifest(
+  name: string,
+  facts: { readonly hasHeartbeat: boolean; readonly isProtected: boolean; readonly modifiedMs: number },
+): SnapshotInfo | undefined {
+  const isInactive = !facts.hasHeartbeat && activityOf(undefined, facts.modifiedMs) === 'inactive';
+  const info = isInactive || facts.isProtected ? unreadableSnapshot(name, 'it has no manifest') : undefined;
+  return info && { ...info, protected: facts.isProtected };
 }
 
 /** A corrupt manifest is reported as unreadable, so that the user can see the backup and remove it. */
@@ -130,20 +162,32 @@ export function infoFrom(
 /** Lists finished and unreadable backups, optionally only those of one guest. */
 export async function listSnapshots(root: string, vmid?: number): Promise<SnapshotInfo[]> {
   const found: SnapshotInfo[] = [];
-  for (const name of await snapshotFolders(root, vmid)) {
+  // The times of the backups in an unreadable directory are unknown, so one entry stands for all of them.
+  const onUnreadable = (group: string, error: unknown) => {
+    const info = unreadableSnapshot(`${group}/${snapshotTime(0)}`, error);
+    if (info) found.push(info);
+    return [];
+  };
+  for (const name of await snapshotFolders(root, vmid, onUnreadable)) {
     const info = await snapshotInfo(root, name).catch((error: unknown) => unreadableSnapshot(name, error));
     if (info) found.push(info);
   }
   return found;
 }
 
-/** Returns the names of all backups, including unfinished ones. */
-export async function snapshotFolders(root: string, vmid?: number): Promise<string[]> {
+/** Returns the names of all backups, including unfinished ones. By default, rejects if a directory is unreadable. */
+export async function snapshotFolders(
+  root: string,
+  vmid?: number,
+  onUnreadable = (_group: string, error: unknown): string[] | Promise<never> => Promise.reject(error),
+): Promise<string[]> {
   const names: string[] = [];
   for (const type of ['vm', 'ct']) {
     const ids = vmid === undefined ? await foldersIn(join(root, type)) : [String(vmid)];
-    for (const id of ids)
-      for (const time of await foldersIn(join(root, type, id))) names.push(`${type}/${id}/${time}`);
+    for (const group of ids.map((id) => `${type}/${id}`)) {
+      const times = await foldersIn(join(root, group)).catch((error: unknown) => onUnreadable(group, error));
+      for (const time of times) names.push(`${group}/${time}`);
+    }
   }
   return names.filter((name) => namePattern.test(name)).sort();
 }

@@ -106,12 +106,15 @@ test('garbage collection removes only unreferenced chunks, and none while a back
   expect(found?.immutableUntil).toBeGreaterThan(Date.now() / 1000 + 86_400);
 });
 
-test('the next backup removes the leftovers of an interrupted backup', async () => {
+test('only the undo of an interrupted backup removes its leftovers', async () => {
   const store = datastore();
   const lost = await backUp(store, ['lost']);
   await (await backUp(store, ['kept'])).finish();
   expect((await store.list()).length).toBe(1);
+  const hasLeftovers = () => [...objects.keys()].some((key) => key.includes(lost.name));
+  expect(hasLeftovers()).toBe(true);
   await store.dropUnfinished(lost.name);
+  expect(hasLeftovers()).toBe(false);
   expect((await store.list()).length).toBe(1);
   await store.keepFile('ryokan-node-pve1.sealed', Buffer.from('sealed'));
   expect(String(objects.get('a & b/ryokan-node-pve1.sealed'))).toBe('sealed');

@@ -4,6 +4,7 @@
  * `exclusive` prevents new backups from starting on any node of the cluster. Each cluster needs its own
  * bucket or prefix.
  */
+
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { mapConcurrent } from '../../../util/map-concurrent.ts';
@@ -19,6 +20,7 @@ import type {
   StoredBackup,
 } from '../datastore.ts';
 import { zeroChunkDigests } from '../folder-datastore.ts';
+import { heartbeatFile } from '../heartbeat.ts';
 import {
   encodeManifest,
   manifestFile,
@@ -33,6 +35,8 @@ import {
   protectedFile,
   type SnapshotInfo,
   unreadableSnapshot,
+  withFreeName,
+  withoutManifest,
 } from '../snapshots.ts';
 import type { ObjectStore } from './client.ts';
 import { collectBucketGarbage } from './garbage-collection.ts';
@@ -71,13 +75,15 @@ export class BucketDatastore implements Datastore {
   async begin(request: NewBackupRequest, onName?: (name: string) => void): Promise<NewBackup> {
     return this.withLockRetry(async () => {
       const names = await this.listBackupFiles(`${request.type}/${request.vmid}/`);
-      for (const [name, files] of names) if (isUnfinished(files)) await this.removeAll(name, files.keys());
       const last = [...names].filter(([, files]) => files.has(manifestFile)).at(-1)?.[0];
       const own = {
-        ...request,
-        time: Math.max(request.time, (last ? (parseSnapshotName(last)?.time ?? 0) : 0) + 1),
+        type: request.type,
+        vmid: request.vmid,
+        time: request.keepsTime
+          ? request.time
+          : Math.max(request.time, (last ? (parseSnapshotName(last)?.time ?? 0) : 0) + 1),
       };
-      const backup = new NewBucketBackup(this, own, last, this.options);
+      const backup = new NewBucketBackup(this, withFreeName(own, names), last, this.options);
       onName?.(backup.name);
       await this.put(`${backup.name}/${startedMarkerFile}`, Buffer.alloc(0));
       await backup.heartbeat.start();
@@ -194,14 +200,23 @@ export class BucketDatastore implements Datastore {
 
   private async readInfo(
     name: string,
-    files: ReadonlyMap<string, unknown>,
+    files: ReadonlyMap<string, StoredObject>,
     client: ObjectStore,
   ): Promise<SnapshotInfo | undefined> {
     const parts = parseSnapshotName(name);
     const blob = files.has(manifestFile)
       ? await client.get(`${this.options.prefix}${name}/${manifestFile}`)
       : undefined;
-    if (!parts || !blob) return undefined;
+    if (!parts) return undefined;
+    if (!blob) {
+      const modifiedMs = Math.max(...[...files.values()].map((file) => file.modifiedMs ?? parts.time * 1000));
+      const facts = {
+        hasHeartbeat: files.has(heartbeatFile),
+        isProtected: files.has(protectedFile),
+        modifiedMs,
+      };
+      return withoutManifest(name, facts);
+    }
     return { ...parts, name, ...(await infoFromBlob(blob)), protected: files.has(protectedFile) };
   }
 
