@@ -14,6 +14,12 @@ import type { Member, Members } from './members-document.ts';
  */
 export const ownFeatures = ['news', 'guest-uid', 'replica-set-aside'] as const;
 
+/**
+ * The `apiversion` that a joining node states. Its features are unknown until it is a member, and older clusters
+ * reject any new parameter. Nodes without `guest-uid` state none.
+ */
+export const applicantApiVersion = 3;
+
 export type Feature = (typeof ownFeatures)[number];
 
 export const hasFeature = (member: Pick<Member, 'features'>, feature: Feature): boolean =>

@@ -2,6 +2,7 @@
  * Client side of a cluster join. Authenticates to a cluster member with a password or join token and requests
  * admission.
  */
+
 import { X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
 import { connect } from 'node:tls';
@@ -12,6 +13,7 @@ import type { ResultOf } from '@ryokan/api/method.ts';
 import type { clusterPreview } from '@ryokan/api/methods/cluster/cluster-config.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { type NodeAddress, unreachableText } from '../host/net/peer-https-agent.ts';
+import { applicantApiVersion } from './features.ts';
 import type { Admission, Applicant } from './membership.ts';
 import { nodeConnectTimeoutMs, requestNode } from './rpc/node-request.ts';
 
@@ -50,6 +52,7 @@ export class JoinClient {
   admit(applicant: Applicant, force = false): Promise<Admission> {
     return this.post('admission', {
       node: applicant.name,
+      apiversion: String(applicantApiVersion),
       new_node_ip: applicant.address,
       port: String(applicant.port),
       ...(applicant.address1 === undefined ? {} : { 'second-ip': applicant.address1 }),

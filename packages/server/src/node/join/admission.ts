@@ -1,10 +1,13 @@
 /** The cluster's side of a join: describes the cluster to an applicant and admits it. */
+
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { urlHost } from '@ryokan/api/host-port.ts';
 import type { ParamsOf, ResultOf } from '@ryokan/api/method.ts';
 import type { clusterAdmit, clusterPreview } from '@ryokan/api/methods/cluster/cluster-config.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { applicantApiVersion } from '../../cluster/features.ts';
 import { membersPath, peerPort, requireMembers } from '../../cluster/members-document.ts';
+import { anyGuestHasUid } from '../../guests/core/identity.ts';
 import { apiVersion as productVersion } from '../../host/version.ts';
 import type { Services } from '../services.ts';
 import { probePort } from './port-probe.ts';
@@ -53,7 +56,7 @@ const hostAndPort = ({ host, port }: { readonly host: string; readonly port: num
 type AdmitParams = Omit<ParamsOf<typeof clusterAdmit>, 'join-token'>;
 
 export async function admit(
-  { membership }: Services,
+  { membership, store }: Services,
   params: AdmitParams,
 ): Promise<ResultOf<typeof clusterAdmit>> {
   const {
@@ -72,6 +75,13 @@ export async function admit(
       msg(
         'cluster.foreignNode',
       )`Only nodes that run the same version of Ryokan can join. Run 'pvecm add' on the new node`,
+    );
+  if (!witness && (params.apiversion ?? 0) < applicantApiVersion && anyGuestHasUid(store))
+    throw new RyokanError(
+      'unsupported',
+      msg(
+        'cluster.applicantTooOld',
+      )`Node '${name}' runs an older version that cannot start the guests of this cluster. Upgrade it, then join again`,
     );
   // Do not wait for the other members to apply the removal. That way they restart only once, for both the
   // removal and the new node.
