@@ -75,6 +75,8 @@ export async function storeContainer(
   await archive.finish(files.index);
   await catalogIndex.finish(names.index);
   await journalIndex.finish(journal.index);
+  if (changes.excluded > 0)
+    task.log(msg('backup.pxarExcluded')`.pxarexclude has excluded ${changes.excluded} files or directories`);
   if (changes.unchanged > 0)
     task.log(
       msg(

@@ -45,6 +45,8 @@ export async function lastArchiveIn(
 export class ContainerChanges implements LastArchive {
   /** Number of bytes reused from the previous archive. */
   unchanged = 0;
+  /** Number of files and directories that `.pxarexclude` files exclude. */
+  excluded = 0;
   private readonly settled = BigInt(Date.now()) * 1_000_000n - timestampResolutionNs;
   private readonly journal: JournalWriter;
   private parts: UnchangedPart[] = [];
@@ -74,7 +76,7 @@ export class ContainerChanges implements LastArchive {
     this.scan = { file, cursor: new Cursor(readJournal(contentOf(file), [])) };
     await rm(scanPath);
     const fingerprints = new JournalWriter({ write: (bytes) => file.writeFile(bytes) }, []);
-    const options = { settled: this.settled, fingerprints, signal };
+    const options = { settled: this.settled, fingerprints, signal, onExcluded: () => void this.excluded++ };
     this.parts = await findUnchanged(root, this.readLast(), join(folder, namesFile), options);
     await fingerprints.finish();
     await this.scan.cursor.step();

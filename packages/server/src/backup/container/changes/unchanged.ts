@@ -3,11 +3,13 @@
  * and directories are merged into ranges that are as long as possible and are copied from the previous
  * archive. tar reads everything else.
  */
+
 import type { BigIntStats } from 'node:fs';
 import { type FileHandle, lstat, open, readdir } from 'node:fs/promises';
 import { run } from '../../../host/process/exec.ts';
 import { decodeName, encodeName } from '../../../util/file-name.ts';
 import { fileFingerprint, type JournalItemWithOffset, type JournalWriter, typeOf } from './journal.ts';
+import { type ExcludeRule, excludeFileName, isExcluded, readExcludeFile } from './pxar-exclude.ts';
 
 /** A byte range of the previous archive. */
 export interface UnchangedPart {
@@ -36,6 +38,8 @@ export interface SearchOptions {
   /** Receives the fingerprint of every file, in archive order. */
   readonly fingerprints: JournalWriter;
   readonly signal: AbortSignal;
+  /** Called for each file or directory that a `.pxarexclude` file excludes. */
+  readonly onExcluded?: () => void;
 }
 
 /**
@@ -130,13 +134,18 @@ class Search {
     await this.note(Buffer.from('.'));
     await this.last.take('');
     await this.fingerprint('', stats);
-    this.keep((await this.scanDirectory(Buffer.alloc(0), stats)).parts);
+    this.keep((await this.scanDirectory(Buffer.alloc(0), stats, [])).parts);
     await this.flush();
     return this.parts.sort((a, b) => a.from - b.from);
   }
 
   /** Visits a file or directory and returns it as a single part if nothing in it has changed. */
-  private async visit(path: Buffer, stats: BigIntStats, device: bigint): Promise<ListedPart | undefined> {
+  private async visit(
+    path: Buffer,
+    stats: BigIntStats,
+    device: bigint,
+    rules: readonly ExcludeRule[],
+  ): Promise<ListedPart | undefined> {
     const from = this.listed;
     await this.note(Buffer.concat([Buffer.from('./'), path]));
     const first = decodeName(path);
@@ -147,7 +156,7 @@ class Search {
     if (!stats.isDirectory())
       return isSame ? { first, start: known.start, end, from, to: this.listed } : undefined;
     if (stats.dev !== device) await syncFileSystem(Buffer.concat([this.root, Buffer.from('/'), path]));
-    const { parts, isWhole } = await this.scanDirectory(path, stats);
+    const { parts, isWhole } = await this.scanDirectory(path, stats, rules);
     const [only] = parts;
     const behind = this.last.next;
     const isComplete = isSame && isWhole && parts.length <= 1 && (only === undefined || only.start === end);
@@ -163,12 +172,17 @@ class Search {
   private async scanDirectory(
     folder: Buffer,
     { dev }: BigIntStats,
+    inherited: readonly ExcludeRule[],
   ): Promise<{ readonly parts: ListedPart[]; readonly isWhole: boolean }> {
     this.options.signal.throwIfAborted();
     const under = (base: Buffer, name: Buffer) =>
       base.length === 0 ? name : Buffer.concat([base, Buffer.from('/'), name]);
     const names = await readdir(under(this.root, folder), { encoding: 'buffer' });
     names.sort(Buffer.compare);
+    const excludeFile = under(this.root, under(folder, excludeFileName));
+    const rules = names.some((name) => name.equals(excludeFileName))
+      ? [...inherited, ...(await readExcludeFile(excludeFile, folder.toString('latin1')))]
+      : inherited;
     const parts: ListedPart[] = [];
     let isWhole = true;
     for (let place = 0; place < names.length; place += maxConcurrentStats) {
@@ -176,7 +190,12 @@ class Search {
       const found = await Promise.all(paths.map((path) => lstat(under(this.root, path), { bigint: true })));
       for (const [index, stats] of found.entries()) {
         if (typeOf(stats) === undefined) continue;
-        const part = await this.visit(paths[index] as Buffer, stats, dev);
+        const path = paths[index] as Buffer;
+        if (rules.length > 0 && isExcluded(rules, path.toString('latin1'), stats.isDirectory())) {
+          this.options.onExcluded?.();
+          continue;
+        }
+        const part = await this.visit(path, stats, dev, rules);
         const last = parts.at(-1);
         if (!part) isWhole = false;
         else if (last?.end === part.start && last.to === part.from)
