@@ -1,6 +1,6 @@
 /** API methods for browsing and downloading individual files in a backup. */
 import { defineMethod } from '../../method.ts';
-import { Node, StorageId, Type } from '../../schema/types.ts';
+import { Node, StorageId, Texts, Type } from '../../schema/types.ts';
 
 const Optional = Type.Optional;
 
@@ -32,6 +32,10 @@ export const fileRestoreList = defineMethod({
       leaf: Type.Boolean({ description: 'The entry has no children.' }),
       size: Optional(Type.Integer({ renderer: 'bytes' })),
       mtime: Optional(Type.Integer({ renderer: 'timestamp' })),
+      warning: Optional(
+        Type.String({ description: 'Why the files of this file system may be out of date (extension).' }),
+      ),
+      texts: Texts(),
     }),
   ),
   permission: { user: 'all' },

@@ -2,6 +2,7 @@
  * Reads files from the disks in a VM backup. A path has the form `drive-scsi0/1/etc/motd`: the disk, a partition or
  * logical volume, and the file.
  */
+
 import { mkdir } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -12,6 +13,7 @@ import { stagingPath } from '../../storage/uploads/staging.ts';
 import { extract, listFolder } from '../files/file-system.ts';
 import { addExtractedTree } from '../files/folder-archive.ts';
 import { partsOf } from '../files/partitions.ts';
+import { hasPendingJournal } from '../files/pending-journal.ts';
 import { withServedFile } from '../files/served-file.ts';
 import type { BackupSource } from '../restore/source.ts';
 import type { BackupEntry, FileBrowser } from '../strategy.ts';
@@ -28,11 +30,18 @@ export const vmFiles: FileBrowser = {
       );
     }
     return withDisk<BackupEntry[]>(scratch, backup, disk, async (image) => {
-      if (part === undefined)
-        return (await partsOf(image)).map(({ name, disk: { size } }) => ({ name, type: 'disk', size }));
-      return withServedFile(scratch, await requirePart(image, part), signal, (served) =>
+      if (part === undefined) {
+        const entries: BackupEntry[] = [];
+        for (const { name, disk: content } of await partsOf(image))
+          entries.push({ name, type: 'disk', size: content.size, ...(await journalWarning(content)) });
+        return entries;
+      }
+      const content = await requirePart(image, part);
+      const warning = path === '' ? await journalWarning(content) : {};
+      const files = await withServedFile(scratch, content, signal, (served) =>
         listFolder(served, path, signal),
       );
+      return files.map((file) => ({ ...file, ...warning }));
     });
   },
 
@@ -55,6 +64,15 @@ export const vmFiles: FileBrowser = {
     }
   },
 };
+
+async function journalWarning(content: ServedDisk): Promise<Pick<BackupEntry, 'warning'>> {
+  if (!(await hasPendingJournal(content))) return {};
+  return {
+    warning: msg(
+      'backup.pendingJournal',
+    )`The journal of this file system has not been replayed, so recent changes may be missing or incomplete. Restore the disk to get them`,
+  };
+}
 
 function splitBackupPath(place: string) {
   const [disk, part, ...path] = place.split('/').filter(Boolean);

@@ -3,6 +3,7 @@ import { ApiError } from '@ryokan/api/client.ts';
 import type { ResultOf } from '@ryokan/api/method.ts';
 import { backupUnpackDisk } from '@ryokan/api/methods/backup/backup-verification.ts';
 import { fileRestoreList } from '@ryokan/api/methods/backup/file-restore.ts';
+import { textIn } from '@ryokan/api/text.ts';
 import { useState } from 'react';
 import { useCall } from '../../../api/query.ts';
 import type { Guest } from '../../../api/rows.ts';
@@ -10,12 +11,14 @@ import { run, waitForTaskSuccess } from '../../../api/run.ts';
 import { api } from '../../../api/session.ts';
 import type { Volume } from '../../../api/volumes.ts';
 import { Dialog } from '../../../components/dialog.tsx';
+import { Alert } from '../../../components/feedback/alert.tsx';
 import { Empty } from '../../../components/feedback/empty.tsx';
 import { ErrorNotice } from '../../../components/feedback/error-notice.tsx';
 import { Loading } from '../../../components/feedback/loading.tsx';
 import { type Column, DataTable } from '../../../components/tables/data-table.tsx';
 import { Time } from '../../../components/time.tsx';
 import { useT } from '../../../i18n/index.ts';
+import { localized } from '../../../i18n/messages.ts';
 import { useFormat } from '../../../util/use-format.ts';
 import { storageOf } from './backups.tsx';
 
@@ -26,12 +29,13 @@ export default function FilesDialog(props: { guest: Guest; volume: Volume; onClo
   const t = useT();
   const format = useFormat();
   const { guest, volume, onClose } = props;
-  const [path, setPath] = useState<readonly Pick<Entry, 'filepath' | 'text'>[]>([]);
+  const [path, setPath] = useState<readonly Entry[]>([]);
   const volumeParams = { node: guest.node, storage: storageOf(volume.volid), volume: volume.volid };
   const { data, error, refetch } = useCall(fileRestoreList, {
     ...volumeParams,
     filepath: path.at(-1)?.filepath ?? '/',
   });
+  const warning = path.map((entry) => textIn(entry, 'warning')).find(Boolean);
   const link = ({ filepath }: Entry) => {
     const query = new URLSearchParams({ volume: volume.volid, filepath });
     return `/api2/json/nodes/${volumeParams.node}/storage/${volumeParams.storage}/file-restore/download?${query}`;
@@ -96,6 +100,7 @@ export default function FilesDialog(props: { guest: Guest; volume: Volume; onClo
           </BreadcrumbItem>
         ))}
       </Breadcrumb>
+      {warning ? <Alert isInline variant="warning" title={localized(warning)} /> : null}
       {error instanceof ApiError && error.text?.id === 'backup.notUnpacked' ? (
         <PackedDisk node={guest.node} volume={volume.volid} disk={path[0]?.text ?? ''} onUnpacked={refetch} />
       ) : error ? (
