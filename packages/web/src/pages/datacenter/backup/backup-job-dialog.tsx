@@ -57,6 +57,9 @@ export function BackupJobDialog(props: { job?: ResultOf<typeof backupJobs>[numbe
     ),
   );
   const [copyTo, setCopyTo] = useState(String(job?.['copy-to'] ?? ''));
+  // A job from the CLI may only verify, without a boot test. Its checkbox stays visible, so that saving keeps it.
+  const offersTestsOnly =
+    test !== 'off' || (Number(job?.['test-only']) === 1 && (job?.['boot-test'] ?? 'off') === 'off');
   const storage = chosen ?? storages[0]?.storage ?? '';
   const copyTargets = useCopyTargets(storage, copyTo);
   const retention = Object.entries(keep)
@@ -75,7 +78,7 @@ export function BackupJobDialog(props: { job?: ResultOf<typeof backupJobs>[numbe
           enabled,
           'repeat-missed': repeats,
           'boot-test': test,
-          'test-only': testsOnly,
+          'test-only': offersTestsOnly && testsOnly,
           mode,
         };
         const { params, gone: formerGuests } = selectionParams(guests);
@@ -135,7 +138,7 @@ export function BackupJobDialog(props: { job?: ResultOf<typeof backupJobs>[numbe
         onChange={(value) => setTest(value as Test)}
         choices={(Object.keys(tests) as Test[]).map((option) => ({ value: option, label: t(tests[option]) }))}
       />
-      {test === 'off' ? null : (
+      {!offersTestsOnly ? null : (
         <CheckField
           id="test-only"
           label={t('backupJob.testOnly')}
