@@ -19,6 +19,7 @@ import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { VmidField } from '../../../forms/vmid-field.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { useFormat } from '../../../util/use-format.ts';
+import { useVolumeSizes } from './volume-sizes.tsx';
 
 /**
  * Restore mode: create a new guest, overwrite the existing guest, restore a single disk, or restore only the
@@ -70,6 +71,7 @@ export default function RestoreDialog(props: {
   const confirmed =
     typed.trim() === String(vmid) || (guest.name !== undefined && typed.trim() === guest.name);
   const disks = useBackupDiskKeys(node, volume.volid, mode === 'disk');
+  const sizes = useVolumeSizes(node, volume.volid, guest.type === 'lxc' && mode !== 'config');
   const ready = {
     new: Number(newid) >= 100 && !taken,
     over: confirmed && !isRunning,
@@ -109,6 +111,7 @@ export default function RestoreDialog(props: {
             ? await api.call(lxcCreate, {
                 ...options,
                 ...modeParams,
+                ...sizes.paramsFor(storage),
                 ostemplate: volume.volid,
                 restore: true,
               })
@@ -204,6 +207,7 @@ export default function RestoreDialog(props: {
           ]}
         />
       )}
+      {sizes.fields}
       {supportsLiveRestore ? (
         <CheckField
           id="live"
